@@ -100,13 +100,13 @@ impl fmt::Display for ClusterId {
 pub struct Tuning {
     /// Interval between the leader's heartbeats. Default: 100 ms.
     pub heartbeat: Duration,
-    /// Minimum random delay before an election. Default: 300 ms. It must be more than 2.5 heartbeats.
+    /// Minimum delay before an election. Default: 300 ms. It must be more than 2.5 heartbeats.
     ///
-    /// A follower that hears no leader waits for `election_max`, the leader lease, and then for a random time between
-    /// `election_min` and `election_max`. With the defaults, an election starts 0.9 to 1.2 s after the last heartbeat.
-    /// If the leader's process has ended, it starts after 0.3 s.
+    /// A follower that hears no leader waits for `election_max`, the leader lease, and then for `election_min`. With the
+    /// defaults, an election starts 0.9 s after the last heartbeat. If the leader's process has ended, it starts after
+    /// 0.3 s. An election that fails is repeated after a random time between `election_min` and `election_max`.
     pub election_min: Duration,
-    /// Leader lease, and maximum random delay before an election. Default: 600 ms. A leader without a quorum accepts
+    /// Leader lease, and maximum random delay before an election is repeated. Default: 600 ms. A leader without a quorum accepts
     /// changes for this time.
     pub election_max: Duration,
     /// Timeout of [`Replica::propose`](crate::Replica::propose). Default: 8 s. It must be well below two minutes,

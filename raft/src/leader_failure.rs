@@ -5,7 +5,7 @@
 //! most advanced log starts an election. It does not wait for the leader lease to expire.
 //!
 //! A leader that is paused or partitioned closes no connection, and neither does a machine that fails. In these cases
-//! the lease has to expire.
+//! the lease has to expire: see [`crate::first_election`].
 //!
 //! If all nodes restart, no node had a connection that could close. Then the former leader asks the others whether they
 //! still follow it, and starts the election itself.
@@ -95,7 +95,8 @@ impl LeaderFailureDetector {
     fn is_gone(&self, lost: LeaderInfo) -> bool {
         let Some(last) = *self.monitor.last_disconnect().borrow() else { return false };
         // This node may have processed the leader's last messages shortly after the connection closed.
-        let heard_since = |leader| self.monitor.heard_at(leader).is_some_and(|at| at > last.at + self.heartbeat / 2);
+        let contact = self.monitor.leader_contact();
+        let heard_since = |leader| contact.heard_at(leader).is_some_and(|at| at > last.at + self.heartbeat / 2);
         last.leading == lost
             && last.at.elapsed() > self.heartbeat * 5 / 2
             && *self.monitor.leading().borrow() == lost

@@ -18,8 +18,10 @@ mod engine;
 mod envelope;
 mod error;
 mod fatal;
+mod first_election;
 #[cfg(test)]
 mod golden;
+mod leader_contact;
 mod leader_failure;
 mod leadership_transfer;
 mod linearizable_reads;

@@ -127,7 +127,7 @@ impl Peer for PeerService {
         let request = AppendRequest::try_from(request.into_inner()).map_err(undecodable)?;
         let result = self.raft.append_entries(request).await.map_err(stopped)?;
         if !matches!(result, Err(AppendError::HigherVote(_))) {
-            self.monitor.heard_from(caller);
+            self.monitor.leader_contact().heard_from(caller);
         }
         Ok(Response::new(append_response(result, self.disk.is_full())))
     }
@@ -182,7 +182,7 @@ impl Peer for PeerService {
         let responses = self.raft.stream_append(requests).map(move |result| {
             let result = result.map_err(stopped)?;
             if result.is_ok() {
-                monitor.heard_from(caller);
+                monitor.leader_contact().heard_from(caller);
             }
             Ok(append_response(result, disk.is_full()))
         });

@@ -33,8 +33,13 @@ fn rank_of(request: &VoteRequest) -> Rank {
 
 impl PreVoteOrder {
     pub(crate) fn new(tuning: &Tuning) -> Self {
-        // The next pre-vote of the same node starts after `election_min` at the earliest.
+        // openraft repeats a pre-vote after `election_min` at the earliest.
         Self { window: tuning.election_min / 3, supported: Arc::default() }
+    }
+
+    /// Checks whether this node has requested or granted a pre-vote since this time.
+    pub(crate) fn has_begun_since(&self, time: Instant) -> bool {
+        self.supported.lock().expect("no code panics while it holds this lock").is_some_and(|(since, _)| since > time)
     }
 
     /// Supports a candidate, unless this node supports another one that `may_replace` rejects.
@@ -57,7 +62,8 @@ impl PreVoteOrder {
     ) -> Result<T, RPCError<TypeConfig>> {
         let own = rank_of(request);
         let ended = || Err(NetworkError::from_string("this node supports another candidate").into());
-        if !self.support(own, |(.., node)| node == own.2) {
+        // Another term means that this node has just become a candidate.
+        if !self.support(own, |(_, term, node)| (term, node) == (own.1, own.2)) {
             return ended();
         }
         let response = call.await?;
@@ -108,6 +114,13 @@ mod tests {
             };
             assert!(one.request(&lower, during).await.is_err(), "a pre-vote goes on beside one with a higher rank");
         }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_new_candidate_does_not_start_the_next_term_at_once() {
+        let (order, own) = (order(), request(7, 3));
+        assert!(requests(&order, &own).await);
+        assert!(!requests(&order, &VoteRequest::new(Vote::new(3, 3), own.last_log_id)).await);
     }
 
     #[tokio::test(start_paused = true)]

@@ -1,18 +1,19 @@
 //! Watches openraft: the leader, the members, and the contact with the leader.
 
-use std::sync::{Arc, Mutex};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use muster_control::NodeId;
 use openraft::alias::WatchReceiverOf;
 use openraft::async_runtime::WatchReceiver;
 use openraft::metrics::RaftServerMetrics;
 use tokio::sync::watch;
+use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use crate::engine::{Raft, end_of};
 use crate::error::Fatal;
 use crate::fatal::FatalSignal;
+use crate::leader_contact::LeaderContact;
 use crate::types::{MemberNode, TypeConfig};
 
 /// The leader of a term, as this node knows it.
@@ -46,7 +47,7 @@ pub(crate) struct RaftMonitor {
     me: NodeId,
     metrics: WatchReceiverOf<TypeConfig, RaftServerMetrics<TypeConfig>>,
     leading: watch::Receiver<LeaderInfo>,
-    heard: Arc<Mutex<Option<(NodeId, Instant)>>>,
+    leader_contact: LeaderContact,
     last_disconnect: watch::Sender<Option<LeaderDisconnect>>,
 }
 
@@ -59,15 +60,16 @@ impl RaftMonitor {
         let metrics = raft.server_metrics();
         let (sender, leading) = watch::channel(leading_in(&metrics.borrow_watched()));
         let mut changes = metrics.clone();
-        let this = Self { me, metrics, leading, heard: Arc::default(), last_disconnect: watch::Sender::new(None) };
-        let (heard, raft) = (this.clone(), raft.clone());
+        let (contact, raft) = (LeaderContact::default(), raft.clone());
+        let last_disconnect = watch::Sender::new(None);
+        let this = Self { me, metrics, leading, leader_contact: contact.clone(), last_disconnect };
         tokio::spawn(async move {
             while changes.changed().await.is_ok() {
                 let now = leading_in(&changes.borrow_watched());
                 if now != *sender.borrow()
                     && let Some(leader) = now.leader
                 {
-                    heard.heard_from(leader); // before tasks that wait for a leader check the contact
+                    contact.heard_from(leader); // before tasks that wait for a leader check the contact
                 }
                 sender.send_if_modified(|before| std::mem::replace(before, now) != now);
             }
@@ -138,20 +140,14 @@ impl RaftMonitor {
         self.last_disconnect.subscribe()
     }
 
-    /// Stores that a node sent a message as the leader.
-    pub(crate) fn heard_from(&self, leader: NodeId) {
-        *self.heard.lock().expect("no code panics while it holds this lock") = Some((leader, Instant::now()));
+    /// Returns the time of the leader's last message.
+    pub(crate) fn leader_contact(&self) -> &LeaderContact {
+        &self.leader_contact
     }
 
     /// Checks whether a node sent a message as the leader within `duration`.
     pub(crate) fn has_heard_from(&self, leader: NodeId, duration: Duration) -> bool {
-        self.heard_at(leader).is_some_and(|at| at.elapsed() <= duration)
-    }
-
-    /// Returns the time of a node's last message as the leader, or `None` if another leader sent one later.
-    pub(crate) fn heard_at(&self, leader: NodeId) -> Option<Instant> {
-        let heard = *self.heard.lock().expect("no code panics while it holds this lock");
-        heard.filter(|(node, _)| *node == leader).map(|(_, at)| at)
+        self.leader_contact.heard_at(leader).is_some_and(|at| at.elapsed() <= duration)
     }
 }
 

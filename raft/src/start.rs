@@ -21,6 +21,7 @@ use crate::disk_space::DiskSpace;
 use crate::engine::Raft;
 use crate::error::StartError;
 use crate::fatal::FatalSignal;
+use crate::first_election::FirstElection;
 use crate::leader_failure::LeaderFailureDetector;
 use crate::leadership_transfer::LeadershipTransfer;
 use crate::linearizable_reads::ReadIndexBatcher;
@@ -260,7 +261,7 @@ async fn begin(
         requests: RequestHandler::new(raft.clone(), monitor.clone(), proposer.clone(), log.clone()),
         membership: membership.clone(),
         failure_detector: failure_detector.clone(),
-        pre_votes,
+        pre_votes: pre_votes.clone(),
         rpc_server,
         snapshots: snapshots.clone(),
         disk: space.clone(),
@@ -301,6 +302,8 @@ async fn begin(
         tasks.spawn(stopping.clone().run_until_cancelled_owned(failure_detector.clone().lead_again(term)));
     }
     tasks.spawn(stopping.clone().run_until_cancelled_owned(failure_detector.run()));
+    let first_election = FirstElection::new(raft.clone(), monitor.leader_contact().clone(), pre_votes, tuning);
+    tasks.spawn(stopping.clone().run_until_cancelled_owned(first_election.run()));
     let reconciler = MembershipReconciler {
         membership: membership.clone(),
         configured: config.members.clone(),

@@ -77,6 +77,7 @@ fn configs(directory: &Path, members: u64) -> Vec<ReplicaConfig> {
         tls: certify(*node_id),
         tuning: Tuning {
             // Other tests can delay this machine for longer than the default timeout of an election.
+            election_min: Duration::from_secs(3),
             election_max: Duration::from_secs(5),
             // The defaults are shorter than such an election.
             propose_deadline: WAIT_TIMEOUT,

@@ -78,13 +78,18 @@ impl RaftNetworkFactory<TypeConfig> for Network {
 
 /// Repeats a call that failed because there was no connection. After a network cut, the first call can fail with the error
 /// of an earlier attempt to connect. Without a vote, the next election starts only after another timeout.
-async fn call_until_connected<T, F>(call: impl Fn() -> F) -> Result<tonic::Response<T>, tonic::Status>
+///
+/// After `limit`, it returns the last error, because that names the cause, such as an expired certificate.
+async fn call_until_connected<T, F>(limit: Duration, call: impl Fn() -> F) -> Result<tonic::Response<T>, tonic::Status>
 where
     F: Future<Output = Result<tonic::Response<T>, tonic::Status>>,
 {
+    let began = tokio::time::Instant::now();
     loop {
         match call().await {
-            Err(status) if never_connected(&status) => tokio::time::sleep(VOTE_RETRY_DELAY).await,
+            Err(status) if never_connected(&status) && began.elapsed() < limit => {
+                tokio::time::sleep(VOTE_RETRY_DELAY).await
+            }
             response => return response,
         }
     }
@@ -144,13 +149,14 @@ impl NetStreamAppend<TypeConfig> for Connection {
 impl NetVote<TypeConfig> for Connection {
     async fn vote(&mut self, request: VoteRequest, option: RPCOption) -> Result<VoteResponse, RpcError> {
         let (client, message) = (&self.client.control, proto::VoteRequest::from(&request));
-        let response = call_until_connected(|| async { client.clone().vote(message).await });
-        Ok(self.call(RPCTypes::Vote, option.soft_ttl(), response).await?.into())
+        let response = call_until_connected(option.soft_ttl() / 2, || async { client.clone().vote(message).await });
+        // The voter syncs its vote before it responds. openraft counts a late vote until it starts the next election.
+        Ok(self.call(RPCTypes::Vote, option.hard_ttl() * 2, response).await?.into())
     }
 
     async fn pre_vote(&mut self, request: VoteRequest, option: RPCOption) -> Result<VoteResponse, RpcError> {
         let (client, message) = (&self.client.control, proto::VoteRequest::from(&request));
-        let response = call_until_connected(|| async { client.clone().pre_vote(message).await });
+        let response = call_until_connected(option.soft_ttl() / 2, || async { client.clone().pre_vote(message).await });
         let call = self.call(RPCTypes::PreVote, option.soft_ttl(), response);
         Ok(self.pre_votes.request(&request, call).await?.into())
     }
@@ -212,11 +218,23 @@ mod tests {
 
     use super::*;
 
+    const LIMIT: Duration = Duration::from_millis(100);
+
+    fn disconnected() -> tonic::Status {
+        tonic::Status::from_error(Box::new(tonic::ConnectError("refused".into())))
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_vote_request_without_a_connection_ends_with_the_cause() {
+        let response = call_until_connected(LIMIT, || async { Err::<tonic::Response<()>, _>(disconnected()) });
+        let response = tokio::time::timeout(LIMIT * 2, response).await.expect("the attempts end");
+        assert!(response.expect_err("no connection").message().contains("refused"));
+    }
+
     #[tokio::test(start_paused = true)]
     async fn a_vote_is_requested_again_only_if_there_was_no_connection() {
-        let disconnected = || tonic::Status::from_error(Box::new(tonic::ConnectError("refused".into())));
         let calls = Cell::new(0);
-        let response = call_until_connected(|| async {
+        let response = call_until_connected(LIMIT, || async {
             calls.set(calls.get() + 1);
             if calls.get() < 3 {
                 Err(disconnected())

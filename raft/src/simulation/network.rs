@@ -26,6 +26,7 @@ use crate::convert::{
     AppendRequest, AppendResult, VoteRequest, VoteResponse, append_response, append_result, vote_request,
 };
 use crate::fatal::FatalSignal;
+use crate::leader_contact::LeaderContact;
 use crate::linearizable_reads::read_index_with;
 use crate::peer::receive_snapshot;
 use crate::pre_vote_order::PreVoteOrder;
@@ -209,66 +210,71 @@ impl NetBackoff<TypeConfig> for Link {
     }
 }
 
-/// Handles requests of the other nodes until this node crashes.
-pub(super) async fn serve(
-    raft: SimulatedRaft,
-    snapshots: SnapshotDir,
-    fatal: FatalSignal,
-    pre_votes: PreVoteOrder,
-) -> io::Result<()> {
-    let listener = TcpListener::bind((Ipv4Addr::UNSPECIFIED, PORT)).await?;
-    loop {
-        let (mut stream, _) = listener.accept().await?;
-        let (raft, snapshots, fatal, pre_votes) = (raft.clone(), snapshots.clone(), fatal.clone(), pre_votes.clone());
-        tokio::spawn(async move {
-            while let Ok(request) = receive(&mut stream).await {
-                let Some(response) = handle(&raft, &snapshots, &fatal, &pre_votes, request.into()).await else {
-                    return;
-                };
-                if send(&mut stream, &response).await.is_err() {
-                    return;
-                }
-            }
-        });
-    }
+/// The side of a node that receives requests.
+#[derive(Clone)]
+pub(super) struct Server {
+    pub(super) raft: SimulatedRaft,
+    pub(super) snapshots: SnapshotDir,
+    pub(super) fatal: FatalSignal,
+    pub(super) pre_votes: PreVoteOrder,
+    pub(super) contact: LeaderContact,
 }
 
-/// Handles one request. `None` closes the connection.
-async fn handle(
-    raft: &SimulatedRaft,
-    snapshots: &SnapshotDir,
-    fatal: &FatalSignal,
-    pre_votes: &PreVoteOrder,
-    mut message: Bytes,
-) -> Option<Vec<u8>> {
-    let kind = message.split_to(1)[0];
-    let is = |expected: RequestKind| kind == expected as u8;
-    if is(RequestKind::Vote) || is(RequestKind::PreVote) {
-        let current = raft.server_metrics().borrow_watched().vote;
-        let request = vote_request(proto::VoteRequest::decode(message).ok()?, current);
-        let response = if is(RequestKind::Vote) {
-            raft.vote(request).await.ok()?
+impl Server {
+    /// Handles requests of the other nodes until this node crashes.
+    pub(super) async fn run(self) -> io::Result<()> {
+        let listener = TcpListener::bind((Ipv4Addr::UNSPECIFIED, PORT)).await?;
+        loop {
+            let (mut stream, _) = listener.accept().await?;
+            let this = self.clone();
+            tokio::spawn(async move {
+                while let Ok(request) = receive(&mut stream).await {
+                    let Some(response) = this.handle(request.into()).await else { return };
+                    if send(&mut stream, &response).await.is_err() {
+                        return;
+                    }
+                }
+            });
+        }
+    }
+
+    /// Handles one request. `None` closes the connection.
+    async fn handle(&self, mut message: Bytes) -> Option<Vec<u8>> {
+        let Self { raft, snapshots, fatal, pre_votes, contact } = self;
+        let kind = message.split_to(1)[0];
+        let is = |expected: RequestKind| kind == expected as u8;
+        if is(RequestKind::Vote) || is(RequestKind::PreVote) {
+            let current = raft.server_metrics().borrow_watched().vote;
+            let request = vote_request(proto::VoteRequest::decode(message).ok()?, current);
+            let response = if is(RequestKind::Vote) {
+                raft.vote(request).await.ok()?
+            } else {
+                pre_votes.respond(&request, raft.pre_vote(request.clone()).await.ok()?)
+            };
+            Some(proto::VoteResponse::from(&response).encode_to_vec())
+        } else if is(RequestKind::Append) {
+            let request = AppendRequest::try_from(proto::AppendRequest::decode(message).ok()?).ok()?;
+            let sender = NodeId::new(request.vote.leader_id.voted_for);
+            let result = raft.append_entries(request).await.ok()?;
+            if result.is_ok() {
+                contact.heard_from(sender);
+            }
+            Some(append_response(result, false).encode_to_vec())
+        } else if is(RequestKind::Transfer) {
+            let proto::TransferRequest { from, to, last } = proto::TransferRequest::decode(message).ok()?;
+            let request = TransferLeaderRequest::new(from.unwrap_or_default().into(), to, last.map(Into::into));
+            let refused = raft.handle_transfer_leader(request).await.ok()?.err();
+            let refused = refused.map(|refusal| refusal.to_string()).unwrap_or_default();
+            Some(proto::TransferResponse { refused }.encode_to_vec())
+        } else if is(RequestKind::ReadIndex) {
+            let FollowerRead { sender, term } = FollowerRead::decode(message).ok()?;
+            let index = read_index_with(raft, vec![(NodeId::new(sender), term)]).await?;
+            Some(proto::ReadIndexResponse { index: index.get() }.encode_to_vec())
         } else {
-            pre_votes.respond(&request, raft.pre_vote(request.clone()).await.ok()?)
-        };
-        Some(proto::VoteResponse::from(&response).encode_to_vec())
-    } else if is(RequestKind::Append) {
-        let request = AppendRequest::try_from(proto::AppendRequest::decode(message).ok()?).ok()?;
-        Some(append_response(raft.append_entries(request).await.ok()?, false).encode_to_vec())
-    } else if is(RequestKind::Transfer) {
-        let proto::TransferRequest { from, to, last } = proto::TransferRequest::decode(message).ok()?;
-        let request = TransferLeaderRequest::new(from.unwrap_or_default().into(), to, last.map(Into::into));
-        let refused = raft.handle_transfer_leader(request).await.ok()?.err();
-        let refused = refused.map(|refusal| refusal.to_string()).unwrap_or_default();
-        Some(proto::TransferResponse { refused }.encode_to_vec())
-    } else if is(RequestKind::ReadIndex) {
-        let FollowerRead { sender, term } = FollowerRead::decode(message).ok()?;
-        let index = read_index_with(raft, vec![(NodeId::new(sender), term)]).await?;
-        Some(proto::ReadIndexResponse { index: index.get() }.encode_to_vec())
-    } else {
-        let part = proto::SnapshotPart::decode(message).ok()?;
-        let (vote, snapshot) = receive_snapshot(snapshots, fatal, stream::iter([Ok(part)])).await.ok()?;
-        let response = raft.install_full_snapshot(vote, snapshot).await.ok()?;
-        Some(proto::SnapshotResponse { vote: Some((&response.vote).into()) }.encode_to_vec())
+            let part = proto::SnapshotPart::decode(message).ok()?;
+            let (vote, snapshot) = receive_snapshot(snapshots, fatal, stream::iter([Ok(part)])).await.ok()?;
+            let response = raft.install_full_snapshot(vote, snapshot).await.ok()?;
+            Some(proto::SnapshotResponse { vote: Some((&response.vote).into()) }.encode_to_vec())
+        }
     }
 }

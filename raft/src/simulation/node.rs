@@ -13,11 +13,13 @@ use super::checked_state_machine::Witness;
 use super::checker::Judge;
 use super::disk::{Disk, Log};
 use super::injected_bug::Flaw;
-use super::network::{Links, serve};
+use super::network::{Links, Server};
 use super::workload::Load;
 use crate::config::{MemberConfig, PeerTls, ReplicaConfig, Tuning};
 use crate::disk_space::DiskSpace;
 use crate::fatal::FatalSignal;
+use crate::first_election::FirstElection;
+use crate::leader_contact::LeaderContact;
 use crate::openraft_config::settings;
 use crate::pre_vote_order::PreVoteOrder;
 use crate::state_machine::{AppliedState, FeedLimits, SnapshotDir, StateMachine};
@@ -85,7 +87,9 @@ pub(super) async fn run(place: Arc<Place>) -> turmoil::Result {
     let pre_votes = PreVoteOrder::new(&config.tuning);
     let links = Links { pre_votes: pre_votes.clone() };
     let raft = SimulatedRaft::new(place.id, Arc::new(settings(&config)?), links, log, witness).await?;
-    tokio::spawn(serve(raft.clone(), snapshots, fatal, pre_votes));
+    let contact = LeaderContact::default();
+    tokio::spawn(FirstElection::new(raft.clone(), contact.clone(), pre_votes.clone(), &config.tuning).run());
+    tokio::spawn(Server { raft: raft.clone(), snapshots, fatal, pre_votes, contact }.run());
     if place.flaw.is_none() {
         let (mut metrics, judge, id) = (raft.server_metrics(), Arc::clone(&place.judge), place.id);
         tokio::spawn(async move {

@@ -28,6 +28,8 @@ use crate::convert::{AppendRequest, AppendResult, VoteRequest, VoteResponse, sea
 use crate::disk_space::DiskSpace;
 use crate::engine::Raft;
 use crate::fatal::FatalSignal;
+use crate::first_election::FirstElection;
+use crate::leader_contact::LeaderContact;
 use crate::openraft_config::settings;
 use crate::pre_vote_order::PreVoteOrder;
 use crate::state_machine::{AppliedState, FeedLimits, Snapshot, SnapshotDir, SnapshotFile, StateMachine};
@@ -44,10 +46,18 @@ const LATENCY: Duration = Duration::from_millis(1);
 /// Links from one node to another.
 type Links = BTreeSet<(u64, u64)>;
 
+/// The parts of a node that receive requests.
+#[derive(Clone)]
+struct Node {
+    raft: Raft,
+    pre_votes: PreVoteOrder,
+    contact: LeaderContact,
+}
+
 /// The network of a cluster.
 #[derive(Default)]
 struct Wires {
-    nodes: Mutex<BTreeMap<u64, (Raft, PreVoteOrder)>>,
+    nodes: Mutex<BTreeMap<u64, Node>>,
     /// Requests on these links fail at once.
     cut: Mutex<Links>,
     /// Responses of log replication wait on these links.
@@ -92,11 +102,7 @@ impl Wire {
     }
 
     /// Returns the recipient if the link is not cut.
-    fn recipient(&self) -> Result<Raft, RpcError> {
-        Ok(self.recipient_with_pre_votes()?.0)
-    }
-
-    fn recipient_with_pre_votes(&self) -> Result<(Raft, PreVoteOrder), RpcError> {
+    fn recipient(&self) -> Result<Node, RpcError> {
         let nodes = self.wires.nodes.lock().expect("no code panics while it holds this lock");
         let node = nodes.get(&self.to).filter(|_| !self.is_cut()).cloned();
         node.ok_or_else(|| RPCError::Unreachable(Unreachable::from_string("connection refused")))
@@ -128,7 +134,10 @@ impl NetStreamAppend<TypeConfig> for Wire {
             // Requests on a cut link are lost. Responses to earlier requests may still arrive.
             let (outgoing, incoming) = (self.clone(), self.clone());
             let requests = input.filter(move |_| future::ready(!outgoing.is_cut()));
-            let responses = node.stream_append(requests).then(move |response| {
+            let responses = node.raft.stream_append(requests).then(move |response| {
+                if matches!(response, Ok(Ok(_))) {
+                    node.contact.heard_from(NodeId::new(incoming.from));
+                }
                 let incoming = incoming.clone();
                 async move {
                     incoming.response_arrives().await;
@@ -145,7 +154,7 @@ impl NetStreamAppend<TypeConfig> for Wire {
 impl NetVote<TypeConfig> for Wire {
     async fn vote(&mut self, request: VoteRequest, _option: RPCOption) -> Result<VoteResponse, RpcError> {
         sleep(LATENCY).await;
-        let response = self.recipient()?.vote(request).await.map_err(failed)?;
+        let response = self.recipient()?.raft.vote(request).await.map_err(failed)?;
         sleep(LATENCY).await;
         Ok(response)
     }
@@ -153,8 +162,8 @@ impl NetVote<TypeConfig> for Wire {
     async fn pre_vote(&mut self, request: VoteRequest, _option: RPCOption) -> Result<VoteResponse, RpcError> {
         let call = async {
             sleep(LATENCY).await;
-            let (node, pre_votes) = self.recipient_with_pre_votes()?;
-            let response = pre_votes.respond(&request, node.pre_vote(request.clone()).await.map_err(failed)?);
+            let Node { raft, pre_votes, .. } = self.recipient()?;
+            let response = pre_votes.respond(&request, raft.pre_vote(request.clone()).await.map_err(failed)?);
             sleep(LATENCY).await;
             Ok(response)
         };
@@ -168,7 +177,7 @@ impl NetTransferLeader<TypeConfig> for Wire {
         request: TransferLeaderRequest<TypeConfig>,
         _option: RPCOption,
     ) -> Result<TransferLeaderResponse<TypeConfig>, RpcError> {
-        self.recipient()?.handle_transfer_leader(request).await.map_err(failed)
+        self.recipient()?.raft.handle_transfer_leader(request).await.map_err(failed)
     }
 }
 
@@ -183,7 +192,7 @@ impl NetSnapshot<TypeConfig> for Wire {
         _option: RPCOption,
     ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
         let node = self.recipient().map_err(|error| NetworkError::new(&error))?;
-        Ok(node.install_full_snapshot(vote, snapshot).await.map_err(|error| NetworkError::new(&error))?)
+        Ok(node.raft.install_full_snapshot(vote, snapshot).await.map_err(|error| NetworkError::new(&error))?)
     }
 }
 
@@ -212,7 +221,10 @@ impl ScriptedCluster {
             let pre_votes = PreVoteOrder::new(&tuning);
             let connector = Connector { wires: Arc::clone(&wires), me: id, pre_votes: pre_votes.clone() };
             let raft = start(connector, &directory, tuning.clone()).await;
-            wires.nodes.lock().expect("no code panics while it holds this lock").insert(id, (raft, pre_votes));
+            let contact = LeaderContact::default();
+            tokio::spawn(FirstElection::new(raft.clone(), contact.clone(), pre_votes.clone(), &tuning).run());
+            let node = Node { raft, pre_votes, contact };
+            wires.nodes.lock().expect("no code panics while it holds this lock").insert(id, node);
             directories.push(directory);
         }
         let cluster = Self { wires, _snapshots: directories };
@@ -228,7 +240,7 @@ impl ScriptedCluster {
 
     pub(super) fn node(&self, id: u64) -> Raft {
         let nodes = self.wires.nodes.lock().expect("no code panics while it holds this lock");
-        nodes.get(&id).expect("the node exists").0.clone()
+        nodes.get(&id).expect("the node exists").raft.clone()
     }
 
     /// Cuts the links between a node and some others.
