@@ -35,8 +35,7 @@ Effect of node failures on clients and agents. Three nodes run on one machine, i
 syncs it before a write is acknowledged.
 
 - Clients start one write and one read every 10 ms, each time at the next node. If a write fails, the client repeats it once,
-  at the node after that. During random faults, each node has one client that writes. It
-  waits for 100 ms after each write.
+  at the node after that. During random faults, each node has one client that writes. It waits for 100 ms after each write.
 - `make scorecard` writes this file and `scorecard.json`. It takes a tenth of the samples of a full run, and at least three.
   `SCORE=full` takes all samples, `SCORE=0.02` takes 2 %.
 - N is the number of samples. With fewer than 100 samples, the 99th percentile is the maximum.

@@ -97,6 +97,7 @@ pub(crate) async fn join(card: &mut Card) {
             samples.add(joined - began);
             sleep(AFTER).await;
             let meanwhile = load.written_within(began, joined);
+            eprintln!("  joined after {:?}; p99 of writes: {usual:?} before, {meanwhile:?} meanwhile", joined - began);
             slower = slower.max((100.0 * meanwhile.as_secs_f64() / usual.as_secs_f64()).round() as usize);
             until("the node is removed", DEADLINE, async || match cluster.api(0).delete(&member).await {
                 Ok(answer) if answer.is_success() => Ok(()),
