@@ -16,8 +16,9 @@ use super::{MANY, Share, at_once, start};
 
 const DEADLINE: Duration = Duration::from_secs(60);
 
-/// Timeout until all restarts are confirmed. It is longer than the time that agents have for it.
-const PROVEN: Duration = Duration::from_secs(180);
+/// Timeout until all restarts have ended. A delivery waits for evidence for two minutes, and for two more if the agent
+/// has shown that it did not restart yet.
+const PROVEN: Duration = Duration::from_secs(270);
 
 /// Time within which most restarts are confirmed.
 const SOON: Duration = Duration::from_secs(3);
