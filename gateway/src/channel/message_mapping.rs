@@ -59,10 +59,9 @@ pub(super) fn map_reply(number: RequestNumber<'_>, body: &[u8], via: ReplyContex
 /// The process sent at least `msg_sent` messages before this reply. It does not count all of them, so it may have begun
 /// earlier, but not later.
 fn process_state(state: &AgentState, via: ReplyContext) -> ProcessState {
-    let reply = via.place.get();
     let repeated = if via.is_connection { 0 } else { REPEATED };
-    let first = reply.checked_sub(state.msg_sent).map(|first| MessageCounter::new(first + repeated));
-    let numbers = first.map(|first| ProcessNumbers { first, reply: MessageCounter::new(reply) });
+    let first = via.place.before(state.msg_sent).map(|first| MessageCounter::new(first.after(repeated).get()));
+    let numbers = first.map(|first| ProcessNumbers { first, reply: MessageCounter::new(via.place.get()) });
     ProcessState { has_sent_keepalive: state.has_sent_keepalive(), numbers }
 }
 
@@ -117,6 +116,8 @@ mod tests {
         assert_eq!(began(5, message(195, true)), Some(190));
         assert_eq!(began(5, message(195, false)), Some(190 + REPEATED), "agents repeat messages over UDP");
         assert_eq!(began(200, message(195, true)), None, "the agent lost its counter");
+        let wrapped = ReplyContext { place: Numbering { global: 1, local: 17, noise: 0 }.place(), is_connection: true };
+        assert_eq!(began(47, wrapped), Some(9_967), "agents skip three numbers after 9997");
     }
 
     #[test]

@@ -6,6 +6,9 @@ use std::time::Duration;
 /// Highest value of `LOCAL`. After it, `LOCAL` restarts at 1 and `GLOBAL` increases by 1.
 const LOCAL_WRAP: u64 = 9_997;
 
+/// Factor of `GLOBAL` in a sequence number. Senders skip the numbers between [`LOCAL_WRAP`] and this one.
+const GLOBAL_FACTOR: u64 = 10_000;
+
 /// Highest value of `GLOBAL`, which has ten digits.
 const MAX_GLOBAL: u64 = 9_999_999_999;
 
@@ -29,7 +32,7 @@ pub struct SequenceNumber(u64);
 impl Numbering {
     /// Returns the sequence number of the message.
     pub fn place(self) -> SequenceNumber {
-        SequenceNumber(self.global * 10_000 + u64::from(self.local))
+        SequenceNumber(self.global * GLOBAL_FACTOR + u64::from(self.local))
     }
 }
 
@@ -37,6 +40,27 @@ impl SequenceNumber {
     /// Returns the number. It usually increases by one for each message.
     pub fn get(self) -> u64 {
         self.0
+    }
+
+    /// Returns the number that the sender had `messages` earlier, or `None` if it has not sent that many.
+    pub fn before(self, messages: u64) -> Option<Self> {
+        self.count().checked_sub(messages).map(Self::of_count)
+    }
+
+    /// Returns the number that the sender has `messages` later.
+    #[must_use]
+    pub fn after(self, messages: u64) -> Self {
+        Self::of_count(self.count() + messages)
+    }
+
+    /// Returns the number of messages from 0:1 up to this one.
+    fn count(self) -> u64 {
+        self.0 / GLOBAL_FACTOR * LOCAL_WRAP + self.0 % GLOBAL_FACTOR
+    }
+
+    fn of_count(count: u64) -> Self {
+        let global = count.saturating_sub(1) / LOCAL_WRAP;
+        Self(global * GLOBAL_FACTOR + (count - global * LOCAL_WRAP))
     }
 }
 
@@ -97,6 +121,17 @@ mod tests {
         assert_eq!(all[9_996], (1_700_000_000, 9_997));
         assert_eq!(all[9_997], (1_700_000_001, 1));
         assert!(all.is_sorted_by(|a, b| a < b), "each pair is greater than the previous one");
+    }
+
+    #[test]
+    fn distances_between_numbers_are_those_of_a_sender() {
+        let counter = SenderCounter::starting_at(0);
+        let first = counter.next().place();
+        for messages in 1..30_000 {
+            let later = counter.next().place();
+            assert_eq!((first.after(messages), later.before(messages)), (later, Some(first)));
+            assert_eq!(later.before(messages + 2), None);
+        }
     }
 
     #[test]
