@@ -27,7 +27,7 @@ pub(crate) struct FirstElection<M: RaftStateMachine<TypeConfig>> {
     pre_votes: PreVoteOrder,
     /// Silence of the leader after which the first voter starts.
     timeout: Duration,
-    /// Delay between two voters. It is longer than a pre-vote takes.
+    /// Delay between two voters. A pre-vote usually takes less.
     delay: Duration,
 }
 
@@ -60,7 +60,7 @@ impl<M: RaftStateMachine<TypeConfig>> FirstElection<M> {
     }
 
     /// Returns when this node starts, unless the leader sends a message before. `None` if this node follows no leader, has no
-    /// vote, or already takes part in an election.
+    /// vote, or has already requested or granted a pre-vote.
     fn due_at(&self) -> Option<Instant> {
         let metrics = self.raft.server_metrics();
         let metrics = metrics.borrow_watched();

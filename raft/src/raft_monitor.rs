@@ -140,7 +140,7 @@ impl RaftMonitor {
         self.last_disconnect.subscribe()
     }
 
-    /// Returns the time of the leader's last message.
+    /// Returns the record of the leader's last message.
     pub(crate) fn leader_contact(&self) -> &LeaderContact {
         &self.leader_contact
     }

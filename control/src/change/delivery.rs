@@ -205,7 +205,7 @@ pub struct ProcessNumbers {
 impl ProcessNumbers {
     /// Returns whether this process sent the message with this number.
     ///
-    /// If the agent lost its counter, the reply has a low number, and the result is `false`.
+    /// If the agent lost its counter, the result is `false` as long as the new counter has not passed `number`.
     pub fn include(self, number: MessageCounter) -> bool {
         self.first <= number && number < self.reply
     }

@@ -6,7 +6,7 @@ use std::time::Duration;
 /// Highest value of `LOCAL`. After it, `LOCAL` restarts at 1 and `GLOBAL` increases by 1.
 const LOCAL_WRAP: u64 = 9_997;
 
-/// Factor of `GLOBAL` in a sequence number. Senders skip the numbers between [`LOCAL_WRAP`] and this one.
+/// Factor of `GLOBAL` in a sequence number. Senders skip three values of `LOCAL`: 9998, 9999 and 0.
 const GLOBAL_FACTOR: u64 = 10_000;
 
 /// Highest value of `GLOBAL`, which has ten digits.

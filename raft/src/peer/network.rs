@@ -150,7 +150,8 @@ impl NetVote<TypeConfig> for Connection {
     async fn vote(&mut self, request: VoteRequest, option: RPCOption) -> Result<VoteResponse, RpcError> {
         let (client, message) = (&self.client.control, proto::VoteRequest::from(&request));
         let response = call_until_connected(option.soft_ttl() / 2, || async { client.clone().vote(message).await });
-        // The voter syncs its vote before it responds. openraft counts a late vote until it starts the next election.
+        // The voter syncs its vote before it responds. openraft counts a late vote until it starts the next election:
+        // with the default configuration, after twice `hard_ttl` at the latest.
         Ok(self.call(RPCTypes::Vote, option.hard_ttl() * 2, response).await?.into())
     }
 
