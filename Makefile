@@ -28,7 +28,7 @@ packages: ## Builds a .deb and an .rpm package in target/packages/.
 	tools/packages "$$(cargo metadata --locked --no-deps --format-version 1 | \
 		sed 's/.*"target_directory":"\([^"]*\)".*/\1/')/release/muster" target/packages
 
-machines: packages ## Tests the packages and the steps of docs/installation.md on clean Debian 12 and 13. Needs root. EARLIER=FILE.deb tests the upgrade from this package.
+machines: packages ## Tests the packages and the steps of docs/operations/installation.md on clean Debian 12 and 13. Needs root. EARLIER=FILE.deb tests the upgrade from this package.
 	@tools/install-prerequisites --machines
 	tools/test-packages "$$(cargo metadata --locked --no-deps --format-version 1 | \
 		sed 's/.*"target_directory":"\([^"]*\)".*/\1/')/release/muster" $(EARLIER)
@@ -74,11 +74,11 @@ bench: ## Measures speed against the targets, and against etcd if it is installe
 	fi
 
 # Needs root to cut networks. BENCH_ONLY selects parts: see tests/benches/cluster/scorecard.rs.
-scorecard: ## Measures the effect of faults and writes docs/scorecard.md. SCORE=full takes over an hour, SCORE=0.02 minutes.
+scorecard: ## Measures the effect of faults and writes docs/reference/scorecard.md. SCORE=full takes over an hour, SCORE=0.02 minutes.
 	@tools/install-prerequisites --faults
 	tools/with-rocksdb --from-source cargo bench --locked --package muster-tests --bench cluster -- scorecard
 
-sizing: ## Measures the memory, CPU time and disk space that a node needs, and writes docs/sizing.md.
+sizing: ## Measures the memory, CPU time and disk space that a node needs, and writes docs/operations/sizing.md.
 	@tools/install-prerequisites
 	tools/with-rocksdb --from-source cargo bench --locked --package muster-tests --bench cluster -- sizing
 

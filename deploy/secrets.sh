@@ -2,8 +2,8 @@
 # Creates certificates, passwords and configurations for the nodes of compose.yaml in secrets/. Existing files stay.
 #
 #   ./secrets.sh [HOST...]          HOST: name or address that agents and clients use for this machine
-#   REPLACE=2 WITH=4 ./secrets.sh   prepares node 4, which replaces node 2: see RUNBOOK.md
-#   CLUSTER=muster-2 ./secrets.sh   prepares a new cluster, into which you restore a snapshot: see RUNBOOK.md
+#   REPLACE=2 WITH=4 ./secrets.sh   prepares node 4, which replaces node 2: see docs/operations/runbook.md
+#   CLUSTER=muster-2 ./secrets.sh   prepares a new cluster, into which you restore a snapshot: see docs/operations/runbook.md
 #
 # secrets/password and secrets/wazuh-wui-password are for clients of the API, secrets/enrollment-password is for new agents.
 # An empty secrets/enrollment-password lets agents enroll without a password.
@@ -89,7 +89,7 @@ for host in node-1 node-2 node-3; do
     mkdir -p "$place"
     node=$(sed -n 's/^id = \([0-9]*\)$/\1/p' "$place/muster.toml" 2>/dev/null || echo "${host#node-}")
     certify "$node" "$host"
-    # Nodes trust two authorities while you replace one of them: see RUNBOOK.md.
+    # Nodes trust two authorities while you replace one of them: see docs/operations/runbook.md.
     cat "secrets/$authority"/ca*.pem > "$place/ca.pem"
     cp secrets/server.pem secrets/server.key "$place"
     cp "secrets/$authority/node-$node.pem" "$place/peer.pem"

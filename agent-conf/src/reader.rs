@@ -1,4 +1,4 @@
-//! The agents' parser. Its language is neither a part of XML nor does it contain XML: see `docs/agent-conf.md`.
+//! The agents' parser. Its language is neither a part of XML nor does it contain XML: see `docs/reference/agent-conf.md`.
 
 use crate::cursor::{Cursor, SkippedMarkup, is_blank};
 use crate::element::Element;

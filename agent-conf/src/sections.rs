@@ -26,7 +26,7 @@ struct Section {
     /// Check of the options, or `None` if agents take this section only from their own file.
     check: Option<fn(&mut Scope<'_>, &Element)>,
     /// Whether only managers use the section. Agents of Wazuh 5.x reject a file with a section that they do not know
-    /// (`docs/agent-protocol-5.md`, section 5), and probably do not know these.
+    /// (`docs/internals/agent-protocol-5.md`, section 5), and probably do not know these.
     is_for_managers: bool,
 }
 

@@ -1,4 +1,4 @@
-//! The messages in `docs/agent-conf.md` are those of the check.
+//! The messages in `docs/reference/agent-conf.md` are those of the check.
 
 use std::fs;
 use std::path::Path;
@@ -15,7 +15,7 @@ fn message(sections: &str) -> String {
 
 /// Returns the rows of a table in a section, without the signs around them.
 fn rows(section: &str) -> Vec<String> {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/agent-conf.md");
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/reference/agent-conf.md");
     let text = fs::read_to_string(path).expect("the documentation");
     let table = text.split("\n## ").find_map(|part| part.strip_prefix(section)).expect("the section");
     table.lines().filter_map(|line| Some(line.strip_prefix("| `")?.strip_suffix(" |")?.to_owned())).collect()

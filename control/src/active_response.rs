@@ -7,7 +7,7 @@ use crate::text::{AlertText, ResponseName, ShortText};
 
 // Results of log entries depend on these lists. To change one, add a feature level.
 
-/// Programs that agents of Wazuh 5.x have (`docs/agent-protocol-5.md`, section 6.3).
+/// Programs that agents of Wazuh 5.x have (`docs/internals/agent-protocol-5.md`, section 6.3).
 const SHIPPED: [&str; 2] = [BLOCK_IP, "disable-account"];
 
 /// Program of these agents that blocks an address.

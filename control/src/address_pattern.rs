@@ -1,4 +1,4 @@
-//! Registered address of an agent (`docs/agent-protocol.md`, sections 1.5 and 3.2). It limits the use of the agent's
+//! Registered address of an agent (`docs/internals/agent-protocol.md`, sections 1.5 and 3.2). It limits the use of the agent's
 //! key, and decides whether the agent sends its id.
 
 use std::fmt;

@@ -17,7 +17,7 @@ use crate::text::{AgentName, ClientKey, GroupName, RegisteredAddress, ShortText}
 use crate::timestamp::{Millis, Timestamp};
 
 /// Time in which agents that lost their node can connect to another one before they are disconnected: 15 minutes.
-/// Agents with default settings need over 14 minutes to leave a host that has disappeared (`docs/agent-protocol.md`,
+/// Agents with default settings need over 14 minutes to leave a host that has disappeared (`docs/internals/agent-protocol.md`,
 /// section 6.6).
 pub(crate) const RETURN_WITHIN: Millis = Millis::from_secs(900);
 
@@ -163,7 +163,7 @@ impl Status {
     }
 }
 
-/// Reason for the status of an agent (`docs/wazuh-api.md`, section 3.2).
+/// Reason for the status of an agent (`docs/reference/wazuh-api.md`, section 3.2).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 #[cbor(index_only)]
 pub enum StatusCode {

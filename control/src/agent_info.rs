@@ -36,7 +36,7 @@ pub struct AgentInfo {
 }
 
 /// Group files whose configuration an agent refused. It stores the files and reports their checksum, but keeps its
-/// former settings (`docs/agent-conf.md`).
+/// former settings (`docs/reference/agent-conf.md`).
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct RefusedFiles {
     /// Checksum of the files.

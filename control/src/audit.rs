@@ -1,5 +1,5 @@
 //! The audit log: what users requested and read, their logins, active responses that rules triggered, and the results.
-//! `docs/audit.md` describes it for auditors.
+//! `docs/operations/audit.md` describes it for auditors.
 //!
 //! A change becomes an [`AuditReport`] (`facts.rs`, `words.rs`). Nodes propose reports of what is not a change, such as
 //! a login. `repeats.rs` counts frequent attempts, `chain.rs` stores the other reports, and `json.rs` computes the hash.

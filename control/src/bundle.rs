@@ -1,4 +1,4 @@
-//! `merged.mg`: one file with all files of an agent's groups (`docs/agent-protocol.md`, section 4.8).
+//! `merged.mg`: one file with all files of an agent's groups (`docs/internals/agent-protocol.md`, section 4.8).
 
 use std::collections::BTreeMap;
 use std::fmt;

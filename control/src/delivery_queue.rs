@@ -1,6 +1,6 @@
 //! The queue of open deliveries of one agent.
 //!
-//! An agent executes every restart that it receives (`docs/agent-protocol.md`, section 4.7). Therefore only the head of
+//! An agent executes every restart that it receives (`docs/internals/agent-protocol.md`, section 4.7). Therefore only the head of
 //! the queue is sent, and the next delivery waits until the head has ended. A new restart joins a restart that still
 //! waits, and both share one send. The same holds for reconnects. Active responses for an agent without a connection
 //! share a send too, because one response to it can contain several tasks.

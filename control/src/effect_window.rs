@@ -5,7 +5,7 @@ use minicbor::{Decode, Encode};
 use crate::timestamp::{Millis, Timestamp};
 
 /// Time after which an active agent has started to execute every command that it has read: 60 s. A restart takes
-/// seconds. Behind four others or a slow stop it takes up to a minute (`docs/agent-protocol.md`, section 4.7).
+/// seconds. Behind four others or a slow stop it takes up to a minute (`docs/internals/agent-protocol.md`, section 4.7).
 pub(crate) const CARRIED_OUT_WITHIN: Millis = Millis::from_secs(60);
 
 /// Time after the send permit in which the owner writes the message, by its own cluster clock. After that, it returns

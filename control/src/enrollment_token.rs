@@ -1,4 +1,4 @@
-//! Tokens with which new agents of Wazuh 5.x enroll (`docs/agent-protocol-5.md`, section 2.5).
+//! Tokens with which new agents of Wazuh 5.x enroll (`docs/internals/agent-protocol-5.md`, section 2.5).
 
 use std::fmt;
 use std::str::FromStr;

@@ -133,7 +133,7 @@ impl AgentId {
         self.0
     }
 
-    /// Highest agent id. Agents accept ids with at most eight digits (`docs/agent-protocol.md`, section 1.6).
+    /// Highest agent id. Agents accept ids with at most eight digits (`docs/internals/agent-protocol.md`, section 1.6).
     pub const LAST: Self = Self(99_999_999);
 
     /// Returns the next id, or `None` after the last one.

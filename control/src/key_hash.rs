@@ -2,7 +2,7 @@
 
 use sha1::{Digest, Sha1};
 
-/// Returns the hash that an enrolling agent sends for its current key (`docs/agent-protocol.md`, section 1.7): SHA-1 of
+/// Returns the hash that an enrolling agent sends for its current key (`docs/internals/agent-protocol.md`, section 1.7): SHA-1 of
 /// id, name and key without separators, as 40 lower-case hex digits.
 pub fn key_hash(id: &str, name: &str, client_key: &str) -> String {
     let hash = Sha1::new().chain_update(id).chain_update(name).chain_update(client_key).finalize();

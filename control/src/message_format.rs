@@ -5,7 +5,7 @@ use minicbor::{Decode, Encode};
 use crate::text::ShortText;
 use crate::version::AgentVersion;
 
-/// Wire format of a command (`docs/agent-protocol.md`, sections 4.1 and 4.7).
+/// Wire format of a command (`docs/internals/agent-protocol.md`, sections 4.1 and 4.7).
 ///
 /// It does not depend on the platform: `ar.conf` names the programs for all of them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
@@ -26,7 +26,7 @@ pub enum MessageFormat {
     /// `#!-req N` and the command to install a package that the agent has received. It has a reply.
     #[n(4)]
     Install,
-    /// Task in the responses to an agent without a connection (`docs/agent-protocol-5.md`, section 6).
+    /// Task in the responses to an agent without a connection (`docs/internals/agent-protocol-5.md`, section 6).
     #[n(5)]
     Task,
 }

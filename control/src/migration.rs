@@ -1,4 +1,4 @@
-//! Conditions for the upgrade of an agent from 4.x to Wazuh 5.x (`docs/agent-protocol-5.md`, section 7).
+//! Conditions for the upgrade of an agent from 4.x to Wazuh 5.x (`docs/internals/agent-protocol-5.md`, section 7).
 //!
 //! After this upgrade, the agent has no connection. It sends requests with its old key, from its old address.
 

@@ -9,7 +9,7 @@ use crate::ids::{AgentId, CommandId, Epoch, LogIndex};
 use crate::timestamp::{Millis, Timestamp};
 
 /// Time after the newest request of an agent on all nodes, after which it is disconnected: 15 minutes, as in Wazuh
-/// (`docs/agent-protocol-5.md`, section 3.5).
+/// (`docs/internals/agent-protocol-5.md`, section 3.5).
 pub(crate) const SILENT_AFTER: Millis = Millis::from_secs(900);
 
 /// Session of an agent without a connection. No node owns it, so no lease ends it.

@@ -1,4 +1,4 @@
-//! Secrets with which agents of Wazuh 5.x replace their keys (`docs/agent-protocol-5.md`, section 2.6).
+//! Secrets with which agents of Wazuh 5.x replace their keys (`docs/internals/agent-protocol-5.md`, section 2.6).
 
 use std::fmt;
 
@@ -8,7 +8,7 @@ use crate::agent::Agent;
 use crate::enrollment_token::EnrollmentTokenId;
 use crate::timestamp::{Millis, Timestamp};
 
-/// Time after an enrollment in which the agent uses its new key. It waits 20 s before (`docs/agent-protocol-5.md`,
+/// Time after an enrollment in which the agent uses its new key. It waits 20 s before (`docs/internals/agent-protocol-5.md`,
 /// section 2.3).
 const USES_KEY_WITHIN: Millis = Millis::from_secs(30);
 

@@ -1,4 +1,4 @@
-//! `ar.conf`: the active responses that agents know by name (`docs/agent-protocol.md`, section 4.7).
+//! `ar.conf`: the active responses that agents know by name (`docs/internals/agent-protocol.md`, section 4.7).
 //!
 //! An analysis daemon names its active responses in requests to agents. It defines them in the `ar.conf` of its
 //! manager. An agent may get requests from the analysis daemons of all nodes, so its `ar.conf` has all their entries.

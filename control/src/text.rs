@@ -114,7 +114,7 @@ text! {
 text! {
     /// Registered address of an agent: `any`, an IP address, or a network `address/prefix`.
     ///
-    /// IPv4 has the dotted form. IPv6 is fully expanded, in upper case (`docs/agent-protocol.md`, section 1.5). The
+    /// IPv4 has the dotted form. IPv6 is fully expanded, in upper case (`docs/internals/agent-protocol.md`, section 1.5). The
     /// proposer normalizes the address. This type checks only its characters and length.
     RegisteredAddress, "registered address", "'any', an address, or address/prefix",
     |text| text == "any" || (2..=64).contains(&text.len())

@@ -1,4 +1,4 @@
-# Prometheus alert rules for muster. docs/monitoring.md explains each alert and what to do.
+# Prometheus alert rules for muster. docs/operations/monitoring.md explains each alert and what to do.
 #
 # The rules expect one scrape job per cluster, with all of its nodes. Its name starts with "muster".
 

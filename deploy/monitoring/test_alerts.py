@@ -3,7 +3,7 @@
 Each cluster has three nodes that work for 70 minutes, then a fault for 35 minutes, and no fault after that. The test
 fails unless exactly the expected alerts fire in this time.
 
-The faults include those of docs/scorecard.md. For cut links, term and readiness are those that real nodes reported with
+The faults include those of docs/reference/scorecard.md. For cut links, term and readiness are those that real nodes reported with
 the same cuts.
 """
 

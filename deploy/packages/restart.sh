@@ -5,4 +5,4 @@ if [ -d /run/systemd/system ]; then
         echo "muster does not run again yet: see systemctl status muster" >&2
 fi
 [ -e /etc/muster/muster.toml ] ||
-    echo "This node has no configuration yet: see /usr/share/doc/muster/docs/installation.md"
+    echo "This node has no configuration yet: see /usr/share/doc/muster/docs/operations/installation.md"

@@ -12,7 +12,7 @@ use muster_gateway::codec::{AgentVersion, FromAgent, Keepalive, MAX_PAYLOAD, Sec
 use crate::sealing;
 use crate::sealing::CLIENT_KEY;
 
-/// Limit for enrollment responses. Agents do not read longer ones (`docs/agent-protocol.md`, section 1.8).
+/// Limit for enrollment responses. Agents do not read longer ones (`docs/internals/agent-protocol.md`, section 1.8).
 const MAX_ANSWER: usize = 2_048;
 
 /// Parses a stream of frames that arrives in pieces. The parser must return the bytes of the stream in order, and use

@@ -13,10 +13,10 @@ use md5::{Digest, Md5};
 /// Client key that only the fuzz targets use.
 pub(crate) const CLIENT_KEY: &str = "6f1c2b7a9d3e4f508172635445362718";
 
-/// Initialization vector of every message (`docs/agent-protocol.md`, section 3.4).
+/// Initialization vector of every message (`docs/internals/agent-protocol.md`, section 3.4).
 const IV: &[u8; 16] = b"FEDCBA0987654321";
 
-/// Data before the payload: random digits and counters (`docs/agent-protocol.md`, section 3.5).
+/// Data before the payload: random digits and counters (`docs/internals/agent-protocol.md`, section 3.5).
 const NUMBERING: &[u8] = b"123450000000001:0001:";
 
 /// Returns an envelope of agent 001 with a valid message around this payload.

@@ -1,4 +1,4 @@
-//! Sends messages of the analysis daemon to agents (`docs/agent-protocol.md`, section 4.9). The daemon writes them to
+//! Sends messages of the analysis daemon to agents (`docs/internals/agent-protocol.md`, section 4.9). The daemon writes them to
 //! sockets of this node: see `manager_socket`.
 //!
 //! Active responses go through the log: see `triggered_responses`. Replies synchronize the databases of agents with

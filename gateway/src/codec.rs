@@ -1,7 +1,7 @@
 //! The agent protocol as pure functions, without sockets, clock or runtime.
 //!
 //! The server, the agent simulator and the fuzzers share this module. Therefore it encodes and decodes every message.
-//! Section numbers in comments refer to `docs/agent-protocol.md`. The layers, from the outside in:
+//! Section numbers in comments refer to `docs/internals/agent-protocol.md`. The layers, from the outside in:
 //!
 //! | layer | module |
 //! | --- | --- |

@@ -1,6 +1,6 @@
 //! Moves the agents of this node to other nodes while the cluster state marks the node as draining.
 //!
-//! An agent returns to its current server as long as this server accepts connections (`docs/agent-protocol.md`, section
+//! An agent returns to its current server as long as this server accepts connections (`docs/internals/agent-protocol.md`, section
 //! 6.5). Therefore the ports close first. Then the agents get reconnect commands in groups, which limits the load on
 //! the other nodes. At most a third of all agents looks for another node at the same time. Agents that remain at the end
 //! lose their sessions and connections.

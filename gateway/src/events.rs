@@ -1,7 +1,7 @@
 //! Forwards the events of agents to a Unix datagram socket of the analysis daemon. `analysis_replies` handles the
 //! opposite direction.
 //!
-//! Connections never wait for this socket: events wait in a spool (`docs/events.md`). Therefore a slow or missing analysis
+//! Connections never wait for this socket: events wait in a spool (`docs/operations/events.md`). Therefore a slow or missing analysis
 //! daemon does not delay control messages.
 
 mod connection;

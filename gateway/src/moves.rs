@@ -1,7 +1,7 @@
 //! Moves agents of this node to other nodes: all before the node stops, or those above its share.
 //!
 //! An agent that has to connect again returns to the same server, as long as this server accepts it
-//! (`docs/agent-protocol.md`, section 6.5). Therefore the node closes its ports, or refuses single agents.
+//! (`docs/internals/agent-protocol.md`, section 6.5). Therefore the node closes its ports, or refuses single agents.
 
 mod move_all;
 mod rebalance;

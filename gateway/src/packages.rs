@@ -30,7 +30,7 @@ const KEEP_FOR: Duration = Duration::from_secs(120);
 /// Time after which a missing package is searched again.
 const RETRY_AFTER: Duration = Duration::from_secs(5);
 
-/// File name of the certificate authority on agents (`docs/agent-protocol-5.md`, section 7.1).
+/// File name of the certificate authority on agents (`docs/internals/agent-protocol-5.md`, section 7.1).
 const AUTHORITY: &str = "root-ca.pem";
 
 /// Result of a search: the package, or the reason why there is none, as text for the operator.

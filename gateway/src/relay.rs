@@ -20,7 +20,7 @@ pub(crate) use self::handler::QueryHandler;
 use self::wire::Reply;
 use crate::codec::{AgentQuery, AgentQueryReply};
 
-/// Upper limit for the timeout of a caller. Wazuh waits as long for a reply (`docs/agent-protocol.md`, section 4.6).
+/// Upper limit for the timeout of a caller. Wazuh waits as long for a reply (`docs/internals/agent-protocol.md`, section 4.6).
 const MAX_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Delay before the next lookup of an agent that was not on the node that the log names. The new session is not

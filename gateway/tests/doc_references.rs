@@ -8,10 +8,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
 
-const AGENT_PROTOCOL: &str = include_str!("../../docs/agent-protocol.md");
-const AGENT_PROTOCOL_5: &str = include_str!("../../docs/agent-protocol-5.md");
-const WAZUH_API: &str = include_str!("../../docs/wazuh-api.md");
-const GUARANTEES: &str = include_str!("../../docs/guarantees.md");
+const AGENT_PROTOCOL: &str = include_str!("../../docs/internals/agent-protocol.md");
+const AGENT_PROTOCOL_5: &str = include_str!("../../docs/internals/agent-protocol-5.md");
+const WAZUH_API: &str = include_str!("../../docs/reference/wazuh-api.md");
+const GUARANTEES: &str = include_str!("../../docs/internals/guarantees.md");
 
 /// Folders that contain tests.
 const CRATES: [&str; 13] = [
@@ -104,7 +104,7 @@ fn every_trap_has_a_test_that_is_named_after_it() {
     }
 }
 
-/// Returns section 6 of `docs/wazuh-api.md`. Other tables of this document have numbered rows too.
+/// Returns section 6 of `docs/reference/wazuh-api.md`. Other tables of this document have numbered rows too.
 fn checklist() -> &'static str {
     let (_, section) = WAZUH_API.split_once("\n## 6. ").unwrap();
     section.split("\n## ").next().unwrap()

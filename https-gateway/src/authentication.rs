@@ -1,4 +1,4 @@
-//! Finds the agent that sent a request (`docs/agent-protocol-5.md`, sections 1.5, 1.6 and 1.8).
+//! Finds the agent that sent a request (`docs/internals/agent-protocol-5.md`, sections 1.5, 1.6 and 1.8).
 
 use std::net::IpAddr;
 use std::sync::Arc;

@@ -1,6 +1,6 @@
-//! Forwards events to the engine of a Wazuh 5.0 manager (`docs/agent-protocol-5.md`, section 4.5).
+//! Forwards events to the engine of a Wazuh 5.0 manager (`docs/internals/agent-protocol-5.md`, section 4.5).
 //!
-//! Requests of agents never wait for the engine. Batches wait in a spool (`docs/events.md`). If it is full,
+//! Requests of agents never wait for the engine. Batches wait in a spool (`docs/operations/events.md`). If it is full,
 //! the loudest agents keep their events.
 
 use std::io;

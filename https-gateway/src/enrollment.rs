@@ -1,4 +1,4 @@
-//! Gives agents their identities (`docs/agent-protocol-5.md`, section 2).
+//! Gives agents their identities (`docs/internals/agent-protocol-5.md`, section 2).
 
 use std::net::IpAddr;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Writes enrollment tokens as the lines that operators give to the installers of agents (`docs/agent-protocol-5.md`,
+//! Writes enrollment tokens as the lines that operators give to the installers of agents (`docs/internals/agent-protocol-5.md`,
 //! section 2.5).
 
 use std::fmt;

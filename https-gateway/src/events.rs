@@ -1,4 +1,4 @@
-//! Events of agents (`docs/agent-protocol-5.md`, section 4.1): reports about commands, and copies for other processes.
+//! Events of agents (`docs/internals/agent-protocol-5.md`, section 4.1): reports about commands, and copies for other processes.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Hashes of group files, which every notify response contains (`docs/agent-protocol-5.md`, section 5).
+//! Hashes of group files, which every notify response contains (`docs/internals/agent-protocol-5.md`, section 5).
 
 use std::collections::HashMap;
 use std::sync::{Arc, PoisonError, RwLock};

@@ -63,7 +63,7 @@ impl Packages {
     }
 }
 
-/// Checks that agents accept the package (`docs/agent-protocol-5.md`, section 6.5).
+/// Checks that agents accept the package (`docs/internals/agent-protocol-5.md`, section 6.5).
 fn checked(package: UpgradePackage) -> PackageResult {
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"._-".contains(&byte);
     let name = &package.name;

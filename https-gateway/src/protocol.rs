@@ -1,6 +1,6 @@
 //! The protocol of Wazuh 5.x agents as pure functions, without sockets, clock or runtime.
 //!
-//! Section numbers in comments refer to `docs/agent-protocol-5.md`. A request passes these steps:
+//! Section numbers in comments refer to `docs/internals/agent-protocol-5.md`. A request passes these steps:
 //!
 //! | step | item |
 //! | --- | --- |

@@ -1,4 +1,4 @@
-//! Commands in the responses to agents (`docs/agent-protocol-5.md`, section 6).
+//! Commands in the responses to agents (`docs/internals/agent-protocol-5.md`, section 6).
 
 mod active_response;
 

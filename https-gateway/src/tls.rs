@@ -1,4 +1,4 @@
-//! Certificate of the listener, and the authority that agents may download (`docs/agent-protocol-5.md`, sections 1.1
+//! Certificate of the listener, and the authority that agents may download (`docs/internals/agent-protocol-5.md`, sections 1.1
 //! and 1.7).
 
 use std::fmt;

@@ -1,5 +1,5 @@
 //! The interfaces of the Wazuh 4.x manager on the host of a node: what remoted, authd and clusterd do for the other
-//! daemons. `docs/manager-interfaces.md` describes them.
+//! daemons. `docs/internals/manager-interfaces.md` describes them.
 //!
 //! [`Manager`] starts the parts. `mirror` writes agents and groups. [`router`] publishes inventory.
 //! [`ruleset`] writes rules, decoders and lists. [`setup`] prepares a host, and [`check`] tests it. Each part reports

@@ -1,4 +1,4 @@
-//! Writes the rules, decoders and lists of the cluster to the manager, and tries changes: see `docs/ruleset.md`.
+//! Writes the rules, decoders and lists of the cluster to the manager, and tries changes: see `docs/guide/ruleset.md`.
 //!
 //! analysisd can only load the files in its own folders, and a bad file there stops its next start. So every write can
 //! be undone until analysisd has accepted it, also by the next process of the node.

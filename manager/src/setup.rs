@@ -1,4 +1,4 @@
-//! Prepares the files of a manager for muster: `deploy/manager-host.md`.
+//! Prepares the files of a manager for muster: `docs/operations/manager-host.md`.
 //!
 //! [`OssecConf`], [`ApiYaml`] and [`InternalOptions`] read one file each. They return its new content, and the
 //! [`Settings`] of muster that do the same as the manager did. A [`Plan`] collects all changes before it writes any.

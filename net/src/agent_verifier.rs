@@ -1,4 +1,4 @@
-//! Checks the certificates of agents (`docs/agent-protocol.md`, section 1.1).
+//! Checks the certificates of agents (`docs/internals/agent-protocol.md`, section 1.1).
 
 use std::cell::Cell;
 use std::ops::RangeInclusive;

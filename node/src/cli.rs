@@ -45,11 +45,11 @@ Run a cluster:
   muster serve --config muster.toml    run one node; deploy/muster.example.toml explains every key
   muster cluster --help                add, replace and remove nodes of a running cluster
   muster manager setup --help          prepare a Wazuh manager for a node on its host
-  muster import --help                 import agents of a Wazuh manager; see deploy/migration.md
+  muster import --help                 import agents of a Wazuh manager; see docs/operations/migration.md
 
 Daily work:
   muster login URL --ca FILE           store the addresses and a token for the other commands
-  muster agents --help                 list, explain, restart and upgrade agents; see docs/command-line.md
+  muster agents --help                 list, explain, restart and upgrade agents; see docs/guide/command-line.md
 
 Exit codes of commands for agents, groups, users and the like: 0 success, 1 refused or failed for some agents, 64 usage or
 no login, 69 no node can answer.
@@ -88,7 +88,7 @@ pub(crate) enum Command {
     /// Shows, adds, replaces and removes the nodes of a running cluster.
     ///
     /// Each command sends a request to the API of any node. The leader makes one change at a time. A change that was made
-    /// already has no further effect, so you can repeat a command if its response was lost. See deploy/nodes.md for the
+    /// already has no further effect, so you can repeat a command if its response was lost. See docs/operations/nodes.md for the
     /// procedures.
     #[command(subcommand)]
     Cluster(ClusterCommand),
@@ -115,7 +115,7 @@ pub(crate) enum Command {
     /// Shows and changes the rules, decoders and lists of all managers.
     #[command(subcommand)]
     Ruleset(RulesetCommand),
-    /// Prepares and checks the Wazuh manager on this host: see deploy/manager-host.md.
+    /// Prepares and checks the Wazuh manager on this host: see docs/operations/manager-host.md.
     #[command(subcommand)]
     Manager(ManagerCommand),
     /// Shows and changes the users of the API.
@@ -149,7 +149,7 @@ pub(crate) enum Command {
     ///
     /// Writes them in the formats of a Wazuh manager. Copy the result to etc/client.keys and etc/shared of a stopped
     /// manager, and start the manager. client.keys contains ids, names, addresses and keys. Agents report all other data
-    /// again after they connect. See deploy/migration.md for all steps.
+    /// again after they connect. See docs/operations/migration.md for all steps.
     Export(ExportArgs),
     /// Prints the completion for a shell.
     Completion(CompletionArgs),

@@ -10,15 +10,15 @@ use roxmltree::{Document, Node};
 use crate::cli::{Cli, Command, HealthArgs};
 use crate::config::Config;
 
-const MANAGER_HOST: &str = include_str!("../../deploy/manager-host.md");
+const MANAGER_HOST: &str = include_str!("../../docs/operations/manager-host.md");
 const AGENT: &str = include_str!("../../deploy/agent-ossec.conf");
 const SECRETS: &str = include_str!("../../deploy/secrets.sh");
 const COMPOSE: &str = include_str!("../../deploy/compose.yaml");
 const CHART: &str = include_str!("../../deploy/helm/muster/templates/nodes.yaml");
 const UNIT: &str = include_str!("../../deploy/packages/muster.service");
 const ROTATION: &str = include_str!("../../deploy/packages/muster.logrotate");
-const INSTALLATION: &str = include_str!("../../docs/installation.md");
-const STREAMS: &str = include_str!("../../docs/streams.md");
+const INSTALLATION: &str = include_str!("../../docs/operations/installation.md");
+const STREAMS: &str = include_str!("../../docs/operations/streams.md");
 
 /// Returns the only code block of this kind in a text.
 fn block<'a>(text: &'a str, kind: &str) -> &'a str {
@@ -135,7 +135,7 @@ fn number_of(key: &str) -> u32 {
     rest.lines().next().unwrap().parse().unwrap()
 }
 
-/// Checks the values of the table in `docs/agent-protocol.md`, section 6.6.
+/// Checks the values of the table in `docs/internals/agent-protocol.md`, section 6.6.
 #[test]
 fn the_tuned_agent_has_the_values_that_were_measured() {
     let document = Document::parse(AGENT).unwrap();

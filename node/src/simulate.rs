@@ -2,7 +2,7 @@
 //!
 //! Each agent is one task without a thread of its own, so a process can run tens of thousands. An agent enrolls, sends
 //! keepalives, replies to requests, receives group files and restarts like a real agent of its [`Release`]
-//! (`docs/agent-protocol.md`, sections 4.2 to 4.9). [`InjectedFaults`] add deliberate errors. [`AgentStats`] counts
+//! (`docs/internals/agent-protocol.md`, sections 4.2 to 4.9). [`InjectedFaults`] add deliberate errors. [`AgentStats`] counts
 //! what the agent received and did, and can be read at any time.
 //!
 //! [`run()`] is the command, [`Fleet`] contains many agents, and [`Agent`] is one of them. [`Behaviour`] implements the

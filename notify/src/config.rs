@@ -96,7 +96,7 @@ pub enum ReceiverAddress {
 /// Format of the body of a webhook.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum WebhookFormat {
-    /// The format of muster: see `docs/notifications.md`.
+    /// The format of muster: see `docs/operations/notifications.md`.
     #[default]
     Json,
     /// Incoming webhooks of Slack. Mattermost and Rocket.Chat accept them too.

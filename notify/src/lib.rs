@@ -8,7 +8,7 @@
 //! 2. `sender.rs` sends the stored notifications, one task for each receiver, and records in the log what was accepted.
 //! 3. `node_facts.rs` adds facts to the log that only one node knows. This task runs on all nodes.
 //!
-//! A new leader finds everything in the log and continues: see `docs/notifications.md`.
+//! A new leader finds everything in the log and continues: see `docs/operations/notifications.md`.
 
 mod conditions;
 mod config;

@@ -1,4 +1,4 @@
-//! Events of agents that wait for another process, in order: first in memory, then in files. `docs/events.md` describes
+//! Events of agents that wait for another process, in order: first in memory, then in files. `docs/operations/events.md` describes
 //! the behaviour.
 //!
 //! [`Spool`] takes events, and its [`Reader`] returns them. `queue` has the newest events, and `segments` has the files

@@ -161,7 +161,7 @@ impl Containers {
         self.image = next;
     }
 
-    /// Recreates the container of a node from the newest image, as in `deploy/RUNBOOK.md`.
+    /// Recreates the container of a node from the newest image, as in `docs/operations/runbook.md`.
     ///
     /// # Panics
     /// If the container uses another image.
@@ -170,7 +170,7 @@ impl Containers {
         assert_eq!(self.inspect(number, "{{.Config.Image}}"), self.image);
     }
 
-    /// Replaces a node whose disk is lost by a node with another id, as in `deploy/RUNBOOK.md`.
+    /// Replaces a node whose disk is lost by a node with another id, as in `docs/operations/runbook.md`.
     ///
     /// # Panics
     /// If the cluster refuses the new node.

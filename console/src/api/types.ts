@@ -1,4 +1,4 @@
-/** Objects of the API, with the fields that the console uses (`docs/wazuh-api.md`, section 3). */
+/** Objects of the API, with the fields that the console uses (`docs/reference/wazuh-api.md`, section 3). */
 
 export interface Agent {
     id: string;

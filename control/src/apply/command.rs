@@ -131,7 +131,7 @@ impl Control {
     }
 
     /// Returns the agents that can receive an active response. If the request selects all agents, the others are listed
-    /// as refused. The manager is skipped (`docs/wazuh-api.md`, section 2.15).
+    /// as refused. The manager is skipped (`docs/reference/wazuh-api.md`, section 2.15).
     fn responders(
         &self,
         issue: &IssueCommand,

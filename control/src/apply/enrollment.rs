@@ -117,7 +117,7 @@ impl Control {
         if self.level >= FeatureLevel::WAZUH_COMPATIBILITY { address.is_single() } else { !address.is_any() }
     }
 
-    /// Checks whether a new agent replaces a registered one (`docs/agent-protocol.md`, section 1.7).
+    /// Checks whether a new agent replaces a registered one (`docs/internals/agent-protocol.md`, section 1.7).
     ///
     /// Two rules differ from Wazuh. First, a repeated request replaces the agent of the first one at once, if the agent
     /// never connected. Otherwise a lost response would block the name for one hour. Agents of Wazuh 5.x use their keys

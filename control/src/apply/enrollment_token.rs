@@ -1,4 +1,4 @@
-//! Creates, revokes and counts enrollment tokens (`docs/agent-protocol-5.md`, section 2.5).
+//! Creates, revokes and counts enrollment tokens (`docs/internals/agent-protocol-5.md`, section 2.5).
 
 use std::collections::BTreeSet;
 

@@ -1,7 +1,7 @@
 //! When a restart is sent again, and when it is sent in another message format.
 //!
 //! The first format is `com restart`. It works with any agent configuration, and it is the only format that agents
-//! reply to. An agent executes every restart that it receives (`docs/agent-protocol.md`, section 4.7). Therefore the
+//! reply to. An agent executes every restart that it receives (`docs/internals/agent-protocol.md`, section 4.7). Therefore the
 //! second format is sent only if the earlier messages can no longer take effect:
 //!
 //! 1. The agent replied `err` to every attempt for [`RETRY_FOR`]. An `err` counts only for the attempt that it names.

@@ -1,4 +1,4 @@
-//! Enrollment of agents of Wazuh 5.x (`docs/agent-protocol-5.md`, section 2).
+//! Enrollment of agents of Wazuh 5.x (`docs/internals/agent-protocol-5.md`, section 2).
 //!
 //! An agent that gets no response repeats its request. It then continues the registration of the first request, so a
 //! lost response costs neither a name nor an id. But the second request may also be from another machine with the same

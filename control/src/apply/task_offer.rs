@@ -1,4 +1,4 @@
-//! Commands for agents without a connection (`docs/agent-protocol-5.md`, section 6).
+//! Commands for agents without a connection (`docs/internals/agent-protocol-5.md`, section 6).
 //!
 //! Such an agent gets its commands in the responses to its requests, and it does not confirm them. A response can get
 //! lost, and the next request can reach any node. Therefore all nodes offer a command again and again, until it is

@@ -10,7 +10,7 @@ use super::{InvalidText, is_word};
 
 /// Key that a node shares with an agent: 2 to 128 of `A-Z a-z 0-9 . _ -`, not starting with `.`.
 ///
-/// Agents refuse all other keys (`docs/agent-protocol.md`, section 1.6). New keys have 64 lower-case hex digits.
+/// Agents refuse all other keys (`docs/internals/agent-protocol.md`, section 1.6). New keys have 64 lower-case hex digits.
 #[derive(Clone, PartialEq, Eq)]
 pub struct ClientKey(Form);
 

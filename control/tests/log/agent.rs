@@ -1,4 +1,4 @@
-//! A model of a real agent: how it handles each message of `docs/agent-protocol.md`, section 4.7, depending on its
+//! A model of a real agent: how it handles each message of `docs/internals/agent-protocol.md`, section 4.7, depending on its
 //! files and its present task.
 
 use std::collections::VecDeque;
@@ -56,7 +56,7 @@ pub(crate) struct Condition {
 #[derive(Clone, Copy, Debug)]
 enum Cause {
     Attempt(Attempt),
-    /// The agent received group files and restarts by itself, as agents up to 4.13 do (`docs/agent-protocol.md`,
+    /// The agent received group files and restarts by itself, as agents up to 4.13 do (`docs/internals/agent-protocol.md`,
     /// section 4.8).
     Files,
 }

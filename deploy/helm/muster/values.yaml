@@ -44,7 +44,7 @@ enrollment:
 #       backlog = "128MiB"
 #     https_agents: |
 #       listen = "0.0.0.0:1517"
-# The last one also opens port 1517 for agents of Wazuh 5.x: see docs/agents-5.md.
+# The last one also opens port 1517 for agents of Wazuh 5.x: see docs/guide/agents-5.md.
 config: {}
 
 storage:

@@ -1,4 +1,4 @@
-//! Finds the agent that sent a message (`docs/agent-protocol.md`, section 3.2).
+//! Finds the agent that sent a message (`docs/internals/agent-protocol.md`, section 3.2).
 
 use std::net::IpAddr;
 use std::sync::Arc;

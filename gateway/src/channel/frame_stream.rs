@@ -91,7 +91,7 @@ impl FrameStream {
     }
 }
 
-/// Enables TCP keepalives, so that the kernel detects a dead peer on an idle connection (`docs/agent-protocol.md`,
+/// Enables TCP keepalives, so that the kernel detects a dead peer on an idle connection (`docs/internals/agent-protocol.md`,
 /// section 3.1).
 fn probe(stream: &TcpStream) -> io::Result<()> {
     let (time, interval) = (Duration::from_secs(30), Duration::from_secs(10));

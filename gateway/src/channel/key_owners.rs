@@ -1,4 +1,4 @@
-//! Tracks which connection uses each agent key, and detects two machines with the same key (`docs/agent-protocol.md`,
+//! Tracks which connection uses each agent key, and detects two machines with the same key (`docs/internals/agent-protocol.md`,
 //! sections 6.3 and 6.4).
 //!
 //! A startup with the right key replaces the agent's earlier connection, because that one may be dead. Two machines

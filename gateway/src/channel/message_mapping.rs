@@ -123,7 +123,7 @@ mod tests {
         assert_eq!(before_the_send, SessionMessage::Spoke);
     }
 
-    /// The numbers are those of a real agent: its process began with message 190 (`docs/agent-protocol.md`, section 8).
+    /// The numbers are those of a real agent: its process began with message 190 (`docs/internals/agent-protocol.md`, section 8).
     #[test]
     fn a_state_tells_when_the_process_began() {
         let state = |msg_sent| AgentState { msg_sent, ..AgentState::default() };

@@ -1,4 +1,4 @@
-//! Read-only requests to agents, and their replies (`docs/agent-protocol.md`, section 4.6).
+//! Read-only requests to agents, and their replies (`docs/internals/agent-protocol.md`, section 4.6).
 
 use std::borrow::Cow;
 use std::fmt;

@@ -1,4 +1,4 @@
-//! The reply to `agent getstate` (`docs/agent-protocol.md`, section 4.6). It distinguishes a new agent process from an
+//! The reply to `agent getstate` (`docs/internals/agent-protocol.md`, section 4.6). It distinguishes a new agent process from an
 //! old one.
 
 use serde::{Deserialize, Serialize};

@@ -1,4 +1,4 @@
-//! Messages of the analysis daemon to agents (`docs/agent-protocol.md`, section 4.9): their format, and which ones
+//! Messages of the analysis daemon to agents (`docs/internals/agent-protocol.md`, section 4.9): their format, and which ones
 //! agents may receive.
 
 use super::from_agent::CONTROL;

@@ -1,4 +1,4 @@
-//! The two ciphers (`docs/agent-protocol.md`, section 3.4). Both use CBC with a constant initialisation vector. Their
+//! The two ciphers (`docs/internals/agent-protocol.md`, section 3.4). Both use CBC with a constant initialisation vector. Their
 //! keys are derived from the client key (section 3.3).
 
 use std::sync::OnceLock;

@@ -1,4 +1,4 @@
-//! A line of `client.keys` (`docs/agent-protocol.md`, section 2.1). It contains the identity that an agent gets at its
+//! A line of `client.keys` (`docs/internals/agent-protocol.md`, section 2.1). It contains the identity that an agent gets at its
 //! enrollment.
 
 use std::fmt;

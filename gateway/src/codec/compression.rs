@@ -1,4 +1,4 @@
-//! zlib compression and decompression (`docs/agent-protocol.md`, section 3.5). The caller owns the engines and buffers,
+//! zlib compression and decompression (`docs/internals/agent-protocol.md`, section 3.5). The caller owns the engines and buffers,
 //! so a message needs no allocation.
 
 use flate2::{Compress, Compression, Decompress, FlushCompress, FlushDecompress, Status};

@@ -1,4 +1,4 @@
-//! Message counters of a sender (`docs/agent-protocol.md`, section 3.7).
+//! Message counters of a sender (`docs/internals/agent-protocol.md`, section 3.7).
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;

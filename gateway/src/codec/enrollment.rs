@@ -1,4 +1,4 @@
-//! Enrollment (`docs/agent-protocol.md`, section 1), inside TLS on port 1515. The agent sends one request line and gets
+//! Enrollment (`docs/internals/agent-protocol.md`, section 1), inside TLS on port 1515. The agent sends one request line and gets
 //! one response. Then both sides close the connection.
 
 mod answer;

@@ -1,4 +1,4 @@
-//! The envelope (`docs/agent-protocol.md`, section 3.2): `[!ID!] METHOD CIPHERTEXT`, or the plaintext `#ping`.
+//! The envelope (`docs/internals/agent-protocol.md`, section 3.2): `[!ID!] METHOD CIPHERTEXT`, or the plaintext `#ping`.
 
 use super::cipher::Cipher;
 use super::error::CodecError;

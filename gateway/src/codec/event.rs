@@ -1,4 +1,4 @@
-//! Events of agents (`docs/agent-protocol.md`, section 4.9), and their format for the analysis daemon.
+//! Events of agents (`docs/internals/agent-protocol.md`, section 4.9), and their format for the analysis daemon.
 
 use muster_control::AgentId;
 

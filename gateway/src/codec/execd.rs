@@ -1,4 +1,4 @@
-//! Commands for the active response of agents, in both formats (`docs/agent-protocol.md`, section 4.7).
+//! Commands for the active response of agents, in both formats (`docs/internals/agent-protocol.md`, section 4.7).
 
 use serde_json::json;
 

@@ -1,4 +1,4 @@
-//! Transfer of a shared file to an agent (`docs/agent-protocol.md`, section 4.8). An opening message, the content and a
+//! Transfer of a shared file to an agent (`docs/internals/agent-protocol.md`, section 4.8). An opening message, the content and a
 //! closing message follow each other.
 
 use std::collections::VecDeque;

@@ -1,4 +1,4 @@
-//! Framing on TCP (`docs/agent-protocol.md`, section 3.1): the length of the envelope as a little-endian `u32`, and
+//! Framing on TCP (`docs/internals/agent-protocol.md`, section 3.1): the length of the envelope as a little-endian `u32`, and
 //! then the envelope.
 
 use bytes::{Buf, BytesMut};

@@ -1,4 +1,4 @@
-//! Messages from agents (`docs/agent-protocol.md`, section 4.1).
+//! Messages from agents (`docs/internals/agent-protocol.md`, section 4.1).
 
 use std::borrow::Cow;
 

@@ -1,4 +1,4 @@
-//! The text before compression (`docs/agent-protocol.md`, section 3.5):
+//! The text before compression (`docs/internals/agent-protocol.md`, section 3.5):
 //! `MD5HEX(32) NOISE(5) GLOBAL(10) ":" LOCAL(4) ":" PAYLOAD`.
 
 use std::io::Write;

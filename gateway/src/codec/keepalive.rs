@@ -1,4 +1,4 @@
-//! Keepalives (`docs/agent-protocol.md`, section 4.4): the periodic report of an agent.
+//! Keepalives (`docs/internals/agent-protocol.md`, section 4.4): the periodic report of an agent.
 
 use std::borrow::Cow;
 use std::fmt::Write;

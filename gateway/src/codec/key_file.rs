@@ -1,4 +1,4 @@
-//! The `client.keys` file of a manager (`docs/agent-protocol.md`, section 2.1). It contains the registered agents and
+//! The `client.keys` file of a manager (`docs/internals/agent-protocol.md`, section 2.1). It contains the registered agents and
 //! the ids of removed agents.
 
 use std::collections::hash_map::Entry;

@@ -1,4 +1,4 @@
-//! The operating system in the first part of a keepalive (`docs/agent-protocol.md`, section 4.4).
+//! The operating system in the first part of a keepalive (`docs/internals/agent-protocol.md`, section 4.4).
 
 use muster_control::ShortText;
 

@@ -1,4 +1,4 @@
-//! The number that connects a reply with its request (`docs/agent-protocol.md`, section 4.6).
+//! The number that connects a reply with its request (`docs/internals/agent-protocol.md`, section 4.6).
 
 use std::fmt;
 

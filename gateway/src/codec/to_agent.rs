@@ -1,4 +1,4 @@
-//! Messages to agents (`docs/agent-protocol.md`, section 4.1). Trailing spaces are part of the messages.
+//! Messages to agents (`docs/internals/agent-protocol.md`, section 4.1). Trailing spaces are part of the messages.
 
 use std::borrow::Cow;
 

@@ -1,4 +1,4 @@
-//! The program of a message of the analysis daemon that goes through the log (`docs/agent-protocol.md`, section 4.9).
+//! The program of a message of the analysis daemon that goes through the log (`docs/internals/agent-protocol.md`, section 4.9).
 
 use std::borrow::Cow;
 

@@ -1,4 +1,4 @@
-//! Steps of an agent upgrade (`docs/agent-protocol.md`, section 5). The agent writes the package to a new file, checks
+//! Steps of an agent upgrade (`docs/internals/agent-protocol.md`, section 5). The agent writes the package to a new file, checks
 //! its checksum and installs it.
 //!
 //! Wazuh also locks restarts of the agent during the upgrade. muster does not use this step, because the agent would

@@ -1,4 +1,4 @@
-//! Tests of the codec with the test vectors, byte for byte (`docs/agent-protocol.md`, section 8).
+//! Tests of the codec with the test vectors, byte for byte (`docs/internals/agent-protocol.md`, section 8).
 
 mod channel;
 mod enrolling;

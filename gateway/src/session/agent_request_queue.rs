@@ -18,7 +18,7 @@ use crate::codec::RequestNumber;
 const PER_AGENT: usize = 16;
 
 /// Most attempts to send an unconfirmed request over a lossy transport. Agents send their replies as often
-/// (`docs/agent-protocol.md`, section 4.6).
+/// (`docs/internals/agent-protocol.md`, section 4.6).
 const MAX_ATTEMPTS: usize = 4;
 
 /// Ticks between two attempts.
@@ -43,7 +43,7 @@ struct Waiting {
 struct Sent {
     connection: ConnectionId,
     /// Request numbers, one for each attempt. An agent may execute a request twice if its number is repeated
-    /// (`docs/agent-protocol.md`, section 12, trap 21).
+    /// (`docs/internals/agent-protocol.md`, section 12, trap 21).
     numbers: Vec<QueryNumber>,
     /// Whether the agent confirmed the request.
     is_taken: bool,

@@ -1,5 +1,5 @@
 //! Group files of one agent: what it reported, what was pushed, and whether another push is necessary
-//! (`docs/agent-protocol.md`, section 4.8).
+//! (`docs/internals/agent-protocol.md`, section 4.8).
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
-//! Sends an upgrade package to an agent by agent requests (`docs/agent-protocol.md`, section 5). For an upgrade to Wazuh
-//! 5.x, it also sends the certificate authority (`docs/agent-protocol-5.md`, section 7.1).
+//! Sends an upgrade package to an agent by agent requests (`docs/internals/agent-protocol.md`, section 5). For an upgrade to Wazuh
+//! 5.x, it also sends the certificate authority (`docs/internals/agent-protocol-5.md`, section 7.1).
 
 use std::time::Duration;
 

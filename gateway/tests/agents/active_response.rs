@@ -1,5 +1,5 @@
 //! Tests of active response commands: each is sent once, in the format for the agent's version, and agents do not reply
-//! (`docs/agent-protocol.md`, section 4.7).
+//! (`docs/internals/agent-protocol.md`, section 4.7).
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
 //! Tests of registered addresses: from which addresses an agent may connect, and how they identify it
-//! (`docs/agent-protocol.md`, sections 1.5 and 3.2).
+//! (`docs/internals/agent-protocol.md`, sections 1.5 and 3.2).
 
 use muster_control::Status;
 use muster_gateway::codec::{ClientKeyLine, FromAgent};

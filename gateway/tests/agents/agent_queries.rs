@@ -1,4 +1,4 @@
-//! Tests of agent queries and their replies (`docs/agent-protocol.md`, section 4.6).
+//! Tests of agent queries and their replies (`docs/internals/agent-protocol.md`, section 4.6).
 
 use std::time::Duration;
 

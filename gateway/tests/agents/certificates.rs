@@ -1,4 +1,4 @@
-//! Tests of enrollment with client certificates (`docs/agent-protocol.md`, section 1.1).
+//! Tests of enrollment with client certificates (`docs/internals/agent-protocol.md`, section 1.1).
 
 use std::io;
 

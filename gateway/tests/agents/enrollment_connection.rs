@@ -1,4 +1,4 @@
-//! Tests of the enrollment connection: one request, one response, close (`docs/agent-protocol.md`, section 1.2).
+//! Tests of the enrollment connection: one request, one response, close (`docs/internals/agent-protocol.md`, section 1.2).
 
 use muster_gateway::codec::enrollment::Answer;
 use tokio::io::AsyncReadExt;

@@ -1,5 +1,5 @@
 //! Tests of group files: they are pushed once, between other messages, and not to agents that cannot accept them
-//! (`docs/agent-protocol.md`, section 4.8).
+//! (`docs/internals/agent-protocol.md`, section 4.8).
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,6 +1,6 @@
 //! Tests of the gateway with real sockets and a real replica.
 //!
-//! `docs/agent-protocol.md`, section 12, lists the tests for each trap of the protocol.
+//! `docs/internals/agent-protocol.md`, section 12, lists the tests for each trap of the protocol.
 
 #![expect(clippy::unwrap_used, reason = "a helper that fails ends its test")]
 

@@ -1,4 +1,4 @@
-//! Tests of events from agents to the analysis daemon, and of its replies (`docs/agent-protocol.md`, section 4.9).
+//! Tests of events from agents to the analysis daemon, and of its replies (`docs/internals/agent-protocol.md`, section 4.9).
 
 use std::path::Path;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Tests of restart and reconnect, and of the evidence for them (`docs/agent-protocol.md`, section 4.7).
+//! Tests of restart and reconnect, and of the evidence for them (`docs/internals/agent-protocol.md`, section 4.7).
 
 use muster_control::{CommandKind, Reason, Stage};
 use muster_gateway::codec::{FromAgent, Startup, ToAgent};

@@ -1,5 +1,5 @@
 //! Tests of active responses that rules trigger: from the socket of the analysis daemon to agents on any node
-//! (`docs/agent-protocol.md`, section 4.9).
+//! (`docs/internals/agent-protocol.md`, section 4.9).
 
 use std::path::Path;
 use std::time::Duration;

@@ -1,5 +1,5 @@
 //! Tests of upgrades to Wazuh 5.x: before the order to install the package, the agent also gets the certificate
-//! authority (`docs/agent-protocol-5.md`, section 7).
+//! authority (`docs/internals/agent-protocol-5.md`, section 7).
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! Rules that give roles to `run_as` logins (`docs/wazuh-api.md`, section 1.14).
+//! Rules that give roles to `run_as` logins (`docs/reference/wazuh-api.md`, section 1.14).
 //!
 //! A rule is a JSON object that is compared with the authorization context of the login. If it has several keys, all
 //! conditions must hold:

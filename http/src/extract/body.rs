@@ -165,7 +165,7 @@ impl DescribeOperation for Raw {
     }
 }
 
-/// Checks the media type. A body without `Content-Type` is accepted (`docs/wazuh-api.md`, section 1.12).
+/// Checks the media type. A body without `Content-Type` is accepted (`docs/reference/wazuh-api.md`, section 1.12).
 fn check_type(headers: &HeaderMap, expected: &str) -> Result<(), Problem> {
     let Some(value) = headers.get(header::CONTENT_TYPE) else { return Ok(()) };
     let value = value.to_str().unwrap_or_default();

@@ -1,4 +1,4 @@
-//! Pages of lists (`docs/wazuh-api.md`, section 1.5).
+//! Pages of lists (`docs/reference/wazuh-api.md`, section 1.5).
 
 use crate::openapi::schema::number;
 use crate::request::format;

@@ -1,4 +1,4 @@
-//! The query language of the parameter `q` (`docs/wazuh-api.md`, section 1.9).
+//! The query language of the parameter `q` (`docs/reference/wazuh-api.md`, section 1.9).
 //!
 //! `parser.rs` converts a query to a tree of clauses. [`Database`] and [`Memory`] are the two dialects: they convert
 //! the clauses to conditions on the fields of a list. The conditions read the fields of an object through

@@ -1,4 +1,4 @@
-//! Search in lists (`docs/wazuh-api.md`, section 1.7).
+//! Search in lists (`docs/reference/wazuh-api.md`, section 1.7).
 
 use super::pattern::Pattern;
 use crate::request::format;

@@ -1,4 +1,4 @@
-//! Formats of parameter values (`docs/wazuh-api.md`, section 1.4). A format applies to the whole value.
+//! Formats of parameter values (`docs/reference/wazuh-api.md`, section 1.4). A format applies to the whole value.
 
 use serde_json::{Value, json};
 

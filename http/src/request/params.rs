@@ -27,7 +27,7 @@ pub(crate) trait FromQuery: Sized {
     fn take(query: &mut Query) -> Result<Self, Problem>;
 }
 
-/// Parameters that almost all operations accept (`docs/wazuh-api.md`, section 1.3).
+/// Parameters that almost all operations accept (`docs/reference/wazuh-api.md`, section 1.3).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Common {
     /// `pretty` and `wait_for_complete`. In Wazuh, `wait_for_complete` disables a timeout. In muster it has no effect,

@@ -1,4 +1,4 @@
-//! Error codes that clients evaluate (`docs/wazuh-api.md`, section 4), with their messages.
+//! Error codes that clients evaluate (`docs/reference/wazuh-api.md`, section 4), with their messages.
 
 use muster_control::{QuotaRefusal, Refusal, RulesetRefusal, SecurityRefusal};
 

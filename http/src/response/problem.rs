@@ -341,7 +341,7 @@ impl Serialize for Body<'_> {
     }
 }
 
-/// Returns whether the response names the node. Errors before a node processes the request do not (`docs/wazuh-api.md`,
+/// Returns whether the response names the node. Errors before a node processes the request do not (`docs/reference/wazuh-api.md`,
 /// section 1.12).
 const fn names_the_node(code: ErrorCode) -> bool {
     !matches!(code, ErrorCode::Blocked | ErrorCode::RateLimit | ErrorCode::ContextTooLarge)

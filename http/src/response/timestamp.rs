@@ -1,4 +1,4 @@
-//! Timestamps in responses: ISO 8601 in UTC, in the formats of `docs/wazuh-api.md`, section 1.4.
+//! Timestamps in responses: ISO 8601 in UTC, in the formats of `docs/reference/wazuh-api.md`, section 1.4.
 
 use std::fmt;
 

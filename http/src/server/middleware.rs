@@ -31,7 +31,7 @@ pub(crate) const PROBES: [&str; 3] = ["/healthz", "/readyz", "/metrics"];
 /// Prefix of the login paths.
 const LOGIN: &str = "/security/user/authenticate";
 
-/// Headers of every response (`docs/wazuh-api.md`, section 1.1).
+/// Headers of every response (`docs/reference/wazuh-api.md`, section 1.1).
 pub(crate) const COMMON_HEADERS: [(HeaderName, HeaderValue); 8] = [
     (header::SERVER, HeaderValue::from_static("Wazuh")),
     (header::CONTENT_SECURITY_POLICY, HeaderValue::from_static("none")),
@@ -91,7 +91,7 @@ pub(crate) async fn handle(State(app): State<Arc<App>>, mut request: Request, ne
 }
 
 /// Whether an error response may contain the node name. Callers without `cluster:read` on this node do not see it
-/// (`docs/wazuh-api.md`, section 1.12). The extractors set it, because they know the permissions of the caller.
+/// (`docs/reference/wazuh-api.md`, section 1.12). The extractors set it, because they know the permissions of the caller.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct NodeVisibility(Arc<AtomicBool>);
 

@@ -1,4 +1,4 @@
-//! Requests every operation of `docs/wazuh-api-operations.md` and compares the responses with that table.
+//! Requests every operation of `docs/reference/wazuh-api-operations.md` and compares the responses with that table.
 
 use std::fmt::Write as _;
 use std::path::Path;
@@ -8,7 +8,7 @@ use muster_http::ApiConfig;
 use crate::server::{Answer, Server, USER, config};
 use crate::upstream::nobody;
 
-/// Number, tier, method, path, permission and section of each operation. The section is one of `docs/wazuh-api.md`.
+/// Number, tier, method, path, permission and section of each operation. The section is one of `docs/reference/wazuh-api.md`.
 const INDEX: &str = include_str!("../index.tsv");
 
 /// Values for path variables.
@@ -104,7 +104,7 @@ async fn every_operation_of_the_contract_answers_or_says_that_it_is_absent_as_th
     server.stop().await;
     unbacked.stop().await;
 
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/wazuh-api-operations.md");
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/reference/wazuh-api-operations.md");
     let text = std::fs::read_to_string(&path).unwrap();
     let begin = text.find("| tier |").unwrap_or(text.len());
     let told = &text[begin..];
@@ -114,6 +114,6 @@ async fn every_operation_of_the_contract_answers_or_says_that_it_is_absent_as_th
     }
     assert_eq!(
         told, table,
-        "docs/wazuh-api-operations.md is out of date: run this test with {WRITE}=1 and check the diff"
+        "docs/reference/wazuh-api-operations.md is out of date: run this test with {WRITE}=1 and check the diff"
     );
 }

@@ -1,4 +1,4 @@
-//! The permission sets of the Wazuh tests (`docs/wazuh-api.md`, section 5.4), and their effect. Those for users, roles,
+//! The permission sets of the Wazuh tests (`docs/reference/wazuh-api.md`, section 5.4), and their effect. Those for users, roles,
 //! policies and rules are in `security/wazuh_fixture.rs`.
 
 use muster_control::AgentId;
@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use crate::rights::{Said, assert_denied};
 use crate::server::{Answer, Server, report};
 
-/// Groups of agents 001 to 010, in addition to `default` (`docs/wazuh-api.md`, section 5.1).
+/// Groups of agents 001 to 010, in addition to `default` (`docs/reference/wazuh-api.md`, section 5.1).
 const GROUPS: [&[&str]; 10] = [
     &["group1"],
     &["group2"],
@@ -28,7 +28,7 @@ const RESPONDERS: &[&str] =
     &["agent:id:001", "agent:id:003", "agent:id:004", "agent:id:007", "agent:id:009", "agent:id:011"];
 const NOTHING: &[&str] = &["*:*:*"];
 
-/// Creates the agents of `docs/wazuh-api.md`, section 5.1. Agents up to 008 are active, those with odd ids on `node02`.
+/// Creates the agents of `docs/reference/wazuh-api.md`, section 5.1. Agents up to 008 are active, those with odd ids on `node02`.
 /// Agents 009 and 010 are disconnected, and the others have never connected.
 async fn populate(server: &Server) {
     let agent = |number: usize| {

@@ -1,4 +1,4 @@
-//! Tokens with which agents prove their identity (`docs/agent-protocol-5.md`, section 1.5).
+//! Tokens with which agents prove their identity (`docs/internals/agent-protocol-5.md`, section 1.5).
 
 use muster_control::{AgentId, ClientKey};
 use serde::{Deserialize, Serialize};

@@ -1,4 +1,4 @@
-//! Reasons for status 401 (`docs/agent-protocol-5.md`, section 1.8).
+//! Reasons for status 401 (`docs/internals/agent-protocol-5.md`, section 1.8).
 
 use serde_json::{Value, json};
 

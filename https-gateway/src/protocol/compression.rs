@@ -1,4 +1,4 @@
-//! Bodies of requests, which agents compress with Zstandard (`docs/agent-protocol-5.md`, section 1.9).
+//! Bodies of requests, which agents compress with Zstandard (`docs/internals/agent-protocol-5.md`, section 1.9).
 
 use ruzstd::decoding::errors::FrameDecoderError;
 use ruzstd::decoding::{BlockDecodingStrategy, FrameDecoder};

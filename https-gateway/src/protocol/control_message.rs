@@ -1,4 +1,4 @@
-//! Messages to `/control`: startup, notify and shutdown (`docs/agent-protocol-5.md`, section 3).
+//! Messages to `/control`: startup, notify and shutdown (`docs/internals/agent-protocol-5.md`, section 3).
 
 use muster_control::{AgentVersion, GroupName};
 use serde::de::DeserializeOwned;

@@ -1,4 +1,4 @@
-//! Requests to `/download` (`docs/agent-protocol-5.md`, sections 5 and 6.5).
+//! Requests to `/download` (`docs/internals/agent-protocol-5.md`, sections 5 and 6.5).
 
 use serde::Deserialize;
 

@@ -1,4 +1,4 @@
-//! Requests to `/enroll`, and responses (`docs/agent-protocol-5.md`, sections 2.1 to 2.4).
+//! Requests to `/enroll`, and responses (`docs/internals/agent-protocol-5.md`, sections 2.1 to 2.4).
 
 use std::net::IpAddr;
 

@@ -1,4 +1,4 @@
-//! Tokens with which agents ask for an identity (`docs/agent-protocol-5.md`, section 2.2).
+//! Tokens with which agents ask for an identity (`docs/internals/agent-protocol-5.md`, section 2.2).
 
 use std::fmt;
 

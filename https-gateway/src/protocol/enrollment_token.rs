@@ -1,4 +1,4 @@
-//! Enrollment tokens: one line that an operator gives to the installer of an agent (`docs/agent-protocol-5.md`, section
+//! Enrollment tokens: one line that an operator gives to the installer of an agent (`docs/internals/agent-protocol-5.md`, section
 //! 2.5).
 
 use std::fmt;

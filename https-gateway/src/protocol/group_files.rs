@@ -1,4 +1,4 @@
-//! Group files of an agent (`docs/agent-protocol-5.md`, section 5).
+//! Group files of an agent (`docs/internals/agent-protocol-5.md`, section 5).
 
 use muster_control::GroupName;
 

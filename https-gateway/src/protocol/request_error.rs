@@ -1,4 +1,4 @@
-//! Requests that a node does not carry out (`docs/agent-protocol-5.md`, section 1.8).
+//! Requests that a node does not carry out (`docs/internals/agent-protocol-5.md`, section 1.8).
 
 use serde_json::{Value, json};
 

@@ -1,4 +1,4 @@
-//! Routes of the listener (`docs/agent-protocol-5.md`, section 1.3).
+//! Routes of the listener (`docs/internals/agent-protocol-5.md`, section 1.3).
 
 /// Port that agents use if their address has none. Agents that were upgraded from 4.x always use it.
 pub const DEFAULT_PORT: u16 = 1517;

@@ -1,4 +1,4 @@
-//! Settings that all agents of a cluster get at their startup (`docs/agent-protocol-5.md`, sections 3.1 and 3.2).
+//! Settings that all agents of a cluster get at their startup (`docs/internals/agent-protocol-5.md`, sections 3.1 and 3.2).
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! Commands for agents (`docs/agent-protocol-5.md`, section 6).
+//! Commands for agents (`docs/internals/agent-protocol-5.md`, section 6).
 
 use std::fmt;
 use std::net::IpAddr;

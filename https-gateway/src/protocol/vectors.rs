@@ -1,4 +1,4 @@
-//! Tests with the vectors in `tests/vectors/agent-protocol-5.json` (`docs/agent-protocol-5.md`, section 8).
+//! Tests with the vectors in `tests/vectors/agent-protocol-5.json` (`docs/internals/agent-protocol-5.md`, section 8).
 
 mod authentication;
 mod bodies;

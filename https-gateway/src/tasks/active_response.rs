@@ -1,4 +1,4 @@
-//! Translates active responses for agents of Wazuh 5.x (`docs/agent-protocol-5.md`, section 6.3).
+//! Translates active responses for agents of Wazuh 5.x (`docs/internals/agent-protocol-5.md`, section 6.3).
 //!
 //! Clients name the address or the account as for earlier agents: in the alert, or in the arguments.
 
@@ -50,7 +50,7 @@ impl Input {
         Self { alert: alert.unwrap_or_default(), arguments }
     }
 
-    /// Reads a message for earlier agents (`docs/agent-protocol.md`, section 4.7): a JSON object, or the words `NAME USER
+    /// Reads a message for earlier agents (`docs/internals/agent-protocol.md`, section 4.7): a JSON object, or the words `NAME USER
     /// ADDRESS ...`. Returns `None` if it is not for their active response.
     fn of_message(payload: &[u8]) -> Option<Self> {
         let text = payload.strip_prefix(EXECD)?;

@@ -37,7 +37,7 @@ pub(super) struct SelectionArgs {
     /// Agents with a connection status.
     #[arg(long, value_name = "STATUS", value_delimiter = ',', value_enum)]
     status: Vec<Status>,
-    /// Agents that match a query, for example "os.name~ubuntu;version<4.12". docs/wazuh-api.md, section 1.9, explains the
+    /// Agents that match a query, for example "os.name~ubuntu;version<4.12". docs/reference/wazuh-api.md, section 1.9, explains the
     /// language.
     #[arg(short = 'q', long, value_name = "QUERY", value_parser = query)]
     query: Option<String>,

@@ -10,7 +10,7 @@ use crate::output::aligned;
 
 /// Next step after the loss of the majority.
 pub(super) const REMEDY: &str = "start the missing nodes, or, if their disks are lost, see \
-                                 \"Two of three nodes are lost\" in deploy/RUNBOOK.md";
+                                 \"Two of three nodes are lost\" in docs/operations/runbook.md";
 
 /// Response of `/v1/cluster`.
 #[derive(Debug, Deserialize)]

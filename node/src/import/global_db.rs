@@ -1,4 +1,4 @@
-//! Reads the agents and groups in a manager's `global.db` (`docs/agent-protocol.md`, section 2.3).
+//! Reads the agents and groups in a manager's `global.db` (`docs/internals/agent-protocol.md`, section 2.3).
 //!
 //! Columns are read by name, because they differ between schema versions. A missing column counts as empty.
 

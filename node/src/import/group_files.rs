@@ -1,4 +1,4 @@
-//! Reads group files from a manager's `etc/shared`. Each directory in it is a group (`docs/agent-protocol.md`,
+//! Reads group files from a manager's `etc/shared`. Each directory in it is a group (`docs/internals/agent-protocol.md`,
 //! section 4.8).
 
 use std::collections::BTreeSet;

@@ -108,7 +108,7 @@ fn check_certificates(host: &Host, plan: &mut Plan) -> anyhow::Result<()> {
         let context = || format!("muster cannot use {name}; set {table}.certificate and {table}.key to other files");
         let pair = usable_pair(files).with_context(context)?;
         if table == "api" && !pair.missing_hosts(std::slice::from_ref(&config.node.address)).is_empty() {
-            let effect = "`muster login` will refuse this address: see deploy/manager-host.md#api-certificate";
+            let effect = "`muster login` will refuse this address: see docs/operations/manager-host.md#api-certificate";
             plan.notes.push(format!("{name} is not valid for {}, so {effect}", config.node.address));
         }
     }

@@ -1,5 +1,5 @@
 //! Certificate of the listener for agents of Wazuh 5.x, as agents check it during an upgrade from 4.x
-//! (`docs/agent-protocol-5.md`, sections 1.1 and 7).
+//! (`docs/internals/agent-protocol-5.md`, sections 1.1 and 7).
 
 use std::net::IpAddr;
 

@@ -1,4 +1,4 @@
-//! Reads `merged.mg` in pieces, so that a fleet can receive large files without storing them (`docs/agent-protocol.md`,
+//! Reads `merged.mg` in pieces, so that a fleet can receive large files without storing them (`docs/internals/agent-protocol.md`,
 //! section 4.8).
 
 use md5::{Digest, Md5};

@@ -135,7 +135,7 @@ impl AgentConfig {
 }
 
 impl AgentTimings {
-    /// Returns the times of a real agent with default settings (`docs/agent-protocol.md`, sections 4.2, 4.5, 4.7 and
+    /// Returns the times of a real agent with default settings (`docs/internals/agent-protocol.md`, sections 4.2, 4.5, 4.7 and
     /// 4.8).
     pub const fn real() -> Self {
         Self {
@@ -152,7 +152,7 @@ impl AgentTimings {
         }
     }
 
-    /// Returns the times of an agent that changes to another node within seconds (`docs/agent-protocol.md`,
+    /// Returns the times of an agent that changes to another node within seconds (`docs/internals/agent-protocol.md`,
     /// section 6.6).
     pub const fn tuned() -> Self {
         Self {
@@ -166,7 +166,7 @@ impl AgentTimings {
     }
 
     /// Returns the unit of all delays from version 5.0 on: 1 s, or `retry` if this is shorter
-    /// (`docs/agent-protocol-5.md`, sections 1.8, 2.4 and 3.4).
+    /// (`docs/internals/agent-protocol-5.md`, sections 1.8, 2.4 and 3.4).
     pub(super) fn pause(&self) -> Duration {
         self.retry.min(Duration::from_secs(1))
     }

@@ -1,4 +1,4 @@
-//! Enrollment of an agent (`docs/agent-protocol.md`, section 1). Agents of version 5.0 or later use another protocol:
+//! Enrollment of an agent (`docs/internals/agent-protocol.md`, section 1). Agents of version 5.0 or later use another protocol:
 //! see [`HttpsEnroller`].
 
 use std::fmt;

@@ -1,4 +1,4 @@
-//! Agents of version 5.0 or later, which send HTTPS requests (`docs/agent-protocol-5.md`).
+//! Agents of version 5.0 or later, which send HTTPS requests (`docs/internals/agent-protocol-5.md`).
 //!
 //! [`HttpsBehaviour`] implements the behaviour of an agent without sockets and without a clock, and [`HttpsDriver`]
 //! runs it. [`HttpsNodes`] sends the requests. [`HttpsEnroller`] gets new keys.

@@ -1,5 +1,5 @@
-//! Protocol differences between agent versions (`docs/agent-protocol.md`, section 0.1). From version 5.0 on, agents use
-//! another protocol (`docs/agent-protocol-5.md`).
+//! Protocol differences between agent versions (`docs/internals/agent-protocol.md`, section 0.1). From version 5.0 on, agents use
+//! another protocol (`docs/internals/agent-protocol-5.md`).
 
 use std::str::FromStr;
 use std::time::Duration;
@@ -15,7 +15,7 @@ impl Release {
     pub const LANDMARKS: [Self; 5] =
         [Self::new(3, 13, 6), Self::new(4, 1, 5), Self::new(4, 3, 11), Self::new(4, 12, 0), Self::LATEST];
 
-    /// Version that was used to verify the protocol (`docs/agent-protocol.md`, section 11).
+    /// Version that was used to verify the protocol (`docs/internals/agent-protocol.md`, section 11).
     pub const LATEST: Self = Self::new(4, 14, 7);
 
     /// First version that sends HTTPS requests to port 1517, and uses neither port 1514 nor 1515.

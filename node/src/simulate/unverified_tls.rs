@@ -10,7 +10,7 @@ use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::version::TLS13;
 use rustls::{ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
 
-/// Returns the client configuration for agents of version 5.0 or later (`docs/agent-protocol-5.md`, section 1.1). With
+/// Returns the client configuration for agents of version 5.0 or later (`docs/internals/agent-protocol-5.md`, section 1.1). With
 /// an authority, they check the certificate and its address.
 ///
 /// # Errors

@@ -406,7 +406,7 @@ fn groups_and_users_are_changed_and_the_changes_are_visible() {
     user.output("users remove auditor --yes");
     assert!(!user.output("users list -o name").contains("auditor"));
 
-    // `deploy/RUNBOOK.md`, section "An administrator password is lost".
+    // `docs/operations/runbook.md`, section "An administrator password is lost".
     let cluster = format!("--api https://127.0.0.1:{} --ca data/tls/api.pem", single.port(0));
     let list = |file: &str| format!("groups list {cluster} --user wazuh --password-file {file}");
     user.output(&list("data/passwords.toml"));

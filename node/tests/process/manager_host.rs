@@ -1,4 +1,4 @@
-//! Tests of a node that replaces a manager's daemons, as in `deploy/manager-host.md`. A test socket replaces the
+//! Tests of a node that replaces a manager's daemons, as in `docs/operations/manager-host.md`. A test socket replaces the
 //! analysis daemon.
 
 use std::os::unix::fs::PermissionsExt;

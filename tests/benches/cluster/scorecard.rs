@@ -1,4 +1,4 @@
-//! Effect of node failures on clients and agents: the figures of `docs/scorecard.md`.
+//! Effect of node failures on clients and agents: the figures of `docs/reference/scorecard.md`.
 //!
 //! Each part uses its own clusters. Its results are saved when it ends, so a run may be interrupted, and a later run
 //! adds to it. `BENCH_ONLY` selects parts by name.

@@ -1,4 +1,4 @@
-//! Resources that a node needs for a number of agents: the figures of `docs/sizing.md`.
+//! Resources that a node needs for a number of agents: the figures of `docs/operations/sizing.md`.
 //!
 //! One of three nodes is down, so each of the others serves half of the agents.
 
@@ -37,7 +37,7 @@ const OTHER_FILES: usize = 1_000;
 const MIB: f64 = 1_048_576.0;
 
 /// Page with the figures, and the heading of its last section, which this benchmark writes.
-const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/sizing.md");
+const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/operations/sizing.md");
 const HEADING: &str = "\n## Figures\n";
 
 const HEAD: &str = "| agents | connected | memory | peak memory | CPU | data directory | written per hour |
@@ -63,7 +63,7 @@ pub(crate) async fn measure(sizes: Sizes) -> anyhow::Result<()> {
         section.push_str(&row);
     }
     let page = fs::read_to_string(PAGE)?;
-    let (before, _) = page.split_once(HEADING).context("docs/sizing.md has no section for the figures")?;
+    let (before, _) = page.split_once(HEADING).context("docs/operations/sizing.md has no section for the figures")?;
     fs::write(PAGE, format!("{before}{HEADING}\n{section}"))?;
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! The steps of `deploy/manager-host.md` from Wazuh to muster, and those of `deploy/migration.md` back.
+//! The steps of `docs/operations/manager-host.md` from Wazuh to muster, and those of `docs/operations/migration.md` back.
 
 use std::fs;
 

@@ -1,4 +1,4 @@
-//! Upgrades of agents from Wazuh 4.14 to 5.0 while a node dies (`docs/agent-protocol-5.md`, section 7).
+//! Upgrades of agents from Wazuh 4.14 to 5.0 while a node dies (`docs/internals/agent-protocol-5.md`, section 7).
 
 use std::time::Duration;
 

@@ -52,7 +52,7 @@ fn on_the_first_node(cluster: &Cluster, identities: Vec<ClientKeyLine>) -> Fleet
     Fleet::of(identities.into_iter().map(|identity| Member::new(Arc::clone(&config), identity, 0)))
 }
 
-/// Runs `muster cluster wait` with the options of `deploy/RUNBOOK.md`, and checks that all agents are connected.
+/// Runs `muster cluster wait` with the options of `docs/operations/runbook.md`, and checks that all agents are connected.
 async fn wait_for_agents(cluster: &Cluster) {
     let file = cluster.server_certificate().with_file_name("password");
     fs::write(&file, PASSWORD).expect("the directory is writable");
@@ -113,7 +113,7 @@ async fn all_nodes_restart_in_place_one_after_the_other_and_the_leader_last_whil
     cluster.agree().await;
 }
 
-/// Runs the loop in `deploy/RUNBOOK.md`, section "Upgrade or restart".
+/// Runs the loop in `docs/operations/runbook.md`, section "Upgrade or restart".
 #[tokio::test(flavor = "multi_thread")]
 async fn at_most_a_third_of_the_agents_is_offline_while_an_operator_restarts_one_node_after_the_other() {
     let _lock = MachineLock::exclusive().await;

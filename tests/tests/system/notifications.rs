@@ -57,7 +57,7 @@ fn mail(receiver: &MailReceiver) -> Table {
     mail
 }
 
-/// Checks the signature as `docs/notifications.md` describes it.
+/// Checks the signature as `docs/operations/notifications.md` describes it.
 fn assert_signed(request: &WebhookRequest) {
     let header = &request.headers["muster-signature"];
     let (time, signature) = header.strip_prefix("t=").and_then(|rest| rest.split_once(",v1=")).expect("both parts");

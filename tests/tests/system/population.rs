@@ -1,4 +1,4 @@
-//! The agents that the tests of Wazuh expect (`docs/wazuh-api.md`, section 5.1). They are imported from a manager, and
+//! The agents that the tests of Wazuh expect (`docs/reference/wazuh-api.md`, section 5.1). They are imported from a manager, and
 //! the active ones connect.
 
 use std::fs;

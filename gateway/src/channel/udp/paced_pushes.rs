@@ -1,5 +1,5 @@
 //! Pushes group files to agents that use UDP. Agents do not report how fast they read datagrams, so the messages are
-//! sent in timed bursts (`docs/agent-protocol.md`, section 4.8).
+//! sent in timed bursts (`docs/internals/agent-protocol.md`, section 4.8).
 
 use std::collections::HashMap;
 use std::time::Duration;

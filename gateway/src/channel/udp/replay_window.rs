@@ -1,4 +1,4 @@
-//! Detects repeated datagrams (`docs/agent-protocol.md`, section 3.7). The network may duplicate or delay a datagram,
+//! Detects repeated datagrams (`docs/internals/agent-protocol.md`, section 3.7). The network may duplicate or delay a datagram,
 //! and an attacker may send a recorded one again.
 
 use crate::codec::SequenceNumber;

@@ -1,4 +1,4 @@
-//! The response to an enrollment request (`docs/agent-protocol.md`, section 1.8), for the manager and for simulated
+//! The response to an enrollment request (`docs/internals/agent-protocol.md`, section 1.8), for the manager and for simulated
 //! agents.
 
 use crate::codec::client_key_line::{ClientKeyLine, InvalidKeyLine};

@@ -1,4 +1,4 @@
-//! The group list of a request (`docs/agent-protocol.md`, section 1.5). It is checked in two steps.
+//! The group list of a request (`docs/internals/agent-protocol.md`, section 1.5). It is checked in two steps.
 
 use muster_control::{GROUPS_LIMIT, GroupName};
 

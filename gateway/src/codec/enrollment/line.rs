@@ -1,4 +1,4 @@
-//! The request line that an agent sends (`docs/agent-protocol.md`, section 1.3).
+//! The request line that an agent sends (`docs/internals/agent-protocol.md`, section 1.3).
 
 use std::fmt;
 

@@ -1,4 +1,4 @@
-//! The enrollment password (`docs/agent-protocol.md`, section 1.4).
+//! The enrollment password (`docs/internals/agent-protocol.md`, section 1.4).
 
 use std::fmt;
 use std::str::FromStr;

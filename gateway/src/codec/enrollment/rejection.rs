@@ -1,4 +1,4 @@
-//! Reasons for refusing an enrollment, with the texts of Wazuh (`docs/agent-protocol.md`, section 1.8).
+//! Reasons for refusing an enrollment, with the texts of Wazuh (`docs/internals/agent-protocol.md`, section 1.8).
 
 use std::fmt;
 

@@ -1,4 +1,4 @@
-//! Parser for enrollment requests (`docs/agent-protocol.md`, sections 1.3 to 1.5).
+//! Parser for enrollment requests (`docs/internals/agent-protocol.md`, sections 1.3 to 1.5).
 
 use std::net::IpAddr;
 

@@ -1,4 +1,4 @@
-//! Commands that wait while an agent applies pushed group files (`docs/agent-protocol.md`, sections 4.7 and 4.8).
+//! Commands that wait while an agent applies pushed group files (`docs/internals/agent-protocol.md`, sections 4.7 and 4.8).
 //!
 //! - Commands for execd would be lost without notice.
 //! - Some agents restart because of the files. That restart would look like the result of a restart command.

@@ -1,4 +1,4 @@
-//! Differences between agents of different versions (`docs/agent-protocol.md`, section 0.1).
+//! Differences between agents of different versions (`docs/internals/agent-protocol.md`, section 0.1).
 
 use muster_gateway::codec::{AgentVersion, Startup};
 

@@ -1,5 +1,5 @@
 //! Statistics of an agent's component: collects all pages, and converts the times to the format of the API
-//! (`docs/agent-protocol.md`, section 4.6).
+//! (`docs/internals/agent-protocol.md`, section 4.6).
 
 use std::collections::HashMap;
 

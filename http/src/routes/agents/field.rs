@@ -1,4 +1,4 @@
-//! The fields of an agent object (`docs/wazuh-api.md`, section 3.1).
+//! The fields of an agent object (`docs/reference/wazuh-api.md`, section 3.1).
 
 use serde_json::{Map, Value, json};
 

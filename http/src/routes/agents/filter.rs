@@ -1,4 +1,4 @@
-//! Filters for agents (`docs/wazuh-api.md`, sections 2.2 and 2.4).
+//! Filters for agents (`docs/reference/wazuh-api.md`, sections 2.2 and 2.4).
 
 use muster_control::{AgentVersion, Control, Millis, Status, Timestamp};
 

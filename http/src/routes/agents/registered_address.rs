@@ -1,4 +1,4 @@
-//! Addresses from which agents may connect, in their stored format (`docs/agent-protocol.md`, section 1.5).
+//! Addresses from which agents may connect, in their stored format (`docs/internals/agent-protocol.md`, section 1.5).
 
 use std::net::{IpAddr, Ipv6Addr};
 

@@ -1,5 +1,5 @@
 //! Configuration and statistics that agents report on request. The node that has the agent's connection forwards the
-//! request (`docs/wazuh-api.md`, section 2.14).
+//! request (`docs/reference/wazuh-api.md`, section 2.14).
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! Search in all fields of agents (`docs/wazuh-api.md`, section 1.7).
+//! Search in all fields of agents (`docs/reference/wazuh-api.md`, section 1.7).
 //!
 //! The console searches all agents with each key that a user presses. Therefore a search reads no field that cannot
 //! match, and compares a text that many agents share only once.

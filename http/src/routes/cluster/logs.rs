@@ -1,4 +1,4 @@
-//! Process logs of the nodes (`docs/wazuh-api.md`, section 2.18).
+//! Process logs of the nodes (`docs/reference/wazuh-api.md`, section 2.18).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

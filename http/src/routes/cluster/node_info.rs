@@ -17,7 +17,7 @@ use crate::response::problem::Problem;
 use crate::routes::cluster::cluster_uuid;
 
 /// Wazuh's daemons. Those that muster replaces run as long as the node does. Some others are reported as running
-/// because Wazuh clients require them (`docs/wazuh-api.md`, section 2.23).
+/// because Wazuh clients require them (`docs/reference/wazuh-api.md`, section 2.23).
 const DAEMONS: [(&str, Part); 16] = [
     ("wazuh-agentlessd", Part::Absent),
     ("wazuh-analysisd", Part::Expected),

@@ -1,4 +1,4 @@
-//! Restart of nodes (`docs/wazuh-api.md`, sections 2.17 and 2.23).
+//! Restart of nodes (`docs/reference/wazuh-api.md`, sections 2.17 and 2.23).
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

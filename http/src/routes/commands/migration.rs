@@ -1,5 +1,5 @@
 //! Preflight of an upgrade from 4.x to Wazuh 5.x: finds the agents that could not use the cluster afterwards
-//! (`docs/agent-protocol-5.md`, section 7).
+//! (`docs/internals/agent-protocol-5.md`, section 7).
 //!
 //! The state machine refuses agents because of their version, key or address. It does not parse group files, and it does
 //! not know at which address agents reach their node. Both are checked here, and the command leaves these agents out.

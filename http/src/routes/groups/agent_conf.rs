@@ -1,4 +1,4 @@
-//! Check of a group's `agent.conf`, as agents read it (`docs/agent-conf.md`).
+//! Check of a group's `agent.conf`, as agents read it (`docs/reference/agent-conf.md`).
 
 use std::sync::Arc;
 

@@ -4,7 +4,7 @@ use serde_json::{Map, Value, json};
 
 use crate::openapi::schema::noted;
 
-/// Format of a successful response (`docs/wazuh-api.md`, sections 1.10 and 1.11) and its content: the name of a schema
+/// Format of a successful response (`docs/reference/wazuh-api.md`, sections 1.10 and 1.11) and its content: the name of a schema
 /// in `schemas`, or a word of [`noted`].
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Answer {

@@ -32,7 +32,7 @@ pub(super) enum Place<'a> {
 pub(super) fn judge<'a>(app: &App, caller: &'a ReadContext, operation: &Operation<'_>) -> Result<Place<'a>, Problem> {
     let mut place = Place::Here;
     for &(word, kind) in &operation.needs {
-        // In a cluster, permissions for the manager apply to the node that handles the request (`docs/wazuh-api.md`,
+        // In a cluster, permissions for the manager apply to the node that handles the request (`docs/reference/wazuh-api.md`,
         // section 2.0).
         let of_node = word.strip_prefix("manager:").map(|verb| format!("cluster:{verb}"));
         let unknown = || Problem::internal(&format_args!("unknown action {word}"));

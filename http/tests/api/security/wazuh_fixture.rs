@@ -1,4 +1,4 @@
-//! The users and permissions of the Wazuh tests (`docs/wazuh-api.md`, sections 5.3 and 5.4), as an import.
+//! The users and permissions of the Wazuh tests (`docs/reference/wazuh-api.md`, sections 5.3 and 5.4), as an import.
 
 use serde_json::{Value, json};
 

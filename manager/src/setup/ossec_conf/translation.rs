@@ -81,7 +81,7 @@ fn channel(secure: &Element, settings: &mut Settings) -> Result<()> {
         settings.set("channel", "connection_overtake_time", duration(seconds));
     }
     if value(secure, "queue_size").is_some_and(|size| size != "131072") {
-        settings.unsupported("<queue_size>", "events wait in the spool of the node, see docs/events.md");
+        settings.unsupported("<queue_size>", "events wait in the spool of the node, see docs/operations/events.md");
     }
     if ["allowed-ips", "denied-ips"].iter().any(|name| value(secure, name).is_some()) {
         let instead = "remoted applied them only to syslog; copy them to a <remote> block for syslog";

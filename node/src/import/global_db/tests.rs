@@ -4,7 +4,7 @@ use tempfile::TempDir;
 
 use super::*;
 
-/// Columns of schema version 7 that `docs/agent-protocol.md`, section 2.3, lists.
+/// Columns of schema version 7 that `docs/internals/agent-protocol.md`, section 2.3, lists.
 const SCHEMA: &str = r#"
     CREATE TABLE agent (id INTEGER PRIMARY KEY, name TEXT, register_ip TEXT, ip TEXT, internal_key TEXT, os_name TEXT,
         os_version TEXT, os_major TEXT, os_minor TEXT, os_codename TEXT, os_build TEXT, os_platform TEXT, os_uname TEXT,

@@ -1,4 +1,4 @@
-//! Replies to requests (`docs/agent-protocol.md`, section 4.6), and commands that restart an agent (section 4.7).
+//! Replies to requests (`docs/internals/agent-protocol.md`, section 4.6), and commands that restart an agent (section 4.7).
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
 //! Connections of an agent: attempts, change of servers, enrollment, and the time between two processes
-//! (`docs/agent-protocol.md`, sections 1.9, 4.2 and 6.6).
+//! (`docs/internals/agent-protocol.md`, sections 1.9, 4.2 and 6.6).
 
 use std::net::IpAddr;
 use std::sync::Arc;

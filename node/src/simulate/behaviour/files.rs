@@ -1,4 +1,4 @@
-//! Group files on the disk of an agent, and their transfer (`docs/agent-protocol.md`, sections 4.4 and 4.8).
+//! Group files on the disk of an agent, and their transfer (`docs/internals/agent-protocol.md`, sections 4.4 and 4.8).
 
 use md5::{Digest, Md5};
 

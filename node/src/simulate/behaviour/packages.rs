@@ -1,4 +1,4 @@
-//! Agent packages: transfer and installation (`docs/agent-protocol.md`, section 5).
+//! Agent packages: transfer and installation (`docs/internals/agent-protocol.md`, section 5).
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use crate::simulate::bundle::hex;
 use crate::simulate::release::Release;
 
 /// File with the certificate authority for agents that are upgraded to version 5.0 or later
-/// (`docs/agent-protocol-5.md`, section 7.1).
+/// (`docs/internals/agent-protocol-5.md`, section 7.1).
 const ROOT_CA: &str = "root-ca.pem";
 
 /// Largest size of this file, in bytes.

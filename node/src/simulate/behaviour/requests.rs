@@ -1,4 +1,4 @@
-//! Requests that an agent has received but not answered yet (`docs/agent-protocol.md`, section 4.6).
+//! Requests that an agent has received but not answered yet (`docs/internals/agent-protocol.md`, section 4.6).
 
 use std::collections::VecDeque;
 use std::time::Duration;

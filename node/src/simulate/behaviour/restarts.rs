@@ -1,4 +1,4 @@
-//! Queue of restarts (`docs/agent-protocol.md`, section 4.7).
+//! Queue of restarts (`docs/internals/agent-protocol.md`, section 4.7).
 
 use std::collections::VecDeque;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Messages that an agent receives and sends in a session (`docs/agent-protocol.md`, sections 4.2 to 4.8).
+//! Messages that an agent receives and sends in a session (`docs/internals/agent-protocol.md`, sections 4.2 to 4.8).
 
 use std::time::Duration;
 
@@ -267,7 +267,7 @@ impl Behaviour {
     }
 
     /// Handles the result of the check before an upgrade to version 5.0 or later. If no node answered, the agent keeps
-    /// its version (`docs/agent-protocol-5.md`, section 7.2).
+    /// its version (`docs/internals/agent-protocol-5.md`, section 7.2).
     pub(super) fn probed(&mut self, release: Release, is_reachable: bool) {
         if is_reachable {
             return self.install(release);

@@ -1,4 +1,4 @@
-//! Startup, notify and shutdown messages, and the tasks in their responses (`docs/agent-protocol-5.md`, sections 3 and
+//! Startup, notify and shutdown messages, and the tasks in their responses (`docs/internals/agent-protocol-5.md`, sections 3 and
 //! 6).
 
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Downloads of group files and upgrade packages (`docs/agent-protocol-5.md`, sections 5 and 6.5).
+//! Downloads of group files and upgrade packages (`docs/internals/agent-protocol-5.md`, sections 5 and 6.5).
 
 use std::time::Duration;
 

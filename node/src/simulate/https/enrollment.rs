@@ -1,4 +1,4 @@
-//! Enrollment of agents of version 5.0 or later (`docs/agent-protocol-5.md`, section 2).
+//! Enrollment of agents of version 5.0 or later (`docs/internals/agent-protocol-5.md`, section 2).
 
 use std::collections::HashMap;
 use std::fmt;

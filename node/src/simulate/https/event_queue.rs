@@ -1,4 +1,4 @@
-//! Events that wait for the next batch (`docs/agent-protocol-5.md`, section 4.1).
+//! Events that wait for the next batch (`docs/internals/agent-protocol-5.md`, section 4.1).
 
 use std::collections::VecDeque;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Requests with the token of an agent, and its reaction to responses (`docs/agent-protocol-5.md`, sections 1.5 and
+//! Requests with the token of an agent, and its reaction to responses (`docs/internals/agent-protocol-5.md`, sections 1.5 and
 //! 1.8).
 
 use std::time::Duration;

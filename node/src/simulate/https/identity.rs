@@ -1,4 +1,4 @@
-//! Loss of an agent's identity, and its enrollment (`docs/agent-protocol-5.md`, sections 1.8 and 2).
+//! Loss of an agent's identity, and its enrollment (`docs/internals/agent-protocol-5.md`, sections 1.8 and 2).
 
 use std::sync::Arc;
 

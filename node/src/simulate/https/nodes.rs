@@ -1,4 +1,4 @@
-//! Listeners for agents of version 5.0 or later, and requests to them (`docs/agent-protocol-5.md`, section 1).
+//! Listeners for agents of version 5.0 or later, and requests to them (`docs/internals/agent-protocol-5.md`, section 1).
 
 use std::collections::HashMap;
 use std::net::IpAddr;

@@ -1,4 +1,4 @@
-//! Events of an agent, and what it reports about its machine (`docs/agent-protocol-5.md`, sections 3.2 and 4.1).
+//! Events of an agent, and what it reports about its machine (`docs/internals/agent-protocol-5.md`, sections 3.2 and 4.1).
 
 use rand::Rng;
 use serde_json::{Value, json};

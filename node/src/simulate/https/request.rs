@@ -1,4 +1,4 @@
-//! Requests of an agent, and the meaning of their responses (`docs/agent-protocol-5.md`, section 1.8).
+//! Requests of an agent, and the meaning of their responses (`docs/internals/agent-protocol-5.md`, section 1.8).
 
 use std::time::Duration;
 

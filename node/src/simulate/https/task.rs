@@ -1,4 +1,4 @@
-//! Tasks in responses of nodes, and the memory of an agent for them (`docs/agent-protocol-5.md`, section 6).
+//! Tasks in responses of nodes, and the memory of an agent for them (`docs/internals/agent-protocol-5.md`, section 6).
 
 use std::collections::VecDeque;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Tests of handshakes, reconnects, keepalives and failover (`docs/agent-protocol.md`, sections 4.2 to 4.5).
+//! Tests of handshakes, reconnects, keepalives and failover (`docs/internals/agent-protocol.md`, sections 4.2 to 4.5).
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Tests of restarts (`docs/agent-protocol.md`, section 4.7), with and without faults.
+//! Tests of restarts (`docs/internals/agent-protocol.md`, section 4.7), with and without faults.
 
 use std::time::Duration;
 

@@ -16,7 +16,7 @@ use crate::figures::Samples;
 use crate::machine;
 
 /// Directory and names of the two files.
-const DIRECTORY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs");
+const DIRECTORY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference");
 const FOR_PROGRAMS: &str = "scorecard.json";
 const FOR_PEOPLE: &str = "scorecard.md";
 

@@ -1,4 +1,4 @@
-//! Tests of the failover to the next node, with the times of real agents (`docs/agent-protocol.md`, sections 1.9 and
+//! Tests of the failover to the next node, with the times of real agents (`docs/internals/agent-protocol.md`, sections 1.9 and
 //! 6.6).
 
 use std::time::Duration;

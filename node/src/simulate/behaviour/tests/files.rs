@@ -1,4 +1,4 @@
-//! Tests of group files (`docs/agent-protocol.md`, section 4.8).
+//! Tests of group files (`docs/internals/agent-protocol.md`, section 4.8).
 
 use std::time::Duration;
 

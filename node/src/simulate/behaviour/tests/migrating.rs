@@ -1,4 +1,4 @@
-//! Tests of upgrades to version 5.0 or later (`docs/agent-protocol-5.md`, section 7).
+//! Tests of upgrades to version 5.0 or later (`docs/internals/agent-protocol-5.md`, section 7).
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Tests of requests over both transports (`docs/agent-protocol.md`, section 4.6).
+//! Tests of requests over both transports (`docs/internals/agent-protocol.md`, section 4.6).
 
 use std::time::Duration;
 

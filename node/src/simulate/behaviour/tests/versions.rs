@@ -1,4 +1,4 @@
-//! Tests of the differences between versions, in the order of the table in `docs/agent-protocol.md`, section 0.1.
+//! Tests of the differences between versions, in the order of the table in `docs/internals/agent-protocol.md`, section 0.1.
 
 use std::time::Duration;
 
