@@ -3,11 +3,11 @@
 use std::net::{IpAddr, Ipv4Addr};
 
 use bytes::BytesMut;
-use muster_gateway::codec::enrollment::{EnrollmentRequest, RequestLine, Rules};
-use muster_gateway::codec::envelope::Envelope;
-use muster_gateway::codec::frame;
-use muster_gateway::codec::frame::{LENGTH_BYTES, MAX_FRAME};
-use muster_gateway::codec::{AgentVersion, FromAgent, Keepalive, MAX_PAYLOAD, SecureChannel};
+use muster_wazuh::v4::enrollment::{EnrollmentRequest, RequestLine, Rules};
+use muster_wazuh::v4::envelope::Envelope;
+use muster_wazuh::v4::frame;
+use muster_wazuh::v4::frame::{LENGTH_BYTES, MAX_FRAME};
+use muster_wazuh::v4::{AgentVersion, FromAgent, Keepalive, MAX_PAYLOAD, SecureChannel};
 
 use crate::sealing;
 use crate::sealing::CLIENT_KEY;

@@ -1,6 +1,6 @@
 //! Fuzz target for group configurations that API clients upload.
 
-use muster_agent_conf::{AgentConf, Severity, from_upload};
+use muster_wazuh::agent_conf::{AgentConf, Severity, from_upload};
 
 /// Checks an `agent.conf`, as a file for agents and as an upload.
 pub fn agent_conf(bytes: &[u8]) {

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::io::Write as _;
 
-use muster_gateway::codec::KeyFile;
 use muster_node::{try_global_db, try_rbac_db};
+use muster_wazuh::v4::KeyFile;
 use tempfile::NamedTempFile;
 
 /// Parses a `client.keys` file. No agent may occur twice, or be both registered and removed.

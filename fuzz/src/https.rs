@@ -1,7 +1,7 @@
 //! Fuzz target for requests of agents over HTTPS.
 
 use muster_control::AgentId;
-use muster_https_gateway::protocol::{
+use muster_wazuh::v5::{
     AgentToken, ControlMessage, Download, Encoding, EnrollmentBearer, EnrollmentRequest, EnrollmentToken, parse_events,
     split_events,
 };

@@ -3,9 +3,9 @@
 use std::fs;
 use std::path::Path;
 
-use muster_agent_conf::AgentConf;
 use muster_fuzz::TARGETS;
 use muster_node::{try_global_db, try_rbac_db};
+use muster_wazuh::agent_conf::AgentConf;
 
 #[test]
 fn whatever_was_tried_before_keeps_all_promises() {

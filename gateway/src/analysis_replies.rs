@@ -21,10 +21,10 @@ use tokio_util::sync::CancellationToken;
 use self::manager_socket::ManagerSocket;
 pub use self::manager_socket::{SocketKind, SocketStatus};
 use self::triggered_responses::{Response, ResponseQueue};
-use crate::codec::{AnalysisMessage, MAX_PAYLOAD, NoAnswer, Recipient};
 use crate::config::GatewayConfig;
 use crate::metrics::Metrics;
 use crate::session::{BestEffortMessage, Input, ReplyDropReason, SessionManagerHandle};
+use muster_wazuh::v4::{AnalysisMessage, MAX_PAYLOAD, NoAnswer, Recipient};
 
 /// Longest datagram that is read completely, in bytes.
 const MAX_DATAGRAM: usize = MAX_PAYLOAD + 256;

@@ -41,7 +41,6 @@ use self::tcp_connection::Connection;
 pub(crate) use self::udp::bind as bind_datagrams;
 use self::unauthenticated::UnauthenticatedConnections;
 use self::update_limits::UpdateLimits;
-use crate::codec::SenderCounter;
 use crate::config::GatewayConfig;
 use crate::drain::PortGate;
 use crate::events::Events;
@@ -49,6 +48,7 @@ use crate::listener::Listener;
 use crate::metrics::Metrics;
 use crate::moves::RefusedAgents;
 use crate::session::SessionManagerHandle;
+use muster_wazuh::v4::SenderCounter;
 
 /// Shortest interval between log lines about key conflicts, because both machines reconnect without end.
 const LOG_INTERVAL: Duration = Duration::from_secs(10);

@@ -11,8 +11,8 @@ use muster_control::{Force, NodeName};
 use muster_net::Balancer;
 use muster_spool::DiskConfig;
 
-use crate::codec::AgentVersion;
-use crate::codec::enrollment::Password;
+use muster_wazuh::v4::AgentVersion;
+use muster_wazuh::v4::enrollment::Password;
 
 /// Settings of [`Gateway::start`](crate::Gateway::start).
 #[derive(Clone, Debug)]

@@ -21,9 +21,9 @@ use muster_spool::{DropCause, Refusal, Spool, SpoolConfig};
 use tokio::time::Instant;
 
 use self::writer::{Writer, WriterState};
-use crate::codec::{AddressPattern, Event, EventSource};
 use crate::config::EventsConfig;
 use crate::metrics::Metrics;
+use muster_wazuh::v4::{AddressPattern, Event, EventSource};
 
 /// Time for which a stopping node still sends events that could also stay in the spool.
 const SEND_AT_STOP: Duration = Duration::from_secs(1);

@@ -4,10 +4,9 @@
 //! and sends committed deliveries to their connections. `enrollment` handles one request per connection. `events` sends
 //! agent events to the analysis daemon, and `analysis_replies` returns its replies. `relay` sends agent queries to the
 //! node that has the agent's connection. `packages` provides upgrade packages. `drain` and `moves` move agents to other
-//! nodes. [`codec`] implements the protocol without IO.
+//! nodes. [`muster_wazuh::v4`] implements the protocol without IO.
 
 mod analysis_replies;
-pub mod codec;
 mod packages;
 
 mod channel;

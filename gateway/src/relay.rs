@@ -18,7 +18,7 @@ use tokio::time::{Instant, sleep};
 
 pub(crate) use self::handler::QueryHandler;
 use self::wire::Reply;
-use crate::codec::{AgentQuery, AgentQueryReply};
+use muster_wazuh::v4::{AgentQuery, AgentQueryReply};
 
 /// Upper limit for the timeout of a caller. Wazuh waits as long for a reply (`docs/internals/agent-protocol.md`, section 4.6).
 const MAX_TIMEOUT: Duration = Duration::from_secs(60);

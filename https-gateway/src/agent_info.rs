@@ -2,7 +2,7 @@
 
 use muster_control::{AgentInfo, AgentVersion, OperatingSystem, Shared, ShortText};
 
-use crate::protocol::{Host, HostSystem, Report};
+use muster_wazuh::v5::{Host, HostSystem, Report};
 
 /// Returns the information in a startup.
 pub(crate) fn of_startup(version: AgentVersion) -> AgentInfo {
@@ -56,7 +56,7 @@ fn label(text: &Option<String>) -> Option<ShortText> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protocol::ControlMessage;
+    use muster_wazuh::v5::ControlMessage;
 
     #[test]
     fn a_report_reads_like_that_of_a_4_x_agent() {

@@ -10,7 +10,7 @@ use muster_control::{AddressPattern, Agent, AgentId};
 use muster_raft::{LogThrottle, RefusalThrottle, Replica, SharedReads, View};
 use tokio::time::{Instant, timeout};
 
-use crate::protocol::{AgentToken, AuthError, RequestError};
+use muster_wazuh::v5::{AgentToken, AuthError, RequestError};
 
 /// Shortest interval between two log messages about agents of another manager.
 const LOG_INTERVAL: Duration = Duration::from_secs(60);

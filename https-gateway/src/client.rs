@@ -7,8 +7,8 @@ use muster_control::AgentId;
 use muster_raft::{AgentShare, AgentShares, ConnectionPermit};
 use tokio_rustls::rustls::pki_types::CertificateDer;
 
-use crate::protocol::RequestError;
 use crate::request_body::exceeded;
+use muster_wazuh::v5::RequestError;
 
 /// Other side of a connection.
 pub(crate) struct Client {

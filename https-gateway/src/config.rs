@@ -10,7 +10,7 @@ use muster_net::{AgentVerifier, Balancer};
 use muster_spool::{DiskConfig, Refusal};
 
 use crate::packages::PackageSource;
-use crate::protocol::{DEFAULT_PREFIX, EnrollmentKey, Event};
+use muster_wazuh::v5::{DEFAULT_PREFIX, EnrollmentKey, Event};
 
 /// Newest version that agents may have. All releases with this major version use the same protocol.
 pub(crate) const NEWEST_AGENT: AgentVersion = AgentVersion::new(5, u32::MAX, 0);

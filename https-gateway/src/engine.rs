@@ -23,7 +23,7 @@ use tokio_util::sync::CancellationToken;
 use crate::config::EventReceivers;
 use crate::metrics::{BatchResult, Metrics};
 use crate::pieces::Pieces;
-use crate::protocol::split_events;
+use muster_wazuh::v5::split_events;
 
 /// Timeout for one request.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);

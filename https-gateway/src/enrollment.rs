@@ -16,7 +16,7 @@ use tokio_rustls::rustls::pki_types::{CertificateDer, UnixTime};
 
 use crate::authentication::bearer_token;
 use crate::config::{EnrollmentRules, HttpsGatewayConfig, NEWEST_AGENT};
-use crate::protocol::{
+use muster_wazuh::v5::{
     AuthError, Credential, EnrollmentBearer, EnrollmentError, EnrollmentKey, EnrollmentRequest, Identity, RequestError,
 };
 

@@ -12,10 +12,10 @@ use crate::config::EventReceiver;
 use crate::engine::Engine;
 use crate::metrics::{BatchResult, Metrics};
 use crate::poll_recorder::PollRecorder;
-use crate::protocol::{Event, RequestError, parse_events, without_other_lines};
 use crate::request_body;
 use crate::request_body::exceeded;
 use crate::tasks::Tasks;
+use muster_wazuh::v5::{Event, RequestError, parse_events, without_other_lines};
 
 /// Largest batch of events that is read, in bytes, also after decompression. Agents send a batch at 1 MiB, and split a
 /// larger one.

@@ -6,7 +6,7 @@ use std::sync::{Arc, PoisonError, RwLock};
 use muster_control::{Bundle, BundleSum};
 use tokio::sync::Mutex;
 
-use crate::protocol::config_hash;
+use muster_wazuh::v5::config_hash;
 
 /// Largest number of stored hashes. Each group set has one, and each change of its files adds one.
 const LIMIT: usize = 4096;

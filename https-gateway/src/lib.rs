@@ -5,9 +5,7 @@
 //! agents their identities. `enrollment_lines` writes tokens for them. `tasks` offers them their commands, and
 //! `packages` has the packages for upgrades. `events` reads and forwards their events, to `engine` among others.
 //! `poll_recorder` and `delivery_recorder` report to the log which agents run, and what became of commands.
-//! [`protocol`] implements the protocol without IO.
-
-pub mod protocol;
+//! [`muster_wazuh::v5`] implements the protocol without IO.
 
 mod agent_info;
 mod authentication;

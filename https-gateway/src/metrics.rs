@@ -7,7 +7,7 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 
-use crate::protocol::{RequestError, Route};
+use muster_wazuh::v5::{RequestError, Route};
 
 const CONNECTIONS: &str = "muster_https_agent_connections";
 const CONNECTIONS_CLOSED: &str = "muster_https_agent_connections_closed";

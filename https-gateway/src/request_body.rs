@@ -10,7 +10,7 @@ use hyper::header::CONTENT_ENCODING;
 use muster_raft::{AgentShare, ShareExceeded};
 use tokio::time::timeout;
 
-use crate::protocol::{Encoding, RequestError};
+use muster_wazuh::v5::{Encoding, RequestError};
 
 /// Largest part of a body that is read and discarded, in bytes. An agent that still sends when the connection closes
 /// does not see the response, and sends the same request again.

@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use crate::enrollment::EnrollmentRefusal;
 use crate::pieces::Pieces;
-use crate::protocol::{AuthError, EnrollmentError, RequestError};
+use muster_wazuh::v5::{AuthError, EnrollmentError, RequestError};
 
 /// Returns a response without a body.
 pub(crate) fn empty(status: StatusCode) -> Response<Pieces> {

@@ -22,14 +22,14 @@ use crate::group_file_hashes::GroupFileHashes;
 use crate::metrics::Metrics;
 use crate::pieces::Pieces;
 use crate::poll_recorder::PollRecorder;
-use crate::protocol::{
-    ControlMessage, Download, Identity, NotifyResponse, RequestError, Route, Settings, config_token, startup_response,
-};
 use crate::request_body;
 use crate::request_body::encoding;
 use crate::response;
 use crate::tasks::Tasks;
 use crate::tls::PublishedAuthority;
+use muster_wazuh::v5::{
+    ControlMessage, Download, Identity, NotifyResponse, RequestError, Route, Settings, config_token, startup_response,
+};
 
 /// Header with the version of the protocol.
 const PROTOCOL_VERSION: &str = "protocol-version";

@@ -17,7 +17,7 @@ use crate::authentication::Caller;
 use crate::delivery_recorder::DeliveryRecorder;
 use crate::download_slots::DownloadSlots;
 use crate::packages::Packages;
-use crate::protocol::{Action, Package, RequestError, Task, TaskId};
+use muster_wazuh::v5::{Action, Package, RequestError, Task, TaskId};
 
 /// Offers commands to agents.
 pub(crate) struct Tasks {

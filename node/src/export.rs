@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, anyhow, bail};
 use clap::{ArgGroup, Args};
-use muster_gateway::codec::KeyFile;
+use muster_wazuh::v4::KeyFile;
 
 use crate::client::{Client, ClusterArgs};
 use crate::failure::{Exit, Failure};

@@ -6,7 +6,7 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
-use muster_agent_conf::{AgentConf, Cause, MAX_SIZE, ReadError, Severity, from_upload};
+use muster_wazuh::agent_conf::{AgentConf, Cause, MAX_SIZE, ReadError, Severity, from_upload};
 
 use crate::failure::{Exit, Failure};
 use crate::output::print;

@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::StreamExt;
-use muster_gateway::codec::ClientKeyLine;
 use muster_node::simulate::{AgentConfig, AgentStats, AgentTimings, Count, Enroller, HttpsNodes, Release};
+use muster_wazuh::v4::ClientKeyLine;
 use tokio::time::timeout;
 
 use crate::cluster::Cluster;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use muster_control::{Agent, AgentId, Control};
 
 use super::close_reason::CloseReason;
-use crate::codec::{AddressPattern, wire_address};
+use muster_wazuh::v4::{AddressPattern, wire_address};
 
 /// Finds the agent by the id that precedes the message, or by its address if there is no id.
 pub(crate) fn identify<'a>(

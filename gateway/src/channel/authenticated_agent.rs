@@ -10,9 +10,9 @@ use tokio::time::timeout;
 use super::Channel;
 use super::agent_lookup::identify;
 use super::close_reason::CloseReason;
-use crate::codec::envelope::Sealed;
-use crate::codec::{Cipher, EventSource, Numbering, SecureChannel};
 use crate::events::source_of;
+use muster_wazuh::v4::envelope::Sealed;
+use muster_wazuh::v4::{Cipher, EventSource, Numbering, SecureChannel};
 
 /// Agent of a connection, with its key. A connection belongs to one agent.
 pub(crate) struct AuthenticatedAgent {

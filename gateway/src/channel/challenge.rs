@@ -9,8 +9,8 @@
 use muster_control::{AgentId, LogIndex};
 
 use super::Channel;
-use crate::codec::{FromAgent, RequestNumber, SequenceNumber, Startup, ToAgent};
 use crate::drain::is_draining;
+use muster_wazuh::v4::{FromAgent, RequestNumber, SequenceNumber, Startup, ToAgent};
 
 /// A message that the agent's key decrypted.
 pub(super) struct Message {

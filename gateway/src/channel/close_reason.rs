@@ -2,8 +2,8 @@
 
 use std::io;
 
-use crate::codec::CodecError;
-use crate::codec::frame::FrameError;
+use muster_wazuh::v4::CodecError;
+use muster_wazuh::v4::frame::FrameError;
 
 /// Reason for closing a connection of the secure channel.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -11,11 +11,11 @@ use super::close_reason::CloseReason;
 use super::key_owners::KeyClaim;
 use super::message_mapping::{agent_info, map_reply, product_version};
 use super::{Channel, since_epoch};
-use crate::codec::{
-    AgentVersion, Event, FromAgent, Keepalive, RequestNumber, SequenceNumber, Startup, ToAgent, upgrade_result,
-};
 use crate::drain::is_draining;
 use crate::session::{Beginning, Connected, ConnectionId, Input, LastSeen, QueryNumber, SessionMessage, Sink};
+use muster_wazuh::v4::{
+    AgentVersion, Event, FromAgent, Keepalive, RequestNumber, SequenceNumber, Startup, ToAgent, upgrade_result,
+};
 
 /// Largest number of replies that are stored before the startup. They belong to requests on the previous connection.
 const HELD_LIMIT: usize = 16;

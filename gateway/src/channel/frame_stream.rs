@@ -12,8 +12,8 @@ use tokio::task::coop::consume_budget;
 
 use super::close_reason::CloseReason;
 use super::write_buffer::WriteBuffer;
-use crate::codec::frame;
-use crate::codec::frame::FrameError;
+use muster_wazuh::v4::frame;
+use muster_wazuh::v4::frame::FrameError;
 
 /// Size of one read. The buffer grows for larger frames.
 pub(super) const READ_BYTES: usize = 4_096;

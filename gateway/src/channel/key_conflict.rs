@@ -9,8 +9,8 @@ use tokio::time::{Instant, sleep};
 use super::Channel;
 use super::close_reason::CloseReason;
 use super::key_owners::{ClaimResult, KeyClaim, is_kept_elsewhere};
-use crate::codec::SequenceNumber;
 use crate::session::Input;
+use muster_wazuh::v4::SequenceNumber;
 
 /// Time in which the end of the owner's connection is noticed. The owner itself may reconnect, and its new connection
 /// may arrive first.

@@ -22,8 +22,8 @@ use muster_control::{Agent, AgentId, MessageCounter, Millis, NodeId, Timestamp};
 use tokio::time::Instant;
 
 use self::takeover_history::{TAKEOVER_LIMIT, TAKEOVER_WINDOW, TakeoverHistory};
-use crate::codec::SequenceNumber;
 use crate::session::{ConnectionId, LastSeen};
+use muster_wazuh::v4::SequenceNumber;
 
 /// Time in which the owner counts as active after its last message. Agents send a keepalive every 10 to 20 s.
 const ACTIVE_WITHIN: Duration = Duration::from_secs(30);

@@ -2,8 +2,8 @@
 
 use muster_control::{AgentInfo, MessageCounter, ProcessNumbers, ProcessState, Shared, ShortText};
 
-use crate::codec::{AgentState, Keepalive, RequestNumber, SequenceNumber, step_answer};
 use crate::session::{Purpose, RequestTag, SessionMessage};
+use muster_wazuh::v4::{AgentState, Keepalive, RequestNumber, SequenceNumber, step_answer};
 
 /// Returns the agent info of a keepalive.
 pub(crate) fn agent_info(keepalive: &Keepalive) -> AgentInfo {
@@ -72,7 +72,7 @@ mod tests {
     use muster_control::CommandId;
 
     use super::*;
-    use crate::codec::Numbering;
+    use muster_wazuh::v4::Numbering;
 
     fn message(local: u16) -> SequenceNumber {
         Numbering { global: 0, local, noise: 0 }.place()

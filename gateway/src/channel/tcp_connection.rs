@@ -24,10 +24,10 @@ use super::frame_stream::{FrameStream, READ_BYTES};
 use super::push_rate_check::PushRateCheck;
 use super::unauthenticated::{UnauthenticatedConnection, displaced};
 use super::unverified_startup::UnverifiedStartup;
-use crate::codec::envelope::{Envelope, PONG, Sealed};
-use crate::codec::{FromAgent, SequenceNumber, ToAgent, frame};
 use crate::events::EventDropReason;
 use crate::session::{BestEffortMessage, BundlePush, Input, OutgoingMessage, ReplyDropReason, SendPermit};
+use muster_wazuh::v4::envelope::{Envelope, PONG, Sealed};
+use muster_wazuh::v4::{FromAgent, SequenceNumber, ToAgent, frame};
 
 /// Number of buffered bytes above which a push adds no further message. It limits the time that a reply waits.
 const PUSH_BYTES: usize = 8 * 1024;

@@ -32,8 +32,8 @@ use super::Channel;
 use super::agent_lookup::identify;
 use super::authenticated_agent::{find, find_afresh};
 use super::close_reason::CloseReason;
-use crate::codec::envelope::{Envelope, PONG};
-use crate::codec::frame::MAX_FRAME;
+use muster_wazuh::v4::envelope::{Envelope, PONG};
+use muster_wazuh::v4::frame::MAX_FRAME;
 
 pub(crate) use self::socket::bind;
 

@@ -2,7 +2,7 @@
 //! messages are stored until then.
 
 use super::challenge::{Challenge, Message};
-use crate::codec::frame::MAX_FRAME;
+use muster_wazuh::v4::frame::MAX_FRAME;
 
 /// Memory that a stored message needs in addition to its payload, in bytes. This is an upper estimate.
 const WITHOUT_PAYLOAD: usize = 64;

@@ -13,8 +13,8 @@ use tokio_util::sync::CancellationToken;
 
 use super::refusal_log::RefusalLog;
 use super::registrar::{Registrar, RegistrationResult};
-use crate::codec::enrollment::{MAX_REQUEST, Rejection};
 use crate::config::EnrollmentConfig;
+use muster_wazuh::v4::enrollment::{MAX_REQUEST, Rejection};
 
 /// Result of an enrollment connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

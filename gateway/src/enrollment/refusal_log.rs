@@ -6,7 +6,7 @@ use muster_net::CertificateFault;
 use muster_raft::RefusalThrottle;
 
 use super::connection::EnrollmentResult;
-use crate::codec::enrollment::Rejection;
+use muster_wazuh::v4::enrollment::Rejection;
 
 /// Longest part of a name that is logged, in bytes. Valid names are not longer.
 const NAME_MAX: usize = 128;

@@ -16,9 +16,9 @@ use super::batches;
 use super::batches::{EnrollmentError, Waiting};
 use super::log_client::Log;
 use super::undo::Undo;
-use crate::codec::enrollment::{Answer, EnrollmentRequest, Password, Rejection, Rules};
-use crate::codec::{ClientKeyLine, wire_address};
 use crate::config::{EnrollmentConfig, GatewayConfig};
+use muster_wazuh::v4::enrollment::{Answer, EnrollmentRequest, Password, Rejection, Rules};
+use muster_wazuh::v4::{ClientKeyLine, wire_address};
 
 /// Registers agents.
 pub(crate) struct Registrar<L = Replica> {

@@ -17,8 +17,8 @@ use tokio_util::task::TaskTracker;
 use super::batches::BATCH_INTERVAL;
 use super::log_client::Log;
 use super::registrar::{Registrar, RegistrationResult};
-use crate::codec::enrollment::Rejection;
 use crate::config::GatewayConfig;
+use muster_wazuh::v4::enrollment::Rejection;
 
 const PEER: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(10, 0, 0, 5));
 

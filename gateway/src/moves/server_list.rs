@@ -8,8 +8,8 @@ use serde_json::Value;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use crate::codec::{AgentQuery, AgentQueryReply, Component};
 use crate::session::SessionManagerHandle;
+use muster_wazuh::v4::{AgentQuery, AgentQueryReply, Component};
 
 /// Timeout for the reply of an agent.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(2);

@@ -3,8 +3,8 @@
 use minicbor::{Decode, Encode};
 use muster_control::AgentId;
 
-use crate::codec::{AgentQuery, InvalidQuestion};
 use crate::session::AgentRequestError;
+use muster_wazuh::v4::{AgentQuery, InvalidQuestion};
 
 #[derive(Encode, Decode)]
 struct EncodedQuery {
@@ -105,7 +105,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::codec::Component;
+    use muster_wazuh::v4::Component;
 
     #[test]
     fn a_question_arrives_as_it_was_sent() {

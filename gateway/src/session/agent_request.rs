@@ -7,7 +7,7 @@ use muster_control::AgentId;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
-use crate::codec::{AgentQuery, RequestNumber};
+use muster_wazuh::v4::{AgentQuery, RequestNumber};
 
 /// A request to an agent with a waiting caller.
 #[derive(Debug)]
@@ -118,7 +118,7 @@ impl FromStr for QueryNumber {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::codec::RequestNumber;
+    use muster_wazuh::v4::RequestNumber;
 
     #[test]
     fn a_number_reads_as_it_was_written() {

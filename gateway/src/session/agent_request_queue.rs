@@ -12,7 +12,7 @@ use tokio::time::Instant;
 use super::agent_request::{AgentRequest, AgentRequestError, QueryNumber};
 use super::pending_replies::PendingReplies;
 use super::sink::ConnectionId;
-use crate::codec::RequestNumber;
+use muster_wazuh::v4::RequestNumber;
 
 /// Most requests for one agent that wait or are in flight.
 const PER_AGENT: usize = 16;

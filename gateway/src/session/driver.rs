@@ -20,12 +20,12 @@ use super::last_seen::LastSeenClock;
 use super::manager::{Batch, Next, SessionManager, SessionManagerConfig};
 use super::manager_handle::{SessionManagerHandle, StepSender};
 use super::retry_state::{RetryDecision, RetryState};
-use crate::codec;
 use crate::config::{GatewayConfig, SessionConfig};
 use crate::events::Events;
 use crate::metrics::Metrics;
 use crate::packages::Packages;
 use crate::session::package_transfer::TransferResult;
+use muster_wazuh::v4;
 
 /// Capacity of the input channel. If it is full, connections wait.
 const INPUT_BACKLOG: usize = 16_384;
@@ -212,7 +212,7 @@ impl Driver {
                 _ => continue,
             };
             if let Some(agent) = control.agents().get(agent).filter(|_| reporter == self.replica.node_id()) {
-                let text = if has_stopped { codec::Event::stopped_text } else { codec::Event::disconnected_text };
+                let text = if has_stopped { v4::Event::stopped_text } else { v4::Event::disconnected_text };
                 self.events.report(agent, text);
             }
         }

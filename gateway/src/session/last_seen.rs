@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::codec::SequenceNumber;
+use muster_wazuh::v4::SequenceNumber;
 
 /// Creates [`LastSeen`] values with a common time base.
 #[derive(Clone, Copy, Debug)]

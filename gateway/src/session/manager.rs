@@ -27,9 +27,9 @@ use super::last_seen::LastSeenClock;
 use super::local_agent::{LiveConnection, LocalAgent};
 use super::sink::{BestEffortMessage, ConnectionId, OutgoingMessage, ReplyDropReason, SendPermit};
 use super::update_queue::AgentUpdateQueue;
-use crate::codec::ToAgent;
 use crate::config::PushConfig;
 use crate::metrics::Metrics;
+use muster_wazuh::v4::ToAgent;
 
 use deferred_commands::DeferredCommands;
 use deliveries::RejectedPermit;

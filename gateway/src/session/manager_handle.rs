@@ -12,7 +12,7 @@ use super::input::Input;
 use super::last_seen::LastSeenClock;
 use super::pending_replies::PendingReplies;
 use super::sink::ConnectionId;
-use crate::codec::{AgentQuery, AgentVersion, UpgradeStep};
+use muster_wazuh::v4::{AgentQuery, AgentVersion, UpgradeStep};
 
 /// Sends inputs to the session manager. Cheap to clone.
 #[derive(Clone)]

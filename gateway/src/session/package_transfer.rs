@@ -6,9 +6,9 @@ use std::time::Duration;
 use muster_control::{AgentInfo, AgentVersion, Dispatch, Shared, ShortText, Upgrade};
 use tokio::time::{Instant, sleep};
 
-use crate::codec::{UpgradeStep, step_answer};
 use crate::packages::{Package, Packages};
 use crate::session::{AgentRequestError, StepSender};
+use muster_wazuh::v4::{UpgradeStep, step_answer};
 
 /// Bytes of a package in one request. In base64 this is well below the size limit of a message.
 const PART_BYTES: usize = 16 * 1024;

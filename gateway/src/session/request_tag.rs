@@ -87,7 +87,7 @@ impl FromStr for RequestTag {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::codec::RequestNumber;
+    use muster_wazuh::v4::RequestNumber;
 
     #[test]
     fn a_number_reads_as_it_was_written() {

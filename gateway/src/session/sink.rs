@@ -5,7 +5,7 @@ use std::sync::Arc;
 use muster_control::{CommandId, Epoch, FileContent, Timestamp};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use crate::codec::FilePush;
+use muster_wazuh::v4::FilePush;
 
 /// Id of a connection, unique within this process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

@@ -3,8 +3,8 @@
 use std::net::{Ipv4Addr, SocketAddr};
 
 use muster_control::{CommandKind, Stage, Status};
-use muster_gateway::codec::envelope::{PING, PONG};
-use muster_gateway::codec::{FromAgent, RequestNumber, Startup, frame};
+use muster_wazuh::v4::envelope::{PING, PONG};
+use muster_wazuh::v4::{FromAgent, RequestNumber, Startup, frame};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpSocket, TcpStream};
 use tokio::time::{Instant, timeout};

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use muster_control::Stage;
 use muster_gateway::PushConfig;
-use muster_gateway::codec::{ExecdOrder, ToAgent};
+use muster_wazuh::v4::{ExecdOrder, ToAgent};
 use tokio::time::Instant;
 
 use super::support::{Dialect, Release, Site, Transport};

@@ -2,7 +2,7 @@
 //! (`docs/internals/agent-protocol.md`, sections 1.5 and 3.2).
 
 use muster_control::Status;
-use muster_gateway::codec::{ClientKeyLine, FromAgent};
+use muster_wazuh::v4::{ClientKeyLine, FromAgent};
 
 use super::support::{Agent, Dialect, Site, Transport};
 

@@ -6,8 +6,8 @@ use muster_control::{
     AgentId, AgentSet, Change, CommandKind, Generation, Millis, NodeId, OpenSession, OpenSessions, Outcome,
     RemoveAgents, SessionAnswer, ShortText, Stage,
 };
-use muster_gateway::codec::{AgentQuery, Component, FromAgent, RequestNumber, ToAgent};
 use muster_gateway::{Relay, RelayError};
+use muster_wazuh::v4::{AgentQuery, Component, FromAgent, RequestNumber, ToAgent};
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 

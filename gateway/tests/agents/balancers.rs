@@ -4,7 +4,7 @@ use std::io;
 use std::net::SocketAddr;
 
 use muster_gateway::GatewayConfig;
-use muster_gateway::codec::enrollment::Answer;
+use muster_wazuh::v4::enrollment::Answer;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;

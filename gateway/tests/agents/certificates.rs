@@ -3,7 +3,7 @@
 use std::io;
 
 use muster_gateway::GatewayConfig;
-use muster_gateway::codec::enrollment::Answer;
+use muster_wazuh::v4::enrollment::Answer;
 use tokio_rustls::rustls::ALL_VERSIONS;
 use tokio_rustls::rustls::version::{TLS12, TLS13};
 

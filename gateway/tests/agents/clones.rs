@@ -1,7 +1,7 @@
 //! Tests of two machines with one key (`docs/internals/agent-protocol.md`, sections 6.3 and 6.4).
 
 use muster_control::{CommandKind, Status};
-use muster_gateway::codec::FromAgent;
+use muster_wazuh::v4::FromAgent;
 
 use tokio::time::Instant;
 

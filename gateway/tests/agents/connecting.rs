@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use muster_control::{AgentSet, Change, CommandKind, Millis, Reason, RemoveAgents, Stage, Status, StatusCode};
-use muster_gateway::codec::{Cipher, FromAgent, Startup, ToAgent};
+use muster_wazuh::v4::{Cipher, FromAgent, Startup, ToAgent};
 use tokio::io::AsyncWriteExt;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -239,7 +239,7 @@ async fn agents_of_a_newer_line_are_taken_if_that_is_configured() {
 async fn an_agent_of_one_address_needs_no_id_in_front() {
     let site = Site::start().await;
     let response = site.request(1, "OSSEC A:'web-01' IP:'src'\n").await;
-    let Some(muster_gateway::codec::enrollment::Answer::Enrolled(identity)) = response else { panic!("{response:?}") };
+    let Some(muster_wazuh::v4::enrollment::Answer::Enrolled(identity)) = response else { panic!("{response:?}") };
     assert_eq!(identity.address.to_string(), "127.0.0.1");
     let mut agent = Agent::connect(site.gateway(1).channel_address(), &identity).await;
     agent.startup().await;

@@ -4,8 +4,8 @@ use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use muster_control::{CommandKind, Epoch, Stage, Status, StatusCode};
-use muster_gateway::codec::envelope::{PING, PONG};
-use muster_gateway::codec::{Event, FromAgent, RequestNumber, Startup, ToAgent};
+use muster_wazuh::v4::envelope::{PING, PONG};
+use muster_wazuh::v4::{Event, FromAgent, RequestNumber, Startup, ToAgent};
 use tokio::net::UdpSocket;
 
 use super::support::{Agent, Dialect, Release, Site, Transport, Wire, free_address, until};

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use muster_control::{Change, Millis, Status};
-use muster_gateway::codec::enrollment::{Answer, RequestLine};
-use muster_gateway::codec::{ClientKeyLine, key_hash};
+use muster_wazuh::v4::enrollment::{Answer, RequestLine};
+use muster_wazuh::v4::{ClientKeyLine, key_hash};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout};

@@ -1,6 +1,6 @@
 //! Tests of the enrollment connection: one request, one response, close (`docs/internals/agent-protocol.md`, section 1.2).
 
-use muster_gateway::codec::enrollment::Answer;
+use muster_wazuh::v4::enrollment::Answer;
 use tokio::io::AsyncReadExt;
 use tokio::net::TcpStream;
 use tokio::time::timeout;

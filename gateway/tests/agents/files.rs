@@ -8,8 +8,8 @@ use muster_control::{
     AgentId, AgentSet, AssignGroup, Change, CommandKind, EMPTY_AGENT_CONF, FileContent, GroupName, Outcome,
     PutGroupFile, Stage,
 };
-use muster_gateway::codec::{FromAgent, ToAgent};
 use muster_gateway::{GatewayConfig, PushConfig};
+use muster_wazuh::v4::{FromAgent, ToAgent};
 
 use super::support::{Agent, Dialect, Pushed, Site, TIMEOUT, Transport, until};
 

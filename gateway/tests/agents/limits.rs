@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use muster_control::{CommandKind, Stage, Status};
-use muster_gateway::codec::enrollment::Answer;
-use muster_gateway::codec::{FromAgent, Startup};
 use muster_raft::AgentRate;
+use muster_wazuh::v4::enrollment::Answer;
+use muster_wazuh::v4::{FromAgent, Startup};
 use tokio::time::{Instant, sleep};
 
 use super::support::{Agent, Dialect, Site, TIMEOUT};

@@ -8,8 +8,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use muster_control::{Change, CommandKind, EnrollAgent, IssueCommand, Millis, Selector, Status};
-use muster_gateway::codec::{Cipher, ClientKeyLine, FromAgent, SecureChannel, SenderCounter, Startup};
 use muster_gateway::{OutgoingMessage, SendRejected, SessionMessage, Sink};
+use muster_wazuh::v4::{Cipher, ClientKeyLine, FromAgent, SecureChannel, SenderCounter, Startup};
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 use tokio::time::Instant;

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use muster_control::{Status, StatusCode};
 use muster_gateway::GatewayConfig;
-use muster_gateway::codec::enrollment::Answer;
-use muster_gateway::codec::{FromAgent, Startup};
+use muster_wazuh::v4::enrollment::Answer;
+use muster_wazuh::v4::{FromAgent, Startup};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::{Instant, timeout};
 

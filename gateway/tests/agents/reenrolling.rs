@@ -1,8 +1,8 @@
 //! Tests of agents that were registered before: renamed ones, and those that enroll again.
 
 use muster_control::{AgentSet, ApproveEnrollment, Change, Millis, Outcome, RenameAgent, Status};
-use muster_gateway::codec::enrollment::{Answer, RequestLine};
-use muster_gateway::codec::{Cipher, FromAgent};
+use muster_wazuh::v4::enrollment::{Answer, RequestLine};
+use muster_wazuh::v4::{Cipher, FromAgent};
 
 use super::support::{Agent, Dialect, Site};
 

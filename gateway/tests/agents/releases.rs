@@ -4,7 +4,7 @@ use muster_control::{
     AgentSet, Change, CommandKind, IssueCommand, Millis, Outcome, Reason, Refusal, RefusedAgent, RemoveAgents,
     Selector, Stage, Status,
 };
-use muster_gateway::codec::{Cipher, Event, FromAgent, ToAgent};
+use muster_wazuh::v4::{Cipher, Event, FromAgent, ToAgent};
 
 use super::support::{Agent, Dialect, Release, Site, Transport};
 

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use muster_control::Status;
-use muster_gateway::codec::ToAgent;
+use muster_wazuh::v4::ToAgent;
 
 use tokio::net::UnixDatagram;
 use tokio::time::timeout;

@@ -1,7 +1,7 @@
 //! Tests of restart and reconnect, and of the evidence for them (`docs/internals/agent-protocol.md`, section 4.7).
 
 use muster_control::{CommandKind, Reason, Stage};
-use muster_gateway::codec::{FromAgent, Startup, ToAgent};
+use muster_wazuh::v4::{FromAgent, Startup, ToAgent};
 
 use tokio::time::Instant;
 

@@ -9,7 +9,7 @@ use muster_control::{
     Change, CommandId, CommandKind, IssueCommand, Millis, Outcome, Reason, Release, Selector, Shared, ShortText, Stage,
     Upgrade,
 };
-use muster_gateway::codec::{Event, FromAgent, ToAgent};
+use muster_wazuh::v4::{Event, FromAgent, ToAgent};
 use serde_json::{Value, json};
 use sha1::{Digest as _, Sha1};
 use tempfile::TempDir;

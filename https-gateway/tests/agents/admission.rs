@@ -6,8 +6,8 @@ use std::sync::Arc;
 use muster_control::{
     Change, EnrollmentTokenChange, EnrollmentTokenId, EnrollmentTokenSecret, Millis, NewEnrollmentToken,
 };
-use muster_https_gateway::protocol::{Credential, EnrollmentBearer, EnrollmentKey};
 use muster_net::{AgentVerifier, Authorities, ServerVerifier};
+use muster_wazuh::v5::{Credential, EnrollmentBearer, EnrollmentKey};
 use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair, date_time_ymd};
 use serde_json::json;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};

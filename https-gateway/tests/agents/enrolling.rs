@@ -5,7 +5,7 @@ use muster_control::{
     Outcome, Status,
 };
 use muster_https_gateway::EnrollmentRules;
-use muster_https_gateway::protocol::{Credential, EnrollmentBearer, EnrollmentKey};
+use muster_wazuh::v5::{Credential, EnrollmentBearer, EnrollmentKey};
 use serde_json::{Value, json};
 
 use super::support::{Identity, Reply, Request, Site, until};

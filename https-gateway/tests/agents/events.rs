@@ -4,9 +4,9 @@ use std::path::Path;
 use std::sync::{Arc, Mutex};
 
 use muster_control::{Agent, AgentId, Timestamp};
-use muster_https_gateway::protocol::Event;
 use muster_https_gateway::{EventReceiver, HttpsGatewayConfig};
 use muster_spool::{DiskConfig, Refusal};
+use muster_wazuh::v5::Event;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::UnixListener;
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};

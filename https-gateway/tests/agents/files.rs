@@ -1,7 +1,7 @@
 //! Tests of group files.
 
 use muster_control::{Change, FileContent, GroupName, Outcome, PutGroupFile};
-use muster_https_gateway::protocol::config_hash;
+use muster_wazuh::v5::config_hash;
 use serde_json::json;
 
 use super::support::{Identity, Reply, Site};

@@ -1,6 +1,6 @@
 //! Tests of requests that need no group files.
 
-use muster_https_gateway::protocol::DEFAULT_PREFIX;
+use muster_wazuh::v5::DEFAULT_PREFIX;
 use serde_json::json;
 
 use super::support::{Identity, Request, Site, until};

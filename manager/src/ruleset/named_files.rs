@@ -1,8 +1,8 @@
 //! Finds uploads without an effect. analysisd has no message for a file that it does not read, or for a bad line of a
 //! list.
 
-use muster_agent_conf::{Element, read_elements};
 use muster_control::{FileKind, RulesetPath, list_entry};
+use muster_wazuh::agent_conf::{Element, read_elements};
 
 /// The folders and files that `ossec.conf` names.
 pub(super) struct NamedFiles {

@@ -7,7 +7,7 @@ mod translation;
 
 use std::path::{Path, PathBuf};
 
-use muster_agent_conf::Element;
+use muster_wazuh::agent_conf::Element;
 
 use super::xml_file::{XmlFile, value};
 use super::{Ports, Settings, SetupError};

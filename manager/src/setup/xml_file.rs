@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use muster_agent_conf::{Element, ReadError, read_elements};
+use muster_wazuh::agent_conf::{Element, ReadError, read_elements};
 
 /// Name of the outermost elements. A file can have several.
 const ROOT: &str = "ossec_config";

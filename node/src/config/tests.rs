@@ -1,6 +1,6 @@
 use std::path::Path;
 
-use muster_gateway::codec::enrollment::Password;
+use muster_wazuh::v4::enrollment::Password;
 
 use super::*;
 

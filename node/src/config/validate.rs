@@ -13,7 +13,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use muster_control::{Force, NodeId, NodeName};
-use muster_gateway::codec::enrollment::Password;
 use muster_gateway::{
     ChannelConfig, DrainConfig, EnrollmentConfig, EventsConfig, GatewayConfig, PushConfig, RebalanceConfig,
     SessionConfig, UpgradeConfig,
@@ -23,6 +22,7 @@ use muster_manager::Home;
 use muster_net::Balancer;
 use muster_raft::{MemberConfig, Tuning};
 use muster_spool::DiskConfig;
+use muster_wazuh::v4::enrollment::Password;
 use tokio_util::sync::CancellationToken;
 
 use super::error::ConfigError;

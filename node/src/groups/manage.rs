@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use anyhow::{Context, ensure};
 use clap::Args;
-use muster_agent_conf::AgentConf;
+use muster_wazuh::agent_conf::AgentConf;
 use reqwest::Method;
 use serde_json::{Value, json};
 

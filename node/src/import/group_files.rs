@@ -8,8 +8,8 @@ use std::io;
 use std::io::Read;
 use std::path::Path;
 
-use muster_agent_conf::{AgentConf, Severity};
 use muster_control::{FilePath, GroupFiles, GroupName};
+use muster_wazuh::agent_conf::{AgentConf, Severity};
 use rustix::fs::{Mode, OFlags};
 use sha2::{Digest, Sha256};
 

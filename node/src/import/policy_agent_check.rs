@@ -97,8 +97,8 @@ fn parts(policy: &PolicyImport) -> impl Iterator<Item = &str> {
 
 #[cfg(test)]
 mod tests {
-    use muster_gateway::codec::KeyFile;
     use muster_http::{PolicyText, RoleImport, SecurityImport, UserImport};
+    use muster_wazuh::v4::KeyFile;
 
     use super::*;
 

@@ -80,7 +80,7 @@ impl fmt::Display for Report<'_> {
 
 #[cfg(test)]
 mod tests {
-    use muster_gateway::codec::KeyFile;
+    use muster_wazuh::v4::KeyFile;
 
     use super::*;
 

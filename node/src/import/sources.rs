@@ -5,7 +5,7 @@ use std::io;
 use std::io::Read;
 use std::path::Path;
 
-use muster_gateway::codec::KeyFile;
+use muster_wazuh::v4::KeyFile;
 
 use super::args::{ImportArgs, SourcePaths};
 use super::global_db::GlobalDb;

@@ -3,10 +3,10 @@
 use std::path::Path;
 
 use anyhow::Context;
-use muster_gateway::codec::enrollment::Password;
 use muster_manager::setup::{
     Account, ApiYaml, Attributes, DropIn, InternalOptions, OssecConf, Plan, Settings, manager_version,
 };
+use muster_wazuh::v4::enrollment::Password;
 
 use super::config_file::ConfigFile;
 use super::host::Host;

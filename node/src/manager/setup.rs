@@ -77,7 +77,9 @@ fn undo(args: &SetupArgs, host: &Host) -> anyhow::Result<()> {
     let plan = record.plan_undo(args.force, is_valid)?;
     if is_confirmed(args, &plan)? {
         record.undo(&plan)?;
-        print("Done. Next: stop muster if it runs, and restart the manager. docs/operations/migration.md has the way back.\n")?;
+        print(
+            "Done. Next: stop muster if it runs, and restart the manager. docs/operations/migration.md has the way back.\n",
+        )?;
     }
     Ok(())
 }

@@ -1,9 +1,9 @@
 //! Connects the HTTP API with the gateway, so that the two crates do not depend on each other.
 
 use muster_control::{AgentId, ShortText};
-use muster_gateway::codec::AgentQuery;
 use muster_gateway::{Relay, RelayError};
 use muster_http::{AgentQueryClient, AgentQueryError, AnswerOfAgent, ComponentQuery};
+use muster_wazuh::v4::AgentQuery;
 use tokio::time::Instant;
 
 /// Sends agent queries of the HTTP API through a relay.

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use anyhow::Context;
-use muster_gateway::codec::enrollment::Password;
 use muster_net::AgentVerifier;
+use muster_wazuh::v4::enrollment::Password;
 use rustls::ServerConfig;
 
 use super::certificate_reader::CertificateReader;

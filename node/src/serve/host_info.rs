@@ -4,7 +4,7 @@ use std::env::consts::ARCH;
 use std::fs;
 
 use muster_control::{NodeSystem, ShortText};
-use muster_gateway::codec::OperatingSystem;
+use muster_wazuh::v4::OperatingSystem;
 
 /// Files that describe the distribution. The first existing file is used (os-release(5)).
 const RELEASES: [&str; 2] = ["/etc/os-release", "/usr/lib/os-release"];

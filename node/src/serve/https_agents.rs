@@ -7,12 +7,12 @@ use std::sync::Arc;
 use muster_control::AgentListener;
 use muster_gateway::{EnrollmentConfig, EventForwarder, Packages};
 use muster_http::EnrollmentLineWriter;
-use muster_https_gateway::protocol::EnrollmentKey;
 use muster_https_gateway::{
     EnrollmentLines, EnrollmentRules, EventReceiver, HttpsGateway, HttpsGatewayConfig, StartError, TlsIdentity,
 };
 use muster_net::AgentVerifier;
 use muster_raft::Replica;
+use muster_wazuh::v5::EnrollmentKey;
 use prometheus_client::registry::Registry;
 
 use self::adapters::{AnalysisDaemon, Lines, PackageFiles};

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use anyhow::ensure;
 use clap::{Args, ValueEnum};
-use muster_gateway::codec::{Cipher, MAX_PAYLOAD};
-use muster_https_gateway::protocol::{EnrollmentToken, InvalidEnrollmentToken};
+use muster_wazuh::v4::{Cipher, MAX_PAYLOAD};
+use muster_wazuh::v5::{EnrollmentToken, InvalidEnrollmentToken};
 
 use super::config::{AgentConfig, AgentTimings, Transport};
 use super::duration;

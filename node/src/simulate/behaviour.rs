@@ -23,7 +23,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use muster_gateway::codec::{ClientKeyLine, FromAgent};
+use muster_wazuh::v4::{ClientKeyLine, FromAgent};
 use rand::SeedableRng;
 use rand::rngs::StdRng;
 

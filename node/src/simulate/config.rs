@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::time::Duration;
 
-use muster_gateway::codec::Cipher;
+use muster_wazuh::v4::Cipher;
 use tokio::sync::mpsc::UnboundedSender;
 
 use super::enroll::Enroller;

@@ -7,7 +7,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use muster_gateway::codec::ClientKeyLine;
+use muster_wazuh::v4::ClientKeyLine;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::time::error::Elapsed;
 use tokio::time::{Instant, sleep_until, timeout};

@@ -6,9 +6,9 @@ use std::io;
 use std::time::Duration;
 
 use futures_util::{Stream, StreamExt, stream};
-use muster_gateway::codec::enrollment::{Answer, RequestLine};
-use muster_gateway::codec::{ClientKeyLine, InvalidKeyLine};
-use muster_https_gateway::protocol::EnrollmentToken;
+use muster_wazuh::v4::enrollment::{Answer, RequestLine};
+use muster_wazuh::v4::{ClientKeyLine, InvalidKeyLine};
+use muster_wazuh::v5::EnrollmentToken;
 use rustls::pki_types::ServerName;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;

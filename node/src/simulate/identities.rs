@@ -9,7 +9,7 @@ use std::time::Instant;
 
 use anyhow::{Context, ensure};
 use futures_util::StreamExt;
-use muster_gateway::codec::ClientKeyLine;
+use muster_wazuh::v4::ClientKeyLine;
 use tokio::time::interval;
 
 use super::args::SimulateArgs;

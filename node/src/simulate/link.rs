@@ -3,7 +3,7 @@
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 
-use muster_gateway::codec::frame;
+use muster_wazuh::v4::frame;
 use tokio::io::AsyncWriteExt;
 use tokio::net::{TcpSocket, TcpStream, UdpSocket, lookup_host};
 use tokio_util::bytes::BytesMut;

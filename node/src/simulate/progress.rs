@@ -6,7 +6,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::Context;
-use muster_gateway::codec::Cipher;
+use muster_wazuh::v4::Cipher;
 use serde_json::{Map, Value, json};
 
 use super::config::Transport;

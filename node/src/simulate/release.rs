@@ -4,7 +4,7 @@
 use std::str::FromStr;
 use std::time::Duration;
 
-use muster_gateway::codec::{AgentVersion, NotAVersion, Startup};
+use muster_wazuh::v4::{AgentVersion, NotAVersion, Startup};
 
 /// Version of an agent, which determines its protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

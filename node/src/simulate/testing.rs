@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use muster_gateway::codec::envelope::Envelope;
-use muster_gateway::codec::{
+use muster_wazuh::v4::envelope::Envelope;
+use muster_wazuh::v4::{
     ClientKeyLine, FromAgent, Numbering, RequestNumber, SecureChannel, SenderCounter, ToAgent, frame,
 };
 use tokio::io::{AsyncReadExt, AsyncWriteExt};

@@ -4,8 +4,8 @@ use std::time::Instant;
 
 use anyhow::Context;
 use futures_util::StreamExt;
-use muster_gateway::codec::ClientKeyLine;
 use muster_node::simulate::Enroller;
+use muster_wazuh::v4::ClientKeyLine;
 
 use crate::figures::{Aim, Table};
 use crate::site::Site;

@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context, ensure};
-use muster_gateway::codec::{Cipher, ClientKeyLine, Event, FromAgent, SecureChannel, SenderCounter, Startup};
+use muster_wazuh::v4::{Cipher, ClientKeyLine, Event, FromAgent, SecureChannel, SenderCounter, Startup};
 use tempfile::TempDir;
 use tokio::task::spawn_blocking;
 

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context, ensure};
 use futures_util::future::try_join_all;
-use muster_gateway::codec::{Cipher, ClientKeyLine, FromAgent, SecureChannel, SenderCounter, Startup, frame};
+use muster_wazuh::v4::{Cipher, ClientKeyLine, FromAgent, SecureChannel, SenderCounter, Startup, frame};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::timeout;

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use muster_gateway::codec::ClientKeyLine;
+use muster_wazuh::v4::ClientKeyLine;
 use tokio::time::sleep;
 
 use crate::figures::{Aim, Table};

@@ -4,8 +4,8 @@
 use std::time::{Duration, Instant};
 
 use anyhow::ensure;
-use muster_gateway::codec::ClientKeyLine;
 use muster_node::simulate::HttpsNodes;
+use muster_wazuh::v4::ClientKeyLine;
 use tokio::time::sleep;
 
 use crate::figures::{Aim, Samples, Table};

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant, SystemTime};
 
 use anyhow::{Context, ensure};
-use muster_gateway::codec::ClientKeyLine;
+use muster_wazuh::v4::ClientKeyLine;
 use tokio::time::{sleep, timeout};
 
 use crate::figures::{Aim, Samples, Table};

@@ -2,9 +2,9 @@
 
 use anyhow::Context;
 use futures_util::StreamExt;
-use muster_gateway::codec::ClientKeyLine;
 use muster_node::simulate::Enroller;
 use muster_tests::most_open_files;
+use muster_wazuh::v4::ClientKeyLine;
 
 use crate::events;
 use crate::events::Analysis;

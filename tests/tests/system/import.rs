@@ -9,9 +9,9 @@ use std::process::{Output, Stdio};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use muster_gateway::codec::ClientKeyLine;
 use muster_node::simulate::{AgentConfig, AgentTimings, Count, Fleet};
 use muster_tests::{Cluster, MachineLock, NodeLayout, PASSWORD, QUICK, Settings, until};
+use muster_wazuh::v4::ClientKeyLine;
 use rusqlite::Connection;
 use serde_json::{Value, json};
 use tokio::process::Command;

@@ -6,9 +6,9 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use muster_gateway::codec::ClientKeyLine;
 use muster_node::simulate::{AgentConfig, AgentStats, Count, Fleet, Member};
 use muster_tests::{Api, Cluster, MachineLock, QUICK, Settings, fleet_config, until};
+use muster_wazuh::v4::ClientKeyLine;
 use rand::Rng;
 use rusqlite::Connection;
 use serde_json::{Value, json};

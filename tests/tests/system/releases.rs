@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures_util::StreamExt;
-use muster_gateway::codec::Cipher;
 use muster_node::simulate::{Agent, AgentConfig, AgentTimings, Count, Enroller, Fleet, Member, Release, Transport};
 use muster_tests::{Api, Cluster, Delivery, MachineLock, QUICK, Settings, fleet_config, until, until_counted};
+use muster_wazuh::v4::Cipher;
 use serde_json::Value;
 
 use crate::PROGRAM;

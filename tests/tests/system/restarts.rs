@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use muster_gateway::codec::ClientKeyLine;
 use muster_node::simulate::{Agent, AgentConfig, AgentTimings, Count, InjectedFaults};
 use muster_tests::{Api, Cluster, Delivery, MachineLock, QUICK, Settings, enroll, until, until_counted};
+use muster_wazuh::v4::ClientKeyLine;
 use tokio::time::timeout;
 
 use crate::PROGRAM;

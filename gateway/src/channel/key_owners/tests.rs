@@ -4,8 +4,8 @@ use muster_control::{
 };
 
 use super::*;
-use crate::codec::Numbering;
 use crate::session::LastSeenClock;
+use muster_wazuh::v4::Numbering;
 
 const AGENT: AgentId = AgentId::new(1);
 

@@ -20,9 +20,9 @@ use crate::channel::Channel;
 use crate::channel::authenticated_agent::AuthenticatedAgent;
 use crate::channel::challenge::Message;
 use crate::channel::conversation::{Conversation, MessageContext};
-use crate::codec::{AgentVersion, Cipher, FromAgent, SequenceNumber, ToAgent};
 use crate::drain::is_draining;
 use crate::session::{ConnectionId, Input, Sink};
+use muster_wazuh::v4::{AgentVersion, Cipher, FromAgent, SequenceNumber, ToAgent};
 
 /// First version that executes `force_reconnect`. Older agents only treat it as a sign that they are connected.
 const OBEYS_RECONNECT: AgentVersion = AgentVersion::new(4, 3, 0);

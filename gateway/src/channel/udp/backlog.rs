@@ -3,7 +3,7 @@
 use muster_control::AgentId;
 use muster_raft::{AgentShare, AgentShares};
 
-use crate::codec::frame::MAX_FRAME;
+use muster_wazuh::v4::frame::MAX_FRAME;
 
 /// Counts the waiting datagrams by the agent that they name. One agent may use a quarter of the bytes, and a quarter of the
 /// queue of its worker.

@@ -8,7 +8,7 @@ use tokio::time::Instant;
 
 use super::association::UNREQUESTED_INTERVAL;
 use crate::channel::challenge::{Challenge, Message};
-use crate::codec::{FromAgent, ToAgent};
+use muster_wazuh::v4::{FromAgent, ToAgent};
 
 /// Largest number of concurrent challenges for one agent.
 const MAX_CONCURRENT: usize = 4;

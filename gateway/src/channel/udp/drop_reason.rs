@@ -1,7 +1,7 @@
 //! Reasons for dropping a datagram. They are counted. The agent does not receive them.
 
 use crate::channel::close_reason::CloseReason;
-use crate::codec::CodecError;
+use muster_wazuh::v4::CodecError;
 
 /// Reason for dropping a datagram.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,7 +1,7 @@
 //! Detects repeated datagrams (`docs/internals/agent-protocol.md`, section 3.7). The network may duplicate or delay a datagram,
 //! and an attacker may send a recorded one again.
 
-use crate::codec::SequenceNumber;
+use muster_wazuh::v4::SequenceNumber;
 
 /// Width of the window. A datagram that is further behind the newest one counts as repeated.
 const WIDTH: u64 = u128::BITS as u64;
@@ -66,7 +66,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::codec::Numbering;
+    use muster_wazuh::v4::Numbering;
 
     fn place(global: u64, local: u16) -> SequenceNumber {
         Numbering { global, local, noise: 0 }.place()

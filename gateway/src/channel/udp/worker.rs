@@ -20,8 +20,8 @@ use super::sink::{UdpCommand, What};
 use super::{STARTUP_BYTES, Unopened};
 use crate::channel::Channel;
 use crate::channel::close_reason::CloseReason;
-use crate::codec::envelope::Envelope;
 use crate::session::{BestEffortMessage, ConnectionId, Input, OutgoingMessage, ReplyDropReason, SendPermit};
+use muster_wazuh::v4::envelope::Envelope;
 
 /// Interval at which the state of inactive agents is removed.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(30);

@@ -5,7 +5,7 @@ use tokio::sync::oneshot::Receiver;
 use tokio::sync::oneshot::error::TryRecvError;
 
 use super::*;
-use crate::codec::{AgentQuery, Component, ToAgent};
+use muster_wazuh::v4::{AgentQuery, Component, ToAgent};
 
 const AGENT: AgentId = AgentId::new(1);
 const OTHER: AgentId = AgentId::new(2);

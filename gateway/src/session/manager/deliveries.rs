@@ -9,11 +9,11 @@ use muster_control::{
 use super::SessionManager;
 use super::deferred_commands::may_be_deferred;
 use super::upgrades::version_of;
-use crate::codec::{ExecdOrder, RequestNumber, ToAgent, UpgradeStep};
 use crate::session::agent_update::AgentUpdate;
 use crate::session::local_agent::LiveConnection;
 use crate::session::request_tag::{Purpose, RequestTag};
 use crate::session::sink::{OutgoingMessage, SendPermit};
+use muster_wazuh::v4::{ExecdOrder, RequestNumber, ToAgent, UpgradeStep};
 
 /// A send permit that the log refused, at an index that this node may not have applied yet.
 #[derive(Debug)]

@@ -6,10 +6,10 @@ use muster_control::{AgentId, AgentInfo, Bundle, Control, RefusedFiles, Shared, 
 use tokio::time::Instant;
 
 use super::SessionManager;
-use crate::codec::FilePush;
 use crate::session::agent_update::PendingLiveness;
 use crate::session::group_file_sync::SyncDecision;
 use crate::session::sink::ConnectionId;
+use muster_wazuh::v4::FilePush;
 
 /// File name under which agents store a bundle.
 const NAME: &str = "merged.mg";

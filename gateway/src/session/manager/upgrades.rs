@@ -6,11 +6,11 @@ use muster_control::{Agent, AgentId, AgentVersion, Control, Dispatch, Evidence, 
 
 use super::SessionManager;
 use super::deliveries::send_permit;
-use crate::codec::{RequestNumber, UpgradeStep};
 use crate::session::agent_request::QueryNumber;
 use crate::session::agent_update::{AgentUpdate, EvidenceTarget};
 use crate::session::package_transfer::{Transfer, TransferResult};
 use crate::session::sink::OutgoingMessage;
+use muster_wazuh::v4::{RequestNumber, UpgradeStep};
 
 /// Agents with a package transfer.
 #[derive(Debug, Default)]

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use muster_control::AgentId;
-use muster_gateway::codec::envelope::Envelope;
-use muster_gateway::codec::{
+use muster_wazuh::v4::envelope::Envelope;
+use muster_wazuh::v4::{
     AgentState, Cipher, ClientKeyLine, Event, FromAgent, Numbering, Opened, RequestNumber, SecureChannel,
     SenderCounter, ToAgent, frame,
 };

@@ -8,10 +8,10 @@ use muster_control::{
     ActiveResponse, AgentId, AgentSet, Change, CommandId, CommandKind, Delivery, Generation, IssueCommand, Millis,
     Outcome, RemoveAgents, RenewLease, Selector, Shared, ShortText, Stage,
 };
-use muster_gateway::codec::ClientKeyLine;
-use muster_gateway::codec::enrollment::{Answer, RequestLine};
 use muster_gateway::{Gateway, GatewayConfig};
 use muster_raft::Replica;
+use muster_wazuh::v4::ClientKeyLine;
+use muster_wazuh::v4::enrollment::{Answer, RequestLine};
 use prometheus_client::registry::Registry;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;

@@ -1,6 +1,6 @@
 //! Differences between agents of different versions (`docs/internals/agent-protocol.md`, section 0.1).
 
-use muster_gateway::codec::{AgentVersion, Startup};
+use muster_wazuh::v4::{AgentVersion, Startup};
 
 /// Version of an agent, which determines its protocol variant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -3,8 +3,8 @@
 use std::net::{IpAddr, SocketAddr};
 
 use bytes::BytesMut;
-use muster_gateway::codec::envelope::{PING, PONG};
-use muster_gateway::codec::frame;
+use muster_wazuh::v4::envelope::{PING, PONG};
+use muster_wazuh::v4::frame;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpSocket, TcpStream, UdpSocket};
 use tokio::time::timeout;

@@ -9,12 +9,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use muster_agent_conf::{AgentConf, Finding, Severity};
 use muster_control::{
     Action, Agent, AgentId, Control, FeatureLevel, FilePath, GroupName, IssueCommand, Node, NodeId, Offline, Refusal,
     Resource, Scope, Selector, Shared, ShortText, Status, Upgrade,
 };
 use muster_raft::{NotApplied, ProposeError, View};
+use muster_wazuh::agent_conf::{AgentConf, Finding, Severity};
 use serde::Serialize;
 use serde::ser::Serializer;
 use serde_json::Value;

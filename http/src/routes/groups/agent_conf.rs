@@ -5,8 +5,8 @@ use std::sync::Arc;
 use axum::extract::FromRequestParts;
 use axum::http::HeaderName;
 use axum::http::request::Parts;
-use muster_agent_conf::{AgentConf, Severity, from_upload, is_empty_file};
 use muster_control::{Action, FileContent, GroupName, Resource};
+use muster_wazuh::agent_conf::{AgentConf, Severity, from_upload, is_empty_file};
 use serde_json::Value;
 
 use crate::app::App;

@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use axum::Extension;
 use axum::extract::State;
-use muster_agent_conf::{AgentConf, Severity};
 use muster_control::{Action, Resource};
 use muster_raft::View;
+use muster_wazuh::agent_conf::{AgentConf, Severity};
 use serde::Serialize;
 
 use crate::app::App;

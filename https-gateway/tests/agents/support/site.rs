@@ -7,9 +7,9 @@ use muster_control::{
     AgentId, AgentSet, Change, ClientKey, CommandId, EnrollAgent, IssueCommand, Millis, Outcome, Reason, RemoveAgents,
     Stage, Status,
 };
-use muster_https_gateway::protocol::AgentToken;
 use muster_https_gateway::{HttpsGateway, HttpsGatewayConfig};
 use muster_raft::Replica;
+use muster_wazuh::v5::AgentToken;
 use prometheus_client::registry::Registry;
 use serde_json::{Value, json};
 

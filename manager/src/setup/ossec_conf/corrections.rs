@@ -1,6 +1,6 @@
 //! Turns off what muster replaces, and makes the host a master without workers.
 
-use muster_agent_conf::{Element, ReadError};
+use muster_wazuh::agent_conf::{Element, ReadError};
 
 use super::{Identity, is_syslog};
 use crate::setup::Ports;

@@ -3,7 +3,7 @@
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::str::FromStr;
 
-use muster_agent_conf::Element;
+use muster_wazuh::agent_conf::Element;
 
 use super::is_syslog;
 use crate::home::Home;

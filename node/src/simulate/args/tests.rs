@@ -1,7 +1,7 @@
 //! Tests of the command line.
 
 use clap::{Command, FromArgMatches};
-use muster_https_gateway::protocol::Authority;
+use muster_wazuh::v5::Authority;
 
 use super::*;
 use crate::simulate::fault_profile::FaultProfile;

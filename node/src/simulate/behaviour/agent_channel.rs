@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use muster_gateway::codec::envelope::Envelope;
-use muster_gateway::codec::{Cipher, ClientKeyLine, FromAgent, SecureChannel, SenderCounter};
+use muster_wazuh::v4::envelope::Envelope;
+use muster_wazuh::v4::{Cipher, ClientKeyLine, FromAgent, SecureChannel, SenderCounter};
 
 /// Key and message counter of an agent. The counter continues across processes, connections and keys.
 pub(super) struct AgentChannel {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use muster_gateway::codec::Cipher;
+use muster_wazuh::v4::Cipher;
 use serde_json::{Value, json};
 
 use super::files::SharedFiles;
@@ -148,7 +148,7 @@ fn ok(body: Value) -> Vec<u8> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use muster_gateway::codec::{AgentState, ToAgent};
+    use muster_wazuh::v4::{AgentState, ToAgent};
 
     fn answer(process: &Process, component: &str, command: &str) -> Vec<u8> {
         let config = AgentConfig::new(vec!["192.0.2.1:1514".to_owned()]);

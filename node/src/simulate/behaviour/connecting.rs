@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use muster_gateway::codec::{ClientKeyLine, FromAgent, Startup, ToAgent};
+use muster_wazuh::v4::{ClientKeyLine, FromAgent, Startup, ToAgent};
 
 use super::process::Process;
 use super::restarts::Cause;

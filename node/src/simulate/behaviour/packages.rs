@@ -149,7 +149,7 @@ impl Packages {
 
 #[cfg(test)]
 mod tests {
-    use muster_gateway::codec::{AgentVersion, UpgradeStep, step_answer};
+    use muster_wazuh::v4::{AgentVersion, UpgradeStep, step_answer};
 
     use super::*;
 

@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use muster_gateway::codec::{AgentState, KeepaliveText, wire_address};
+use muster_wazuh::v4::{AgentState, KeepaliveText, wire_address};
 use time::OffsetDateTime;
 use time::format_description::BorrowedFormatItem;
 use time::macros::format_description;

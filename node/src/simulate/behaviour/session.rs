@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use muster_gateway::codec::{Event, FromAgent, RequestNumber, ToAgent};
+use muster_wazuh::v4::{Event, FromAgent, RequestNumber, ToAgent};
 use rand::Rng;
 
 use super::answers;

@@ -10,7 +10,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use muster_gateway::codec::ClientKeyLine;
+use muster_wazuh::v4::ClientKeyLine;
 use rand::SeedableRng;
 use rand::rngs::StdRng;
 

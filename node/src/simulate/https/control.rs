@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use muster_https_gateway::protocol::config_hash;
+use muster_wazuh::v5::config_hash;
 use serde_json::{Value, json};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use muster_https_gateway::protocol::config_hash;
+use muster_wazuh::v5::config_hash;
 use serde_json::json;
 
 use super::behaviour::{HttpsBehaviour, Work};

@@ -6,9 +6,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use muster_control::AgentId;
-use muster_gateway::codec::ClientKeyLine;
-use muster_https_gateway::protocol::{Authority, Credential, EnrollmentBearer, EnrollmentKey, EnrollmentToken};
 use muster_net::stand_in;
+use muster_wazuh::v4::ClientKeyLine;
+use muster_wazuh::v5::{Authority, Credential, EnrollmentBearer, EnrollmentKey, EnrollmentToken};
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
 use rustls::server::ParsedCertificate;

@@ -102,7 +102,7 @@ fn line(event: &[u8]) -> Vec<u8> {
 #[cfg(test)]
 mod tests {
     use muster_control::AgentId;
-    use muster_https_gateway::protocol::parse_events;
+    use muster_wazuh::v5::parse_events;
 
     use super::*;
 

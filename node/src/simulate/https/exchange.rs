@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use muster_https_gateway::protocol::AgentToken;
+use muster_wazuh::v5::AgentToken;
 use rand::Rng;
 
 use super::behaviour::{HttpsBehaviour, HttpsEffect, Work};

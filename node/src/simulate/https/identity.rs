@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use muster_gateway::codec::ClientKeyLine;
+use muster_wazuh::v4::ClientKeyLine;
 
 use super::behaviour::HttpsBehaviour;
 use super::process::Attempts;

@@ -5,8 +5,8 @@ use std::net::IpAddr;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use muster_gateway::codec::ClientKeyLine;
-use muster_https_gateway::protocol::{AgentToken, DEFAULT_PORT, DEFAULT_PREFIX, compress};
+use muster_wazuh::v4::ClientKeyLine;
+use muster_wazuh::v5::{AgentToken, DEFAULT_PORT, DEFAULT_PREFIX, compress};
 use reqwest::header::{CONTENT_ENCODING, CONTENT_TYPE, DATE, HeaderName, RETRY_AFTER};
 use reqwest::redirect::Policy;
 use reqwest::{Client, Method, Response};

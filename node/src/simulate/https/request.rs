@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use muster_https_gateway::protocol::AuthError;
+use muster_wazuh::v5::AuthError;
 use serde_json::Value;
 
 /// A request.

@@ -98,14 +98,14 @@ impl TaskMemory {
 
 #[cfg(test)]
 mod tests {
-    use muster_https_gateway::protocol;
-    use muster_https_gateway::protocol::TaskId;
+    use muster_wazuh::v5;
+    use muster_wazuh::v5::TaskId;
 
     use super::*;
 
     #[test]
     fn an_agent_reads_the_tasks_of_a_node() {
-        let package = protocol::Package {
+        let package = v5::Package {
             file: "a.wpk".to_owned(),
             sha1: "00ff".to_owned(),
             installer: "upgrade.sh".to_owned(),
@@ -113,12 +113,12 @@ mod tests {
         };
         let own = Package { file: "a.wpk".to_owned(), sha1: "00ff".to_owned(), version: "v5.0.1".to_owned() };
         for (sent, read) in [
-            (protocol::Action::Restart, Action::Restart),
-            (protocol::Action::Reload, Action::Reload),
-            (protocol::Action::Upgrade(package), Action::Upgrade(own)),
+            (v5::Action::Restart, Action::Restart),
+            (v5::Action::Reload, Action::Reload),
+            (v5::Action::Upgrade(package), Action::Upgrade(own)),
         ] {
             let id = TaskId::of("a task");
-            let task = protocol::Task { id: id.clone(), action: sent };
+            let task = v5::Task { id: id.clone(), action: sent };
             assert_eq!(Task::parse(&task.to_json()), Some(Task { id: id.to_string(), action: read }));
         }
         assert_eq!(Task::parse(&serde_json::json!({ "task_id": "1", "task_type": "dance", "payload": {} })), None);

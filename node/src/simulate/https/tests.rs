@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use muster_control::GroupName;
-use muster_gateway::codec::ClientKeyLine;
-use muster_https_gateway::protocol::{
+use muster_wazuh::v4::ClientKeyLine;
+use muster_wazuh::v5::{
     Action, AgentToken, AuthError, ControlMessage, Download, NotifyResponse, Package, RequestError, Settings, Task,
     TaskId, config_hash, parse_events, startup_response,
 };

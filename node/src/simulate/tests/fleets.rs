@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use muster_gateway::codec::ClientKeyLine;
+use muster_wazuh::v4::ClientKeyLine;
 
 use crate::simulate::testing::{FakeManager, QUICK, config, within};
 use crate::simulate::{Count, Fleet, Mover};

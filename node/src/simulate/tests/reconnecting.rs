@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use muster_gateway::codec::{FromAgent, Keepalive, ToAgent};
+use muster_wazuh::v4::{FromAgent, Keepalive, ToAgent};
 
 use crate::simulate::testing::{FakeManager, QUICK, config, identity, number, within};
 use crate::simulate::{Agent, AgentTimings, Count};

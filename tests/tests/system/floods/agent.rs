@@ -5,10 +5,10 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use anyhow::Context as _;
-use muster_gateway::codec::envelope::Envelope;
-use muster_gateway::codec::{Cipher, ClientKeyLine, SecureChannel, SenderCounter, ToAgent, frame};
-use muster_https_gateway::protocol::{AgentToken, DEFAULT_PREFIX, Route, compress};
 use muster_tests::NodeLayout;
+use muster_wazuh::v4::envelope::Envelope;
+use muster_wazuh::v4::{Cipher, ClientKeyLine, SecureChannel, SenderCounter, ToAgent, frame};
+use muster_wazuh::v5::{AgentToken, DEFAULT_PREFIX, Route, compress};
 use serde_json::json;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpStream, UdpSocket};

@@ -5,8 +5,8 @@ use tokio::sync::oneshot::Receiver;
 use tokio::sync::oneshot::error::TryRecvError;
 
 use super::*;
-use crate::codec::{AgentQuery, Component, ToAgent};
 use crate::session::agent_request::{AgentRequest, AgentRequestError, QueryNumber};
+use muster_wazuh::v4::{AgentQuery, Component, ToAgent};
 
 type Reply = Receiver<Result<Vec<u8>, AgentRequestError>>;
 

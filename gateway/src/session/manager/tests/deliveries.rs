@@ -3,7 +3,7 @@
 use muster_control::WRITE_WITHIN;
 
 use super::*;
-use crate::codec::ToAgent;
+use muster_wazuh::v4::ToAgent;
 
 #[test]
 fn a_delivery_is_written_once_its_right_is_committed_and_only_once() {

@@ -3,8 +3,8 @@
 use muster_control::{PackageFile, Shared, Upgrade};
 
 use super::*;
-use crate::codec::ToAgent;
 use crate::session::package_transfer::{Transfer, TransferResult};
+use muster_wazuh::v4::ToAgent;
 
 fn upgrade(story: &mut Story, agent: AgentId) -> CommandId {
     story.keepalive(agent, Some("Wazuh v4.14.7"));

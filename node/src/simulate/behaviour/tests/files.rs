@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use md5::{Digest, Md5};
-use muster_gateway::codec::{Keepalive, RequestNumber, ToAgent};
+use muster_wazuh::v4::{Keepalive, RequestNumber, ToAgent};
 
 use super::virtual_servers::{Deed, Stage, config};
 use crate::simulate::bundle::hex;

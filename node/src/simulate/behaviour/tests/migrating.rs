@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use muster_gateway::codec::{AgentVersion, RequestNumber, ToAgent, UpgradeStep};
+use muster_wazuh::v4::{AgentVersion, RequestNumber, ToAgent, UpgradeStep};
 
 use super::virtual_servers::{Deed, Stage, config};
 use crate::simulate::{Count, Release};

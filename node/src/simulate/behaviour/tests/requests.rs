@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use muster_gateway::codec::{RequestNumber, ToAgent};
+use muster_wazuh::v4::{RequestNumber, ToAgent};
 
 use super::virtual_servers::{Stage, config};
 use crate::simulate::{AgentConfig, Count, InjectedFaults, Order, Transport};

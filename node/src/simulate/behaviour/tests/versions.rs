@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use muster_gateway::codec::{Keepalive, RequestNumber, ToAgent};
+use muster_wazuh::v4::{Keepalive, RequestNumber, ToAgent};
 
 use super::virtual_servers::{Deed, Stage, config};
 use crate::simulate::{AgentConfig, Count, Release};

@@ -4,8 +4,8 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 use std::time::Duration;
 
-use muster_gateway::codec::envelope::Envelope;
-use muster_gateway::codec::{Cipher, ClientKeyLine, FromAgent, SecureChannel, SenderCounter, ToAgent};
+use muster_wazuh::v4::envelope::Envelope;
+use muster_wazuh::v4::{Cipher, ClientKeyLine, FromAgent, SecureChannel, SenderCounter, ToAgent};
 
 use super::super::{Behaviour, Effect, Input};
 use crate::simulate::{AgentConfig, AgentStats, Count, InjectedFaults, Order, Release};
