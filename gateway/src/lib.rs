@@ -20,6 +20,7 @@ mod metrics;
 mod moves;
 mod relay;
 mod session;
+pub mod v5;
 
 pub use analysis_replies::{SocketKind, SocketStatus};
 pub use config::{

@@ -14,21 +14,8 @@ const WAZUH_API: &str = include_str!("../../docs/reference/wazuh-api.md");
 const GUARANTEES: &str = include_str!("../../docs/internals/guarantees.md");
 
 /// Folders that contain tests.
-const CRATES: [&str; 13] = [
-    "agent-conf",
-    "control",
-    "raft",
-    "net",
-    "spool",
-    "gateway",
-    "https-gateway",
-    "http",
-    "manager",
-    "notify",
-    "node",
-    "tests",
-    "fuzz",
-];
+const CRATES: [&str; 13] =
+    ["wazuh", "control", "raft", "net", "spool", "gateway", "http", "manager", "notify", "node", "tests", "fuzz"];
 
 /// Returns the tests of each numbered row of a document.
 fn table(document: &str) -> BTreeMap<String, Vec<String>> {

@@ -107,7 +107,7 @@ fn modules_of_http_import_only_from_lower_layers() {
 
 #[test]
 fn modules_of_raft_and_gateway_form_no_circle() {
-    for folder in ["raft/src", "gateway/src", "https-gateway/src", "manager/src"] {
+    for folder in ["raft/src", "gateway/src", "manager/src"] {
         let imports = imports(folder, "crate::");
         assert!(imports.values().any(|imported| imported.len() > 3), "no imports found in {folder}");
         assert_eq!(circle(imports), Imports::new(), "{folder}");

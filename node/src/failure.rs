@@ -145,12 +145,12 @@ impl From<muster_gateway::StartError> for Failure {
     }
 }
 
-impl From<muster_https_gateway::StartError> for Failure {
-    fn from(error: muster_https_gateway::StartError) -> Self {
+impl From<muster_gateway::v5::StartError> for Failure {
+    fn from(error: muster_gateway::v5::StartError) -> Self {
         let exit = match &error {
-            muster_https_gateway::StartError::Listen { .. } => Exit::Port,
-            muster_https_gateway::StartError::Tls(_) => Exit::Usage,
-            muster_https_gateway::StartError::Spool(_) => Exit::Other,
+            muster_gateway::v5::StartError::Listen { .. } => Exit::Port,
+            muster_gateway::v5::StartError::Tls(_) => Exit::Usage,
+            muster_gateway::v5::StartError::Spool(_) => Exit::Other,
         };
         Self::new(exit, error)
     }

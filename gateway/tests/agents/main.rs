@@ -26,3 +26,4 @@ mod restarting;
 mod support;
 mod triggered_responses;
 mod upgrading;
+mod v5;

@@ -3,7 +3,7 @@
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 
-use muster_https_gateway::HttpsGatewayConfig;
+use muster_gateway::v5::HttpsGatewayConfig;
 use serde::{Deserialize, Serialize};
 
 use super::TlsFiles;

@@ -4,7 +4,7 @@
 use std::net::IpAddr;
 
 use muster_control::{AgentListener, ShortText, Timestamp};
-use muster_https_gateway::TlsIdentity;
+use muster_gateway::v5::TlsIdentity;
 use muster_wazuh::v5::DEFAULT_PREFIX;
 use x509_parser::extensions::GeneralName;
 use x509_parser::parse_x509_certificate;

@@ -5,11 +5,11 @@ mod adapters;
 use std::sync::Arc;
 
 use muster_control::AgentListener;
-use muster_gateway::{EnrollmentConfig, EventForwarder, Packages};
-use muster_http::EnrollmentLineWriter;
-use muster_https_gateway::{
+use muster_gateway::v5::{
     EnrollmentLines, EnrollmentRules, EventReceiver, HttpsGateway, HttpsGatewayConfig, StartError, TlsIdentity,
 };
+use muster_gateway::{EnrollmentConfig, EventForwarder, Packages};
+use muster_http::EnrollmentLineWriter;
 use muster_net::AgentVerifier;
 use muster_raft::Replica;
 use muster_wazuh::v5::EnrollmentKey;

@@ -5,8 +5,8 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use muster_gateway::v5::HttpsGateway;
 use muster_gateway::{EventObserver, EventsStatus, Gateway, GatewayConfig, SocketKind, SocketStatus};
-use muster_https_gateway::HttpsGateway;
 use muster_manager::router::Publisher;
 use muster_manager::{Health, Interface, Manager, ManagerConfig};
 use muster_raft::Replica;

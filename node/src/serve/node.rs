@@ -4,9 +4,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use muster_gateway::v5::HttpsGateway;
 use muster_gateway::{Gateway, Relay};
 use muster_http::{Api, ApiConfig, ProcessLog, RestartHandler};
-use muster_https_gateway::HttpsGateway;
 use muster_notify::Notifier;
 use muster_raft::{Replica, StartError};
 use prometheus_client::registry::Registry;

@@ -3,7 +3,7 @@
 mod agent;
 mod gateways;
 mod release;
-mod replicas;
+pub(crate) mod replicas;
 mod tls;
 mod transport;
 

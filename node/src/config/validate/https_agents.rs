@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use muster_https_gateway::{EventReceivers, HttpsGatewayConfig, UpgradeRules};
+use muster_gateway::v5::{EventReceivers, HttpsGatewayConfig, UpgradeRules};
 
 use super::{at_least, balancers, bytes, resolve, resolve_option, spool, tls, value};
 use crate::config::TlsFiles;

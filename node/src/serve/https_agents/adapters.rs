@@ -5,9 +5,9 @@ use std::fmt;
 use std::sync::Arc;
 
 use muster_control::{Agent, AgentInfo, EnrollmentTokenId, EnrollmentTokenSecret, Upgrade};
+use muster_gateway::v5::{EnrollmentLines, EventReceiver, PackageResult, PackageSource, UpgradePackage};
 use muster_gateway::{EventForwarder, Packages};
 use muster_http::EnrollmentLineWriter;
-use muster_https_gateway::{EnrollmentLines, EventReceiver, PackageResult, PackageSource, UpgradePackage};
 use muster_spool::Refusal;
 use muster_wazuh::v5::Event;
 

@@ -296,12 +296,11 @@ fn ms(time: Duration) -> f64 {
 /// Sources of the measured program.
 const MEASURED: [&str; 12] = [
     ":(top)Cargo.*",
-    ":(top)agent-conf",
     ":(top)control",
     ":(top)raft",
     ":(top)gateway",
     ":(top)http",
-    ":(top)https-gateway",
+    ":(top)wazuh",
     ":(top)manager",
     ":(top)node",
     ":(top)notify",

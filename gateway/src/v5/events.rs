@@ -7,14 +7,14 @@ use hyper::body::{Bytes, Incoming};
 use muster_raft::{AgentShares, Replica};
 use muster_spool::Refusal;
 
-use crate::authentication::Caller;
-use crate::config::EventReceiver;
-use crate::engine::Engine;
-use crate::metrics::{BatchResult, Metrics};
-use crate::poll_recorder::PollRecorder;
-use crate::request_body;
-use crate::request_body::exceeded;
-use crate::tasks::Tasks;
+use crate::v5::authentication::Caller;
+use crate::v5::config::EventReceiver;
+use crate::v5::engine::Engine;
+use crate::v5::metrics::{BatchResult, Metrics};
+use crate::v5::poll_recorder::PollRecorder;
+use crate::v5::request_body;
+use crate::v5::request_body::exceeded;
+use crate::v5::tasks::Tasks;
 use muster_wazuh::v5::{Event, RequestError, parse_events, without_other_lines};
 
 /// Largest batch of events that is read, in bytes, also after decompression. Agents send a batch at 1 MiB, and split a

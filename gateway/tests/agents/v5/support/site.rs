@@ -7,15 +7,15 @@ use muster_control::{
     AgentId, AgentSet, Change, ClientKey, CommandId, EnrollAgent, IssueCommand, Millis, Outcome, Reason, RemoveAgents,
     Stage, Status,
 };
-use muster_https_gateway::{HttpsGateway, HttpsGatewayConfig};
+use muster_gateway::v5::{HttpsGateway, HttpsGatewayConfig};
 use muster_raft::Replica;
 use muster_wazuh::v5::AgentToken;
 use prometheus_client::registry::Registry;
 use serde_json::{Value, json};
 
 use super::client::{Reply, Request, Tls};
-use super::replicas::Replicas;
 use super::{TIMEOUT, until};
+use crate::support::replicas::Replicas;
 
 /// A cluster with a listener on its first node.
 pub(crate) struct Site {

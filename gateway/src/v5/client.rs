@@ -7,7 +7,7 @@ use muster_control::AgentId;
 use muster_raft::{AgentShare, AgentShares, ConnectionPermit};
 use tokio_rustls::rustls::pki_types::CertificateDer;
 
-use crate::request_body::exceeded;
+use crate::v5::request_body::exceeded;
 use muster_wazuh::v5::RequestError;
 
 /// Other side of a connection.

@@ -9,13 +9,13 @@ use muster_control::{Agent, AgentVersion, Force};
 use muster_net::{AgentVerifier, Balancer};
 use muster_spool::{DiskConfig, Refusal};
 
-use crate::packages::PackageSource;
+use crate::v5::packages::PackageSource;
 use muster_wazuh::v5::{DEFAULT_PREFIX, EnrollmentKey, Event};
 
 /// Newest version that agents may have. All releases with this major version use the same protocol.
 pub(crate) const NEWEST_AGENT: AgentVersion = AgentVersion::new(5, u32::MAX, 0);
 
-/// Settings of [`HttpsGateway::start`](crate::HttpsGateway::start).
+/// Settings of [`HttpsGateway::start`](crate::v5::HttpsGateway::start).
 #[derive(Clone, Debug)]
 pub struct HttpsGatewayConfig {
     /// Address to listen on. Agents use port 1517 by default.

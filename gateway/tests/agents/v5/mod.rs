@@ -2,8 +2,6 @@
 //!
 //! `docs/internals/agent-protocol-5.md`, section 11, lists the tests for each trap of the protocol.
 
-#![expect(clippy::unwrap_used, reason = "a helper that fails ends its test")]
-
 mod admission;
 mod commands;
 mod connections;

@@ -20,9 +20,9 @@ use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
-use crate::config::EventReceivers;
-use crate::metrics::{BatchResult, Metrics};
-use crate::pieces::Pieces;
+use crate::v5::config::EventReceivers;
+use crate::v5::metrics::{BatchResult, Metrics};
+use crate::v5::pieces::Pieces;
 use muster_wazuh::v5::split_events;
 
 /// Timeout for one request.

@@ -6,7 +6,7 @@ use muster_control::{
     AgentInfo, CommandId, CommandKind, IssueCommand, Millis, Reason, Release, Selector, Shared, ShortText, Stage,
     Upgrade,
 };
-use muster_https_gateway::{PackageResult, PackageSource, UpgradePackage};
+use muster_gateway::v5::{PackageResult, PackageSource, UpgradePackage};
 use serde_json::{Value, json};
 
 use super::support::{Identity, Reply, Site, until};

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::sync::{Arc, Mutex};
 
 use muster_control::{Agent, AgentId, Timestamp};
-use muster_https_gateway::{EventReceiver, HttpsGatewayConfig};
+use muster_gateway::v5::{EventReceiver, HttpsGatewayConfig};
 use muster_spool::{DiskConfig, Refusal};
 use muster_wazuh::v5::Event;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};

@@ -1,8 +1,6 @@
 //! Test support: a cluster with listeners, and requests to them.
 
 mod client;
-#[path = "../../../../gateway/tests/agents/support/replicas.rs"]
-mod replicas;
 mod site;
 
 use std::future::Future;
@@ -10,8 +8,8 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 
+pub(crate) use crate::support::replicas::free_address;
 pub(crate) use client::{Reply, Request, Tls};
-pub(crate) use replicas::free_address;
 pub(crate) use site::{Identity, Site};
 
 /// Timeout for expected events.

@@ -14,8 +14,8 @@ use ring::rand::{SecureRandom, SystemRandom};
 use tokio::time::{Instant, timeout};
 use tokio_rustls::rustls::pki_types::{CertificateDer, UnixTime};
 
-use crate::authentication::bearer_token;
-use crate::config::{EnrollmentRules, HttpsGatewayConfig, NEWEST_AGENT};
+use crate::v5::authentication::bearer_token;
+use crate::v5::config::{EnrollmentRules, HttpsGatewayConfig, NEWEST_AGENT};
 use muster_wazuh::v5::{
     AuthError, Credential, EnrollmentBearer, EnrollmentError, EnrollmentKey, EnrollmentRequest, Identity, RequestError,
 };

@@ -4,7 +4,7 @@ use muster_control::{
     AgentId, Change, EnrollmentTokenChange, EnrollmentTokenId, EnrollmentTokenSecret, Millis, NewEnrollmentToken,
     Outcome, Status,
 };
-use muster_https_gateway::EnrollmentRules;
+use muster_gateway::v5::EnrollmentRules;
 use muster_wazuh::v5::{Credential, EnrollmentBearer, EnrollmentKey};
 use serde_json::{Value, json};
 

@@ -12,18 +12,18 @@ use tokio::time::{Instant, timeout_at};
 use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
 
-use crate::config::HttpsGatewayConfig;
-use crate::delivery_recorder::DeliveryRecorder;
-use crate::download_slots::DownloadSlots;
-use crate::engine::Engine;
-use crate::events::Events;
-use crate::metrics::Metrics;
-use crate::packages::Packages;
-use crate::poll_recorder::PollRecorder;
-use crate::server::{Server, bind};
-use crate::service::Service;
-use crate::tasks::Tasks;
-use crate::tls::{TlsError, TlsIdentity};
+use crate::v5::config::HttpsGatewayConfig;
+use crate::v5::delivery_recorder::DeliveryRecorder;
+use crate::v5::download_slots::DownloadSlots;
+use crate::v5::engine::Engine;
+use crate::v5::events::Events;
+use crate::v5::metrics::Metrics;
+use crate::v5::packages::Packages;
+use crate::v5::poll_recorder::PollRecorder;
+use crate::v5::server::{Server, bind};
+use crate::v5::service::Service;
+use crate::v5::tasks::Tasks;
+use crate::v5::tls::{TlsError, TlsIdentity};
 
 /// Error that prevents the start of a gateway.
 #[derive(Debug, thiserror::Error)]

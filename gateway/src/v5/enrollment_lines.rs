@@ -10,7 +10,7 @@ use tokio_rustls::rustls::client::verify_server_name;
 use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName};
 use tokio_rustls::rustls::server::ParsedCertificate;
 
-use crate::tls::{TlsError, TlsIdentity};
+use crate::v5::tls::{TlsError, TlsIdentity};
 use muster_wazuh::v5::{Authority, DEFAULT_PORT, DEFAULT_PREFIX, EnrollmentToken};
 
 /// Writes enrollment tokens with the certificate authority of this cluster.

@@ -4,7 +4,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use muster_https_gateway::TlsIdentity;
+use muster_gateway::v5::TlsIdentity;
 use muster_wazuh::v5::compress;
 use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair};
 use serde_json::Value;

@@ -12,21 +12,21 @@ use muster_raft::{AgentShares, RefusalThrottle, Replica};
 use serde_json::json;
 use tokio::time::timeout;
 
-use crate::agent_info;
-use crate::authentication::{Authenticator, Caller, Freshness};
-use crate::client::Client;
-use crate::config::{HttpsGatewayConfig, NEWEST_AGENT};
-use crate::enrollment::{EnrollmentRefusal, Registrar};
-use crate::events::Events;
-use crate::group_file_hashes::GroupFileHashes;
-use crate::metrics::Metrics;
-use crate::pieces::Pieces;
-use crate::poll_recorder::PollRecorder;
-use crate::request_body;
-use crate::request_body::encoding;
-use crate::response;
-use crate::tasks::Tasks;
-use crate::tls::PublishedAuthority;
+use crate::v5::agent_info;
+use crate::v5::authentication::{Authenticator, Caller, Freshness};
+use crate::v5::client::Client;
+use crate::v5::config::{HttpsGatewayConfig, NEWEST_AGENT};
+use crate::v5::enrollment::{EnrollmentRefusal, Registrar};
+use crate::v5::events::Events;
+use crate::v5::group_file_hashes::GroupFileHashes;
+use crate::v5::metrics::Metrics;
+use crate::v5::pieces::Pieces;
+use crate::v5::poll_recorder::PollRecorder;
+use crate::v5::request_body;
+use crate::v5::request_body::encoding;
+use crate::v5::response;
+use crate::v5::tasks::Tasks;
+use crate::v5::tls::PublishedAuthority;
 use muster_wazuh::v5::{
     ControlMessage, Download, Identity, NotifyResponse, RequestError, Route, Settings, config_token, startup_response,
 };

@@ -13,10 +13,10 @@ use muster_raft::{Replica, View};
 use tokio::time::{Instant, timeout_at};
 
 use self::active_response::responses;
-use crate::authentication::Caller;
-use crate::delivery_recorder::DeliveryRecorder;
-use crate::download_slots::DownloadSlots;
-use crate::packages::Packages;
+use crate::v5::authentication::Caller;
+use crate::v5::delivery_recorder::DeliveryRecorder;
+use crate::v5::download_slots::DownloadSlots;
+use crate::v5::packages::Packages;
 use muster_wazuh::v5::{Action, Package, RequestError, Task, TaskId};
 
 /// Offers commands to agents.

@@ -21,10 +21,10 @@ use tokio_rustls::rustls::AlertDescription;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use crate::client::Client;
-use crate::config::HttpsGatewayConfig;
-use crate::metrics::Metrics;
-use crate::service::Service;
+use crate::v5::client::Client;
+use crate::v5::config::HttpsGatewayConfig;
+use crate::v5::metrics::Metrics;
+use crate::v5::service::Service;
 
 /// Delay after a failed accept. The usual cause is a missing file descriptor, and an immediate retry would fail again.
 const RETRY_DELAY: Duration = Duration::from_millis(20);

@@ -16,8 +16,8 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
 use tokio_util::sync::CancellationToken;
 
-use crate::agent_info;
-use crate::authentication::Caller;
+use crate::v5::agent_info;
+use crate::v5::authentication::Caller;
 
 /// Largest size of a change, in bytes. The smallest limit that the configuration permits for changes is 64 KiB.
 const BATCH_BYTES: usize = 48 << 10;

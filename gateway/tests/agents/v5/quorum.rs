@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use muster_control::{AgentId, Change, CommitImport, IdempotencyKey, ImportAgents, ImportPart, Shared, StageImport};
-use muster_https_gateway::HttpsGatewayConfig;
+use muster_gateway::v5::HttpsGatewayConfig;
 use tokio::time::timeout;
 
 use super::support::{Identity, Site, until};

@@ -6,8 +6,8 @@ use hyper::{Response, StatusCode};
 use muster_control::FileContent;
 use serde_json::Value;
 
-use crate::enrollment::EnrollmentRefusal;
-use crate::pieces::Pieces;
+use crate::v5::enrollment::EnrollmentRefusal;
+use crate::v5::pieces::Pieces;
 use muster_wazuh::v5::{AuthError, EnrollmentError, RequestError};
 
 /// Returns a response without a body.
