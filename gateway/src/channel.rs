@@ -26,8 +26,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use muster_control::Timestamp;
-use muster_net::Balancers;
-use muster_raft::{LogThrottle, Replica, SharedReads};
+use muster_net::{Balancers, LogThrottle};
+use muster_raft::{Replica, SharedReads};
 use tokio::net::TcpStream;
 use tokio::sync::OwnedSemaphorePermit;
 use tokio_util::sync::CancellationToken;

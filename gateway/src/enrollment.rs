@@ -15,7 +15,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
 use muster_net::Balancers;
-use muster_raft::{PasswordThrottle, Replica};
+use muster_raft::Replica;
 use tokio::net::TcpStream;
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::{Instant, timeout_at};
@@ -30,6 +30,7 @@ use self::refusal_log::RefusalLog;
 use self::registrar::Registrar;
 use crate::config::GatewayConfig;
 use crate::drain::PortGate;
+use crate::limits::PasswordThrottle;
 use crate::listener::Listener;
 use crate::metrics::Metrics;
 

@@ -15,6 +15,7 @@ mod drain;
 mod enrollment;
 mod events;
 mod gateway;
+mod limits;
 mod listener;
 mod metrics;
 mod moves;
@@ -29,6 +30,7 @@ pub use config::{
 };
 pub use events::{EventForwarder, EventsStatus};
 pub use gateway::{Gateway, StartError};
+pub use limits::AgentRate;
 pub use packages::{Package, Packages};
 pub use relay::{Relay, RelayError};
 pub use session::{

@@ -8,13 +8,14 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use ipnet::IpNet;
-use muster_raft::LogThrottle;
 use proxy_header::{ParseConfig, ProxyHeader};
 use rustix::net::{RecvFlags, recv};
 use tokio::io::{AsyncRead, AsyncReadExt as _, Interest};
 use tokio::net::{TcpStream, lookup_host};
 use tokio::sync::Mutex;
 use tokio::time::Instant;
+
+use crate::log_throttle::LogThrottle;
 
 /// Shortest time between two warnings about refused headers.
 const WARNING_INTERVAL: Duration = Duration::from_secs(10);

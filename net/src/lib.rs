@@ -1,15 +1,18 @@
-//! What the ports and clients of a node share: certificates for TLS, and the PROXY protocol of load balancers.
+//! What the ports and clients of a node share: TLS certificates, connection limits and the PROXY protocol.
 //!
 //! [`Identity`] is the certificate that a node presents. [`AgentVerifier`] checks the certificates of agents, and
 //! [`ServerVerifier`] those of servers. All three accept certificates that OpenSSL accepts and rustls does not: see
-//! [`stand_in()`]. [`Balancers`] finds the address of a client behind a load balancer.
+//! [`stand_in()`]. [`Balancers`] finds the address of a client behind a load balancer. [`ConnectionLimit`] and
+//! [`LogThrottle`] limit what unauthenticated clients can use up.
 
 mod agent_verifier;
 mod authorities;
 mod balancers;
 mod certificate;
 mod certificate_fault;
+mod connection_limit;
 mod identity;
+mod log_throttle;
 mod server_verifier;
 mod stand_in;
 #[cfg(test)]
@@ -20,6 +23,8 @@ pub use authorities::{Authorities, InvalidAuthority};
 pub use balancers::{Balancer, Balancers, NotABalancer};
 pub use certificate::is_for_address;
 pub use certificate_fault::CertificateFault;
+pub use connection_limit::{ConnectionLimit, ConnectionPermit, client_network};
 pub use identity::{Identity, IdentityError};
+pub use log_throttle::LogThrottle;
 pub use server_verifier::ServerVerifier;
 pub use stand_in::stand_in;

@@ -4,7 +4,10 @@
 //! [`Spool`] takes events, and its [`Reader`] returns them. `queue` has the newest events, and `segments` has the files
 //! with the older ones. The thread of `disk_writer` moves events from the first to the second. `shares` decides whose
 //! events are dropped at the limit. `position` stores how far the reader is.
+//!
+//! [`AgentShares`] limits each agent in the other buffers of a node.
 
+mod agent_shares;
 mod config;
 mod disk_writer;
 mod fault;
@@ -18,6 +21,7 @@ mod shared;
 mod shares;
 mod spool;
 
+pub use agent_shares::{AgentShare, AgentShares, ShareExceeded};
 pub use config::{DiskConfig, SpoolConfig};
 pub use metrics::{DropCause, SpoolGauges};
 pub use queue::Refusal;

@@ -11,7 +11,8 @@ use muster_control::{
     ActiveResponse, AgentId, Change, ChangeId, CommandKind, IssueCommand, IssuedUnderKey, MessageFormat, Millis,
     NodeName, Outcome, Refusal, ResponseName, Selector, Shared, TriggeredMessage, TriggeredResponse, UserName,
 };
-use muster_raft::{LogThrottle, NotApplied, ProposeError, Replica};
+use muster_net::LogThrottle;
+use muster_raft::{NotApplied, ProposeError, Replica};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::{Instant, sleep, sleep_until, timeout};

@@ -3,9 +3,9 @@
 use std::net::SocketAddr;
 
 use muster_control::{AgentId, Control};
-use muster_raft::RefusalThrottle;
 
 use super::close_reason::CloseReason;
+use crate::limits::RefusalThrottle;
 
 /// Writes the messages.
 #[derive(Default)]

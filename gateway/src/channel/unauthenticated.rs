@@ -4,7 +4,7 @@ use std::future::pending;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use muster_raft::{ConnectionLimit, ConnectionPermit};
+use muster_net::{ConnectionLimit, ConnectionPermit};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::close_reason::CloseReason;

@@ -2,9 +2,10 @@
 //! manager limits changes of the agent info.
 
 use muster_control::{AgentId, CommandKind, Control, DeliveryQueueItem};
-use muster_raft::{AgentRate, RefusalThrottle, Replica};
+use muster_raft::Replica;
 use tokio::time::Instant;
 
+use crate::limits::{AgentRate, RefusalThrottle};
 use crate::session::SessionMessage;
 
 /// Limits of the agents on this node. Startups and evidence count separately, so one does not block the other.

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use muster_raft::client_network;
+use muster_net::client_network;
 
 /// Counts open requests by client network.
 #[derive(Clone, Debug)]

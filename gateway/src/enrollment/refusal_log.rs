@@ -3,9 +3,9 @@
 use std::net::IpAddr;
 
 use muster_net::CertificateFault;
-use muster_raft::RefusalThrottle;
 
 use super::connection::EnrollmentResult;
+use crate::limits::RefusalThrottle;
 use muster_wazuh::v4::enrollment::Rejection;
 
 /// Longest part of a name that is logged, in bytes. Valid names are not longer.

@@ -7,7 +7,7 @@ use muster_control::{
     AgentId, ClientKey, EnrollAgent, EnrollmentAnswer, FeatureLevel, GroupName, LogIndex, Refusal, RegisteredAddress,
     ShortText,
 };
-use muster_raft::{AddressLimit, Replica};
+use muster_raft::Replica;
 use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio::time::Instant;
 use tokio_util::task::TaskTracker;
@@ -17,6 +17,7 @@ use super::batches::{EnrollmentError, Waiting};
 use super::log_client::Log;
 use super::undo::Undo;
 use crate::config::{EnrollmentConfig, GatewayConfig};
+use crate::limits::AddressLimit;
 use muster_wazuh::v4::enrollment::{Answer, EnrollmentRequest, Password, Rejection, Rules};
 use muster_wazuh::v4::{ClientKeyLine, wire_address};
 

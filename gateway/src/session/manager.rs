@@ -16,7 +16,6 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
 
 use muster_control::{AgentId, CloseCause, Control, Evidence, FeatureLevel, Generation, NodeId, RefusedStartup};
-use muster_raft::RefusalThrottle;
 use tokio::time::Instant;
 
 use super::agent_request::AgentRequestError;
@@ -28,6 +27,7 @@ use super::local_agent::{LiveConnection, LocalAgent};
 use super::sink::{BestEffortMessage, ConnectionId, OutgoingMessage, ReplyDropReason, SendPermit};
 use super::update_queue::AgentUpdateQueue;
 use crate::config::PushConfig;
+use crate::limits::RefusalThrottle;
 use crate::metrics::Metrics;
 use muster_wazuh::v4::ToAgent;
 

@@ -5,10 +5,10 @@ use std::collections::{HashMap, VecDeque};
 use std::ops::Range;
 
 use muster_control::{AgentId, CloseCause};
-use muster_raft::RefusalThrottle;
 
 use super::agent_update::{AgentUpdate, PendingSession, UpdateKind};
 use super::sink::SendPermit;
+use crate::limits::RefusalThrottle;
 
 /// Most waiting updates for one agent. An agent reaches the limit only if it sends very many messages while there is no
 /// quorum.

@@ -7,10 +7,13 @@ use std::time::Duration;
 use hyper::HeaderMap;
 use hyper::header::AUTHORIZATION;
 use muster_control::{AddressPattern, Agent, AgentId};
-use muster_raft::{LogThrottle, RefusalThrottle, Replica, SharedReads, View};
+use muster_net::LogThrottle;
+use muster_raft::{Replica, SharedReads, View};
 use tokio::time::{Instant, timeout};
 
 use muster_wazuh::v5::{AgentToken, AuthError, RequestError};
+
+use crate::limits::RefusalThrottle;
 
 /// Shortest interval between two log messages about agents of another manager.
 const LOG_INTERVAL: Duration = Duration::from_secs(60);

@@ -4,7 +4,8 @@ use std::net::IpAddr;
 use std::sync::{Mutex, PoisonError};
 
 use muster_control::AgentId;
-use muster_raft::{AgentShare, AgentShares, ConnectionPermit};
+use muster_net::ConnectionPermit;
+use muster_spool::{AgentShare, AgentShares};
 use tokio_rustls::rustls::pki_types::CertificateDer;
 
 use crate::v5::request_body::exceeded;

@@ -6,10 +6,12 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use muster_control::{AgentId, Change, LogIndex, MarkSent, Outcome, PerAgent, Receipt, Receipts, TaskOffer};
-use muster_raft::{AgentRate, Proposed, Replica};
+use muster_raft::{Proposed, Replica};
 use tokio::sync::{Notify, oneshot};
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
+
+use crate::limits::AgentRate;
 
 /// Time for which requests and results are collected. Agents wait 10 s for a response.
 const COLLECT_FOR: Duration = Duration::from_millis(100);

@@ -8,12 +8,13 @@ use muster_control::{
     AddressPattern, AgentId, Change, ClientKey, EnrollAgent, EnrollHttpsAgent, EnrollmentAnswer, EnrollmentCredential,
     EnrollmentTokenRefusal, Outcome, ReenrollmentSecret, Refusal, ShortText, wire_address,
 };
-use muster_net::{CertificateFault, is_for_address};
-use muster_raft::{AddressLimit, LogThrottle, PasswordThrottle, RefusalThrottle, Replica, SharedReads, View};
+use muster_net::{CertificateFault, LogThrottle, is_for_address};
+use muster_raft::{Replica, SharedReads, View};
 use ring::rand::{SecureRandom, SystemRandom};
 use tokio::time::{Instant, timeout};
 use tokio_rustls::rustls::pki_types::{CertificateDer, UnixTime};
 
+use crate::limits::{AddressLimit, PasswordThrottle, RefusalThrottle};
 use crate::v5::authentication::bearer_token;
 use crate::v5::config::{EnrollmentRules, HttpsGatewayConfig, NEWEST_AGENT};
 use muster_wazuh::v5::{

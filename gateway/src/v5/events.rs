@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use hyper::HeaderMap;
 use hyper::body::{Bytes, Incoming};
-use muster_raft::{AgentShares, Replica};
-use muster_spool::Refusal;
+use muster_raft::Replica;
+use muster_spool::{AgentShares, Refusal};
 
 use crate::v5::authentication::Caller;
 use crate::v5::config::EventReceiver;

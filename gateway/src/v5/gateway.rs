@@ -5,7 +5,8 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use muster_raft::{AgentShares, Replica};
+use muster_raft::Replica;
+use muster_spool::AgentShares;
 use prometheus_client::registry::Registry;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, timeout_at};

@@ -11,11 +11,12 @@ use std::time::Duration;
 use muster_control::{
     Agent, AgentId, AgentInfo, Change, CommandId, Control, FeatureLevel, Poll, PollKind, RecordPolls, Status, Timestamp,
 };
-use muster_raft::{AgentRate, Replica};
+use muster_raft::Replica;
 use tokio::sync::Notify;
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
 use tokio_util::sync::CancellationToken;
 
+use crate::limits::AgentRate;
 use crate::v5::agent_info;
 use crate::v5::authentication::Caller;
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 use hyper::HeaderMap;
 use hyper::body::{Body, Bytes};
 use hyper::header::CONTENT_ENCODING;
-use muster_raft::{AgentShare, ShareExceeded};
+use muster_spool::{AgentShare, ShareExceeded};
 use tokio::time::timeout;
 
 use muster_wazuh::v5::{Encoding, RequestError};

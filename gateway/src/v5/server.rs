@@ -10,8 +10,7 @@ use std::time::Duration;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
-use muster_net::Balancers;
-use muster_raft::{ConnectionLimit, ConnectionPermit, RefusalThrottle};
+use muster_net::{Balancers, ConnectionLimit, ConnectionPermit};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep, timeout_at};
 use tokio_io_timeout::TimeoutWriter;
@@ -21,6 +20,7 @@ use tokio_rustls::rustls::AlertDescription;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
+use crate::limits::RefusalThrottle;
 use crate::v5::client::Client;
 use crate::v5::config::HttpsGatewayConfig;
 use crate::v5::metrics::Metrics;

@@ -8,10 +8,12 @@ use hyper::body::Incoming;
 use hyper::header::{DATE, HeaderValue};
 use hyper::{HeaderMap, Request, Response, StatusCode};
 use muster_control::{AgentInfo, GroupName, PollKind, Shared, ShortText};
-use muster_raft::{AgentShares, RefusalThrottle, Replica};
+use muster_raft::Replica;
+use muster_spool::AgentShares;
 use serde_json::json;
 use tokio::time::timeout;
 
+use crate::limits::RefusalThrottle;
 use crate::v5::agent_info;
 use crate::v5::authentication::{Authenticator, Caller, Freshness};
 use crate::v5::client::Client;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use muster_control::{CommandKind, Stage, Status};
-use muster_raft::AgentRate;
+use muster_gateway::AgentRate;
 use muster_wazuh::v4::enrollment::Answer;
 use muster_wazuh::v4::{FromAgent, Startup};
 use tokio::time::{Instant, sleep};

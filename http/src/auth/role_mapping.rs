@@ -25,7 +25,7 @@ use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 
 use muster_control::{RoleId, Rule, RuleId, Security, User, UserId};
-use muster_raft::LogThrottle;
+use muster_net::LogThrottle;
 use serde_json::{Map, Value};
 
 use field_match::{Fields, Lists};

@@ -5,7 +5,7 @@ use std::sync::{Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
 use muster_control::UserName;
-use muster_raft::{LogThrottle, client_network};
+use muster_net::{LogThrottle, client_network};
 
 use crate::limits::client_counters::{ClientCounters, Count};
 use crate::response::problem::Problem;

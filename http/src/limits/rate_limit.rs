@@ -5,7 +5,7 @@ use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use muster_control::UserName;
-use muster_raft::client_network;
+use muster_net::client_network;
 
 use crate::limits::client_counters::ClientCounters;
 use crate::limits::login_throttle::Login;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use muster_control::UserName;
-use muster_raft::ConnectionPermit;
+use muster_net::ConnectionPermit;
 
 use crate::response::problem::Problem;
 use crate::server::connection_shares::Place;

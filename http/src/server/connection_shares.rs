@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use muster_control::UserName;
-use muster_raft::client_network;
+use muster_net::client_network;
 use tokio_util::sync::CancellationToken;
 
 /// Bytes before a request from which a connection is *heavy*. This is more than a TLS handshake and one TLS record.

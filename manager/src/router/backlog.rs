@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use muster_control::AgentId;
-use muster_raft::{AgentShare, AgentShares};
+use muster_spool::{AgentShare, AgentShares};
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;

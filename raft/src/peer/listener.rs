@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use futures_util::Stream;
 use muster_control::NodeId;
+use muster_net::LogThrottle;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc;
@@ -23,7 +24,6 @@ use super::handshake_limit::Handshakes;
 use super::tls::ServerTls;
 use crate::config::ClusterId;
 use crate::counters::Counters;
-use crate::log_throttle::LogThrottle;
 use crate::raft_monitor::RaftMonitor;
 
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(2);

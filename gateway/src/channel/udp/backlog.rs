@@ -1,7 +1,7 @@
 //! Limits for datagrams that wait for a worker.
 
 use muster_control::AgentId;
-use muster_raft::{AgentShare, AgentShares};
+use muster_spool::{AgentShare, AgentShares};
 
 use muster_wazuh::v4::frame::MAX_FRAME;
 

@@ -3,7 +3,7 @@
 
 use std::net::SocketAddr;
 
-use muster_raft::client_network;
+use muster_net::client_network;
 use tokio::time::Instant;
 
 use super::association::UNREQUESTED_INTERVAL;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use muster_control::{CommandKind, IssueCommand, Millis, Selector, Stage};
-use muster_raft::AgentRate;
+use muster_gateway::AgentRate;
 use serde_json::json;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;

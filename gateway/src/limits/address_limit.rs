@@ -1,13 +1,12 @@
-//! Limit for the new agents that one address enrolls over time. Both agent gateways use it.
+//! Limit for the new agents that one address enrolls over time.
 
 use std::collections::HashMap;
 use std::net::IpAddr;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use muster_net::client_network;
 use tokio::time::Instant;
-
-use crate::connection_limit::client_network;
 
 /// Largest number of addresses in the table. Above it, the address that used the least of its limit is removed.
 const MAX_ADDRESSES: usize = 10_000;
@@ -16,7 +15,7 @@ const MAX_ADDRESSES: usize = 10_000;
 ///
 /// An address may enroll `limit` agents at once. Its limit then refills evenly: after `window` it is complete again.
 #[derive(Debug)]
-pub struct AddressLimit {
+pub(crate) struct AddressLimit {
     limit: u32,
     window: Duration,
     /// Time at which the limit of an address is complete again. Each enrollment moves it by `window / limit`.
@@ -25,18 +24,18 @@ pub struct AddressLimit {
 
 impl AddressLimit {
     /// Creates a limit. Zero means no limit.
-    pub fn new(limit: u32, window: Duration) -> Self {
+    pub(crate) fn new(limit: u32, window: Duration) -> Self {
         Self { limit, window, complete_at: Mutex::default() }
     }
 
     /// Creates the limit for enrollments that the state of this node refuses: 60 per minute. Above it, the node refuses
     /// them without a log entry.
-    pub fn of_refusals() -> Self {
+    pub(crate) fn of_refusals() -> Self {
         Self::new(60, Duration::from_secs(60))
     }
 
     /// Takes one enrollment from the limit of an address. Returns `false` if none is left.
-    pub fn take(&self, address: IpAddr, now: Instant) -> bool {
+    pub(crate) fn take(&self, address: IpAddr, now: Instant) -> bool {
         let Some(step) = self.window.checked_div(self.limit) else { return true };
         let address = client_network(address);
         let mut complete_at = self.complete_at.lock().unwrap_or_else(PoisonError::into_inner);
@@ -57,7 +56,7 @@ impl AddressLimit {
     }
 
     /// Returns an enrollment that [`Self::take`] granted, because no agent was registered.
-    pub fn give_back(&self, address: IpAddr) {
+    pub(crate) fn give_back(&self, address: IpAddr) {
         let Some(step) = self.window.checked_div(self.limit) else { return };
         let mut complete_at = self.complete_at.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(at) = complete_at.get_mut(&client_network(address)) {

@@ -1,21 +1,19 @@
-//! Limits wrong passwords. Client networks with too many wrong passwords are refused for some time. Both agent
-//! gateways use it.
+//! Limits wrong passwords. Client networks with too many wrong passwords are refused for some time.
 
 use std::collections::HashMap;
 use std::net::IpAddr;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use muster_net::client_network;
 use tokio::time::Instant;
-
-use crate::connection_limit::client_network;
 
 /// Largest number of client networks in the table. Above it, the oldest entry is removed.
 const MAX_PEERS: usize = 10_000;
 
 /// Counts wrong passwords by client network.
 #[derive(Debug)]
-pub struct PasswordThrottle {
+pub(crate) struct PasswordThrottle {
     limit: u32,
     window: Duration,
     by_peer: Mutex<HashMap<IpAddr, Wrong>>,
@@ -30,19 +28,19 @@ struct Wrong {
 
 impl PasswordThrottle {
     /// Creates a limit for wrong passwords within a time window. Zero means no limit.
-    pub fn new(limit: u32, window: Duration) -> Self {
+    pub(crate) fn new(limit: u32, window: Duration) -> Self {
         Self { limit, window, by_peer: Mutex::default() }
     }
 
     /// Returns whether requests from this address must be refused now.
-    pub fn are_too_many(&self, peer: IpAddr, now: Instant) -> bool {
+    pub(crate) fn are_too_many(&self, peer: IpAddr, now: Instant) -> bool {
         let by_peer = self.by_peer.lock().unwrap_or_else(PoisonError::into_inner);
         let wrong = by_peer.get(&client_network(peer)).filter(|wrong| self.counts(wrong, now));
         self.limit > 0 && wrong.is_some_and(|wrong| wrong.count >= self.limit)
     }
 
     /// Counts a wrong password from this address.
-    pub fn add(&self, peer: IpAddr, now: Instant) {
+    pub(crate) fn add(&self, peer: IpAddr, now: Instant) {
         if self.limit == 0 {
             return;
         }

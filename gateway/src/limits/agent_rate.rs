@@ -1,4 +1,4 @@
-//! Limit for the updates that one agent causes in the log. Both agent gateways use it.
+//! Limit for the updates that one agent causes in the log.
 
 use std::collections::HashMap;
 use std::sync::{Mutex, PoisonError};

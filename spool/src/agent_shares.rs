@@ -1,4 +1,4 @@
-//! A resource of a node that no single agent can use up. Both agent gateways use it.
+//! A resource of a node that no single agent can use up.
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;

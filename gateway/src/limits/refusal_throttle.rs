@@ -18,7 +18,7 @@ const INTERVAL: Duration = Duration::from_secs(10);
 
 /// Allows one message for each reason and agent in [`AGENT_INTERVAL`], and counts the others.
 #[derive(Default)]
-pub struct RefusalThrottle {
+pub(crate) struct RefusalThrottle {
     reasons: Mutex<HashMap<&'static str, Interval>>,
     hasher: RandomState,
 }
@@ -37,12 +37,12 @@ impl RefusalThrottle {
     /// suppressed.
     ///
     /// `agent` is what the message says about the agent, such as its name and address.
-    pub fn pass_agent(&self, reason: &'static str, agent: impl Hash) -> Option<u64> {
+    pub(crate) fn pass_agent(&self, reason: &'static str, agent: impl Hash) -> Option<u64> {
         self.pass_at(Instant::now(), AGENT_INTERVAL, reason, agent)
     }
 
     /// Does the same as [`pass_agent`](Self::pass_agent), with one message for all agents in [`INTERVAL`].
-    pub fn pass(&self, reason: &'static str) -> Option<u64> {
+    pub(crate) fn pass(&self, reason: &'static str) -> Option<u64> {
         self.pass_at(Instant::now(), INTERVAL, reason, ())
     }
 
