@@ -23,7 +23,7 @@
 //! may have been applied.
 //!
 //! A folder imports only from folders below it in this order: `routes`, `extract`, `server`, `list`, `request`,
-//! `openapi` with `auth` and `limits`, `response`, `upstream`. `gateway/tests/module_layers.rs` checks this.
+//! `openapi` with `auth` and `limits`, `response`, `upstream`. `tests/tests/repository/module_layers.rs` checks this.
 
 mod agent_query;
 mod api;

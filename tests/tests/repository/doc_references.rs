@@ -2,20 +2,15 @@
 //! `agent-protocol-5.md`, section 6 of `wazuh-api.md` and `guarantees.md`. No row is missing, and every named test
 //! exists.
 
-#![expect(clippy::unwrap_used, reason = "a helper that fails ends its test")]
-
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::path::Path;
 
-const AGENT_PROTOCOL: &str = include_str!("../../docs/internals/agent-protocol.md");
-const AGENT_PROTOCOL_5: &str = include_str!("../../docs/internals/agent-protocol-5.md");
-const WAZUH_API: &str = include_str!("../../docs/reference/wazuh-api.md");
-const GUARANTEES: &str = include_str!("../../docs/internals/guarantees.md");
+use crate::workspace::{members, root, rust_files};
 
-/// Folders that contain tests.
-const CRATES: [&str; 13] =
-    ["wazuh", "control", "raft", "net", "spool", "gateway", "http", "manager", "notify", "node", "tests", "fuzz"];
+const AGENT_PROTOCOL: &str = include_str!("../../../docs/internals/agent-protocol.md");
+const AGENT_PROTOCOL_5: &str = include_str!("../../../docs/internals/agent-protocol-5.md");
+const WAZUH_API: &str = include_str!("../../../docs/reference/wazuh-api.md");
+const GUARANTEES: &str = include_str!("../../../docs/internals/guarantees.md");
 
 /// Returns the tests of each numbered row of a document.
 fn table(document: &str) -> BTreeMap<String, Vec<String>> {
@@ -39,16 +34,10 @@ fn traps(document: &str) -> BTreeMap<String, Vec<String>> {
     table(section.split("\n## ").next().unwrap())
 }
 
-/// Adds the names of all tests below a folder.
-fn tests_below(directory: &Path, found: &mut BTreeSet<String>) {
-    for entry in fs::read_dir(directory).unwrap() {
-        let path = entry.unwrap().path();
-        if path.is_dir() {
-            tests_below(&path, found);
-        } else if path.extension().is_some_and(|extension| extension == "rs") {
-            found.extend(tests_in(&fs::read_to_string(&path).unwrap()));
-        }
-    }
+/// Returns the names of all tests of the workspace.
+fn all_tests() -> BTreeSet<String> {
+    let files = members().into_iter().flat_map(|member| rust_files(&root().join(member)));
+    files.flat_map(|file| tests_in(&fs::read_to_string(file).unwrap())).collect()
 }
 
 /// Returns the functions that follow an attribute `#[test]` or `#[tokio::test(...)]`.
@@ -98,7 +87,7 @@ fn checklist() -> &'static str {
 }
 
 #[test]
-fn every_line_of_the_checklist_of_the_wazuh_api_is_listed() {
+fn every_line_of_the_wazuh_api_checklist_is_listed() {
     let table = table(checklist());
     let missing: Vec<_> = (1..=18).filter(|line: &u8| !table.contains_key(&line.to_string())).collect();
     assert!(missing.is_empty(), "{missing:?}");
@@ -122,10 +111,8 @@ fn guarantees() -> BTreeMap<String, Vec<String>> {
 }
 
 #[test]
-fn every_test_that_is_named_in_these_documents_is_there() {
-    let mut found = BTreeSet::new();
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
-    CRATES.iter().for_each(|name| tests_below(&root.join(name), &mut found));
+fn every_test_that_a_document_names_exists() {
+    let found = all_tests();
     let guarantees = guarantees();
     assert!(guarantees.len() > 100, "the table was not read: {guarantees:?}");
     let named: Vec<_> = traps(AGENT_PROTOCOL)
@@ -140,7 +127,7 @@ fn every_test_that_is_named_in_these_documents_is_there() {
 }
 
 #[test]
-fn a_function_counts_as_a_test_only_behind_its_attribute() {
+fn only_functions_with_a_test_attribute_are_tests() {
     let text = "fn helper() {}\n#[test]\nfn one() {}\n#[tokio::test(flavor = \"multi_thread\")]\nasync fn two() {\nfn inner() {}\n";
     assert_eq!(tests_in(text), ["one", "two"]);
 }

@@ -1,11 +1,10 @@
-//! The order of the modules of `http`, `raft` and the gateways. These tests read the `use crate::` lines of the
-//! sources.
-
-#![expect(clippy::unwrap_used, reason = "a test ends where one of its helpers fails")]
+//! The order of the modules inside the crates. These tests read the `use crate::` lines of the sources.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
+
+use crate::workspace::root;
 
 /// Modules of `http/src`, from top to bottom. A module imports only from the rows below its own.
 const HTTP: [&[&str]; 10] = [
@@ -31,17 +30,21 @@ const ROUTES: [&[&str]; 6] = [
     &["agents", "security"],
 ];
 
+/// Folders whose modules do not import each other in a cycle. `control` checks its subjects in a test of its own.
+const ACYCLIC: [&str; 7] =
+    ["api/src", "cli/src", "gateway/src", "manager/src", "node/src", "raft/src", "simulator/src"];
+
 /// The modules of a folder, each with the modules of the same folder that it imports.
 type Imports = BTreeMap<String, BTreeSet<String>>;
 
 /// Reads the imports of all modules of a folder. `path` is the path of the folder as a module, such as `crate::routes::`.
 fn imports(folder: &str, path: &str) -> Imports {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap().join(folder);
+    let folder = root().join(folder);
     let mut imports = Imports::new();
     for entry in fs::read_dir(folder).unwrap() {
         let entry = entry.unwrap().path();
         let module = entry.file_stem().unwrap().to_str().unwrap().to_owned();
-        if module == "lib" {
+        if module == "lib" || module == "main" {
             continue;
         }
         for file in sources(entry) {
@@ -84,7 +87,7 @@ fn upward(imports: &Imports, rows: &[&[&str]]) -> Vec<String> {
 }
 
 /// Returns the modules that import each other, directly or through others, and those that import one of them.
-fn circle(mut imports: Imports) -> Imports {
+fn cycle(mut imports: Imports) -> Imports {
     loop {
         let left: BTreeSet<String> = imports.keys().cloned().collect();
         imports.values_mut().for_each(|imported| imported.retain(|name| left.contains(name)));
@@ -106,11 +109,11 @@ fn modules_of_http_import_only_from_lower_layers() {
 }
 
 #[test]
-fn modules_of_raft_and_gateway_form_no_circle() {
-    for folder in ["raft/src", "gateway/src", "manager/src"] {
+fn modules_of_a_crate_form_no_cycle() {
+    for folder in ACYCLIC {
         let imports = imports(folder, "crate::");
-        assert!(imports.values().any(|imported| imported.len() > 3), "no imports found in {folder}");
-        assert_eq!(circle(imports), Imports::new(), "{folder}");
+        assert!(imports.values().any(|imported| !imported.is_empty()), "no imports found in {folder}");
+        assert_eq!(cycle(imports), Imports::new(), "{folder}");
     }
 }
 
@@ -123,6 +126,6 @@ fn wrong_imports_are_found() {
     };
     let wrong = imports(&[("top", "low"), ("low", "top"), ("other", "low")]);
     assert_eq!(upward(&wrong, &[&["top"], &["low", "other"]]), ["low -> top", "other -> low"]);
-    assert_eq!(circle(wrong).len(), 3);
-    assert!(circle(imports(&[("top", "low"), ("low", "lowest")])).is_empty());
+    assert_eq!(cycle(wrong).len(), 3);
+    assert!(cycle(imports(&[("top", "low"), ("low", "lowest")])).is_empty());
 }
