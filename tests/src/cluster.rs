@@ -1,5 +1,11 @@
 //! A cluster of node processes on loopback addresses.
 
+pub(crate) mod node;
+pub(crate) mod node_layout;
+pub(crate) mod nodes;
+pub(crate) mod ports;
+pub(crate) mod settings;
+
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 use std::time::Duration;
@@ -12,16 +18,16 @@ use rand::seq::IndexedRandom as _;
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::api::Api;
-use crate::limits::raise_open_files;
-use crate::node::Node;
-use crate::node_layout::{NodeLayout, server_certificate};
-use crate::nodes;
-use crate::nodes::Nodes;
-use crate::port_forwarder::PortForwarder;
-use crate::ports::Ports;
-use crate::settings::Settings;
-use crate::test_network::Host;
+use crate::clients::api::Api;
+use crate::cluster::node::Node;
+use crate::cluster::node_layout::{NodeLayout, server_certificate};
+use crate::cluster::nodes;
+use crate::cluster::nodes::Nodes;
+use crate::cluster::ports::Ports;
+use crate::cluster::settings::Settings;
+use crate::faults::port_forwarder::PortForwarder;
+use crate::faults::test_network::Host;
+use crate::machine::limits::raise_open_files;
 use crate::until;
 
 /// Default cluster id.

@@ -3,6 +3,12 @@
 //!
 //! The faults need only a [`Host`] or a process id. Therefore they also work with containers.
 
+pub(crate) mod port_forwarder;
+pub(crate) mod random;
+pub(crate) mod restarted_firewall;
+pub(crate) mod test_network;
+pub(crate) mod tmpfs;
+
 use std::collections::BTreeMap;
 use std::fs;
 use std::fs::File;
@@ -12,8 +18,9 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
-use crate::test_network::{Host, TestNetwork};
-use crate::{root, until};
+use crate::faults::test_network::{Host, TestNetwork};
+use crate::machine::root;
+use crate::until;
 
 /// nftables table with the rules of a cut.
 const TABLE: &str = "inet muster_cut";

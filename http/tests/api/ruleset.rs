@@ -1,4 +1,4 @@
-//! Rules, decoders and lists. The test is the host: `tests/tests/system/ruleset.rs` has real ones.
+//! Rules, decoders and lists. The test is the host: `tests/tests/system/manager/ruleset.rs` has real ones.
 
 use std::time::Duration;
 

@@ -50,7 +50,7 @@ const PORTS: u16 = 64;
 const PORT_BLOCKS: Range<u16> = 160..500;
 
 /// Block of loopback ports, reserved for one test until this value is dropped. So no other test takes a port while its
-/// node is down. `tests/src/ports.rs` uses the same blocks and lock files.
+/// node is down. `tests/src/cluster/ports.rs` uses the same blocks and lock files.
 pub(crate) struct Ports {
     first: u16,
     _lock: File,

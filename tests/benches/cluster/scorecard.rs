@@ -7,10 +7,10 @@ mod card;
 mod cuts;
 mod disks;
 mod failures;
+mod guarantees;
 mod mixed;
 mod plan;
 mod planned;
-mod promises;
 
 use std::any::Any;
 use std::iter::StepBy;
@@ -45,8 +45,8 @@ pub(crate) async fn measure() -> anyhow::Result<()> {
     run(&mut card, "transfer", planned::transfer).await?;
     run(&mut card, "rolling", planned::rolling_restart).await?;
     run(&mut card, "mixed", mixed::measure).await?;
-    run(&mut card, "restarts", promises::restarts).await?;
-    run(&mut card, "tokens", promises::tokens).await?;
+    run(&mut card, "restarts", guarantees::restarts).await?;
+    run(&mut card, "tokens", guarantees::tokens).await?;
     run(&mut card, "all", failures::all_killed).await?;
     run(&mut card, "disks", disks::bad).await?;
     run(&mut card, "damage", disks::damaged).await?;

@@ -1,0 +1,219 @@
+//! Clients that send requests at a constant rate, also while earlier requests are open. Therefore they measure every
+//! interruption of the service.
+
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::{Duration, Instant};
+
+use futures_util::future::join_all;
+use serde_json::json;
+use tokio::sync::Semaphore;
+use tokio::task::{JoinHandle, JoinSet};
+use tokio::time::{MissedTickBehavior, interval};
+use tokio_util::sync::{CancellationToken, DropGuard};
+
+use crate::clients::api::Api;
+use crate::cluster::Cluster;
+use crate::consistency::checker::{CheckedObject, longest_silence};
+use crate::consistency::register::Register;
+use crate::consistency::write_outcomes::WriteOutcome;
+use crate::until;
+
+/// Interval between two writes, and between two reads.
+const INTERVAL: Duration = Duration::from_millis(10);
+
+/// Limit of open requests for each node. Above it, the node gets no further requests.
+const MAX_OPEN_REQUESTS: usize = 30;
+
+/// Attempts for a write. The second attempt goes to the next node.
+const ATTEMPTS: usize = 2;
+
+/// Timeout until the first successful operation.
+const TIMEOUT: Duration = Duration::from_secs(60);
+
+/// A write and a read in each interval, each time at the next node.
+#[derive(Debug)]
+pub struct ConstantLoad {
+    asked: Arc<Asked>,
+    /// Stops the load when this is dropped.
+    stop: DropGuard,
+    beat: JoinHandle<()>,
+}
+
+#[derive(Debug)]
+struct Asked {
+    nodes: Vec<(Api, Semaphore)>,
+    thing: CheckedObject,
+    record: Mutex<Record>,
+}
+
+/// Results of all operations.
+#[derive(Debug, Default)]
+struct Record {
+    register: Register,
+    values: usize,
+    /// Start and end of each acknowledged write, in the order of the ends.
+    writes: Vec<[Instant; 2]>,
+    /// Start and end of each successful read, in the order of the ends.
+    reads: Vec<[Instant; 2]>,
+    failed: usize,
+}
+
+impl Asked {
+    fn record(&self) -> MutexGuard<'_, Record> {
+        self.record.lock().expect("no thread panicked with the lock")
+    }
+
+    /// Writes a new, unique value.
+    async fn write_at(&self, api: &Api) -> WriteOutcome {
+        let value = {
+            let mut record = self.record();
+            record.values += 1;
+            format!("beat-{}", record.values)
+        };
+        let began = Instant::now();
+        let told = self.thing.write(api, &value).await;
+        let ended = Instant::now();
+        let mut record = self.record();
+        record.register.wrote(&value, began, ended, told);
+        if told == WriteOutcome::Acknowledged {
+            record.writes.push([began, ended]);
+        }
+        told
+    }
+
+    async fn write(&self, turn: usize) {
+        for attempt in 0..ATTEMPTS {
+            let (api, room) = &self.nodes[(turn + attempt) % self.nodes.len()];
+            let Ok(_room) = room.try_acquire() else { continue };
+            if self.write_at(api).await == WriteOutcome::Acknowledged {
+                return;
+            }
+        }
+        self.record().failed += 1;
+    }
+
+    async fn read(&self, turn: usize) {
+        let (api, room) = &self.nodes[turn % self.nodes.len()];
+        let Ok(_room) = room.try_acquire() else { return };
+        self.read_at(api).await;
+    }
+
+    async fn read_at(&self, api: &Api) {
+        let began = Instant::now();
+        if let Some(value) = self.thing.read(api).await {
+            let ended = Instant::now();
+            let mut record = self.record();
+            record.register.read(&value, began, ended);
+            record.reads.push([began, ended]);
+        }
+    }
+
+    async fn beat(self: Arc<Self>, stop: CancellationToken) {
+        let mut beats = interval(INTERVAL);
+        beats.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut open = JoinSet::new();
+        for turn in 0.. {
+            if stop.is_cancelled() {
+                break;
+            }
+            beats.tick().await;
+            let (writer, reader) = (Arc::clone(&self), Arc::clone(&self));
+            open.spawn(async move { writer.write(turn).await });
+            open.spawn(async move { reader.read(turn).await });
+            while let Some(ended) = open.try_join_next() {
+                ended.expect("all responses are valid");
+            }
+        }
+        open.join_all().await;
+    }
+}
+
+impl ConstantLoad {
+    /// Starts the load.
+    ///
+    /// # Panics
+    /// If the cluster does not accept writes.
+    pub async fn start(cluster: &Cluster) -> Self {
+        let api = cluster.api(0);
+        api.post("/groups", json!({ "group_id": "constant-load" })).await.expect("the node responds").success();
+        let nodes = (0..cluster.size())
+            .map(|number| (cluster.api(number).clone(), Semaphore::new(MAX_OPEN_REQUESTS)))
+            .collect();
+        let thing = CheckedObject::Configuration("constant-load".to_owned());
+        let asked = Arc::new(Asked { nodes, thing, record: Mutex::default() });
+        assert_eq!(asked.write_at(api).await, WriteOutcome::Acknowledged, "the cluster accepts writes");
+        let stop = CancellationToken::new();
+        let beat = tokio::spawn(Arc::clone(&asked).beat(stop.clone()));
+        Self { asked, stop: stop.drop_guard(), beat }
+    }
+
+    /// Returns when the first write was acknowledged that started after this time.
+    ///
+    /// # Panics
+    /// If there is none within 60 s.
+    pub async fn written_after(&self, moment: Instant) -> Instant {
+        self.first_after("a write is acknowledged", moment, |record| &record.writes).await
+    }
+
+    /// Returns when the first linearizable read succeeded that started after this time.
+    ///
+    /// # Panics
+    /// If there is none within 60 s.
+    pub async fn read_after(&self, moment: Instant) -> Instant {
+        self.first_after("a read succeeds", moment, |record| &record.reads).await
+    }
+
+    async fn first_after(&self, what: &str, moment: Instant, of: fn(&Record) -> &Vec<[Instant; 2]>) -> Instant {
+        until(what, TIMEOUT, async || {
+            let record = self.asked.record();
+            let later = of(&record).iter().rev().take_while(|[_, ended]| *ended > moment);
+            let first = later.filter(|[began, _]| *began > moment).map(|[_, ended]| *ended).min();
+            first.ok_or_else(|| format!("{} writes failed so far", record.failed))
+        })
+        .await
+    }
+
+    /// Returns the longest time without an acknowledged write. Gaps that ended before `from` do not count. The current
+    /// gap does.
+    pub fn longest_silence(&self, from: Instant) -> Duration {
+        longest_silence(&self.asked.record().writes, |[_, ended]| *ended, from)
+    }
+
+    /// Sends this number of concurrent reads to one node, without the limit of open requests. `check` includes them.
+    pub async fn read_at(&self, node: usize, times: usize) {
+        let (api, _) = &self.asked.nodes[node];
+        join_all((0..times).map(|_| self.asked.read_at(api))).await;
+    }
+
+    /// Returns the 99th percentile of the write latency. It counts writes that started between `from` and `to` and were
+    /// acknowledged since. Call it after the slowest of them can have ended.
+    ///
+    /// # Panics
+    /// If there were no writes.
+    pub fn written_within(&self, from: Instant, to: Instant) -> Duration {
+        let record = self.asked.record();
+        let within = record.writes.iter().filter(|[began, _]| *began >= from && *began <= to);
+        let mut took: Vec<Duration> = within.map(|[began, ended]| *ended - *began).collect();
+        took.sort_unstable();
+        *took.get(took.len() * 99 / 100).expect("there were writes in this time")
+    }
+
+    /// Returns the number of writes that failed at one node and then at the next.
+    pub fn failed(&self) -> usize {
+        self.asked.record().failed
+    }
+
+    /// Waits for open requests, and checks that the history is linearizable. Returns the number of checked operations.
+    ///
+    /// # Errors
+    /// Names the values that contradict each other.
+    ///
+    /// # Panics
+    /// If a node sent an invalid response.
+    pub async fn check(self) -> Result<usize, String> {
+        drop(self.stop);
+        self.beat.await.expect("all responses are valid");
+        let record = self.asked.record();
+        record.register.check().map(|()| record.register.len())
+    }
+}

@@ -1,0 +1,103 @@
+//! Outcomes of changes, as their clients know them.
+
+use std::collections::BTreeSet;
+
+use crate::clients::response::{ApiResponse, RequestError};
+
+/// Outcome of one change, as its client knows it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum WriteOutcome {
+    /// The change was applied.
+    Acknowledged,
+    /// The change was not applied and will not be applied.
+    NotApplied,
+    /// The change may have been applied, or may still be applied.
+    Unknown,
+}
+
+impl WriteOutcome {
+    /// Returns the outcome that a response proves.
+    ///
+    /// # Panics
+    /// If a valid request must not get this response.
+    pub fn by(answer: &Result<ApiResponse, RequestError>) -> Self {
+        match answer {
+            Ok(answer) if answer.is_success() => Self::Acknowledged,
+            Ok(answer) if answer.status == 503 => Self::NotApplied,
+            Ok(answer) if answer.status == 504 => Self::Unknown,
+            Ok(answer) => panic!("unexpected response: {answer:?}"),
+            Err(RequestError::NotSent(_)) => Self::NotApplied,
+            Err(RequestError::Unknown(_)) => Self::Unknown,
+        }
+    }
+}
+
+/// Names of changes, by outcome. Each change has a unique name.
+#[derive(Clone, Debug, Default)]
+pub struct WriteOutcomes {
+    /// Changes that were applied.
+    pub acknowledged: BTreeSet<String>,
+    /// Changes that were not applied.
+    pub not_applied: BTreeSet<String>,
+    /// Changes with an unknown outcome.
+    pub unknown: BTreeSet<String>,
+}
+
+impl WriteOutcomes {
+    /// Records the outcome of a change.
+    pub fn note(&mut self, name: impl Into<String>, told: WriteOutcome) {
+        let column = match told {
+            WriteOutcome::Acknowledged => &mut self.acknowledged,
+            WriteOutcome::NotApplied => &mut self.not_applied,
+            WriteOutcome::Unknown => &mut self.unknown,
+        };
+        assert!(column.insert(name.into()), "each change needs a unique name");
+    }
+
+    /// Compares the recorded outcomes with the changes in the state.
+    ///
+    /// # Panics
+    /// If an acknowledged change is missing, or the state contains a change that was refused or never requested.
+    pub fn check(&self, what: &str, found: &BTreeSet<String>) {
+        let lost: Vec<_> = self.acknowledged.difference(found).collect();
+        assert!(lost.is_empty(), "{what}: acknowledged, but missing: {lost:?}");
+        let phantoms: Vec<_> =
+            found.iter().filter(|name| !self.acknowledged.contains(*name) && !self.unknown.contains(*name)).collect();
+        assert!(phantoms.is_empty(), "{what}: present, but refused or never requested: {phantoms:?}");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn outcomes() -> WriteOutcomes {
+        let mut outcomes = WriteOutcomes::default();
+        outcomes.note("done", WriteOutcome::Acknowledged);
+        outcomes.note("refused", WriteOutcome::NotApplied);
+        outcomes.note("unknown", WriteOutcome::Unknown);
+        outcomes
+    }
+
+    fn check(found: &[&str]) {
+        outcomes().check("things", &found.iter().map(|name| (*name).to_owned()).collect());
+    }
+
+    #[test]
+    fn an_unknown_change_may_be_there_or_not() {
+        check(&["done"]);
+        check(&["done", "unknown"]);
+    }
+
+    #[test]
+    #[should_panic(expected = "acknowledged, but missing: [\"done\"]")]
+    fn a_lost_change_is_seen() {
+        check(&["unknown"]);
+    }
+
+    #[test]
+    #[should_panic(expected = "refused or never requested: [\"refused\"]")]
+    fn a_change_that_was_said_not_to_be_applied_is_seen() {
+        check(&["done", "refused"]);
+    }
+}

@@ -1,0 +1,6 @@
+//! The deployments of `deploy/`, as containers on this machine.
+
+pub(crate) mod chart;
+pub(crate) mod containers;
+pub(crate) mod docker;
+pub(crate) mod pods;

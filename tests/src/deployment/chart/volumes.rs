@@ -1,0 +1,81 @@
+//! Secrets and volumes of the pods, as directories on this machine.
+
+use std::fs;
+use std::fs::Permissions;
+use std::os::unix::fs::{PermissionsExt as _, chown};
+use std::path::Path;
+use std::process::Command;
+
+use super::{Chart, items, number, string};
+use crate::machine::commands::run;
+
+/// Instructions for users. They create the certificates.
+const README: &str = include_str!("../../../../deploy/helm/muster/README.md");
+
+/// Host name in the instructions that users replace with their own.
+const EXAMPLE_HOST: &str = "muster.example.com";
+
+/// Commands in the instructions: the tested program, and `kubectl create secret generic NAME --from-file=DIRECTORY`,
+/// which copies the directory.
+const COMMANDS: &str = r#"
+muster() { "$0" "$@"; }
+kubectl() { cp -r "${5#--from-file=}" "$4"; }
+"#;
+
+/// Mode of the root directory of a new volume with an `fsGroup`.
+const VOLUME_MODE: u32 = 0o2775;
+
+impl Chart {
+    /// Creates the secrets in `directory`: those of the chart, and the certificates as in the instructions for users.
+    /// Agents and clients use `hosts`, which are separated by commas.
+    ///
+    /// # Panics
+    /// If a command of the instructions fails.
+    pub(crate) fn create_secrets(&self, program: &Path, hosts: &str, directory: &Path) {
+        for secret in self.objects.iter().filter(|object| object["kind"] == "Secret") {
+            let secret_dir = directory.join(string(&secret["metadata"]["name"]));
+            fs::create_dir_all(&secret_dir).expect("the directory is writable");
+            for (key, value) in secret["stringData"].as_object().into_iter().flatten() {
+                fs::write(secret_dir.join(key), string(value)).expect("the directory is writable");
+            }
+        }
+        let mut blocks = README.split("```sh\n").skip(1).filter_map(|rest| rest.split("```").next());
+        let steps = blocks.find(|block| block.contains("muster certs")).expect("the instructions create certificates");
+        assert!(steps.contains(EXAMPLE_HOST), "{steps}");
+        let script = [COMMANDS, &steps.replace(EXAMPLE_HOST, hosts)].concat();
+        run(Command::new("bash").args(["-euc", &script]).arg(program).current_dir(directory));
+    }
+
+    /// Creates the volumes of a pod in `directory`, with the owners and modes that Kubernetes sets.
+    ///
+    /// # Panics
+    /// If this process is not root, or a secret has no such key.
+    pub(crate) fn create_volumes(&self, secrets: &Path, directory: &Path) {
+        let group = number(&self.pod_spec()["securityContext"]["fsGroup"]);
+        for claim in items(&self.stateful_set()["volumeClaimTemplates"]) {
+            let volume = directory.join(string(&claim["metadata"]["name"]));
+            fs::create_dir_all(&volume).expect("the directory is writable");
+            set_owner(&volume, group, VOLUME_MODE);
+        }
+        for volume in items(&self.pod_spec()["volumes"]) {
+            let (name, projected) = (string(&volume["name"]), &volume["projected"]);
+            let mode = number(&projected["defaultMode"]);
+            for secret in items(&projected["sources"]).map(|source| &source["secret"]) {
+                for item in items(&secret["items"]) {
+                    let source = secrets.join(string(&secret["name"])).join(string(&item["key"]));
+                    let target = directory.join(name).join(string(&item["path"]));
+                    let parent = target.parent().expect("the file is in a volume");
+                    fs::create_dir_all(parent).expect("the directory is writable");
+                    set_owner(parent, group, 0o755);
+                    fs::copy(&source, &target).unwrap_or_else(|error| panic!("{}: {error}", source.display()));
+                    set_owner(&target, group, mode);
+                }
+            }
+        }
+    }
+}
+
+fn set_owner(path: &Path, group: u32, mode: u32) {
+    chown(path, Some(0), Some(group)).expect("this process is root");
+    fs::set_permissions(path, Permissions::from_mode(mode)).expect("this process is root");
+}

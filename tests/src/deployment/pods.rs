@@ -1,0 +1,198 @@
+//! The pods of the Helm chart, as containers on this machine.
+
+use std::fs;
+use std::net::{Ipv4Addr, SocketAddr};
+use std::path::Path;
+use std::process::Command;
+use std::time::Instant;
+
+use rand::Rng;
+use reqwest::Client;
+use serde_json::json;
+use tempfile::TempDir;
+
+use crate::clients::api::Api;
+use crate::cluster::node_layout::PASSWORD;
+use crate::deployment::chart::Chart;
+use crate::deployment::docker;
+use crate::machine::commands::{clean_up, run};
+use crate::machine::root::has_root_for;
+
+/// Number of pods, which is the default of the chart.
+const PODS: usize = 3;
+
+/// Containers with the host names, users, files, arguments, probes and hooks of the chart's pods. When it is dropped,
+/// it removes everything that it created.
+#[derive(Debug)]
+pub struct Pods {
+    directory: TempDir,
+    /// Name of the network. The names of the containers and of the image start with it.
+    name: String,
+    image: String,
+    chart: Chart,
+    /// Start of the addresses on this machine that forward to the pods.
+    subnet: [u8; 3],
+    clients: Vec<Api>,
+    /// Client for the probes. Like Kubernetes, it does not verify certificates.
+    prober: Client,
+}
+
+impl Pods {
+    /// Builds the image with this program, creates the certificates as in the instructions of the chart, and starts the
+    /// pods. The API users and new agents have the password [`PASSWORD`]. Without a Docker engine, root or helm, it
+    /// prints the reason and returns `None`.
+    ///
+    /// # Panics
+    /// If a container does not start. With `CI=true` also without root or helm, because a skipped test must not count
+    /// as passed there.
+    pub fn start(program: &str) -> Option<Self> {
+        if !docker::has_engine() {
+            return None;
+        }
+        if !has_root_for("set the owners of volumes") {
+            eprintln!("skipped: setting the owners of volumes requires root");
+            return None;
+        }
+        let _ = rustls::crypto::ring::default_provider().install_default();
+        let mut random = rand::rng();
+        let name = format!("muster-test-{:08x}", random.random::<u32>());
+        let directory = tempfile::Builder::new().prefix("muster-test-").tempdir().expect("the directory is accessible");
+        let values = json!({
+            "image": { "repository": name, "tag": "first" },
+            "users": { "wazuhPassword": PASSWORD, "wazuhWuiPassword": PASSWORD },
+            "enrollment": { "password": PASSWORD },
+            "config": { "api": "requests_per_minute = 0" }, // tests send more requests than the default limit allows
+        });
+        let values_file = directory.path().join("values.json");
+        fs::write(&values_file, values.to_string()).expect("the directory is writable");
+        let Some(chart) = Chart::render(&values_file) else {
+            eprintln!("skipped: rendering the chart requires helm");
+            return None;
+        };
+        let prober = Client::builder().tls_danger_accept_invalid_certs(true).no_proxy().build();
+        let mut pods = Self {
+            directory,
+            image: format!("{name}:first"),
+            name,
+            chart,
+            // The range 127.0.0.0/8 is loopback. A random part of it has the ports of the chart free.
+            subnet: [127, random.random_range(1..255), random.random()],
+            clients: Vec::new(),
+            prober: prober.expect("the client configuration is valid"),
+        };
+        pods.install(&fs::canonicalize(program).expect("the program exists"));
+        Some(pods)
+    }
+
+    fn install(&mut self, program: &Path) {
+        docker::build_image(&self.image, program);
+        let secrets = self.directory.path().join("secrets");
+        fs::create_dir(&secrets).expect("the directory is writable");
+        let hosts: Vec<String> = (0..PODS).map(|number| self.address(number).to_string()).collect();
+        self.chart.create_secrets(program, &hosts.join(","), &secrets);
+        let certificate = secrets.join("muster-certificates/server.pem");
+        let certificate = fs::read_to_string(certificate).expect("the instructions create the certificate");
+        self.clients = Api::of((0..PODS).map(|number| SocketAddr::from((self.address(number), 55_000))), &certificate);
+        run(Command::new("docker").args(["network", "create", &self.name]));
+        for number in 0..PODS {
+            self.chart.create_volumes(&secrets, &self.directory.path().join(Chart::pod(number)));
+            self.create(number);
+        }
+    }
+
+    /// Creates the container of a pod. The pod keeps its volumes.
+    ///
+    /// # Panics
+    /// If the container does not start.
+    pub fn create(&self, number: usize) {
+        let (pod, address) = (Chart::pod(number), self.address(number));
+        let mut command = Command::new("docker");
+        command.args(["run", "--detach", "--no-healthcheck", "--name", &self.container(number)]);
+        command.args(["--network", &self.name]);
+        command.args(self.chart.host_names(&pod).map(|name| format!("--network-alias={name}")));
+        let ports = self.chart.ports();
+        command.args(ports.map(|(port, protocol)| format!("--publish={address}:{port}:{port}/{protocol}")));
+        run(command.args(self.chart.arguments(&pod, &self.directory.path().join(&pod))));
+    }
+
+    /// Deletes the container of a pod as Kubernetes does: it runs the `preStop` hook and then sends SIGTERM. Both share
+    /// the grace period.
+    ///
+    /// # Panics
+    /// If the hook fails, or the node does not stop within the grace period.
+    pub fn delete(&self, number: usize) {
+        let (container, start) = (self.container(number), Instant::now());
+        run(Command::new("docker").args(["exec", &container]).args(self.chart.pre_stop()));
+        let left = self.chart.grace_period().saturating_sub(start.elapsed()).as_secs().to_string();
+        run(Command::new("docker").args(["stop", "-t", &left, &container]));
+        let code = run(Command::new("docker").args(["inspect", "--format", "{{.State.ExitCode}}", &container]));
+        assert_eq!(code.trim(), "0", "{container} did not stop in order");
+        run(Command::new("docker").args(["rm", &container]));
+    }
+
+    /// Kills the process of a pod.
+    ///
+    /// # Panics
+    /// If it does not run.
+    pub fn kill(&self, number: usize) {
+        run(Command::new("docker").args(["kill", &self.container(number)]));
+    }
+
+    /// Starts the process of a pod again after [`Pods::kill`].
+    ///
+    /// # Panics
+    /// If it does not start.
+    pub fn start_again(&self, number: usize) {
+        run(Command::new("docker").args(["start", &self.container(number)]));
+    }
+
+    /// Runs a probe of the chart once, for example `readinessProbe`.
+    ///
+    /// # Errors
+    /// If Kubernetes would count the result as a failure.
+    pub async fn probe(&self, number: usize, probe: &str) -> Result<(), String> {
+        let (url, timeout) = self.chart.probe(probe, self.address(number));
+        let response = self.prober.get(url).timeout(timeout).send().await;
+        let response = response.map_err(|error| format!("{probe}: {error:?}"))?;
+        let status = response.status();
+        if status.is_success() || status.is_redirection() {
+            return Ok(());
+        }
+        Err(format!("{probe}: {status} {}", response.text().await.unwrap_or_default()))
+    }
+
+    /// Returns a client for each pod.
+    pub fn clients(&self) -> &[Api] {
+        &self.clients
+    }
+
+    /// Returns the addresses on this machine that forward to a port of the pods.
+    pub fn addresses(&self, port: u16) -> Vec<String> {
+        (0..PODS).map(|number| format!("{}:{port}", self.address(number))).collect()
+    }
+
+    fn address(&self, number: usize) -> Ipv4Addr {
+        let [a, b, c] = self.subnet;
+        Ipv4Addr::new(a, b, c, u8::try_from(number + 1).expect("there are few pods"))
+    }
+
+    fn container(&self, number: usize) -> String {
+        format!("{}-{}", self.name, Chart::pod(number))
+    }
+}
+
+impl Drop for Pods {
+    fn drop(&mut self) {
+        let containers: Vec<String> = (0..PODS).map(|number| self.container(number)).collect();
+        if std::thread::panicking() {
+            for container in &containers {
+                docker::keep_log(container, Command::new("docker").args(["logs", container]), self.directory.path());
+            }
+            self.directory.disable_cleanup(true);
+            eprintln!("--- all files are in {}", self.directory.path().display());
+        }
+        clean_up(Command::new("docker").args(["rm", "--force"]).args(&containers));
+        clean_up(Command::new("docker").args(["network", "rm", &self.name]));
+        clean_up(Command::new("docker").args(["image", "rm", "--force", &self.image]));
+    }
+}

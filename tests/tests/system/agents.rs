@@ -1,0 +1,12 @@
+//! Agents: enrollment, connections, group files and events.
+
+pub(crate) mod agent_queries;
+mod enrollment;
+mod event_spool;
+pub(crate) mod group_files;
+mod https_agents;
+mod lifecycle;
+mod lost_agents;
+mod moving_agents;
+mod paused_nodes;
+mod protocol_versions;

@@ -1,0 +1,171 @@
+//! Events that wait for the analysis daemon.
+
+use std::ops::Range;
+use std::time::Duration;
+
+use muster_node::simulate::Agent;
+use muster_tests::{Cluster, MachineLock, QUICK, Settings, Tmpfs, enroll, fleet_config, until};
+use tokio::net::UnixDatagram;
+use tokio::time::timeout;
+
+use crate::PROGRAM;
+use crate::agents::agent_queries::owner_of;
+
+const DEADLINE: Duration = Duration::from_secs(60);
+
+const WAITING_BYTES: &str = "muster_agent_events_waiting_bytes";
+const RECEIVED: &str = "muster_agent_messages_total{kind=\"event\"}";
+
+/// A node whose analysis daemon does not run yet.
+struct Stage {
+    cluster: Cluster,
+}
+
+impl Stage {
+    async fn start(settings: Settings) -> Self {
+        Self { cluster: Cluster::start(PROGRAM, settings.single().with("events.socket", "queue")).await }
+    }
+
+    /// Returns a new agent that is connected.
+    async fn agent(&self, name: &str) -> Agent {
+        let identity = enroll(&self.cluster, name, 1).await.remove(0);
+        let agent = Agent::start(fleet_config(&self.cluster, QUICK), identity, 0, None);
+        owner_of(self.cluster.api(0), &agent, &[self.cluster.node(0).layout().name()]).await;
+        agent
+    }
+
+    /// Sends numbered events of about this size, and waits until the node has them.
+    async fn send(&self, agent: &Agent, numbers: Range<usize>, bytes: usize) {
+        for part in Vec::from_iter(numbers).chunks(100) {
+            let before = self.metric(RECEIVED).await;
+            for number in part {
+                agent.send_event(format!("1:test:{number} {}", "x".repeat(bytes)));
+            }
+            self.until_metric(RECEIVED, before + part.len() as u64).await;
+        }
+    }
+
+    async fn metric(&self, name: &str) -> u64 {
+        let response = self.cluster.api(0).probe("/metrics").await.expect("the node responds");
+        let text = String::from_utf8_lossy(&response.bytes).into_owned();
+        text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' ')?.parse().ok()).unwrap_or_default()
+    }
+
+    async fn until_metric(&self, name: &str, least: u64) {
+        until(name, DEADLINE, async || {
+            let value = self.metric(name).await;
+            if value >= least { Ok(()) } else { Err(format!("{value} instead of {least}")) }
+        })
+        .await;
+    }
+
+    /// Waits until all events that the node has now have waited for a second.
+    async fn until_they_waited_a_second(&self) {
+        const AGE: &str = "muster_agent_events_oldest_seconds";
+        self.until_metric(AGE, self.metric(AGE).await + 2).await;
+    }
+
+    async fn restart(&mut self) {
+        self.cluster.node_mut(0).start();
+        self.cluster.ready().await;
+    }
+
+    fn start_daemon(&self) -> UnixDatagram {
+        UnixDatagram::bind(self.cluster.node(0).layout().dir.join("queue")).expect("the socket can be created")
+    }
+}
+
+/// Returns the agent and the number of the next event of [`Stage::send`].
+async fn next(daemon: &UnixDatagram) -> (String, usize) {
+    let mut bytes = vec![0; 65_536];
+    loop {
+        let length = timeout(DEADLINE, daemon.recv(&mut bytes)).await.expect("an event arrives").expect("no error");
+        let text = String::from_utf8_lossy(&bytes[..length]);
+        if let Some((header, rest)) = text.split_once("->test:") {
+            let number = rest.split(' ').next().and_then(|number| number.parse().ok()).expect("a number");
+            return (header["1:[".len()..][..3].to_owned(), number);
+        }
+    }
+}
+
+/// Returns the numbers of the events up to `last`.
+async fn numbers_until(daemon: &UnixDatagram, last: usize) -> Vec<usize> {
+    let mut numbers = Vec::new();
+    while numbers.last() != Some(&last) {
+        numbers.push(next(daemon).await.1);
+    }
+    numbers
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn waiting_events_survive_a_kill_and_a_stop() {
+    let _lock = MachineLock::shared().await;
+    let mut stage = Stage::start(Settings::new()).await;
+    let agent = stage.agent("first").await;
+    stage.send(&agent, 0..1_000, 200).await;
+    stage.until_they_waited_a_second().await;
+    stage.cluster.node_mut(0).kill().await;
+    drop(agent);
+
+    stage.restart().await;
+    let agent = stage.agent("second").await;
+    stage.send(&agent, 1_000..2_000, 200).await;
+    drop(agent);
+    stage.cluster.node_mut(0).terminate().await;
+
+    stage.restart().await;
+    let daemon = stage.start_daemon();
+    let mut numbers = numbers_until(&daemon, 500).await;
+    stage.cluster.node_mut(0).kill().await;
+    stage.restart().await;
+    numbers.extend(numbers_until(&daemon, 1_999).await);
+    assert!(numbers.len() <= 2_001, "a kill doubles at most one event, not {}", numbers.len() - 2_000);
+    numbers.dedup();
+    assert_eq!(numbers, Vec::from_iter(0..2_000));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn flood_costs_a_quiet_agent_no_event() {
+    let _lock = MachineLock::shared().await;
+    let mut stage = Stage::start(Settings::new().with("events.spool_size", "1MiB")).await;
+    let (loud, quiet) = (stage.agent("loud").await, stage.agent("quiet").await);
+    stage.send(&loud, 0..400, 4_000).await;
+    stage.until_they_waited_a_second().await;
+    stage.send(&quiet, 0..300, 1_000).await;
+    stage.until_they_waited_a_second().await;
+    assert!(stage.metric(WAITING_BYTES).await <= 1 << 20);
+    let dropped = stage.metric("muster_agent_events_dropped_total{cause=\"absent\"}").await;
+    let quiet_id = quiet.identity().id.clone();
+    drop((loud, quiet));
+    stage.cluster.node_mut(0).kill().await;
+
+    stage.restart().await;
+    let daemon = stage.start_daemon();
+    for number in 0..400 - dropped as usize {
+        assert_eq!(next(&daemon).await, ("001".to_owned(), number));
+    }
+    for number in 0..300 {
+        assert_eq!(next(&daemon).await, (quiet_id.clone(), number));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn spool_leaves_the_log_its_disk_space() {
+    const RESERVE: u64 = 16 << 20;
+    const MARGIN: u64 = 64 << 20;
+    let _lock = MachineLock::shared().await;
+    let Some(disk) = Tmpfs::mount(256) else {
+        eprintln!("skipped: mounting a file system requires root");
+        return;
+    };
+    let settings = Settings::new().with_data_in(disk.path()).with("raft.disk_reserve", "16MiB");
+    let stage = Stage::start(settings.with("events.backlog", "8MiB")).await;
+    let agent = stage.agent("loud").await;
+    disk.fill(RESERVE + MARGIN + (8 << 20));
+    stage.send(&agent, 0..600, 30_000).await;
+    stage.until_they_waited_a_second().await;
+    assert!(stage.metric("muster_agent_events_dropped_total{cause=\"absent\"}").await > 0);
+    assert!(stage.metric("muster_disk_free_bytes").await > RESERVE + MARGIN - (1 << 20));
+    enroll(&stage.cluster, "later", 1).await;
+    assert_eq!(numbers_until(&stage.start_daemon(), 199).await, Vec::from_iter(0..200));
+}

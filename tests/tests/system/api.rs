@@ -1,0 +1,14 @@
+//! The API and its clients, and what a cluster sends to other systems.
+
+mod clients;
+mod console;
+mod dashboard;
+mod floods;
+mod identical_responses;
+mod notifications;
+mod permissions;
+mod revocation;
+mod streams;
+mod terminal;
+mod watch;
+mod wazuh_fixtures;

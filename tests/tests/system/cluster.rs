@@ -1,0 +1,15 @@
+//! Replication: faults of nodes, disks and links, membership, and new versions of the nodes.
+
+mod bad_input;
+mod clocks;
+mod durability;
+mod full_disk;
+mod identity;
+pub(crate) mod membership;
+mod minority;
+mod node_restarts;
+mod partitions;
+mod replicas;
+mod restored_disk;
+mod snapshots;
+pub(crate) mod versions;

@@ -1,0 +1,187 @@
+//! Rolling restarts of the nodes, by the API or by an operator, and the distribution of the agents after restarts.
+
+use std::fs;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use muster_node::simulate::{AgentTimings, Count, Fleet, Member};
+use muster_tests::{Cluster, MachineLock, PASSWORD, QUICK, Settings, enroll, fleet_config, until, until_counted};
+use muster_wazuh::v4::ClientKeyLine;
+
+use crate::PROGRAM;
+use crate::cluster::membership::done;
+use crate::load::Writers;
+
+const DEADLINE: Duration = Duration::from_secs(90);
+
+const AGENTS: usize = 30;
+
+/// Returns when the process of a node ended and when its successor was ready, from the log. `None` if there was no
+/// restart yet.
+fn away(cluster: &Cluster, number: usize) -> Option<[String; 2]> {
+    let log = cluster.node(number).log();
+    let mut lines = log.lines().skip_while(|line| !line.contains("restarting the process"));
+    let (ended, back) = (lines.next()?, lines.find(|line| line.contains(" serving "))?);
+    // Each line starts with its timestamp.
+    Some([ended, back].map(|line| line.split(' ').next().expect("the line has a timestamp").to_owned()))
+}
+
+/// Returns a field of all members.
+async fn members(cluster: &Cluster, field: &str) -> Result<Vec<u64>, String> {
+    let answer = cluster.any().get("/v1/cluster/members").await.map_err(|error| format!("{error:?}"))?;
+    let members: Option<Vec<u64>> = answer.body["members"]
+        .as_array()
+        .and_then(|members| members.iter().map(|member| member[field].as_u64()).collect());
+    members.filter(|members| members.len() == cluster.size()).ok_or_else(|| format!("{answer:?}"))
+}
+
+/// Waits until all agents are connected, and no node has too many of them.
+async fn distributed(cluster: &Cluster) {
+    until("all agents are connected, and no node has too many", DEADLINE, async || {
+        let connected = members(cluster, "connected_agents").await?;
+        let surplus = members(cluster, "surplus_agents").await?;
+        let is_even = connected.iter().sum::<u64>() == AGENTS as u64 && surplus.iter().all(|surplus| *surplus == 0);
+        if is_even { Ok(()) } else { Err(format!("{connected:?}, too many: {surplus:?}")) }
+    })
+    .await;
+}
+
+/// Starts agents that all connect to the first node, as if the others had just restarted.
+fn on_the_first_node(cluster: &Cluster, identities: Vec<ClientKeyLine>) -> Fleet {
+    let config = fleet_config(cluster, QUICK);
+    Fleet::of(identities.into_iter().map(|identity| Member::new(Arc::clone(&config), identity, 0)))
+}
+
+/// Runs `muster cluster wait` with the options of `docs/operations/runbook.md`, and checks that all agents are connected.
+async fn wait_for_agents(cluster: &Cluster) {
+    let file = cluster.server_certificate().with_file_name("password");
+    fs::write(&file, PASSWORD).expect("the directory is writable");
+    done(cluster, 0, &["wait", "--password-file", file.to_str().expect("the path is UTF-8")]).await;
+    let connected = members(cluster, "connected_agents").await.expect("the nodes respond");
+    assert_eq!(connected.iter().sum::<u64>(), AGENTS as u64, "{connected:?}");
+}
+
+/// Checks that at most a third of the agents was offline at the same time.
+fn check_absences(fleet: &Fleet) {
+    let absent = AGENTS as u64 - fleet.stats().fewest_online();
+    assert!(absent > 0, "no agent was offline, so the run proves nothing");
+    assert!(absent <= AGENTS.div_ceil(3) as u64, "{absent} of {AGENTS} agents were offline at the same time");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn all_nodes_restart_in_place_one_after_the_other_and_the_leader_last_while_writes_go_on() {
+    let _lock = MachineLock::exclusive().await;
+    let mut cluster = Cluster::start(PROGRAM, Settings::new().with_late_elections()).await;
+    cluster.at_newest_level().await;
+    let identities = enroll(&cluster, "agent", AGENTS).await;
+    let names: Vec<_> = identities.iter().map(|identity| identity.name.to_string()).collect();
+    let fleet = Fleet::launch(fleet_config(&cluster, QUICK), identities);
+    distributed(&cluster).await;
+    fleet.stats().reset_fewest_online();
+    let processes: Vec<u32> = (0..3).map(|number| cluster.node(number).pid()).collect();
+    let (leader, _) = cluster.leader().await;
+    let writers = Writers::start(&cluster, "while-nodes-restart");
+    let answer = cluster.api((leader + 1) % 3).put("/cluster/restart").await.expect("a response");
+    assert_eq!(answer.status, 202, "{answer:?}");
+    let items = answer.body["data"]["affected_items"].as_array().map(Vec::len);
+    assert_eq!(items, Some(3), "{answer:?}");
+
+    let mut times = until("all nodes have restarted", DEADLINE, async || {
+        let times: Vec<_> = (0..3).map(|number| Some((away(&cluster, number)?, number))).collect();
+        times.iter().cloned().collect::<Option<Vec<_>>>().ok_or(format!("{times:?}"))
+    })
+    .await;
+    times.sort();
+    for pair in times.windows(2) {
+        let [([_, back], _), ([ended, _], _)] = pair else { panic!("expected a pair") };
+        assert!(back < ended, "two nodes were stopped at the same time: {times:?}");
+    }
+    assert_eq!(times[2].1, leader, "{times:?}");
+    cluster.ready().await;
+    assert_eq!((0..3).map(|number| cluster.node(number).pid()).collect::<Vec<_>>(), processes);
+
+    let before = writers.acknowledged();
+    until("writes succeed", DEADLINE, async || {
+        let now = writers.acknowledged();
+        if now > before + 20 { Ok(()) } else { Err(format!("{now} acknowledged writes, {before} before")) }
+    })
+    .await;
+    writers.stop().await.with_agents(names).check(cluster.api(0)).await;
+
+    wait_for_agents(&cluster).await;
+    check_absences(&fleet);
+    cluster.agree().await;
+}
+
+/// Runs the loop in `docs/operations/runbook.md`, section "Upgrade or restart".
+#[tokio::test(flavor = "multi_thread")]
+async fn at_most_a_third_of_the_agents_is_offline_while_an_operator_restarts_one_node_after_the_other() {
+    let _lock = MachineLock::exclusive().await;
+    let mut cluster = Cluster::start(PROGRAM, Settings::new().with_late_elections()).await;
+    cluster.at_newest_level().await;
+    let identities = enroll(&cluster, "agent", AGENTS).await;
+    let fleet = Fleet::launch(fleet_config(&cluster, AgentTimings::tuned()), identities);
+    distributed(&cluster).await;
+    fleet.stats().reset_fewest_online();
+    // Agents with tuned settings move to the next node in their list. So the last node has all agents when it stops,
+    // and moves them in several groups.
+    for number in 0..cluster.size() {
+        cluster.node_mut(number).terminate().await;
+        cluster.node_mut(number).start();
+        wait_for_agents(&cluster).await;
+    }
+    check_absences(&fleet);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_next_leader_continues_the_restarts_of_a_dead_one() {
+    let _lock = MachineLock::shared().await;
+    let mut cluster = Cluster::start(PROGRAM, Settings::new()).await;
+    cluster.at_newest_level().await;
+    let before = until("all nodes have a generation", DEADLINE, async || members(&cluster, "generation").await).await;
+    let answer = cluster.any().put("/cluster/restart").await.expect("a response");
+    assert_eq!(answer.status, 202, "{answer:?}");
+    until("the first node restarts", DEADLINE, async || {
+        let restarts = (0..3).any(|number| cluster.node(number).log().contains("restarting the process"));
+        if restarts { Ok(()) } else { Err("no process has ended".to_owned()) }
+    })
+    .await;
+    let killed = cluster.kill_leader().await;
+    cluster.node_mut(killed).start();
+    until("all nodes have restarted", DEADLINE, async || {
+        let now = members(&cluster, "generation").await?;
+        if now.iter().zip(&before).all(|(now, before)| now > before) { Ok(()) } else { Err(format!("{now:?}")) }
+    })
+    .await;
+    cluster.ready().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_with_all_agents_moves_some_to_the_others_on_its_own_if_this_is_on() {
+    let _lock = MachineLock::shared().await;
+    let settings = Settings::new().with("agents.rebalance", true).with("agents.rebalance_per_second", 100);
+    let cluster = Cluster::start(PROGRAM, settings).await;
+    let fleet = on_the_first_node(&cluster, enroll(&cluster, "agent", AGENTS).await);
+    distributed(&cluster).await;
+    fleet.stop(Duration::from_secs(1)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_rebalance_moves_agents_no_faster_than_it_may() {
+    const PER_SECOND: u32 = 2;
+    const MOVES: u32 = 8;
+    let _lock = MachineLock::shared().await;
+    // With two nodes, only the first one has too many agents: it moves at least nine of twenty.
+    let settings = Settings::new().with_nodes(2);
+    let settings = settings.with("agents.rebalance", true).with("agents.rebalance_per_second", PER_SECOND);
+    let cluster = Cluster::start(PROGRAM, settings).await;
+    let identities = enroll(&cluster, "agent", 20).await;
+    let began = Instant::now();
+    let fleet = on_the_first_node(&cluster, identities);
+    until_counted(fleet.stats(), Count::ReconnectsReceived, MOVES.into()).await;
+    // The node may move the agents of one second together, and then waits for as long as they count. So the last ones do
+    // not add to the time. A slow machine only needs longer.
+    let (elapsed, least) = (began.elapsed(), Duration::from_secs(1) * (MOVES - PER_SECOND) / PER_SECOND);
+    assert!(elapsed >= least, "{MOVES} agents had to leave within {elapsed:?}, expected at least {least:?}");
+    fleet.stop(Duration::from_secs(1)).await;
+}

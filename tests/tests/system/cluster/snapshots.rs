@@ -1,0 +1,145 @@
+//! Snapshots that are saved and restored into a new cluster.
+
+use std::fs;
+use std::path::Path;
+use std::process::{Output, Stdio};
+use std::time::Duration;
+
+use muster_node::simulate::Agent;
+use muster_tests::{Api, Cluster, MachineLock, PASSWORD, QUICK, Settings, enroll, fleet_config, until};
+use serde_json::json;
+use tokio::process::Command;
+
+use crate::PROGRAM;
+use crate::manager::import::told;
+
+const DEADLINE: Duration = Duration::from_secs(60);
+
+/// Exit codes: other errors, invalid usage or configuration, and invalid data.
+const OTHER: i32 = 1;
+const USAGE: i32 = 64;
+const DATA: i32 = 65;
+
+async fn snapshot(command: &str, file: &Path, arguments: &[&str]) -> Output {
+    let mut program = Command::new(PROGRAM);
+    program.args(["snapshot", command]).arg(file).args(arguments).env("MUSTER_PASSWORD", PASSWORD);
+    program.stdin(Stdio::null()).output().await.expect("the program starts")
+}
+
+async fn save(cluster: &Cluster, node: usize, file: &Path) -> Output {
+    let api = format!("https://{}", cluster.node(node).layout().api);
+    let certificate = cluster.server_certificate();
+    snapshot("save", file, &["--api", &api, "--ca", certificate.to_str().expect("UTF-8")]).await
+}
+
+/// Runs `restore` or `salvage` with the configuration of a node.
+async fn at(cluster: &Cluster, node: usize, command: &str, file: &Path) -> Output {
+    let config = cluster.node(node).layout().config();
+    snapshot(command, file, &["--config", config.to_str().expect("UTF-8")]).await
+}
+
+#[track_caller]
+fn refused(output: &Output, code: i32, words: &str) {
+    let said = String::from_utf8_lossy(&output.stderr);
+    assert_eq!(output.status.code(), Some(code), "{said}");
+    assert!(said.contains(words) && said.lines().count() == 1, "{said}");
+}
+
+async fn active(api: &Api, agent: &Agent) {
+    until("the agent is active", DEADLINE, async || {
+        let path = format!("/agents?agents_list={}&select=status", agent.identity().id);
+        let answer = api.get(&path).await.map_err(|error| format!("{error:?}"))?;
+        let status = &answer.body["data"]["affected_items"][0]["status"];
+        if status == "active" { Ok(()) } else { Err(format!("{answer:?}")) }
+    })
+    .await;
+}
+
+async fn stop_all(cluster: &mut Cluster) {
+    for number in 0..cluster.size() {
+        cluster.node_mut(number).kill().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn agents_connect_with_the_keys_they_had_to_the_cluster_that_begins_with_a_snapshot() {
+    let _lock = MachineLock::shared().await;
+    let directory = tempfile::tempdir().expect("the directory is accessible");
+    let file = directory.path().join("saved");
+    let mut cluster = Cluster::start(PROGRAM, Settings::new()).await;
+    let mut identities = enroll(&cluster, "kept", 3).await;
+    let agent = Agent::start(fleet_config(&cluster, QUICK), identities.remove(0), 0, None);
+    active(cluster.api(0), &agent).await;
+    cluster.api(1).post("/groups", json!({ "group_id": "kept" })).await.expect("the node responds").success();
+    let saved = told(&save(&cluster, 2, &file).await, 0);
+    assert!(saved.contains("cluster tests,") && saved.contains("3 agents, 2 groups, 2 users"), "{saved}");
+    assert_eq!(told(&snapshot("inspect", &file, &[]).await, 0), saved);
+    refused(&save(&cluster, 2, &file).await, OTHER, "not overwritten");
+    cluster.api(1).post("/groups", json!({ "group_id": "later" })).await.expect("the node responds").success();
+    let before = cluster.api(0).clone();
+    stop_all(&mut cluster).await;
+
+    // `restore` refuses to overwrite data, to restore into the original cluster, and to read a damaged file.
+    let bring = 1;
+    refused(&at(&cluster, bring, "restore", &file).await, USAGE, "needs a new id");
+    cluster.refound("after");
+    refused(&at(&cluster, bring, "restore", &file).await, DATA, "not overwritten");
+    (0..3).for_each(|number| cluster.node(number).wipe());
+    let whole = fs::read(&file).expect("the file is accessible");
+    let damaged = directory.path().join("damaged");
+    fs::write(&damaged, &whole[..whole.len() - 1]).expect("the file is accessible");
+    refused(&at(&cluster, bring, "restore", &damaged).await, DATA, "not a complete snapshot");
+    assert!(!cluster.node(bring).layout().data_dir.exists(), "the data directory must not exist");
+
+    told(&at(&cluster, bring, "restore", &file).await, 0);
+    refused(&at(&cluster, bring, "restore", &file).await, DATA, "not overwritten");
+    (0..3).for_each(|number| cluster.node_mut(number).start());
+    cluster.ready().await;
+    for number in 0..3 {
+        active(cluster.api(number), &agent).await;
+    }
+    let groups = cluster.api(0).texts("/groups", "name").await;
+    assert!(groups.contains("kept") && !groups.contains("later"), "{groups:?}");
+    let old_token = before.keeping_token().get("/agents").await.expect("the node responds");
+    assert_eq!(old_token.status, 401, "a token of the old cluster is still valid: {old_token:?}");
+    let newcomer = enroll(&cluster, "new", 1).await.remove(0);
+    assert_eq!(newcomer.id, "004", "the next id must follow the restored ones");
+    cluster.agree().await;
+
+    // The restored node can restart like the others.
+    cluster.node_mut(bring).kill().await;
+    cluster.node_mut(bring).start();
+    cluster.ready().await;
+    cluster.agree().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn of_two_nodes_lost_in_three_the_last_gives_what_it_has_to_a_new_cluster() {
+    let _lock = MachineLock::shared().await;
+    let directory = tempfile::tempdir().expect("the directory is accessible");
+    let file = directory.path().join("salvaged");
+    let mut cluster = Cluster::start(PROGRAM, Settings::new()).await;
+    let identity = enroll(&cluster, "kept", 1).await.remove(0);
+    let agent = Agent::start(fleet_config(&cluster, QUICK), identity, 0, None);
+    active(cluster.api(0), &agent).await;
+    cluster.agree().await;
+    let (leader, _) = cluster.leader().await;
+    let last = (leader + 1) % 3;
+    for lost in [leader, (leader + 2) % 3] {
+        cluster.node_mut(lost).kill().await;
+        cluster.node(lost).wipe();
+    }
+
+    refused(&at(&cluster, last, "salvage", &file).await, DATA, "in use by another process");
+    cluster.node_mut(last).kill().await;
+    let salvaged = told(&at(&cluster, last, "salvage", &file).await, 0);
+    assert!(salvaged.contains("1 agents, 1 groups, 2 users"), "{salvaged}");
+    let layout = cluster.node(last).layout().clone();
+    fs::rename(&layout.data_dir, layout.data_dir.with_extension("before")).expect("the data directory can be renamed");
+    cluster.refound("after");
+    told(&at(&cluster, last, "restore", &file).await, 0);
+    (0..3).for_each(|number| cluster.node_mut(number).start());
+    cluster.ready().await;
+    active(cluster.api(leader), &agent).await;
+    cluster.agree().await;
+}

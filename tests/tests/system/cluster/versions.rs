@@ -1,0 +1,159 @@
+//! Rolling upgrade of the nodes from the previous version.
+
+use std::path::PathBuf;
+use std::process::Stdio;
+use std::time::Duration;
+
+use muster_control::FeatureLevel;
+use muster_node::simulate::Agent;
+use muster_tests::{Cluster, MachineLock, PASSWORD, QUICK, Settings, enroll, fleet_config, until};
+use serde_json::json;
+use tokio::process::Command;
+
+use crate::PROGRAM;
+use crate::deployment::containers::restart_all;
+use crate::load::Writers;
+
+const DEADLINE: Duration = Duration::from_secs(60);
+
+const AGENTS: usize = 10;
+
+/// Newest feature level of the last release.
+const RELEASED: FeatureLevel = FeatureLevel::FLEET_MAINTENANCE;
+
+/// Returns the path of the last release, which `tools/previous` builds.
+pub(crate) fn previous() -> PathBuf {
+    std::env::var_os("MUSTER_PREVIOUS").expect("MUSTER_PREVIOUS is the path of the last release").into()
+}
+
+/// Returns the feature level that a node reports.
+async fn level(cluster: &Cluster, number: usize) -> Result<u64, String> {
+    let told = cluster.raft(number).await?;
+    told["feature_level"].as_u64().ok_or_else(|| told.to_string())
+}
+
+/// Waits until all nodes report this feature level.
+async fn until_level(cluster: &Cluster, expected: FeatureLevel) {
+    for number in 0..cluster.size() {
+        until("the feature level rises", DEADLINE, async || match level(cluster, number).await? {
+            level if level == u64::from(expected.get()) => Ok(()),
+            level => Err(format!("node {number} has level {level}")),
+        })
+        .await;
+    }
+}
+
+/// Transfers the leadership to a node. The first request has to succeed, without a second election.
+async fn transfer_leadership(cluster: &Cluster, to: usize) {
+    let (from, term) = cluster.leader().await;
+    if from == to {
+        return;
+    }
+    let answer = cluster.api(to).put(&format!("/v1/cluster/leader?to={}", to + 1)).await.expect("the node responds");
+    assert!(answer.is_success(), "{answer:?}");
+    // A node that has not heard of the new leader yet reports the earlier one.
+    until("all nodes know the new leader", DEADLINE, async || {
+        for number in 0..cluster.size() {
+            let status = cluster.raft(number).await?;
+            let now = status["term"].as_u64().ok_or_else(|| status.to_string())?;
+            assert!(now <= term + 1, "a second election after the transfer from node {from}: {status}");
+            if (status["leader"].as_u64(), now) != (Some(to as u64 + 1), term + 1) {
+                return Err(format!("node {number}: {status}"));
+            }
+        }
+        Ok(())
+    })
+    .await;
+}
+
+/// Returns the audit records of a group, as `muster audit` of this version prints them. The node may have the previous
+/// version.
+async fn audit(cluster: &Cluster, number: usize, group: &str) -> String {
+    let api = format!("https://{}", cluster.node(number).layout().api);
+    let mut command = Command::new(PROGRAM);
+    command.args(["audit", "--since", "1h", "--object", &format!("group {group}"), "-o", "name", "--api", &api]);
+    command.arg("--ca").arg(cluster.server_certificate()).env("MUSTER_PASSWORD", PASSWORD).stdin(Stdio::null());
+    let output = command.output().await.expect("the program starts");
+    assert!(output.status.success(), "{output:?}");
+    String::from_utf8(output.stdout).expect("UTF-8")
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs the last release: run `make upgrade`"]
+async fn nodes_are_upgraded_one_by_one_under_load_and_no_earlier_version_comes_back_once_all_are() {
+    let previous = previous();
+    let _lock = MachineLock::shared().await;
+    let mut cluster = Cluster::start(&previous, Settings::new().with_group_files().with_late_elections()).await;
+    until_level(&cluster, RELEASED).await;
+    let identities = enroll(&cluster, "agent", AGENTS).await;
+    let names: Vec<_> = identities.iter().map(|identity| identity.name.to_string()).collect();
+    let config = fleet_config(&cluster, QUICK);
+    let agents: Vec<Agent> =
+        identities.into_iter().map(|identity| Agent::start(config.clone(), identity, 0, None)).collect();
+    let writers = Writers::start(&cluster, "while-versions-differ");
+    let has_new_level = RELEASED < FeatureLevel::NEWEST;
+    for number in 0..cluster.size() {
+        restart_all(cluster.api((number + 1) % 3), &agents, None).await;
+        cluster.node_mut(number).stop().await;
+        cluster.node_mut(number).install(PROGRAM);
+        cluster.node_mut(number).start();
+        cluster.node_ready(number).await;
+        let before = writers.acknowledged();
+        until("writes succeed", DEADLINE, async || {
+            let now = writers.acknowledged();
+            if now > before + 20 { Ok(()) } else { Err(format!("{now} acknowledged writes, {before} before")) }
+        })
+        .await;
+        if number == 0 {
+            // Both other voters have the previous version. So has the earlier leader.
+            transfer_leadership(&cluster, 0).await;
+            let created = cluster.api(0).post("/groups", json!({ "group_id": "audited" })).await;
+            created.expect("the node responds").success();
+            let records = audit(&cluster, 0, "audited").await;
+            assert_eq!(records.lines().count(), 1, "{records}");
+            assert_eq!(audit(&cluster, 1, "audited").await, records);
+        }
+        if number == 1 {
+            // The next leader has the previous version, the two voters have this one.
+            transfer_leadership(&cluster, 0).await;
+            transfer_leadership(&cluster, 2).await;
+            // Only a leader of this version could raise the level. It must not do so yet.
+            transfer_leadership(&cluster, number).await;
+            until("the leader has found the outdated members", DEADLINE, async || {
+                let told = cluster.raft(number).await?;
+                let outdated: Vec<_> = told["members"].as_array().into_iter().flatten().collect();
+                let outdated = outdated.iter().filter(|member| member["outdated"] == true);
+                let outdated: Vec<_> = outdated.map(|member| member["node_id"].as_u64()).collect();
+                let expected = if has_new_level { vec![Some(3)] } else { vec![] };
+                if outdated == expected { Ok(()) } else { Err(told.to_string()) }
+            })
+            .await;
+            assert_eq!(level(&cluster, number).await, Ok(RELEASED.get().into()));
+        }
+    }
+    until_level(&cluster, FeatureLevel::NEWEST).await;
+    restart_all(cluster.api(0), &agents, None).await;
+    let told = writers.stop().await.with_agents(names);
+
+    // A downgrade works only as long as the previous version understands the log.
+    cluster.node_mut(2).stop().await;
+    cluster.node_mut(2).install(previous);
+    cluster.node_mut(2).start();
+    if has_new_level {
+        let status = cluster.node_mut(2).ended(DEADLINE).await;
+        let log = cluster.node(2).log();
+        let words = log.lines().last().expect("the log is not empty");
+        assert!(!status.success() && words.starts_with("muster: ") && words.contains(" version "), "{status}: {words}");
+    } else {
+        cluster.node_ready(2).await;
+        cluster.node_mut(2).stop().await;
+    }
+    cluster.node_mut(2).install(PROGRAM);
+    cluster.node_mut(2).start();
+    cluster.node_ready(2).await;
+    for number in 0..cluster.size() {
+        told.check_besides(cluster.api(number), &["audited"]).await;
+    }
+    cluster.agree().await;
+    drop(agents);
+}

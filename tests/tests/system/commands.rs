@@ -1,0 +1,7 @@
+//! Commands for agents, also during faults.
+
+mod restarts;
+mod rollouts;
+mod triggered_responses;
+mod upgrades;
+mod upgrades_to_v5;

@@ -1,0 +1,4 @@
+//! The deployments of `deploy/`.
+
+mod chart;
+pub(crate) mod containers;
