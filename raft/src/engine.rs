@@ -26,7 +26,7 @@ mod tests {
     use openraft::testing::runtime::Suite;
     use openraft_rt_tokio::TokioRuntime;
 
-    /// Tests `vendor/openraft-rt` too.
+    /// Tests what the fork in `vendor/openraft-rt` adds.
     #[test]
     fn the_runtime_does_what_openraft_expects() {
         Suite::<TokioRuntime>::test_all();
