@@ -10,7 +10,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use muster_control::{LogIndex, Timestamp};
 
-use crate::raft_monitor::RaftMonitor;
+use crate::engine::monitor::RaftMonitor;
 use crate::state_machine::AppliedState;
 
 /// Difference between a node's clock and the cluster clock that causes a warning.

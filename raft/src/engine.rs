@@ -1,4 +1,7 @@
-//! The Raft engine with the state machine of this crate.
+//! The Raft engine with the state machine of this crate, and what this node observes of it.
+
+pub(crate) mod leader_contact;
+pub(crate) mod monitor;
 
 use openraft::async_runtime::WatchReceiver;
 

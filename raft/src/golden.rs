@@ -9,11 +9,11 @@ use bytes::Bytes;
 use muster_control::{Change, ChangeId, Control, Entry as ControlEntry, LogIndex, Timestamp};
 
 use crate::backup::SavedState;
-use crate::convert::{open_change, open_stored_entry, seal_change, stored_entry};
-use crate::envelope;
-use crate::envelope::EnvelopeKind;
+use crate::encoding::convert::{open_change, open_stored_entry, seal_change, stored_entry};
+use crate::encoding::envelope;
+use crate::encoding::envelope::EnvelopeKind;
 use crate::proto;
-use crate::state_hash::state_hash;
+use crate::state_machine::state_hash::state_hash;
 use crate::state_machine::{Restored, SnapshotFile, read_snapshot, write_snapshot};
 use crate::types::{Entry, LogId, MemberNode, Membership, Payload, StoreId, StoredMembership, Vote, log_id};
 

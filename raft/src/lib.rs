@@ -5,61 +5,40 @@
 //! RocksDB or gRPC.
 
 mod backup;
-mod bootstrap;
-mod change_feed;
 mod clock;
 mod config;
-mod convert;
 mod counters;
-mod disk_space;
+mod election;
+mod encoding;
 mod engine;
-mod envelope;
 mod error;
 mod fatal;
-mod first_election;
 #[cfg(test)]
 mod golden;
-mod key_replacement;
-mod leader_contact;
-mod leader_failure;
-mod leadership_transfer;
-mod linearizable_reads;
-mod log_retention;
 mod membership;
 mod node_rpc;
-mod notices;
-mod openraft_config;
 mod peer;
 mod peer_service;
-mod periodic_tasks;
-mod pre_vote_order;
 mod proposer;
 mod proto;
-mod raft_monitor;
+mod reads;
 mod replica;
-mod replica_status;
-mod restore_guard;
-mod shared_reads;
 #[cfg(test)]
 mod simulation;
-mod start;
-mod state_hash;
 mod state_machine;
 mod status;
 mod store;
 mod types;
-mod view;
 
 pub use backup::{RestoreError, SavedState, check_restore, restore};
-pub use change_feed::{ChangeFeedReader, EntryChanges, FeedItem};
 pub use config::{ClusterId, MemberConfig, NotAClusterId, PeerTls, ReplicaConfig, Tuning};
 pub use counters::{Counter, Counters, Durations};
 pub use error::{Fatal, NotApplied, ProposeError, ReadError, StartError};
 pub use membership::{Group, MembersChange, MembersError};
 pub use node_rpc::{NodeRpc, NodeRpcError, NodeRpcHandler, NodeRpcTopic};
-pub use notices::{Notice, Notices};
 pub use proposer::Proposed;
-pub use replica::Replica;
-pub use shared_reads::SharedReads;
+pub use replica::{Replica, SharedReads};
+pub use state_machine::change_feed::{ChangeFeedReader, EntryChanges, FeedItem};
+pub use state_machine::notices::{Notice, Notices};
+pub use state_machine::view::View;
 pub use status::{Member, NotReady, Role, Status};
-pub use view::View;

@@ -3,8 +3,10 @@
 //! A change of voters takes two log entries: the first starts joint consensus, the second ends it. If the leader fails
 //! between them, the next leader writes the second entry: see [`MembershipReconciler`].
 
+pub(crate) mod bootstrap;
 mod change;
 mod feature_level;
+pub(crate) mod key_replacement;
 mod planner;
 mod reconciler;
 
@@ -22,19 +24,18 @@ use tokio::sync::Mutex;
 use tokio::time::{Instant, timeout, timeout_at};
 use tokio_util::sync::CancellationToken;
 
+use crate::election::leadership_transfer::LeadershipTransfer;
 use crate::engine::Raft;
-use crate::leadership_transfer::LeadershipTransfer;
+use crate::engine::monitor::{LeaderInfo, RaftMonitor};
 use crate::peer::{Peers, never_arrived};
-use crate::periodic_tasks::random_change_id;
 use crate::proposer;
-use crate::proposer::{Proposer, WritePriority, other_leader};
+use crate::proposer::{Proposer, WritePriority, other_leader, random_change_id};
 use crate::proto;
-use crate::raft_monitor::{LeaderInfo, RaftMonitor};
 use crate::state_machine::AppliedState;
+use crate::state_machine::view::View;
 use crate::status::{Member, members};
 use crate::types;
 use crate::types::{Payload, StoreId, TypeConfig, index_of};
-use crate::view::View;
 use feature_level::Outdated;
 use planner::{ChangeRejection, JoinerInfo, MembershipPlanner, Step, settled, towards};
 

@@ -19,9 +19,9 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::counters::Counters;
+use crate::engine::monitor::RaftMonitor;
 use crate::peer::Peers;
 use crate::proto;
-use crate::raft_monitor::RaftMonitor;
 
 /// Size limit for a request and for a reply, in bytes.
 const BYTES_MAX: usize = 128 << 10;

@@ -6,8 +6,10 @@ mod client;
 mod handshake_limit;
 pub(crate) mod listener;
 mod network;
+pub(crate) mod pre_vote_order;
 pub(crate) mod request_metadata;
 mod request_stream;
+pub(crate) mod restore_guard;
 pub(crate) mod snapshot_transfer;
 mod tls;
 

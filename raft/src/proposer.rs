@@ -11,16 +11,16 @@ use tokio::time::{Instant, timeout_at};
 use tokio_util::sync::CancellationToken;
 
 use crate::clock::LeaderClock;
-use crate::convert::seal_change;
 use crate::counters::Counters;
-use crate::disk_space::DiskSpace;
+use crate::election::leadership_transfer::LeadershipTransfer;
+use crate::encoding::convert::seal_change;
 use crate::engine::Raft;
+use crate::engine::monitor::{LeaderInfo, RaftMonitor};
 use crate::error::{NotApplied, ProposeError};
-use crate::leadership_transfer::LeadershipTransfer;
 use crate::peer::{NoResponse, Peers};
 use crate::proto;
-use crate::raft_monitor::{LeaderInfo, RaftMonitor};
 use crate::state_machine::AppliedState;
+use crate::store::disk_space::DiskSpace;
 
 /// Delay before the next attempt with the same leader. A new leader ends the delay at once.
 const RETRY_DELAY: Duration = Duration::from_millis(50);
@@ -338,4 +338,9 @@ pub(crate) async fn other_leader(mut leading: watch::Receiver<LeaderInfo>, known
     if !other {
         std::future::pending::<()>().await; // the replica stops; callers notice this through `stopping`
     }
+}
+
+/// Returns a new random change id.
+pub(crate) fn random_change_id() -> ChangeId {
+    ChangeId::new(rand::random())
 }

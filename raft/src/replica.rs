@@ -1,5 +1,11 @@
 //! The handle for one node of the Raft group: proposals, reads, change feed, status and membership.
 
+mod current_status;
+pub(crate) mod openraft_config;
+mod periodic_tasks;
+mod shared_reads;
+mod start;
+
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
 use std::thread::available_parallelism;
@@ -12,18 +18,19 @@ use tokio::task::JoinHandle;
 use tokio::time::{Instant, timeout_at};
 use tokio_util::sync::CancellationToken;
 
-use crate::change_feed::ChangeFeedReader;
 use crate::config::{ClusterId, ReplicaConfig};
 use crate::counters::Counters;
 use crate::error::{Fatal, ProposeError, ReadError, StartError};
 use crate::membership::{Group, MembersChange, MembersError, MembersRequest};
 use crate::node_rpc::NodeRpc;
-use crate::notices::Notices;
-use crate::periodic_tasks::random_change_id;
-use crate::proposer::Proposed;
-use crate::start::{ReplicaParts, start};
+use crate::proposer::{Proposed, random_change_id};
+use crate::state_machine::change_feed::ChangeFeedReader;
+use crate::state_machine::notices::Notices;
+use crate::state_machine::view::View;
 use crate::status::Status;
-use crate::view::View;
+use start::{ReplicaParts, start};
+
+pub use shared_reads::SharedReads;
 
 /// Largest number of threads of the replica's own runtime. Load in the rest of the process cannot delay heartbeats.
 const MAX_THREADS: usize = 3;

@@ -2,12 +2,16 @@
 
 mod applied_state;
 mod apply;
+pub(crate) mod change_feed;
+pub(crate) mod notices;
 mod snapshot_builder;
 mod snapshot_dir;
 mod snapshot_draft;
 mod snapshot_file;
 mod snapshot_read;
 mod snapshot_write;
+pub(crate) mod state_hash;
+pub(crate) mod view;
 
 pub(crate) use applied_state::{AppliedState, FeedLimits};
 pub(crate) use apply::StateMachine;

@@ -6,10 +6,12 @@
 //! A power failure can interrupt the last write. `torn_write` removes it at the next start. All other damage is an error.
 
 mod db;
+pub(crate) mod disk_space;
 mod identity;
 mod keys;
 mod log;
 mod log_cache;
+pub(crate) mod log_retention;
 mod log_writer;
 mod positions;
 mod read;

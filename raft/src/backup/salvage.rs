@@ -9,10 +9,10 @@ use openraft::RaftLogReader;
 use openraft::storage::RaftStateMachine;
 
 use super::SavedState;
-use crate::disk_space::DiskSpace;
 use crate::error::StartError;
 use crate::fatal::FatalSignal;
 use crate::state_machine::{AppliedState, FeedLimits, SnapshotDir, StateMachine};
+use crate::store::disk_space::DiskSpace;
 use crate::store::{Database, LogStore, cluster_on};
 
 /// Smallest limits, because the recovered state has no subscribers.

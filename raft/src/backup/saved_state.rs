@@ -13,12 +13,12 @@ use std::sync::Arc;
 use muster_control::LogIndex;
 
 use crate::config::ClusterId;
-use crate::envelope;
-use crate::envelope::EnvelopeKind;
+use crate::encoding::envelope;
+use crate::encoding::envelope::EnvelopeKind;
 use crate::proto;
+use crate::state_machine::view::View;
 use crate::state_machine::{Restored, read_envelope, read_state, write_snapshot};
 use crate::types::{StoredMembership, index_of, log_id};
-use crate::view::View;
 
 /// A state for use outside of its cluster.
 #[derive(Clone, Debug)]

@@ -12,13 +12,13 @@ use std::path::{Path, PathBuf};
 use muster_control::SigningKey;
 
 use super::SavedState;
-use crate::bootstrap::Bootstrap;
 use crate::config::{ClusterId, ReplicaConfig};
 use crate::error::StartError;
+use crate::membership::bootstrap::Bootstrap;
+use crate::state_machine::view::View;
 use crate::state_machine::{Restored, SnapshotDir, write_snapshot};
 use crate::store::{make_private, sync_directory};
 use crate::types::{Membership, StoredMembership, log_id};
-use crate::view::View;
 
 const NAME: &str = "beginning";
 

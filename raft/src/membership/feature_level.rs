@@ -10,11 +10,10 @@ use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver;
 use tokio::time::{Instant, timeout};
 
+use super::key_replacement::KeyReplacement;
 use super::reconciler::PEER_TIMEOUT;
 use super::{FINISH, Membership};
-use crate::key_replacement::KeyReplacement;
-use crate::periodic_tasks::random_change_id;
-use crate::proposer::WritePriority;
+use crate::proposer::{WritePriority, random_change_id};
 use crate::proto;
 use crate::status::Member;
 

@@ -10,10 +10,10 @@ use openraft::async_runtime::WatchReceiver;
 use tokio::time::{MissedTickBehavior, timeout};
 
 use super::Membership;
+use super::key_replacement::KeyReplacement;
 use crate::config::MemberConfig;
 use crate::error::{Fatal, StartError};
 use crate::fatal::FatalSignal;
-use crate::key_replacement::KeyReplacement;
 use crate::peer::PeerClient;
 use crate::proto;
 use crate::store::{Database, mark_removed, mark_restored};

@@ -12,9 +12,9 @@ use openraft::base::BoxStream;
 use openraft::errors::{NetworkError, RPCError, Timeout, Unreachable};
 
 use super::client::PeerClient;
-use crate::convert::{AppendRequest, AppendResult, append_result};
+use super::restore_guard::{Expectation, RestoreGuard};
+use crate::encoding::convert::{AppendRequest, AppendResult, append_result};
 use crate::proto;
-use crate::restore_guard::{Expectation, RestoreGuard};
 use crate::types::{StoreId, TypeConfig};
 
 pub(super) type RpcError = RPCError<TypeConfig>;

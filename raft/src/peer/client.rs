@@ -25,11 +25,11 @@ use tonic::transport::{Channel, Endpoint};
 use super::MESSAGE_BYTES_MAX;
 use super::request_metadata::MetadataInterceptor;
 use super::request_stream::RequestStream;
+use super::restore_guard::RestoreGuard;
 use super::tls::ClientTls;
 use crate::config::ClusterId;
 use crate::counters::Counters;
 use crate::proto::peer_client::PeerClient as Generated;
-use crate::restore_guard::RestoreGuard;
 use crate::store::Positions;
 use crate::types::{MemberNode, StoreId};
 

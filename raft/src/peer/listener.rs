@@ -24,7 +24,7 @@ use super::handshake_limit::Handshakes;
 use super::tls::ServerTls;
 use crate::config::ClusterId;
 use crate::counters::Counters;
-use crate::raft_monitor::RaftMonitor;
+use crate::engine::monitor::RaftMonitor;
 
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(2);
 const HANDSHAKES_MAX: usize = 1024;

@@ -16,12 +16,12 @@ use openraft::{OptionalSend, RPCTypes};
 
 use super::append_stream::{RpcError, RpcRoute, append, rpc_error};
 use super::client::{PeerClient, Peers, never_connected};
+use super::pre_vote_order::PreVoteOrder;
+use super::restore_guard::RestoreGuard;
 use super::snapshot_transfer::send_snapshot;
-use crate::convert::{AppendRequest, AppendResult, VoteRequest, VoteResponse, append_result};
 use crate::counters::Counters;
-use crate::pre_vote_order::PreVoteOrder;
+use crate::encoding::convert::{AppendRequest, AppendResult, VoteRequest, VoteResponse, append_result};
 use crate::proto;
-use crate::restore_guard::RestoreGuard;
 use crate::state_machine::{Snapshot, SnapshotFile};
 use crate::types::{MemberNode, StoreId, TypeConfig, Vote};
 

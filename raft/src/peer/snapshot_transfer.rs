@@ -153,8 +153,8 @@ mod tests {
     use muster_control::Control;
 
     use super::*;
-    use crate::disk_space::DiskSpace;
     use crate::state_machine::write_snapshot;
+    use crate::store::disk_space::DiskSpace;
 
     /// An empty snapshot in small parts, as a leader sends it.
     fn parts() -> Vec<Result<proto::SnapshotPart, Status>> {

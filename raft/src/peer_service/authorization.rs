@@ -8,10 +8,10 @@ use tonic::{Request, Status};
 
 use crate::config::ClusterId;
 use crate::counters::Counters;
+use crate::engine::monitor::{MemberLookup, RaftMonitor};
 use crate::peer::listener::Caller;
 use crate::peer::request_metadata::RequestMetadata;
-use crate::raft_monitor::{MemberLookup, RaftMonitor};
-use crate::restore_guard::{RESTORED, RestoreGuard};
+use crate::peer::restore_guard::{RESTORED, RestoreGuard};
 use crate::state_machine::AppliedState;
 use crate::types::StoreId;
 

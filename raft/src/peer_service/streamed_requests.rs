@@ -10,13 +10,13 @@ use tonic::{Status, Streaming};
 
 use super::undecodable;
 use crate::engine::Raft;
-use crate::linearizable_reads::read_index_with;
+use crate::engine::monitor::RaftMonitor;
+use crate::peer::restore_guard::RestoreGuard;
 use crate::proposer::{ProposalReply, Proposer, WritePriority};
 use crate::proto;
 use crate::proto::peer_request::Request;
 use crate::proto::peer_response::Response;
-use crate::raft_monitor::RaftMonitor;
-use crate::restore_guard::RestoreGuard;
+use crate::reads::read_index_with;
 use crate::store::LogStore;
 
 /// Limit for requests of one stream that this node handles at the same time. More wait.

@@ -10,7 +10,7 @@ use openraft::storage::{EntryResponder, RaftStateMachine};
 
 use super::checker::{HASHED, Judge};
 use super::injected_bug::Flaw;
-use crate::convert::{open_change, seal_change};
+use crate::encoding::convert::{open_change, seal_change};
 use crate::state_machine::{AppliedState, Snapshot, SnapshotFile, StateMachine};
 use crate::types::{Entry, LogId, Payload, SnapshotMeta, StoredMembership, TypeConfig};
 

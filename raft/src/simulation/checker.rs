@@ -10,10 +10,10 @@ use muster_control::{AgentId, Change, CommandId, Control, Epoch, GroupName, LogI
 
 use super::disk::Disk;
 use super::node::NODES;
-use crate::convert::{body_of, open_change};
-use crate::state_hash::state_hash;
+use crate::encoding::convert::{body_of, open_change};
+use crate::state_machine::state_hash::state_hash;
+use crate::state_machine::view::View;
 use crate::types::{Entry, LogId, Payload, Vote, term_of};
-use crate::view::View;
 
 /// States are compared after every eighth entry, because this costs more than all other checks.
 pub(super) const HASHED: u64 = 8;

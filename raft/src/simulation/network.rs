@@ -22,15 +22,15 @@ use tokio::time::timeout;
 use turmoil::net::{TcpListener, TcpStream};
 
 use super::node::{SimulatedRaft, name};
-use crate::convert::{
+use crate::encoding::convert::{
     AppendRequest, AppendResult, VoteRequest, VoteResponse, append_response, append_result, vote_request,
 };
+use crate::engine::leader_contact::LeaderContact;
 use crate::fatal::FatalSignal;
-use crate::leader_contact::LeaderContact;
-use crate::linearizable_reads::read_index_with;
+use crate::peer::pre_vote_order::PreVoteOrder;
 use crate::peer::receive_snapshot;
-use crate::pre_vote_order::PreVoteOrder;
 use crate::proto;
+use crate::reads::read_index_with;
 use crate::state_machine::{Snapshot, SnapshotDir, SnapshotFile};
 use crate::types::{MemberNode, TypeConfig, Vote};
 

@@ -16,13 +16,13 @@ use super::injected_bug::Flaw;
 use super::network::{Links, Server};
 use super::workload::Load;
 use crate::config::{MemberConfig, PeerTls, ReplicaConfig, Tuning};
-use crate::disk_space::DiskSpace;
+use crate::election::first_election::FirstElection;
+use crate::engine::leader_contact::LeaderContact;
 use crate::fatal::FatalSignal;
-use crate::first_election::FirstElection;
-use crate::leader_contact::LeaderContact;
-use crate::openraft_config::settings;
-use crate::pre_vote_order::PreVoteOrder;
+use crate::peer::pre_vote_order::PreVoteOrder;
+use crate::replica::openraft_config::settings;
 use crate::state_machine::{AppliedState, FeedLimits, SnapshotDir, StateMachine};
+use crate::store::disk_space::DiskSpace;
 use crate::types::{MemberNode, StoreId, TypeConfig};
 
 pub(super) type SimulatedRaft = openraft::Raft<TypeConfig, Witness>;

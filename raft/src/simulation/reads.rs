@@ -11,7 +11,7 @@ use tracing::span::{Attributes, Id, Record};
 use tracing::{Event, Level, Metadata, Subscriber};
 
 use super::scripted_cluster::ScriptedCluster;
-use crate::linearizable_reads::{read_index, read_index_with};
+use crate::reads::{read_index, read_index_with};
 
 /// Longest time without an acknowledged write after a leader has lost its majority. It covers several elections, because
 /// two candidates can start at the same time.

@@ -19,8 +19,8 @@ use super::disk::Disk;
 use super::injected_bug::Flaw;
 use super::network::Link;
 use super::node::{NODES, Place, SimulatedRaft, name};
-use crate::convert::seal_change;
-use crate::linearizable_reads::read_index;
+use crate::encoding::convert::seal_change;
+use crate::reads::read_index;
 use crate::state_machine::AppliedState;
 
 /// Timeout for a response.

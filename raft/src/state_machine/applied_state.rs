@@ -7,11 +7,11 @@ use arc_swap::ArcSwap;
 use muster_control::{Control, LogIndex};
 use tokio::sync::{Notify, broadcast, watch};
 
-use crate::change_feed::{ChangeFeed, EntryChanges};
+use super::change_feed::{ChangeFeed, EntryChanges};
+use super::notices::{Notice, Notices};
+use super::view::View;
 use crate::counters::Counters;
-use crate::notices::{Notice, Notices};
 use crate::types::{LogId, index_of};
-use crate::view::View;
 
 /// Limits for notices and changes that are stored for slow readers.
 #[derive(Clone, Copy)]

@@ -9,14 +9,14 @@ use openraft::OptionalSend;
 use openraft::storage::{ApplyResponder, EntryResponder, RaftStateMachine};
 
 use super::applied_state::AppliedState;
+use super::notices::Notice;
 use super::snapshot_builder::SnapshotBuilder;
 use super::snapshot_dir::SnapshotDir;
 use super::snapshot_file::{Snapshot, SnapshotFile};
 use super::snapshot_read::Restored;
-use crate::convert::{bytes_of, open_change};
+use crate::encoding::convert::{bytes_of, open_change};
 use crate::error::{Fatal, LaterVersion};
 use crate::fatal::FatalSignal;
-use crate::notices::Notice;
 use crate::types::{
     ApplyResponse, ChangeBody, Entry, LogId, Membership, Payload, SnapshotMeta, StoredMembership, TypeConfig,
 };

@@ -9,8 +9,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use super::snapshot_draft::Draft;
 use super::snapshot_file::{Snapshot, SnapshotFile};
 use super::snapshot_read::{Restored, read_snapshot, read_snapshot_header};
-use crate::disk_space::DiskSpace;
 use crate::error::{StartError, is_damage};
+use crate::store::disk_space::DiskSpace;
 use crate::store::sync_directory;
 use crate::types::{LogId, SnapshotMeta, term_of};
 

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::snapshot_file::SnapshotFile;
-use crate::disk_space::DiskSpace;
+use crate::store::disk_space::DiskSpace;
 
 /// A new snapshot file. It is deleted with its last handle, unless it was kept. Writing fails when it would use disk
 /// space that is reserved for the log.

@@ -10,12 +10,12 @@ use muster_control::{Control, Record, Restore};
 use sha2::{Digest, Sha256};
 
 use super::snapshot_file::SnapshotFile;
-use crate::convert::stored_membership;
-use crate::envelope;
-use crate::envelope::{CHECKSUM_BYTES, EnvelopeKind, HEADER_BYTES};
+use super::state_hash::hash_record;
+use crate::encoding::convert::stored_membership;
+use crate::encoding::envelope;
+use crate::encoding::envelope::{CHECKSUM_BYTES, EnvelopeKind, HEADER_BYTES};
 use crate::error::LaterVersion;
 use crate::proto;
-use crate::state_hash::hash_record;
 use crate::types::{LogId, StoredMembership};
 
 /// Size limit for an envelope in a snapshot. A larger length field means damage.

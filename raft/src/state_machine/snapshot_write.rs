@@ -7,10 +7,10 @@ use bytes::Bytes;
 use muster_control::Control;
 use sha2::{Digest, Sha256};
 
-use crate::envelope;
-use crate::envelope::EnvelopeKind;
+use super::state_hash::hash_record;
+use crate::encoding::envelope;
+use crate::encoding::envelope::EnvelopeKind;
 use crate::proto;
-use crate::state_hash::hash_record;
 use crate::types::{LogId, StoredMembership};
 
 /// Size at which a section ends.

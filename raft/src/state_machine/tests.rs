@@ -11,17 +11,17 @@ use openraft::{Membership, RaftSnapshotBuilder};
 use tempfile::TempDir;
 use tokio_util::sync::CancellationToken;
 
+use super::change_feed::{ChangeFeedReader, FeedItem};
+use super::notices::Notice;
+use super::state_hash::state_hash;
 use super::{AppliedState, FeedLimits, Restored, Snapshot, SnapshotDir, StateMachine};
-use crate::change_feed::{ChangeFeedReader, FeedItem};
-use crate::convert::seal_change;
-use crate::disk_space::DiskSpace;
-use crate::envelope;
-use crate::envelope::EnvelopeKind;
+use crate::encoding::convert::seal_change;
+use crate::encoding::envelope;
+use crate::encoding::envelope::EnvelopeKind;
 use crate::error::{Fatal, StartError};
 use crate::fatal::FatalSignal;
-use crate::notices::Notice;
 use crate::proto;
-use crate::state_hash::state_hash;
+use crate::store::disk_space::DiskSpace;
 use crate::types::{ChangeBody, Entry, MemberNode, Payload, StoreId, log_id};
 
 fn open(directory: &Path) -> Result<(SnapshotDir, Option<Restored>), StartError> {

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::io;
 use std::ops::Range;
 
-use crate::convert::bytes_of;
+use crate::encoding::convert::bytes_of;
 use crate::types::Entry;
 
 /// The newest entries of the log. Entries that are not on the disk yet always stay here. Others stay while they fit.

@@ -10,8 +10,8 @@ use bytes::Bytes;
 
 use super::db::Database;
 use super::keys;
-use crate::envelope;
-use crate::envelope::EnvelopeKind;
+use crate::encoding::envelope;
+use crate::encoding::envelope::EnvelopeKind;
 use crate::proto;
 use crate::types::{LogId, StoreId, Vote, term_of};
 

@@ -8,7 +8,7 @@ use rocksdb::{Direction, IteratorMode, ReadOptions};
 
 use super::db::{Database, failed};
 use super::keys::{LOG, entry_key, index_in};
-use crate::convert::{bytes_of, open_stored_entry};
+use crate::encoding::convert::{bytes_of, open_stored_entry};
 use crate::types::Entry;
 
 /// Calls `visit` with each entry of a range in order, until it returns `false`. Checks that each entry is intact and

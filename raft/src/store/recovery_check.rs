@@ -5,8 +5,8 @@ use std::io;
 use super::db::Database;
 use super::keys;
 use super::read::for_each_entry;
-use crate::envelope;
-use crate::envelope::EnvelopeKind;
+use crate::encoding::envelope;
+use crate::encoding::envelope::EnvelopeKind;
 use crate::proto;
 use crate::types::{LogId, Vote};
 

@@ -13,10 +13,10 @@ use rocksdb::statistics::Ticker;
 use tempfile::TempDir;
 
 use super::db::Database;
+use super::disk_space::DiskSpace;
 use super::log::LogStore;
 use super::positions::{PeerDisk, Position};
 use crate::counters::Counters;
-use crate::disk_space::DiskSpace;
 use crate::error::{Fatal, StartError};
 use crate::fatal::FatalSignal;
 use crate::state_machine::{AppliedState, FeedLimits, SnapshotDir, StateMachine};
@@ -282,7 +282,7 @@ async fn a_hole_is_never_appended() {
 async fn reads_for_followers_are_bounded_in_bytes_and_go_on_from_the_disk() {
     let directory = tempfile::tempdir().expect("a directory");
     let mut log = open(directory.path()).expect("an empty log");
-    let body = crate::convert::seal_change(
+    let body = crate::encoding::convert::seal_change(
         muster_control::Timestamp::default(),
         muster_control::ChangeId::new([1; 16]),
         vec![7; 300 << 10].into(),

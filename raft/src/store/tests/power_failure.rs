@@ -102,7 +102,7 @@ async fn an_interrupted_last_write_is_dropped_wherever_it_ends() {
 
 #[tokio::test]
 async fn a_long_last_write_is_dropped_wherever_it_ends() {
-    let body = crate::convert::seal_change(
+    let body = crate::encoding::convert::seal_change(
         muster_control::Timestamp::default(),
         muster_control::ChangeId::new([1; 16]),
         vec![7; 100_000].into(),

@@ -9,8 +9,8 @@ use openraft::async_runtime::WatchReceiver;
 use tokio::time::timeout;
 
 use crate::engine::Raft;
+use crate::engine::monitor::RaftMonitor;
 use crate::peer::Peers;
-use crate::raft_monitor::RaftMonitor;
 use crate::status::{Member, members};
 
 /// Timeout for a leadership transfer. A voter that was silent for this time is not selected.

@@ -6,9 +6,9 @@ use std::time::Duration;
 use tokio::sync::{Mutex, watch};
 use tokio::time::{Instant, sleep_until};
 
+use super::Replica;
 use crate::error::ReadError;
-use crate::replica::Replica;
-use crate::view::View;
+use crate::state_machine::view::View;
 
 /// Shortest interval between two reads.
 const MIN_INTERVAL: Duration = Duration::from_millis(10);

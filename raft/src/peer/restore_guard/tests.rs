@@ -1,5 +1,5 @@
 use super::*;
-use crate::convert::append_response;
+use crate::encoding::convert::append_response;
 use crate::types::log_id;
 
 fn member(node: u8) -> (NodeId, StoreId) {

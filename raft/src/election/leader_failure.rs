@@ -5,7 +5,7 @@
 //! most advanced log starts an election. It does not wait for the leader lease to expire.
 //!
 //! A leader that is paused or partitioned closes no connection, and neither does a machine that fails. In these cases
-//! the lease has to expire: see [`crate::first_election`].
+//! the lease has to expire: see [`crate::election::first_election`].
 //!
 //! If all nodes restart, no node had a connection that could close. Then the former leader asks the others whether they
 //! still follow it, and starts the election itself.
@@ -21,9 +21,9 @@ use tokio::time::{sleep, timeout};
 
 use crate::config::Tuning;
 use crate::engine::Raft;
+use crate::engine::monitor::{LeaderInfo, RaftMonitor};
 use crate::peer::Peers;
 use crate::proto;
-use crate::raft_monitor::{LeaderInfo, RaftMonitor};
 use crate::types::LogId;
 
 /// Last log id and node id of a voter. The highest rank becomes the leader.

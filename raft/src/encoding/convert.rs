@@ -6,8 +6,8 @@ use bytes::{BufMut, Bytes, BytesMut};
 use muster_control::{ChangeId, Timestamp};
 use openraft::raft::{AppendError, ConflictHint};
 
-use crate::envelope;
-use crate::envelope::{EnvelopeError, EnvelopeKind};
+use super::envelope;
+use super::envelope::{EnvelopeError, EnvelopeKind};
 use crate::proto;
 use crate::types::{
     ChangeBody, Entry, LogId, MemberNode, Membership, Payload, StoreId, StoredMembership, TypeConfig, Vote, log_id,
@@ -202,7 +202,7 @@ impl TryFrom<proto::AppendRequest> for AppendRequest {
 
 /// Converts the response to an append request for sending.
 pub(crate) fn append_response(result: AppendResult, disk_is_full: bool) -> proto::AppendResponse {
-    use super::proto::append_response::Result as Sent;
+    use crate::proto::append_response::Result as Sent;
     let mut sent_hint = None;
     let result = match result {
         Ok(last) => Sent::Matched(proto::Matched { last: last.as_ref().map(Into::into) }),
@@ -217,7 +217,7 @@ pub(crate) fn append_response(result: AppendResult, disk_is_full: bool) -> proto
 
 /// Converts a received response to an append request. Returns `None` if this version does not know its type.
 pub(crate) fn append_result(response: proto::AppendResponse) -> Option<AppendResult> {
-    use super::proto::append_response::Result as Sent;
+    use crate::proto::append_response::Result as Sent;
     Some(match response.result? {
         Sent::Matched(matched) => Ok(matched.last.map(Into::into)),
         Sent::Conflict(at) => {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use muster_control::{Control, LogIndex};
 
-use crate::state_hash::state_hash;
+use super::state_hash::state_hash;
 
 /// The state at one log index. Immutable and cheap to clone.
 #[derive(Clone, Debug)]

@@ -10,10 +10,10 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use crate::engine::{Raft, end_of};
+use super::leader_contact::LeaderContact;
+use super::{Raft, end_of};
 use crate::error::Fatal;
 use crate::fatal::FatalSignal;
-use crate::leader_contact::LeaderContact;
 use crate::types::{MemberNode, TypeConfig};
 
 /// The leader of a term, as this node knows it.

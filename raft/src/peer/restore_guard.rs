@@ -19,7 +19,7 @@ use openraft::raft::AppendError;
 use tokio_util::sync::CancellationToken;
 use tonic::Status;
 
-use crate::convert::AppendResult;
+use crate::encoding::convert::AppendResult;
 use crate::proto;
 use crate::proto::append_response::Result as Sent;
 use crate::store::{PeerDisk, Position, Positions};

@@ -12,7 +12,7 @@ use openraft::errors::{NetworkError, RPCError};
 use tokio::time::Instant;
 
 use crate::config::Tuning;
-use crate::convert::{VoteRequest, VoteResponse};
+use crate::encoding::convert::{VoteRequest, VoteResponse};
 use crate::types::{LogId, TypeConfig};
 
 /// Last log id, term and node id of a candidate.

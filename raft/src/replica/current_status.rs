@@ -7,10 +7,10 @@ use muster_control::{LogIndex, NodeId};
 use openraft::async_runtime::WatchReceiver;
 use openraft::{Instant, ServerState};
 
-use crate::start::{ReplicaParts, contact_timeout};
+use super::start::{ReplicaParts, contact_timeout};
+use crate::state_machine::view::View;
 use crate::status::{NotReady, Role, Status};
 use crate::types::index_of;
-use crate::view::View;
 
 /// Time after which a node is not ready if reads fail. It covers an election.
 const READS_SUCCEED_WITHIN: Duration = Duration::from_secs(2);

@@ -16,9 +16,9 @@ use tokio_util::sync::CancellationToken;
 
 use crate::counters::Counters;
 use crate::engine::Raft;
+use crate::engine::monitor::RaftMonitor;
 use crate::error::ReadError;
 use crate::peer::Peers;
-use crate::raft_monitor::RaftMonitor;
 use crate::state_machine::AppliedState;
 use crate::store::LogStore;
 use crate::types::{TypeConfig, term_of};

@@ -16,8 +16,8 @@ use openraft::storage::RaftStateMachine;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::config::Tuning;
-use crate::leader_contact::LeaderContact;
-use crate::pre_vote_order::PreVoteOrder;
+use crate::engine::leader_contact::LeaderContact;
+use crate::peer::pre_vote_order::PreVoteOrder;
 use crate::types::TypeConfig;
 
 /// Timer of one node. `M` is its state machine.

@@ -4,20 +4,20 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use muster_control::{Change, ChangeId, LogIndex};
+use muster_control::{Change, LogIndex};
 use openraft::async_runtime::WatchReceiver;
 use tokio::time::{Instant, MissedTickBehavior};
 use tokio_util::sync::CancellationToken;
 
 use crate::clock::{ClusterClock, LeaderClock};
-use crate::disk_space::DiskSpace;
+use crate::election::leadership_transfer::LeadershipTransfer;
+use crate::engine::monitor::RaftMonitor;
 use crate::engine::{Raft, end_of};
 use crate::fatal::FatalSignal;
-use crate::leadership_transfer::LeadershipTransfer;
-use crate::log_retention::LogRetention;
-use crate::proposer::{Proposer, WritePriority};
-use crate::raft_monitor::RaftMonitor;
+use crate::proposer::{Proposer, WritePriority, random_change_id};
 use crate::state_machine::AppliedState;
+use crate::store::disk_space::DiskSpace;
+use crate::store::log_retention::LogRetention;
 use crate::types::index_of;
 
 /// Interval of the tasks. Timers that are due may run about this much later.
@@ -118,9 +118,4 @@ impl Ticker {
             self.leadership.transfer_leadership(next).await;
         }
     }
-}
-
-/// Returns a new random change id.
-pub(crate) fn random_change_id() -> ChangeId {
-    ChangeId::new(rand::random())
 }
