@@ -1,14 +1,13 @@
 //! Connections between nodes that stall for a while without closing.
 
-mod support;
-
 use std::time::Duration;
 
 use muster_control::ChangeId;
 use muster_raft::{NotReady, ProposeError, ReadError};
-use support::link::Link;
-use support::{Cluster, create_group, has_group, long_lease, within};
 use tokio::time::Instant;
+
+use crate::support::link::Link;
+use crate::support::{Cluster, create_group, has_group, long_lease, within};
 
 fn soon(millis: u64) -> Instant {
     Instant::now() + Duration::from_millis(millis)

@@ -1,7 +1,5 @@
 //! Nodes whose data directory is replaced by an older copy.
 
-mod support;
-
 use std::fs;
 use std::path::PathBuf;
 use std::process::Command;
@@ -10,8 +8,9 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use muster_control::{Change, ChangeId, Generation, NodeId, RenewLease, ShortText};
 use muster_raft::{Fatal, Replica, StartError};
-use support::{Cluster, TIMEOUT, create_group, has_group, within};
 use tokio::time::{Instant, timeout};
+
+use crate::support::{Cluster, TIMEOUT, create_group, has_group, within};
 
 /// Time for a request that must fail.
 const FUTILE: Duration = Duration::from_secs(1);
@@ -165,7 +164,8 @@ async fn crashes_and_snapshots_cause_no_alarm() {
         let victim = if round % 2 == 0 { leader } else { leader % 3 + 1 };
         let writer = cluster.node(victim % 3 + 1).clone();
         let write = async |numbers: std::ops::Range<usize>| {
-            let written = join_all(numbers.map(|number| writer.propose(support::enroll(round * 100 + number)))).await;
+            let written =
+                join_all(numbers.map(|number| writer.propose(crate::support::enroll(round * 100 + number)))).await;
             assert!(written.iter().all(Result::is_ok), "{written:?}");
         };
         tokio::join!(write(0..50), cluster.crash(victim));

@@ -1,7 +1,5 @@
 //! Requests between nodes that do not enter the log.
 
-mod support;
-
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -10,10 +8,11 @@ use std::time::Duration;
 use bytes::Bytes;
 use muster_control::NodeId;
 use muster_raft::{NodeRpcError, NodeRpcHandler, NodeRpcTopic};
-use support::{Cluster, create_group, within};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
+
+use crate::support::{Cluster, create_group, within};
 
 /// A longer deadline than any test waits for. A request that ends earlier ended for another reason.
 const LONG_TIMEOUT: Duration = Duration::from_secs(60);

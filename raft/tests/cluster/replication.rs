@@ -1,6 +1,4 @@
-//! Three replicas in one process, with real disks and real connections on the loopback interface.
-
-mod support;
+//! Proposals, reads, restarts and leader changes.
 
 use std::os::unix::fs::PermissionsExt;
 use std::sync::Arc;
@@ -11,8 +9,9 @@ use muster_control::{Change, ChangeId, Outcome, Refusal};
 use muster_raft::{
     Fatal, NotApplied, NotReady, Notice, ProposeError, ReadError, Replica, SharedReads, StartError, Tuning,
 };
-use support::{Cluster, TIMEOUT, create_group, has_group, long_lease, within};
 use tokio::time::Instant;
+
+use crate::support::{Cluster, TIMEOUT, create_group, has_group, long_lease, within};
 
 fn soon(millis: u64) -> Instant {
     Instant::now() + Duration::from_millis(millis)
@@ -153,7 +152,7 @@ async fn a_follower_that_was_away_for_longer_than_the_log_catches_up_by_snapshot
     let writer = cluster.node(leader).clone();
     // More data than one part of the stream can contain.
     let enrolled =
-        futures_util::future::join_all((0..1500).map(|number| writer.propose(support::enroll(number)))).await;
+        futures_util::future::join_all((0..1500).map(|number| writer.propose(crate::support::enroll(number)))).await;
     assert!(enrolled.iter().all(Result::is_ok));
     for number in 0..600 {
         writer.propose(create_group(number)).await.expect("a quorum");
@@ -261,10 +260,10 @@ async fn a_stranger_is_refused_whatever_it_claims() {
     // During the start, the nodes replace connections. One that is still being opened then counts as refused.
     let before = refused();
     // Same cluster id and node id, but another certificate authority.
-    let other = support::Authority::new();
+    let other = crate::support::Authority::new();
     let mut config = cluster.config(3);
     config.data_dir = cluster.directory().join("stranger");
-    config.listen = support::free_address();
+    config.listen = crate::support::free_address();
     config.tls = other.certificate(&config.cluster_id, 3);
     let refused_node = Replica::start(config).await.expect("the node starts without peers");
     within("a node refuses the stranger", || refused() > before).await;
@@ -278,7 +277,7 @@ async fn a_certificate_of_another_node_is_not_accepted_for_this_one() {
     let cluster = Cluster::start(1).await;
     let mut config = cluster.config(1);
     config.data_dir = cluster.directory().join("other");
-    config.listen = support::free_address();
+    config.listen = crate::support::free_address();
     config.tls = cluster.authority().certificate(&config.cluster_id, 2);
     assert!(matches!(Replica::start(config).await.err(), Some(StartError::Tls(_))));
 }
@@ -287,7 +286,7 @@ async fn a_certificate_of_another_node_is_not_accepted_for_this_one() {
 async fn a_data_directory_is_opened_only_by_its_owner_and_once() {
     let mut cluster = Cluster::start(1).await;
     let mut second = cluster.config(1);
-    second.listen = support::free_address();
+    second.listen = crate::support::free_address();
     let in_use = Replica::start(second).await.err().expect("refused");
     assert!(matches!(in_use, StartError::InUse(_)), "{in_use}");
     let port = Replica::start(cluster.config(1)).await.err().expect("refused");
@@ -456,7 +455,7 @@ async fn notices_come_in_log_order_and_never_before_their_view() {
         }
     });
     for number in 0..50 {
-        cluster.node(1).propose(support::enroll(number)).await.expect("a quorum");
+        cluster.node(1).propose(crate::support::enroll(number)).await.expect("a quorum");
     }
     tokio::time::timeout(TIMEOUT, watching).await.expect("in time").expect("in order");
 }
@@ -504,7 +503,7 @@ async fn a_paused_caller_of_a_shared_read_delays_no_other() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_entry_of_several_mebibytes_passes_every_limit() {
     let cluster = Cluster::start(3).await;
-    let large = support::seen_of(100_000);
+    let large = crate::support::seen_of(100_000);
     assert!(large.to_bytes().len() > 1 << 20, "{} bytes", large.to_bytes().len());
     let follower = cluster.running().find(|node| node.status().leader != Some(node.node_id())).expect("a follower");
     follower.propose(large).await.expect("a quorum");

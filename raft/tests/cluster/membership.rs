@@ -1,14 +1,13 @@
 //! Membership changes in a running cluster.
 
-mod support;
-
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use muster_control::{LogIndex, NodeId};
 use muster_raft::{Fatal, Group, MembersChange, MembersError, Replica, StartError};
-use support::{Cluster, TIMEOUT, create_group, has_group, settled_group, within};
 use tokio::time::Instant;
+
+use crate::support::{Cluster, TIMEOUT, create_group, has_group, settled_group, within};
 
 fn id(node: u64) -> NodeId {
     NodeId::new(node)

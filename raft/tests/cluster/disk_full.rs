@@ -1,13 +1,12 @@
 //! Nodes whose disks are nearly full: refused changes, leases and the leader.
 
-mod support;
-
 use std::time::Duration;
 
 use muster_control::{Change, Generation, Millis, NodeId, Outcome, RenewLease, ShortText};
 use muster_raft::{NotApplied, NotReady, ProposeError};
-use support::{Cluster, TIMEOUT, create_group, has_group, within};
 use tokio::time::Instant;
+
+use crate::support::{Cluster, TIMEOUT, create_group, has_group, within};
 
 /// Returns a reserve of one and a half times the free space. Less than the reserve is then free, but more than half of
 /// it.
