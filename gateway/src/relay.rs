@@ -129,7 +129,7 @@ impl Relay {
     }
 
     async fn send(&self, node: NodeId, request: Bytes, deadline: Instant) -> Result<Reply, RelayError> {
-        let reply = self.node_rpc.ask(node, request, deadline).await.map_err(|why| relay_error(why, node))?;
+        let reply = self.node_rpc.request(node, request, deadline).await.map_err(|why| relay_error(why, node))?;
         Reply::decode(&reply).map_err(|error| {
             tracing::warn!(peer = %node, %error, "reply to an agent query does not decode");
             RelayError::NotCarried(node)
@@ -140,11 +140,11 @@ impl Relay {
 /// Maps the error of a node RPC to the error of a query.
 fn relay_error(why: NodeRpcError, node: NodeId) -> RelayError {
     match why {
-        NodeRpcError::NoAnswer => RelayError::NoAnswer,
+        NodeRpcError::NoReply => RelayError::NoAnswer,
         NodeRpcError::Busy => RelayError::Busy,
         NodeRpcError::Stopped => RelayError::Stopping,
         NodeRpcError::TooLarge => RelayError::NotCarried(node),
-        NodeRpcError::Unreachable | NodeRpcError::NotAMember | NodeRpcError::Nobody => {
+        NodeRpcError::Unreachable | NodeRpcError::NotAMember | NodeRpcError::NoHandler => {
             RelayError::NodeUnreachable(node)
         }
     }
@@ -166,7 +166,7 @@ mod tests {
     #[test]
     fn only_a_node_that_is_not_there_counts_as_unreachable() {
         let node = NodeId::new(2);
-        for why in [NodeRpcError::Unreachable, NodeRpcError::NotAMember, NodeRpcError::Nobody] {
+        for why in [NodeRpcError::Unreachable, NodeRpcError::NotAMember, NodeRpcError::NoHandler] {
             assert_eq!(relay_error(why, node), RelayError::NodeUnreachable(node));
         }
         assert_eq!(relay_error(NodeRpcError::TooLarge, node), RelayError::NotCarried(node));

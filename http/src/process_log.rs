@@ -122,7 +122,7 @@ impl ProcessLog {
 }
 
 impl NodeRpcHandler for ProcessLog {
-    fn answer(&self, question: Bytes, _: Instant) -> Pin<Box<dyn Future<Output = Bytes> + Send>> {
+    fn reply(&self, question: Bytes, _: Instant) -> Pin<Box<dyn Future<Output = Bytes> + Send>> {
         let Question { before } = serde_json::from_slice(&question).unwrap_or_default();
         let part = serde_json::to_vec(&self.part(before)).expect("all keys are strings");
         Box::pin(ready(Bytes::from(part)))
@@ -141,8 +141,8 @@ pub(crate) async fn lines_of(
     let (mut lines, mut question) = (Vec::new(), Question::default());
     while lines.len() < MAX_LINES {
         let asked = serde_json::to_vec(&question).expect("all keys are strings");
-        let answer = node_rpc.ask(node, asked.into(), deadline).await?;
-        let part: Part = serde_json::from_slice(&answer).map_err(|_| NodeRpcError::NoAnswer)?;
+        let answer = node_rpc.request(node, asked.into(), deadline).await?;
+        let part: Part = serde_json::from_slice(&answer).map_err(|_| NodeRpcError::NoReply)?;
         lines.extend(part.lines);
         match part.next {
             Some(next) => question.before = Some(next),

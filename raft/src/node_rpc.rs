@@ -56,10 +56,10 @@ pub enum NodeRpcError {
     Unreachable,
     /// The node reported that its handler did not reply in time.
     #[error("the node did not reply in time")]
-    NoAnswer,
+    NoReply,
     /// The node has no handler for the request, because it is starting or stopping.
     #[error("the node has no handler for the request")]
-    Nobody,
+    NoHandler,
     /// This node stops.
     #[error("this node is stopping")]
     Stopped,
@@ -75,7 +75,7 @@ pub enum NodeRpcTopic {
     Log = 1,
     /// Restarts of the node's process.
     Restarts = 2,
-    /// Requests of API clients that only this node can answer.
+    /// Requests of API clients that only this node can handle.
     Api = 3,
 }
 
@@ -83,7 +83,7 @@ pub enum NodeRpcTopic {
 pub trait NodeRpcHandler: Send + Sync + 'static {
     /// Returns the reply to a request. It is sent only until `deadline`. The future is dropped if the request is
     /// cancelled.
-    fn answer(&self, request: Bytes, deadline: Instant) -> Pin<Box<dyn Future<Output = Bytes> + Send>>;
+    fn reply(&self, request: Bytes, deadline: Instant) -> Pin<Box<dyn Future<Output = Bytes> + Send>>;
 }
 
 /// Client for node RPC. Clones share their limits. They do not keep the replica running.
@@ -135,7 +135,7 @@ impl NodeRpc {
 
     /// Sends a request to a node, or to this one, and waits for the reply.
     ///
-    /// The handler runs at most once. After [`NodeRpcError::Unreachable`] and [`NodeRpcError::NoAnswer`] it is unknown
+    /// The handler runs at most once. After [`NodeRpcError::Unreachable`] and [`NodeRpcError::NoReply`] it is unknown
     /// whether it ran.
     ///
     /// # Errors
@@ -143,7 +143,7 @@ impl NodeRpc {
     ///
     /// # Cancel safety
     /// Dropping the future cancels the request, also on the other node.
-    pub async fn ask(&self, node: NodeId, request: Bytes, deadline: Instant) -> Result<Bytes, NodeRpcError> {
+    pub async fn request(&self, node: NodeId, request: Bytes, deadline: Instant) -> Result<Bytes, NodeRpcError> {
         if request.len() > BYTES_MAX {
             return Err(NodeRpcError::TooLarge);
         }
@@ -225,16 +225,16 @@ impl NodeRpcServer {
         }
         let Ok(_permit) = self.permits.try_acquire() else { return Err(NodeRpcError::Busy) };
         let registered = self.registered.lock().unwrap_or_else(PoisonError::into_inner).get(&topic).cloned();
-        let Registered { handler, runtime } = registered.ok_or(NodeRpcError::Nobody)?;
-        let task = runtime.spawn(async move { handler.answer(request, deadline).await });
+        let Registered { handler, runtime } = registered.ok_or(NodeRpcError::NoHandler)?;
+        let task = runtime.spawn(async move { handler.reply(request, deadline).await });
         match timeout_at(deadline, AbortOnDropHandle::new(task)).await {
             Ok(Ok(reply)) if reply.len() <= BYTES_MAX => {
                 self.counters.questions_answered.increment();
                 Ok(reply)
             }
             Ok(Ok(_)) => Err(NodeRpcError::TooLarge),
-            Ok(Err(_)) => Err(NodeRpcError::Nobody), // the handler panicked, or its runtime ended
-            Err(_) => Err(NodeRpcError::NoAnswer),
+            Ok(Err(_)) => Err(NodeRpcError::NoHandler), // the handler panicked, or its runtime ended
+            Err(_) => Err(NodeRpcError::NoReply),
         }
     }
 }
@@ -252,8 +252,8 @@ impl From<NodeRpcError> for proto::Unanswered {
         match why {
             NodeRpcError::TooLarge => Self::TooLarge,
             NodeRpcError::Busy => Self::Busy,
-            NodeRpcError::NoAnswer => Self::NoAnswer,
-            NodeRpcError::Nobody => Self::Nobody,
+            NodeRpcError::NoReply => Self::NoAnswer,
+            NodeRpcError::NoHandler => Self::Nobody,
             // Only the requesting node returns these errors.
             NodeRpcError::NotAMember | NodeRpcError::Unreachable | NodeRpcError::Stopped => Self::Unspecified,
         }
@@ -268,10 +268,10 @@ fn reply_in(response: proto::AskResponse) -> Result<Bytes, NodeRpcError> {
         Some(Sent::Unanswered(why)) => Err(match proto::Unanswered::try_from(why) {
             Ok(proto::Unanswered::TooLarge) => NodeRpcError::TooLarge,
             Ok(proto::Unanswered::Busy) => NodeRpcError::Busy,
-            Ok(proto::Unanswered::Nobody) => NodeRpcError::Nobody,
-            Ok(proto::Unanswered::NoAnswer | proto::Unanswered::Unspecified) | Err(_) => NodeRpcError::NoAnswer,
+            Ok(proto::Unanswered::Nobody) => NodeRpcError::NoHandler,
+            Ok(proto::Unanswered::NoAnswer | proto::Unanswered::Unspecified) | Err(_) => NodeRpcError::NoReply,
         }),
-        None => Err(NodeRpcError::NoAnswer),
+        None => Err(NodeRpcError::NoReply),
     }
 }
 
@@ -285,7 +285,7 @@ mod tests {
     struct Mute(UnboundedSender<Instant>);
 
     impl NodeRpcHandler for Mute {
-        fn answer(&self, _: Bytes, deadline: Instant) -> Pin<Box<dyn Future<Output = Bytes> + Send>> {
+        fn reply(&self, _: Bytes, deadline: Instant) -> Pin<Box<dyn Future<Output = Bytes> + Send>> {
             self.0.send(deadline).ok(); // the test has ended
             Box::pin(std::future::pending())
         }

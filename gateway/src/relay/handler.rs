@@ -24,7 +24,7 @@ impl QueryHandler {
 }
 
 impl NodeRpcHandler for QueryHandler {
-    fn answer(&self, request: Bytes, deadline: Instant) -> Pin<Box<dyn Future<Output = Bytes> + Send>> {
+    fn reply(&self, request: Bytes, deadline: Instant) -> Pin<Box<dyn Future<Output = Bytes> + Send>> {
         let (manager, metrics) = (self.manager.clone(), self.metrics.clone());
         Box::pin(async move {
             let reply = match decode_query(&request) {

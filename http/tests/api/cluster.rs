@@ -21,7 +21,7 @@ fn master_and_worker(server: &Server) -> [&'static str; 2] {
 
 /// Transfers the leadership to a node. The leader performs restarts, and only `node01` has an API.
 async fn lead(server: &Server, node: u64) {
-    let lead = MembersChange::HandOver { from: None, to: Some(NodeId::new(node)) };
+    let lead = MembersChange::TransferLeadership { from: None, to: Some(NodeId::new(node)) };
     server.replica().change_members(lead, None, Instant::now() + WAIT_TIMEOUT).await.expect("it leads");
 }
 
@@ -262,7 +262,7 @@ async fn a_node_that_does_not_lead_restarts_nobody_whatever_it_was_told_before()
     lead(&server, 2).await;
     // The other node may have sent this request while this node was the leader.
     let node_rpc = server.replica().node_rpc().with_topic(NodeRpcTopic::Restarts);
-    let told = node_rpc.ask(NodeId::new(1), r#"{"See":[1]}"#.into(), Instant::now() + WAIT_TIMEOUT).await;
+    let told = node_rpc.request(NodeId::new(1), r#"{"See":[1]}"#.into(), Instant::now() + WAIT_TIMEOUT).await;
     told.expect("it hears");
     assert!(timeout(Duration::from_secs(2), start_anew.cancelled()).await.is_err(), "another node is the leader");
 

@@ -36,7 +36,7 @@ impl Replicas {
         // The first node initializes the cluster as soon as it reaches the second one.
         let other = Replica::start(second).await.unwrap();
         let asked = Replica::start(first).await.unwrap();
-        let lead = MembersChange::HandOver { from: None, to: Some(leader) };
+        let lead = MembersChange::TransferLeadership { from: None, to: Some(leader) };
         asked.change_members(lead, None, Instant::now() + WAIT_TIMEOUT).await.unwrap();
         Self { asked, other: Some(other) }
     }

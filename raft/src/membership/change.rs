@@ -29,7 +29,7 @@ pub enum MembersChange {
         new: NodeId,
     },
     /// Transfers the leadership to another node.
-    HandOver {
+    TransferLeadership {
         /// The change is made only if this node leads. `None`: whichever node leads.
         from: Option<NodeId>,
         /// The next leader. `None`: the most advanced voter.
@@ -105,7 +105,7 @@ impl MembersRequest {
             MembersChange::Replace { old, new } => {
                 Change::Replace(proto::Replacement { old: old.get(), new: new.get() })
             }
-            MembersChange::HandOver { from, to } => {
+            MembersChange::TransferLeadership { from, to } => {
                 Change::HandOver(proto::HandOver { from: from.map(NodeId::get), to: to.map(NodeId::get) })
             }
         });
@@ -125,7 +125,7 @@ impl From<proto::MembersRequest> for MembersRequest {
                 MembersChange::Replace { old: NodeId::new(old), new: NodeId::new(new) }
             }
             Change::HandOver(proto::HandOver { from, to }) => {
-                MembersChange::HandOver { from: from.map(NodeId::new), to: to.map(NodeId::new) }
+                MembersChange::TransferLeadership { from: from.map(NodeId::new), to: to.map(NodeId::new) }
             }
         });
         Self { change, seen_at: message.seen_at.map(LogIndex::new) }
@@ -213,7 +213,7 @@ mod tests {
             Some(MembersChange::Promote(one)),
             Some(MembersChange::Remove(one)),
             Some(MembersChange::Replace { old: one, new: two }),
-            Some(MembersChange::HandOver { from: Some(one), to: None }),
+            Some(MembersChange::TransferLeadership { from: Some(one), to: None }),
         ] {
             let request = MembersRequest { change, seen_at: Some(LogIndex::new(7)) };
             assert_eq!(MembersRequest::from(request.to_message(Duration::from_secs(1))), request);

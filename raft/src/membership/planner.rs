@@ -136,7 +136,7 @@ impl MembershipPlanner<'_> {
             MembersChange::Remove(node) if self.can_bar(*node) => Ok(Step::Bar(*node)),
             MembersChange::Remove(node) => self.remove(self.member(*node)?),
             MembersChange::Replace { old, new } => self.replace(*old, self.member(*new)?),
-            MembersChange::HandOver { from, to } => self.transfer_leadership(*from, *to),
+            MembersChange::TransferLeadership { from, to } => self.transfer_leadership(*from, *to),
         }
     }
 

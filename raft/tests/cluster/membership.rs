@@ -261,7 +261,7 @@ async fn leadership_goes_where_it_is_asked_to_go() {
     let cluster = Cluster::start(3).await;
     let old = cluster.leader().await;
     let next = 1 + old % 3;
-    let over = |to| MembersChange::HandOver { from: Some(id(old)), to };
+    let over = |to| MembersChange::TransferLeadership { from: Some(id(old)), to };
     let group = change(cluster.node(next), over(Some(id(next)))).await.expect("the node can lead");
     assert_eq!(group.leader, id(next));
     // The next leader may have been elected without the vote of the earlier one.

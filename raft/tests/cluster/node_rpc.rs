@@ -21,7 +21,7 @@ const LONG_TIMEOUT: Duration = Duration::from_secs(60);
 struct Echo(&'static str);
 
 impl NodeRpcHandler for Echo {
-    fn answer(&self, request: Bytes, _: Instant) -> Pin<Box<dyn Future<Output = Bytes> + Send>> {
+    fn reply(&self, request: Bytes, _: Instant) -> Pin<Box<dyn Future<Output = Bytes> + Send>> {
         let reply = [self.0.as_bytes(), b": ", &request].concat();
         Box::pin(async move { Bytes::from(reply) })
     }
@@ -46,7 +46,7 @@ impl Drop for ReportsDrop {
 }
 
 impl NodeRpcHandler for Silent {
-    fn answer(&self, _: Bytes, _: Instant) -> Pin<Box<dyn Future<Output = Bytes> + Send>> {
+    fn reply(&self, _: Bytes, _: Instant) -> Pin<Box<dyn Future<Output = Bytes> + Send>> {
         let end = ReportsDrop(self.0.clone());
         self.0.send("called").ok(); // the test has ended
         Box::pin(async move {
@@ -70,7 +70,9 @@ async fn waiting_request() -> (Cluster, JoinHandle<Result<Bytes, NodeRpcError>>,
     cluster.node(2).node_rpc().set_handler(mute);
     let node_rpc = cluster.node(1).node_rpc();
     let request =
-        tokio::spawn(async move { node_rpc.ask(NodeId::new(2), Bytes::new(), Instant::now() + LONG_TIMEOUT).await });
+        tokio::spawn(
+            async move { node_rpc.request(NodeId::new(2), Bytes::new(), Instant::now() + LONG_TIMEOUT).await },
+        );
     assert_eq!(next(&mut received).await, "called");
     (cluster, request, received)
 }
@@ -85,7 +87,7 @@ async fn every_node_asks_every_node_and_who_registered_there_answers() {
         for (node, name) in [(1, "one"), (2, "two"), (3, "three")] {
             let node_rpc = cluster.node(sender).node_rpc();
             let reply =
-                node_rpc.ask(NodeId::new(node), Bytes::from_static(b"who?"), Instant::now() + LONG_TIMEOUT).await;
+                node_rpc.request(NodeId::new(node), Bytes::from_static(b"who?"), Instant::now() + LONG_TIMEOUT).await;
             assert_eq!(reply, Ok(format!("{name}: who?").into()), "node {sender} sends a request to node {node}");
         }
     }
@@ -96,26 +98,26 @@ async fn where_nobody_answers_that_is_said_at_once() {
     let cluster = Cluster::start(3).await;
     let send = async |node| {
         let deadline = Instant::now() + LONG_TIMEOUT;
-        cluster.node(1).node_rpc().ask(NodeId::new(node), Bytes::new(), deadline).await
+        cluster.node(1).node_rpc().request(NodeId::new(node), Bytes::new(), deadline).await
     };
-    assert_eq!(send(1).await, Err(NodeRpcError::Nobody));
-    assert_eq!(send(2).await, Err(NodeRpcError::Nobody));
+    assert_eq!(send(1).await, Err(NodeRpcError::NoHandler));
+    assert_eq!(send(2).await, Err(NodeRpcError::NoHandler));
     assert_eq!(send(4).await, Err(NodeRpcError::NotAMember));
     cluster.node(2).node_rpc().set_handler(Arc::new(Echo("two")));
     assert!(send(2).await.is_ok());
     let about_the_log = async || {
         let node_rpc = cluster.node(1).node_rpc().with_topic(NodeRpcTopic::Log);
-        node_rpc.ask(NodeId::new(2), Bytes::new(), Instant::now() + LONG_TIMEOUT).await
+        node_rpc.request(NodeId::new(2), Bytes::new(), Instant::now() + LONG_TIMEOUT).await
     };
     assert_eq!(
         about_the_log().await,
-        Err(NodeRpcError::Nobody),
+        Err(NodeRpcError::NoHandler),
         "the handler for agents does not handle requests for the log"
     );
     cluster.node(2).node_rpc().with_topic(NodeRpcTopic::Log).set_handler(Arc::new(Echo("log")));
     assert_eq!(about_the_log().await, Ok("log: ".into()));
     cluster.node(2).node_rpc().clear_handler();
-    assert_eq!(send(2).await, Err(NodeRpcError::Nobody));
+    assert_eq!(send(2).await, Err(NodeRpcError::NoHandler));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -128,11 +130,11 @@ async fn a_node_without_an_answer_in_time_is_told_from_one_that_cannot_be_reache
     // The error has half a second for its way back. On a busy machine it may arrive too late, as if the node were not
     // reachable.
     let deadline = Instant::now() + LONG_TIMEOUT;
-    while node_rpc.ask(NodeId::new(2), Bytes::new(), soon()).await != Err(NodeRpcError::NoAnswer) {
+    while node_rpc.request(NodeId::new(2), Bytes::new(), soon()).await != Err(NodeRpcError::NoReply) {
         assert!(Instant::now() < deadline, "the node never reports that its handler did not reply");
     }
     cluster.stop(2).await;
-    assert_eq!(node_rpc.ask(NodeId::new(2), Bytes::new(), soon()).await, Err(NodeRpcError::Unreachable));
+    assert_eq!(node_rpc.request(NodeId::new(2), Bytes::new(), soon()).await, Err(NodeRpcError::Unreachable));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -158,7 +160,7 @@ async fn questions_are_bounded_in_size_and_number_and_hold_up_no_change() {
     let node_rpc = cluster.node(1).node_rpc();
     let send = |bytes: usize| {
         let node_rpc = node_rpc.clone();
-        async move { node_rpc.ask(NodeId::new(2), vec![b'?'; bytes].into(), Instant::now() + LONG_TIMEOUT).await }
+        async move { node_rpc.request(NodeId::new(2), vec![b'?'; bytes].into(), Instant::now() + LONG_TIMEOUT).await }
     };
     assert_eq!(send((128 << 10) + 1).await, Err(NodeRpcError::TooLarge));
     let requests: Vec<_> = (0..256).map(|_| tokio::spawn(send(128 << 10))).collect();
@@ -178,13 +180,13 @@ async fn questions_are_bounded_in_size_and_number_and_hold_up_no_change() {
 async fn an_answer_that_is_too_large_is_told_in_its_place() {
     struct Large;
     impl NodeRpcHandler for Large {
-        fn answer(&self, _: Bytes, _: Instant) -> Pin<Box<dyn Future<Output = Bytes> + Send>> {
+        fn reply(&self, _: Bytes, _: Instant) -> Pin<Box<dyn Future<Output = Bytes> + Send>> {
             Box::pin(async { vec![0; (128 << 10) + 1].into() })
         }
     }
     let cluster = Cluster::start(3).await;
     cluster.node(2).node_rpc().set_handler(Arc::new(Large));
-    let reply = cluster.node(1).node_rpc().ask(NodeId::new(2), Bytes::new(), Instant::now() + LONG_TIMEOUT).await;
+    let reply = cluster.node(1).node_rpc().request(NodeId::new(2), Bytes::new(), Instant::now() + LONG_TIMEOUT).await;
     assert_eq!(reply, Err(NodeRpcError::TooLarge));
 }
 

@@ -190,7 +190,7 @@ pub(in crate::routes) async fn transfer_leadership(
         }
         (from, _) => from,
     };
-    change(&app, &writer, MembersChange::HandOver { from, to }, None).await
+    change(&app, &writer, MembersChange::TransferLeadership { from, to }, None).await
 }
 
 /// Drains a node: its agents move to other nodes, and it accepts no new ones.

@@ -17,7 +17,7 @@ pub(super) fn report(writer: &WriteContext, control: &Control, change: &MembersC
         MembersChange::Promote(node) => ("promote_node", format!("node {node}"), vec![*node]),
         MembersChange::Remove(node) => ("remove_node", format!("node {node}"), vec![*node]),
         MembersChange::Replace { old, new } => ("replace_node", format!("node {old} by node {new}"), vec![*old, *new]),
-        MembersChange::HandOver { from, to } => {
+        MembersChange::TransferLeadership { from, to } => {
             let [old, new] = [from, to].map(|node| node.map_or("any node".to_owned(), |node| format!("node {node}")));
             ("transfer_leadership", format!("from {old} to {new}"), from.iter().chain(to).copied().collect())
         }
@@ -46,7 +46,7 @@ pub(super) async fn change(
     let deadline = Instant::now() + app.config().request_timeout;
     let result = app.replica().change_members(change.clone(), set_at, deadline).await;
     let was_in_effect = result.as_ref().is_ok_and(|group| match change {
-        MembersChange::HandOver { .. } => status.leader == Some(group.leader),
+        MembersChange::TransferLeadership { .. } => status.leader == Some(group.leader),
         MembersChange::Remove(node) => before.control.is_former(node),
         _ => group.set_at <= before.index,
     });

@@ -95,17 +95,17 @@ impl NodeRequest {
         let _turn = app.remote_turn(deadline).await.ok_or(NodeRpcError::Busy)?;
         let node_rpc = app.replica().node_rpc().with_topic(NodeRpcTopic::Api);
         let request_body = self.body.clone();
-        let first = node_rpc.ask(node, joined(&NodeMessage::Handle(self), &request_body), deadline).await?;
-        let (head, part): (ReplyHead, Bytes) = split(&first).ok_or(NodeRpcError::NoAnswer)?;
+        let first = node_rpc.request(node, joined(&NodeMessage::Handle(self), &request_body), deadline).await?;
+        let (head, part): (ReplyHead, Bytes) = split(&first).ok_or(NodeRpcError::NoReply)?;
         if part.len() >= head.length {
             return Ok(NodeReply { head, body: part });
         }
         let mut body = BytesMut::from(&part[..]);
         while body.len() < head.length {
             let next = NodeMessage::Continue { reply: head.reply, from: body.len() };
-            let part = node_rpc.ask(node, joined(&next, &[]), deadline).await?;
+            let part = node_rpc.request(node, joined(&next, &[]), deadline).await?;
             if part.is_empty() {
-                return Err(NodeRpcError::NoAnswer);
+                return Err(NodeRpcError::NoReply);
             }
             body.extend_from_slice(&part);
         }
@@ -127,13 +127,13 @@ impl NodeRequest {
             Ok(reply) => Ok(Ok(reply.into_response(index))),
             Err(NodeRpcError::Busy) => Err(Problem::unavailable("too many requests to other nodes in progress")),
             // The node runs an earlier version, is starting, or cannot send so much.
-            Err(NodeRpcError::Nobody | NodeRpcError::NotAMember | NodeRpcError::TooLarge) => {
+            Err(NodeRpcError::NoHandler | NodeRpcError::NotAMember | NodeRpcError::TooLarge) => {
                 Ok(Err(ErrorCode::NodeElsewhere))
             }
-            Err(NodeRpcError::Unreachable | NodeRpcError::NoAnswer | NodeRpcError::Stopped) if is_safe => {
+            Err(NodeRpcError::Unreachable | NodeRpcError::NoReply | NodeRpcError::Stopped) if is_safe => {
                 Ok(Err(ErrorCode::NodeUnreachable))
             }
-            Err(NodeRpcError::Unreachable | NodeRpcError::NoAnswer | NodeRpcError::Stopped) => {
+            Err(NodeRpcError::Unreachable | NodeRpcError::NoReply | NodeRpcError::Stopped) => {
                 Err(UpstreamRequestError::OutcomeUnknown.into())
             }
         }

@@ -52,7 +52,7 @@ impl RestartMessage {
     /// Sends the message. Returns the reason if the node refuses, or an empty text.
     async fn tell(&self, node_rpc: &NodeRpc, node: NodeId) -> Result<Bytes, NodeRpcError> {
         let order = serde_json::to_vec(self).expect("the message has only string keys");
-        node_rpc.ask(node, order.into(), Instant::now() + REQUEST_TIMEOUT).await
+        node_rpc.request(node, order.into(), Instant::now() + REQUEST_TIMEOUT).await
     }
 }
 
@@ -65,8 +65,8 @@ pub(super) async fn restart_without_log(replica: &Replica, nodes: BTreeSet<u64>)
     let told = RestartMessage::See(nodes).tell(&node_rpc(replica), leader).await;
     told.map(|_| ()).map_err(|why| match why {
         NodeRpcError::Busy => NotApplied::Overloaded.into(),
-        NodeRpcError::NotAMember | NodeRpcError::Nobody | NodeRpcError::TooLarge => NotApplied::NoLeader.into(),
-        NodeRpcError::Unreachable | NodeRpcError::NoAnswer | NodeRpcError::Stopped => ProposeError::OutcomeUnknown,
+        NodeRpcError::NotAMember | NodeRpcError::NoHandler | NodeRpcError::TooLarge => NotApplied::NoLeader.into(),
+        NodeRpcError::Unreachable | NodeRpcError::NoReply | NodeRpcError::Stopped => ProposeError::OutcomeUnknown,
     })
 }
 
@@ -259,7 +259,7 @@ impl RollingRestart {
 }
 
 impl NodeRpcHandler for RollingRestart {
-    fn answer(&self, question: Bytes, _: Instant) -> Pin<Box<dyn Future<Output = Bytes> + Send>> {
+    fn reply(&self, question: Bytes, _: Instant) -> Pin<Box<dyn Future<Output = Bytes> + Send>> {
         let mut refusal = Bytes::new();
         match serde_json::from_slice(&question) {
             Ok(RestartMessage::See(nodes)) => self.accept(nodes),

@@ -103,7 +103,7 @@ impl NodeAnswers {
 }
 
 impl NodeRpcHandler for NodeAnswers {
-    fn answer(&self, question: Bytes, _: Instant) -> Pin<Box<dyn Future<Output = Bytes> + Send>> {
+    fn reply(&self, question: Bytes, _: Instant) -> Pin<Box<dyn Future<Output = Bytes> + Send>> {
         let this = self.clone();
         Box::pin(async move {
             match split(&question) {

@@ -203,7 +203,7 @@ fn old_and_new_voters_decide_together_before_the_new_ones_do_alone() {
 #[test]
 fn who_leads_already_is_not_asked_to_again() {
     let transfer_leadership =
-        |from: Option<u64>, to: Option<u64>| MembersChange::HandOver { from: from.map(id), to: to.map(id) };
+        |from: Option<u64>, to: Option<u64>| MembersChange::TransferLeadership { from: from.map(id), to: to.map(id) };
     assert_eq!(planned(&group(), transfer_leadership(None, Some(1))), Ok(Step::Done));
     assert_eq!(planned(&group(), transfer_leadership(Some(2), None)), Ok(Step::Done));
     assert_eq!(planned(&group(), transfer_leadership(Some(1), Some(3))), Ok(Step::TransferLeadership(id(3))));
