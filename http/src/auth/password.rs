@@ -1,31 +1,19 @@
 //! Password hashes (argon2id). They are computed on the blocking thread pool.
 
-mod imported;
-mod pbkdf2;
-mod scrypt;
 mod work;
 
 use std::net::IpAddr;
 
+use argon2::Argon2;
 use argon2::password_hash::phc::PasswordHash;
 use argon2::password_hash::{PasswordHasher, PasswordVerifier};
-use argon2::{ARGON2ID_IDENT, Argon2, Params, Version};
 use muster_control::{ShortText, UserName};
+use muster_wazuh::password_hash::ImportedHash;
 
 use crate::fair_queue::FairQueue;
 use crate::hex::hex;
 use crate::response::problem::Problem;
-use imported::ImportedHash;
 pub(crate) use work::ImportedWork;
-
-/// Largest memory of an imported argon2id hash, in KiB.
-const MOST_KIB: u32 = 64 << 10;
-
-/// Largest number of passes of an imported hash.
-const MOST_PASSES: u32 = 10;
-
-/// Largest number of lanes of an imported hash.
-const MOST_LANES: u32 = 4;
 
 /// Hashes a password with a new salt. Returns the PHC string format (argon2id, 19 MiB, 2 passes).
 ///
@@ -40,29 +28,6 @@ pub fn hash_password(password: &str) -> Result<ShortText, HashError> {
 #[derive(Debug, thiserror::Error)]
 #[error("the password cannot be hashed")]
 pub struct HashError(#[source] argon2::password_hash::Error);
-
-/// Checks a password against a hash of a Wazuh manager (`pbkdf2:sha256:ITERATIONS$SALT$HEX` or
-/// `scrypt:N:R:P$SALT$HEX`). Returns `None` if the hash has another format or is too expensive. This takes up to about
-/// one second.
-pub fn is_imported_password(hash: &str, password: &str) -> Option<bool> {
-    ImportedHash::parse(hash).map(|hash| hash.is_of(password))
-}
-
-/// Returns whether passwords can be checked against a hash: it has a known format and is not too expensive.
-pub fn is_supported_hash(hash: &str) -> bool {
-    ImportedHash::parse(hash).is_some() || is_affordable(hash)
-}
-
-/// Returns whether this is a complete argon2id hash that costs about as much as one of muster. Every login with it
-/// costs that much.
-fn is_affordable(hash: &str) -> bool {
-    let Ok(hash) = PasswordHash::new(hash) else { return false };
-    let is_whole = hash.salt.is_some() && hash.hash.is_some();
-    let is_version = hash.version.is_none_or(|version| Version::try_from(version).is_ok());
-    let is_bounded =
-        |params: Params| params.m_cost() <= MOST_KIB && params.t_cost() <= MOST_PASSES && params.p_cost() <= MOST_LANES;
-    hash.algorithm == ARGON2ID_IDENT && is_whole && is_version && Params::try_from(&hash).is_ok_and(is_bounded)
-}
 
 /// Result of a password check.
 #[derive(Debug, PartialEq, Eq)]
@@ -167,8 +132,21 @@ fn compare(password: &str, hash: &str) -> Result<PasswordCheck, String> {
     Ok(if is_right { PasswordCheck::Right } else { PasswordCheck::Wrong })
 }
 
+/// Hash of `password` by Python's `hashlib.pbkdf2_hmac`.
+#[cfg(test)]
+const PBKDF2_SAMPLE: &str =
+    "pbkdf2:sha256:1000$NaCl4salt$6a7c31bc3689ed0984e1667b9c19b4b89fdf846c8c1fd2887665dd36f2c2c48e";
+
+/// Hash of `Sommer-2026!` by Python's `hashlib.scrypt`, with the parameters of Wazuh managers.
+#[cfg(test)]
+const SCRYPT_SAMPLE: &str = "scrypt:32768:8:1$Xq3vT7pLk9ZrW2bN$\
+    eaf100387982d1b2815ee8cb3fbdc78e899595eef3b953223b29b4f8b7e485e2\
+    6b59ddc49674eee50896351f5aeb587f7bb55e2f4bfc92472a3086654cdda9e7";
+
 #[cfg(test)]
 mod tests {
+    use muster_wazuh::password_hash::is_supported_hash;
+
     use super::*;
 
     const CLIENT: PasswordClient = PasswordClient::User(None);
@@ -195,7 +173,7 @@ mod tests {
     #[tokio::test]
     async fn an_imported_hash_is_answered_with_one_of_ours_if_the_password_is_right() {
         let passwords = Passwords::new(1).unwrap();
-        for (hash, password) in [(pbkdf2::SAMPLE, "password"), (scrypt::SAMPLE, "Sommer-2026!")] {
+        for (hash, password) in [(PBKDF2_SAMPLE, "password"), (SCRYPT_SAMPLE, "Sommer-2026!")] {
             let imported = ShortText::truncated(hash);
             let work = ImportedWork::of_all([&imported].into_iter());
             assert_eq!(

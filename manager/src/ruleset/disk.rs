@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use super::file::{at, if_exists};
 use super::journal::Journal;
-use super::listing::Listing;
+use super::listing::list_files;
 use super::{analysisd, file, replaced};
 use crate::home::Home;
 
@@ -96,7 +96,7 @@ impl Disk {
 
     /// Returns the files to remove, then those to write.
     pub(super) fn compare(&mut self, files: &RulesetFiles) -> io::Result<Vec<Difference>> {
-        let listed = Listing::read(&self.etc)?.files;
+        let listed = list_files(&self.etc)?;
         let extra = listed.iter().filter(|path| files.governs(path) && files.get(path).is_none());
         let mut differences = Vec::new();
         for path in extra.chain(files.iter().map(|file| &file.path)) {
@@ -203,7 +203,7 @@ impl Disk {
     /// Returns a checksum that changes with the local files, with `ossec.conf`, and with each start of analysisd. Only
     /// then it makes sense to write a refused revision again.
     pub(super) fn conditions(&self) -> io::Result<String> {
-        let files = Listing::read(&self.etc)?.files.into_iter().map(|path| self.etc.join(path.as_str()));
+        let files = list_files(&self.etc)?.into_iter().map(|path| self.etc.join(path.as_str()));
         let mut text = String::new();
         for path in files.chain([self.etc.join("ossec.conf"), analysisd::socket(&self.home)]) {
             let version = if_exists(fs::metadata(&path)).map_err(at(&path))?.map(|it| (it.len(), it.modified().ok()));

@@ -3,9 +3,9 @@
 use std::path::Path;
 
 use anyhow::{Context, bail};
-use muster_http::is_imported_password;
 use muster_manager::Home;
 use muster_manager::setup::{Account, ApiYaml, Attributes, Plan, Setting, Settings};
+use muster_wazuh::password_hash::is_imported_password;
 use reqwest::Url;
 use rusqlite::{Connection, OpenFlags, OptionalExtension};
 

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 use std::fs::File;
-use std::io::Read as _;
+use std::io::{ErrorKind, Read as _};
 use std::path::Path;
 
 use anyhow::{Context as _, bail, ensure};
 use muster_control::{FileKind, RulesetFiles, RulesetPath};
-use muster_manager::ruleset::Listing;
+use muster_wazuh::ruleset_listing::Listing;
 use rustix::fs::{Mode, OFlags};
 
 /// The files of a directory. They are in memory, so later changes of the directory have no effect.
@@ -28,7 +28,7 @@ impl LocalRuleset {
     pub(crate) fn read(root: &Path) -> anyhow::Result<Self> {
         let name = root.display();
         std::fs::read_dir(root).with_context(|| format!("cannot read {name}"))?;
-        let Listing { folders, files: paths, left_out, .. } = Listing::read(root)?;
+        let Listing { folders, files: paths, left_out, .. } = list(root)?;
         if folders.is_empty() {
             let near = [root.join("etc"), root.join("..")].into_iter().find(|near| near.join("rules").is_dir());
             let hint = near.and_then(|near| near.canonicalize().ok()).map(|near| format!(": use {}", near.display()));
@@ -53,6 +53,31 @@ impl LocalRuleset {
         }
         Ok(Self { folders, files, left_out })
     }
+}
+
+/// Lists the three folders. It does not follow symbolic links in them.
+fn list(root: &Path) -> anyhow::Result<Listing> {
+    let mut listing = Listing::default();
+    for kind in FileKind::ALL {
+        let folder = root.join(kind.folder());
+        match std::fs::metadata(&folder) {
+            Ok(metadata) if metadata.is_dir() => listing.add_folder(kind),
+            Err(error) if !matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => {
+                bail!("{}: {error}", folder.display())
+            }
+            _ => {}
+        }
+    }
+    while let Some(name) = listing.next_folder() {
+        let folder = root.join(&name);
+        let add = |entry: std::io::Result<std::fs::DirEntry>| {
+            let entry = entry?;
+            listing.add_entry(&name, &entry.file_name(), entry.file_type()?).map_err(std::io::Error::other)
+        };
+        let added = std::fs::read_dir(&folder).and_then(|mut entries| entries.try_for_each(add));
+        added.with_context(|| folder.display().to_string())?;
+    }
+    Ok(listing)
 }
 
 /// Reads a file, up to one byte more than the size limit.

@@ -5,10 +5,9 @@ use std::hint::black_box;
 use std::mem::discriminant;
 
 use muster_control::ShortText;
+use muster_wazuh::password_hash::{Pbkdf2, Scrypt, ScryptCost};
 
 use super::hash_password;
-use super::pbkdf2::Pbkdf2;
-use super::scrypt::{Scrypt, ScryptCost};
 
 /// Cost of one password check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -35,8 +34,8 @@ impl Work {
     pub(super) fn perform(self, password: &str) -> Result<(), String> {
         match self {
             Self::Argon2 => return hash_password(password).map(drop).map_err(|error| error.to_string()),
-            Self::Pbkdf2(iterations) => black_box(Pbkdf2::of_nobody(iterations).is_of(password)),
-            Self::Scrypt(cost) => black_box(Scrypt::of_nobody(cost).is_of(password)),
+            Self::Pbkdf2(iterations) => black_box(Pbkdf2::decoy(iterations).is_of(password)),
+            Self::Scrypt(cost) => black_box(Scrypt::decoy(cost).is_of(password)),
         };
         Ok(())
     }
@@ -71,26 +70,26 @@ impl ImportedWork {
 
 #[cfg(test)]
 mod tests {
-    use super::super::{pbkdf2, scrypt};
+    use super::super::{PBKDF2_SAMPLE, SCRYPT_SAMPLE};
     use super::*;
 
     #[test]
     fn a_wrong_password_costs_one_check_of_each_format_for_every_user() {
         let texts = [
             "$argon2id$",
-            pbkdf2::SAMPLE,
-            pbkdf2::SAMPLE,
+            PBKDF2_SAMPLE,
+            PBKDF2_SAMPLE,
             "pbkdf2:sha256:7$salt$00",
-            scrypt::SAMPLE,
-            scrypt::SAMPLE,
+            SCRYPT_SAMPLE,
+            SCRYPT_SAMPLE,
             "scrypt:2:8:1$salt$00",
         ];
         let hashes = texts.map(ShortText::truncated);
         let imported = ImportedWork::of_all(hashes.iter());
-        let [argon2, pbkdf2, scrypt] = ["$argon2id$", pbkdf2::SAMPLE, scrypt::SAMPLE].map(Work::of);
+        let [argon2, pbkdf2, scrypt] = ["$argon2id$", PBKDF2_SAMPLE, SCRYPT_SAMPLE].map(Work::of);
         assert_eq!((argon2, pbkdf2), (Work::Argon2, Work::Pbkdf2(1000)));
         assert_eq!(imported.0, [pbkdf2, scrypt], "the most frequent costs");
-        for own in ["$argon2id$", pbkdf2::SAMPLE, scrypt::SAMPLE] {
+        for own in ["$argon2id$", PBKDF2_SAMPLE, SCRYPT_SAMPLE] {
             let mut all: Vec<Work> = std::iter::once(Work::of(own)).chain(imported.besides(own)).collect();
             all.sort_unstable();
             assert_eq!(all, [argon2, pbkdf2, scrypt], "{own}");

@@ -5,10 +5,10 @@ use std::sync::Arc;
 use axum::extract::State;
 use muster_control::{Action, Change, ImportPart, ImportSecurity, Outcome, PerObject, Resource, SecurityChange};
 use muster_raft::{Proposed, View};
+use muster_wazuh::role_rule::is_readable_rule;
 
 use super::staging::Place;
 use crate::app::App;
-use crate::auth::role_mapping::is_readable_rule;
 use crate::extract::body::Json;
 use crate::extract::propose::unexpected;
 use crate::extract::upload::Upload;

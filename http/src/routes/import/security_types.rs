@@ -7,11 +7,11 @@ use muster_control::{
     ImportSecurity, ImportedPolicy, ImportedRole, ImportedRule, ImportedUser, InvalidText, ObjectId, PolicyBody,
     PolicyId, RoleId, RuleId, UserAccess, UserId,
 };
+use muster_wazuh::password_hash::is_supported_hash;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-use crate::auth::password::is_supported_hash;
 use crate::routes::import::agent_types::check_counts;
 use crate::routes::security::rule_json::rule_text;
 

@@ -1,18 +1,17 @@
 //! scrypt hashes of Wazuh managers since 4.9, in the format of werkzeug.
 
+use hex::FromHex;
 use scrypt::{Params, scrypt};
 use subtle::ConstantTimeEq as _;
 
-use crate::hex::unhex;
-
 /// Largest accepted memory of a hash, in bytes: twice that of werkzeug's default.
-const MOST_BYTES: u64 = 64 << 20;
+const MAX_BYTES: u64 = 64 << 20;
 
 /// Largest accepted block size `r`. With it, the memory outside the limit above is small.
-const MOST_BLOCK_SIZE: u32 = 32;
+const MAX_BLOCK_SIZE: u32 = 32;
 
 /// Largest accepted parallelization `p`. The passes run one after the other, so each takes the whole time again.
-const MOST_PASSES: u32 = 4;
+const MAX_PASSES: u32 = 4;
 
 /// Length of a hash, in bytes.
 const LENGTH: usize = 64;
@@ -20,7 +19,7 @@ const LENGTH: usize = 64;
 /// Cost parameters `N`, `r` and `p` of a hash. They are within the limits above, so a check takes about half a second
 /// at most.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct ScryptCost {
+pub struct ScryptCost {
     log_n: u8,
     block_size: u32,
     passes: u32,
@@ -28,11 +27,11 @@ pub(super) struct ScryptCost {
 
 impl ScryptCost {
     /// Returns the cost of a hash, without a check of salt and hash.
-    pub(super) fn of(text: &str) -> Option<Self> {
+    pub fn of(text: &str) -> Option<Self> {
         let mut numbers = text.strip_prefix("scrypt:")?.split_once('$')?.0.split(':').map(number);
         let (n, block_size, passes) = (numbers.next()??, numbers.next()??, numbers.next()??);
         let bytes = u64::from(n).saturating_mul(128 * u64::from(block_size));
-        let is_bounded = bytes <= MOST_BYTES && block_size <= MOST_BLOCK_SIZE && passes <= MOST_PASSES;
+        let is_bounded = bytes <= MAX_BYTES && block_size <= MAX_BLOCK_SIZE && passes <= MAX_PASSES;
         let is_cost = n >= 2 && n.is_power_of_two() && numbers.next().is_none() && is_bounded;
         is_cost.then(|| Self { log_n: n.ilog2() as u8, block_size, passes })
     }
@@ -44,7 +43,7 @@ fn number(text: &str) -> Option<u32> {
 }
 
 /// Hash in the format `scrypt:N:R:P$SALT$HEX`. The bytes of the salt text are the salt.
-pub(super) struct Scrypt<'a> {
+pub struct Scrypt<'a> {
     cost: ScryptCost,
     salt: &'a str,
     hash: [u8; LENGTH],
@@ -52,19 +51,19 @@ pub(super) struct Scrypt<'a> {
 
 impl<'a> Scrypt<'a> {
     /// Parses a hash. Returns `None` if it has another format or is too expensive.
-    pub(super) fn parse(text: &'a str) -> Option<Self> {
+    pub fn parse(text: &'a str) -> Option<Self> {
         let (_, rest) = text.split_once('$')?;
         let (salt, hex) = rest.split_once('$')?;
-        Some(Self { cost: ScryptCost::of(text)?, salt, hash: unhex(hex)? })
+        Some(Self { cost: ScryptCost::of(text)?, salt, hash: FromHex::from_hex(hex).ok()? })
     }
 
     /// Returns a hash that no password has, for a comparison that takes the same time.
-    pub(super) fn of_nobody(cost: ScryptCost) -> Self {
+    pub fn decoy(cost: ScryptCost) -> Self {
         Self { cost, salt: "", hash: [0; LENGTH] }
     }
 
     /// Checks a password, in constant time.
-    pub(super) fn is_of(&self, password: &str) -> bool {
+    pub fn is_of(&self, password: &str) -> bool {
         let ScryptCost { log_n, block_size, passes } = self.cost;
         let params = Params::new(log_n, block_size, passes).expect("the cost is within the limits");
         let mut hash = [0; LENGTH];
@@ -73,15 +72,14 @@ impl<'a> Scrypt<'a> {
     }
 }
 
-/// Hash of `Sommer-2026!` by Python's `hashlib.scrypt`, with the parameters of Wazuh managers.
-#[cfg(test)]
-pub(super) const SAMPLE: &str = "scrypt:32768:8:1$Xq3vT7pLk9ZrW2bN$\
-    eaf100387982d1b2815ee8cb3fbdc78e899595eef3b953223b29b4f8b7e485e2\
-    6b59ddc49674eee50896351f5aeb587f7bb55e2f4bfc92472a3086654cdda9e7";
-
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    /// Hash of `Sommer-2026!` by Python's `hashlib.scrypt`, with the parameters of Wazuh managers.
+    const SAMPLE: &str = "scrypt:32768:8:1$Xq3vT7pLk9ZrW2bN$\
+    eaf100387982d1b2815ee8cb3fbdc78e899595eef3b953223b29b4f8b7e485e2\
+    6b59ddc49674eee50896351f5aeb587f7bb55e2f4bfc92472a3086654cdda9e7";
 
     #[test]
     fn a_hash_of_a_manager_matches_its_password_only() {

@@ -33,7 +33,7 @@ const NESTING_LIMIT: u32 = 32;
 
 /// Reason why a rule cannot be evaluated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Unusable {
+pub enum Unusable {
     /// The rule is invalid, or its patterns are invalid, too large or too many.
     Unknown,
     /// There is no time left to parse the rule.
@@ -42,7 +42,7 @@ pub(super) enum Unusable {
 
 /// Limits for the evaluation of one rule: its own memory and work, and the deadline of all rules together. Code that
 /// may take long checks the limits first. If a limit is exceeded, the result of the rule is void.
-pub(super) struct EvaluationBudget {
+pub struct EvaluationBudget {
     until: Instant,
     is_over: Cell<bool>,
     bytes_left: Cell<usize>,
@@ -51,7 +51,8 @@ pub(super) struct EvaluationBudget {
 }
 
 impl EvaluationBudget {
-    pub(super) fn new(until: Instant) -> Rc<Self> {
+    /// Creates the limits for one rule, with the deadline `until`.
+    pub fn new(until: Instant) -> Rc<Self> {
         Rc::new(Self {
             until,
             is_over: Cell::new(false),
@@ -62,7 +63,7 @@ impl EvaluationBudget {
     }
 
     /// Returns whether the deadline has not passed.
-    pub(super) fn lasts(&self) -> bool {
+    pub fn lasts(&self) -> bool {
         if Instant::now() >= self.until {
             self.is_over.set(true);
         }
@@ -70,12 +71,12 @@ impl EvaluationBudget {
     }
 
     /// Returns whether the deadline had passed at the last check.
-    pub(super) fn is_over(&self) -> bool {
+    pub fn is_over(&self) -> bool {
         self.is_over.get()
     }
 
     /// Returns whether the rule exceeded its work limit.
-    pub(super) fn is_spent(&self) -> bool {
+    pub fn is_spent(&self) -> bool {
         self.is_spent.get()
     }
 
@@ -101,34 +102,34 @@ pub(super) enum Text {
 pub(super) struct Pattern {
     regex: Regex,
     size: usize,
-    patience: Rc<EvaluationBudget>,
+    budget: Rc<EvaluationBudget>,
 }
 
 impl Text {
     /// Parses a text. `r'…'` is a pattern.
-    pub(super) fn read(text: &str, patience: &Rc<EvaluationBudget>) -> Result<Self, Unusable> {
+    pub(super) fn read(text: &str, budget: &Rc<EvaluationBudget>) -> Result<Self, Unusable> {
         match text.strip_prefix("r'").and_then(|rest| rest.strip_suffix('\'')) {
             None => Ok(Self::Exactly(text.to_owned())),
-            Some(pattern) => Pattern::read(pattern, patience).map(Self::Like),
+            Some(pattern) => Pattern::read(pattern, budget).map(Self::Like),
         }
     }
 
     /// Returns whether a text matches.
     pub(super) fn is(&self, text: &str) -> bool {
         match self {
-            Self::Exactly(wanted) => wanted == text,
+            Self::Exactly(condition) => condition == text,
             Self::Like(pattern) => pattern.begins(text),
         }
     }
 }
 
 impl Pattern {
-    fn read(pattern: &str, patience: &Rc<EvaluationBudget>) -> Result<Self, Unusable> {
-        let most = SIZE_LIMIT.min(patience.bytes_left.get());
-        let (mut regex, mut size) = (compiled(pattern, most, patience)?, most);
+    fn read(pattern: &str, budget: &Rc<EvaluationBudget>) -> Result<Self, Unusable> {
+        let most = SIZE_LIMIT.min(budget.bytes_left.get());
+        let (mut regex, mut size) = (compiled(pattern, most, budget)?, most);
         // The first attempt has rejected a pattern that is too large.
         for smaller in [LEAST_SIZE, 4 * LEAST_SIZE, 16 * LEAST_SIZE].into_iter().filter(|smaller| *smaller < most) {
-            match compiled(pattern, smaller, patience) {
+            match compiled(pattern, smaller, budget) {
                 Ok(found) => {
                     (regex, size) = (found, smaller);
                     break;
@@ -137,18 +138,18 @@ impl Pattern {
                 Err(Unusable::OutOfTime) => return Err(Unusable::OutOfTime),
             }
         }
-        patience.bytes_left.set(patience.bytes_left.get().saturating_sub(size.max(LEAST_SHARE)));
-        Ok(Self { regex, size, patience: patience.clone() })
+        budget.bytes_left.set(budget.bytes_left.get().saturating_sub(size.max(LEAST_SHARE)));
+        Ok(Self { regex, size, budget: budget.clone() })
     }
 
     fn begins(&self, text: &str) -> bool {
         // `find` returns the leftmost match, so it finds one at the start if there is one.
-        self.patience.affords(self.size, text) && self.regex.find(text).is_some_and(|found| found.start() == 0)
+        self.budget.affords(self.size, text) && self.regex.find(text).is_some_and(|found| found.start() == 0)
     }
 }
 
-fn compiled(pattern: &str, size: usize, patience: &EvaluationBudget) -> Result<Regex, Unusable> {
-    if !patience.lasts() {
+fn compiled(pattern: &str, size: usize, budget: &EvaluationBudget) -> Result<Regex, Unusable> {
+    if !budget.lasts() {
         return Err(Unusable::OutOfTime);
     }
     let mut builder = RegexBuilder::new(pattern);
@@ -167,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn patterns_that_explode_are_refused_or_judged_in_linear_time() {
+    fn exponential_patterns_are_refused_or_run_in_linear_time() {
         let start = Instant::now();
         let hay = "a".repeat(8_192);
         for pattern in ["(a+)+$", "(a|aa)+b", "(.*)*x", "(a*)*b", r"^(([a-z])+.)+[A-Z]([a-z])+$"] {
@@ -183,32 +184,32 @@ mod tests {
     }
 
     #[test]
-    fn no_pattern_is_read_or_compared_once_there_is_no_time_left() {
+    fn no_pattern_is_compiled_or_matched_after_the_deadline() {
         let over = EvaluationBudget::new(Instant::now());
         assert!(matches!(Text::read("r'a'", &over), Err(Unusable::OutOfTime)));
         assert!(over.is_over() && Text::read("a", &over).is_ok());
         assert!(read("r'a'").is_ok_and(|text| text.is("a")));
         let Ok(Text::Like(pattern)) = read("r'a'") else { panic!("it is a pattern") };
-        assert!(!Text::Like(Pattern { patience: over, ..pattern }).is("a"));
+        assert!(!Text::Like(Pattern { budget: over, ..pattern }).is("a"));
     }
 
     #[test]
-    fn the_patterns_of_a_rule_have_one_bound_together() {
+    fn patterns_of_a_rule_share_one_size_limit() {
         let readable = |pattern: &str| {
-            let patience = EvaluationBudget::new(Instant::now() + Duration::from_secs(60));
-            (0..1_000).take_while(|number| Text::read(&format!("r'{pattern}{number}'"), &patience).is_ok()).count()
+            let budget = EvaluationBudget::new(Instant::now() + Duration::from_secs(60));
+            (0..1_000).take_while(|number| Text::read(&format!("r'{pattern}{number}'"), &budget).is_ok()).count()
         };
         assert_eq!(readable("web-[a-z]+"), RULE_SIZE_LIMIT / LEAST_SHARE);
         assert_eq!(readable("[a-z]{3000}"), RULE_SIZE_LIMIT / SIZE_LIMIT);
     }
 
     #[test]
-    fn a_rule_may_make_so_much_work_and_no_more() {
-        let patience = EvaluationBudget::new(Instant::now() + Duration::from_secs(60));
-        let Ok(text) = Text::read("r'a'", &patience) else { panic!("it is a pattern") };
+    fn rule_stops_matching_at_its_work_limit() {
+        let budget = EvaluationBudget::new(Instant::now() + Duration::from_secs(60));
+        let Ok(text) = Text::read("r'a'", &budget) else { panic!("it is a pattern") };
         let hay = "a".repeat(8_192);
         let times = u32::try_from(WORK_LIMIT / (LEAST_SIZE as u64 * 8_192)).unwrap();
-        assert!((0..times).all(|_| text.is(&hay)) && !patience.is_spent());
-        assert!(!text.is(&hay) && patience.is_spent() && !text.is("a"));
+        assert!((0..times).all(|_| text.is(&hay)) && !budget.is_spent());
+        assert!(!text.is(&hay) && budget.is_spent() && !text.is("a"));
     }
 }

@@ -1,19 +1,18 @@
 //! PBKDF2 hashes of Wazuh managers before 4.9, in the format of werkzeug.
 
+use hex::FromHex;
 use pbkdf2::pbkdf2_hmac;
 use sha2::Sha256;
 use subtle::ConstantTimeEq as _;
 
-use crate::hex::unhex;
-
 /// Largest accepted number of iterations: twice the highest default of werkzeug, about one second on one core.
-const MOST_ITERATIONS: u32 = 2_000_000;
+const MAX_ITERATIONS: u32 = 2_000_000;
 
 /// Length of a hash, in bytes.
 const LENGTH: usize = 32;
 
 /// Hash in the format `pbkdf2:sha256:ITERATIONS$SALT$HEX`. The bytes of the salt text are the salt.
-pub(super) struct Pbkdf2<'a> {
+pub struct Pbkdf2<'a> {
     iterations: u32,
     salt: &'a str,
     hash: [u8; LENGTH],
@@ -21,49 +20,48 @@ pub(super) struct Pbkdf2<'a> {
 
 impl<'a> Pbkdf2<'a> {
     /// Parses a hash. Returns `None` if it has another format or too many iterations.
-    pub(super) fn parse(text: &'a str) -> Option<Self> {
+    pub fn parse(text: &'a str) -> Option<Self> {
         let (_, rest) = text.split_once('$')?;
         let (salt, hex) = rest.split_once('$')?;
-        Some(Self { iterations: Self::iterations(text)?, salt, hash: unhex(hex)? })
+        Some(Self { iterations: Self::iterations(text)?, salt, hash: FromHex::from_hex(hex).ok()? })
     }
 
     /// Returns the number of iterations, without a check of salt and hash.
-    pub(super) fn iterations(text: &str) -> Option<u32> {
+    pub fn iterations(text: &str) -> Option<u32> {
         let digits = text.strip_prefix("pbkdf2:sha256:")?.split_once('$')?.0;
         let is_number = !digits.is_empty() && digits.bytes().all(|byte| byte.is_ascii_digit());
-        digits.parse().ok().filter(|count| is_number && (1..=MOST_ITERATIONS).contains(count))
+        digits.parse().ok().filter(|count| is_number && (1..=MAX_ITERATIONS).contains(count))
     }
 
     /// Returns a hash that no password has, for a comparison that takes the same time.
-    pub(super) fn of_nobody(iterations: u32) -> Self {
+    pub fn decoy(iterations: u32) -> Self {
         Self { iterations, salt: "", hash: [0; LENGTH] }
     }
 
     /// Checks a password, in constant time.
-    pub(super) fn is_of(&self, password: &str) -> bool {
+    pub fn is_of(&self, password: &str) -> bool {
         let mut hash = [0; LENGTH];
         pbkdf2_hmac::<Sha256>(password.as_bytes(), self.salt.as_bytes(), self.iterations, &mut hash);
         hash.ct_eq(&self.hash).into()
     }
 }
 
-/// Hash of `password` by Python's `hashlib.pbkdf2_hmac`.
-#[cfg(test)]
-pub(super) const SAMPLE: &str =
-    "pbkdf2:sha256:1000$NaCl4salt$6a7c31bc3689ed0984e1667b9c19b4b89fdf846c8c1fd2887665dd36f2c2c48e";
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    /// Hash of `password` by Python's `hashlib.pbkdf2_hmac`.
+    const SAMPLE: &str =
+        "pbkdf2:sha256:1000$NaCl4salt$6a7c31bc3689ed0984e1667b9c19b4b89fdf846c8c1fd2887665dd36f2c2c48e";
+
     #[test]
-    fn a_hash_that_python_made_is_of_its_password_and_no_other() {
+    fn pbkdf2_hash_from_python_matches_only_its_password() {
         let hash = Pbkdf2::parse(SAMPLE).unwrap();
         assert!(hash.is_of("password") && !hash.is_of("Password") && !hash.is_of(""));
     }
 
     #[test]
-    fn other_forms_and_too_much_work_are_not_taken() {
+    fn other_formats_and_too_many_iterations_are_refused() {
         let hex = "00".repeat(LENGTH);
         assert!(Pbkdf2::parse(&format!("pbkdf2:sha256:2000000$salt${hex}")).is_some());
         for text in [

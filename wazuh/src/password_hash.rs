@@ -1,0 +1,65 @@
+//! Password hashes that an import can contain: those of a Wazuh 4.x manager, and those of another muster cluster.
+
+mod pbkdf2;
+mod scrypt;
+
+use argon2::password_hash::phc::PasswordHash;
+use argon2::{ARGON2ID_IDENT, Params, Version};
+
+pub use self::pbkdf2::Pbkdf2;
+pub use self::scrypt::{Scrypt, ScryptCost};
+
+/// Largest memory of an imported argon2id hash, in KiB.
+const MAX_KIB: u32 = 64 << 10;
+
+/// Largest number of passes of an imported hash.
+const MAX_PASSES: u32 = 10;
+
+/// Largest number of lanes of an imported hash.
+const MAX_LANES: u32 = 4;
+
+/// Hash in one of the formats of werkzeug, which Wazuh managers use.
+pub enum ImportedHash<'a> {
+    /// Hash of a manager before 4.9.
+    Pbkdf2(Pbkdf2<'a>),
+    /// Hash of a manager since 4.9.
+    Scrypt(Scrypt<'a>),
+}
+
+impl<'a> ImportedHash<'a> {
+    /// Parses a hash. Returns `None` if it has another format or is too expensive.
+    pub fn parse(text: &'a str) -> Option<Self> {
+        Pbkdf2::parse(text).map(Self::Pbkdf2).or_else(|| Scrypt::parse(text).map(Self::Scrypt))
+    }
+
+    /// Checks a password, in constant time.
+    pub fn is_of(&self, password: &str) -> bool {
+        match self {
+            Self::Pbkdf2(hash) => hash.is_of(password),
+            Self::Scrypt(hash) => hash.is_of(password),
+        }
+    }
+}
+
+/// Checks a password against a hash of a Wazuh manager (`pbkdf2:sha256:ITERATIONS$SALT$HEX` or
+/// `scrypt:N:R:P$SALT$HEX`). Returns `None` if the hash has another format or is too expensive. This takes up to about
+/// one second.
+pub fn is_imported_password(hash: &str, password: &str) -> Option<bool> {
+    ImportedHash::parse(hash).map(|hash| hash.is_of(password))
+}
+
+/// Returns whether passwords can be checked against a hash: it has a known format and is not too expensive.
+pub fn is_supported_hash(hash: &str) -> bool {
+    ImportedHash::parse(hash).is_some() || is_affordable(hash)
+}
+
+/// Returns whether this is a complete argon2id hash that costs about as much as one of muster. Every login with it
+/// costs that much.
+fn is_affordable(hash: &str) -> bool {
+    let Ok(hash) = PasswordHash::new(hash) else { return false };
+    let is_whole = hash.salt.is_some() && hash.hash.is_some();
+    let is_version = hash.version.is_none_or(|version| Version::try_from(version).is_ok());
+    let is_bounded =
+        |params: Params| params.m_cost() <= MAX_KIB && params.t_cost() <= MAX_PASSES && params.p_cost() <= MAX_LANES;
+    hash.algorithm == ARGON2ID_IDENT && is_whole && is_version && Params::try_from(&hash).is_ok_and(is_bounded)
+}

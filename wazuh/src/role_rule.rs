@@ -1,0 +1,281 @@
+//! Syntax and evaluation of the rules that give roles to `run_as` logins (`docs/reference/wazuh-api.md`, section 1.14).
+//!
+//! A rule is a JSON object that is compared with the authorization context of the login. If it has several keys, all
+//! conditions must hold:
+//!
+//! | key | condition |
+//! | --- | --- |
+//! | `AND`, `OR` | all, or at least one, of a list of rules |
+//! | `NOT` | not this rule |
+//! | `MATCH` | the context has these fields at its root |
+//! | `FIND` | an object in the context has these fields, at any depth |
+//!
+//! A field matches if its value is equal. For a list, the context must contain every element; a single value counts as
+//! a list of one element. `MATCH$` and `FIND$` require equal lists. Keys and texts may be patterns, `r'…'`, which match
+//! from the start of a text.
+//!
+//! An invalid rule never matches. This holds for the whole rule, even if the invalid part is below `NOT` or `OR`.
+
+mod field_match;
+mod pattern;
+
+use std::rc::Rc;
+use std::time::{Duration, Instant};
+
+use serde_json::{Map, Value};
+
+use field_match::{Fields, Lists};
+pub use pattern::{EvaluationBudget, Unusable};
+
+/// Largest depth of a context that is searched, including its root.
+const MAX_DEPTH: usize = 8;
+
+/// Timeout for parsing a rule outside of a login.
+const PARSE_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Returns whether a rule is valid. An invalid rule never matches.
+pub fn is_readable_rule(rule: &Map<String, Value>) -> bool {
+    Condition::read_keys(rule, &EvaluationBudget::new(Instant::now() + PARSE_TIMEOUT)).is_ok()
+}
+
+/// Parsed rule.
+pub struct RuleExpression(Condition);
+
+impl RuleExpression {
+    /// Parses a rule.
+    ///
+    /// # Errors
+    /// If the rule is invalid, or the deadline of the budget has passed.
+    pub fn read(body: &Value, budget: &Rc<EvaluationBudget>) -> Result<Self, Unusable> {
+        Condition::read(body, budget).map(Self)
+    }
+
+    /// Returns whether an authorization context matches. The result is void if the budget is exceeded afterwards.
+    pub fn is_met_by(&self, context: &Map<String, Value>) -> bool {
+        self.0.is_met_by(context)
+    }
+}
+
+enum Condition {
+    All(Vec<Condition>),
+    Any(Vec<Condition>),
+    Not(Box<Condition>),
+    Root(Fields, Lists),
+    Anywhere(Fields, Lists),
+}
+
+impl Condition {
+    fn read(body: &Value, budget: &Rc<EvaluationBudget>) -> Result<Self, Unusable> {
+        Self::read_keys(body.as_object().ok_or(Unusable::Unknown)?, budget)
+    }
+
+    fn read_keys(keys: &Map<String, Value>, budget: &Rc<EvaluationBudget>) -> Result<Self, Unusable> {
+        if keys.is_empty() {
+            return Err(Unusable::Unknown);
+        }
+        let parts = keys.iter().map(|(key, value)| Self::read_key(key, value, budget));
+        parts.collect::<Result<Vec<_>, _>>().map(Self::All)
+    }
+
+    fn read_key(key: &str, value: &Value, budget: &Rc<EvaluationBudget>) -> Result<Self, Unusable> {
+        match key {
+            "AND" => Self::read_list(value, budget).map(Self::All),
+            "OR" => Self::read_list(value, budget).map(Self::Any),
+            "NOT" => Self::read(value, budget).map(|inner| Self::Not(Box::new(inner))),
+            "MATCH" => Ok(Self::Root(Fields::read(value, budget)?, Lists::Contain)),
+            "MATCH$" => Ok(Self::Root(Fields::read(value, budget)?, Lists::Equal)),
+            "FIND" => Ok(Self::Anywhere(Fields::read(value, budget)?, Lists::Contain)),
+            "FIND$" => Ok(Self::Anywhere(Fields::read(value, budget)?, Lists::Equal)),
+            _ => Err(Unusable::Unknown),
+        }
+    }
+
+    fn read_list(value: &Value, budget: &Rc<EvaluationBudget>) -> Result<Vec<Self>, Unusable> {
+        let parts = value.as_array().filter(|parts| !parts.is_empty()).ok_or(Unusable::Unknown)?;
+        parts.iter().map(|part| Self::read(part, budget)).collect()
+    }
+
+    fn is_met_by(&self, context: &Map<String, Value>) -> bool {
+        match self {
+            Self::All(parts) => parts.iter().all(|part| part.is_met_by(context)),
+            Self::Any(parts) => parts.iter().any(|part| part.is_met_by(context)),
+            Self::Not(part) => !part.is_met_by(context),
+            Self::Root(fields, lists) => fields.are_in(context, *lists),
+            Self::Anywhere(fields, lists) => is_anywhere(fields, *lists, context, 1),
+        }
+    }
+}
+
+fn is_anywhere(fields: &Fields, lists: Lists, object: &Map<String, Value>, depth: usize) -> bool {
+    fields.are_in(object, lists) || object.values().any(|value| is_within(fields, lists, value, depth + 1))
+}
+
+fn is_within(fields: &Fields, lists: Lists, value: &Value, depth: usize) -> bool {
+    match value {
+        _ if depth > MAX_DEPTH => false,
+        Value::Object(object) => is_anywhere(fields, lists, object, depth),
+        Value::Array(items) => items.iter().any(|item| is_within(fields, lists, item, depth + 1)),
+        _ => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+    use serde_json::json;
+
+    use super::*;
+
+    fn soon() -> Rc<EvaluationBudget> {
+        EvaluationBudget::new(Instant::now() + Duration::from_secs(10))
+    }
+
+    #[track_caller]
+    fn meets(rule: Value, context: Value) -> bool {
+        let context = context.as_object().expect("a context is an object");
+        RuleExpression::read(&rule, &soon()).is_ok_and(|rule| rule.is_met_by(context))
+    }
+
+    fn bill() -> Value {
+        json!({
+            "name": "Bill", "office": 20, "is_guest": false,
+            "department": ["Commercial", "Technical"],
+            "bindings": {"auth_level": ["basic", "advanced"], "area": "agents"},
+            "more": [{"team": {"lead": "Ann"}}],
+        })
+    }
+
+    #[test]
+    fn match_checks_the_root_and_find_any_depth() {
+        assert!(meets(json!({"MATCH": {"name": "Bill", "office": 20, "is_guest": false}}), bill()));
+        assert!(!meets(json!({"MATCH": {"name": "Bill", "office": 21}}), bill()), "all fields have to be there");
+        assert!(!meets(json!({"MATCH": {"area": "agents"}}), bill()));
+        assert!(meets(json!({"MATCH": {"bindings": {"area": "agents"}}}), bill()));
+        for found in [json!({"area": "agents"}), json!({"lead": "Ann"}), json!({"name": "Bill"})] {
+            assert!(meets(json!({"FIND": found}), bill()), "{found}");
+        }
+        assert!(!meets(json!({"FIND": {"area": "agents", "name": "Bill"}}), bill()), "fields of one object");
+    }
+
+    #[test]
+    fn comparison_is_sensitive_to_case_and_type() {
+        for other in [json!({"name": "bill"}), json!({"Name": "Bill"}), json!({"office": "20"}), json!({"name": null})]
+        {
+            assert!(!meets(json!({"MATCH": other}), bill()), "{other}");
+        }
+    }
+
+    #[test]
+    fn lists_match_by_containment_and_with_dollar_by_equality() {
+        let both = json!({"department": ["Commercial", "Technical"]});
+        for (condition, contained, equal) in [
+            (json!({"department": ["Technical"]}), true, false),
+            (json!({"department": "Technical"}), true, false),
+            (json!({"name": ["Bill"]}), true, false),
+            (json!({"name": "Bill"}), true, true),
+            (both, true, true),
+            (json!({"department": ["Technical", "Commercial"]}), true, false),
+            (json!({"department": ["Technical", "Sales"]}), false, false),
+        ] {
+            for (function, expected) in [("MATCH", contained), ("FIND", contained), ("MATCH$", equal), ("FIND$", equal)]
+            {
+                assert_eq!(meets(json!({function: condition}), bill()), expected, "{function} {condition}");
+            }
+        }
+        assert!(meets(json!({"FIND$": {"auth_level": ["basic", "advanced"]}}), bill()));
+    }
+
+    #[test]
+    fn and_or_not_combine_conditions() {
+        let (yes, no) = (json!({"MATCH": {"name": "Bill"}}), json!({"MATCH": {"name": "Ann"}}));
+        for (rule, expected) in [
+            (json!({"AND": [yes, yes]}), true),
+            (json!({"AND": [yes, no]}), false),
+            (json!({"OR": [no, yes]}), true),
+            (json!({"OR": [no, no]}), false),
+            (json!({"NOT": no}), true),
+            (json!({"NOT": yes}), false),
+            (json!({"AND": [{"NOT": no}, {"OR": [no, yes]}]}), true),
+            (json!({"MATCH": {"name": "Bill"}, "FIND": {"area": "agents"}}), true),
+            (json!({"MATCH": {"name": "Bill"}, "FIND": {"area": "groups"}}), false),
+        ] {
+            assert_eq!(meets(rule.clone(), bill()), expected, "{rule}");
+        }
+    }
+
+    #[test]
+    fn patterns_match_from_the_start_of_keys_and_values() {
+        for (fields, expected) in [
+            (json!({"r'^na[a-z]+$'": "Bill"}), true),
+            (json!({"name": "r'B'"}), true),
+            (json!({"name": "r'ill'"}), false),
+            (json!({"name": "r'^(Ann|Bill)$'"}), true),
+            (json!({"r'.*'": "r'Tech.*'"}), true),
+            (json!({"department": ["r'Tech'", "r'Comm'"]}), true),
+            (json!({"office": "r'20'"}), false),
+            (json!({"name": "r'Bill"}), false),
+        ] {
+            assert_eq!(meets(json!({"MATCH": fields}), bill()), expected, "{fields}");
+        }
+    }
+
+    #[test]
+    fn invalid_part_at_any_depth_makes_a_rule_never_match() {
+        let good = json!({"MATCH": {"name": "Bill"}});
+        for bad in [
+            json!({}),
+            json!([]),
+            json!({"match": {"name": "Bill"}}),
+            json!({"MATCH": {}}),
+            json!({"MATCH": "Bill"}),
+            json!({"AND": []}),
+            json!({"AND": good}),
+            json!({"NOT": [good]}),
+            json!({"MATCH": {"name": "r'('"}}),
+            json!({"MATCH": {"r'(?=x)'": "Bill"}}),
+            json!({"MATCH": {"name": "Bill"}, "EVAL": 1}),
+        ] {
+            let within = [json!({"NOT": bad}), json!({"OR": [good, bad]}), json!({"AND": [good, {"NOT": bad}]})];
+            for rule in [bad.clone()].into_iter().chain(within) {
+                assert!(!meets(rule.clone(), bill()), "{rule}");
+            }
+        }
+    }
+
+    /// Words that rules and contexts are likely to share.
+    fn word() -> impl Strategy<Value = String> {
+        proptest::sample::select(vec![
+            "AND", "OR", "NOT", "MATCH", "MATCH$", "FIND", "FIND$", "a", "b", "r'a'", "r'.*'", "r'('", "r''", "",
+        ])
+        .prop_map(str::to_owned)
+    }
+
+    fn any_json() -> impl Strategy<Value = Value> {
+        let leaf = prop_oneof![Just(Value::Null), any::<bool>().prop_map(Value::from), word().prop_map(Value::from)];
+        leaf.prop_recursive(6, 48, 4, |inner| {
+            prop_oneof![
+                proptest::collection::vec(inner.clone(), 0..4).prop_map(Value::from),
+                proptest::collection::btree_map(word(), inner, 0..4)
+                    .prop_map(|fields| Value::Object(fields.into_iter().collect())),
+            ]
+        })
+    }
+
+    proptest! {
+        #[test]
+        fn either_a_valid_rule_or_its_negation_matches(rule in any_json(), context in any_json()) {
+            let context = json!({"a": context});
+            let (met, contrary) = (meets(rule.clone(), context.clone()), meets(json!({"NOT": rule}), context));
+            let is_readable = rule.as_object().is_some_and(is_readable_rule);
+            prop_assert_eq!(met || contrary, is_readable);
+            prop_assert!(!(met && contrary));
+        }
+    }
+
+    #[test]
+    fn a_find_ends_at_the_eighth_level() {
+        let nested = |levels: usize| (1..levels).fold(json!({"key": 1}), |inner, _| json!({"in": inner}));
+        assert!(meets(json!({"FIND": {"key": 1}}), nested(8)));
+        assert!(!meets(json!({"FIND": {"key": 1}}), nested(9)));
+    }
+}

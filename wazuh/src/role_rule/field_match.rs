@@ -1,0 +1,74 @@
+//! Conditions of a rule on the fields of an object.
+
+use std::rc::Rc;
+
+use serde_json::{Map, Value};
+
+use super::pattern::{EvaluationBudget, Text, Unusable};
+
+/// Comparison of lists.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Lists {
+    /// The context contains every element. A single value counts as a list of one element.
+    Contain,
+    /// Both lists are equal.
+    Equal,
+}
+
+/// Fields that an object must have. There is at least one.
+pub(super) struct Fields(Vec<(Text, ValueCondition)>);
+
+enum ValueCondition {
+    Text(Text),
+    /// `null`, a boolean or a number.
+    Plain(Value),
+    List(Vec<ValueCondition>),
+    Fields(Fields),
+}
+
+impl Fields {
+    pub(super) fn read(value: &Value, budget: &Rc<EvaluationBudget>) -> Result<Self, Unusable> {
+        let object = value.as_object().filter(|object| !object.is_empty()).ok_or(Unusable::Unknown)?;
+        let fields =
+            object.iter().map(|(key, value)| Ok((Text::read(key, budget)?, ValueCondition::read(value, budget)?)));
+        fields.collect::<Result<_, _>>().map(Self)
+    }
+
+    pub(super) fn are_in(&self, object: &Map<String, Value>, lists: Lists) -> bool {
+        self.0.iter().all(|(key, condition)| match key {
+            Text::Exactly(key) => object.get(key).is_some_and(|value| condition.is_met_by(value, lists)),
+            Text::Like(..) => object.iter().any(|(name, value)| key.is(name) && condition.is_met_by(value, lists)),
+        })
+    }
+}
+
+impl ValueCondition {
+    fn read(value: &Value, budget: &Rc<EvaluationBudget>) -> Result<Self, Unusable> {
+        match value {
+            Value::String(text) => Text::read(text, budget).map(Self::Text),
+            Value::Array(items) => {
+                items.iter().map(|item| Self::read(item, budget)).collect::<Result<_, _>>().map(Self::List)
+            }
+            Value::Object(_) => Fields::read(value, budget).map(Self::Fields),
+            plain => Ok(Self::Plain(plain.clone())),
+        }
+    }
+
+    fn is_met_by(&self, value: &Value, lists: Lists) -> bool {
+        match (self, value) {
+            (Self::List(condition), Value::Array(items)) if lists == Lists::Equal => {
+                condition.len() == items.len()
+                    && condition.iter().zip(items).all(|(condition, item)| condition.is_met_by(item, lists))
+            }
+            (Self::List(_), _) if lists == Lists::Equal => false,
+            (Self::List(condition), value) => condition.iter().all(|condition| condition.is_met_by(value, lists)),
+            (condition, Value::Array(items)) => {
+                lists == Lists::Contain && items.iter().any(|item| condition.is_met_by(item, lists))
+            }
+            (Self::Text(text), Value::String(value)) => text.is(value),
+            (Self::Fields(fields), Value::Object(object)) => fields.are_in(object, lists),
+            (Self::Plain(condition), value) => condition == value,
+            _ => false,
+        }
+    }
+}
