@@ -51,7 +51,7 @@ pub struct Cluster {
     program: PathBuf,
     authority_pem: String,
     /// Number of nodes at initialization.
-    founders: usize,
+    initial_nodes: usize,
     settings: Settings,
     directory: TempDir,
     ports: Ports,
@@ -107,7 +107,7 @@ impl Cluster {
             clients,
             program,
             authority_pem,
-            founders: count,
+            initial_nodes: count,
             settings,
             directory,
             ports,
@@ -127,8 +127,8 @@ impl Cluster {
         let root = certificate.parent().expect("the file has a parent directory");
         let layout = NodeLayout::new(number, root, &self.settings, &self.ports);
         layout.certify(&authority(root, CLUSTER_ID));
-        let founders: Vec<NodeLayout> = self.layouts().take(self.founders).cloned().collect();
-        layout.configure(CLUSTER_ID, &founders, &self.settings.clone().with("cluster.join", true));
+        let initial_nodes: Vec<NodeLayout> = self.layouts().take(self.initial_nodes).cloned().collect();
+        layout.configure(CLUSTER_ID, &initial_nodes, &self.settings.clone().with("cluster.join", true));
         let certificate = std::fs::read_to_string(&certificate).expect("the certificate is readable");
         self.clients.extend(Api::of([layout.api], &certificate));
         self.port_forwarders.extend(port_forwarders(&self.program, &layout));
@@ -194,7 +194,7 @@ impl Cluster {
     ///
     /// # Panics
     /// If a node runs.
-    pub fn refound(&mut self, cluster_id: &str) {
+    pub fn reinitialize(&mut self, cluster_id: &str) {
         assert!(!self.nodes.iter().any(Node::runs), "all nodes must be stopped");
         let directory = self.directory().join(cluster_id);
         std::fs::create_dir(&directory).expect("the directory is accessible");
@@ -202,8 +202,8 @@ impl Cluster {
         self.layouts().for_each(|layout| layout.certify(&authority));
         (0..self.size()).for_each(|number| self.configure(number, Some(cluster_id), |settings| settings));
         authority.certificate().clone_into(&mut self.authority_pem);
-        let anew = self.clients[0].of_user("wazuh");
-        self.clients = self.clients.iter().map(|client| anew.at(client)).collect();
+        let new_client = self.clients[0].of_user("wazuh");
+        self.clients = self.clients.iter().map(|client| new_client.at(client)).collect();
     }
 
     /// Waits until every running node is ready.
@@ -228,8 +228,8 @@ impl Cluster {
             if let Some(status) = node.has_ended().await {
                 panic!("{} ended: {status}", node.layout().name());
             }
-            let answer = api.probe("/readyz").await.map_err(|error| format!("{error:?}"))?;
-            if answer.status == 200 { Ok(()) } else { Err(format!("{answer:?}")) }
+            let response = api.probe("/readyz").await.map_err(|error| format!("{error:?}"))?;
+            if response.status == 200 { Ok(()) } else { Err(format!("{response:?}")) }
         })
         .await;
     }
@@ -240,9 +240,9 @@ impl Cluster {
     /// If this takes longer than 30 s.
     pub async fn at_newest_level(&self) {
         until("the feature level is raised", NEWEST_LEVEL, async || {
-            let told = self.raft(0).await?;
-            let is_raised = told["feature_level"] == u64::from(FeatureLevel::NEWEST.get());
-            if is_raised { Ok(()) } else { Err(told.to_string()) }
+            let status = self.raft(0).await?;
+            let is_raised = status["feature_level"] == u64::from(FeatureLevel::NEWEST.get());
+            if is_raised { Ok(()) } else { Err(status.to_string()) }
         })
         .await;
     }
@@ -292,8 +292,8 @@ impl Cluster {
     /// If the transfer takes more than 60 s.
     pub async fn transfer_leadership(&self, to: usize) {
         until("the node is the leader", START, async || {
-            let answer = self.api(to).put(&format!("/v1/cluster/leader?to={}", to + 1)).await;
-            if self.leader().await.0 == to { Ok(()) } else { Err(format!("{answer:?}")) }
+            let response = self.api(to).put(&format!("/v1/cluster/leader?to={}", to + 1)).await;
+            if self.leader().await.0 == to { Ok(()) } else { Err(format!("{response:?}")) }
         })
         .await;
     }

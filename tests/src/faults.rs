@@ -53,7 +53,7 @@ pub enum Cut {
 
 impl Cut {
     /// Returns the cut directions, as pairs of sender and receiver.
-    fn ways(self, nodes: usize) -> Vec<(usize, usize)> {
+    fn directions(self, nodes: usize) -> Vec<(usize, usize)> {
         let others = |node| (0..nodes).filter(move |other| *other != node);
         let from = |node| others(node).map(move |other| (node, other));
         let to = |node| others(node).map(move |other| (other, node));
@@ -72,7 +72,7 @@ impl Cut {
 
 /// Treatment of packets on a cut link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Fate {
+pub enum CutMode {
     /// Packets are dropped without a response.
     Lost,
     /// Packets are answered with a TCP reset. Existing connections break, and new ones are refused.
@@ -84,7 +84,7 @@ pub enum Fate {
 #[must_use = "links stay cut until `heal` is called"]
 pub struct Links {
     hosts: Vec<Host>,
-    ways: Vec<(usize, usize)>,
+    directions: Vec<(usize, usize)>,
 }
 
 impl TestNetwork {
@@ -92,7 +92,7 @@ impl TestNetwork {
     ///
     /// # Panics
     /// If links are already cut.
-    pub fn cut(&self, cut: Cut, fate: Fate) -> Links {
+    pub fn cut(&self, cut: Cut, fate: CutMode) -> Links {
         Links::cut(self.hosts(), cut, fate)
     }
 }
@@ -102,13 +102,13 @@ impl Links {
     ///
     /// # Panics
     /// If links are already cut.
-    pub fn cut(hosts: &[Host], cut: Cut, fate: Fate) -> Self {
-        let links = Self { hosts: hosts.to_vec(), ways: cut.ways(hosts.len()) };
+    pub fn cut(hosts: &[Host], cut: Cut, fate: CutMode) -> Self {
+        let links = Self { hosts: hosts.to_vec(), directions: cut.directions(hosts.len()) };
         let verdict = match fate {
-            Fate::Lost => "drop",
-            Fate::Reset => "reject with tcp reset",
+            CutMode::Lost => "drop",
+            CutMode::Reset => "reject with tcp reset",
         };
-        for (to, from) in links.by_hearer() {
+        for (to, from) in links.by_receiver() {
             let mut script = format!("create table {TABLE}\n");
             script += &format!("add chain {TABLE} input {{ type filter hook input priority 0; }}\n");
             for sender in from {
@@ -124,20 +124,20 @@ impl Links {
     /// # Panics
     /// If a cut link had no traffic, because then the fault had no effect.
     pub fn heal(self) {
-        let felt = self.felt();
-        for (to, _) in self.by_hearer() {
+        let check_effect = self.check_effect();
+        for (to, _) in self.by_receiver() {
             to.run("nft", &["-f", "-"], &format!("delete table {TABLE}"));
         }
-        felt.unwrap_or_else(|idle| panic!("the fault had no effect: {idle}"));
+        check_effect.unwrap_or_else(|idle| panic!("the fault had no effect: {idle}"));
     }
 
     /// Checks that packets were stopped on each cut link, in either direction.
     ///
     /// # Errors
     /// Names a link without stopped packets.
-    pub fn felt(&self) -> Result<(), String> {
+    pub fn check_effect(&self) -> Result<(), String> {
         let mut stopped: BTreeMap<[Ipv4Addr; 2], u64> = BTreeMap::new();
-        for (to, _) in self.by_hearer() {
+        for (to, _) in self.by_receiver() {
             for (from, count) in counted(&to.run("nft", &["-f", "-"], &format!("list table {TABLE}"))) {
                 *stopped.entry([from.min(to.address), from.max(to.address)]).or_default() += count;
             }
@@ -149,9 +149,14 @@ impl Links {
     }
 
     /// Returns each receiver with the addresses whose packets it stops.
-    fn by_hearer(&self) -> impl Iterator<Item = (Host, Vec<Ipv4Addr>)> {
-        let unheard = |to| self.ways.iter().filter(move |way| way.1 == to).map(|way| self.hosts[way.0].address);
-        let all = self.hosts.iter().enumerate().map(move |(to, host)| (*host, unheard(to).collect::<Vec<_>>()));
+    fn by_receiver(&self) -> impl Iterator<Item = (Host, Vec<Ipv4Addr>)> {
+        let blocked_senders = |to| {
+            self.directions
+                .iter()
+                .filter(move |direction| direction.1 == to)
+                .map(|direction| self.hosts[direction.0].address)
+        };
+        let all = self.hosts.iter().enumerate().map(move |(to, host)| (*host, blocked_senders(to).collect::<Vec<_>>()));
         all.filter(|(_, from)| !from.is_empty())
     }
 }
@@ -161,7 +166,7 @@ impl Links {
 #[must_use = "the disk stays slow until `heal` is called"]
 pub struct SlowDisk {
     tracer: Child,
-    said: File,
+    printed: File,
 }
 
 impl SlowDisk {
@@ -178,24 +183,24 @@ impl SlowDisk {
             threads.find(|thread| is_log(thread.path())).ok_or_else(|| "there is no log thread".to_owned())
         })
         .await;
-        let said = tempfile::tempfile().expect("the file is accessible");
+        let printed = tempfile::tempfile().expect("the file is accessible");
         let mut command = Command::new("strace");
         command.arg(format!("--attach={}", thread.file_name().display())).arg("--trace=fsync,fdatasync");
         command.arg(format!("--inject=fsync,fdatasync:delay_exit={}", delay.as_micros()));
-        let tracer = command.stdin(Stdio::null()).stderr(said.try_clone().expect("the file is accessible")).spawn();
-        Self { tracer: tracer.expect("strace starts"), said }
+        let tracer = command.stdin(Stdio::null()).stderr(printed.try_clone().expect("the file is accessible")).spawn();
+        Self { tracer: tracer.expect("strace starts"), printed }
     }
 
     /// Checks that at least one sync was delayed.
     ///
     /// # Errors
     /// If none was delayed.
-    pub fn felt(&self) -> Result<(), String> {
+    pub fn check_effect(&self) -> Result<(), String> {
         // The tracer shares the offset of this file. A read at position 0 leaves the offset unchanged.
-        let mut said = vec![0; self.said.metadata().map_or(0, |said| said.len() as usize)];
-        self.said.read_exact_at(&mut said, 0).expect("the file is readable");
-        let said = String::from_utf8_lossy(&said);
-        if said.contains("(DELAYED)") { Ok(()) } else { Err(format!("no sync was delayed: {said}")) }
+        let mut printed = vec![0; self.printed.metadata().map_or(0, |printed| printed.len() as usize)];
+        self.printed.read_exact_at(&mut printed, 0).expect("the file is readable");
+        let printed = String::from_utf8_lossy(&printed);
+        if printed.contains("(DELAYED)") { Ok(()) } else { Err(format!("no sync was delayed: {printed}")) }
     }
 
     /// Removes the delay.
@@ -204,31 +209,27 @@ impl SlowDisk {
     /// If no sync was delayed, because then the fault had no effect.
     pub fn heal(mut self) {
         self.tracer.kill().and_then(|()| self.tracer.wait()).expect("the process can be killed");
-        self.felt().unwrap_or_else(|idle| panic!("the fault had no effect: {idle}"));
+        self.check_effect().unwrap_or_else(|idle| panic!("the fault had no effect: {idle}"));
     }
 }
 
-/// A limit on the processor time of a process. [`Starved::heal`] removes it.
+/// A limit on the processor time of a process. [`CpuLimit::heal`] removes it.
 #[derive(Debug)]
 #[must_use = "the limit stays until `heal` is called"]
-pub struct Starved {
+pub struct CpuLimit {
     pid: u32,
     group: PathBuf,
 }
 
-impl Starved {
-    /// Limits a process to this percentage of one processor. Returns `None` if this process is not root, or the system
-    /// does not use cgroup v1.
+impl CpuLimit {
+    /// Limits a process to this percentage of one processor. Returns `None` if the system does not use cgroup v1.
     ///
     /// # Panics
-    /// If root cannot set the limit. With `CI=true` also if this process is not root, because a skipped test must not
-    /// count as passed there.
+    /// If this process is not root, or cannot set the limit.
     pub fn at(pid: u32, percent: u32) -> Option<Self> {
         let groups = fs::read_to_string(format!("/proc/{pid}/cgroup")).expect("the process runs");
         let (_, own) = groups.lines().find_map(|line| line.split_once(":cpu:"))?;
-        if !root::has_root_for("limit processor time") {
-            return None;
-        }
+        root::require_root("limit processor time");
         let own = Path::new(PROCESSORS).join(own.trim_start_matches('/'));
         for left in fs::read_dir(&own).expect("the cgroup exists").flatten() {
             // Removes groups that killed tests left behind.
@@ -237,20 +238,20 @@ impl Starved {
                 fs::remove_dir(left.path()).ok(); // another test may have removed it already
             }
         }
-        let starved = Self { pid, group: own.join(format!("muster-test-{pid}")) };
-        fs::create_dir(&starved.group).expect("root can create cgroups");
+        let cpu_limit = Self { pid, group: own.join(format!("muster-test-{pid}")) };
+        fs::create_dir(&cpu_limit.group).expect("root can create cgroups");
         // Microseconds in each period of 100 ms.
-        fs::write(starved.group.join("cpu.cfs_quota_us"), (percent * 1000).to_string())
+        fs::write(cpu_limit.group.join("cpu.cfs_quota_us"), (percent * 1000).to_string())
             .expect("the cgroup has a quota");
-        fs::write(starved.group.join("cgroup.procs"), pid.to_string()).expect("the process runs");
-        Some(starved)
+        fs::write(cpu_limit.group.join("cgroup.procs"), pid.to_string()).expect("the process runs");
+        Some(cpu_limit)
     }
 
     /// Checks that the limit slowed the process down.
     ///
     /// # Errors
     /// If it did not.
-    pub fn felt(&self) -> Result<(), String> {
+    pub fn check_effect(&self) -> Result<(), String> {
         let stat = fs::read_to_string(self.group.join("cpu.stat")).expect("the cgroup has counters");
         let was_held_back = !stat.lines().any(|line| line == "nr_throttled 0");
         was_held_back.then_some(()).ok_or_else(|| format!("the process did not reach its limit: {stat}"))
@@ -261,11 +262,11 @@ impl Starved {
     /// # Panics
     /// If the process ended, or never reached the limit, because then the fault had no effect.
     pub fn heal(self) {
-        let felt = self.felt();
+        let check_effect = self.check_effect();
         let own = self.group.parent().expect("the cgroup has a parent");
         fs::write(own.join("cgroup.procs"), self.pid.to_string()).expect("the process runs");
         fs::remove_dir(&self.group).expect("the cgroup is empty");
-        felt.unwrap_or_else(|idle| panic!("the fault had no effect: {idle}"));
+        check_effect.unwrap_or_else(|idle| panic!("the fault had no effect: {idle}"));
     }
 }
 
@@ -279,62 +280,62 @@ fn counted(listing: &str) -> Vec<(Ipv4Addr, u64)> {
 }
 
 #[cfg(test)]
-mod tests {
+mod needs_root {
     use super::*;
 
     /// Connects from one host to an unused port of another. Returns `refused` or `lost`.
-    fn knock(from: Host, to: Host) -> &'static str {
+    fn connect_to(from: Host, to: Host) -> &'static str {
         let script = format!("timeout 3 bash -c ': </dev/tcp/{}/9' 2>&1; echo $?", to.address);
-        let said = from.run("bash", &[], &script);
-        match &said {
-            said if said.contains("refused") => "refused",
-            said if said.trim() == "124" => "lost",
-            said => panic!("{said}"),
+        let printed = from.run("bash", &[], &script);
+        match &printed {
+            printed if printed.contains("refused") => "refused",
+            printed if printed.trim() == "124" => "lost",
+            printed => panic!("{printed}"),
         }
     }
 
     #[test]
-    fn what_is_cut_is_cut_one_way_or_both_and_nothing_else() {
-        let Some(network) = TestNetwork::create(3) else {
-            eprintln!("skipped: creating networks requires root");
-            return;
-        };
+    fn cut_blocks_only_the_selected_directions() {
+        let network = TestNetwork::create(3);
         let [a, b, c] = network.hosts() else { panic!("expected three hosts") };
-        assert_eq!([knock(*a, *b), knock(*b, *c), knock(*c, *a)], ["refused"; 3]);
+        assert_eq!([connect_to(*a, *b), connect_to(*b, *c), connect_to(*c, *a)], ["refused"; 3]);
 
-        let links = network.cut(Cut::Between(0, 1), Fate::Lost);
-        assert!(links.felt().is_err_and(|idle| idle.contains(&a.address.to_string())));
+        let links = network.cut(Cut::Between(0, 1), CutMode::Lost);
+        assert!(links.check_effect().is_err_and(|idle| idle.contains(&a.address.to_string())));
         assert_eq!(
-            [knock(*a, *b), knock(*b, *a), knock(*b, *c), knock(*c, *a)],
+            [connect_to(*a, *b), connect_to(*b, *a), connect_to(*b, *c), connect_to(*c, *a)],
             ["lost", "lost", "refused", "refused"]
         );
         links.heal();
-        assert_eq!([knock(*a, *b), knock(*b, *a)], ["refused"; 2]);
+        assert_eq!([connect_to(*a, *b), connect_to(*b, *a)], ["refused"; 2]);
 
-        let [mute, deaf, bridged] = [Cut::Mute(2), Cut::Deaf(2), Cut::AllBut(2, 1)].map(|cut| cut.ways(3));
+        let [mute, deaf, bridged] = [Cut::Mute(2), Cut::Deaf(2), Cut::AllBut(2, 1)].map(|cut| cut.directions(3));
         assert_eq!([mute, deaf, bridged], [[(2, 0), (2, 1)], [(0, 2), (1, 2)], [(2, 0), (0, 2)]]);
     }
 
-    #[tokio::test]
-    async fn a_process_that_starves_is_held_back_until_it_is_healed() {
-        let mut busy = Command::new("sh").args(["-c", "while :; do :; done"]).spawn().expect("the shell starts");
-        let starved = Starved::at(busy.id(), 10);
-        if let Some(starved) = starved {
-            until("the limit has an effect", Duration::from_secs(30), async || starved.felt()).await;
-            starved.heal();
-        }
-        busy.kill().and_then(|()| busy.wait()).expect("the process can be killed");
+    #[test]
+    fn cut_without_traffic_fails_the_test() {
+        let network = TestNetwork::create(2);
+        let links = network.cut(Cut::Off(0), CutMode::Lost);
+        let panic = std::panic::catch_unwind(|| links.heal()).expect_err("there was no traffic");
+        let message = panic.downcast::<String>().expect("the panic has a message");
+        assert!(message.starts_with("the fault had no effect: no packets were stopped between"), "{message}");
     }
 
-    #[test]
-    fn a_cut_that_nobody_felt_makes_a_run_void() {
-        let Some(network) = TestNetwork::create(2) else {
-            eprintln!("skipped: creating networks requires root");
-            return;
-        };
-        let links = network.cut(Cut::Off(0), Fate::Lost);
-        let panic = std::panic::catch_unwind(|| links.heal()).expect_err("there was no traffic");
-        let words = panic.downcast::<String>().expect("words");
-        assert!(words.starts_with("the fault had no effect: no packets were stopped between"), "{words}");
+    mod needs_cgroup1 {
+        use super::*;
+
+        #[tokio::test]
+        async fn cpu_limit_throttles_a_process() {
+            let busy = tokio::process::Command::new("sh")
+                .args(["-c", "while :; do :; done"])
+                .kill_on_drop(true)
+                .spawn()
+                .expect("the shell starts");
+            let cpu_limit = CpuLimit::at(busy.id().expect("the shell runs"), 10)
+                .expect("the system limits processor time with cgroup v1");
+            until("the limit has an effect", Duration::from_secs(30), async || cpu_limit.check_effect()).await;
+            cpu_limit.heal();
+        }
     }
 }

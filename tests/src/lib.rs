@@ -2,6 +2,9 @@
 //!
 //! Start with [`Cluster`]. The tests are in `tests/system`. Each test holds a [`MachineLock`] and has its own ports and
 //! directory. It waits for conditions with [`until()`], never for a fixed time.
+//!
+//! A test that needs root, Docker, helm or a browser fails without it. Such a test is in a module that is named after
+//! what it needs, such as `needs_docker_and_root`. `tools/test` skips these modules on a machine that cannot run them.
 
 mod clients;
 mod cluster;
@@ -33,11 +36,11 @@ pub use faults::random::Fault;
 pub use faults::restarted_firewall::RestartedFirewall;
 pub use faults::test_network::{Host, TestNetwork};
 pub use faults::tmpfs::Tmpfs;
-pub use faults::{Cut, Fate, Links, SlowDisk, Starved};
+pub use faults::{CpuLimit, Cut, CutMode, Links, SlowDisk};
 pub use machine::limits::{limit_file_size, limit_memory_growth, memory_bytes, most_open_files, raise_open_files};
 pub use machine::lock::MachineLock;
 pub use machine::pseudo_terminal::PseudoTerminal;
-pub use machine::root::has_root_for;
+pub use machine::root::require_root;
 pub use measurements::report_duration;
 pub use receivers::mail::MailReceiver;
 pub use receivers::webhook::{WebhookReceiver, WebhookRequest};

@@ -11,10 +11,10 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 ///
 /// # Panics
 /// If there is no `Ok` `within` this time. The message contains the last error.
-pub async fn until<T>(what: &str, within: Duration, mut look: impl AsyncFnMut() -> Result<T, String>) -> T {
+pub async fn until<T>(what: &str, within: Duration, mut poll: impl AsyncFnMut() -> Result<T, String>) -> T {
     let end = Instant::now() + within;
     let mut missing = "the first poll did not end".to_owned();
-    while let Ok(found) = timeout_at(end, look()).await {
+    while let Ok(found) = timeout_at(end, poll()).await {
         match found {
             Ok(found) => return found,
             Err(why) => missing = why,
@@ -32,25 +32,25 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn what_is_found_is_returned() {
-        let mut looks = 0;
+    async fn until_returns_the_first_success() {
+        let mut polls = 0;
         let found = until("three polls", Duration::from_secs(10), async || {
-            looks += 1;
-            if looks == 3 { Ok(looks) } else { Err(format!("{looks} polls")) }
+            polls += 1;
+            if polls == 3 { Ok(polls) } else { Err(format!("{polls} polls")) }
         });
         assert_eq!(found.await, 3);
     }
 
     #[tokio::test]
     #[should_panic(expected = "not within 100ms: an impossible condition; last error: it is missing")]
-    async fn a_wait_in_vain_says_what_was_missing() {
+    async fn timeout_reports_the_last_error() {
         until("an impossible condition", Duration::from_millis(100), async || Err::<(), _>("it is missing".to_owned()))
             .await;
     }
 
     #[tokio::test]
     #[should_panic(expected = "not within 100ms: a response")]
-    async fn a_look_that_does_not_come_back_does_not_outlive_the_deadline() {
+    async fn hanging_poll_ends_at_the_deadline() {
         until("a response", Duration::from_millis(100), async || std::future::pending::<Result<(), String>>().await)
             .await;
     }

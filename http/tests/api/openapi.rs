@@ -93,32 +93,36 @@ async fn populate(server: &Server) {
     assert_eq!(answer.status, 200, "{answer:?}");
 }
 
-/// `tests/clients/schemathesis.toml` selects the checks, and explains which ones are off.
-#[tokio::test(flavor = "multi_thread")]
-async fn schemathesis_finds_no_fault_and_no_answer_that_is_not_documented() {
-    // Shorter than the timeout of schemathesis. Some requests wait for nodes that do not exist.
-    let server = Server::start_with(ApiConfig { request_timeout: Duration::from_secs(10), ..config() }).await;
-    populate(&server).await;
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
-    let clients = root.join("tests/clients");
-    let installed =
-        Command::new(root.join("tools/python-clients")).arg(clients.join("schemathesis.txt")).output().await;
-    let installed = installed.unwrap();
-    assert!(installed.status.success(), "{}", String::from_utf8_lossy(&installed.stderr));
-    let packages = String::from_utf8(installed.stdout).unwrap();
-    let ended = Command::new("python3")
-        .args(["-W", "ignore", "-m", "schemathesis.cli", "--config-file"])
-        .arg(clients.join("schemathesis.toml"))
-        .args(["run", &server.url("/openapi.json")])
-        .env("PYTHONPATH", format!("{}:{}", packages.trim(), clients.display()))
-        .env("MUSTER_URL", server.url(""))
-        .envs([("MUSTER_USER", USER.0), ("MUSTER_PASSWORD", USER.1)])
-        .current_dir(server.directory())
-        .output()
-        .await
-        .unwrap();
-    let said = String::from_utf8_lossy(&ended.stdout);
-    assert!(ended.status.success(), "{said}{}", String::from_utf8_lossy(&ended.stderr));
-    println!("{said}");
-    server.stop().await;
+mod slow {
+    use super::*;
+
+    /// `tests/clients/schemathesis.toml` selects the checks, and explains which ones are off.
+    #[tokio::test(flavor = "multi_thread")]
+    async fn schemathesis_finds_no_error_or_undocumented_response() {
+        // Shorter than the timeout of schemathesis. Some requests wait for nodes that do not exist.
+        let server = Server::start_with(ApiConfig { request_timeout: Duration::from_secs(10), ..config() }).await;
+        populate(&server).await;
+        let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
+        let clients = root.join("tests/clients");
+        let installed =
+            Command::new(root.join("tools/python-clients")).arg(clients.join("schemathesis.txt")).output().await;
+        let installed = installed.unwrap();
+        assert!(installed.status.success(), "{}", String::from_utf8_lossy(&installed.stderr));
+        let packages = String::from_utf8(installed.stdout).unwrap();
+        let ended = Command::new("python3")
+            .args(["-W", "ignore", "-m", "schemathesis.cli", "--config-file"])
+            .arg(clients.join("schemathesis.toml"))
+            .args(["run", &server.url("/openapi.json")])
+            .env("PYTHONPATH", format!("{}:{}", packages.trim(), clients.display()))
+            .env("MUSTER_URL", server.url(""))
+            .envs([("MUSTER_USER", USER.0), ("MUSTER_PASSWORD", USER.1)])
+            .current_dir(server.directory())
+            .output()
+            .await
+            .unwrap();
+        let said = String::from_utf8_lossy(&ended.stdout);
+        assert!(ended.status.success(), "{said}{}", String::from_utf8_lossy(&ended.stderr));
+        println!("{said}");
+        server.stop().await;
+    }
 }

@@ -50,7 +50,7 @@ pub(crate) async fn measure(site: &mut Site, sizes: Sizes, table: &mut Table) ->
             .context("no write acknowledged within 30 s after the leader was killed")?;
         samples.add(killed.elapsed());
         drop(writers);
-        site.revive(leader).await;
+        site.start_again(leader).await;
     }
     table.times(
         "leader killed: time until the new leader acknowledges a write",
@@ -66,7 +66,7 @@ async fn write(mut wire: Wire, written: Arc<AtomicUsize>) {
         let number = written.fetch_add(1, Ordering::Relaxed);
         let group = json!({ "group_id": format!("after-a-kill-{number}") });
         match wire.post("/groups", &group).await {
-            Ok(answer) if answer.status == 200 => return,
+            Ok(response) if response.status == 200 => return,
             Ok(_) => sleep(RETRY_DELAY).await,
             Err(_) => std::future::pending().await,
         }

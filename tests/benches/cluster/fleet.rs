@@ -82,7 +82,7 @@ struct Part {
     /// Killed when dropped.
     _child: Child,
     orders: ChildStdin,
-    answers: Lines<BufReader<ChildStdout>>,
+    responses: Lines<BufReader<ChildStdout>>,
 }
 
 impl Parts {
@@ -130,8 +130,8 @@ impl Parts {
                 .spawn()
                 .context("cannot start a part of the fleet")?;
             let orders = child.stdin.take().context("standard input is not piped")?;
-            let answers = BufReader::new(child.stdout.take().context("standard output is not piped")?).lines();
-            parts.push(Part { _child: child, orders, answers });
+            let responses = BufReader::new(child.stdout.take().context("standard output is not piped")?).lines();
+            parts.push(Part { _child: child, orders, responses });
         }
         Ok(Self { parts, directory: directory.to_owned() })
     }
@@ -143,9 +143,9 @@ impl Parts {
     /// If a part has ended.
     pub(crate) async fn order(&mut self, order: Order, agents: usize, times: usize) -> anyhow::Result<SystemTime> {
         let shares = shares(agents);
-        let answers = self.parts.iter_mut().zip(shares).map(|(part, share)| part.order(order, share * times));
-        let moments = try_join_all(answers).await?;
-        moments.into_iter().max().context("the fleet has no parts")
+        let responses = self.parts.iter_mut().zip(shares).map(|(part, share)| part.order(order, share * times));
+        let instants = try_join_all(responses).await?;
+        instants.into_iter().max().context("the fleet has no parts")
     }
 }
 
@@ -161,8 +161,9 @@ impl Drop for Parts {
 impl Part {
     async fn order(&mut self, order: Order, count: usize) -> anyhow::Result<SystemTime> {
         self.orders.write_all(format!("{} {count}\n", order.word()).as_bytes()).await?;
-        let answer = self.answers.next_line().await?.context("a part of the fleet ended")?;
-        let since: u64 = answer.parse().with_context(|| format!("invalid reply of a part of the fleet: {answer:?}"))?;
+        let response = self.responses.next_line().await?.context("a part of the fleet ended")?;
+        let since: u64 =
+            response.parse().with_context(|| format!("invalid reply of a part of the fleet: {response:?}"))?;
         Ok(UNIX_EPOCH + Duration::from_nanos(since))
     }
 }

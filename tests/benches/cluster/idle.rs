@@ -35,7 +35,7 @@ pub(crate) async fn measure(
     until_active(&mut site.connect(0).await?, count).await?;
     drop(parts);
     site.kill(0).await;
-    site.revive(0).await;
+    site.start_again(0).await;
     let (before, quiet) = (machine::resident_bytes(site.process(0))?, watch(site, sizes.idle_time).await?);
 
     let mut parts = Parts::start(site.directory(), &site.channels(), identities, NOTIFY)?;

@@ -72,7 +72,7 @@ pub(crate) async fn measure(site: &Site, sizes: Sizes, table: &mut Table) -> any
             ("stale", Request::GetStale(SHORT), Aim::None),
         ] {
             let what = format!("GET {SHORT}, {role}, {how}");
-            let times = ask(site, node, &request, sizes.requests).await?;
+            let times = time_requests(site, node, &request, sizes.requests).await?;
             table.times(format!("{what}, one connection"), &times, Aim::None);
             load::measure(site, node, sizes.load, move |_| request.clone(), (what, aim), table).await?;
         }
@@ -90,8 +90,8 @@ async fn whole_at_once(site: &Site, node: usize, table: &mut Table) -> anyhow::R
     machine::forget_peak(process)?;
     let before = machine::resident_bytes(process)?;
     let start = Instant::now();
-    let answers = wires.iter_mut().map(async |wire| wire.get(ALL).await?.success());
-    try_join_all(answers).await?;
+    let responses = wires.iter_mut().map(async |wire| wire.get(ALL).await?.success());
+    try_join_all(responses).await?;
     let seconds = start.elapsed().as_secs_f64();
     let more = machine::peak_bytes(process)?.saturating_sub(before) as f64 / f64::from(1 << 20);
     let what = format!("GET {ALL}, {WHOLE_AT_ONCE} concurrent");
@@ -102,10 +102,10 @@ async fn whole_at_once(site: &Site, node: usize, table: &mut Table) -> anyhow::R
 }
 
 async fn one_by_one(site: &Site, node: usize, path: &str, count: usize) -> anyhow::Result<Samples> {
-    ask(site, node, &Request::Get(path), count).await
+    time_requests(site, node, &Request::Get(path), count).await
 }
 
-async fn ask(site: &Site, node: usize, request: &Request<'_>, count: usize) -> anyhow::Result<Samples> {
+async fn time_requests(site: &Site, node: usize, request: &Request<'_>, count: usize) -> anyhow::Result<Samples> {
     let mut wire = site.connect(node).await?;
     let mut samples = Samples::default();
     for number in 0..WARM_UP + count {

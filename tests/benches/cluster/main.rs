@@ -37,7 +37,7 @@ use anyhow::ensure;
 
 use figures::{Aim, Table};
 use site::Site;
-use sizes::{Sizes, is_wanted};
+use sizes::{Sizes, is_selected};
 
 /// Same allocator as in the `muster` program, so that the baselines are comparable.
 #[global_allocator]
@@ -75,34 +75,34 @@ async fn measure(sizes: Sizes) -> anyhow::Result<()> {
     let mut site = Site::start().await?;
     let syncs = machine::sync_latency(site.directory(), SYNCS)?;
     table.times("append of 512 bytes and fdatasync on the idle machine", &syncs, Aim::None);
-    if is_wanted("writes") {
+    if is_selected("writes") {
         note("writes", writes::measure(&site, sizes, &mut table).await);
     }
-    if is_wanted("comparison") {
+    if is_selected("comparison") {
         note("comparison", comparison::measure(&site, sizes, &mut table).await);
     }
     // Always runs, because the other measurements need the agents.
     let identities = enrollment::measure(&site, sizes, &mut table).await?;
-    if is_wanted("sessions") {
+    if is_selected("sessions") {
         note("sessions", sessions::measure(&site, sizes, &identities, &mut table).await);
     }
-    if is_wanted("polling") {
+    if is_selected("polling") {
         note("polling", polling::measure(&site, sizes, &identities, &mut table).await);
     }
-    if is_wanted("lists") {
+    if is_selected("lists") {
         note("lists", lists::measure(&site, sizes, &mut table).await);
     }
-    if is_wanted("registrations") {
+    if is_selected("registrations") {
         note("registrations", registrations::measure(&site, sizes, &mut table).await);
     }
-    if is_wanted("logins") {
+    if is_selected("logins") {
         note("logins", logins::measure(&site, sizes, &mut table).await);
     }
-    if is_wanted("failover") {
+    if is_selected("failover") {
         note("failover", failover::measure(&mut site, sizes, &mut table).await);
     }
     drop(site);
-    if single::PARTS.iter().any(|part| is_wanted(part)) {
+    if single::PARTS.iter().any(|part| is_selected(part)) {
         note("single node", single::measure(sizes, &mut table).await);
     }
     println!("\nOn {}\n\n{table}", machine::describe());

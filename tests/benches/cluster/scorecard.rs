@@ -24,7 +24,7 @@ use muster_node::simulate::Enroller;
 use muster_tests::{Cluster, Settings};
 
 use crate::site::PROGRAM;
-use crate::sizes::is_wanted;
+use crate::sizes::is_selected;
 use card::Card;
 
 /// Argument that selects this benchmark.
@@ -58,20 +58,20 @@ pub(crate) async fn measure() -> anyhow::Result<()> {
 }
 
 async fn run(card: &mut Card, name: &str, part: impl AsyncFnOnce(&mut Card)) -> anyhow::Result<()> {
-    if !is_wanted(name) {
+    if !is_selected(name) {
         return Ok(());
     }
     card.begin(name);
     // Every wait has a deadline and panics after it.
     let ended = AssertUnwindSafe(part(card)).catch_unwind().await;
-    card.end(ended.err().map(|panic| words(&*panic)));
+    card.end(ended.err().map(|panic| panic_message(&*panic)));
     card.save()
 }
 
 /// Returns the message of a panic.
-fn words(panic: &(dyn Any + Send)) -> String {
-    let said = panic.downcast_ref::<String>().cloned();
-    said.or_else(|| panic.downcast_ref::<&str>().map(|said| (*said).to_owned())).unwrap_or_default()
+fn panic_message(panic: &(dyn Any + Send)) -> String {
+    let printed = panic.downcast_ref::<String>().cloned();
+    printed.or_else(|| panic.downcast_ref::<&str>().map(|printed| (*printed).to_owned())).unwrap_or_default()
 }
 
 /// Settings for short waits at a node without quorum, and for a single login.

@@ -86,23 +86,23 @@ async fn connect(site: &Site, sizes: Sizes, parts: &mut Parts, table: &mut Table
 
 /// Restarts all agents several times, each time through another node.
 async fn restart(site: &Site, sizes: Sizes, parts: &mut Parts, table: &mut Table) -> anyhow::Result<()> {
-    let (mut answers, mut ordered, mut proven) = (Samples::default(), Samples::default(), Samples::default());
+    let (mut responses, mut ordered, mut proven) = (Samples::default(), Samples::default(), Samples::default());
     for round in 1..=sizes.restarts {
         let mut wire = site.connect(round % site.nodes()).await?;
         let start = Instant::now();
-        let asked = async {
-            let answer = wire.put("/agents/restart").await?.success()?;
-            anyhow::Ok((start.elapsed(), SystemTime::now(), answer))
+        let requests = async {
+            let response = wire.put("/agents/restart").await?.success()?;
+            anyhow::Ok((start.elapsed(), SystemTime::now(), response))
         };
-        let ((took, answered, answer), received) =
-            tokio::try_join!(asked, parts.order(Order::Restarts, sizes.sessions, round))?;
-        let restarted = answer.json()?["data"]["total_affected_items"].as_u64();
+        let ((took, answered, response), received) =
+            tokio::try_join!(requests, parts.order(Order::Restarts, sizes.sessions, round))?;
+        let restarted = response.json()?["data"]["total_affected_items"].as_u64();
         ensure!(restarted == Some(sizes.sessions as u64), "{restarted:?} of {} agents restarted", sizes.sessions);
-        answers.add(took);
+        responses.add(took);
         // The last agent may receive its command before the client has read the long response.
         ordered.add(received.duration_since(answered).unwrap_or_default());
         parts.order(Order::Restarted, sizes.sessions, round).await?;
-        let command = answer.command.context("the response contains no command id")?;
+        let command = response.command.context("the response contains no command id")?;
         let mut wire = site.connect(round % site.nodes()).await?; // nodes close connections that are idle for long
         timeout(TIMEOUT, until_finished(&mut wire, command, sizes.sessions))
             .await
@@ -111,7 +111,7 @@ async fn restart(site: &Site, sizes: Sizes, parts: &mut Parts, table: &mut Table
         until_active(&mut wire, sizes.sessions).await?;
     }
     let what = format!("restart of {} sessions: time until the response", sizes.sessions);
-    table.times(what, &answers, Aim::Median(Duration::from_millis(300)));
+    table.times(what, &responses, Aim::Median(Duration::from_millis(300)));
     table.times("  from the response until the last agent has its command", &ordered, Aim::P99(Duration::from_secs(3)));
     table.times("  from the response until all are confirmed (agents wait 15 s)", &proven, Aim::None);
     Ok(())

@@ -10,7 +10,7 @@ use crate::events;
 use crate::events::Analysis;
 use crate::figures::Table;
 use crate::site::Site;
-use crate::sizes::{Sizes, is_wanted};
+use crate::sizes::{Sizes, is_selected};
 use crate::{handshakes, idle};
 
 /// Names for `BENCH_ONLY`.
@@ -32,13 +32,13 @@ pub(crate) async fn measure(sizes: Sizes, table: &mut Table) -> anyhow::Result<(
     // Each connection needs a file descriptor, and the system may allow fewer.
     let most = most_open_files().map_or(sizes.idle, |files| files.saturating_sub(OTHER_FILES));
     let identities = enroll(&site, sizes.idle.min(most)).await?;
-    if is_wanted("idle") {
+    if is_selected("idle") {
         idle::measure(&mut site, sizes, &identities, table).await.context("idle")?;
     }
-    if is_wanted("handshakes") {
+    if is_selected("handshakes") {
         handshakes::measure(&site, &identities, table).await.context("handshakes")?;
     }
-    if is_wanted("events") {
+    if is_selected("events") {
         events::measure(&site, sizes, &identities, analysis, table).await.context("events")?;
     }
     Ok(())

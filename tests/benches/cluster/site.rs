@@ -169,7 +169,7 @@ impl Site {
     }
 
     /// Starts a killed node, and waits until it is ready.
-    pub(crate) async fn revive(&mut self, node: usize) {
+    pub(crate) async fn start_again(&mut self, node: usize) {
         self.cluster.node_mut(node).start();
         self.cluster.node_ready(node).await;
     }

@@ -102,8 +102,8 @@ impl Sizes {
 }
 
 /// Returns whether a part is selected. `BENCH_ONLY` lists the selected parts, separated by commas. Default: all parts.
-pub(crate) fn is_wanted(part: &str) -> bool {
-    env::var("BENCH_ONLY").map_or(true, |only| only.is_empty() || only.split(',').any(|wanted| wanted == part))
+pub(crate) fn is_selected(part: &str) -> bool {
+    env::var("BENCH_ONLY").map_or(true, |only| only.is_empty() || only.split(',').any(|selected| selected == part))
 }
 
 fn number(name: &str, default: usize) -> anyhow::Result<usize> {

@@ -76,7 +76,7 @@ impl Wire {
             Request::Get(path) => self.get(path).await,
             Request::GetStale(path) => {
                 let stale = "muster-consistency: stale";
-                self.ask(&format!("GET {path} HTTP/1.1\r\n{}{stale}\r\n\r\n", self.authorization)).await
+                self.round_trip(&format!("GET {path} HTTP/1.1\r\n{}{stale}\r\n\r\n", self.authorization)).await
             }
             Request::Post(path, body) => self.post(path, body).await,
         }
@@ -87,7 +87,7 @@ impl Wire {
     /// # Errors
     /// If the connection fails. An error status is not an error here.
     pub(crate) async fn get(&mut self, path: &str) -> anyhow::Result<ApiResponse> {
-        self.ask(&format!("GET {path} HTTP/1.1\r\n{}\r\n", self.authorization)).await
+        self.round_trip(&format!("GET {path} HTTP/1.1\r\n{}\r\n", self.authorization)).await
     }
 
     /// Sends a `PUT` request without a body.
@@ -95,7 +95,7 @@ impl Wire {
     /// # Errors
     /// As for [`Self::get`].
     pub(crate) async fn put(&mut self, path: &str) -> anyhow::Result<ApiResponse> {
-        self.ask(&format!("PUT {path} HTTP/1.1\r\n{}content-length: 0\r\n\r\n", self.authorization)).await
+        self.round_trip(&format!("PUT {path} HTTP/1.1\r\n{}content-length: 0\r\n\r\n", self.authorization)).await
     }
 
     /// Sends a `POST` request with a JSON body.
@@ -105,7 +105,7 @@ impl Wire {
     pub(crate) async fn post(&mut self, path: &str, body: &Value) -> anyhow::Result<ApiResponse> {
         let (authorization, body) = (&self.authorization, body.to_string());
         let length = body.len();
-        self.ask(&format!(
+        self.round_trip(&format!(
             "POST {path} HTTP/1.1\r\n{authorization}content-type: application/json\r\ncontent-length: {length}\r\n\r\n\
              {body}"
         ))
@@ -122,11 +122,11 @@ impl Wire {
             "POST /security/user/authenticate?raw=true HTTP/1.1\r\nhost: bench\r\nauthorization: Basic {credentials}\r\n\
              content-length: 0\r\n\r\n"
         );
-        let answer = self.ask(&request).await?.success()?;
-        Ok(String::from_utf8(answer.body.to_vec())?)
+        let response = self.round_trip(&request).await?.success()?;
+        Ok(String::from_utf8(response.body.to_vec())?)
     }
 
-    async fn ask(&mut self, request: &str) -> anyhow::Result<ApiResponse> {
+    async fn round_trip(&mut self, request: &str) -> anyhow::Result<ApiResponse> {
         self.stream.write_all(request.as_bytes()).await?;
         self.stream.flush().await?;
         let head_length = loop {

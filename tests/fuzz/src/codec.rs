@@ -13,7 +13,7 @@ use crate::sealing;
 use crate::sealing::CLIENT_KEY;
 
 /// Limit for enrollment responses. Agents do not read longer ones (`docs/internals/agent-protocol.md`, section 1.8).
-const MAX_ANSWER: usize = 2_048;
+const MAX_RESPONSE: usize = 2_048;
 
 /// Parses a stream of frames that arrives in pieces. The parser must return the bytes of the stream in order, and use
 /// bounded memory.
@@ -98,7 +98,7 @@ pub fn enrollment(line: &[u8]) {
             Err(rejection) => {
                 let answer = rejection.answer();
                 assert!(
-                    answer.starts_with(b"ERROR: ") && answer.len() < MAX_ANSWER,
+                    answer.starts_with(b"ERROR: ") && answer.len() < MAX_RESPONSE,
                     "invalid error response of {} bytes",
                     answer.len()
                 );

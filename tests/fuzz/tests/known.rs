@@ -8,7 +8,7 @@ use muster_node::{try_global_db, try_rbac_db};
 use muster_wazuh::agent_conf::AgentConf;
 
 #[test]
-fn whatever_was_tried_before_keeps_all_promises() {
+fn known_inputs_violate_no_invariant() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     for (name, target) in TARGETS {
         let mut tried = 0;
@@ -26,7 +26,7 @@ fn whatever_was_tried_before_keeps_all_promises() {
 }
 
 #[test]
-fn seeds_that_are_whole_are_read_to_their_end() {
+fn valid_seeds_are_parsed_completely() {
     let corpus = Path::new(env!("CARGO_MANIFEST_DIR")).join("corpus");
     assert!(try_global_db(&corpus.join("global_db/small")).unwrap() > 0);
     assert_eq!(try_rbac_db(&corpus.join("rbac_db/small")).unwrap(), 1);

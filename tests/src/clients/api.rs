@@ -108,7 +108,7 @@ impl Api {
     /// # Errors
     /// If there is no response.
     pub async fn get(&self, path: &str) -> Result<ApiResponse, RequestError> {
-        self.ask(Method::GET, path, |request| request).await
+        self.send_request(Method::GET, path, |request| request).await
     }
 
     /// Sends a `PUT` request without a body.
@@ -116,7 +116,7 @@ impl Api {
     /// # Errors
     /// If there is no response.
     pub async fn put(&self, path: &str) -> Result<ApiResponse, RequestError> {
-        self.ask(Method::PUT, path, |request| request).await
+        self.send_request(Method::PUT, path, |request| request).await
     }
 
     /// Sends a `PUT` request with a text of this media type.
@@ -125,7 +125,8 @@ impl Api {
     /// If there is no response.
     pub async fn put_text(&self, path: &str, media_type: &str, text: &str) -> Result<ApiResponse, RequestError> {
         let text = text.to_owned();
-        self.ask(Method::PUT, path, |request| request.header("content-type", media_type).body(text.clone())).await
+        self.send_request(Method::PUT, path, |request| request.header("content-type", media_type).body(text.clone()))
+            .await
     }
 
     /// Sends a `PUT` request with a JSON body.
@@ -133,7 +134,7 @@ impl Api {
     /// # Errors
     /// If there is no response.
     pub async fn put_json(&self, path: &str, body: Value) -> Result<ApiResponse, RequestError> {
-        self.ask(Method::PUT, path, |request| request.json(&body)).await
+        self.send_request(Method::PUT, path, |request| request.json(&body)).await
     }
 
     /// Sends a `POST` request with a JSON body.
@@ -141,15 +142,15 @@ impl Api {
     /// # Errors
     /// If there is no response.
     pub async fn post(&self, path: &str, body: Value) -> Result<ApiResponse, RequestError> {
-        self.ask(Method::POST, path, |request| request.json(&body)).await
+        self.send_request(Method::POST, path, |request| request.json(&body)).await
     }
 
     /// Sends a `POST` request with a JSON body and an idempotency key.
     ///
     /// # Errors
     /// If there is no response.
-    pub async fn post_under(&self, key: &str, path: &str, body: Value) -> Result<ApiResponse, RequestError> {
-        self.ask(Method::POST, path, |request| request.header("idempotency-key", key).json(&body)).await
+    pub async fn post_idempotent(&self, key: &str, path: &str, body: Value) -> Result<ApiResponse, RequestError> {
+        self.send_request(Method::POST, path, |request| request.header("idempotency-key", key).json(&body)).await
     }
 
     /// Sends a `DELETE` request without a body.
@@ -157,7 +158,7 @@ impl Api {
     /// # Errors
     /// If there is no response.
     pub async fn delete(&self, path: &str) -> Result<ApiResponse, RequestError> {
-        self.ask(Method::DELETE, path, |request| request).await
+        self.send_request(Method::DELETE, path, |request| request).await
     }
 
     /// Sends a `GET` request without a token.
@@ -168,7 +169,7 @@ impl Api {
         self.send(self.http.get(format!("{}{path}", self.base))).await
     }
 
-    async fn ask(
+    async fn send_request(
         &self,
         method: Method,
         path: &str,
@@ -182,9 +183,9 @@ impl Api {
             let request = self.http.request(method.clone(), format!("{}{path}", self.base)).bearer_auth(token);
             complete(if self.is_stale { request.header("muster-consistency", "stale") } else { request })
         };
-        let answer = self.send(request(&token)).await?;
-        if answer.status != 401 || self.keeps_token {
-            return Ok(answer);
+        let response = self.send(request(&token)).await?;
+        if response.status != 401 || self.keeps_token {
+            return Ok(response);
         }
         // The client logs in again, as other clients do. A token ends when it expires or when the signing key changes,
         // for example after the removal of a node.
@@ -200,7 +201,7 @@ impl Api {
     /// # Errors
     /// If the login fails.
     pub(crate) async fn request(&self, path: &str) -> Result<RequestBuilder, RequestError> {
-        let token = self.token().await?.map_err(|answer| RequestError::Unknown(format!("{answer:?}")))?;
+        let token = self.token().await?.map_err(|response| RequestError::Unknown(format!("{response:?}")))?;
         Ok(self.http.get(format!("{}{path}", self.base)).bearer_auth(token))
     }
 
@@ -211,16 +212,16 @@ impl Api {
             return Ok(Ok(token.clone()));
         }
         let login = self.http.post(format!("{}/security/user/authenticate", self.base));
-        let answer = self.send(login.basic_auth(&self.user, Some(PASSWORD))).await?;
-        match answer.body["data"]["token"].as_str() {
+        let response = self.send(login.basic_auth(&self.user, Some(PASSWORD))).await?;
+        match response.body["data"]["token"].as_str() {
             Some(granted) => Ok(Ok(token.insert(granted.to_owned()).clone())),
-            None => Ok(Err(answer)),
+            None => Ok(Err(response)),
         }
     }
 
     async fn send(&self, request: RequestBuilder) -> Result<ApiResponse, RequestError> {
-        let response = request.send().await.map_err(no_answer)?;
-        read(response).await.map_err(no_answer)
+        let response = request.send().await.map_err(no_response)?;
+        read(response).await.map_err(no_response)
     }
 
     /// Returns all items of a list. Requests one page after the other.
@@ -259,8 +260,8 @@ impl Api {
     /// # Errors
     /// If the request fails.
     pub async fn commands_open(&self) -> Result<u64, String> {
-        let answer = self.get("/v1/commands?finished=false&limit=1").await.map_err(|error| format!("{error:?}"))?;
-        answer.body["total"].as_u64().ok_or_else(|| format!("{answer:?}"))
+        let response = self.get("/v1/commands?finished=false&limit=1").await.map_err(|error| format!("{error:?}"))?;
+        response.body["total"].as_u64().ok_or_else(|| format!("{response:?}"))
     }
 
     /// Returns the ids of all stored commands, newest first.
@@ -300,7 +301,7 @@ impl Api {
     }
 }
 
-pub(crate) fn no_answer(error: reqwest::Error) -> RequestError {
+pub(crate) fn no_response(error: reqwest::Error) -> RequestError {
     let text = format!("{error:?}");
     if error.is_connect() { RequestError::NotSent(text) } else { RequestError::Unknown(text) }
 }

@@ -13,7 +13,7 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 
 use crate::clients::api::Api;
 use crate::cluster::Cluster;
-use crate::consistency::checker::{CheckedObject, longest_silence};
+use crate::consistency::checker::{CheckedObject, longest_gap};
 use crate::consistency::register::Register;
 use crate::consistency::write_outcomes::WriteOutcome;
 use crate::until;
@@ -33,16 +33,16 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 /// A write and a read in each interval, each time at the next node.
 #[derive(Debug)]
 pub struct ConstantLoad {
-    asked: Arc<Asked>,
+    shared: Arc<SharedState>,
     /// Stops the load when this is dropped.
     stop: DropGuard,
     beat: JoinHandle<()>,
 }
 
 #[derive(Debug)]
-struct Asked {
+struct SharedState {
     nodes: Vec<(Api, Semaphore)>,
-    thing: CheckedObject,
+    object: CheckedObject,
     record: Mutex<Record>,
 }
 
@@ -58,7 +58,7 @@ struct Record {
     failed: usize,
 }
 
-impl Asked {
+impl SharedState {
     fn record(&self) -> MutexGuard<'_, Record> {
         self.record.lock().expect("no thread panicked with the lock")
     }
@@ -71,20 +71,20 @@ impl Asked {
             format!("beat-{}", record.values)
         };
         let began = Instant::now();
-        let told = self.thing.write(api, &value).await;
+        let outcome = self.object.write(api, &value).await;
         let ended = Instant::now();
         let mut record = self.record();
-        record.register.wrote(&value, began, ended, told);
-        if told == WriteOutcome::Acknowledged {
+        record.register.wrote(&value, began, ended, outcome);
+        if outcome == WriteOutcome::Acknowledged {
             record.writes.push([began, ended]);
         }
-        told
+        outcome
     }
 
     async fn write(&self, turn: usize) {
         for attempt in 0..ATTEMPTS {
-            let (api, room) = &self.nodes[(turn + attempt) % self.nodes.len()];
-            let Ok(_room) = room.try_acquire() else { continue };
+            let (api, capacity) = &self.nodes[(turn + attempt) % self.nodes.len()];
+            let Ok(_permit) = capacity.try_acquire() else { continue };
             if self.write_at(api).await == WriteOutcome::Acknowledged {
                 return;
             }
@@ -93,14 +93,14 @@ impl Asked {
     }
 
     async fn read(&self, turn: usize) {
-        let (api, room) = &self.nodes[turn % self.nodes.len()];
-        let Ok(_room) = room.try_acquire() else { return };
+        let (api, capacity) = &self.nodes[turn % self.nodes.len()];
+        let Ok(_permit) = capacity.try_acquire() else { return };
         self.read_at(api).await;
     }
 
     async fn read_at(&self, api: &Api) {
         let began = Instant::now();
-        if let Some(value) = self.thing.read(api).await {
+        if let Some(value) = self.object.read(api).await {
             let ended = Instant::now();
             let mut record = self.record();
             record.register.read(&value, began, ended);
@@ -139,35 +139,35 @@ impl ConstantLoad {
         let nodes = (0..cluster.size())
             .map(|number| (cluster.api(number).clone(), Semaphore::new(MAX_OPEN_REQUESTS)))
             .collect();
-        let thing = CheckedObject::Configuration("constant-load".to_owned());
-        let asked = Arc::new(Asked { nodes, thing, record: Mutex::default() });
-        assert_eq!(asked.write_at(api).await, WriteOutcome::Acknowledged, "the cluster accepts writes");
+        let object = CheckedObject::Configuration("constant-load".to_owned());
+        let shared = Arc::new(SharedState { nodes, object, record: Mutex::default() });
+        assert_eq!(shared.write_at(api).await, WriteOutcome::Acknowledged, "the cluster accepts writes");
         let stop = CancellationToken::new();
-        let beat = tokio::spawn(Arc::clone(&asked).beat(stop.clone()));
-        Self { asked, stop: stop.drop_guard(), beat }
+        let beat = tokio::spawn(Arc::clone(&shared).beat(stop.clone()));
+        Self { shared, stop: stop.drop_guard(), beat }
     }
 
     /// Returns when the first write was acknowledged that started after this time.
     ///
     /// # Panics
     /// If there is none within 60 s.
-    pub async fn written_after(&self, moment: Instant) -> Instant {
-        self.first_after("a write is acknowledged", moment, |record| &record.writes).await
+    pub async fn written_after(&self, instant: Instant) -> Instant {
+        self.first_after("a write is acknowledged", instant, |record| &record.writes).await
     }
 
     /// Returns when the first linearizable read succeeded that started after this time.
     ///
     /// # Panics
     /// If there is none within 60 s.
-    pub async fn read_after(&self, moment: Instant) -> Instant {
-        self.first_after("a read succeeds", moment, |record| &record.reads).await
+    pub async fn read_after(&self, instant: Instant) -> Instant {
+        self.first_after("a read succeeds", instant, |record| &record.reads).await
     }
 
-    async fn first_after(&self, what: &str, moment: Instant, of: fn(&Record) -> &Vec<[Instant; 2]>) -> Instant {
+    async fn first_after(&self, what: &str, instant: Instant, of: fn(&Record) -> &Vec<[Instant; 2]>) -> Instant {
         until(what, TIMEOUT, async || {
-            let record = self.asked.record();
-            let later = of(&record).iter().rev().take_while(|[_, ended]| *ended > moment);
-            let first = later.filter(|[began, _]| *began > moment).map(|[_, ended]| *ended).min();
+            let record = self.shared.record();
+            let later = of(&record).iter().rev().take_while(|[_, ended]| *ended > instant);
+            let first = later.filter(|[began, _]| *began > instant).map(|[_, ended]| *ended).min();
             first.ok_or_else(|| format!("{} writes failed so far", record.failed))
         })
         .await
@@ -175,14 +175,14 @@ impl ConstantLoad {
 
     /// Returns the longest time without an acknowledged write. Gaps that ended before `from` do not count. The current
     /// gap does.
-    pub fn longest_silence(&self, from: Instant) -> Duration {
-        longest_silence(&self.asked.record().writes, |[_, ended]| *ended, from)
+    pub fn longest_gap(&self, from: Instant) -> Duration {
+        longest_gap(&self.shared.record().writes, |[_, ended]| *ended, from)
     }
 
     /// Sends this number of concurrent reads to one node, without the limit of open requests. `check` includes them.
     pub async fn read_at(&self, node: usize, times: usize) {
-        let (api, _) = &self.asked.nodes[node];
-        join_all((0..times).map(|_| self.asked.read_at(api))).await;
+        let (api, _) = &self.shared.nodes[node];
+        join_all((0..times).map(|_| self.shared.read_at(api))).await;
     }
 
     /// Returns the 99th percentile of the write latency. It counts writes that started between `from` and `to` and were
@@ -191,7 +191,7 @@ impl ConstantLoad {
     /// # Panics
     /// If there were no writes.
     pub fn written_within(&self, from: Instant, to: Instant) -> Duration {
-        let record = self.asked.record();
+        let record = self.shared.record();
         let within = record.writes.iter().filter(|[began, _]| *began >= from && *began <= to);
         let mut took: Vec<Duration> = within.map(|[began, ended]| *ended - *began).collect();
         took.sort_unstable();
@@ -200,7 +200,7 @@ impl ConstantLoad {
 
     /// Returns the number of writes that failed at one node and then at the next.
     pub fn failed(&self) -> usize {
-        self.asked.record().failed
+        self.shared.record().failed
     }
 
     /// Waits for open requests, and checks that the history is linearizable. Returns the number of checked operations.
@@ -213,7 +213,7 @@ impl ConstantLoad {
     pub async fn check(self) -> Result<usize, String> {
         drop(self.stop);
         self.beat.await.expect("all responses are valid");
-        let record = self.asked.record();
+        let record = self.shared.record();
         record.register.check().map(|()| record.register.len())
     }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use reqwest::Response;
 use serde_json::Value;
 
-use crate::clients::api::{Api, no_answer};
+use crate::clients::api::{Api, no_response};
 use crate::clients::response::RequestError;
 
 /// Timeout of the stream, longer than any test.
@@ -37,7 +37,7 @@ impl Api {
     pub async fn watch(&self, query: &str, last: Option<&str>) -> Result<Watch, RequestError> {
         let request = self.request(&format!("/v1/watch?{query}")).await?.timeout(LIFETIME);
         let request = last.iter().fold(request, |request, id| request.header("last-event-id", *id));
-        let response = request.send().await.map_err(no_answer)?;
+        let response = request.send().await.map_err(no_response)?;
         match response.status().as_u16() {
             200 => Ok(Watch { response, text: String::new() }),
             status => Err(RequestError::Unknown(format!("status {status}"))),

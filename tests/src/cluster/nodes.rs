@@ -50,8 +50,8 @@ pub trait Nodes {
 
 /// Returns the Raft status that a node reports, without a request to other nodes.
 pub(crate) async fn raft(client: &Api) -> Result<Value, String> {
-    let answer = client.stale().get("/v1/cluster").await.map_err(|error| format!("{error:?}"))?;
-    if answer.status == 200 { Ok(answer.body) } else { Err(format!("{answer:?}")) }
+    let response = client.stale().get("/v1/cluster").await.map_err(|error| format!("{error:?}"))?;
+    if response.status == 200 { Ok(response.body) } else { Err(format!("{response:?}")) }
 }
 
 /// Returns the leader and its term, as one of these nodes reports them. The leader has to be one of them. The reports
@@ -89,12 +89,12 @@ pub(crate) async fn agree<'a>(clients: impl IntoIterator<Item = &'a Api>) {
     let clients: Vec<Api> = clients.into_iter().map(Api::stale).collect();
     let mut reported: BTreeMap<u64, (String, BTreeSet<usize>)> = BTreeMap::new();
     until("all nodes have the same log index", CATCH_UP, async || {
-        let answers = join_all(clients.iter().map(|client| client.get("/v1/cluster/state"))).await;
+        let responses = join_all(clients.iter().map(|client| client.get("/v1/cluster/state"))).await;
         let mut indexes = Vec::new();
-        for (node, answer) in answers.into_iter().enumerate() {
-            let answer: ApiResponse = answer.map_err(|error| format!("{error:?}"))?;
-            let told = (answer.body["index"].as_u64(), answer.body["sha256"].as_str());
-            let (Some(index), Some(hash)) = told else { return Err(format!("{answer:?}")) };
+        for (node, response) in responses.into_iter().enumerate() {
+            let response: ApiResponse = response.map_err(|error| format!("{error:?}"))?;
+            let state = (response.body["index"].as_u64(), response.body["sha256"].as_str());
+            let (Some(index), Some(hash)) = state else { return Err(format!("{response:?}")) };
             let (known, nodes) = reported.entry(index).or_insert_with(|| (hash.to_owned(), BTreeSet::new()));
             assert_eq!(known, hash, "replicas differ at index {index}: node {node} and nodes {nodes:?}");
             nodes.insert(node);

@@ -31,7 +31,7 @@ const DEADLINE: Duration = Duration::from_secs(60);
 const SESSIONS: usize = 2;
 
 /// User that creates all groups and makes no other change. The audit log can therefore be filtered by user.
-const MAKER: &str = "wazuh-wui";
+const WRITER_USER: &str = "wazuh-wui";
 
 /// An object that clients replace and read.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -74,14 +74,14 @@ struct Client {
 impl CheckedObject {
     /// Replaces the value.
     pub(crate) async fn write(&self, api: &Api, group: &str) -> WriteOutcome {
-        let answer = match self {
+        let response = match self {
             Self::Configuration(of) => {
                 let text = format!("<agent_config name=\"{group}\"></agent_config>");
                 api.put_text(&format!("/groups/{of}/configuration"), "application/xml", &text).await
             }
             Self::Membership(agent) => api.put(&format!("/agents/{agent}/group/{group}?force_single_group=true")).await,
         };
-        WriteOutcome::by(&answer)
+        WriteOutcome::by(&response)
     }
 
     /// Returns the value, or `None` if the node cannot serve the read.
@@ -90,7 +90,7 @@ impl CheckedObject {
             Self::Configuration(of) => (format!("/groups/{of}/configuration"), "/filters/name"),
             Self::Membership(agent) => (format!("/agents?agents_list={agent}&select=group"), "/group/0"),
         };
-        let read = told(api.get(&path).await)?;
+        let read = success_body(api.get(&path).await)?;
         let value = read["data"]["affected_items"][0].pointer(place).and_then(Value::as_str);
         Some(value.unwrap_or_else(|| panic!("{self:?}: {read}")).to_owned())
     }
@@ -100,8 +100,8 @@ impl CheckedObject {
 ///
 /// # Panics
 /// If a valid request must not get this response.
-fn told(answer: Result<ApiResponse, RequestError>) -> Option<Value> {
-    answer.ok().filter(|answer| !matches!(answer.status, 503 | 504)).map(ApiResponse::success)
+fn success_body(response: Result<ApiResponse, RequestError>) -> Option<Value> {
+    response.ok().filter(|response| !matches!(response.status, 503 | 504)).map(ApiResponse::success)
 }
 
 impl Client {
@@ -110,56 +110,57 @@ impl Client {
     }
 
     /// Creates a group and assigns it to a register. Returns the outcome of the last change.
-    async fn write(&self, thing: &CheckedObject) -> WriteOutcome {
-        let group = self.record().log_prefix.ask();
+    async fn write(&self, object: &CheckedObject) -> WriteOutcome {
+        let group = self.record().log_prefix.next_name();
         let made = WriteOutcome::by(&self.maker.post("/groups", json!({ "group_id": group })).await);
         self.record().note(made, |record| record.log_prefix.note(&group, made));
         if made != WriteOutcome::Acknowledged {
             return made;
         }
         let began = Instant::now();
-        let written = thing.write(&self.api, &group).await;
+        let written = object.write(&self.api, &group).await;
         let ended = Instant::now();
-        self.record().note(written, |record| record.register(thing).wrote(&group, began, ended, written));
+        self.record().note(written, |record| record.register(object).wrote(&group, began, ended, written));
         written
     }
 
-    async fn read(&self, thing: &CheckedObject) {
+    async fn read(&self, object: &CheckedObject) {
         let began = Instant::now();
-        if let Some(value) = thing.read(&self.api).await {
+        if let Some(value) = object.read(&self.api).await {
             let ended = Instant::now();
-            self.record().register(thing).read(&value, began, ended);
+            self.record().register(object).read(&value, began, ended);
         }
     }
 
     /// Reads from the node which groups were created, in log order, and checks the result. Returns whether the node
     /// responded.
-    async fn look(&self, session: usize) -> bool {
-        let owed = self.record().log_prefix.acknowledged();
-        let Some(audit) = told(self.api.get(&format!("/v1/audit?user={MAKER}&limit=100000")).await) else {
+    async fn read_log(&self, session: usize) -> bool {
+        let acknowledged = self.record().log_prefix.acknowledged();
+        let Some(audit) = success_body(self.api.get(&format!("/v1/audit?user={WRITER_USER}&limit=100000")).await)
+        else {
             return false;
         };
-        let deeds = audit["deeds"].as_array().expect("the audit records are a list").iter().rev();
-        let deeds = deeds.filter(|deed| deed["change"] != "login");
+        let records = audit["deeds"].as_array().expect("the audit records are a list").iter().rev();
+        let records = records.filter(|entry| entry["change"] != "login");
         let groups =
-            deeds.map(|deed| deed["target"].as_str().expect("the target is a group name").to_owned()).collect();
+            records.map(|entry| entry["target"].as_str().expect("the target is a group name").to_owned()).collect();
         let mut record = self.record();
-        let checked = record.log_prefix.look(session, &owed, groups);
+        let checked = record.log_prefix.read_log(session, &acknowledged, groups);
         record.wrong.extend(checked.err());
         true
     }
 }
 
 impl Record {
-    fn note(&mut self, told: WriteOutcome, note: impl FnOnce(&mut Self)) {
-        if told == WriteOutcome::Acknowledged {
+    fn note(&mut self, outcome: WriteOutcome, note: impl FnOnce(&mut Self)) {
+        if outcome == WriteOutcome::Acknowledged {
             self.acknowledged.push(Instant::now());
         }
         note(self);
     }
 
-    fn register(&mut self, thing: &CheckedObject) -> &mut Register {
-        self.registers.entry(thing.clone()).or_default()
+    fn register(&mut self, object: &CheckedObject) -> &mut Register {
+        self.registers.entry(object.clone()).or_default()
     }
 }
 
@@ -170,19 +171,19 @@ impl ConsistencyChecker {
     /// If the cluster does not accept writes.
     pub async fn start(nodes: &impl Nodes) -> Self {
         let record = Arc::<Mutex<Record>>::default();
-        let maker = nodes.clients()[0].of_user(MAKER);
+        let maker = nodes.clients()[0].of_user(WRITER_USER);
         let client = |api: &Api| Client { api: api.clone(), maker: maker.at(api), record: Arc::clone(&record) };
         let all: Arc<[Client]> = nodes.clients().iter().map(client).collect();
-        let things = things(&all[0]).await;
+        let objects = create_objects(&all[0]).await;
         let (stop, mut clients) = (CancellationToken::new(), JoinSet::new());
         let mut spawn = |client: Client, is_writer: bool| {
-            let (things, stop) = (Arc::clone(&things), stop.clone());
+            let (objects, stop) = (Arc::clone(&objects), stop.clone());
             clients.spawn(async move {
                 while !stop.is_cancelled() {
-                    let thing = things.choose(&mut rand::rng()).expect("there are objects").clone();
+                    let object = objects.choose(&mut rand::rng()).expect("there are objects").clone();
                     match is_writer {
-                        true => _ = client.write(&thing).await,
-                        false => client.read(&thing).await,
+                        true => _ = client.write(&object).await,
+                        false => client.read(&object).await,
                     }
                     sleep(REQUEST_DELAY).await;
                 }
@@ -198,7 +199,7 @@ impl ConsistencyChecker {
                 let mut turn = rand::rng().random_range(0..all.len());
                 while !stop.is_cancelled() {
                     turn = (turn + 1) % all.len();
-                    all[turn].look(session).await;
+                    all[turn].read_log(session).await;
                     sleep(REQUEST_DELAY).await;
                 }
             });
@@ -217,8 +218,8 @@ impl ConsistencyChecker {
 
     /// Returns the longest time without an acknowledged change. Gaps that ended before `from` do not count. The current
     /// gap does.
-    pub fn longest_silence(&self, from: Instant) -> Duration {
-        longest_silence(&self.record().acknowledged, |at| *at, from)
+    pub fn longest_gap(&self, from: Instant) -> Duration {
+        longest_gap(&self.record().acknowledged, |at| *at, from)
     }
 
     /// Stops the clients, reads everything once more from every node, and checks all results. Returns the number of
@@ -232,20 +233,20 @@ impl ConsistencyChecker {
         for (number, api) in nodes.clients().iter().enumerate() {
             let api = api.clone();
             let client = Client { maker: api.clone(), api, record: Arc::clone(&self.record) };
-            until("the node serves all reads", DEADLINE, async || match client.look(SESSIONS).await {
+            until("the node serves all reads", DEADLINE, async || match client.read_log(SESSIONS).await {
                 true => Ok(()),
                 false => Err(format!("node {number} serves no reads")),
             })
             .await;
-            let things: Vec<CheckedObject> = client.record().registers.keys().cloned().collect();
-            for thing in things {
-                client.read(&thing).await;
+            let objects: Vec<CheckedObject> = client.record().registers.keys().cloned().collect();
+            for object in objects {
+                client.read(&object).await;
             }
         }
         let mut record = self.record.lock().expect("no thread panicked with the lock");
-        let checked = record.registers.iter().map(|(thing, register)| (thing, register.check()));
+        let checked = record.registers.iter().map(|(object, register)| (object, register.check()));
         let wrong: Vec<String> =
-            checked.filter_map(|(thing, checked)| Some(format!("{thing:?}: {}", checked.err()?))).collect();
+            checked.filter_map(|(object, checked)| Some(format!("{object:?}: {}", checked.err()?))).collect();
         record.wrong.extend(wrong);
         if !record.wrong.is_empty() {
             let history = nodes.directory().join("history.txt");
@@ -258,34 +259,35 @@ impl ConsistencyChecker {
 }
 
 /// Returns the longest gap between two times. Gaps that ended before `from` do not count. The last gap lasts until now.
-pub(crate) fn longest_silence<T>(answers: &[T], at: impl Fn(&T) -> Instant, from: Instant) -> Duration {
-    let first = answers.partition_point(|answer| at(answer) < from).saturating_sub(1);
-    let moments: Vec<Instant> = answers[first..].iter().map(at).chain([Instant::now()]).collect();
-    moments.windows(2).map(|pair| pair[1] - pair[0]).max().unwrap_or_default()
+pub(crate) fn longest_gap<T>(responses: &[T], at: impl Fn(&T) -> Instant, from: Instant) -> Duration {
+    let first = responses.partition_point(|response| at(response) < from).saturating_sub(1);
+    let instants: Vec<Instant> = responses[first..].iter().map(at).chain([Instant::now()]).collect();
+    instants.windows(2).map(|pair| pair[1] - pair[0]).max().unwrap_or_default()
 }
 
 /// Creates the objects that clients replace and read, and writes each of them once.
-async fn things(client: &Client) -> Arc<[CheckedObject]> {
+async fn create_objects(client: &Client) -> Arc<[CheckedObject]> {
     let post = async |path: &str, body: Value| {
         until("the object is created", DEADLINE, async || {
             // A repeated request with the same key has no second effect.
-            let answer = client.api.post_under(path, path, body.clone()).await.map_err(|error| format!("{error:?}"))?;
-            if answer.is_success() { Ok(answer.body) } else { Err(format!("{answer:?}")) }
+            let response =
+                client.api.post_idempotent(path, path, body.clone()).await.map_err(|error| format!("{error:?}"))?;
+            if response.is_success() { Ok(response.body) } else { Err(format!("{response:?}")) }
         })
         .await
     };
     post("/groups", json!({ "group_id": "register" })).await;
     let agent = post("/agents", json!({ "name": "witnessed" })).await;
     let agent = agent["data"]["id"].as_str().expect("the id is a string").to_owned();
-    let things = [CheckedObject::Configuration("register".to_owned()), CheckedObject::Membership(agent)];
-    for thing in &things {
-        until("a write is acknowledged", DEADLINE, async || match client.write(thing).await {
+    let objects = [CheckedObject::Configuration("register".to_owned()), CheckedObject::Membership(agent)];
+    for object in &objects {
+        until("a write is acknowledged", DEADLINE, async || match client.write(object).await {
             WriteOutcome::Acknowledged => Ok(()),
             outcome => Err(format!("{outcome:?}")),
         })
         .await;
     }
-    things.into()
+    objects.into()
 }
 
 #[cfg(test)]
@@ -293,10 +295,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_silence_counts_from_the_answer_before_it_and_as_long_as_it_lasts() {
+    fn gap_runs_from_the_previous_response_until_now() {
         let now = Instant::now();
         let before = |ms| now - Duration::from_millis(ms);
-        let silence = |from| longest_silence(&[9_000, 4_000, 3_000], |ms| before(*ms), before(from)).as_secs();
-        assert_eq!([silence(5_000), silence(3_500), silence(1_000)], [5, 3, 3]);
+        let gap = |from| longest_gap(&[9_000, 4_000, 3_000], |ms| before(*ms), before(from)).as_secs();
+        assert_eq!([gap(5_000), gap(3_500), gap(1_000)], [5, 3, 3]);
     }
 }

@@ -8,7 +8,7 @@ use crate::consistency::write_outcomes::{WriteOutcome, WriteOutcomes};
 /// same log, with all changes that were acknowledged before.
 #[derive(Debug, Default)]
 pub(crate) struct LogPrefixChecker {
-    asked: BTreeSet<String>,
+    requested: BTreeSet<String>,
     outcomes: WriteOutcomes,
     /// Longest log that any client read.
     log: Vec<String>,
@@ -18,15 +18,15 @@ pub(crate) struct LogPrefixChecker {
 
 impl LogPrefixChecker {
     /// Returns the name for a new change.
-    pub(crate) fn ask(&mut self) -> String {
-        let name = format!("serial-{}", self.asked.len() + 1);
-        self.asked.insert(name.clone());
+    pub(crate) fn next_name(&mut self) -> String {
+        let name = format!("serial-{}", self.requested.len() + 1);
+        self.requested.insert(name.clone());
         name
     }
 
     /// Records the outcome of a change.
-    pub(crate) fn note(&mut self, name: &str, told: WriteOutcome) {
-        self.outcomes.note(name, told);
+    pub(crate) fn note(&mut self, name: &str, outcome: WriteOutcome) {
+        self.outcomes.note(name, outcome);
     }
 
     /// Returns the changes that all later reads have to contain.
@@ -38,27 +38,35 @@ impl LogPrefixChecker {
     ///
     /// # Errors
     /// Describes the first violation.
-    pub(crate) fn look(&mut self, session: usize, owed: &BTreeSet<String>, told: Vec<String>) -> Result<(), String> {
+    pub(crate) fn check_read(
+        &mut self,
+        session: usize,
+        acknowledged: &BTreeSet<String>,
+        observed: Vec<String>,
+    ) -> Result<(), String> {
         let mut names = BTreeSet::new();
-        if let Some(twice) = told.iter().find(|name| !names.insert(*name)) {
+        if let Some(twice) = observed.iter().find(|name| !names.insert(*name)) {
             return Err(format!("{twice:?} occurs twice"));
         }
-        let may_be = |name: &String| self.asked.contains(name) && !self.outcomes.not_applied.contains(name);
-        if let Some(phantom) = told.iter().find(|name| !may_be(name)) {
+        let may_be = |name: &String| self.requested.contains(name) && !self.outcomes.not_applied.contains(name);
+        if let Some(phantom) = observed.iter().find(|name| !may_be(name)) {
             return Err(format!("{phantom:?} occurs, but was refused or never requested"));
         }
-        if let Some(missing) = owed.iter().find(|name| !names.contains(name)) {
+        if let Some(missing) = acknowledged.iter().find(|name| !names.contains(name)) {
             return Err(format!("{missing:?} was acknowledged, but is missing"));
         }
-        if let Some(place) = told.iter().zip(&self.log).position(|(one, other)| one != other) {
-            return Err(format!("the order of {:?} and {:?} differs between reads", told[place], self.log[place]));
+        if let Some(place) = observed.iter().zip(&self.log).position(|(one, other)| one != other) {
+            return Err(format!("the order of {:?} and {:?} differs between reads", observed[place], self.log[place]));
         }
-        let last = self.sessions.insert(session, told.len()).unwrap_or_default();
-        if told.len() < last {
-            return Err(format!("session {session} has read {:?} before, but it is missing now", self.log[told.len()]));
+        let last = self.sessions.insert(session, observed.len()).unwrap_or_default();
+        if observed.len() < last {
+            return Err(format!(
+                "session {session} has read {:?} before, but it is missing now",
+                self.log[observed.len()]
+            ));
         }
-        if told.len() > self.log.len() {
-            self.log = told;
+        if observed.len() > self.log.len() {
+            self.log = observed;
         }
         Ok(())
     }
@@ -71,35 +79,41 @@ mod tests {
     /// Returns a history of three changes: acknowledged, refused and unknown.
     fn log_prefix() -> LogPrefixChecker {
         let mut log_prefix = LogPrefixChecker::default();
-        for told in [WriteOutcome::Acknowledged, WriteOutcome::NotApplied, WriteOutcome::Unknown] {
-            let name = log_prefix.ask();
-            log_prefix.note(&name, told);
+        for outcome in [WriteOutcome::Acknowledged, WriteOutcome::NotApplied, WriteOutcome::Unknown] {
+            let name = log_prefix.next_name();
+            log_prefix.note(&name, outcome);
         }
         log_prefix
     }
 
-    fn look(log_prefix: &mut LogPrefixChecker, session: usize, told: &[u64]) -> Result<(), String> {
-        let owed = log_prefix.acknowledged();
-        log_prefix.look(session, &owed, told.iter().map(|serial| format!("serial-{serial}")).collect())
+    fn check_read(log_prefix: &mut LogPrefixChecker, session: usize, observed: &[u64]) -> Result<(), String> {
+        let acknowledged = log_prefix.acknowledged();
+        log_prefix.check_read(
+            session,
+            &acknowledged,
+            observed.iter().map(|serial| format!("serial-{serial}")).collect(),
+        )
     }
 
     /// Returns the error for this log after the session has read the logs in `before`.
-    fn wrong<const N: usize>(before: [&[u64]; N], told: &[u64]) -> String {
+    fn wrong<const N: usize>(before: [&[u64]; N], observed: &[u64]) -> String {
         let mut log_prefix = log_prefix();
-        before.into_iter().for_each(|told| look(&mut log_prefix, 0, told).expect("the earlier logs are valid"));
-        look(&mut log_prefix, 0, told).expect_err("the log is invalid")
+        before
+            .into_iter()
+            .for_each(|observed| check_read(&mut log_prefix, 0, observed).expect("the earlier logs are valid"));
+        check_read(&mut log_prefix, 0, observed).expect_err("the log is invalid")
     }
 
     #[test]
-    fn what_nobody_knows_may_come_late() {
+    fn write_with_unknown_outcome_may_appear_late() {
         let mut log_prefix = log_prefix();
-        for (session, told) in [(0, vec![1]), (1, vec![1, 3]), (2, vec![1]), (0, vec![1, 3])] {
-            assert_eq!(look(&mut log_prefix, session, &told), Ok(()));
+        for (session, observed) in [(0, vec![1]), (1, vec![1, 3]), (2, vec![1]), (0, vec![1, 3])] {
+            assert_eq!(check_read(&mut log_prefix, session, &observed), Ok(()));
         }
     }
 
     #[test]
-    fn what_is_lost_stale_doubled_or_a_phantom_is_seen() {
+    fn lost_stale_duplicate_and_phantom_entries_are_detected() {
         assert!(wrong([], &[3]).contains("\"serial-1\" was acknowledged, but is missing"));
         assert!(wrong([], &[1, 3, 1]).contains("occurs twice"));
         assert!(wrong([], &[1, 2]).contains("\"serial-2\" occurs, but was refused"));
@@ -107,7 +121,7 @@ mod tests {
     }
 
     #[test]
-    fn a_session_that_goes_back_and_nodes_that_tell_another_order_are_seen() {
+    fn shorter_or_reordered_log_is_detected() {
         assert!(wrong([&[1, 3]], &[1]).contains("session 0 has read"));
         assert!(wrong([&[1, 3]], &[3, 1]).contains("differs between reads"));
     }

@@ -36,15 +36,15 @@ struct Read {
 
 /// First end and last start of a value, the earlier first. The later one is `None` if no operation on the value has
 /// ended.
-type Span<'a> = (Instant, Option<Instant>, &'a str);
+type Interval<'a> = (Instant, Option<Instant>, &'a str);
 
 impl Register {
     /// Records the outcome of a write that ended at `ended`.
     ///
     /// # Panics
     /// If the value was written before.
-    pub(crate) fn wrote(&mut self, value: &str, began: Instant, ended: Instant, told: WriteOutcome) {
-        let ended = match told {
+    pub(crate) fn wrote(&mut self, value: &str, began: Instant, ended: Instant, outcome: WriteOutcome) {
+        let ended = match outcome {
             WriteOutcome::Acknowledged => Some(ended),
             WriteOutcome::Unknown => None,
             WriteOutcome::NotApplied => return, // no client may read this value
@@ -69,10 +69,10 @@ impl Register {
     /// Names the values that contradict each other.
     pub(crate) fn check(&self) -> Result<(), String> {
         // First end and last start of the operations on each value.
-        let moments = self.writes.iter().map(|(value, write)| (value.as_str(), (write.ended, write.began)));
-        let mut moments: BTreeMap<&str, (Option<Instant>, Instant)> = moments.collect();
+        let instants = self.writes.iter().map(|(value, write)| (value.as_str(), (write.ended, write.began)));
+        let mut instants: BTreeMap<&str, (Option<Instant>, Instant)> = instants.collect();
         for read in &self.reads {
-            let Some((ended, began)) = moments.get_mut(read.value.as_str()) else {
+            let Some((ended, began)) = instants.get_mut(read.value.as_str()) else {
                 return Err(format!("{:?} was read, but its write was refused or never requested", read.value));
             };
             if read.ended < self.writes[&read.value].began {
@@ -81,8 +81,8 @@ impl Register {
             *ended = Some(ended.map_or(read.ended, |ended| ended.min(read.ended)));
             *began = read.began.max(*began);
         }
-        let (mut stood, mut passed) = (Vec::<Span<'_>>::new(), Vec::<Span<'_>>::new());
-        for (value, (ended, began)) in moments {
+        let (mut stood, mut passed) = (Vec::<Interval<'_>>::new(), Vec::<Interval<'_>>::new());
+        for (value, (ended, began)) in instants {
             match ended {
                 Some(ended) if ended < began => stood.push((ended, Some(began), value)),
                 _ => passed.push((began, ended, value)),
@@ -139,10 +139,10 @@ mod tests {
         let at = |millis| start + Duration::from_millis(millis);
         let mut register = Register::default();
         for Operation { is_write, value, began, ended } in operations {
-            let (value, told) =
+            let (value, outcome) =
                 (value.to_string(), if ended.is_some() { WriteOutcome::Acknowledged } else { WriteOutcome::Unknown });
             match (is_write, ended.unwrap_or(*began)) {
-                (true, ended) => register.wrote(&value, at(*began), at(ended), told),
+                (true, ended) => register.wrote(&value, at(*began), at(ended), outcome),
                 (false, ended) => register.read(&value, at(*began), at(ended)),
             }
         }
@@ -160,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stale_read_is_seen() {
+    fn stale_read_is_detected() {
         let stale = check(&[write(1, 0, 1), write(2, 2, 3), read(1, 4, 5)]);
         assert!(stale.as_ref().is_err_and(|wrong| wrong.contains("no point in time")), "{stale:?}");
         let back = check(&[write(1, 0, 1), write(2, 2, 9), read(2, 3, 4), read(1, 5, 6), read(2, 7, 8)]);
@@ -168,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn a_value_that_failed_or_was_not_written_yet_is_not_to_be_read() {
+    fn read_of_a_failed_or_future_write_is_detected() {
         let mut register = Register::default();
         let now = Instant::now();
         register.wrote("failed", now, now, WriteOutcome::NotApplied);
@@ -178,14 +178,14 @@ mod tests {
     }
 
     #[test]
-    fn what_nobody_knows_may_happen_at_any_time_or_never() {
+    fn unknown_write_may_apply_at_any_time_or_never() {
         assert_eq!(check(&[write(1, 0, 1), write(2, 2, None), read(1, 4, 5), read(2, 6, 7), read(2, 8, 9)]), Ok(()));
         assert_eq!(check(&[write(1, 0, 1), write(2, 2, None), read(1, 4, 5)]), Ok(()));
         assert!(check(&[write(1, 0, 1), write(2, 2, None), read(2, 4, 5), read(1, 6, 7)]).is_err());
     }
 
     #[test]
-    fn it_judges_as_trying_all_orders_does() {
+    fn checker_agrees_with_exhaustive_search() {
         let mut random = StdRng::seed_from_u64(1);
         let mut verdicts = [0, 0];
         for _ in 0..30_000 {

@@ -20,12 +20,12 @@ impl WriteOutcome {
     ///
     /// # Panics
     /// If a valid request must not get this response.
-    pub fn by(answer: &Result<ApiResponse, RequestError>) -> Self {
-        match answer {
-            Ok(answer) if answer.is_success() => Self::Acknowledged,
-            Ok(answer) if answer.status == 503 => Self::NotApplied,
-            Ok(answer) if answer.status == 504 => Self::Unknown,
-            Ok(answer) => panic!("unexpected response: {answer:?}"),
+    pub fn by(response: &Result<ApiResponse, RequestError>) -> Self {
+        match response {
+            Ok(response) if response.is_success() => Self::Acknowledged,
+            Ok(response) if response.status == 503 => Self::NotApplied,
+            Ok(response) if response.status == 504 => Self::Unknown,
+            Ok(response) => panic!("unexpected response: {response:?}"),
             Err(RequestError::NotSent(_)) => Self::NotApplied,
             Err(RequestError::Unknown(_)) => Self::Unknown,
         }
@@ -45,8 +45,8 @@ pub struct WriteOutcomes {
 
 impl WriteOutcomes {
     /// Records the outcome of a change.
-    pub fn note(&mut self, name: impl Into<String>, told: WriteOutcome) {
-        let column = match told {
+    pub fn note(&mut self, name: impl Into<String>, outcome: WriteOutcome) {
+        let column = match outcome {
             WriteOutcome::Acknowledged => &mut self.acknowledged,
             WriteOutcome::NotApplied => &mut self.not_applied,
             WriteOutcome::Unknown => &mut self.unknown,
@@ -84,20 +84,20 @@ mod tests {
     }
 
     #[test]
-    fn an_unknown_change_may_be_there_or_not() {
+    fn change_with_unknown_outcome_may_exist_or_not() {
         check(&["done"]);
         check(&["done", "unknown"]);
     }
 
     #[test]
     #[should_panic(expected = "acknowledged, but missing: [\"done\"]")]
-    fn a_lost_change_is_seen() {
+    fn lost_change_is_detected() {
         check(&["unknown"]);
     }
 
     #[test]
     #[should_panic(expected = "refused or never requested: [\"refused\"]")]
-    fn a_change_that_was_said_not_to_be_applied_is_seen() {
+    fn applied_change_reported_as_not_applied_is_detected() {
         check(&["done", "refused"]);
     }
 }

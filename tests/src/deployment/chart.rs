@@ -63,17 +63,13 @@ pub(crate) struct Chart {
 }
 
 impl Chart {
-    /// Renders the chart with the values in this file. Returns `None` if there is no helm.
+    /// Renders the chart with the values in this file.
     ///
     /// # Panics
-    /// If the chart is invalid or has an unknown field. With `CI=true` also if there is no helm, because a skipped test
-    /// must not count as passed there.
-    pub(crate) fn render(values: &Path) -> Option<Self> {
+    /// If there is no helm, or if the chart is invalid or has an unknown field.
+    pub(crate) fn render(values: &Path) -> Self {
         let mut command = Command::new("tools/chart");
         let rendered = run(command.current_dir(ROOT).args(["render", RELEASE, "--values"]).arg(values));
-        if rendered.is_empty() {
-            return None;
-        }
         let objects = rendered.lines().map(|object| serde_json::from_str::<Value>(object).expect("the object is JSON"));
         let chart = Self { objects: objects.collect() };
         assert_eq!(items(&chart.pod_spec()["containers"]).count(), 1, "this module starts one container for each pod");
@@ -82,7 +78,7 @@ impl Chart {
             let unknown: Vec<&String> = object.keys().filter(|field| !known.contains(&field.as_str())).collect();
             assert!(unknown.is_empty(), "the chart has fields that this module does not know: {path} {unknown:?}");
         }
-        Some(chart)
+        chart
     }
 
     /// Returns the name of a pod. The first one has the number 0.

@@ -40,14 +40,12 @@ pub struct Containers {
 
 impl Containers {
     /// Builds the image with this program, and checks that no container starts without secrets. Then creates the
-    /// secrets, starts the nodes and waits until all are ready. Without a Docker engine it prints the reason and
-    /// returns `None`.
+    /// secrets, starts the nodes and waits until all are ready.
     ///
     /// # Panics
-    /// If a node is not ready within 90 s. With `CI=true` also if the Docker engine does not work, because a skipped
-    /// test must not count as passed there.
-    pub async fn start(program: &str) -> Option<Self> {
-        let compose = docker::compose()?;
+    /// If Docker is missing, or if a node is not ready within 90 s.
+    pub async fn start(program: &str) -> Self {
+        let compose = docker::compose();
         let _ = rustls::crypto::ring::default_provider().install_default();
         let mut random = rand::rng();
         let name = format!("muster-test-{:08x}", random.random::<u32>());
@@ -68,7 +66,7 @@ impl Containers {
         });
         let containers = containers.await.expect("the containers start");
         containers.ready().await;
-        Some(containers)
+        containers
     }
 
     fn prepare(&mut self) {
@@ -78,10 +76,10 @@ impl Containers {
             fs::copy(Path::new(ROOT).join("deploy").join(file), directory.join(file)).expect("the file can be copied");
         }
         let refused = self.composing(["up", "--detach"]).output().expect("Docker Compose runs");
-        let words = text(&refused);
+        let message = text(&refused);
         assert!(
-            !refused.status.success() && words.contains("run deploy/secrets.sh first"),
-            "unexpected output without secrets: {words}"
+            !refused.status.success() && message.contains("run deploy/secrets.sh first"),
+            "unexpected output without secrets: {message}"
         );
         fs::create_dir(directory.join("secrets")).expect("the directory is accessible");
         // Both users have the same password, because clients of the tests switch between them.
@@ -104,7 +102,7 @@ impl Containers {
     /// Waits until all nodes are ready.
     ///
     /// # Panics
-    /// If a node is not ready within 90 s.
+    /// If Docker is missing, or if a node is not ready within 90 s.
     pub async fn ready(&self) {
         for number in 0..3 {
             self.node_ready(number).await;
@@ -117,8 +115,8 @@ impl Containers {
     /// If the node is not ready within 90 s.
     pub async fn node_ready(&self, number: usize) {
         until("the node in the container is ready", START, async || {
-            let answer = self.clients[number].probe("/readyz").await.map_err(|error| format!("{error:?}"))?;
-            if answer.status == 200 { Ok(()) } else { Err(format!("{answer:?}")) }
+            let response = self.clients[number].probe("/readyz").await.map_err(|error| format!("{error:?}"))?;
+            if response.status == 200 { Ok(()) } else { Err(format!("{response:?}")) }
         })
         .await;
     }
@@ -231,8 +229,9 @@ impl Nodes for Containers {
 
     fn hosts(&self) -> Vec<Host> {
         let host = |number| {
-            let told = self.inspect(number, "{{.State.Pid}} {{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}");
-            let (pid, address) = told.split_once(' ').expect("the output has two fields");
+            let printed =
+                self.inspect(number, "{{.State.Pid}} {{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}");
+            let (pid, address) = printed.split_once(' ').expect("the output has two fields");
             Host {
                 pid: pid.parse().expect("the process runs"),
                 address: address.parse().expect("the container has an address"),

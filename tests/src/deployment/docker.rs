@@ -7,35 +7,27 @@ use std::process::{Command, Output, Stdio};
 use crate::cluster::nodes;
 use crate::machine::commands::{ROOT, run, text};
 
-/// Returns whether there is a Docker engine. If not, it prints the reason, and the test skips what needs the engine.
+/// Checks that a Docker engine responds. A test that calls this belongs in a module `needs_docker`.
 ///
 /// # Panics
-/// With `CI=true` if the engine does not respond, because a skipped test must not count as passed there.
-pub(crate) fn has_engine() -> bool {
-    let has_socket = std::env::var_os("DOCKER_HOST").is_some() || Path::new("/var/run/docker.sock").exists();
+/// If none responds, because a test that did not run must not count as passed.
+pub(crate) fn require_engine() {
     match output(&["docker", "version"]) {
-        Ok(output) if output.status.success() => return true,
-        Ok(output) if has_socket => skip(&format!("the Docker engine does not respond: {}", text(&output))),
-        _ => eprintln!("skipped: there is no Docker engine"),
+        Ok(output) => assert!(output.status.success(), "the Docker engine does not respond: {}", text(&output)),
+        Err(error) => panic!("this test needs Docker: {error}"),
     }
-    false
 }
 
-/// Returns the command that starts Docker Compose. If there is none, it prints the reason, like [`has_engine`].
+/// Returns the command that starts Docker Compose.
 ///
 /// # Panics
-/// With `CI=true` if there is an engine without Docker Compose, or if the engine does not respond.
-pub(crate) fn compose() -> Option<&'static [&'static str]> {
-    if !has_engine() {
-        return None;
-    }
-    let ways: [&[&str]; 2] = [&["docker", "compose"], &["docker-compose"]];
-    let is_there = |way: &&[&str]| output(&[*way, &["version"]].concat()).is_ok_and(|output| output.status.success());
-    let found = ways.into_iter().find(is_there);
-    if found.is_none() {
-        skip("Docker Compose is not installed");
-    }
-    found
+/// If no Docker engine responds, or if Docker Compose is not installed.
+pub(crate) fn compose() -> &'static [&'static str] {
+    require_engine();
+    let commands: [&[&str]; 2] = [&["docker", "compose"], &["docker-compose"]];
+    let works =
+        |command: &&[&str]| output(&[*command, &["version"]].concat()).is_ok_and(|output| output.status.success());
+    commands.into_iter().find(works).expect("Docker Compose is installed")
 }
 
 /// Builds a container image with this program.
@@ -55,11 +47,4 @@ pub(crate) fn keep_log(container: &str, logs: &mut Command, directory: &Path) {
 
 fn output(command: &[&str]) -> std::io::Result<Output> {
     Command::new(command[0]).args(&command[1..]).stdin(Stdio::null()).output()
-}
-
-/// Prints why a test is skipped although there is a Docker engine.
-fn skip(why: &str) {
-    let is_ci = std::env::var_os("CI").is_some_and(|value| value == "true");
-    assert!(!is_ci, "Docker does not work: {why}");
-    eprintln!("skipped: {why}");
 }

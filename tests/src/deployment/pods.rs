@@ -16,7 +16,7 @@ use crate::cluster::node_layout::PASSWORD;
 use crate::deployment::chart::Chart;
 use crate::deployment::docker;
 use crate::machine::commands::{clean_up, run};
-use crate::machine::root::has_root_for;
+use crate::machine::root::require_root;
 
 /// Number of pods, which is the default of the chart.
 const PODS: usize = 3;
@@ -39,20 +39,13 @@ pub struct Pods {
 
 impl Pods {
     /// Builds the image with this program, creates the certificates as in the instructions of the chart, and starts the
-    /// pods. The API users and new agents have the password [`PASSWORD`]. Without a Docker engine, root or helm, it
-    /// prints the reason and returns `None`.
+    /// pods. The API users and new agents have the password [`PASSWORD`].
     ///
     /// # Panics
-    /// If a container does not start. With `CI=true` also without root or helm, because a skipped test must not count
-    /// as passed there.
-    pub fn start(program: &str) -> Option<Self> {
-        if !docker::has_engine() {
-            return None;
-        }
-        if !has_root_for("set the owners of volumes") {
-            eprintln!("skipped: setting the owners of volumes requires root");
-            return None;
-        }
+    /// Without Docker, root or helm, or if a container does not start.
+    pub fn start(program: &str) -> Self {
+        docker::require_engine();
+        require_root("set the owners of volumes");
         let _ = rustls::crypto::ring::default_provider().install_default();
         let mut random = rand::rng();
         let name = format!("muster-test-{:08x}", random.random::<u32>());
@@ -65,10 +58,7 @@ impl Pods {
         });
         let values_file = directory.path().join("values.json");
         fs::write(&values_file, values.to_string()).expect("the directory is writable");
-        let Some(chart) = Chart::render(&values_file) else {
-            eprintln!("skipped: rendering the chart requires helm");
-            return None;
-        };
+        let chart = Chart::render(&values_file);
         let prober = Client::builder().tls_danger_accept_invalid_certs(true).no_proxy().build();
         let mut pods = Self {
             directory,
@@ -81,7 +71,7 @@ impl Pods {
             prober: prober.expect("the client configuration is valid"),
         };
         pods.install(&fs::canonicalize(program).expect("the program exists"));
-        Some(pods)
+        pods
     }
 
     fn install(&mut self, program: &Path) {

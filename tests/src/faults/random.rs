@@ -8,7 +8,7 @@ use tokio::time::sleep;
 
 use crate::cluster::nodes::{Nodes, leader_among};
 use crate::consistency::checker::ConsistencyChecker;
-use crate::faults::{Cut, Fate, Links, SlowDisk, Starved};
+use crate::faults::{CpuLimit, Cut, CutMode, Links, SlowDisk};
 use crate::{report_duration, until};
 
 /// Environment variable with the seed of an earlier run, to repeat its faults.
@@ -27,7 +27,7 @@ const PERCENT: u32 = 3;
 #[derive(Clone, Copy, Debug)]
 pub enum Fault {
     /// Cuts links.
-    Links(Cut, Fate),
+    Links(Cut, CutMode),
     /// Pauses a node.
     Pause(usize),
     /// Kills a node and starts it again.
@@ -49,7 +49,7 @@ impl Fault {
             std::env::var(SEED).map_or_else(|_| rand::random(), |seed| seed.parse().expect("the seed is a number"));
         eprintln!("{SEED}={seed}");
         let mut random = StdRng::seed_from_u64(seed);
-        let (mut silences, mut done) = (Vec::new(), 0);
+        let (mut gaps, mut done) = (Vec::new(), 0);
         while done < count {
             let (leader, term) = leader_among(nodes.clients(), &[0, 1, 2]).await;
             let fault = Self::any(&mut random, leader);
@@ -68,18 +68,18 @@ impl Fault {
             .await;
             // While all links are cut, no majority is connected.
             if !matches!(fault, Self::Links(Cut::All, _)) {
-                let silence = checker.longest_silence(began);
-                report_duration("random fault: longest time without an acknowledged write", silence);
-                silences.push(silence);
+                let gap = checker.longest_gap(began);
+                report_duration("random fault: longest time without an acknowledged write", gap);
+                gaps.push(gap);
             }
         }
-        silences
+        gaps
     }
 
     /// Selects a random fault that affects this leader or a follower.
     fn any(random: &mut StdRng, leader: usize) -> Self {
         let node = random.random_range(0..3);
-        let fate = if random.random_bool(0.7) { Fate::Lost } else { Fate::Reset };
+        let fate = if random.random_bool(0.7) { CutMode::Lost } else { CutMode::Reset };
         match random.random_range(0..10) {
             0 | 1 => Self::Links(Cut::Off(node), fate),
             2 => Self::Links(Cut::Deaf(node), fate),
@@ -102,7 +102,7 @@ impl Fault {
             Self::Links(cut, fate) => {
                 let links = Links::cut(&nodes.hosts(), cut, fate);
                 sleep(lasts).await;
-                until("the cut has an effect", DEADLINE, async || links.felt()).await;
+                until("the cut has an effect", DEADLINE, async || links.check_effect()).await;
                 links.heal();
             }
             Self::Pause(node) => {
@@ -119,14 +119,14 @@ impl Fault {
                 let disk = SlowDisk::of(nodes.pid(node), SYNC).await;
                 sleep(lasts).await;
                 // A node that was disconnected before may write nothing for a while.
-                until("the delay has an effect", DEADLINE, async || disk.felt()).await;
+                until("the delay has an effect", DEADLINE, async || disk.check_effect()).await;
                 disk.heal();
             }
             Self::Starve(node) => {
-                let Some(starved) = Starved::at(nodes.pid(node), PERCENT) else { return false };
+                let Some(cpu_limit) = CpuLimit::at(nodes.pid(node), PERCENT) else { return false };
                 sleep(lasts).await;
-                until("the processor limit has an effect", DEADLINE, async || starved.felt()).await;
-                starved.heal();
+                until("the processor limit has an effect", DEADLINE, async || cpu_limit.check_effect()).await;
+                cpu_limit.heal();
             }
         }
         true

@@ -56,15 +56,12 @@ pub struct TestNetwork {
 }
 
 impl TestNetwork {
-    /// Creates networks for this number of nodes. Returns `None` if this process is not root.
+    /// Creates networks for this number of nodes.
     ///
     /// # Panics
-    /// If root cannot create them. With `CI=true` also if this process is not root, because a skipped test must not
-    /// count as passed there.
-    pub fn create(nodes: u8) -> Option<Self> {
-        if !root::has_root_for("create networks") {
-            return None;
-        }
+    /// If this process is not root, or cannot create them.
+    pub fn create(nodes: u8) -> Self {
+        root::require_root("create networks");
         let [a, b, c] = SUBNET;
         let holder = NamespaceHolder::start();
         let switch = Host { pid: holder.0.id(), address: Ipv4Addr::UNSPECIFIED };
@@ -83,7 +80,7 @@ impl TestNetwork {
             network.hosts.push(host);
             network._holders.push(holder);
         }
-        Some(network)
+        network
     }
 
     /// Returns the networks, one for each node.

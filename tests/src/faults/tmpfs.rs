@@ -16,21 +16,18 @@ pub struct Tmpfs {
 }
 
 impl Tmpfs {
-    /// Mounts a tmpfs. Returns `None` if this process is not root.
+    /// Mounts a tmpfs.
     ///
     /// # Panics
-    /// If root cannot mount it. With `CI=true` also if this process is not root, because a skipped test must not count
-    /// as passed there.
-    pub fn mount(mebibytes: u32) -> Option<Self> {
-        if !root::has_root_for("mount a file system") {
-            return None;
-        }
+    /// If this process is not root, or cannot mount it.
+    pub fn mount(mebibytes: u32) -> Self {
+        root::require_root("mount a file system");
         let directory = tempfile::tempdir().expect("the directory is accessible");
         let options = format!("size={mebibytes}m");
         let arguments = ["-t", "tmpfs", "-o", &options, "muster-test"];
         let status = Command::new("mount").args(arguments).arg(directory.path()).status().expect("mount starts");
         assert!(status.success(), "mount: {status}");
-        Some(Self { directory })
+        Self { directory }
     }
 
     /// Returns the mount point.
@@ -64,9 +61,9 @@ impl Tmpfs {
 
     /// Returns the free space in bytes.
     fn free(&self) -> u64 {
-        let told = Command::new("stat").args(["--file-system", "--format=%a %S"]).arg(self.path()).output();
-        let told = String::from_utf8(told.expect("stat starts").stdout).expect("the output is UTF-8");
-        let mut numbers = told.split_whitespace().map(|number| number.parse::<u64>().expect("stat prints numbers"));
+        let printed = Command::new("stat").args(["--file-system", "--format=%a %S"]).arg(self.path()).output();
+        let printed = String::from_utf8(printed.expect("stat starts").stdout).expect("the output is UTF-8");
+        let mut numbers = printed.split_whitespace().map(|number| number.parse::<u64>().expect("stat prints numbers"));
         numbers.next().expect("the number of free blocks") * numbers.next().expect("the block size")
     }
 

@@ -25,5 +25,5 @@ pub(crate) fn clean_up(command: &mut Command) {
 
 /// Returns the output of a command with its errors.
 pub(crate) fn text(output: &Output) -> String {
-    [&output.stdout, &output.stderr].map(|said| String::from_utf8_lossy(said).into_owned()).concat()
+    [&output.stdout, &output.stderr].map(|printed| String::from_utf8_lossy(printed).into_owned()).concat()
 }

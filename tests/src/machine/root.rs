@@ -2,19 +2,18 @@
 
 use std::fs;
 
-/// Returns whether this process is root, which `what` requires. Without root the test skips that part.
+/// Checks that this process is root, which `what` requires. A test that calls this belongs in a module `needs_root`.
 ///
 /// # Panics
-/// With `CI=true` if this process is not root, because a skipped test must not count as passed there.
-pub fn has_root_for(what: &str) -> bool {
+/// If this process is not root, because a test that did not run must not count as passed.
+pub fn require_root(what: &str) {
     let status = fs::read_to_string("/proc/self/status").expect("the process status is readable");
-    let is_root = status.lines().any(|line| line.strip_prefix("Uid:").is_some_and(|ids| ids.starts_with("\t0\t")));
-    check(what, is_root, std::env::var_os("CI").is_some_and(|value| value == "true"))
+    check(what, &status);
 }
 
-fn check(what: &str, is_root: bool, is_ci: bool) -> bool {
-    assert!(is_root || !is_ci, "root is required to {what}: run these tests as root, or without CI=true");
-    is_root
+fn check(what: &str, status: &str) {
+    let is_root = status.lines().any(|line| line.starts_with("Uid:\t0\t"));
+    assert!(is_root, "root is required to {what}: run this as root, or with tools/test, which skips such tests");
 }
 
 #[cfg(test)]
@@ -23,12 +22,12 @@ mod tests {
 
     #[test]
     #[should_panic(expected = "root is required to mount a file system")]
-    fn a_test_that_cannot_run_does_not_pass_where_ci_is_true() {
-        check("mount a file system", false, true);
+    fn test_without_root_fails() {
+        check("mount a file system", "Name:\ttest\nUid:\t1000\t1000\t1000\t1000\n");
     }
 
     #[test]
-    fn root_may_and_nobody_else_does() {
-        assert!(check("mount", true, true) && check("mount", true, false) && !check("mount", false, false));
+    fn root_is_recognized() {
+        check("mount a file system", "Name:\ttest\nUid:\t0\t0\t0\t0\n");
     }
 }

@@ -43,7 +43,7 @@ pub(crate) struct Site {
 impl Site {
     /// Copies and configures the managers. Nothing runs yet.
     pub(crate) fn install(server: Server, hosts: u8) -> Result<Self> {
-        let network = TestNetwork::create(2 * hosts + 1).context("these tests need root")?;
+        let network = TestNetwork::create(2 * hosts + 1);
         let mut root = tempfile::Builder::new();
         let root = root.prefix("real-wazuh-").permissions(Permissions::from_mode(0o755)).tempdir()?;
         // The user wazuh may have no access to the build directory.
@@ -111,7 +111,7 @@ impl Site {
         self.managers.iter().filter(|manager| manager.host.is_running())
     }
 
-    /// Returns the node of the last host that runs. With several hosts, it is not the former master.
+    /// Returns the node of the last host that runs. With several hosts, it is not the previous master.
     pub(crate) fn node(&self) -> Node<'_> {
         Node(&self.running().next_back().expect("a host runs").host)
     }

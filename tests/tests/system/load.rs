@@ -87,22 +87,22 @@ impl Writer {
         let group = WriteOutcome::by(&api.post("/groups", json!({ "group_id": name })).await);
         self.count(group);
         self.outcomes.groups.note(name, group);
-        let answer = api.post("/agents", json!({ "name": name })).await;
-        let agent = WriteOutcome::by(&answer);
+        let response = api.post("/agents", json!({ "name": name })).await;
+        let agent = WriteOutcome::by(&response);
         self.count(agent);
         self.outcomes.agents.note(name, agent);
-        let (Ok(answer), WriteOutcome::Acknowledged, WriteOutcome::Acknowledged) = (answer, group, agent) else {
+        let (Ok(response), WriteOutcome::Acknowledged, WriteOutcome::Acknowledged) = (response, group, agent) else {
             return;
         };
-        let id = answer.body["data"]["id"].as_str().expect("the id is a string").to_owned();
+        let id = response.body["data"]["id"].as_str().expect("the id is a string").to_owned();
         let assigned = WriteOutcome::by(&api.put(&format!("/agents/{id}/group/{name}")).await);
         self.count(assigned);
         self.outcomes.assignments.note(format!("{id}/{name}"), assigned);
         self.outcomes.names.insert(id, name.to_owned());
     }
 
-    fn count(&self, told: WriteOutcome) {
-        if told == WriteOutcome::Acknowledged {
+    fn count(&self, outcome: WriteOutcome) {
+        if outcome == WriteOutcome::Acknowledged {
             self.acknowledged.fetch_add(1, Ordering::Relaxed);
         }
     }

@@ -2,6 +2,9 @@
 //!
 //! The name of a test states what it proves. Each test checks that its fault had an effect, because otherwise the run
 //! proves nothing.
+//!
+//! The module of a test selects its run: `slow` for `make slow`, `measure` for `make bench`, and `needs_last_release` for
+//! `make upgrade`. Other modules `needs_...` name what the machine must have: see `tools/test`.
 
 mod agents;
 mod api;

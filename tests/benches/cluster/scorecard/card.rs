@@ -197,7 +197,7 @@ impl Card {
     pub(crate) fn end(&mut self, failure: Option<String>) {
         self.sheet.failures.remove(&self.part);
         // The first line describes the error. The other lines contain details.
-        let failure = failure.and_then(|words| words.lines().next().map(str::to_owned));
+        let failure = failure.and_then(|message| message.lines().next().map(str::to_owned));
         self.sheet.failures.extend(failure.map(|why| (self.part.clone(), why)));
     }
 

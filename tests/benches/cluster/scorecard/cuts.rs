@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use muster_tests::{Cluster, ConstantLoad, Cut, Fate, TestNetwork};
+use muster_tests::{Cluster, ConstantLoad, Cut, CutMode, TestNetwork};
 use tokio::time::sleep;
 
 use super::card::Card;
@@ -21,7 +21,7 @@ const AFTER: Duration = Duration::from_secs(3);
 
 /// Starts a cluster whose links can be cut.
 pub(super) async fn on_test_network() -> (TestNetwork, Cluster) {
-    let network = TestNetwork::create(3).expect("root can create networks: run this as root");
+    let network = TestNetwork::create(3);
     let cluster = Cluster::start(PROGRAM, settings().on(&network)).await;
     (network, cluster)
 }
@@ -31,23 +31,23 @@ pub(crate) async fn off(card: &mut Card) {
     let clusters = at_once(MANY, card.samples(&OFF), async |share| {
         let (network, mut cluster) = on_test_network().await;
         let load = ConstantLoad::start(&cluster).await;
-        let mut silences = Vec::new();
+        let mut gaps = Vec::new();
         for _ in share {
             let (leader, _) = cluster.leader().await;
             let began = Instant::now();
-            let links = network.cut(Cut::Off(leader), Fate::Lost);
+            let links = network.cut(Cut::Off(leader), CutMode::Lost);
             sleep(SHORT).await;
-            let cut = load.longest_silence(began);
+            let cut = load.longest_gap(began);
             let began = Instant::now();
             links.heal();
             cluster.ready().await;
             sleep(AFTER).await;
-            silences.push((cut, load.longest_silence(began)));
+            gaps.push((cut, load.longest_gap(began)));
         }
-        (silences, load.check().await)
+        (gaps, load.check().await)
     });
-    let (silences, checked): (Vec<_>, Vec<_>) = clusters.await.into_iter().unzip();
-    let (cut, healed): (Vec<_>, Vec<_>) = silences.into_iter().flatten().unzip();
+    let (gaps, checked): (Vec<_>, Vec<_>) = clusters.await.into_iter().unzip();
+    let (cut, healed): (Vec<_>, Vec<_>) = gaps.into_iter().flatten().unzip();
     card.times(&OFF, &cut.into());
     card.times(&HEALED, &healed.into());
     card.checked(checked);
@@ -63,19 +63,19 @@ pub(crate) async fn held(card: &mut Card) {
             let (leader, before) = cluster.leader().await;
             let began = Instant::now();
             let cut = [Cut::Deaf(leader), Cut::Mute(leader), Cut::Between(leader, (leader + 1) % 3)][round % 3];
-            let links = network.cut(cut, Fate::Lost);
+            let links = network.cut(cut, CutMode::Lost);
             sleep(LONG).await;
-            let silence = load.longest_silence(began);
+            let gap = load.longest_gap(began);
             links.heal();
             cluster.ready().await;
             sleep(AFTER).await;
-            found.push((silence, cluster.leader().await.1 - before));
+            found.push((gap, cluster.leader().await.1 - before));
         }
         (found, load.check().await)
     });
     let (found, checked): (Vec<_>, Vec<_>) = clusters.await.into_iter().unzip();
-    let (silences, terms): (Vec<_>, Vec<_>) = found.into_iter().flatten().unzip();
-    card.times(&HELD, &silences.into());
+    let (gaps, terms): (Vec<_>, Vec<_>) = found.into_iter().flatten().unzip();
+    card.times(&HELD, &gaps.into());
     card.count(&HELD_TERMS, terms.len(), terms.into_iter().max().unwrap_or_default() as usize);
     card.checked(checked);
 }
@@ -85,7 +85,7 @@ pub(crate) async fn held(card: &mut Card) {
 pub(crate) async fn minority(card: &mut Card) {
     const VOTERS: u8 = 5;
     let clusters = at_once(FEW, card.samples(&MINORITY), async |share| {
-        let network = TestNetwork::create(VOTERS).expect("root can create networks: run this as root");
+        let network = TestNetwork::create(VOTERS);
         let settings = settings().with_nodes(VOTERS.into()).on(&network);
         let mut cluster = Cluster::start(PROGRAM, settings).await;
         let load = ConstantLoad::start(&cluster).await;
@@ -94,7 +94,7 @@ pub(crate) async fn minority(card: &mut Card) {
             let (leader, _) = cluster.leader().await;
             let other = |distance| (leader + distance) % usize::from(VOTERS);
             cluster.node_mut(other(1)).kill().await;
-            let links = network.cut(Cut::AllBut(leader, other(2)), Fate::Reset);
+            let links = network.cut(Cut::AllBut(leader, other(2)), CutMode::Reset);
             let began = Instant::now();
             found.push(load.written_after(began).await - began);
             links.heal();

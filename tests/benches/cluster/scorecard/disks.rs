@@ -37,22 +37,21 @@ const AGENTS: usize = 200;
 /// Makes the leader's disk fail, fill up and slow down in turn.
 pub(crate) async fn bad(card: &mut Card) {
     let clusters = at_once(MANY, card.samples(&BAD_DISK), in_turn);
-    let (silences, checked): (Vec<_>, Vec<_>) = clusters.await.into_iter().unzip();
-    card.times(&BAD_DISK, &silences.concat().into());
+    let (gaps, checked): (Vec<_>, Vec<_>) = clusters.await.into_iter().unzip();
+    card.times(&BAD_DISK, &gaps.concat().into());
     card.checked(checked);
 }
 
 /// Runs the faults on one cluster. Returns the longest time without an acknowledged write for each fault, and the
 /// result of the linearizability check.
 async fn in_turn(share: Share) -> (Vec<Duration>, Result<usize, String>) {
-    let disk = |_| Tmpfs::mount(DISK).expect("root can mount a file system: run this as root");
-    let disks: Vec<Tmpfs> = (0..3).map(disk).collect();
+    let disks: Vec<Tmpfs> = (0..3).map(|_| Tmpfs::mount(DISK)).collect();
     let settings = settings().with("raft.disk_reserve", format!("{RESERVE}MiB"));
     let place =
         |settings: muster_tests::Settings, (number, disk): (usize, &Tmpfs)| settings.with_data_of(number, disk.path());
     let mut cluster = Cluster::start(PROGRAM, disks.iter().enumerate().fold(settings, place)).await;
     let load = ConstantLoad::start(&cluster).await;
-    let mut silences = Vec::new();
+    let mut gaps = Vec::new();
     for round in share {
         let (leader, _) = cluster.leader().await;
         let began = Instant::now();
@@ -62,7 +61,7 @@ async fn in_turn(share: Share) -> (Vec<Duration>, Result<usize, String>) {
                 limit_file_size(cluster.node(leader).pid(), Some(4096));
                 cluster.node_mut(leader).ended(DEADLINE).await;
                 sleep(AFTER).await;
-                silences.push(load.longest_silence(began));
+                gaps.push(load.longest_gap(began));
                 cluster.node_mut(leader).start();
             }
             1 => {
@@ -75,19 +74,19 @@ async fn in_turn(share: Share) -> (Vec<Duration>, Result<usize, String>) {
                 })
                 .await;
                 sleep(AFTER).await;
-                silences.push(load.longest_silence(began));
+                gaps.push(load.longest_gap(began));
                 disks[leader].clear();
             }
             _ => {
                 let disk = SlowDisk::of(cluster.node(leader).pid(), SYNC).await;
                 sleep(AFTER).await;
-                silences.push(load.longest_silence(began));
+                gaps.push(load.longest_gap(began));
                 disk.heal();
             }
         }
         cluster.ready().await;
     }
-    (silences, load.check().await)
+    (gaps, load.check().await)
 }
 
 /// Damages the files of a stopped follower. After its start, it must report the damage or have the same state as the
@@ -99,13 +98,13 @@ pub(crate) async fn damaged(card: &mut Card) {
     // An earlier result must not remain if this run finds a difference.
     card.forget(&DAMAGE);
     let count = card.samples(&DAMAGE);
-    let noticed: usize = at_once(MANY, count, again_and_again).await.into_iter().sum();
+    let noticed: usize = at_once(MANY, count, repeatedly).await.into_iter().sum();
     eprintln!("  damage reported: {noticed} of {count}; no effect in the other cases");
     card.count(&DAMAGE, count, 0);
 }
 
 /// Runs this on one cluster. Returns how often the node reported the damage.
-async fn again_and_again(share: Share) -> usize {
+async fn repeatedly(share: Share) -> usize {
     let mut cluster = start().await;
     enroll(&cluster, "kept", AGENTS).await;
     let mut noticed = 0;
@@ -164,8 +163,8 @@ async fn has_noticed(cluster: &mut Cluster, number: usize) -> bool {
         if cluster.node_mut(number).has_ended().await.is_some() {
             return Ok(true);
         }
-        let answer = api.probe("/readyz").await.map_err(|error| format!("{error:?}"))?;
-        if answer.status == 200 { Ok(false) } else { Err(format!("{answer:?}")) }
+        let response = api.probe("/readyz").await.map_err(|error| format!("{error:?}"))?;
+        if response.status == 200 { Ok(false) } else { Err(format!("{response:?}")) }
     })
     .await
 }

@@ -12,11 +12,11 @@ use super::{FEW, MANY, at_once, register, start};
 use crate::figures::Samples;
 
 /// Duration of the pause of a leader.
-const STILL: Duration = Duration::from_secs(10);
+const PAUSE_DURATION: Duration = Duration::from_secs(10);
 
 /// Number of reads that wait for the paused leader, and the time to send them.
 const WAITING: usize = 20;
-const ASKED: Duration = Duration::from_millis(100);
+const SEND_TIME: Duration = Duration::from_millis(100);
 
 /// Duration of an outage of a follower, and the time to observe clients after its return.
 const AWAY: Duration = Duration::from_secs(1);
@@ -53,50 +53,50 @@ pub(crate) async fn paused(card: &mut Card) {
     let clusters = at_once(MANY, card.samples(&PAUSED), async |share| {
         let mut cluster = start().await;
         let load = ConstantLoad::start(&cluster).await;
-        let mut silences = Vec::new();
+        let mut gaps = Vec::new();
         for _ in share {
             let (leader, _) = cluster.leader().await;
             let began = Instant::now();
             cluster.node(leader).pause().await;
-            sleep(STILL).await;
-            silences.push(load.longest_silence(began));
+            sleep(PAUSE_DURATION).await;
+            gaps.push(load.longest_gap(began));
             // These reads started after the next leader had applied changes, so a stale response would be a
             // contradiction.
             join!(load.read_at(leader, WAITING), async {
-                sleep(ASKED).await;
+                sleep(SEND_TIME).await;
                 cluster.node(leader).resume().await;
             });
             cluster.ready().await;
         }
-        (silences, load.check().await)
+        (gaps, load.check().await)
     });
-    let (silences, checked): (Vec<_>, Vec<_>) = clusters.await.into_iter().unzip();
-    let silences = Samples::from(silences.concat());
-    card.times(&PAUSED, &silences);
+    let (gaps, checked): (Vec<_>, Vec<_>) = clusters.await.into_iter().unzip();
+    let gaps = Samples::from(gaps.concat());
+    card.times(&PAUSED, &gaps);
     let is_fresh = card.checked(checked);
-    card.count(&PAUSED_STALE, silences.len(), usize::from(!is_fresh));
+    card.count(&PAUSED_STALE, gaps.len(), usize::from(!is_fresh));
 }
 
 /// Kills followers and restarts them.
 pub(crate) async fn follower(card: &mut Card) {
     let mut cluster = start().await;
     let load = ConstantLoad::start(&cluster).await;
-    let (mut silences, first) = (Samples::default(), cluster.leader().await.1);
+    let (mut gaps, first) = (Samples::default(), cluster.leader().await.1);
     for round in 0..card.samples(&FOLLOWER).div_ceil(2) {
         let follower = (cluster.leader().await.0 + 1 + round % 2) % 3;
         let began = Instant::now();
         cluster.node_mut(follower).kill().await;
         sleep(AWAY).await;
-        silences.add(load.longest_silence(began));
+        gaps.add(load.longest_gap(began));
         let began = Instant::now();
         cluster.node_mut(follower).start();
         cluster.ready().await;
         sleep(BACK).await;
-        silences.add(load.longest_silence(began));
+        gaps.add(load.longest_gap(began));
     }
     let last = cluster.leader().await.1;
-    card.times(&FOLLOWER, &silences);
-    card.count(&FOLLOWER_TERMS, silences.len(), (last - first) as usize);
+    card.times(&FOLLOWER, &gaps);
+    card.count(&FOLLOWER_TERMS, gaps.len(), (last - first) as usize);
     card.checked([load.check().await]);
 }
 

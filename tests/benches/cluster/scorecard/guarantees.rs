@@ -67,16 +67,16 @@ async fn restart_and_kill(share: Share) -> Tally {
     let mut cluster = start().await;
     let fleet = Fleet::launch(fleet_config(&cluster, QUICK), enroll(&cluster, "restarted", AGENTS + SPARE).await);
     let mut ordered =
-        Ordered { fleet: &fleet, open: BTreeMap::new(), counted: vec![0; AGENTS + SPARE], tally: Tally::default() };
+        Restarts { fleet: &fleet, open: BTreeMap::new(), counted: vec![0; AGENTS + SPARE], tally: Tally::default() };
     for round in share {
         all_active(&cluster).await;
         let (leader, _) = cluster.leader().await;
         let newest = cluster.api(leader).commands().await.first().copied();
         let orders = (0..AGENTS + SPARE).filter(|agent| !ordered.open.contains_key(agent));
         let orders: Vec<_> =
-            orders.map(|agent| (agent, Order::of(&fleet.agents()[agent].identity().id, round))).collect();
-        let (asked, first) = (cluster.api((leader + round) % 3).clone(), orders.clone());
-        let first = tokio::spawn(async move { join_all(first.iter().map(|(_, order)| order.send(&asked))).await });
+            orders.map(|agent| (agent, RestartRequest::of(&fleet.agents()[agent].identity().id, round))).collect();
+        let (via, first) = (cluster.api((leader + round) % 3).clone(), orders.clone());
+        let first = tokio::spawn(async move { join_all(first.iter().map(|(_, order)| order.send(&via))).await });
         sleep(Duration::from_millis(rand::rng().random_range(0..50))).await;
         cluster.node_mut(leader).kill().await;
         first.await.expect("sending does not panic");
@@ -87,12 +87,12 @@ async fn restart_and_kill(share: Share) -> Tally {
         let made = next.commands().await.into_iter().take_while(|command| Some(*command) != newest).count();
         ordered.tally.retried += made - orders.len();
         // An agent with an unconfirmed restart is left out until the delivery has ended.
-        timeout(SOON, carried_out(&next)).await.ok();
+        timeout(SOON, until_commands_end(&next)).await.ok();
         ordered.count(&next).await;
         cluster.node_mut(leader).start();
         cluster.ready().await;
     }
-    carried_out(cluster.api(0)).await;
+    until_commands_end(cluster.api(0)).await;
     ordered.count(cluster.api(0)).await;
     all_active(&cluster).await;
     let tally = ordered.end();
@@ -100,7 +100,7 @@ async fn restart_and_kill(share: Share) -> Tally {
     tally
 }
 
-async fn carried_out(api: &Api) {
+async fn until_commands_end(api: &Api) {
     until("all commands have ended", PROVEN, async || match api.commands_open().await? {
         0 => Ok(()),
         open => Err(format!("{open} commands are open")),
@@ -109,7 +109,7 @@ async fn carried_out(api: &Api) {
 }
 
 /// Restart commands and their agents.
-struct Ordered<'a> {
+struct Restarts<'a> {
     fleet: &'a Fleet,
     /// Open command of each agent, if any.
     open: BTreeMap<usize, u64>,
@@ -118,7 +118,7 @@ struct Ordered<'a> {
     tally: Tally,
 }
 
-impl Ordered<'_> {
+impl Restarts<'_> {
     /// Compares finished deliveries with the restarts that their agents received.
     async fn count(&mut self, api: &Api) {
         for (agent, command) in std::mem::take(&mut self.open) {
@@ -147,25 +147,25 @@ impl Ordered<'_> {
 
 /// Restart command for one agent, with an idempotency key.
 #[derive(Clone, Debug)]
-struct Order {
+struct RestartRequest {
     key: String,
     body: Value,
 }
 
-impl Order {
+impl RestartRequest {
     fn of(agent: &str, round: usize) -> Self {
         let body = json!({ "kind": "restart", "selector": { "agents": [agent] }, "offline": "wait" });
         Self { key: format!("{agent}-{round}"), body }
     }
 
     async fn send(&self, to: &Api) -> Result<ApiResponse, RequestError> {
-        to.post_under(&self.key, "/v1/commands", self.body.clone()).await
+        to.post_idempotent(&self.key, "/v1/commands", self.body.clone()).await
     }
 
     /// Sends the command until it is accepted. Returns its id.
     async fn send_until_taken(&self, to: &Api) -> u64 {
         let taken = until("the command is accepted", DEADLINE, async || match self.send(to).await {
-            Ok(answer) if answer.is_success() => Ok(answer.success()),
+            Ok(response) if response.is_success() => Ok(response.success()),
             other => Err(format!("{other:?}")),
         });
         taken.await["command"].as_u64().expect("the id is a number")
@@ -174,9 +174,9 @@ impl Order {
 
 async fn all_active(cluster: &Cluster) {
     until("all agents are active", DEADLINE, async || {
-        let answer = cluster.api(0).get("/agents/summary/status").await.map_err(|error| format!("{error:?}"))?;
-        let active = answer.body["data"]["connection"]["active"].as_u64();
-        if active == Some((AGENTS + SPARE) as u64) { Ok(()) } else { Err(format!("{answer:?}")) }
+        let response = cluster.api(0).get("/agents/summary/status").await.map_err(|error| format!("{error:?}"))?;
+        let active = response.body["data"]["connection"]["active"].as_u64();
+        if active == Some((AGENTS + SPARE) as u64) { Ok(()) } else { Err(format!("{response:?}")) }
     })
     .await;
 }
@@ -190,7 +190,7 @@ pub(crate) async fn tokens(card: &mut Card) {
         let user = until("the token is valid", DEADLINE, async || {
             let user = cluster.api(round % 3).of_user(USER).keeping_token();
             match user.get("/security/users/me").await {
-                Ok(answer) if answer.is_success() => Ok(user),
+                Ok(response) if response.is_success() => Ok(user),
                 other => Err(format!("{other:?}")),
             }
         })
@@ -199,8 +199,8 @@ pub(crate) async fn tokens(card: &mut Card) {
         at(round + 1).delete("/security/user/authenticate").await.expect("the node responds").success();
         let shown =
             (0..3).map(async |node| at(node).get("/security/users/me").await.expect("the node responds").status);
-        let told = join_all(shown).await;
-        accepted += usize::from(told.iter().any(|status| *status != 401));
+        let statuses = join_all(shown).await;
+        accepted += usize::from(statuses.iter().any(|status| *status != 401));
     }
     card.count(&REVOKED, count, accepted);
 }

@@ -20,28 +20,28 @@ pub(crate) async fn measure(card: &mut Card) {
     // An earlier result must not remain if this run finds a loss.
     card.forget(&LOST);
     let count = card.samples(&LOST);
-    let (silences, operations): (Vec<_>, Vec<_>) = at_once(MANY, count, inject_random).await.into_iter().unzip();
+    let (gaps, operations): (Vec<_>, Vec<_>) = at_once(MANY, count, inject_random).await.into_iter().unzip();
     let operations = operations.into_iter().sum();
     eprintln!("  {count} faults, {operations} consistent operations");
     card.count(&LOST, count, 0);
-    card.times(&RANDOM, &silences.concat().into());
+    card.times(&RANDOM, &gaps.concat().into());
     card.checked([Ok(operations)]); // a contradiction ends this part with a panic
 }
 
 /// Injects `share` faults, in one cluster after the other. Returns the longest times without an acknowledged
 /// write, and the number of checked operations.
 async fn inject_random(share: Share) -> (Vec<Duration>, usize) {
-    let (count, mut silences, mut done, mut operations) = (share.len(), Vec::new(), 0, 0);
+    let (count, mut gaps, mut done, mut operations) = (share.len(), Vec::new(), 0, 0);
     while done < count {
         let (_ground, mut cluster) = on_test_network().await;
         let checker = ConsistencyChecker::start(&cluster).await;
         let faults = MOST.min(count - done);
-        silences.extend(Fault::inject_random(faults, &mut cluster, &checker).await);
+        gaps.extend(Fault::inject_random(faults, &mut cluster, &checker).await);
         cluster.ready().await;
         operations += checker.check(&cluster).await;
         cluster.agree().await;
         done += faults;
         eprintln!("  {done} of {count} faults");
     }
-    (silences, operations)
+    (gaps, operations)
 }

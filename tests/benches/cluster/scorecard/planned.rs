@@ -29,17 +29,17 @@ pub(crate) async fn transfer(card: &mut Card) {
     let clusters = at_once(FEW, card.samples(&TRANSFER), async |share| {
         let cluster = start().await;
         let load = ConstantLoad::start(&cluster).await;
-        let (mut silences, before) = (Vec::new(), load.failed());
+        let (mut gaps, before) = (Vec::new(), load.failed());
         for _ in share {
             let (leader, _) = cluster.leader().await;
             let began = Instant::now();
             cluster.transfer_leadership((leader + 1) % 3).await;
             sleep(AFTER).await;
-            silences.push(load.longest_silence(began));
+            gaps.push(load.longest_gap(began));
         }
-        ((silences, load.failed() - before), load.check().await)
+        ((gaps, load.failed() - before), load.check().await)
     });
-    tell(card, [&TRANSFER, &TRANSFER_FAILED], clusters.await);
+    report_gaps(card, [&TRANSFER, &TRANSFER_FAILED], clusters.await);
 }
 
 /// Stops and restarts the nodes one after the other.
@@ -47,29 +47,29 @@ pub(crate) async fn rolling_restart(card: &mut Card) {
     let clusters = at_once(FEW, card.samples(&ROLLING), async |share| {
         let mut cluster = start().await;
         let load = ConstantLoad::start(&cluster).await;
-        let (mut silences, before) = (Vec::new(), load.failed());
+        let (mut gaps, before) = (Vec::new(), load.failed());
         for (node, _) in (0..3).cycle().zip(share) {
             let began = Instant::now();
             cluster.node_mut(node).stop().await;
             cluster.node_mut(node).start();
             cluster.ready().await;
             sleep(AFTER).await;
-            silences.push(load.longest_silence(began));
+            gaps.push(load.longest_gap(began));
         }
-        ((silences, load.failed() - before), load.check().await)
+        ((gaps, load.failed() - before), load.check().await)
     });
-    tell(card, [&ROLLING, &ROLLING_FAILED], clusters.await);
+    report_gaps(card, [&ROLLING, &ROLLING_FAILED], clusters.await);
 }
 
 /// Result of each cluster: the longest times without an acknowledged write, the number of writes that failed twice, and
 /// the result of the linearizability check.
 type Found = ((Vec<Duration>, usize), Result<usize, String>);
 
-fn tell(card: &mut Card, [silences, failed]: [&Figure; 2], clusters: Vec<Found>) {
+fn report_gaps(card: &mut Card, [gaps, failed]: [&Figure; 2], clusters: Vec<Found>) {
     let (found, checked): (Vec<_>, Vec<_>) = clusters.into_iter().unzip();
     let (times, failures): (Vec<_>, Vec<_>) = found.into_iter().unzip();
     let times = Samples::from(times.concat());
-    card.times(silences, &times);
+    card.times(gaps, &times);
     card.count(failed, times.len(), failures.into_iter().sum());
     card.checked(checked);
 }
@@ -100,7 +100,7 @@ pub(crate) async fn join(card: &mut Card) {
             eprintln!("  joined after {:?}; p99 of writes: {usual:?} before, {meanwhile:?} meanwhile", joined - began);
             slower = slower.max((100.0 * meanwhile.as_secs_f64() / usual.as_secs_f64()).round() as usize);
             until("the node is removed", DEADLINE, async || match cluster.api(0).delete(&member).await {
-                Ok(answer) if answer.is_success() => Ok(()),
+                Ok(response) if response.is_success() => Ok(()),
                 other => Err(format!("{other:?}")),
             })
             .await;
@@ -115,7 +115,7 @@ pub(crate) async fn join(card: &mut Card) {
 
 async fn succeed(cluster: &Cluster, path: &str) {
     until("the membership is changed", DEADLINE, async || match cluster.api(0).put(path).await {
-        Ok(answer) if answer.is_success() => Ok(()),
+        Ok(response) if response.is_success() => Ok(()),
         other => Err(format!("{other:?}")),
     })
     .await;

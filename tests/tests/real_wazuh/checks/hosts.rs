@@ -66,7 +66,7 @@ pub(super) fn remoted_takes_the_sockets(site: &mut Site) -> Result<()> {
     responses::local(site)
 }
 
-/// Kills all processes of the former master, and waits until its agent has moved.
+/// Kills all processes of the previous master, and waits until its agent has moved.
 pub(crate) fn kill_first_host(site: &mut Site) -> Result<()> {
     let agent = &site.agents[0];
     ensure!(site.manager_of(agent)?.host.name == site.managers[0].host.name, "the first host has no agent");

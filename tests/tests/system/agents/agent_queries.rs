@@ -26,24 +26,24 @@ pub(crate) fn agent_at(cluster: &Cluster, node: usize, identity: ClientKeyLine, 
 pub(crate) async fn owner_of(api: &Api, agent: &Agent, nodes: &[String]) -> String {
     let path = format!("/agents?agents_list={}&select=status,node_name", agent.identity().id);
     until("the agent is active on one of the nodes", DEADLINE, async || {
-        let answer = api.get(&path).await.map_err(|error| format!("{error:?}"))?;
-        let item = &answer.body["data"]["affected_items"][0];
+        let response = api.get(&path).await.map_err(|error| format!("{error:?}"))?;
+        let item = &response.body["data"]["affected_items"][0];
         let node = item["node_name"].as_str().unwrap_or_default().to_owned();
-        if item["status"] == "active" && nodes.contains(&node) { Ok(node) } else { Err(format!("{answer:?}")) }
+        if item["status"] == "active" && nodes.contains(&node) { Ok(node) } else { Err(format!("{response:?}")) }
     })
     .await
 }
 
-async fn ask(api: &Api, agent: &Agent, what: &str) -> ApiResponse {
+async fn query(api: &Api, agent: &Agent, what: &str) -> ApiResponse {
     api.get(&format!("/agents/{}/{what}", agent.identity().id)).await.expect("the node responds")
 }
 
-fn name_in(answer: &Value) -> &Value {
-    &answer["data"]["client"]["enrollment"]["agent_name"]
+fn name_in(response: &Value) -> &Value {
+    &response["data"]["client"]["enrollment"]["agent_name"]
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_node_asks_agents_of_every_other_one() {
+async fn every_node_queries_agents_of_other_nodes() {
     let _lock = MachineLock::shared().await;
     let cluster = Cluster::start(PROGRAM, Settings::new()).await;
     let names: Vec<String> = cluster.layouts().map(|layout| layout.name()).collect();
@@ -56,22 +56,22 @@ async fn every_node_asks_agents_of_every_other_one() {
     }
     for node in 0..3 {
         for (owner, agent) in &agents {
-            let body = ask(cluster.api(node), agent, "config/agent/client").await.success();
+            let body = query(cluster.api(node), agent, "config/agent/client").await.success();
             assert_eq!(name_in(&body), agent.identity().name.as_str(), "node {node}, agent of node {owner}: {body}");
-            let state = ask(cluster.api(node), agent, "stats/agent").await.items().remove(0);
+            let state = query(cluster.api(node), agent, "stats/agent").await.items().remove(0);
             assert_eq!(state["status"], "connected", "node {node}, agent of node {owner}: {state}");
-            let unknown = ask(cluster.api(node), agent, "config/com/cluster").await;
+            let unknown = query(cluster.api(node), agent, "config/com/cluster").await;
             assert_eq!((unknown.status, unknown.body["error"].as_u64()), (400, Some(1116)), "{unknown:?}");
         }
     }
     for (owner, agent) in &agents {
-        let asked = agent.stats().get(Count::Requests);
-        assert!(asked >= 9, "agent of node {owner}: {asked} requests for nine queries");
+        let received = agent.stats().get(Count::Requests);
+        assert!(received >= 9, "agent of node {owner}: {received} requests for nine queries");
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn when_the_owner_dies_while_its_agent_is_asked_that_is_told_at_once_and_the_next_owner_can_be_asked() {
+async fn agent_query_fails_fast_if_the_owner_dies() {
     let _lock = MachineLock::shared().await;
     let timeout = format!("{}s", REQUEST_TIMEOUT.as_secs());
     let mut cluster = Cluster::start(PROGRAM, Settings::new().with("api.request_timeout", timeout)).await;
@@ -84,15 +84,15 @@ async fn when_the_owner_dies_while_its_agent_is_asked_that_is_told_at_once_and_t
     agent.set_quirks(InjectedFaults { never_answers: true, ..InjectedFaults::default() });
 
     let (api, path) = (cluster.api(other).clone(), format!("/agents/{}/config/agent/client", agent.identity().id));
-    let asking = tokio::spawn(async move { (api.get(&path).await.expect("the node responds"), Instant::now()) });
-    let asked = agent.stats().until(|stats| stats.get(Count::Requests) == 1);
-    tokio::time::timeout(DEADLINE, asked).await.expect("the agent receives the request");
-    assert!(!asking.is_finished(), "the agent replied, so the run proves nothing");
+    let pending = tokio::spawn(async move { (api.get(&path).await.expect("the node responds"), Instant::now()) });
+    let received = agent.stats().until(|stats| stats.get(Count::Requests) == 1);
+    tokio::time::timeout(DEADLINE, received).await.expect("the agent receives the request");
+    assert!(!pending.is_finished(), "the agent replied, so the run proves nothing");
     cluster.node_mut(owner).kill().await;
     let killed = Instant::now();
-    let (answer, answered) = asking.await.expect("the request task does not panic");
-    assert_eq!((answer.status, answer.body["error"].as_u64()), (503, Some(3022)), "{answer:?}");
-    assert!(answer.body["detail"].as_str().is_some_and(|text| text.contains("cannot be reached")), "{answer:?}");
+    let (response, answered) = pending.await.expect("the request task does not panic");
+    assert_eq!((response.status, response.body["error"].as_u64()), (503, Some(3022)), "{response:?}");
+    assert!(response.body["detail"].as_str().is_some_and(|text| text.contains("cannot be reached")), "{response:?}");
     let elapsed = answered.saturating_duration_since(killed);
     assert!(elapsed < REQUEST_TIMEOUT / 2, "{elapsed:?}");
     assert_eq!(agent.stats().get(Count::Requests), 1, "the agent must receive one request");
@@ -101,13 +101,13 @@ async fn when_the_owner_dies_while_its_agent_is_asked_that_is_told_at_once_and_t
     let left: Vec<String> = [leader, other].map(|node| names[node].clone()).to_vec();
     owner_of(cluster.api(other), &agent, &left).await;
     for node in [leader, other] {
-        let body = ask(cluster.api(node), &agent, "config/agent/client").await.success();
+        let body = query(cluster.api(node), &agent, "config/agent/client").await.success();
         assert_eq!(name_in(&body), agent.identity().name.as_str());
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_node_tells_the_log_of_every_other_one() {
+async fn every_node_returns_the_log_of_other_nodes() {
     let _lock = MachineLock::shared().await;
     let cluster = Cluster::start(PROGRAM, Settings::new()).await;
     for layout in cluster.layouts() {

@@ -16,7 +16,7 @@ const AGENTS: usize = 1_000;
 const DEADLINE: Duration = Duration::from_secs(60);
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_thousand_enrollments_at_once_give_a_thousand_agents_that_every_node_knows() {
+async fn concurrent_enrollments_reach_every_node() {
     let _lock = MachineLock::exclusive().await;
     let cluster = Cluster::start(PROGRAM, Settings::new()).await;
     let identities = enroll(&cluster, "burst", AGENTS).await;

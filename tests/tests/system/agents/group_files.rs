@@ -10,10 +10,10 @@ use crate::agents::agent_queries::{agent_at, owner_of};
 
 const DEADLINE: Duration = Duration::from_secs(90);
 
-async fn give(cluster: &Cluster, node: usize, path: &str, text: &str) {
+async fn upload(cluster: &Cluster, node: usize, path: &str, text: &str) {
     let path = format!("/v1/groups/default/files/{path}");
-    let answer = cluster.api(node).put_text(&path, "application/octet-stream", text).await;
-    answer.expect("the node responds").success();
+    let response = cluster.api(node).put_text(&path, "application/octet-stream", text).await;
+    response.expect("the node responds").success();
 }
 
 /// Waits until all agents have accepted this number of bundles, and the cluster knows it.
@@ -42,13 +42,13 @@ pub(crate) async fn all_synced(cluster: &Cluster) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_file_put_on_any_node_reaches_agents_of_all_others_also_after_the_leader_was_killed() {
+async fn group_file_reaches_all_agents_after_a_leader_kill() {
     let _lock = MachineLock::shared().await;
     let mut cluster = Cluster::start(PROGRAM, Settings::new().with_group_files()).await;
     let names: Vec<String> = cluster.layouts().map(|layout| layout.name()).collect();
     let (leader, _) = cluster.leader().await;
     // The first bundle of the agents. Without this file, they would get an empty configuration at some time.
-    give(&cluster, leader, "agent.conf", "<agent_config>\n</agent_config>\n").await;
+    upload(&cluster, leader, "agent.conf", "<agent_config>\n</agent_config>\n").await;
     let mut agents = Vec::new();
     for (node, identity) in enroll(&cluster, "reader", 3).await.into_iter().enumerate() {
         let agent = agent_at(&cluster, node, identity, Transport::Tcp);
@@ -58,11 +58,11 @@ async fn a_file_put_on_any_node_reaches_agents_of_all_others_also_after_the_lead
 
     let (writer, other) = ((leader + 1) % 3, (leader + 2) % 3);
     all_have_taken(&cluster, &agents, 1).await;
-    give(&cluster, writer, "rules/first.txt", "a rule\n").await;
+    upload(&cluster, writer, "rules/first.txt", "a rule\n").await;
     all_have_taken(&cluster, &agents, 2).await;
 
     cluster.node_mut(leader).kill().await;
-    give(&cluster, other, "rules/local.txt", "a rule\n").await;
+    upload(&cluster, other, "rules/local.txt", "a rule\n").await;
     // The agent of the killed node first has to connect to another one.
     all_have_taken(&cluster, &agents, 3).await;
     let left = [names[writer].clone(), names[other].clone()];
@@ -71,6 +71,6 @@ async fn a_file_put_on_any_node_reaches_agents_of_all_others_also_after_the_lead
         let seen = [Count::Pushes, Count::PushesRefused].map(|count| agent.stats().get(count));
         assert_eq!(seen, [3, 0], "agent {number}");
     }
-    let answer = cluster.api(writer).get("/groups/default/files/rules%2Flocal.txt?raw=true").await;
-    assert_eq!(answer.expect("the node responds").status, 200);
+    let response = cluster.api(writer).get("/groups/default/files/rules%2Flocal.txt?raw=true").await;
+    assert_eq!(response.expect("the node responds").status, 200);
 }

@@ -24,14 +24,14 @@ async fn all_active(cluster: &Cluster) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn agents_that_enrolled_with_a_token_restart_once_and_enroll_again_after_their_removal() {
+async fn v5_agents_enroll_restart_and_reenroll_after_removal() {
     let _lock = MachineLock::shared().await;
     let cluster = Cluster::start(PROGRAM, Settings::new().with_https_agents()).await;
     let address = cluster.node(0).layout().https_agents.expect("the node serves these agents").to_string();
     let token = until("a token can be created", DEADLINE, async || {
-        let answer = cluster.any().post("/agents/enrollment-tokens", json!({ "address": address })).await;
-        let answer = answer.map_err(|error| format!("{error:?}"))?;
-        answer.body["data"]["token"].as_str().map(str::to_owned).ok_or_else(|| format!("{answer:?}"))
+        let response = cluster.any().post("/agents/enrollment-tokens", json!({ "address": address })).await;
+        let response = response.map_err(|error| format!("{error:?}"))?;
+        response.body["data"]["token"].as_str().map(str::to_owned).ok_or_else(|| format!("{response:?}"))
     })
     .await;
     // With the token, the agents also check the certificates of all nodes.
@@ -43,9 +43,9 @@ async fn agents_that_enrolled_with_a_token_restart_once_and_enroll_again_after_t
     let fleet = Fleet::launch(Arc::new(config), identities);
     all_active(&cluster).await;
 
-    let answer = cluster.any().put("/agents/restart").await.expect("the node responds");
-    let command = answer.command.unwrap_or_else(|| panic!("{answer:?}"));
-    assert_eq!(answer.items().len(), AGENTS);
+    let response = cluster.any().put("/agents/restart").await.expect("the node responds");
+    let command = response.command.unwrap_or_else(|| panic!("{response:?}"));
+    assert_eq!(response.items().len(), AGENTS);
     until("all restarts are confirmed", DEADLINE, async || {
         let deliveries = cluster.any().deliveries(command).await;
         let is_confirmed = deliveries.iter().all(|delivery| delivery.stage == "confirmed" && delivery.attempts == 1);

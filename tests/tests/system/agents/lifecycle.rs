@@ -16,15 +16,15 @@ const DEADLINE: Duration = Duration::from_secs(30);
 async fn disconnected(cluster: &Cluster, agent: &str) {
     let path = format!("/agents?agents_list={agent}&select=status");
     until("the agent is disconnected", DEADLINE, async || {
-        let answer = cluster.any().get(&path).await.map_err(|error| format!("{error:?}"))?;
-        let is_gone = answer.body["data"]["affected_items"][0]["status"] == "disconnected";
-        if is_gone { Ok(()) } else { Err(format!("{answer:?}")) }
+        let response = cluster.any().get(&path).await.map_err(|error| format!("{error:?}"))?;
+        let is_gone = response.body["data"]["affected_items"][0]["status"] == "disconnected";
+        if is_gone { Ok(()) } else { Err(format!("{response:?}")) }
     })
     .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_reinstalled_agent_stays_the_same_one_and_a_policy_removes_only_the_agent_that_is_gone() {
+async fn reinstalled_agent_is_kept_and_absent_agent_is_removed() {
     let _lock = MachineLock::shared().await;
     let cluster = Cluster::start(PROGRAM, Settings::new()).await;
     let names: Vec<String> = cluster.layouts().map(|layout| layout.name()).collect();
@@ -47,8 +47,8 @@ async fn a_reinstalled_agent_stays_the_same_one_and_a_policy_removes_only_the_ag
     // The new installation has no key. The cluster needs some time until it knows that all nodes support the approval.
     let approve = format!("/v1/agents/reenrollment?agents_list={}", reinstalled.id);
     until("the agent may enroll again", DEADLINE, async || {
-        let answer = cluster.any().put(&approve).await.map_err(|error| format!("{error:?}"))?;
-        if answer.is_success() { Ok(()) } else { Err(format!("{answer:?}")) }
+        let response = cluster.any().put(&approve).await.map_err(|error| format!("{error:?}"))?;
+        if response.is_success() { Ok(()) } else { Err(format!("{response:?}")) }
     })
     .await;
     let servers = cluster.layouts().map(|layout| layout.enrollment.to_string()).collect();

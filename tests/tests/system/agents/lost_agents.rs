@@ -21,8 +21,8 @@ const SLOW: AgentTimings = AgentTimings { retry: Duration::from_millis(5_500), .
 
 /// Returns the history of an agent, oldest entry first.
 async fn history(api: &Api, agent: &str) -> Result<Vec<Value>, String> {
-    let answer = api.get(&format!("/v1/agents/{agent}/history")).await.map_err(|error| format!("{error:?}"))?;
-    answer.body["history"].as_array().cloned().ok_or_else(|| format!("{answer:?}"))
+    let response = api.get(&format!("/v1/agents/{agent}/history")).await.map_err(|error| format!("{error:?}"))?;
+    response.body["history"].as_array().cloned().ok_or_else(|| format!("{response:?}"))
 }
 
 /// Waits until all agents are active, and none of them on the stopped node. Returns their histories.
@@ -53,7 +53,7 @@ async fn until_lost(api: &Api, agent: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_agent_that_is_gone_is_disconnected_early_and_none_that_moves_or_loses_its_node() {
+async fn lost_agent_is_disconnected_early_but_moving_agent_is_not() {
     let _lock = MachineLock::shared().await;
     let mut cluster = Cluster::start(PROGRAM, Settings::new().with("agents.lost_after", LOST_AFTER)).await;
     cluster.at_newest_level().await;
@@ -108,9 +108,9 @@ async fn agents_that_restart_are_not_lost() {
     }));
     all_active(cluster.api(0), &fleet, None).await;
 
-    let answer = cluster.any().put("/agents/restart").await.expect("the node responds");
-    let command = answer.command.unwrap_or_else(|| panic!("{answer:?}"));
-    assert_eq!(answer.items().len(), AGENTS);
+    let response = cluster.any().put("/agents/restart").await.expect("the node responds");
+    let command = response.command.unwrap_or_else(|| panic!("{response:?}"));
+    assert_eq!(response.items().len(), AGENTS);
     until("all restarts are confirmed", DEADLINE, async || {
         let deliveries = cluster.any().deliveries(command).await;
         let confirmed = deliveries.iter().filter(|delivery| delivery.stage == "confirmed").count();

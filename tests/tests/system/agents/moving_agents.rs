@@ -100,13 +100,19 @@ impl Fleets {
 }
 
 /// Sends random requests to one node: lists, single restarts and restarts of all agents.
-async fn ask(api: Api, ids: Arc<[String]>, (seed, every): (u64, Duration), tally: Tally, stop: CancellationToken) {
+async fn send_requests(
+    api: Api,
+    ids: Arc<[String]>,
+    (seed, every): (u64, Duration),
+    tally: Tally,
+    stop: CancellationToken,
+) {
     let mut random = StdRng::seed_from_u64(seed);
     let mut beats = interval(every);
     beats.set_missed_tick_behavior(MissedTickBehavior::Delay);
     while !stop.is_cancelled() {
         beats.tick().await;
-        let (kind, answer) = match random.random_range(0..10) {
+        let (kind, response) = match random.random_range(0..10) {
             0 => ("bulk", api.put("/agents/restart").await),
             1..4 => {
                 let id = ids.choose(&mut random).expect("there are agents");
@@ -114,9 +120,9 @@ async fn ask(api: Api, ids: Arc<[String]>, (seed, every): (u64, Duration), tally
             }
             _ => ("list", api.get("/agents?limit=500&select=id,status,node_name,version").await),
         };
-        let status = answer.as_ref().map_or("none".to_owned(), |answer| answer.status.to_string());
+        let status = response.as_ref().map_or("none".to_owned(), |response| response.status.to_string());
         if !matches!(&*status, "200" | "503" | "504" | "none") {
-            eprintln!("{kind}: {answer:?}");
+            eprintln!("{kind}: {response:?}");
         }
         tally.count(format!("{kind} {status}"));
         tally.count(status);
@@ -199,20 +205,8 @@ fn check_agent(agent: &Agent, deliveries: &BTreeMap<u64, Delivery>, is_polling: 
         check(&received(agent), deliveries)
     };
     checked.unwrap_or_else(|wrong| panic!("agent {id}: {wrong}"));
-    let (told, done) = (agent.stats().get(Count::RestartsReceived), agent.stats().get(Count::RestartsDone));
-    assert_eq!(told, done, "agent {id} did not execute each restart command");
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn agents_that_move_while_leaders_die_are_owned_right_and_restarted_once_for_each_sending() {
-    race(SIZE).await;
-}
-
-/// Run it with `cargo nextest run --release -p muster-tests --test system --run-ignored only ten_thousand`.
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "long run: run it with make bench"]
-async fn ten_thousand_restarts_of_agents_without_a_connection_are_executed_once_while_leaders_die() {
-    race(LARGE_SIZE).await;
+    let (received, done) = (agent.stats().get(Count::RestartsReceived), agent.stats().get(Count::RestartsDone));
+    assert_eq!(received, done, "agent {id} did not execute each restart command");
 }
 
 async fn race(size: Size) {
@@ -229,7 +223,7 @@ async fn race(size: Size) {
     for number in 0..cluster.size() {
         let api = cluster.api(number).clone();
         let pace = (seed + number as u64, size.ask_every);
-        clients.spawn(ask(api, Arc::clone(&ids), pace, tally.clone(), stop.clone()));
+        clients.spawn(send_requests(api, Arc::clone(&ids), pace, tally.clone(), stop.clone()));
     }
     let began = Instant::now();
     let killed = tokio::select! {
@@ -243,8 +237,12 @@ async fn race(size: Size) {
     assert!(moves >= MOVES, "only {moves:.0} moves per second, so the run proves nothing");
     assert!(["bulk 200", "single 200", "list 200"].iter().all(|kind| tally.of(kind) >= 5), "{tally:?}");
     assert_eq!(tally.of("500"), 0, "{tally:?}");
-    let honest: u64 = ["200", "503", "504", "none"].iter().map(|status| tally.of(status)).sum();
-    assert_eq!(honest, ["bulk", "single", "list"].iter().map(|kind| tally.total(kind)).sum::<u64>(), "{tally:?}");
+    let expected_statuses: u64 = ["200", "503", "504", "none"].iter().map(|status| tally.of(status)).sum();
+    assert_eq!(
+        expected_statuses,
+        ["bulk", "single", "list"].iter().map(|kind| tally.total(kind)).sum::<u64>(),
+        "{tally:?}"
+    );
 
     let deliveries = final_deliveries(&cluster).await;
     settled(&cluster, &fleets).await;
@@ -278,20 +276,6 @@ async fn final_deliveries(cluster: &Cluster) -> BTreeMap<String, BTreeMap<u64, D
     }
     eprintln!("deliveries: {stages:?}");
     deliveries
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn no_restart_is_lost_when_its_owner_dies() {
-    let _lock = MachineLock::shared().await;
-    restart_in_rounds(1_000, 40.0, 4).await;
-}
-
-/// Run it with `cargo test --release -p muster-tests --test system -- --ignored --nocapture five_thousand_moving`.
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "long run: run it with make bench"]
-async fn five_thousand_moving_agents_lose_no_restart() {
-    let _lock = MachineLock::exclusive().await;
-    restart_in_rounds(5_000, 100.0, 6).await;
 }
 
 /// Restarts all agents once in each round, while they move. In the first and the third round, the leader dies while it
@@ -465,14 +449,14 @@ mod the_judge {
     }
 
     #[test]
-    fn accepts_one_restart_for_each_sending_and_honest_ends_without_one() {
+    fn checker_accepts_one_restart_per_send() {
         let shared = [(5, delivery("confirmed", None, 1)), (6, delivery("confirmed", Some(5), 0))];
         assert_eq!(verdict(&[(5, 1)], shared), Ok(()));
         assert_eq!(verdict(&[], [(5, delivery("unproven", None, 1)), (6, delivery("expired", None, 0))]), Ok(()));
     }
 
     #[test]
-    fn sees_what_was_sent_twice_without_permission_or_to_the_wrong_agent() {
+    fn checker_detects_duplicate_and_misdirected_sends() {
         assert!(verdict(&[(5, 2)], [(5, delivery("confirmed", None, 1))]).is_err());
         assert!(verdict(&[(5, 1)], [(5, delivery("expired", None, 0))]).is_err());
         assert!(verdict(&[(6, 1)], [(5, delivery("unproven", None, 1))]).is_err());
@@ -481,7 +465,7 @@ mod the_judge {
     }
 
     #[test]
-    fn sees_what_was_confirmed_without_a_restart_and_what_has_no_end() {
+    fn checker_detects_false_confirmations_and_open_deliveries() {
         assert!(verdict(&[], [(5, delivery("confirmed", None, 1))]).is_err());
         assert!(verdict(&[(5, 1)], [(5, delivery("acknowledged", None, 1))]).is_err());
         let other = [(5, delivery("unproven", None, 1)), (6, delivery("confirmed", Some(5), 0))];
@@ -489,7 +473,7 @@ mod the_judge {
     }
 
     #[test]
-    fn counts_lost_false_and_doubled_restarts() {
+    fn checker_counts_lost_false_and_duplicate_restarts() {
         let mut results = Results::default();
         for (stage, attempts, received) in
             [("confirmed", 2, 1), ("confirmed", 1, 0), ("confirmed", 1, 2), ("unproven", 1, 1), ("unproven", 1, 0)]
@@ -506,7 +490,7 @@ mod the_judge {
     }
 
     #[test]
-    fn sees_tasks_that_were_lost_or_sent_under_two_ids() {
+    fn checker_detects_lost_and_duplicate_tasks() {
         let deliveries = |attempts| -> BTreeMap<u64, Delivery> {
             let last = (7, delivery("expired", None, 0));
             [(5, delivery("confirmed", None, attempts)), (6, delivery("confirmed", Some(5), attempts)), last].into()
@@ -515,5 +499,37 @@ mod the_judge {
         assert!(check_tasks(0, &deliveries(1)).is_err());
         assert!(check_tasks(2, &deliveries(1)).is_err());
         assert!(check_tasks(2, &deliveries(2)).is_err());
+    }
+}
+
+mod slow {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn moving_agents_restart_once_per_send_during_failovers() {
+        race(SIZE).await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn no_restart_is_lost_when_its_owner_dies() {
+        let _lock = MachineLock::shared().await;
+        restart_in_rounds(1_000, 40.0, 4).await;
+    }
+}
+
+mod measure {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "long run: run it with make bench"]
+    async fn ten_thousand_offline_agents_restart_once_during_failovers() {
+        race(LARGE_SIZE).await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "long run: run it with make bench"]
+    async fn five_thousand_moving_agents_lose_no_restart() {
+        let _lock = MachineLock::exclusive().await;
+        restart_in_rounds(5_000, 100.0, 6).await;
     }
 }

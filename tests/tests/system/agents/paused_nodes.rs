@@ -14,15 +14,18 @@ const DEADLINE: Duration = Duration::from_secs(60);
 /// Returns the newest entry of an agent's history.
 async fn newest(api: &Api, agent: &Agent) -> Result<Value, String> {
     let path = format!("/v1/agents/{}/history", agent.identity().id);
-    let answer = api.get(&path).await.map_err(|error| format!("{error:?}"))?;
-    answer.body["history"].as_array().and_then(|history| history.last().cloned()).ok_or_else(|| format!("{answer:?}"))
+    let response = api.get(&path).await.map_err(|error| format!("{error:?}"))?;
+    response.body["history"]
+        .as_array()
+        .and_then(|history| history.last().cloned())
+        .ok_or_else(|| format!("{response:?}"))
 }
 
 /// Waits until the agent is active on this node, and returns the epoch of its session.
-async fn active_on(cluster: &Cluster, asked: usize, owner: usize, agent: &Agent) -> u64 {
+async fn active_on(cluster: &Cluster, via: usize, owner: usize, agent: &Agent) -> u64 {
     let name = cluster.node(owner).layout().name();
     until("the agent is active on the node", DEADLINE, async || {
-        let last = newest(cluster.api(asked), agent).await?;
+        let last = newest(cluster.api(via), agent).await?;
         let epoch = last["epoch"].as_u64().filter(|_| last["status"] == "active" && last["node"] == name.as_str());
         epoch.ok_or_else(|| last.to_string())
     })
@@ -31,23 +34,23 @@ async fn active_on(cluster: &Cluster, asked: usize, owner: usize, agent: &Agent)
 
 /// Returns the sum of all samples of the metrics whose lines start like this.
 async fn metric(api: &Api, starts: &[&str]) -> Result<u64, String> {
-    let answer = api.probe("/metrics").await.map_err(|error| format!("{error:?}"))?;
-    let text = String::from_utf8_lossy(&answer.bytes).into_owned();
-    let is_wanted = |line: &&str| starts.iter().any(|start| line.starts_with(start));
-    Ok(text.lines().filter(is_wanted).filter_map(|line| line.rsplit(' ').next()?.parse::<u64>().ok()).sum())
+    let response = api.probe("/metrics").await.map_err(|error| format!("{error:?}"))?;
+    let text = String::from_utf8_lossy(&response.bytes).into_owned();
+    let is_selected = |line: &&str| starts.iter().any(|start| line.starts_with(start));
+    Ok(text.lines().filter(is_selected).filter_map(|line| line.rsplit(' ').next()?.parse::<u64>().ok()).sum())
 }
 
 /// The socket of the paused node keeps what the agent sent before it left, startups included.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_was_paused_takes_over_no_agent_that_has_left() {
+async fn resumed_node_does_not_reclaim_an_agent_that_moved() {
     const STARTUPS: [&str; 2] =
         ["muster_agent_messages_total{kind=\"startup\"}", "muster_agent_datagrams_dropped_total{cause=\"repeated\"}"];
     let _lock = MachineLock::shared().await;
     let cluster = Cluster::start(PROGRAM, Settings::new()).await;
     let identity = enroll(&cluster, "mover", 1).await.remove(0);
     let (leader, _) = cluster.leader().await;
-    let (former, next) = ((leader + 1) % 3, (leader + 2) % 3);
-    let servers = [former, next].map(|node| cluster.node(node).layout().channel.to_string()).to_vec();
+    let (previous, next) = ((leader + 1) % 3, (leader + 2) % 3);
+    let servers = [previous, next].map(|node| cluster.node(node).layout().channel.to_string()).to_vec();
     // The agent leaves the paused node before the lease of the node expires, and it leaves no node that is only busy.
     let pace = AgentTimings {
         notify: Duration::from_millis(300),
@@ -57,15 +60,15 @@ async fn a_node_that_was_paused_takes_over_no_agent_that_has_left() {
     };
     let config = AgentConfig { pace, transport: Transport::Udp, ..AgentConfig::new(servers) };
     let agent = Agent::start(Arc::new(config), identity, 0, None);
-    active_on(&cluster, former, former, &agent).await;
-    let before = metric(cluster.api(former), &STARTUPS).await.expect("the node responds");
+    active_on(&cluster, previous, previous, &agent).await;
+    let before = metric(cluster.api(previous), &STARTUPS).await.expect("the node responds");
 
-    cluster.node(former).pause().await;
+    cluster.node(previous).pause().await;
     let epoch = active_on(&cluster, next, next, &agent).await;
-    cluster.node(former).resume().await;
+    cluster.node(previous).resume().await;
     until("the paused node has read the old startups and has no agent", DEADLINE, async || {
-        let startups = metric(cluster.api(former), &STARTUPS).await?;
-        let sessions = metric(cluster.api(former), &["muster_agent_udp_sessions "]).await?;
+        let startups = metric(cluster.api(previous), &STARTUPS).await?;
+        let sessions = metric(cluster.api(previous), &["muster_agent_udp_sessions "]).await?;
         let is_over = startups > before && sessions == 0;
         is_over.then_some(()).ok_or_else(|| format!("{startups} startups, {sessions} sessions"))
     })

@@ -18,11 +18,11 @@ const DEADLINE: Duration = Duration::from_secs(90);
 const ALL_FINAL: Duration = Duration::from_secs(200);
 
 /// Timings of agents that notice a silent node within seconds. Over UDP there is no other sign of its end.
-const ATTENTIVE: AgentTimings =
+const RESPONSIVE: AgentTimings =
     AgentTimings { silence: Duration::from_secs(6), handshake: Duration::from_secs(3), ..QUICK };
 
 /// Starts one agent for each version, transport and cipher. They are spread over the nodes.
-async fn cast(cluster: &Cluster, prefix: &str, pace: AgentTimings) -> Fleet {
+async fn launch_all_versions(cluster: &Cluster, prefix: &str, pace: AgentTimings) -> Fleet {
     let enrollments = cluster.layouts().map(|layout| layout.enrollment.to_string()).collect();
     let enroller = Enroller::new(enrollments).with_releases(Release::LANDMARKS.to_vec());
     let mut configs = Vec::new();
@@ -80,9 +80,9 @@ async fn all_active(api: &Api, fleet: &Fleet) -> BTreeMap<String, Value> {
 
 /// Restarts all agents and returns the command id.
 async fn restart_all(api: &Api, count: usize) -> u64 {
-    let answer = api.put("/agents/restart").await.expect("the node responds");
-    let command = answer.command.unwrap_or_else(|| panic!("{answer:?}"));
-    assert_eq!(answer.items().len(), count);
+    let response = api.put("/agents/restart").await.expect("the node responds");
+    let command = response.command.unwrap_or_else(|| panic!("{response:?}"));
+    assert_eq!(response.items().len(), count);
     command
 }
 
@@ -96,10 +96,10 @@ fn counts<const N: usize>(agent: &Agent, counts: [Count; N]) -> [u64; N] {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn agents_of_all_versions_transports_and_ciphers_enroll_connect_restart_reconnect_and_are_removed() {
+async fn agent_lifecycle_works_for_all_protocol_variants() {
     let _lock = MachineLock::shared().await;
     let cluster = Cluster::start(PROGRAM, Settings::new()).await;
-    let fleet = cast(&cluster, "kind", ATTENTIVE).await;
+    let fleet = launch_all_versions(&cluster, "kind", RESPONSIVE).await;
     let before = all_active(cluster.api(0), &fleet).await;
     assert_eq!((before.len(), fleet.agents().len()), (20, 20));
 
@@ -132,8 +132,8 @@ async fn are_restarted(cluster: &Cluster, fleet: &Fleet) {
 
 async fn reconnect(cluster: &Cluster, fleet: &Fleet) {
     let accepted: Vec<u64> = fleet.agents().iter().map(|agent| agent.stats().get(Count::Accepted)).collect();
-    let answer = cluster.api(2).put("/agents/reconnect").await.expect("the node responds");
-    let command = answer.command.unwrap_or_else(|| panic!("{answer:?}"));
+    let response = cluster.api(2).put("/agents/reconnect").await.expect("the node responds");
+    let command = response.command.unwrap_or_else(|| panic!("{response:?}"));
     for (number, agent) in fleet.agents().iter().enumerate() {
         if number % 5 < 2 {
             continue;
@@ -179,13 +179,13 @@ async fn are_removed_and_come_back_as_new_ones(cluster: &Cluster, fleet: &Fleet,
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn files_of_a_group_reach_agents_of_all_versions_transports_and_ciphers_once() {
+async fn group_files_reach_all_protocol_variants_once() {
     let _lock = MachineLock::shared().await;
     let cluster = Cluster::start(PROGRAM, Settings::new().with_group_files()).await;
     let conf = "<agent_config>\n  <labels><label key=\"env\">prod</label></labels>\n</agent_config>\n";
-    let answer = cluster.api(1).put_text("/groups/default/configuration", "application/xml", conf).await;
-    answer.expect("the node responds").success();
-    let fleet = cast(&cluster, "taker", ATTENTIVE).await;
+    let response = cluster.api(1).put_text("/groups/default/configuration", "application/xml", conf).await;
+    response.expect("the node responds").success();
+    let fleet = launch_all_versions(&cluster, "taker", RESPONSIVE).await;
     all_active(cluster.api(0), &fleet).await;
     for (number, agent) in fleet.agents().iter().enumerate() {
         // Agents from 4.14 on reload without a new connection. Older agents restart by themselves, without a command.
@@ -207,23 +207,23 @@ async fn files_of_a_group_reach_agents_of_all_versions_transports_and_ciphers_on
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_killed_nodes_agents_are_back_elsewhere_with_their_restarts_proven_or_open_and_never_doubled() {
+async fn agents_of_a_killed_node_move_without_a_double_restart() {
     let _lock = MachineLock::shared().await;
     let mut cluster = Cluster::start(PROGRAM, Settings::new()).await;
     // The long reaction time allows the test to kill the node between the command and its effect.
-    let pace = AgentTimings { reaction: Duration::from_secs(4), ..ATTENTIVE };
-    let fleet = cast(&cluster, "orphan", pace).await;
+    let pace = AgentTimings { reaction: Duration::from_secs(4), ..RESPONSIVE };
+    let fleet = launch_all_versions(&cluster, "orphan", pace).await;
     all_active(cluster.api(0), &fleet).await;
     let (victim, witness) = (1, 2);
     let orphans: Vec<&Agent> = fleet.agents().iter().filter(|agent| agent.stats().server() == Some(victim)).collect();
     assert!(orphans.len() >= 6, "{}", orphans.len());
 
     let command = restart_all(cluster.api(witness), fleet.agents().len()).await;
-    let told = orphans[0].stats().until(|stats| stats.get(Count::RestartsReceived) == 1);
-    tokio::time::timeout(DEADLINE, told).await.expect("the agent receives the restart command");
+    let raft_status = orphans[0].stats().until(|stats| stats.get(Count::RestartsReceived) == 1);
+    tokio::time::timeout(DEADLINE, raft_status).await.expect("the agent receives the restart command");
     cluster.node_mut(victim).kill().await;
-    let under_way = |agent: &&&Agent| counts(agent, [Count::RestartsReceived, Count::RestartsDone]) == [1, 0];
-    let interrupted = orphans.iter().filter(under_way).count();
+    let in_flight = |agent: &&&Agent| counts(agent, [Count::RestartsReceived, Count::RestartsDone]) == [1, 0];
+    let interrupted = orphans.iter().filter(in_flight).count();
     assert!(interrupted > 0, "no restart was in progress, so the run proves nothing");
 
     until("the agents of the killed node are connected to others", DEADLINE, async || {

@@ -36,16 +36,16 @@ async fn until_active(cluster: &Cluster) {
         if open > 0 {
             return Err(format!("{open} commands are open"));
         }
-        let answer = api.get("/agents?status=active&select=id").await.map_err(|error| format!("{error:?}"))?;
-        let active = answer.body["data"]["total_affected_items"].as_u64();
-        if active == Some(AGENTS as u64 + 1) { Ok(()) } else { Err(format!("{answer:?}")) }
+        let response = api.get("/agents?status=active&select=id").await.map_err(|error| format!("{error:?}"))?;
+        let active = response.body["data"]["total_affected_items"].as_u64();
+        if active == Some(AGENTS as u64 + 1) { Ok(()) } else { Err(format!("{response:?}")) }
     })
     .await;
 }
 
 /// Returns the ids in the list of a response.
-fn ids(answer: &Value) -> Vec<String> {
-    let items = answer["data"]["affected_items"].as_array().unwrap_or_else(|| panic!("{answer}"));
+fn ids(response: &Value) -> Vec<String> {
+    let items = response["data"]["affected_items"].as_array().unwrap_or_else(|| panic!("{response}"));
     let id = |item: &Value| item.as_str().or_else(|| item["id"].as_str()).expect("the id is a string").to_owned();
     items.iter().map(id).collect()
 }
@@ -55,7 +55,7 @@ fn in_repository(path: &str) -> PathBuf {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn wazuh_api_client_of_python_works_unchanged() {
+async fn python_wazuh_client_works_unchanged() {
     let _lock = MachineLock::shared().await;
     let (cluster, _fleet, active) = populated().await;
     let installed = Command::new(in_repository("tools/python-clients")).output().await.expect("the script starts");
@@ -67,16 +67,16 @@ async fn wazuh_api_client_of_python_works_unchanged() {
     program.env("REQUESTS_CA_BUNDLE", cluster.server_certificate());
     program.arg(format!("https://{}", layout.api)).arg(layout.name()).arg(PASSWORD).args(&active);
     let ended = program.output().await.expect("Python starts");
-    let said = String::from_utf8_lossy(&ended.stdout);
-    assert!(ended.status.success(), "{}: {said}{}", layout.name(), String::from_utf8_lossy(&ended.stderr));
-    assert_eq!(said.lines().filter(|line| line.starts_with("ok: ")).count(), 16, "{said}");
+    let printed = String::from_utf8_lossy(&ended.stdout);
+    assert!(ended.status.success(), "{}: {printed}{}", layout.name(), String::from_utf8_lossy(&ended.stderr));
+    assert_eq!(printed.lines().filter(|line| line.starts_with("ok: ")).count(), 16, "{printed}");
 }
 
 /// This client has four errors, which do not depend on the server. It sends the ids for a restart in a body, which is
 /// refused. It deletes agents without the required status. It uses a path `/agents/{id}` that the API does not have.
 /// Its `ClusterNode` has fields that the API does not return.
 #[tokio::test(flavor = "multi_thread")]
-async fn wazuh_client_of_rust_works_unchanged_and_is_refused_where_it_is_wrong() {
+async fn rust_wazuh_client_works_except_for_its_invalid_requests() {
     let _lock = MachineLock::shared().await;
     let (cluster, fleet, active) = populated().await;
     let layout = cluster.node(rand::rng().random_range(0..cluster.size())).layout();
@@ -115,18 +115,18 @@ async fn wazuh_client_of_rust_works_unchanged_and_is_refused_where_it_is_wrong()
     ];
     for (path, expected) in restarts {
         until_active(&cluster).await;
-        let answer = plain.make_request(Method::PUT, &path, None, None).await.expect("the request succeeds");
-        assert_eq!(ids(&answer).len(), expected, "{path}: {answer}");
+        let response = plain.make_request(Method::PUT, &path, None, None).await.expect("the request succeeds");
+        assert_eq!(ids(&response).len(), expected, "{path}: {response}");
     }
     let path = format!("/agents/node/{}/restart", layout.name());
-    let answer = plain.make_request(Method::PUT, &path, None, None).await.expect("the request succeeds");
-    assert!(ids(&answer).iter().all(|id| active.contains(id)), "{answer}");
+    let response = plain.make_request(Method::PUT, &path, None, None).await.expect("the request succeeds");
+    assert!(ids(&response).iter().all(|id| active.contains(id)), "{response}");
     until_active(&cluster).await;
-    let answer = agents.restart_agent(&active[0]).await.expect("the request succeeds");
-    assert_eq!(ids(&answer), active[..1]);
+    let response = agents.restart_agent(&active[0]).await.expect("the request succeeds");
+    assert_eq!(ids(&response), active[..1]);
     until_active(&cluster).await;
-    let answer = agents.reconnect_agents(&active[1..2]).await.expect("the request succeeds");
-    assert_eq!(ids(&answer), active[1..2]);
+    let response = agents.reconnect_agents(&active[1..2]).await.expect("the request succeeds");
+    assert_eq!(ids(&response), active[1..2]);
 
     let mut nodes = factory.create_cluster_client();
     let status = nodes.get_cluster_status().await.expect("the request succeeds");
@@ -134,14 +134,14 @@ async fn wazuh_client_of_rust_works_unchanged_and_is_refused_where_it_is_wrong()
     let info = nodes.get_manager_info().await.expect("a response");
     assert_eq!(info.node_type, "server");
     assert!(nodes.get_master_nodes().await.is_err(), "the client expects other fields");
-    let answer =
+    let response =
         plain.make_request(Method::GET, "/cluster/nodes", None, None).await.expect("the response contains a list");
-    assert_eq!(answer["data"]["total_affected_items"], 3);
+    assert_eq!(response["data"]["total_affected_items"], 3);
 
     let refused = agents.delete_agents(std::slice::from_ref(&added.id)).await.expect_err("the status is missing");
     assert!(matches!(refused, WazuhApiError::HttpError { status, .. } if status == 400), "{refused:?}");
-    let chosen = [("agents_list", &*added.id), ("status", "never_connected"), ("older_than", "0s")];
-    let answer =
-        plain.make_request(Method::DELETE, "/agents", None, Some(&chosen)).await.expect("the request succeeds");
-    assert_eq!(ids(&answer), [added.id]);
+    let selector = [("agents_list", &*added.id), ("status", "never_connected"), ("older_than", "0s")];
+    let response =
+        plain.make_request(Method::DELETE, "/agents", None, Some(&selector)).await.expect("the request succeeds");
+    assert_eq!(ids(&response), [added.id]);
 }

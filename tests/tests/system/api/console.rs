@@ -35,20 +35,12 @@ fn in_repository(path: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(path)
 }
 
-/// Returns whether the tools are installed.
-///
-/// # Panics
-/// With `CI=true` if one is missing, because a skipped test must not count as passed there.
-async fn has_tools() -> bool {
+/// Checks that the tools are installed.
+async fn require_tools() {
     for tool in TOOLS {
-        let is_there = Command::new(tool).arg("--version").stdout(Stdio::null()).status().await.is_ok();
-        assert!(is_there || std::env::var_os("CI").is_none_or(|value| value != "true"), "{tool} is not installed");
-        if !is_there {
-            eprintln!("skipped: {tool} is not installed");
-            return false;
-        }
+        let started = Command::new(tool).arg("--version").stdout(Stdio::null()).status().await;
+        assert!(started.is_ok(), "{tool} is not installed: run tools/install-prerequisites --console");
     }
-    true
 }
 
 /// Starts a cluster whose consoles know all nodes.
@@ -76,51 +68,57 @@ async fn register(cluster: &Cluster, first: usize) -> String {
     name(first + REGISTERED / 2)
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn an_operator_finds_restarts_and_corrects_and_continues_when_the_node_of_the_page_dies() {
-    if !has_tools().await {
-        return;
-    }
-    let _lock = MachineLock::exclusive().await;
-    let (cluster, nodes) = cluster().await;
-    let identities = enroll(&cluster, "web", MEMBERS).await;
-    let ids: Vec<String> = identities.iter().map(|identity| identity.id.clone()).collect();
-    let _fleet = Fleet::launch(fleet_config(&cluster, QUICK), identities);
-    let api = cluster.api(0);
-    api.post("/groups", json!({"group_id": "web"})).await.expect("the node responds").success();
-    until("all members are active", DEADLINE, async || {
-        let answer =
-            api.get("/agents?status=active&q=id!=000&select=id").await.map_err(|error| format!("{error:?}"))?;
-        let active = answer.body["data"]["total_affected_items"].as_u64();
-        if active == Some(MEMBERS as u64) { Ok(()) } else { Err(format!("{active:?}")) }
-    })
-    .await;
-    let assigned = format!("/agents/group?group_id=web&agents_list={}", ids.join(","));
-    api.put(&assigned).await.expect("the node responds").success();
-    let agent = register(&cluster, MEMBERS + 1).await;
+mod slow {
+    mod needs_browser {
+        use super::super::*;
 
-    let directory = tempfile::tempdir().expect("the temporary directory is writable");
-    let script = directory.path().join("journey.js");
-    let mut bundling = Command::new("esbuild");
-    bundling
-        .args(["--bundle", "--platform=node", "--log-level=warning"])
-        .arg(in_repository("console/browser/journey.ts"));
-    let bundled = bundling.arg(format!("--outfile={}", script.display())).status().await;
-    assert!(bundled.expect("esbuild starts").success());
-    let journey = Command::new("node")
-        .arg(&script)
-        .env("NODES", nodes.join(" "))
-        .env("PASSWORD", PASSWORD)
-        .env("PID", cluster.node(0).pid().to_string())
-        .env("LAST_PID", cluster.node(2).pid().to_string())
-        .env("AGENT", agent)
-        .env("GROUP", "web")
-        .env("MEMBERS", MEMBERS.to_string())
-        .kill_on_drop(true)
-        .output();
-    let output = tokio::time::timeout(Duration::from_secs(240), journey).await.expect("the journey ends in time");
-    let output = output.expect("node starts");
-    let [told, errors] = [&output.stdout, &output.stderr].map(|text| String::from_utf8_lossy(text).into_owned());
-    println!("{told}");
-    assert!(output.status.success(), "{told}{errors}");
+        #[tokio::test(flavor = "multi_thread")]
+        async fn console_workflow_survives_the_failure_of_its_node() {
+            require_tools().await;
+            let _lock = MachineLock::exclusive().await;
+            let (cluster, nodes) = cluster().await;
+            let identities = enroll(&cluster, "web", MEMBERS).await;
+            let ids: Vec<String> = identities.iter().map(|identity| identity.id.clone()).collect();
+            let _fleet = Fleet::launch(fleet_config(&cluster, QUICK), identities);
+            let api = cluster.api(0);
+            api.post("/groups", json!({"group_id": "web"})).await.expect("the node responds").success();
+            until("all members are active", DEADLINE, async || {
+                let response =
+                    api.get("/agents?status=active&q=id!=000&select=id").await.map_err(|error| format!("{error:?}"))?;
+                let active = response.body["data"]["total_affected_items"].as_u64();
+                if active == Some(MEMBERS as u64) { Ok(()) } else { Err(format!("{active:?}")) }
+            })
+            .await;
+            let assigned = format!("/agents/group?group_id=web&agents_list={}", ids.join(","));
+            api.put(&assigned).await.expect("the node responds").success();
+            let agent = register(&cluster, MEMBERS + 1).await;
+
+            let directory = tempfile::tempdir().expect("the temporary directory is writable");
+            let script = directory.path().join("journey.js");
+            let mut bundling = Command::new("esbuild");
+            bundling
+                .args(["--bundle", "--platform=node", "--log-level=warning"])
+                .arg(in_repository("console/browser/journey.ts"));
+            let bundled = bundling.arg(format!("--outfile={}", script.display())).status().await;
+            assert!(bundled.expect("esbuild starts").success());
+            let journey = Command::new("node")
+                .arg(&script)
+                .env("NODES", nodes.join(" "))
+                .env("PASSWORD", PASSWORD)
+                .env("PID", cluster.node(0).pid().to_string())
+                .env("LAST_PID", cluster.node(2).pid().to_string())
+                .env("AGENT", agent)
+                .env("GROUP", "web")
+                .env("MEMBERS", MEMBERS.to_string())
+                .kill_on_drop(true)
+                .output();
+            let output =
+                tokio::time::timeout(Duration::from_secs(240), journey).await.expect("the journey ends in time");
+            let output = output.expect("node starts");
+            let [printed, errors] =
+                [&output.stdout, &output.stderr].map(|text| String::from_utf8_lossy(text).into_owned());
+            println!("{printed}");
+            assert!(output.status.success(), "{printed}{errors}");
+        }
+    }
 }

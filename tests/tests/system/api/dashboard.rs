@@ -62,11 +62,11 @@ async fn deploy_agent(cluster: &Cluster, api: &Api) {
     }
     let settings = api.get("/cluster/api/config").await.expect("the node responds").body;
     let items = settings["data"]["affected_items"].as_array().expect("the response contains a list");
-    let told = items.iter().map(|item| {
+    let reported = items.iter().map(|item| {
         assert_eq!(item["node_api_config"]["https"]["enabled"], true, "{item}");
         item["node_name"].as_str().expect("a node has a name").to_owned()
     });
-    assert_eq!(told.collect::<BTreeSet<_>>(), running, "{settings}");
+    assert_eq!(reported.collect::<BTreeSet<_>>(), running, "{settings}");
 }
 
 /// Creates a group, adds an agent, and edits the configuration of the group.
@@ -83,12 +83,12 @@ async fn edit_group(api: &Api, agent: &str, group: &str) {
     let configuration = r#"<agent_config os="Linux"><syscheck><frequency>43200</frequency></syscheck></agent_config>"#;
     let path = format!("/groups/{group}/configuration");
     api.put_text(&path, "application/xml", configuration).await.expect("the node responds").success();
-    let told = api.get(&path).await.expect("the node responds").success()["data"]["affected_items"].clone();
-    assert_eq!(told, json!([{"filters": {"os": "Linux"}, "config": {"syscheck": {"frequency": "43200"}}}]));
+    let reported = api.get(&path).await.expect("the node responds").success()["data"]["affected_items"].clone();
+    assert_eq!(reported, json!([{"filters": {"os": "Linux"}, "config": {"syscheck": {"frequency": "43200"}}}]));
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_dashboard_works_with_a_follower_and_right_after_the_leader_was_killed() {
+async fn dashboard_works_on_a_follower_and_after_a_leader_kill() {
     let _lock = MachineLock::shared().await;
     let mut cluster = Cluster::start(PROGRAM, Settings::new()).await;
     let (leader, _) = cluster.leader().await;

@@ -52,9 +52,9 @@ async fn populate(cluster: &Cluster) -> (Fleet, u64) {
     let fleet = Fleet::launch(fleet_config(cluster, QUICK), identities);
     let api = cluster.any();
     until("all agents are active", DEADLINE, async || {
-        let answer = api.get("/agents?status=active&select=id").await.map_err(|error| format!("{error:?}"))?;
-        let active = answer.body["data"]["total_affected_items"].as_u64();
-        if active == Some(7) { Ok(()) } else { Err(format!("{answer:?}")) }
+        let response = api.get("/agents?status=active&select=id").await.map_err(|error| format!("{error:?}"))?;
+        let active = response.body["data"]["total_affected_items"].as_u64();
+        if active == Some(7) { Ok(()) } else { Err(format!("{response:?}")) }
     })
     .await;
     let post = async |path: &str, body: Value| api.post(path, body).await.expect("the node responds").success();
@@ -68,34 +68,38 @@ async fn populate(cluster: &Cluster) -> (Fleet, u64) {
     let policy = json!({"actions": ["agent:read"], "resources": ["agent:group:web"], "effect": "allow"});
     post("/security/policies", json!({"name": "read-web", "policy": policy})).await;
     post("/security/rules", json!({"name": "readers", "rule": {"FIND": {"name": "reader"}}})).await;
-    let answer = api.put("/agents/restart").await.expect("the node responds");
-    let command = answer.command.expect("the response has a command id");
-    answer.success();
+    let response = api.put("/agents/restart").await.expect("the node responds");
+    let command = response.command.expect("the response has a command id");
+    response.success();
     until("all deliveries have ended", DEADLINE, async || {
         let deliveries = api.deliveries(command).await;
         if deliveries.iter().all(|delivery| delivery.is_final()) { Ok(()) } else { Err(format!("{deliveries:?}")) }
     })
     .await;
     until("an agent has reported its system and gets a task", DEADLINE, async || {
-        let answer = api.put("/agents/upgrade?agents_list=001").await.map_err(|error| format!("{error:?}"))?;
-        if answer.body["data"]["total_affected_items"] == 1 { Ok(()) } else { Err(format!("{answer:?}")) }
+        let response = api.put("/agents/upgrade?agents_list=001").await.map_err(|error| format!("{error:?}"))?;
+        if response.body["data"]["total_affected_items"] == 1 { Ok(()) } else { Err(format!("{response:?}")) }
     })
     .await;
     (fleet, command)
 }
 
 /// Returns the response bodies of all nodes, as soon as all have the same log index.
-async fn answers(cluster: &Cluster, path: &str) -> Vec<Vec<u8>> {
+async fn responses(cluster: &Cluster, path: &str) -> Vec<Vec<u8>> {
     let nodes: Vec<&Api> = (0..cluster.size()).map(|number| cluster.api(number)).collect();
     until("all nodes respond with the same log index", DEADLINE, async || {
-        let mut answers = Vec::new();
+        let mut responses = Vec::new();
         for api in &nodes {
-            answers.push(api.get(path).await.map_err(|error| format!("{error:?}"))?);
+            responses.push(api.get(path).await.map_err(|error| format!("{error:?}"))?);
         }
-        assert!(answers.iter().all(|answer| answer.status == 200), "{path}: {answers:?}");
-        let indexes: Vec<_> = answers.iter().map(|answer| answer.index).collect();
+        assert!(responses.iter().all(|response| response.status == 200), "{path}: {responses:?}");
+        let indexes: Vec<_> = responses.iter().map(|response| response.index).collect();
         let is_one = indexes[0].is_some() && indexes.iter().all(|index| *index == indexes[0]);
-        if is_one { Ok(answers.into_iter().map(|answer| answer.bytes).collect()) } else { Err(format!("{indexes:?}")) }
+        if is_one {
+            Ok(responses.into_iter().map(|response| response.bytes).collect())
+        } else {
+            Err(format!("{indexes:?}"))
+        }
     })
     .await
 }
@@ -108,8 +112,8 @@ async fn three_nodes_give_the_same_bytes_at_the_same_index() {
     let (_fleet, command) = populate(&cluster).await;
     for path in READS {
         let path = path.replace("{command}", &command.to_string());
-        let answers = answers(&cluster, &path).await;
-        let texts: Vec<_> = answers.iter().map(|bytes| String::from_utf8_lossy(bytes)).collect();
+        let responses = responses(&cluster, &path).await;
+        let texts: Vec<_> = responses.iter().map(|bytes| String::from_utf8_lossy(bytes)).collect();
         assert!(texts.iter().all(|text| *text == texts[0]), "{path}: {texts:#?}");
     }
 }

@@ -94,7 +94,7 @@ async fn until_accepted(receiver: &WebhookReceiver, titles: &[&str]) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_lost_node_with_its_agents_is_one_signed_message_to_each_receiver() {
+async fn lost_node_causes_one_signed_message_per_receiver() {
     let _lock = MachineLock::shared().await;
     let (receiver, mails) = (WebhookReceiver::start().await, MailReceiver::start().await);
     let settings = settings(&receiver).with("notify.mail", Value::Table(mail(&mails)));
@@ -108,8 +108,8 @@ async fn a_lost_node_with_its_agents_is_one_signed_message_to_each_receiver() {
     timeout(DEADLINE, fleet.all_online()).await.expect("all agents are connected");
     // The log contains their sessions a moment later.
     until("all agents are active", DEADLINE, async || {
-        let answer = cluster.any().get("/agents/summary/status").await.map_err(|error| format!("{error:?}"))?;
-        let active = &answer.body["data"]["connection"]["active"];
+        let response = cluster.any().get("/agents/summary/status").await.map_err(|error| format!("{error:?}"))?;
+        let active = &response.body["data"]["connection"]["active"];
         if active == 20 { Ok(()) } else { Err(active.to_string()) }
     })
     .await;
@@ -148,7 +148,7 @@ async fn a_lost_node_with_its_agents_is_one_signed_message_to_each_receiver() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn no_message_is_lost_or_gets_a_second_id_while_the_receiver_and_then_the_leader_fail() {
+async fn notifications_survive_receiver_and_leader_failures() {
     let _lock = MachineLock::shared().await;
     let receiver = WebhookReceiver::start().await;
     let mut cluster = Cluster::start(PROGRAM, settings(&receiver)).await;
@@ -193,7 +193,7 @@ async fn no_message_is_lost_or_gets_a_second_id_while_the_receiver_and_then_the_
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn little_disk_space_and_expiring_certificates_of_each_node_are_reported() {
+async fn low_disk_space_and_expiring_certificates_are_reported() {
     let _lock = MachineLock::shared().await;
     let receiver = WebhookReceiver::start().await;
     // No disk has that much free space, and the certificates of the nodes are valid for ten years.

@@ -7,7 +7,7 @@ use rusqlite::Connection;
 use serde_json::json;
 
 use crate::PROGRAM;
-use crate::manager::import::{muster, told};
+use crate::manager::import::{expect_exit, muster};
 
 /// Hash of the password that all test users have, from Python's `hashlib.pbkdf2_hmac`.
 const HASH: &str = "pbkdf2:sha256:1000$NaCl4salt$53c106927c675f9d325cdb507968dcf882087f376c96233fb99c617069b72641";
@@ -18,12 +18,12 @@ async fn create(api: &Api, name: &str) -> u16 {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_a_user_may_holds_on_every_node_also_one_that_has_not_heard_of_it() {
+async fn permissions_hold_on_a_lagging_node() {
     let _lock = MachineLock::shared().await;
     let cluster = Cluster::start(PROGRAM, Settings::new()).await;
     let (leader, _) = cluster.leader().await;
-    let asleep = (leader + 1) % cluster.size();
-    cluster.node(asleep).pause().await;
+    let paused = (leader + 1) % cluster.size();
+    cluster.node(paused).pause().await;
     // One user has a default role that may create groups. The other user has no role.
     let user = |id: u64, name: &str, roles: &[u64]| json!({"id": id, "username": name, "password_hash": HASH, "roles": roles, "allow_run_as": false});
     let import = json!({"users": [user(105, "mighty", &[5]), user(106, "powerless", &[])]});
@@ -31,8 +31,8 @@ async fn what_a_user_may_holds_on_every_node_also_one_that_has_not_heard_of_it()
     let [mighty, powerless] = ["mighty", "powerless"].map(|name| cluster.api(leader).of_user(name));
     assert_eq!(create(&mighty, "of-the-leader").await, 200);
     assert_eq!(create(&powerless, "none").await, 403);
-    cluster.node(asleep).resume().await;
-    for number in (0..cluster.size()).map(|offset| (asleep + offset) % cluster.size()) {
+    cluster.node(paused).resume().await;
+    for number in (0..cluster.size()).map(|offset| (paused + offset) % cluster.size()) {
         let api = cluster.api(number);
         assert_eq!(create(&powerless.at(api), "none").await, 403, "node {number}");
         assert_eq!(create(&mighty.at(api), &format!("of-{number}")).await, 200, "node {number}");
@@ -41,7 +41,7 @@ async fn what_a_user_may_holds_on_every_node_also_one_that_has_not_heard_of_it()
         let list = powerless.at(api).get("/groups").await.expect("the node responds");
         assert!(list.items().is_empty(), "node {number}");
     }
-    assert!(!cluster.api(asleep).texts("/groups", "name").await.contains("none"));
+    assert!(!cluster.api(paused).texts("/groups", "name").await.contains("none"));
 }
 
 /// Creates the database of a Wazuh manager. Its user `ops` has all permissions for the group `web` only.
@@ -66,7 +66,7 @@ fn rbac_db(path: &Path) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn users_move_from_a_manager_with_their_passwords_and_rights_and_a_second_run_changes_nothing() {
+async fn user_import_keeps_passwords_and_roles_and_is_idempotent() {
     let _lock = MachineLock::shared().await;
     let cluster = Cluster::start(PROGRAM, Settings::new()).await;
     let directory = tempfile::tempdir().expect("the directory is accessible");
@@ -78,9 +78,9 @@ async fn users_move_from_a_manager_with_their_passwords_and_rights_and_a_second_
         import.arg("--rbac-db").arg(&db).args(more).output().await.expect("the program starts")
     };
     let of = "permissions: 1 users, 1 roles, 1 policies, 0 rules";
-    let foretold = told(&import(&["--dry-run"]).await, 0);
-    assert!(foretold.contains(&format!("{of}, 3 to import, 0 unchanged, 0 in conflict")), "{foretold}");
-    let taken = told(&import(&[]).await, 0);
+    let dry_run = expect_exit(&import(&["--dry-run"]).await, 0);
+    assert!(dry_run.contains(&format!("{of}, 3 to import, 0 unchanged, 0 in conflict")), "{dry_run}");
+    let taken = expect_exit(&import(&[]).await, 0);
     assert!(taken.contains(&format!("{of}, 3 imported, 0 unchanged, 0 in conflict")), "{taken}");
     assert!(taken.contains("user wazuh keeps its password in the cluster"), "{taken}");
     for group in ["web", "db"] {
@@ -91,9 +91,9 @@ async fn users_move_from_a_manager_with_their_passwords_and_rights_and_a_second_
     let removed = ops.delete("/groups?groups_list=db,web").await.expect("the node responds").body;
     assert_eq!(removed["data"]["affected_items"], json!(["web"]), "{removed}");
     assert_eq!(removed["data"]["failed_items"][0]["error"]["code"], 4000, "{removed}");
-    let again = told(&import(&[]).await, 0);
+    let again = expect_exit(&import(&[]).await, 0);
     assert!(again.contains(&format!("{of}, 0 imported, 3 unchanged, 0 in conflict")), "{again}");
     std::fs::write(&db, "no database").expect("the file is accessible");
-    told(&import(&[]).await, 65);
+    expect_exit(&import(&[]).await, 65);
     cluster.agree().await;
 }

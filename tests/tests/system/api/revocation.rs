@@ -6,38 +6,39 @@ use serde_json::json;
 use crate::PROGRAM;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_token_revoked_on_one_node_changes_nothing_on_any_other() {
+async fn revoked_token_cannot_write_on_any_node() {
     let _lock = MachineLock::shared().await;
     let cluster = Cluster::start(PROGRAM, Settings::new()).await;
     let (leader, _) = cluster.leader().await;
-    let asleep = (leader + 1) % cluster.size();
+    let paused = (leader + 1) % cluster.size();
     let group = |name: String| json!({ "group_id": name });
-    cluster.api(asleep).post("/groups", group("before".to_owned())).await.expect("the node responds").success();
+    cluster.api(paused).post("/groups", group("before".to_owned())).await.expect("the node responds").success();
 
     // A resumed node has not received the revocation yet, and handles the next request first.
-    cluster.node(asleep).pause().await;
+    cluster.node(paused).pause().await;
     cluster.api(leader).delete("/security/user/authenticate").await.expect("the leader responds").success();
-    cluster.node(asleep).resume().await;
-    for number in (0..cluster.size()).map(|offset| (asleep + offset) % cluster.size()) {
+    cluster.node(paused).resume().await;
+    for number in (0..cluster.size()).map(|offset| (paused + offset) % cluster.size()) {
         let api = cluster.api(number).keeping_token();
-        for answer in [api.post("/groups", group(format!("after-{number}"))).await, api.put("/agents/restart").await] {
-            let answer = answer.expect("the node responds");
-            assert_eq!(answer.status, 401, "{answer:?}");
+        for response in [api.post("/groups", group(format!("after-{number}"))).await, api.put("/agents/restart").await]
+        {
+            let response = response.expect("the node responds");
+            assert_eq!(response.status, 401, "{response:?}");
         }
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn rights_that_change_on_one_node_end_tokens_on_every_other_with_the_next_request() {
+async fn permission_change_revokes_tokens_on_every_node() {
     let _lock = MachineLock::shared().await;
     let cluster = Cluster::start(PROGRAM, Settings::new()).await;
     let (leader, _) = cluster.leader().await;
-    let asleep = (leader + 1) % cluster.size();
-    let said = |effect: &str| json!({"actions": ["group:create"], "resources": ["*:*:*"], "effect": effect});
+    let paused = (leader + 1) % cluster.size();
+    let policy_with = |effect: &str| json!({"actions": ["group:create"], "resources": ["*:*:*"], "effect": effect});
     for (path, body) in [
         ("/security/users", json!({"username": "operator", "password": PASSWORD})),
         ("/security/roles", json!({"name": "ops"})),
-        ("/security/policies", json!({"name": "ops", "policy": said("allow")})),
+        ("/security/policies", json!({"name": "ops", "policy": policy_with("allow")})),
         ("/security/users/100/roles?role_ids=100", json!({})),
         ("/security/roles/100/policies?policy_ids=100", json!({})),
     ] {
@@ -52,26 +53,26 @@ async fn rights_that_change_on_one_node_end_tokens_on_every_other_with_the_next_
         ("/security/policies/100", json!({"name": "renamed"})),
         ("/security/users/100", json!({"password": PASSWORD})),
         ("/security/config", json!({"auth_token_exp_timeout": 1200})),
-        ("/security/policies/100", json!({"policy": said("deny")})),
+        ("/security/policies/100", json!({"policy": policy_with("deny")})),
     ]
     .into_iter()
     .enumerate()
     {
-        let operator = cluster.api(asleep).of_user("operator").keeping_token();
+        let operator = cluster.api(paused).of_user("operator").keeping_token();
         let group = |place: &str| json!({"group_id": format!("{place}-{number}")});
         operator.post("/groups", group("before")).await.expect("the node responds").success();
-        cluster.node(asleep).pause().await;
+        cluster.node(paused).pause().await;
         // The previous change may have ended the tokens of all users.
         let admin = cluster.api(leader).of_user("wazuh");
         assert_eq!(admin.put_json(path, body).await.expect("the leader responds").success()["error"], 0, "{path}");
-        cluster.node(asleep).resume().await;
-        for place in (0..cluster.size()).map(|offset| (asleep + offset) % cluster.size()) {
+        cluster.node(paused).resume().await;
+        for place in (0..cluster.size()).map(|offset| (paused + offset) % cluster.size()) {
             let operator = operator.at(cluster.api(place));
-            for answer in [operator.post("/groups", group("after")).await, operator.get("/security/users/me").await] {
-                assert_eq!(answer.expect("the node responds").status, 401, "{path} on node {place}");
+            for response in [operator.post("/groups", group("after")).await, operator.get("/security/users/me").await] {
+                assert_eq!(response.expect("the node responds").status, 401, "{path} on node {place}");
             }
         }
     }
-    let denied = cluster.api(asleep).of_user("operator").post("/groups", json!({"group_id": "denied"})).await;
+    let denied = cluster.api(paused).of_user("operator").post("/groups", json!({"group_id": "denied"})).await;
     assert_eq!(denied.expect("the node responds").status, 403);
 }

@@ -59,7 +59,7 @@ async fn create(cluster: &Cluster, group: &str, audit: &Path, received: &Receive
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn streams_continue_after_restarts_and_rotations_without_a_gap_or_a_repetition() {
+async fn streams_have_no_gap_or_duplicate_after_restart_or_rotation() {
     let _lock = MachineLock::shared().await;
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port is free");
     let address = listener.local_addr().expect("the listener has an address");
@@ -90,8 +90,8 @@ async fn streams_continue_after_restarts_and_rotations_without_a_gap_or_a_repeti
     cluster.ready().await;
     create(&cluster, "fourth", &audit, &received).await;
 
-    let answer = cluster.api(0).get("/v1/audit").await.expect("the node responds").success();
-    let mut listed = answer["deeds"].as_array().expect("the response contains a list").clone();
+    let response = cluster.api(0).get("/v1/audit").await.expect("the node responds").success();
+    let mut listed = response["deeds"].as_array().expect("the response contains a list").clone();
     listed.reverse();
     let written: Vec<Value> =
         [&rotated, &audit].into_iter().flat_map(|path| records(path)).map(|record| record["data"].clone()).collect();
@@ -114,7 +114,7 @@ async fn streams_continue_after_restarts_and_rotations_without_a_gap_or_a_repeti
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn records_that_a_broken_receiver_did_not_read_follow_after_a_restart_of_the_node() {
+async fn unread_records_are_sent_again_after_a_restart() {
     let _lock = MachineLock::shared().await;
     // No other connection takes this port while the receiver is away.
     let ports = Ports::take();

@@ -42,15 +42,15 @@ async fn log_in(cluster: &Cluster, home: &Path) {
 
 async fn active(cluster: &Cluster, agents: u64) {
     until("the agents are active", DEADLINE, async || {
-        let answer = cluster.api(0).get("/agents/summary/status").await.map_err(|error| format!("{error:?}"))?;
-        let is_active = answer.body["data"]["connection"]["active"] == agents;
-        if is_active { Ok(()) } else { Err(format!("{answer:?}")) }
+        let response = cluster.api(0).get("/agents/summary/status").await.map_err(|error| format!("{error:?}"))?;
+        let is_active = response.body["data"]["connection"]["active"] == agents;
+        if is_active { Ok(()) } else { Err(format!("{response:?}")) }
     })
     .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_restart_is_confirmed_and_its_progress_stays_in_one_line_of_a_narrow_terminal() {
+async fn restart_progress_fits_one_line_of_a_narrow_terminal() {
     let _lock = MachineLock::shared().await;
     let home = tempfile::tempdir().expect("the directory is accessible");
     let cluster = Cluster::start(PROGRAM, Settings::new().single()).await;
@@ -59,7 +59,7 @@ async fn a_restart_is_confirmed_and_its_progress_stays_in_one_line_of_a_narrow_t
     let identities = enroll(&cluster, "web", 2).await;
     let _agents: Vec<Agent> =
         identities.into_iter().map(|identity| Agent::start(config.clone(), identity, 0, None)).collect();
-    let answer = async |columns: u16, keys: &str| {
+    let response = async |columns: u16, keys: &str| {
         active(&cluster, 2).await;
         let mut terminal = PseudoTerminal::start(columns, &muster(home.path(), "agents restart --all"));
         terminal.shows("ID   NAME\r\n001  web").await;
@@ -67,18 +67,18 @@ async fn a_restart_is_confirmed_and_its_progress_stays_in_one_line_of_a_narrow_t
         terminal.type_keys(keys);
         terminal.ended().await
     };
-    let (code, output) = answer(COLUMNS, "n\n").await;
+    let (code, output) = response(COLUMNS, "n\n").await;
     assert_eq!((code, output.contains("nothing was changed")), (Some(1), true), "{output}");
     assert!(cluster.api(0).commands().await.is_empty());
 
-    let (code, output) = answer(COLUMNS, "y\n").await;
+    let (code, output) = response(COLUMNS, "y\n").await;
     assert_eq!(code, Some(0), "{output}");
     assert!(output.ends_with(&format!("{OVERWRITE}finished: 2 confirmed\r\n")), "{output:?}");
     let rows: Vec<&str> = output.split(OVERWRITE).skip(1).collect();
     assert!(rows.len() > 1 && rows.iter().all(|row| row.trim_end().len() < usize::from(COLUMNS)), "{output:?}");
 
     // This terminal is too narrow for the progress, but the last line is whole.
-    let (code, output) = answer(20, "y\n").await;
+    let (code, output) = response(20, "y\n").await;
     assert_eq!(code, Some(0), "{output}");
     assert!(
         output.contains(&format!("{OVERWRITE}finished: 2 conf...{OVERWRITE}finished: 2 confirmed\r\n")),
@@ -131,7 +131,7 @@ async fn a_group_file_cannot_control_the_terminal() {
 }
 
 #[tokio::test]
-async fn colours_are_for_terminals_that_have_them() {
+async fn colours_are_used_only_if_the_terminal_supports_them() {
     let home = tempfile::tempdir().expect("the directory is accessible");
     for (name, value, has_colours) in [("TERM", "xterm", true), ("NO_COLOR", "1", false), ("TERM", "dumb", false)] {
         let mut command = muster(home.path(), "agents --help");

@@ -62,8 +62,8 @@ fn owners(events: &[WatchEvent]) -> BTreeMap<String, String> {
 async fn listed(api: &Api, dead: Option<&str>) -> BTreeMap<String, String> {
     until("all agents are active on running nodes", DEADLINE, async || {
         let path = "/agents?status=active&q=id!=000&select=id,node_name";
-        let answer = api.get(path).await.map_err(|error| format!("{error:?}"))?;
-        let items = answer.items();
+        let response = api.get(path).await.map_err(|error| format!("{error:?}"))?;
+        let items = response.items();
         let text = |item: &Value, field: &str| item[field].as_str().unwrap_or_default().to_owned();
         let owners: BTreeMap<_, _> = items.iter().map(|item| (text(item, "id"), text(item, "node_name"))).collect();
         let is_settled = owners.len() == AGENTS && owners.values().all(|node| Some(node.as_str()) != dead);
@@ -73,7 +73,7 @@ async fn listed(api: &Api, dead: Option<&str>) -> BTreeMap<String, String> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_watcher_whose_node_dies_goes_on_at_another_and_sees_each_owner_of_an_agent_once() {
+async fn watch_resumes_on_another_node_without_gap_or_duplicate() {
     let _lock = MachineLock::shared().await;
     let mut cluster = Cluster::start(PROGRAM, Settings::new().with_late_elections()).await;
     let (leader, term) = cluster.leader().await;
@@ -100,7 +100,7 @@ async fn a_watcher_whose_node_dies_goes_on_at_another_and_sees_each_owner_of_an_
     cluster.node_ready(leader).await;
     let after = listed(cluster.api(leader), None).await;
     assert!(cluster.leader().await.1 > term);
-    let told = until("the client has received the node of each agent", DEADLINE, async || {
+    let delivered = until("the client has received the node of each agent", DEADLINE, async || {
         let (number, events) = seen.lock().expect("no thread panicked with the lock").clone();
         if number != 0 && owners(&events) == after { Ok(events) } else { Err(format!("on {number}: {events:?}")) }
     })
@@ -111,7 +111,7 @@ async fn a_watcher_whose_node_dies_goes_on_at_another_and_sees_each_owner_of_an_
     // The restarted node has read all changes from its log, and must report the same events.
     let mut whole = cluster.api(leader).watch(QUERY, None).await.expect("the node responds");
     assert_eq!(whole.next().await.expect("there is an event").name, "start");
-    for event in told {
+    for event in delivered {
         assert_eq!(whole.next().await, Some(event));
     }
     fleet.stop(Duration::from_secs(1)).await;

@@ -14,7 +14,7 @@ use rusqlite::Connection;
 use serde_json::{Value, json};
 
 use crate::PROGRAM;
-use crate::manager::import::{muster, told};
+use crate::manager::import::{expect_exit, muster};
 
 const DEADLINE: Duration = Duration::from_secs(90);
 
@@ -149,7 +149,7 @@ async fn connect(cluster: &Cluster, identities: &[ClientKeyLine], system: &Syste
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_agents_of_the_reference_are_imported_and_connect_and_every_node_tells_of_them_as_it_does() {
+async fn every_node_lists_the_fixture_agents_as_wazuh_does() {
     let _lock = MachineLock::shared().await;
     let cluster = Cluster::start(PROGRAM, Settings::new().with_group_files()).await;
     let manager = get(&cluster, "/agents?agents_list=000&select=os.name,os.platform,os.version").await;
@@ -165,7 +165,7 @@ async fn the_agents_of_the_reference_are_imported_and_connect_and_every_node_tel
     let node = rand::rng().random_range(0..cluster.size());
     let mut import = muster(&cluster, node, "import", &left.path().join("client.keys"));
     import.arg("--global-db").arg(left.path().join("global.db")).arg("--groups").arg(left.path().join("shared"));
-    let report = told(&import.output().await.expect("the program starts"), 0);
+    let report = expect_exit(&import.output().await.expect("the program starts"), 0);
     assert!(report.contains("12 registered, 0 unchanged, 0 in conflict"), "{report}");
     let _fleet = connect(&cluster, &identities, &system).await;
 

@@ -21,13 +21,13 @@ const DATA: i32 = 65;
 const PORT: i32 = 69;
 
 /// Concurrent connections with invalid data.
-const BABBLERS: usize = 500;
+const GARBAGE_SENDERS: usize = 500;
 
 /// Half-open connections to each port.
 const HALF_OPEN: usize = 1_000;
 
 /// Starts the node and returns the last line of its log. The node must end with this exit code.
-async fn last_words(cluster: &mut Cluster, code: i32) -> String {
+async fn last_log_line(cluster: &mut Cluster, code: i32) -> String {
     let node = cluster.node_mut(0);
     node.start();
     let status = node.ended(DEADLINE).await;
@@ -37,11 +37,11 @@ async fn last_words(cluster: &mut Cluster, code: i32) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_configuration_with_an_unknown_key_is_refused_with_its_name() {
+async fn unknown_configuration_key_is_refused_by_name() {
     let _lock = MachineLock::shared().await;
     let mut cluster = Cluster::prepare(PROGRAM, Settings::new().single().with("raft.heartbeet", "100ms"));
-    let words = last_words(&mut cluster, USAGE).await;
-    assert!(words.starts_with("muster: ") && words.contains("heartbeet"), "{words}");
+    let message = last_log_line(&mut cluster, USAGE).await;
+    assert!(message.starts_with("muster: ") && message.contains("heartbeet"), "{message}");
     assert!(!cluster.node(0).layout().data_dir.exists(), "the data directory must not exist");
 }
 
@@ -53,12 +53,12 @@ async fn a_data_directory_of_another_cluster_is_refused() {
     let other = Authority::create("other".parse().expect("the cluster id is valid")).expect("the authority is valid");
     cluster.node(0).layout().certify(&other);
     cluster.configure(0, Some("other"), |settings| settings);
-    let words = last_words(&mut cluster, DATA).await;
-    assert!(words.contains("the data directory belongs to cluster tests, not to other"), "{words}");
+    let message = last_log_line(&mut cluster, DATA).await;
+    assert!(message.contains("the data directory belongs to cluster tests, not to other"), "{message}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_port_in_use_is_told_with_its_key() {
+async fn port_in_use_is_reported_with_its_configuration_key() {
     let _lock = MachineLock::shared().await;
     let mut cluster = Cluster::prepare(PROGRAM, Settings::new().single());
     let layout = cluster.node(0).layout().clone();
@@ -69,13 +69,13 @@ async fn a_port_in_use_is_told_with_its_key() {
         ("api.listen", layout.api),
     ] {
         let taken = TcpListener::bind(address).expect("the port is free");
-        let words = last_words(&mut cluster, PORT).await;
-        assert!(words.contains(&format!("{key} = {address}: cannot listen: ")), "{words}");
+        let message = last_log_line(&mut cluster, PORT).await;
+        assert!(message.contains(&format!("{key} = {address}: cannot listen: ")), "{message}");
         drop(taken);
     }
     let taken = UdpSocket::bind(layout.channel).expect("the port is free");
-    let words = last_words(&mut cluster, PORT).await;
-    assert!(words.contains(&format!("channel.listen = {}: cannot listen on UDP: ", layout.channel)), "{words}");
+    let message = last_log_line(&mut cluster, PORT).await;
+    assert!(message.contains(&format!("channel.listen = {}: cannot listen on UDP: ", layout.channel)), "{message}");
     drop(taken);
     assert!(!layout.data_dir.exists(), "the data directory must not exist");
 }
@@ -88,26 +88,26 @@ async fn half_open(to: SocketAddr) -> std::io::Result<TcpStream> {
 }
 
 /// Data that no protocol of the node starts with.
-const BABBLE: &[u8] = b"GET / HTTP/1.1\r\n\r\n";
+const GARBAGE: &[u8] = b"GET / HTTP/1.1\r\n\r\n";
 
 /// A message for the agent channel from an unknown agent.
-const OF_NOBODY: &[u8] = b"!999!#AES:0123456789abcdef";
+const OF_UNKNOWN_AGENT: &[u8] = b"!999!#AES:0123456789abcdef";
 
 /// Connects and sends data. Returns when the node has closed the connection.
-async fn babble(to: SocketAddr, words: &[u8]) -> std::io::Result<()> {
+async fn send_garbage(to: SocketAddr, message: &[u8]) -> std::io::Result<()> {
     let mut connection = TcpStream::connect(to).await?;
     // Both calls may fail if the node closes the connection first. That is the expected result.
-    connection.write_all(words).await.ok();
+    connection.write_all(message).await.ok();
     tokio::io::copy(&mut connection, &mut tokio::io::sink()).await.ok();
     Ok(())
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn strangers_who_babble_at_the_port_for_peers_get_few_lines_of_the_log_and_disturb_nobody() {
+async fn garbage_at_the_peer_port_is_harmless_and_rarely_logged() {
     let _lock = MachineLock::shared().await;
     let cluster = Cluster::start(PROGRAM, Settings::new()).await;
     let began = Instant::now();
-    try_join_all((0..BABBLERS).map(|_| babble(cluster.node(0).layout().peers, BABBLE)))
+    try_join_all((0..GARBAGE_SENDERS).map(|_| send_garbage(cluster.node(0).layout().peers, GARBAGE)))
         .await
         .expect("the node accepts connections");
     let created = cluster.api(0).post("/groups", json!({ "group_id": "undisturbed" })).await;
@@ -129,20 +129,22 @@ async fn strangers_who_babble_at_the_port_for_peers_get_few_lines_of_the_log_and
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn strangers_who_babble_at_the_ports_for_agents_get_few_lines_of_the_log_and_disturb_nobody() {
+async fn garbage_at_the_agent_ports_is_harmless_and_rarely_logged() {
     let _lock = MachineLock::shared().await;
     let cluster = Cluster::start(PROGRAM, Settings::new().single()).await;
     cluster.at_newest_level().await;
     let layout = cluster.node(0).layout().clone();
     let (before, began) = (cluster.node(0).log().lines().count(), Instant::now());
-    let framed = [&(OF_NOBODY.len() as u32).to_le_bytes(), OF_NOBODY].concat();
-    for (port, words) in [(layout.enrollment, BABBLE), (layout.channel, BABBLE), (layout.channel, &framed)] {
-        try_join_all((0..BABBLERS).map(|_| babble(port, words))).await.expect("the node accepts connections");
+    let framed = [&(OF_UNKNOWN_AGENT.len() as u32).to_le_bytes(), OF_UNKNOWN_AGENT].concat();
+    for (port, message) in [(layout.enrollment, GARBAGE), (layout.channel, GARBAGE), (layout.channel, &framed)] {
+        try_join_all((0..GARBAGE_SENDERS).map(|_| send_garbage(port, message)))
+            .await
+            .expect("the node accepts connections");
     }
     let socket = UdpSocket::bind("127.0.0.1:0").expect("a UDP port is free");
-    for _ in 0..BABBLERS {
-        for words in [BABBLE, OF_NOBODY] {
-            socket.send_to(words, layout.channel).expect("the datagram is sent");
+    for _ in 0..GARBAGE_SENDERS {
+        for message in [GARBAGE, OF_UNKNOWN_AGENT] {
+            socket.send_to(message, layout.channel).expect("the datagram is sent");
         }
     }
     assert_eq!(enroll(&cluster, "undisturbed", 3).await.len(), 3);
@@ -150,7 +152,11 @@ async fn strangers_who_babble_at_the_ports_for_agents_get_few_lines_of_the_log_a
     let lines: Vec<&str> = log.lines().skip(before).collect();
     // The node repeats a message after 10 s.
     let allowed = 5 * (1 + began.elapsed().as_secs() as usize / 10);
-    assert!(lines.len() <= allowed, "{} log lines for {BABBLERS} connections of each kind: {lines:#?}", lines.len());
+    assert!(
+        lines.len() <= allowed,
+        "{} log lines for {GARBAGE_SENDERS} connections of each kind: {lines:#?}",
+        lines.len()
+    );
 }
 
 /// Returns whether the node keeps the connection open.
@@ -160,7 +166,7 @@ fn is_held(connection: &TcpStream) -> bool {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_thousand_half_open_connections_to_each_port_disturb_nobody() {
+async fn half_open_connections_do_not_block_other_clients() {
     let _lock = MachineLock::exclusive().await;
     // The node must not close the connections before the requests of the others have ended.
     let limits = ["channel.startup_within", "enrollment.request_within", "api.handshake_timeout"];
@@ -178,15 +184,15 @@ async fn a_thousand_half_open_connections_to_each_port_disturb_nobody() {
     let fleet = Fleet::launch(fleet_config(&cluster, QUICK), identities);
     let api = cluster.api(0);
     until("all agents are active", DEADLINE, async || {
-        let answer = api.get("/agents?status=active&select=id").await.map_err(|error| format!("{error:?}"))?;
-        let active = answer.body["data"]["total_affected_items"].as_u64();
-        if active == Some(4) { Ok(()) } else { Err(format!("{answer:?}")) }
+        let response = api.get("/agents?status=active&select=id").await.map_err(|error| format!("{error:?}"))?;
+        let active = response.body["data"]["total_affected_items"].as_u64();
+        if active == Some(4) { Ok(()) } else { Err(format!("{response:?}")) }
     })
     .await;
     api.post("/groups", json!({ "group_id": "undisturbed" })).await.expect("the node responds").success();
-    let answer = api.put("/agents/restart").await.expect("the node responds");
-    let command = answer.command.expect("the response has a command id");
-    answer.success();
+    let response = api.put("/agents/restart").await.expect("the node responds");
+    let command = response.command.expect("the response has a command id");
+    response.success();
     let open: Vec<usize> =
         held.iter().map(|open| open.iter().filter(|connection| is_held(connection)).count()).collect();
 

@@ -20,11 +20,11 @@ async fn histories(cluster: &Cluster) -> Vec<Value> {
     until("all agents are active", DEADLINE, async || {
         let mut histories = Vec::new();
         for agent in 1..=AGENTS {
-            let answer = cluster.any().get(&format!("/v1/agents/{agent:03}/history")).await;
-            let answer = answer.map_err(|error| format!("{error:?}"))?.success();
-            let history = answer["history"].as_array().expect("the response contains a list").clone();
+            let response = cluster.any().get(&format!("/v1/agents/{agent:03}/history")).await;
+            let response = response.map_err(|error| format!("{error:?}"))?.success();
+            let history = response["history"].as_array().expect("the response contains a list").clone();
             if history.last().is_none_or(|last| last["status"] != "active") {
-                return Err(answer.to_string());
+                return Err(response.to_string());
             }
             histories.extend(history);
         }
@@ -34,7 +34,7 @@ async fn histories(cluster: &Cluster) -> Vec<Value> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn nodes_whose_dates_are_hours_apart_lead_one_after_the_other_and_nobody_notices() {
+async fn clock_skew_between_leaders_does_not_affect_clients() {
     let _lock = MachineLock::shared().await;
     let mut cluster = Cluster::start(PROGRAM, Settings::new()).await;
     for (node, seconds) in OFF {
@@ -65,13 +65,13 @@ async fn nodes_whose_dates_are_hours_apart_lead_one_after_the_other_and_nobody_n
         // Every node accepts the token that one of them issued before.
         for node in 0..3 {
             let group = format!("made-by-{node}-under-{leader}");
-            let answer = cluster.api(node).post("/groups", json!({ "group_id": group })).await;
-            answer.expect("the node responds").success();
+            let response = cluster.api(node).post("/groups", json!({ "group_id": group })).await;
+            response.expect("the node responds").success();
         }
     }
     assert_eq!(histories(&cluster).await, before, "a session ended");
-    let answer = cluster.any().put("/agents/restart").await.expect("the node responds");
-    let command = answer.command.unwrap_or_else(|| panic!("{answer:?}"));
+    let response = cluster.any().put("/agents/restart").await.expect("the node responds");
+    let command = response.command.unwrap_or_else(|| panic!("{response:?}"));
     until("all restarts are confirmed", DEADLINE, async || {
         let deliveries = cluster.any().deliveries(command).await;
         let is_done = deliveries.len() == AGENTS && deliveries.iter().all(|delivery| delivery.stage == "confirmed");

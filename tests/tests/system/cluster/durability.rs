@@ -12,10 +12,10 @@ use crate::load::{AllOutcomes, Writers};
 const ROUNDS: usize = 2;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn acknowledged_changes_survive_the_death_of_all_nodes() {
+async fn acknowledged_changes_survive_a_kill_of_all_nodes() {
     let _lock = MachineLock::shared().await;
     let mut cluster = Cluster::start(PROGRAM, Settings::new()).await;
-    let mut told = AllOutcomes::default();
+    let mut outcomes = AllOutcomes::default();
     for round in 0..ROUNDS {
         let writers = Writers::start(&cluster, &format!("round-{round}"));
         // The random number makes the kill hit different points between two syncs.
@@ -28,17 +28,17 @@ async fn acknowledged_changes_survive_the_death_of_all_nodes() {
         for number in 0..cluster.size() {
             cluster.node_mut(number).kill().await;
         }
-        told.merge(writers.stop().await);
-        assert!(told.acknowledged() >= enough, "{}", told.acknowledged());
+        outcomes.merge(writers.stop().await);
+        assert!(outcomes.acknowledged() >= enough, "{}", outcomes.acknowledged());
 
         for number in 0..cluster.size() {
             cluster.node_mut(number).start();
         }
         cluster.ready().await;
         for number in 0..cluster.size() {
-            told.check(cluster.api(number)).await;
+            outcomes.check(cluster.api(number)).await;
         }
         cluster.agree().await;
-        eprintln!("round {round}: {} changes acknowledged, none lost", told.acknowledged());
+        eprintln!("round {round}: {} changes acknowledged, none lost", outcomes.acknowledged());
     }
 }

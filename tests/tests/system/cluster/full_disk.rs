@@ -14,7 +14,7 @@ const DEADLINE: Duration = Duration::from_secs(60);
 const DISK: i32 = 74;
 
 /// Waits until this number of further changes is acknowledged.
-async fn at_work(writers: &Writers, more: usize) {
+async fn until_acknowledged(writers: &Writers, more: usize) {
     let before = writers.acknowledged();
     until("changes are acknowledged", DEADLINE, async || match writers.acknowledged() - before {
         done if done < more => Err(format!("{done} of {more} changes are acknowledged")),
@@ -23,39 +23,35 @@ async fn at_work(writers: &Writers, more: usize) {
     .await;
 }
 
-/// Starts three nodes, each with its own small disk. Returns `None` without root.
-async fn on_small_disks() -> Option<(Vec<Tmpfs>, Cluster)> {
-    let disks: Option<Vec<Tmpfs>> = (0..3).map(|_| Tmpfs::mount(160)).collect();
-    let Some(disks) = disks else {
-        eprintln!("skipped: mounting a file system requires root");
-        return None;
-    };
+/// Starts three nodes, each with its own small disk.
+async fn on_small_disks() -> (Vec<Tmpfs>, Cluster) {
+    let disks: Vec<Tmpfs> = (0..3).map(|_| Tmpfs::mount(160)).collect();
     // The tests check that only the disks move the leadership.
     let mut settings = Settings::new().with("raft.disk_reserve", "32MiB").with_late_elections();
     for (number, disk) in disks.iter().enumerate() {
         settings = settings.with_data_of(number, disk.path());
     }
     let cluster = Cluster::start(PROGRAM, settings).await;
-    Some((disks, cluster))
+    (disks, cluster)
 }
 
 /// Returns whether a node has ended. It must end with the exit code for disk errors, and report this system error.
 async fn stopped_by_its_disk(node: &mut Node, cause: &str) -> bool {
     if let Some(status) = node.has_ended().await {
         let log = node.log();
-        let words = log.lines().last().expect("the log is not empty");
-        assert_eq!(status.code(), Some(DISK), "{words}");
-        assert!(words.starts_with("muster: ") && words.contains(cause), "{words}");
+        let message = log.lines().last().expect("the log is not empty");
+        assert_eq!(status.code(), Some(DISK), "{message}");
+        assert!(message.starts_with("muster: ") && message.contains(cause), "{message}");
     }
     !node.runs()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn nodes_whose_disks_take_no_more_stop_and_lose_nothing_that_was_acknowledged() {
+async fn write_errors_stop_nodes_and_lose_no_acknowledged_change() {
     let _lock = MachineLock::shared().await;
     let mut cluster = Cluster::start(PROGRAM, Settings::new()).await;
     let writers = Writers::start(&cluster, "cut-short");
-    at_work(&writers, 50).await;
+    until_acknowledged(&writers, 50).await;
     for number in 0..cluster.size() {
         // The limit is below the size of the logs, so the next write of each node fails.
         limit_file_size(cluster.node(number).pid(), Some(4096));
@@ -75,24 +71,24 @@ async fn nodes_whose_disks_take_no_more_stop_and_lose_nothing_that_was_acknowled
             assert!(status.code().is_none_or(|code| code == DISK), "{status}");
         }
     }
-    let told = writers.stop().await;
+    let outcomes = writers.stop().await;
 
     for number in 0..cluster.size() {
         cluster.node_mut(number).start();
     }
     cluster.ready().await;
     for number in 0..cluster.size() {
-        told.check(cluster.api(number)).await;
+        outcomes.check(cluster.api(number)).await;
     }
     cluster.agree().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_leader_whose_disk_fails_stops_and_the_others_go_on_with_all_that_was_acknowledged() {
+async fn leader_with_a_disk_error_stops_and_is_replaced() {
     let _lock = MachineLock::shared().await;
     let mut cluster = Cluster::start(PROGRAM, Settings::new()).await;
     let writers = Writers::start(&cluster, "without-the-leader");
-    at_work(&writers, 50).await;
+    until_acknowledged(&writers, 50).await;
     let (leader, term) = cluster.leader().await;
     limit_file_size(cluster.node(leader).pid(), Some(4096));
     until("the leader has stopped", DEADLINE, async || {
@@ -102,190 +98,189 @@ async fn a_leader_whose_disk_fails_stops_and_the_others_go_on_with_all_that_was_
     .await;
     let (next, later) = cluster.leader().await;
     assert!(next != leader && later > term, "node {next} leads in term {later} after node {leader} in term {term}");
-    at_work(&writers, 50).await;
-    let told = writers.stop().await;
-    told.check(cluster.api(next)).await;
+    until_acknowledged(&writers, 50).await;
+    let outcomes = writers.stop().await;
+    outcomes.check(cluster.api(next)).await;
 
     cluster.node_mut(leader).start();
     cluster.node_ready(leader).await;
-    told.check(cluster.api(leader)).await;
+    outcomes.check(cluster.api(leader)).await;
     cluster.agree().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_nearly_full_disk_refuses_writes_and_says_so_until_there_is_room() {
-    let _lock = MachineLock::shared().await;
-    let Some(disk) = Tmpfs::mount(256) else {
-        eprintln!("skipped: mounting a file system requires root");
-        return;
-    };
-    let settings = Settings::new().with_data_in(disk.path()).with("raft.disk_reserve", "32MiB");
-    let cluster = Cluster::start(PROGRAM, settings).await;
-    let writers = Writers::start(&cluster, "room");
-    at_work(&writers, 50).await;
+mod needs_root {
+    use super::*;
 
-    disk.fill(8 << 20);
-    for number in 0..cluster.size() {
-        until("the node reports a full disk", DEADLINE, async || {
-            let answer = cluster.api(number).probe("/readyz").await.map_err(|error| format!("{error:?}"))?;
-            let detail = answer.body["detail"].as_str().unwrap_or_default();
-            if answer.status == 503 && detail.contains("disk nearly full") {
-                Ok(())
-            } else {
-                Err(format!("{answer:?}"))
+    #[tokio::test(flavor = "multi_thread")]
+    async fn nearly_full_disk_refuses_writes_until_space_is_free() {
+        let _lock = MachineLock::shared().await;
+        let disk = Tmpfs::mount(256);
+        let settings = Settings::new().with_data_in(disk.path()).with("raft.disk_reserve", "32MiB");
+        let cluster = Cluster::start(PROGRAM, settings).await;
+        let writers = Writers::start(&cluster, "nearly-full");
+        until_acknowledged(&writers, 50).await;
+
+        disk.fill(8 << 20);
+        for number in 0..cluster.size() {
+            until("the node reports a full disk", DEADLINE, async || {
+                let response = cluster.api(number).probe("/readyz").await.map_err(|error| format!("{error:?}"))?;
+                let detail = response.body["detail"].as_str().unwrap_or_default();
+                if response.status == 503 && detail.contains("disk nearly full") {
+                    Ok(())
+                } else {
+                    Err(format!("{response:?}"))
+                }
+            })
+            .await;
+        }
+        // All disks are full. A node that has not noticed it yet could otherwise become or stay the leader.
+        for number in 0..cluster.size() {
+            let response = cluster.api(number).post("/groups", json!({ "group_id": format!("late-{number}") })).await;
+            let response = response.expect("the node responds");
+            assert!(response.is_problem(503, "/problems/not-applied"), "{response:?}");
+            assert!(response.body["detail"].as_str().is_some_and(|detail| detail.contains("disk")), "{response:?}");
+            cluster.api(number).get("/groups").await.expect("the node responds").success();
+        }
+        let outcomes = writers.stop().await;
+
+        disk.clear();
+        until("writes succeed again", DEADLINE, async || {
+            let response = cluster.api(0).post("/groups", json!({ "group_id": "recovered" })).await;
+            match response {
+                Ok(response) if response.is_success() => Ok(()),
+                other => Err(format!("{other:?}")),
             }
         })
         .await;
-    }
-    // All disks are full. A node that has not noticed it yet could otherwise become or stay the leader.
-    for number in 0..cluster.size() {
-        let answer = cluster.api(number).post("/groups", json!({ "group_id": format!("late-{number}") })).await;
-        let answer = answer.expect("the node responds");
-        assert!(answer.is_problem(503, "/problems/not-applied"), "{answer:?}");
-        assert!(answer.body["detail"].as_str().is_some_and(|detail| detail.contains("disk")), "{answer:?}");
-        cluster.api(number).get("/groups").await.expect("the node responds").success();
-    }
-    let told = writers.stop().await;
-
-    disk.clear();
-    until("writes succeed again", DEADLINE, async || {
-        let answer = cluster.api(0).post("/groups", json!({ "group_id": "room-again" })).await;
-        match answer {
-            Ok(answer) if answer.is_success() => Ok(()),
-            other => Err(format!("{other:?}")),
+        let groups = cluster.api(1).texts("/groups", "name").await;
+        assert!((0..3).all(|number| !groups.contains(&format!("late-{number}"))), "{groups:?}");
+        for number in 0..cluster.size() {
+            outcomes.check_besides(cluster.api(number), &["recovered"]).await;
         }
-    })
-    .await;
-    let groups = cluster.api(1).texts("/groups", "name").await;
-    assert!((0..3).all(|number| !groups.contains(&format!("late-{number}"))), "{groups:?}");
-    for number in 0..cluster.size() {
-        told.check_besides(cluster.api(number), &["room-again"]).await;
+        cluster.agree().await;
     }
-    cluster.agree().await;
-}
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_full_disk_stops_no_write_while_others_have_room_even_if_it_is_the_leaders() {
-    let _lock = MachineLock::shared().await;
-    let Some((disks, cluster)) = on_small_disks().await else { return };
-    let writers = Writers::start(&cluster, "one-full");
-    at_work(&writers, 50).await;
+    #[tokio::test(flavor = "multi_thread")]
+    async fn full_disk_of_the_leader_does_not_stop_writes() {
+        let _lock = MachineLock::shared().await;
+        let (disks, cluster) = on_small_disks().await;
+        let writers = Writers::start(&cluster, "one-full");
+        until_acknowledged(&writers, 50).await;
 
-    let (full, _) = cluster.leader().await;
-    disks[full].fill(12 << 20);
-    let leader =
-        until("another node is the leader", DEADLINE, async || match cluster.raft(full).await?["leader"].as_u64() {
+        let (full, _) = cluster.leader().await;
+        disks[full].fill(12 << 20);
+        let leader = until("another node is the leader", DEADLINE, async || match cluster.raft(full).await?["leader"]
+            .as_u64()
+        {
             Some(leader) if leader != full as u64 + 1 => Ok(leader),
             other => Err(format!("leader: {other:?}")),
         })
         .await;
-    for number in 0..cluster.size() {
-        let answer = cluster.api(number).post("/groups", json!({ "group_id": format!("now-{number}") })).await;
-        answer.expect("the node responds").success();
-    }
-    at_work(&writers, 50).await;
-    let answer = cluster.api(full).probe("/readyz").await.expect("the node responds");
-    assert!(answer.body["detail"].as_str().is_some_and(|detail| detail.contains("disk nearly full")), "{answer:?}");
-    let raft = cluster.raft(full).await.expect("the node reports its Raft status");
-    assert_eq!(raft["leader"].as_u64(), Some(leader), "the leadership must move once only: {raft}");
-
-    let told = writers.stop().await;
-    disks[full].clear();
-    for number in 0..cluster.size() {
-        told.check_besides(cluster.api(number), &["now-0", "now-1", "now-2"]).await;
-    }
-    cluster.agree().await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn two_full_disks_of_three_stop_writes_before_they_stop_their_nodes() {
-    let _lock = MachineLock::shared().await;
-    let Some((disks, cluster)) = on_small_disks().await else { return };
-    let (roomy, _) = cluster.leader().await;
-    let full = [(roomy + 1) % 3, (roomy + 2) % 3];
-    full.into_iter().for_each(|number| disks[number].fill(12 << 20));
-    let (mut tries, mut made) = (0, Vec::new());
-    until("writes are refused", DEADLINE, async || {
-        tries += 1;
-        let group = format!("try-{tries}");
-        let answer = cluster.api(full[0]).post("/groups", json!({ "group_id": group })).await;
-        let answer = answer.map_err(|error| format!("{error:?}"))?;
-        if answer.is_success() {
-            made.push(group);
-            return Err("a write succeeded".to_owned());
+        for number in 0..cluster.size() {
+            let response = cluster.api(number).post("/groups", json!({ "group_id": format!("now-{number}") })).await;
+            response.expect("the node responds").success();
         }
-        assert!(answer.is_problem(503, "/problems/not-applied"), "{answer:?}");
-        assert!(answer.body["detail"].as_str().is_some_and(|detail| detail.contains("disk")), "{answer:?}");
-        Ok(())
-    })
-    .await;
-    assert_eq!(cluster.leader().await.0, roomy, "the leader must not change");
+        until_acknowledged(&writers, 50).await;
+        let response = cluster.api(full).probe("/readyz").await.expect("the node responds");
+        assert!(
+            response.body["detail"].as_str().is_some_and(|detail| detail.contains("disk nearly full")),
+            "{response:?}"
+        );
+        let raft = cluster.raft(full).await.expect("the node reports its Raft status");
+        assert_eq!(raft["leader"].as_u64(), Some(leader), "the leadership must move once only: {raft}");
 
-    disks[full[0]].clear();
-    until("writes succeed again", DEADLINE, async || {
-        match cluster.api(full[1]).post("/groups", json!({ "group_id": "room-again" })).await {
-            Ok(answer) if answer.is_success() => Ok(()),
-            other => Err(format!("{other:?}")),
+        let outcomes = writers.stop().await;
+        disks[full].clear();
+        for number in 0..cluster.size() {
+            outcomes.check_besides(cluster.api(number), &["now-0", "now-1", "now-2"]).await;
         }
-    })
-    .await;
-    let groups = cluster.api(roomy).texts("/groups", "name").await;
-    assert!(groups.contains("room-again") && made.iter().all(|group| groups.contains(group)), "{groups:?}");
-    disks[full[1]].clear();
-    cluster.agree().await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_node_whose_disk_is_full_to_the_last_byte_says_so_holds_up_nobody_and_returns_once_there_is_room() {
-    let _lock = MachineLock::shared().await;
-    // The disk is smaller than the space that the log reserves in advance, so each write needs new space.
-    let Some(disk) = Tmpfs::mount(48) else {
-        eprintln!("skipped: mounting a file system requires root");
-        return;
-    };
-    let full = 2;
-    let mut cluster = Cluster::start(PROGRAM, Settings::new().with_data_of(full, disk.path())).await;
-    let writers = Writers::start_at(&cluster, [0, 1], "to-the-last-byte");
-    at_work(&writers, 50).await;
-
-    disk.fill(0);
-    until("the node has stopped because of its disk", DEADLINE, async || {
-        let has_ended = stopped_by_its_disk(cluster.node_mut(full), "No space left").await;
-        if has_ended { Ok(()) } else { Err("the process runs".to_owned()) }
-    })
-    .await;
-    at_work(&writers, 50).await;
-    let told = writers.stop().await;
-
-    disk.clear();
-    cluster.node_mut(full).start();
-    cluster.ready().await;
-    for number in 0..cluster.size() {
-        told.check(cluster.api(number)).await;
+        cluster.agree().await;
     }
-    cluster.agree().await;
-}
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_start_on_a_full_disk_says_that_it_is_full_and_succeeds_once_there_is_room() {
-    let _lock = MachineLock::shared().await;
-    let Some(disk) = Tmpfs::mount(160) else {
-        eprintln!("skipped: mounting a file system requires root");
-        return;
-    };
-    let mut cluster = Cluster::start(PROGRAM, Settings::new().single().with_data_in(disk.path())).await;
-    cluster.api(0).post("/groups", json!({ "group_id": "before" })).await.expect("the node responds").success();
-    cluster.node_mut(0).kill().await;
-    disk.fill(0);
-    cluster.node_mut(0).start();
-    let status = cluster.node_mut(0).ended(DEADLINE).await;
-    let log = cluster.node(0).log();
-    let words = log.lines().last().expect("the log is not empty");
-    assert_eq!(status.code(), Some(DISK), "{words}");
-    assert!(words.contains("No space left") && !words.contains("damaged"), "{words}");
+    #[tokio::test(flavor = "multi_thread")]
+    async fn two_full_disks_refuse_writes_without_stopping_nodes() {
+        let _lock = MachineLock::shared().await;
+        let (disks, cluster) = on_small_disks().await;
+        let (healthy, _) = cluster.leader().await;
+        let full = [(healthy + 1) % 3, (healthy + 2) % 3];
+        full.into_iter().for_each(|number| disks[number].fill(12 << 20));
+        let (mut tries, mut made) = (0, Vec::new());
+        until("writes are refused", DEADLINE, async || {
+            tries += 1;
+            let group = format!("try-{tries}");
+            let response = cluster.api(full[0]).post("/groups", json!({ "group_id": group })).await;
+            let response = response.map_err(|error| format!("{error:?}"))?;
+            if response.is_success() {
+                made.push(group);
+                return Err("a write succeeded".to_owned());
+            }
+            assert!(response.is_problem(503, "/problems/not-applied"), "{response:?}");
+            assert!(response.body["detail"].as_str().is_some_and(|detail| detail.contains("disk")), "{response:?}");
+            Ok(())
+        })
+        .await;
+        assert_eq!(cluster.leader().await.0, healthy, "the leader must not change");
 
-    disk.clear();
-    cluster.node_mut(0).start();
-    cluster.ready().await;
-    assert!(cluster.api(0).texts("/groups", "name").await.contains("before"));
+        disks[full[0]].clear();
+        until("writes succeed again", DEADLINE, async || {
+            match cluster.api(full[1]).post("/groups", json!({ "group_id": "recovered" })).await {
+                Ok(response) if response.is_success() => Ok(()),
+                other => Err(format!("{other:?}")),
+            }
+        })
+        .await;
+        let groups = cluster.api(healthy).texts("/groups", "name").await;
+        assert!(groups.contains("recovered") && made.iter().all(|group| groups.contains(group)), "{groups:?}");
+        disks[full[1]].clear();
+        cluster.agree().await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn node_with_a_full_disk_stops_and_later_rejoins() {
+        let _lock = MachineLock::shared().await;
+        // The disk is smaller than the space that the log reserves in advance, so each write needs new space.
+        let disk = Tmpfs::mount(48);
+        let full = 2;
+        let mut cluster = Cluster::start(PROGRAM, Settings::new().with_data_of(full, disk.path())).await;
+        let writers = Writers::start_at(&cluster, [0, 1], "to-the-last-byte");
+        until_acknowledged(&writers, 50).await;
+
+        disk.fill(0);
+        until("the node has stopped because of its disk", DEADLINE, async || {
+            let has_ended = stopped_by_its_disk(cluster.node_mut(full), "No space left").await;
+            if has_ended { Ok(()) } else { Err("the process runs".to_owned()) }
+        })
+        .await;
+        until_acknowledged(&writers, 50).await;
+        let outcomes = writers.stop().await;
+
+        disk.clear();
+        cluster.node_mut(full).start();
+        cluster.ready().await;
+        for number in 0..cluster.size() {
+            outcomes.check(cluster.api(number)).await;
+        }
+        cluster.agree().await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn start_on_a_full_disk_fails_until_space_is_free() {
+        let _lock = MachineLock::shared().await;
+        let disk = Tmpfs::mount(160);
+        let mut cluster = Cluster::start(PROGRAM, Settings::new().single().with_data_in(disk.path())).await;
+        cluster.api(0).post("/groups", json!({ "group_id": "before" })).await.expect("the node responds").success();
+        cluster.node_mut(0).kill().await;
+        disk.fill(0);
+        cluster.node_mut(0).start();
+        let status = cluster.node_mut(0).ended(DEADLINE).await;
+        let log = cluster.node(0).log();
+        let message = log.lines().last().expect("the log is not empty");
+        assert_eq!(status.code(), Some(DISK), "{message}");
+        assert!(message.contains("No space left") && !message.contains("damaged"), "{message}");
+
+        disk.clear();
+        cluster.node_mut(0).start();
+        cluster.ready().await;
+        assert!(cluster.api(0).texts("/groups", "name").await.contains("before"));
+    }
 }

@@ -41,12 +41,12 @@ async fn a_wiped_node_is_refused_under_its_old_identity() {
     assert!(log.contains("has an empty disk, but the cluster knows it with another disk"), "{log}");
 
     // The other nodes still have a quorum.
-    let answer = cluster.api(leader).post("/groups", json!({ "group_id": "still-here" })).await;
-    answer.expect("the leader responds").success();
+    let response = cluster.api(leader).post("/groups", json!({ "group_id": "still-here" })).await;
+    response.expect("the leader responds").success();
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_under_the_name_of_another_ends_with_64_and_one_line() {
+async fn node_with_the_name_of_another_exits_with_64() {
     let _lock = MachineLock::shared().await;
     let mut cluster = Cluster::start(PROGRAM, Settings::new()).await;
     let (leader, _) = cluster.leader().await;
@@ -58,18 +58,18 @@ async fn a_node_under_the_name_of_another_ends_with_64_and_one_line() {
     cluster.node_mut(double).start();
     let status = cluster.node_mut(double).ended(DEADLINE).await;
     let log = cluster.node(double).log();
-    let words = log.lines().last().expect("the log is not empty");
-    assert_eq!(status.code(), Some(USAGE), "{words}");
+    let message = log.lines().last().expect("the log is not empty");
+    assert_eq!(status.code(), Some(USAGE), "{message}");
     assert_eq!(
-        words,
+        message,
         format!("muster: node.name = {taken}: another node of the cluster uses this name, choose another one")
     );
-    let answer = cluster.api(leader).post("/groups", json!({ "group_id": "still-here" })).await;
-    answer.expect("the leader responds").success();
+    let response = cluster.api(leader).post("/groups", json!({ "group_id": "still-here" })).await;
+    response.expect("the leader responds").success();
 }
 
 /// Connects to the port for nodes with this client certificate. Returns the first bytes that the node sends.
-async fn knock(cluster: &Cluster, node: usize, certificate: Option<(&str, &str)>) -> io::Result<Vec<u8>> {
+async fn connect_to(cluster: &Cluster, node: usize, certificate: Option<(&str, &str)>) -> io::Result<Vec<u8>> {
     let mut roots = RootCertStore::empty();
     let authority =
         CertificateDer::from_pem_slice(cluster.authority_pem().as_bytes()).expect("the certificate is valid");
@@ -91,20 +91,21 @@ async fn knock(cluster: &Cluster, node: usize, certificate: Option<(&str, &str)>
     let mut tls = TlsConnector::from(Arc::new(config)).connect(name, socket).await?;
     // The HTTP/2 preface with empty settings. A server responds with its own settings.
     tls.write_all(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0").await?;
-    let mut said = vec![0; 64];
-    let length = tls.read(&mut said).await?;
-    said.truncate(length);
-    Ok(said)
+    let mut received = vec![0; 64];
+    let length = tls.read(&mut received).await?;
+    received.truncate(length);
+    Ok(received)
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_strangers_certificate_is_refused_by_peers() {
+async fn peers_refuse_a_certificate_of_another_ca() {
     let _lock = MachineLock::shared().await;
     let cluster = Cluster::start(PROGRAM, Settings::new()).await;
-    let stranger =
+    let other_authority =
         Authority::create("tests".parse().expect("the cluster id is valid")).expect("the authority is valid");
-    let forged =
-        stranger.issue(cluster.node(1).layout().id(), &["127.0.0.1".to_owned()]).expect("the certificate is valid");
+    let forged = other_authority
+        .issue(cluster.node(1).layout().id(), &["127.0.0.1".to_owned()])
+        .expect("the certificate is valid");
     let dir = &cluster.node(1).layout().dir;
     let own =
         ["peer.pem", "peer.key"].map(|file| std::fs::read_to_string(dir.join(file)).expect("the file is accessible"));
@@ -115,37 +116,37 @@ async fn a_strangers_certificate_is_refused_by_peers() {
         ("none", None, false),
     ];
     for (what, certificate, is_welcome) in attempts {
-        let said = timeout(DEADLINE, knock(&cluster, 0, certificate))
+        let received = timeout(DEADLINE, connect_to(&cluster, 0, certificate))
             .await
             .expect("the node responds or closes the connection");
-        let is_served = said.as_ref().is_ok_and(|said| !said.is_empty());
-        assert_eq!(is_served, is_welcome, "certificate: {what}: {said:?}");
+        let is_served = received.as_ref().is_ok_and(|received| !received.is_empty());
+        assert_eq!(is_served, is_welcome, "certificate: {what}: {received:?}");
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_with_a_strangers_certificate_does_not_come_back_into_the_cluster() {
+async fn node_with_a_certificate_of_another_ca_cannot_rejoin() {
     let _lock = MachineLock::shared().await;
     let mut cluster = Cluster::start(PROGRAM, Settings::new().with_late_elections()).await;
     let (leader, term) = cluster.leader().await;
-    let outcast = (leader + 1) % 3;
-    cluster.node_mut(outcast).kill().await;
-    let stranger =
+    let excluded = (leader + 1) % 3;
+    cluster.node_mut(excluded).kill().await;
+    let other_authority =
         Authority::create("tests".parse().expect("the cluster id is valid")).expect("the authority is valid");
-    cluster.node(outcast).layout().certify(&stranger);
-    cluster.node_mut(outcast).start();
+    cluster.node(excluded).layout().certify(&other_authority);
+    cluster.node_mut(excluded).start();
 
     // The node serves requests, because its data is valid, and reports that there is no leader.
-    let api = cluster.api(outcast).clone();
+    let api = cluster.api(excluded).clone();
     muster_tests::until("the node responds without a leader", DEADLINE, async || {
-        let answer = api.probe("/readyz").await.map_err(|error| format!("{error:?}"))?;
+        let response = api.probe("/readyz").await.map_err(|error| format!("{error:?}"))?;
         let has_none =
-            answer.status == 503 && answer.body["detail"].as_str().is_some_and(|text| text.contains("no leader"));
-        if has_none { Ok(()) } else { Err(format!("{answer:?}")) }
+            response.status == 503 && response.body["detail"].as_str().is_some_and(|text| text.contains("no leader"));
+        if has_none { Ok(()) } else { Err(format!("{response:?}")) }
     })
     .await;
-    let answer = cluster.api(leader).post("/groups", json!({ "group_id": "undisturbed" })).await;
-    answer.expect("the leader responds").success();
+    let response = cluster.api(leader).post("/groups", json!({ "group_id": "undisturbed" })).await;
+    response.expect("the leader responds").success();
     let raft = cluster.raft(leader).await.expect("the leader reports its Raft status");
     assert_eq!((raft["leader"].as_u64(), raft["term"].as_u64()), (Some(leader as u64 + 1), Some(term)), "{raft}");
 }

@@ -24,17 +24,17 @@ const FIXED: usize = 16;
 const REMOVED: i32 = 77;
 
 /// Runs `muster cluster` against one node.
-async fn muster_cluster(cluster: &Cluster, asked: usize, arguments: &[&str]) -> Output {
+async fn muster_cluster(cluster: &Cluster, via: usize, arguments: &[&str]) -> Output {
     let mut command = Command::new(PROGRAM);
     command.arg("cluster").args(arguments).stdin(Stdio::null());
-    command.args(["--api", &format!("https://{}", cluster.node(asked).layout().api)]);
+    command.args(["--api", &format!("https://{}", cluster.node(via).layout().api)]);
     command.arg("--ca").arg(cluster.server_certificate()).env("MUSTER_PASSWORD", PASSWORD).kill_on_drop(true);
     timeout(DEADLINE, command.output()).await.expect("the program ends within the timeout").expect("the program starts")
 }
 
 /// Runs `muster cluster` successfully, and returns its output.
-pub(crate) async fn done(cluster: &Cluster, asked: usize, arguments: &[&str]) -> String {
-    let output = muster_cluster(cluster, asked, arguments).await;
+pub(crate) async fn done(cluster: &Cluster, via: usize, arguments: &[&str]) -> String {
+    let output = muster_cluster(cluster, via, arguments).await;
     assert!(output.status.success(), "{arguments:?}: {output:?}");
     String::from_utf8(output.stdout).expect("text")
 }
@@ -48,22 +48,22 @@ async fn stays_out(cluster: &mut Cluster, removed: usize) {
         let status = cluster.node_mut(removed).ended(DEADLINE).await;
         assert_eq!(status.code(), Some(REMOVED), "{status}");
         let log = cluster.node(removed).log();
-        let words = log.lines().last().expect("the log is not empty");
-        assert!(words.contains("was removed from the cluster") && words.contains("a new id"), "{words}");
+        let message = log.lines().last().expect("the log is not empty");
+        assert!(message.contains("was removed from the cluster") && message.contains("a new id"), "{message}");
     }
 }
 
-async fn all_active(cluster: &Cluster, asked: usize) {
+async fn all_active(cluster: &Cluster, via: usize) {
     until("all agents are active", DEADLINE, async || {
-        let answer = cluster.api(asked).get("/agents/summary/status").await.map_err(|error| format!("{error:?}"))?;
-        let active = answer.body["data"]["connection"]["active"].as_u64();
-        if active == Some(AGENTS as u64) { Ok(()) } else { Err(format!("{answer:?}")) }
+        let response = cluster.api(via).get("/agents/summary/status").await.map_err(|error| format!("{error:?}"))?;
+        let active = response.body["data"]["connection"]["active"].as_u64();
+        if active == Some(AGENTS as u64) { Ok(()) } else { Err(format!("{response:?}")) }
     })
     .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_fourth_node_takes_the_place_of_the_leader_and_a_fifth_that_of_a_wiped_one() {
+async fn new_nodes_replace_the_leader_and_a_wiped_node() {
     let _lock = MachineLock::exclusive().await;
     let mut cluster = Cluster::start(PROGRAM, Settings::new()).await;
     cluster.at_newest_level().await; // until then, `muster cluster` can print another line
@@ -72,19 +72,19 @@ async fn a_fourth_node_takes_the_place_of_the_leader_and_a_fifth_that_of_a_wiped
     let fourth = cluster.join();
     let fleet = Fleet::launch(fleet_config(&cluster, QUICK), identities);
     let (old, _) = cluster.leader().await;
-    let (old_id, asked) = ((old + 1).to_string(), (old + 1) % 3);
-    let writers = Writers::start_at(&cluster, [asked], "while-nodes-change");
+    let (old_id, via) = ((old + 1).to_string(), (old + 1) % 3);
+    let writers = Writers::start_at(&cluster, [via], "while-nodes-change");
 
     let address = cluster.node(fourth).layout().peers.to_string();
-    let told = done(&cluster, asked, &["add", "--node", "4", "--peer-address", &address]).await;
-    assert!(told.lines().any(|line| line.starts_with("4 ") && line.contains("learner")), "{told}");
-    let told = done(&cluster, asked, &["promote", "--node", "4"]).await;
-    assert!(told.lines().any(|line| line.starts_with("4 ") && line.contains("voter")), "{told}");
+    let table = done(&cluster, via, &["add", "--node", "4", "--peer-address", &address]).await;
+    assert!(table.lines().any(|line| line.starts_with("4 ") && line.contains("learner")), "{table}");
+    let table = done(&cluster, via, &["promote", "--node", "4"]).await;
+    assert!(table.lines().any(|line| line.starts_with("4 ") && line.contains("voter")), "{table}");
     cluster.node_ready(fourth).await;
-    let told = done(&cluster, asked, &["remove", "--node", &old_id]).await;
-    assert!(!told.lines().any(|line| line.starts_with(&format!("{old_id} "))), "{told}");
-    let again = done(&cluster, asked, &["remove", "--node", &old_id]).await;
-    assert_eq!(again.lines().count(), told.lines().count(), "the repeated removal changed something: {again}");
+    let table = done(&cluster, via, &["remove", "--node", &old_id]).await;
+    assert!(!table.lines().any(|line| line.starts_with(&format!("{old_id} "))), "{table}");
+    let again = done(&cluster, via, &["remove", "--node", &old_id]).await;
+    assert_eq!(again.lines().count(), table.lines().count(), "the repeated removal changed something: {again}");
     stays_out(&mut cluster, old).await;
     let before = writers.acknowledged();
     until("writes succeed", DEADLINE, async || {
@@ -95,28 +95,28 @@ async fn a_fourth_node_takes_the_place_of_the_leader_and_a_fifth_that_of_a_wiped
     all_active(&cluster, fourth).await;
 
     // A node with a lost disk is replaced by a node with another id, in one command.
-    let wiped = (0..3).find(|number| *number != old && *number != asked).expect("there is a third node");
+    let wiped = (0..3).find(|number| *number != old && *number != via).expect("there is a third node");
     cluster.node_mut(wiped).kill().await;
     cluster.node(wiped).wipe();
     let fifth = cluster.join();
     let address = cluster.node(fifth).layout().peers.to_string();
     let wiped_id = (wiped + 1).to_string();
     let replace = ["replace", "--old", &wiped_id, "--new", "5", "--peer-address", &address];
-    let told = done(&cluster, asked, &replace).await;
-    assert!(told.lines().any(|line| line.starts_with("5 ") && line.contains("voter")), "{told}");
-    assert_eq!(told.lines().count(), 4, "expected three members below the header: {told}");
-    done(&cluster, asked, &replace).await;
+    let table = done(&cluster, via, &replace).await;
+    assert!(table.lines().any(|line| line.starts_with("5 ") && line.contains("voter")), "{table}");
+    assert_eq!(table.lines().count(), 4, "expected three members below the header: {table}");
+    done(&cluster, via, &replace).await;
     stays_out(&mut cluster, wiped).await;
     cluster.node_ready(fifth).await;
 
     all_active(&cluster, fifth).await;
-    writers.stop().await.with_agents(names).check(cluster.api(asked)).await;
+    writers.stop().await.with_agents(names).check(cluster.api(via)).await;
     fleet.stop(DEADLINE).await;
     cluster.agree().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_would_harm_the_cluster_is_refused_in_words_that_tell_what_to_do() {
+async fn unsafe_membership_changes_are_refused_with_advice() {
     let _lock = MachineLock::shared().await;
     let mut cluster = Cluster::start(PROGRAM, Settings::new().single()).await;
     let second = cluster.join();
@@ -131,8 +131,8 @@ async fn what_would_harm_the_cluster_is_refused_in_words_that_tell_what_to_do() 
         (&["transfer-leader"], "no other voter is available"),
     ] {
         let output = muster_cluster(&cluster, 0, arguments).await;
-        let words = String::from_utf8_lossy(&output.stderr).into_owned();
-        assert!(!output.status.success() && words.contains(why), "{arguments:?}: {words}");
+        let message = String::from_utf8_lossy(&output.stderr).into_owned();
+        assert!(!output.status.success() && message.contains(why), "{arguments:?}: {message}");
     }
     assert_eq!(done(&cluster, 0, &["status"]).await, before);
 
@@ -144,9 +144,9 @@ async fn what_would_harm_the_cluster_is_refused_in_words_that_tell_what_to_do() 
     let add = ["add", "--node", "2", "--peer-address", &address];
     until("the cluster refuses the name of the node", DEADLINE, async || {
         let output = muster_cluster(&cluster, 0, &add).await;
-        let words = String::from_utf8_lossy(&output.stderr).into_owned();
+        let message = String::from_utf8_lossy(&output.stderr).into_owned();
         assert!(!output.status.success(), "{output:?}");
-        if words.contains("node 1 has the name node-1") { Ok(()) } else { Err(words) }
+        if message.contains("node 1 has the name node-1") { Ok(()) } else { Err(message) }
     })
     .await;
     cluster.node_mut(second).kill().await;
@@ -172,15 +172,15 @@ async fn agent_ports(cluster: &Cluster, number: usize, are_open: bool) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_drained_node_loses_its_agents_to_the_others_and_takes_none_until_it_is_told_to() {
+async fn drained_node_moves_its_agents_and_accepts_no_new_ones() {
     let _lock = MachineLock::shared().await;
     let settings = Settings::new().with("agents.drain_at_once", 3).with("agents.drain_pause", "100ms");
     let settings = settings.with("agents.rebalance_per_second", 100);
     let mut cluster = Cluster::start(PROGRAM, settings).await;
     let fleet = Fleet::launch(fleet_config(&cluster, QUICK), enroll(&cluster, "agent", AGENTS).await);
     all_active(&cluster, 0).await;
-    let row = |told: String, node: &str| {
-        let row = told.lines().find(|line| line.starts_with(node)).expect("the node is a member").to_owned();
+    let row = |table: String, node: &str| {
+        let row = table.lines().find(|line| line.starts_with(node)).expect("the node is a member").to_owned();
         row.split_whitespace().map(str::to_owned).collect::<Vec<_>>()
     };
     let before = row(done(&cluster, 0, &["status"]).await, "2 ");
@@ -192,13 +192,13 @@ async fn a_drained_node_loses_its_agents_to_the_others_and_takes_none_until_it_i
     agent_ports(&cluster, 1, false).await;
     all_active(&cluster, 0).await;
     let commands = cluster.api(0).commands().await;
-    let mut asked = 0;
+    let mut via = 0;
     for command in &commands {
         let deliveries = cluster.api(0).deliveries(*command).await.len();
         assert!(deliveries <= 3, "too many agents in one step: {deliveries}");
-        asked += deliveries;
+        via += deliveries;
     }
-    assert!(asked >= had && commands.len() > 1, "{asked} of {had} agents in {} steps", commands.len());
+    assert!(via >= had && commands.len() > 1, "{via} of {had} agents in {} steps", commands.len());
 
     // A restart does not end the drain mode.
     cluster.node_mut(1).stop().await;
@@ -217,8 +217,8 @@ async fn get_back(cluster: &Cluster) {
     let config = AgentConfig { pace: QUICK, ..AgentConfig::new(vec![third]) };
     let fixed = Fleet::launch(Arc::new(config), enroll(cluster, "fixed", FIXED).await);
     let agents = async |arguments: &[&str]| -> Vec<usize> {
-        let told = done(cluster, 0, arguments).await;
-        let rows = told.lines().filter(|line| line.starts_with(|first: char| first.is_ascii_digit()));
+        let table = done(cluster, 0, arguments).await;
+        let rows = table.lines().filter(|line| line.starts_with(|first: char| first.is_ascii_digit()));
         rows.map(|row| row.split_whitespace().nth(5).expect("a column").parse().expect("a number")).collect()
     };
     until("all agents are connected", DEADLINE, async || {

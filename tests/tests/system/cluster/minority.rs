@@ -14,7 +14,7 @@ use crate::PROGRAM;
 const DEADLINE: Duration = Duration::from_secs(30);
 
 /// Limit of log lines for a node that cannot reach the others for about 30 s.
-const WORDS: usize = 1_000;
+const MAX_LOG_LINES: usize = 1_000;
 
 /// Configured `api.request_timeout`, and the upper limit for the response time. The limit is below the default timeout.
 const REQUEST_TIMEOUT: &str = "2s";
@@ -23,11 +23,11 @@ const LATEST: Duration = Duration::from_secs(8);
 /// Returns the status of an agent and the name of its node.
 async fn seen(api: &Api, agent: &Agent) -> Result<(String, String), String> {
     let path = format!("/agents?agents_list={}&select=status,node_name", agent.identity().id);
-    let answer = api.get(&path).await.map_err(|error| format!("{error:?}"))?;
-    let item = &answer.body["data"]["affected_items"][0];
+    let response = api.get(&path).await.map_err(|error| format!("{error:?}"))?;
+    let item = &response.body["data"]["affected_items"][0];
     match (item["status"].as_str(), item["node_name"].as_str()) {
         (Some(status), Some(node)) => Ok((status.to_owned(), node.to_owned())),
-        _ => Err(format!("{answer:?}")),
+        _ => Err(format!("{response:?}")),
     }
 }
 
@@ -42,25 +42,25 @@ async fn active(api: &Api, agent: &Agent, node: &str) {
 /// Waits until a node reports that there is no leader.
 async fn leaderless(api: &Api) {
     until("the node reports that there is no leader", DEADLINE, async || {
-        let answer = api.probe("/readyz").await.map_err(|error| format!("{error:?}"))?;
-        let detail = answer.body["detail"].as_str().unwrap_or_default();
-        if answer.status == 503 && detail.contains("no leader") { Ok(()) } else { Err(format!("{answer:?}")) }
+        let response = api.probe("/readyz").await.map_err(|error| format!("{error:?}"))?;
+        let detail = response.body["detail"].as_str().unwrap_or_default();
+        if response.status == 503 && detail.contains("no leader") { Ok(()) } else { Err(format!("{response:?}")) }
     })
     .await;
 }
 
 /// Checks that the response is a problem of this type, reports that nothing was done, and arrives in time.
-async fn refused(kind: &str, asked: impl Future<Output = Result<ApiResponse, RequestError>>) {
+async fn refused(kind: &str, request: impl Future<Output = Result<ApiResponse, RequestError>>) {
     let began = Instant::now();
-    let answer = asked.await.expect("the node responds");
+    let response = request.await.expect("the node responds");
     let elapsed = began.elapsed();
-    assert!(answer.is_problem(503, kind), "{answer:?}");
-    assert_eq!(answer.body["retry"], "later", "the response must report that nothing was done: {answer:?}");
-    assert!(elapsed < LATEST, "the response took {elapsed:?}: {answer:?}");
+    assert!(response.is_problem(503, kind), "{response:?}");
+    assert_eq!(response.body["retry"], "later", "the response must report that nothing was done: {response:?}");
+    assert!(elapsed < LATEST, "the response took {elapsed:?}: {response:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_minority_node_refuses_what_needs_the_others_and_keeps_its_agents() {
+async fn minority_node_refuses_quorum_requests_and_keeps_agents() {
     let _lock = MachineLock::shared().await;
     let settings = Settings::new().with("api.request_timeout", REQUEST_TIMEOUT);
     let mut cluster = Cluster::start(PROGRAM, settings).await;
@@ -86,7 +86,7 @@ async fn a_minority_node_refuses_what_needs_the_others_and_keeps_its_agents() {
     // succeed.
     refused("/problems/unavailable", api.get("/agents")).await;
     refused("/problems/unavailable", api.get("/v1/commands")).await;
-    refused("/problems/not-applied", api.post("/groups", json!({ "group_id": "nobody" }))).await;
+    refused("/problems/not-applied", api.post("/groups", json!({ "group_id": "refused" }))).await;
     refused("/problems/not-applied", api.put("/agents/restart")).await;
     let stale = api.stale().get("/agents?select=id").await.expect("the node responds");
     let index = stale.index.expect("the response has a log index");
@@ -107,8 +107,8 @@ async fn a_minority_node_refuses_what_needs_the_others_and_keeps_its_agents() {
     assert_eq!(still.0, "never_connected", "a session was opened without a quorum");
     let after = api.stale().get("/agents?select=id").await.expect("the node responds").index;
     assert_eq!(after, Some(index), "a change was applied without a quorum");
-    let words = cluster.node(alone).log().lines().count();
-    assert!(words < WORDS, "{words} log lines of a node without a quorum");
+    let log_lines = cluster.node(alone).log().lines().count();
+    assert!(log_lines < MAX_LOG_LINES, "{log_lines} log lines of a node without a quorum");
 
     for other in (0..3).filter(|number| *number != alone) {
         cluster.node_mut(other).start();
@@ -121,12 +121,12 @@ async fn a_minority_node_refuses_what_needs_the_others_and_keeps_its_agents() {
         assert_eq!(agent.stats().get(Count::Ended), 0, "{} lost its connection", agent.identity().id);
     }
     let groups = cluster.api(alone).texts("/groups", "name").await;
-    assert!(!groups.contains("nobody"), "a refused change was applied: {groups:?}");
+    assert!(!groups.contains("refused"), "a refused change was applied: {groups:?}");
     cluster.agree().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_lacks_what_it_had_before_its_restart_says_that_it_is_catching_up() {
+async fn restarted_node_reports_that_it_is_catching_up() {
     let _lock = MachineLock::shared().await;
     let settings = Settings::new().with("api.request_timeout", REQUEST_TIMEOUT);
     let mut cluster = Cluster::start(PROGRAM, settings).await;
@@ -138,28 +138,28 @@ async fn a_node_that_lacks_what_it_had_before_its_restart_says_that_it_is_catchi
         let mut number = 0;
         loop {
             number += 1;
-            let answer = api.post("/groups", json!({ "group_id": format!("undecided-{number}") })).await;
-            let answer = answer.expect("the node responds");
-            if !answer.is_success() {
-                break answer;
+            let response = api.post("/groups", json!({ "group_id": format!("undecided-{number}") })).await;
+            let response = response.expect("the node responds");
+            if !response.is_success() {
+                break response;
             }
         }
     });
     for other in others() {
         cluster.node_mut(other).kill().await;
     }
-    let answer = writing.await.expect("the client does not panic");
+    let response = writing.await.expect("the client does not panic");
     assert!(
-        answer.is_problem(504, "/problems/outcome-unknown"),
-        "the outcome must be unknown, otherwise the run proves nothing: {answer:?}"
+        response.is_problem(504, "/problems/outcome-unknown"),
+        "the outcome must be unknown, otherwise the run proves nothing: {response:?}"
     );
     cluster.node_mut(leader).kill().await;
 
     cluster.node_mut(leader).start();
     until("the node reports that it is catching up", DEADLINE, async || {
-        let answer = cluster.api(leader).probe("/readyz").await.map_err(|error| format!("{error:?}"))?;
-        let detail = answer.body["detail"].as_str().unwrap_or_default();
-        if answer.status == 503 && detail.contains("catching up") { Ok(()) } else { Err(format!("{answer:?}")) }
+        let response = cluster.api(leader).probe("/readyz").await.map_err(|error| format!("{error:?}"))?;
+        let detail = response.body["detail"].as_str().unwrap_or_default();
+        if response.status == 503 && detail.contains("catching up") { Ok(()) } else { Err(format!("{response:?}")) }
     })
     .await;
     for other in others() {
@@ -170,7 +170,7 @@ async fn a_node_that_lacks_what_it_had_before_its_restart_says_that_it_is_catchi
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_status_without_a_majority_is_what_one_node_knows() {
+async fn status_without_a_quorum_shows_the_local_view() {
     let _lock = MachineLock::shared().await;
     let home = tempfile::tempdir().expect("the directory is accessible");
     let settings = Settings::new().with("api.request_timeout", REQUEST_TIMEOUT);

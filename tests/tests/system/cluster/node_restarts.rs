@@ -28,11 +28,11 @@ fn away(cluster: &Cluster, number: usize) -> Option<[String; 2]> {
 
 /// Returns a field of all members.
 async fn members(cluster: &Cluster, field: &str) -> Result<Vec<u64>, String> {
-    let answer = cluster.any().get("/v1/cluster/members").await.map_err(|error| format!("{error:?}"))?;
-    let members: Option<Vec<u64>> = answer.body["members"]
+    let response = cluster.any().get("/v1/cluster/members").await.map_err(|error| format!("{error:?}"))?;
+    let members: Option<Vec<u64>> = response.body["members"]
         .as_array()
         .and_then(|members| members.iter().map(|member| member[field].as_u64()).collect());
-    members.filter(|members| members.len() == cluster.size()).ok_or_else(|| format!("{answer:?}"))
+    members.filter(|members| members.len() == cluster.size()).ok_or_else(|| format!("{response:?}"))
 }
 
 /// Waits until all agents are connected, and no node has too many of them.
@@ -69,7 +69,7 @@ fn check_absences(fleet: &Fleet) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn all_nodes_restart_in_place_one_after_the_other_and_the_leader_last_while_writes_go_on() {
+async fn rolling_restart_keeps_writes_and_ends_with_the_leader() {
     let _lock = MachineLock::exclusive().await;
     let mut cluster = Cluster::start(PROGRAM, Settings::new().with_late_elections()).await;
     cluster.at_newest_level().await;
@@ -81,10 +81,10 @@ async fn all_nodes_restart_in_place_one_after_the_other_and_the_leader_last_whil
     let processes: Vec<u32> = (0..3).map(|number| cluster.node(number).pid()).collect();
     let (leader, _) = cluster.leader().await;
     let writers = Writers::start(&cluster, "while-nodes-restart");
-    let answer = cluster.api((leader + 1) % 3).put("/cluster/restart").await.expect("a response");
-    assert_eq!(answer.status, 202, "{answer:?}");
-    let items = answer.body["data"]["affected_items"].as_array().map(Vec::len);
-    assert_eq!(items, Some(3), "{answer:?}");
+    let response = cluster.api((leader + 1) % 3).put("/cluster/restart").await.expect("a response");
+    assert_eq!(response.status, 202, "{response:?}");
+    let items = response.body["data"]["affected_items"].as_array().map(Vec::len);
+    assert_eq!(items, Some(3), "{response:?}");
 
     let mut times = until("all nodes have restarted", DEADLINE, async || {
         let times: Vec<_> = (0..3).map(|number| Some((away(&cluster, number)?, number))).collect();
@@ -115,7 +115,7 @@ async fn all_nodes_restart_in_place_one_after_the_other_and_the_leader_last_whil
 
 /// Runs the loop in `docs/operations/runbook.md`, section "Upgrade or restart".
 #[tokio::test(flavor = "multi_thread")]
-async fn at_most_a_third_of_the_agents_is_offline_while_an_operator_restarts_one_node_after_the_other() {
+async fn manual_rolling_restart_keeps_two_thirds_of_agents_online() {
     let _lock = MachineLock::exclusive().await;
     let mut cluster = Cluster::start(PROGRAM, Settings::new().with_late_elections()).await;
     cluster.at_newest_level().await;
@@ -134,13 +134,13 @@ async fn at_most_a_third_of_the_agents_is_offline_while_an_operator_restarts_one
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_next_leader_continues_the_restarts_of_a_dead_one() {
+async fn next_leader_continues_a_rolling_restart() {
     let _lock = MachineLock::shared().await;
     let mut cluster = Cluster::start(PROGRAM, Settings::new()).await;
     cluster.at_newest_level().await;
     let before = until("all nodes have a generation", DEADLINE, async || members(&cluster, "generation").await).await;
-    let answer = cluster.any().put("/cluster/restart").await.expect("a response");
-    assert_eq!(answer.status, 202, "{answer:?}");
+    let response = cluster.any().put("/cluster/restart").await.expect("a response");
+    assert_eq!(response.status, 202, "{response:?}");
     until("the first node restarts", DEADLINE, async || {
         let restarts = (0..3).any(|number| cluster.node(number).log().contains("restarting the process"));
         if restarts { Ok(()) } else { Err("no process has ended".to_owned()) }
@@ -157,7 +157,7 @@ async fn the_next_leader_continues_the_restarts_of_a_dead_one() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_with_all_agents_moves_some_to_the_others_on_its_own_if_this_is_on() {
+async fn automatic_rebalance_moves_agents_off_a_loaded_node() {
     let _lock = MachineLock::shared().await;
     let settings = Settings::new().with("agents.rebalance", true).with("agents.rebalance_per_second", 100);
     let cluster = Cluster::start(PROGRAM, settings).await;
@@ -167,7 +167,7 @@ async fn a_node_with_all_agents_moves_some_to_the_others_on_its_own_if_this_is_o
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_rebalance_moves_agents_no_faster_than_it_may() {
+async fn rebalance_respects_its_rate_limit() {
     const PER_SECOND: u32 = 2;
     const MOVES: u32 = 8;
     let _lock = MachineLock::shared().await;

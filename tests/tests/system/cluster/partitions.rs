@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use muster_tests::{
-    Cluster, ConsistencyChecker, Cut, Fate, Fault, MachineLock, Settings, TestNetwork, report_duration, until,
+    Cluster, ConsistencyChecker, Cut, CutMode, Fault, MachineLock, Settings, TestNetwork, report_duration, until,
 };
 use tokio::time::sleep;
 
@@ -15,7 +15,7 @@ const DEADLINE: Duration = Duration::from_secs(60);
 const PAUSED: Duration = Duration::from_secs(10);
 
 /// Duration of a cut between two nodes.
-const PARTED: Duration = Duration::from_secs(20);
+const LINK_CUT: Duration = Duration::from_secs(20);
 
 /// Duration of a complete partition of a follower. TCP then waits for seconds before it sends data again.
 const CUT_OFF: Duration = Duration::from_secs(4);
@@ -31,18 +31,15 @@ fn settings() -> Settings {
     Settings::new().with("api.request_timeout", "2s")
 }
 
-/// Starts a cluster whose links can be cut. Returns `None` without root.
-async fn on_test_network(settings: Settings) -> Option<(TestNetwork, Cluster)> {
-    let Some(network) = TestNetwork::create(3) else {
-        eprintln!("skipped: creating networks requires root");
-        return None;
-    };
+/// Starts a cluster whose links can be cut.
+async fn on_test_network(settings: Settings) -> (TestNetwork, Cluster) {
+    let network = TestNetwork::create(3);
     let cluster = Cluster::start(PROGRAM, settings.on(&network)).await;
-    Some((network, cluster))
+    (network, cluster)
 }
 
 /// Waits until this number of further changes is acknowledged.
-async fn go_on(checker: &ConsistencyChecker, more: usize) {
+async fn until_acknowledged(checker: &ConsistencyChecker, more: usize) {
     let before = checker.acknowledged();
     until("changes are acknowledged", DEADLINE, async || match checker.acknowledged() - before {
         done if done < more => Err(format!("{done} of {more} changes are acknowledged")),
@@ -54,8 +51,8 @@ async fn go_on(checker: &ConsistencyChecker, more: usize) {
 /// Waits until a node serves linearizable reads.
 async fn serves(cluster: &Cluster, node: usize) {
     until("the node serves reads", DEADLINE, async || {
-        let answer = cluster.api(node).get("/groups?limit=1").await.map_err(|error| format!("{error:?}"))?;
-        if answer.is_success() { Ok(()) } else { Err(format!("{answer:?}")) }
+        let response = cluster.api(node).get("/groups?limit=1").await.map_err(|error| format!("{error:?}"))?;
+        if response.is_success() { Ok(()) } else { Err(format!("{response:?}")) }
     })
     .await;
 }
@@ -63,7 +60,7 @@ async fn serves(cluster: &Cluster, node: usize) {
 /// Checks that all responses were consistent and that all nodes have the same state.
 async fn end(mut cluster: Cluster, checker: ConsistencyChecker) {
     cluster.ready().await;
-    go_on(&checker, 20).await;
+    until_acknowledged(&checker, 20).await;
     let operations = checker.check(&cluster).await;
     cluster.agree().await;
     eprintln!("{operations} consistent operations");
@@ -72,150 +69,160 @@ async fn end(mut cluster: Cluster, checker: ConsistencyChecker) {
 /// Cuts links of the leader until another node leads and changes are acknowledged. Then restores the links.
 async fn is_replaced(what: &str, cut: fn(usize) -> Cut) {
     let _lock = MachineLock::shared().await;
-    let Some((network, cluster)) = on_test_network(settings()).await else { return };
+    let (network, cluster) = on_test_network(settings()).await;
     let checker = ConsistencyChecker::start(&cluster).await;
-    go_on(&checker, 50).await;
+    until_acknowledged(&checker, 50).await;
     let (old, term) = cluster.leader().await;
     let began = Instant::now();
-    let links = network.cut(cut(old), Fate::Lost);
+    let links = network.cut(cut(old), CutMode::Lost);
     let (_, later) = cluster.leader_among((0..3).filter(|number| *number != old)).await;
     assert!(later > term, "the new leader must have a later term than {term}: {later}");
-    go_on(&checker, 50).await;
-    report_duration(&format!("{what}: longest time without an acknowledged write"), checker.longest_silence(began));
+    until_acknowledged(&checker, 50).await;
+    report_duration(&format!("{what}: longest time without an acknowledged write"), checker.longest_gap(began));
     let healed = Instant::now();
     links.heal();
     serves(&cluster, old).await;
     report_duration(&format!("{what}, links restored: time until it serves reads"), healed.elapsed());
-    go_on(&checker, 20).await;
+    until_acknowledged(&checker, 20).await;
     report_duration(
         &format!("{what}, links restored: longest time without an acknowledged write"),
-        checker.longest_silence(healed),
+        checker.longest_gap(healed),
     );
     end(cluster, checker).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_leader_that_is_cut_off_is_replaced_and_follows_once_the_links_are_healed() {
-    is_replaced("leader partitioned", Cut::Off).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_leader_that_is_heard_but_hears_nobody_is_replaced() {
-    is_replaced("leader cannot receive", Cut::Deaf).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_leader_that_hears_but_is_not_heard_is_replaced() {
-    is_replaced("leader cannot send", Cut::Mute).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn two_nodes_that_hear_only_the_third_cost_two_elections_at_most() {
-    let _lock = MachineLock::shared().await;
-    // Only the cut must cause elections.
-    let Some((network, cluster)) = on_test_network(Settings::new().with_late_elections()).await else { return };
-    let checker = ConsistencyChecker::start(&cluster).await;
-    let (leader, term) = cluster.leader().await;
-    let began = Instant::now();
-    let links = network.cut(Cut::Between(leader, (leader + 1) % 3), Fate::Lost);
-    sleep(PARTED / 2).await;
-    report_duration(
-        "link between leader and follower cut: longest time without an acknowledged write",
-        checker.longest_silence(began),
-    );
-    let steady = Instant::now();
-    sleep(PARTED / 2).await;
-    let silence = checker.longest_silence(steady);
-    report_duration("the same after 10 s", silence);
-    assert!(silence < Duration::from_secs(5), "no acknowledged write for {silence:?}");
-    let (_, later) = cluster.leader_among(0..3).await;
-    links.heal();
-    assert!(later <= term + 2, "too many elections: term {term} to {later}");
-    end(cluster, checker).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_follower_that_was_cut_off_is_ready_only_if_it_serves_reads_and_serves_them_soon() {
-    let _lock = MachineLock::shared().await;
-    let Some((network, cluster)) = on_test_network(settings()).await else { return };
-    let follower = (cluster.leader().await.0 + 1) % 3;
-    let api = cluster.api(follower);
-    let is_ready = async || api.probe("/readyz").await.expect("the node responds").status == 200;
-    let read = async || api.get("/groups?limit=1").await.expect("the node responds");
-    let links = network.cut(Cut::Off(follower), Fate::Lost);
-    until("the node reports that it is not ready", DEADLINE, async || {
-        if is_ready().await { Err("it is ready".to_owned()) } else { Ok(()) }
-    })
-    .await;
-    sleep(CUT_OFF).await;
-    links.heal();
-    let healed = Instant::now();
-    until(
-        "the node is ready",
-        READY_AGAIN,
-        async || if is_ready().await { Ok(()) } else { Err("not ready".to_owned()) },
-    )
-    .await;
-    report_duration("follower partitioned, links restored: time until it is ready", healed.elapsed());
-    let answer = read().await;
-    assert!(answer.is_success(), "the node is ready and refuses a read: {answer:?}");
-    // On a busy machine, an election can interrupt one more read, but not two.
-    let mut was_refused = false;
-    while healed.elapsed() < READY_AGAIN {
-        let answer = read().await;
-        assert!(answer.is_success() || !was_refused, "the node was ready and refuses reads: {answer:?}");
-        was_refused = !answer.is_success();
-        sleep(Duration::from_millis(50)).await;
-    }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_follower_whose_connection_to_the_leader_is_dead_is_not_ready_or_serves_reads_soon() {
-    let _lock = MachineLock::shared().await;
-    let Some((network, cluster)) = on_test_network(settings()).await else { return };
-    let (leader, _) = cluster.leader().await;
-    let follower = (leader + 1) % 3;
-    let api = cluster.api(follower);
-    let read = async || api.get("/groups?limit=1").await.expect("the node responds").is_success();
-    assert!(read().await, "the node must have a connection to the leader");
-    // The leader still reaches the follower.
-    let firewall = network.restart_firewall(cluster.node(leader).layout().peers);
-    let began = Instant::now();
-    while began.elapsed() < READY_AGAIN {
-        if read().await {
-            sleep(Duration::from_millis(50)).await;
-            continue;
-        }
-        let is_ready = api.probe("/readyz").await.expect("the node responds").status == 200;
-        assert!(!is_ready || read().await, "the node is ready and refuses reads after {:?}", began.elapsed());
-    }
-    assert!(read().await, "the node must have a new connection to the leader");
-    firewall.remove();
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_leader_that_stood_still_tells_nothing_old_when_it_wakes() {
+async fn paused_leader_serves_no_stale_read_after_it_resumes() {
     let _lock = MachineLock::shared().await;
     let cluster = Cluster::start(PROGRAM, settings()).await;
     let checker = ConsistencyChecker::start(&cluster).await;
-    go_on(&checker, 50).await;
+    until_acknowledged(&checker, 50).await;
     let (old, term) = cluster.leader().await;
     let began = Instant::now();
     cluster.node(old).pause().await;
     sleep(PAUSED).await;
     let (_, later) = cluster.leader_among((0..3).filter(|number| *number != old)).await;
     assert!(later > term, "the new leader must have a later term than {term}: {later}");
-    report_duration("leader paused: longest time without an acknowledged write", checker.longest_silence(began));
+    report_duration("leader paused: longest time without an acknowledged write", checker.longest_gap(began));
     // Clients have waited at this node all the time, so their requests are its first work.
     cluster.node(old).resume().await;
     end(cluster, checker).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn nobody_is_told_what_cannot_be_whatever_happens_to_links_and_nodes() {
-    let _lock = MachineLock::shared().await;
-    let Some((_ground, mut cluster)) = on_test_network(settings()).await else { return };
-    let checker = ConsistencyChecker::start(&cluster).await;
-    Fault::inject_random(FAULTS, &mut cluster, &checker).await;
-    end(cluster, checker).await;
+mod needs_root {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn partitioned_leader_is_replaced_and_rejoins() {
+        is_replaced("leader partitioned", Cut::Off).await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn leader_that_cannot_receive_is_replaced() {
+        is_replaced("leader cannot receive", Cut::Deaf).await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn leader_that_cannot_send_is_replaced() {
+        is_replaced("leader cannot send", Cut::Mute).await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn one_cut_link_causes_at_most_two_elections() {
+        let _lock = MachineLock::shared().await;
+        // Only the cut must cause elections.
+        let (network, cluster) = on_test_network(Settings::new().with_late_elections()).await;
+        let checker = ConsistencyChecker::start(&cluster).await;
+        let (leader, term) = cluster.leader().await;
+        let began = Instant::now();
+        let links = network.cut(Cut::Between(leader, (leader + 1) % 3), CutMode::Lost);
+        sleep(LINK_CUT / 2).await;
+        report_duration(
+            "link between leader and follower cut: longest time without an acknowledged write",
+            checker.longest_gap(began),
+        );
+        let steady = Instant::now();
+        sleep(LINK_CUT / 2).await;
+        let gap = checker.longest_gap(steady);
+        report_duration("the same after 10 s", gap);
+        assert!(gap < Duration::from_secs(5), "no acknowledged write for {gap:?}");
+        let (_, later) = cluster.leader_among(0..3).await;
+        links.heal();
+        assert!(later <= term + 2, "too many elections: term {term} to {later}");
+        end(cluster, checker).await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn follower_is_ready_after_a_partition_only_if_it_serves_reads() {
+        let _lock = MachineLock::shared().await;
+        let (network, cluster) = on_test_network(settings()).await;
+        let follower = (cluster.leader().await.0 + 1) % 3;
+        let api = cluster.api(follower);
+        let is_ready = async || api.probe("/readyz").await.expect("the node responds").status == 200;
+        let read = async || api.get("/groups?limit=1").await.expect("the node responds");
+        let links = network.cut(Cut::Off(follower), CutMode::Lost);
+        until("the node reports that it is not ready", DEADLINE, async || {
+            if is_ready().await { Err("it is ready".to_owned()) } else { Ok(()) }
+        })
+        .await;
+        sleep(CUT_OFF).await;
+        links.heal();
+        let healed = Instant::now();
+        until(
+            "the node is ready",
+            READY_AGAIN,
+            async || if is_ready().await { Ok(()) } else { Err("not ready".to_owned()) },
+        )
+        .await;
+        report_duration("follower partitioned, links restored: time until it is ready", healed.elapsed());
+        let response = read().await;
+        assert!(response.is_success(), "the node is ready and refuses a read: {response:?}");
+        // On a busy machine, an election can interrupt one more read, but not two.
+        let mut was_refused = false;
+        while healed.elapsed() < READY_AGAIN {
+            let response = read().await;
+            assert!(response.is_success() || !was_refused, "the node was ready and refuses reads: {response:?}");
+            was_refused = !response.is_success();
+            sleep(Duration::from_millis(50)).await;
+        }
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn follower_replaces_a_dead_connection_to_the_leader() {
+        let _lock = MachineLock::shared().await;
+        let (network, cluster) = on_test_network(settings()).await;
+        let (leader, _) = cluster.leader().await;
+        let follower = (leader + 1) % 3;
+        let api = cluster.api(follower);
+        let read = async || api.get("/groups?limit=1").await.expect("the node responds").is_success();
+        assert!(read().await, "the node must have a connection to the leader");
+        // The leader still reaches the follower.
+        let firewall = network.restart_firewall(cluster.node(leader).layout().peers);
+        let began = Instant::now();
+        while began.elapsed() < READY_AGAIN {
+            if read().await {
+                sleep(Duration::from_millis(50)).await;
+                continue;
+            }
+            let is_ready = api.probe("/readyz").await.expect("the node responds").status == 200;
+            assert!(!is_ready || read().await, "the node is ready and refuses reads after {:?}", began.elapsed());
+        }
+        assert!(read().await, "the node must have a new connection to the leader");
+        firewall.remove();
+    }
+}
+
+mod slow {
+    mod needs_root {
+        use super::super::*;
+
+        #[tokio::test(flavor = "multi_thread")]
+        async fn history_is_linearizable_under_network_and_node_faults() {
+            let _lock = MachineLock::shared().await;
+            let (_network, mut cluster) = on_test_network(settings()).await;
+            let checker = ConsistencyChecker::start(&cluster).await;
+            Fault::inject_random(FAULTS, &mut cluster, &checker).await;
+            end(cluster, checker).await;
+        }
+    }
 }

@@ -42,8 +42,8 @@ async fn replicas_agree_after_load_kills_restarts_and_snapshots() {
         Ok(())
     })
     .await;
-    let told = writers.stop().await;
-    assert!(told.acknowledged() > 0);
+    let outcomes = writers.stop().await;
+    assert!(outcomes.acknowledged() > 0);
     cluster.agree().await;
 
     // The state from a snapshot and the log after it must be the same.
@@ -59,7 +59,7 @@ async fn replicas_agree_after_load_kills_restarts_and_snapshots() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_follower_that_was_away_for_longer_than_the_log_kept_catches_up_by_snapshot_while_writes_go_on() {
+async fn lagging_follower_catches_up_by_snapshot_under_load() {
     let _lock = MachineLock::shared().await;
     let mut cluster = Cluster::start(PROGRAM, small_log()).await;
     let (leader, _) = cluster.leader().await;
@@ -100,7 +100,7 @@ async fn a_follower_that_was_away_for_longer_than_the_log_kept_catches_up_by_sna
     })
     .await;
     assert!(applied > purged && snapshot >= purged, "applied {applied}, snapshot {snapshot}, purged {purged}");
-    let told = writers.stop().await;
-    told.check(cluster.api(follower)).await;
+    let outcomes = writers.stop().await;
+    outcomes.check(cluster.api(follower)).await;
     cluster.agree().await;
 }

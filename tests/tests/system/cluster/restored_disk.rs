@@ -32,13 +32,13 @@ async fn restore(cluster: &mut Cluster, leader: usize, follower: usize) {
     cluster.node_mut(follower).start();
 }
 
-/// Waits until the node has ended, and checks its last words.
+/// Waits until the node has ended, and checks its last log line.
 async fn refuses_to_run(cluster: &mut Cluster, restored: usize) {
     let status = cluster.node_mut(restored).ended(DEADLINE).await;
     let log = cluster.node(restored).log();
-    let words = log.lines().last().expect("the log is not empty");
-    assert_eq!(status.code(), Some(DATA), "{words}");
-    assert!(words.contains(RESTORED) && words.contains(&repair(restored)), "{words}");
+    let message = log.lines().last().expect("the log is not empty");
+    assert_eq!(status.code(), Some(DATA), "{message}");
+    assert!(message.contains(RESTORED) && message.contains(&repair(restored)), "{message}");
 }
 
 fn repair(restored: usize) -> String {
@@ -46,17 +46,17 @@ fn repair(restored: usize) -> String {
 }
 
 /// Returns the output and the errors of `muster problems`.
-async fn problems(cluster: &Cluster, asked: usize) -> String {
+async fn problems(cluster: &Cluster, via: usize) -> String {
     let mut command = Command::new(PROGRAM);
-    command.args(["problems", "--api", &format!("https://{}", cluster.node(asked).layout().api)]);
+    command.args(["problems", "--api", &format!("https://{}", cluster.node(via).layout().api)]);
     command.arg("--ca").arg(cluster.server_certificate()).env("MUSTER_PASSWORD", PASSWORD).stdin(Stdio::null());
     let output = command.output().await.expect("the program starts");
     String::from_utf8([output.stdout, output.stderr].concat()).expect("UTF-8")
 }
 
-async fn is_reported(cluster: &Cluster, asked: usize, restored: usize) {
+async fn is_reported(cluster: &Cluster, via: usize, restored: usize) {
     until("the restored node is a problem", DEADLINE, async || {
-        let text = problems(cluster, asked).await;
+        let text = problems(cluster, via).await;
         let is_named = text.contains(RESTORED) && text.contains(&repair(restored)) && !text.contains("lost_node");
         if is_named { Ok(()) } else { Err(text) }
     })
@@ -74,8 +74,8 @@ async fn a_restored_node_is_reported_and_replaced() {
     cluster.node_mut(restored).start();
     refuses_to_run(&mut cluster, restored).await;
     assert!(cluster.node(leader).log().contains(RESTORED));
-    for asked in [leader, third] {
-        is_reported(&cluster, asked, restored).await;
+    for via in [leader, third] {
+        is_reported(&cluster, via, restored).await;
     }
 
     // The report outlasts a restart of all nodes.
@@ -115,24 +115,28 @@ async fn in_an_upgrade(leader: usize) -> Cluster {
     cluster
 }
 
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs the last release: run `make upgrade`"]
-async fn a_restored_node_of_the_last_release_is_reported() {
-    let _lock = MachineLock::shared().await;
-    let mut cluster = in_an_upgrade(0).await;
-    restore(&mut cluster, 0, 1).await;
-    is_reported(&cluster, 0, 1).await;
-    cluster.node_mut(1).kill_or_ended().await;
-    cluster.node_mut(1).install(PROGRAM);
-    cluster.node_mut(1).start();
-    refuses_to_run(&mut cluster, 1).await;
-}
+mod needs_last_release {
+    use super::*;
 
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs the last release: run `make upgrade`"]
-async fn a_leader_of_the_last_release_gives_evidence() {
-    let _lock = MachineLock::shared().await;
-    let mut cluster = in_an_upgrade(1).await;
-    restore(&mut cluster, 1, 0).await;
-    refuses_to_run(&mut cluster, 0).await;
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "needs the last release: run `make upgrade`"]
+    async fn a_restored_node_of_the_last_release_is_reported() {
+        let _lock = MachineLock::shared().await;
+        let mut cluster = in_an_upgrade(0).await;
+        restore(&mut cluster, 0, 1).await;
+        is_reported(&cluster, 0, 1).await;
+        cluster.node_mut(1).kill_or_ended().await;
+        cluster.node_mut(1).install(PROGRAM);
+        cluster.node_mut(1).start();
+        refuses_to_run(&mut cluster, 1).await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "needs the last release: run `make upgrade`"]
+    async fn leader_of_the_last_release_detects_a_restored_node() {
+        let _lock = MachineLock::shared().await;
+        let mut cluster = in_an_upgrade(1).await;
+        restore(&mut cluster, 1, 0).await;
+        refuses_to_run(&mut cluster, 0).await;
+    }
 }

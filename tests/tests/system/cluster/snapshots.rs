@@ -11,7 +11,7 @@ use serde_json::json;
 use tokio::process::Command;
 
 use crate::PROGRAM;
-use crate::manager::import::told;
+use crate::manager::import::expect_exit;
 
 const DEADLINE: Duration = Duration::from_secs(60);
 
@@ -39,18 +39,18 @@ async fn at(cluster: &Cluster, node: usize, command: &str, file: &Path) -> Outpu
 }
 
 #[track_caller]
-fn refused(output: &Output, code: i32, words: &str) {
-    let said = String::from_utf8_lossy(&output.stderr);
-    assert_eq!(output.status.code(), Some(code), "{said}");
-    assert!(said.contains(words) && said.lines().count() == 1, "{said}");
+fn refused(output: &Output, code: i32, expected: &str) {
+    let printed = String::from_utf8_lossy(&output.stderr);
+    assert_eq!(output.status.code(), Some(code), "{printed}");
+    assert!(printed.contains(expected) && printed.lines().count() == 1, "{printed}");
 }
 
 async fn active(api: &Api, agent: &Agent) {
     until("the agent is active", DEADLINE, async || {
         let path = format!("/agents?agents_list={}&select=status", agent.identity().id);
-        let answer = api.get(&path).await.map_err(|error| format!("{error:?}"))?;
-        let status = &answer.body["data"]["affected_items"][0]["status"];
-        if status == "active" { Ok(()) } else { Err(format!("{answer:?}")) }
+        let response = api.get(&path).await.map_err(|error| format!("{error:?}"))?;
+        let status = &response.body["data"]["affected_items"][0]["status"];
+        if status == "active" { Ok(()) } else { Err(format!("{response:?}")) }
     })
     .await;
 }
@@ -62,7 +62,7 @@ async fn stop_all(cluster: &mut Cluster) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn agents_connect_with_the_keys_they_had_to_the_cluster_that_begins_with_a_snapshot() {
+async fn agent_keys_work_in_a_cluster_restored_from_a_snapshot() {
     let _lock = MachineLock::shared().await;
     let directory = tempfile::tempdir().expect("the directory is accessible");
     let file = directory.path().join("saved");
@@ -71,28 +71,28 @@ async fn agents_connect_with_the_keys_they_had_to_the_cluster_that_begins_with_a
     let agent = Agent::start(fleet_config(&cluster, QUICK), identities.remove(0), 0, None);
     active(cluster.api(0), &agent).await;
     cluster.api(1).post("/groups", json!({ "group_id": "kept" })).await.expect("the node responds").success();
-    let saved = told(&save(&cluster, 2, &file).await, 0);
+    let saved = expect_exit(&save(&cluster, 2, &file).await, 0);
     assert!(saved.contains("cluster tests,") && saved.contains("3 agents, 2 groups, 2 users"), "{saved}");
-    assert_eq!(told(&snapshot("inspect", &file, &[]).await, 0), saved);
+    assert_eq!(expect_exit(&snapshot("inspect", &file, &[]).await, 0), saved);
     refused(&save(&cluster, 2, &file).await, OTHER, "not overwritten");
     cluster.api(1).post("/groups", json!({ "group_id": "later" })).await.expect("the node responds").success();
     let before = cluster.api(0).clone();
     stop_all(&mut cluster).await;
 
     // `restore` refuses to overwrite data, to restore into the original cluster, and to read a damaged file.
-    let bring = 1;
-    refused(&at(&cluster, bring, "restore", &file).await, USAGE, "needs a new id");
-    cluster.refound("after");
-    refused(&at(&cluster, bring, "restore", &file).await, DATA, "not overwritten");
+    let seeded_node = 1;
+    refused(&at(&cluster, seeded_node, "restore", &file).await, USAGE, "needs a new id");
+    cluster.reinitialize("after");
+    refused(&at(&cluster, seeded_node, "restore", &file).await, DATA, "not overwritten");
     (0..3).for_each(|number| cluster.node(number).wipe());
     let whole = fs::read(&file).expect("the file is accessible");
     let damaged = directory.path().join("damaged");
     fs::write(&damaged, &whole[..whole.len() - 1]).expect("the file is accessible");
-    refused(&at(&cluster, bring, "restore", &damaged).await, DATA, "not a complete snapshot");
-    assert!(!cluster.node(bring).layout().data_dir.exists(), "the data directory must not exist");
+    refused(&at(&cluster, seeded_node, "restore", &damaged).await, DATA, "not a complete snapshot");
+    assert!(!cluster.node(seeded_node).layout().data_dir.exists(), "the data directory must not exist");
 
-    told(&at(&cluster, bring, "restore", &file).await, 0);
-    refused(&at(&cluster, bring, "restore", &file).await, DATA, "not overwritten");
+    expect_exit(&at(&cluster, seeded_node, "restore", &file).await, 0);
+    refused(&at(&cluster, seeded_node, "restore", &file).await, DATA, "not overwritten");
     (0..3).for_each(|number| cluster.node_mut(number).start());
     cluster.ready().await;
     for number in 0..3 {
@@ -107,14 +107,14 @@ async fn agents_connect_with_the_keys_they_had_to_the_cluster_that_begins_with_a
     cluster.agree().await;
 
     // The restored node can restart like the others.
-    cluster.node_mut(bring).kill().await;
-    cluster.node_mut(bring).start();
+    cluster.node_mut(seeded_node).kill().await;
+    cluster.node_mut(seeded_node).start();
     cluster.ready().await;
     cluster.agree().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn of_two_nodes_lost_in_three_the_last_gives_what_it_has_to_a_new_cluster() {
+async fn last_node_is_salvaged_into_a_new_cluster() {
     let _lock = MachineLock::shared().await;
     let directory = tempfile::tempdir().expect("the directory is accessible");
     let file = directory.path().join("salvaged");
@@ -132,12 +132,12 @@ async fn of_two_nodes_lost_in_three_the_last_gives_what_it_has_to_a_new_cluster(
 
     refused(&at(&cluster, last, "salvage", &file).await, DATA, "in use by another process");
     cluster.node_mut(last).kill().await;
-    let salvaged = told(&at(&cluster, last, "salvage", &file).await, 0);
+    let salvaged = expect_exit(&at(&cluster, last, "salvage", &file).await, 0);
     assert!(salvaged.contains("1 agents, 1 groups, 2 users"), "{salvaged}");
     let layout = cluster.node(last).layout().clone();
     fs::rename(&layout.data_dir, layout.data_dir.with_extension("before")).expect("the data directory can be renamed");
-    cluster.refound("after");
-    told(&at(&cluster, last, "restore", &file).await, 0);
+    cluster.reinitialize("after");
+    expect_exit(&at(&cluster, last, "restore", &file).await, 0);
     (0..3).for_each(|number| cluster.node_mut(number).start());
     cluster.ready().await;
     active(cluster.api(leader), &agent).await;

@@ -28,8 +28,8 @@ pub(crate) fn previous() -> PathBuf {
 
 /// Returns the feature level that a node reports.
 async fn level(cluster: &Cluster, number: usize) -> Result<u64, String> {
-    let told = cluster.raft(number).await?;
-    told["feature_level"].as_u64().ok_or_else(|| told.to_string())
+    let raft_status = cluster.raft(number).await?;
+    raft_status["feature_level"].as_u64().ok_or_else(|| raft_status.to_string())
 }
 
 /// Waits until all nodes report this feature level.
@@ -49,8 +49,8 @@ async fn transfer_leadership(cluster: &Cluster, to: usize) {
     if from == to {
         return;
     }
-    let answer = cluster.api(to).put(&format!("/v1/cluster/leader?to={}", to + 1)).await.expect("the node responds");
-    assert!(answer.is_success(), "{answer:?}");
+    let response = cluster.api(to).put(&format!("/v1/cluster/leader?to={}", to + 1)).await.expect("the node responds");
+    assert!(response.is_success(), "{response:?}");
     // A node that has not heard of the new leader yet reports the earlier one.
     until("all nodes know the new leader", DEADLINE, async || {
         for number in 0..cluster.size() {
@@ -78,82 +78,89 @@ async fn audit(cluster: &Cluster, number: usize, group: &str) -> String {
     String::from_utf8(output.stdout).expect("UTF-8")
 }
 
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs the last release: run `make upgrade`"]
-async fn nodes_are_upgraded_one_by_one_under_load_and_no_earlier_version_comes_back_once_all_are() {
-    let previous = previous();
-    let _lock = MachineLock::shared().await;
-    let mut cluster = Cluster::start(&previous, Settings::new().with_group_files().with_late_elections()).await;
-    until_level(&cluster, RELEASED).await;
-    let identities = enroll(&cluster, "agent", AGENTS).await;
-    let names: Vec<_> = identities.iter().map(|identity| identity.name.to_string()).collect();
-    let config = fleet_config(&cluster, QUICK);
-    let agents: Vec<Agent> =
-        identities.into_iter().map(|identity| Agent::start(config.clone(), identity, 0, None)).collect();
-    let writers = Writers::start(&cluster, "while-versions-differ");
-    let has_new_level = RELEASED < FeatureLevel::NEWEST;
-    for number in 0..cluster.size() {
-        restart_all(cluster.api((number + 1) % 3), &agents, None).await;
-        cluster.node_mut(number).stop().await;
-        cluster.node_mut(number).install(PROGRAM);
-        cluster.node_mut(number).start();
-        cluster.node_ready(number).await;
-        let before = writers.acknowledged();
-        until("writes succeed", DEADLINE, async || {
-            let now = writers.acknowledged();
-            if now > before + 20 { Ok(()) } else { Err(format!("{now} acknowledged writes, {before} before")) }
-        })
-        .await;
-        if number == 0 {
-            // Both other voters have the previous version. So has the earlier leader.
-            transfer_leadership(&cluster, 0).await;
-            let created = cluster.api(0).post("/groups", json!({ "group_id": "audited" })).await;
-            created.expect("the node responds").success();
-            let records = audit(&cluster, 0, "audited").await;
-            assert_eq!(records.lines().count(), 1, "{records}");
-            assert_eq!(audit(&cluster, 1, "audited").await, records);
-        }
-        if number == 1 {
-            // The next leader has the previous version, the two voters have this one.
-            transfer_leadership(&cluster, 0).await;
-            transfer_leadership(&cluster, 2).await;
-            // Only a leader of this version could raise the level. It must not do so yet.
-            transfer_leadership(&cluster, number).await;
-            until("the leader has found the outdated members", DEADLINE, async || {
-                let told = cluster.raft(number).await?;
-                let outdated: Vec<_> = told["members"].as_array().into_iter().flatten().collect();
-                let outdated = outdated.iter().filter(|member| member["outdated"] == true);
-                let outdated: Vec<_> = outdated.map(|member| member["node_id"].as_u64()).collect();
-                let expected = if has_new_level { vec![Some(3)] } else { vec![] };
-                if outdated == expected { Ok(()) } else { Err(told.to_string()) }
+mod needs_last_release {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "needs the last release: run `make upgrade`"]
+    async fn rolling_upgrade_works_under_load_and_prevents_downgrade() {
+        let previous = previous();
+        let _lock = MachineLock::shared().await;
+        let mut cluster = Cluster::start(&previous, Settings::new().with_group_files().with_late_elections()).await;
+        until_level(&cluster, RELEASED).await;
+        let identities = enroll(&cluster, "agent", AGENTS).await;
+        let names: Vec<_> = identities.iter().map(|identity| identity.name.to_string()).collect();
+        let config = fleet_config(&cluster, QUICK);
+        let agents: Vec<Agent> =
+            identities.into_iter().map(|identity| Agent::start(config.clone(), identity, 0, None)).collect();
+        let writers = Writers::start(&cluster, "while-versions-differ");
+        let has_new_level = RELEASED < FeatureLevel::NEWEST;
+        for number in 0..cluster.size() {
+            restart_all(cluster.api((number + 1) % 3), &agents, None).await;
+            cluster.node_mut(number).stop().await;
+            cluster.node_mut(number).install(PROGRAM);
+            cluster.node_mut(number).start();
+            cluster.node_ready(number).await;
+            let before = writers.acknowledged();
+            until("writes succeed", DEADLINE, async || {
+                let now = writers.acknowledged();
+                if now > before + 20 { Ok(()) } else { Err(format!("{now} acknowledged writes, {before} before")) }
             })
             .await;
-            assert_eq!(level(&cluster, number).await, Ok(RELEASED.get().into()));
+            if number == 0 {
+                // Both other voters have the previous version. So has the earlier leader.
+                transfer_leadership(&cluster, 0).await;
+                let created = cluster.api(0).post("/groups", json!({ "group_id": "audited" })).await;
+                created.expect("the node responds").success();
+                let records = audit(&cluster, 0, "audited").await;
+                assert_eq!(records.lines().count(), 1, "{records}");
+                assert_eq!(audit(&cluster, 1, "audited").await, records);
+            }
+            if number == 1 {
+                // The next leader has the previous version, the two voters have this one.
+                transfer_leadership(&cluster, 0).await;
+                transfer_leadership(&cluster, 2).await;
+                // Only a leader of this version could raise the level. It must not do so yet.
+                transfer_leadership(&cluster, number).await;
+                until("the leader has found the outdated members", DEADLINE, async || {
+                    let raft_status = cluster.raft(number).await?;
+                    let outdated: Vec<_> = raft_status["members"].as_array().into_iter().flatten().collect();
+                    let outdated = outdated.iter().filter(|member| member["outdated"] == true);
+                    let outdated: Vec<_> = outdated.map(|member| member["node_id"].as_u64()).collect();
+                    let expected = if has_new_level { vec![Some(3)] } else { vec![] };
+                    if outdated == expected { Ok(()) } else { Err(raft_status.to_string()) }
+                })
+                .await;
+                assert_eq!(level(&cluster, number).await, Ok(RELEASED.get().into()));
+            }
         }
-    }
-    until_level(&cluster, FeatureLevel::NEWEST).await;
-    restart_all(cluster.api(0), &agents, None).await;
-    let told = writers.stop().await.with_agents(names);
+        until_level(&cluster, FeatureLevel::NEWEST).await;
+        restart_all(cluster.api(0), &agents, None).await;
+        let outcomes = writers.stop().await.with_agents(names);
 
-    // A downgrade works only as long as the previous version understands the log.
-    cluster.node_mut(2).stop().await;
-    cluster.node_mut(2).install(previous);
-    cluster.node_mut(2).start();
-    if has_new_level {
-        let status = cluster.node_mut(2).ended(DEADLINE).await;
-        let log = cluster.node(2).log();
-        let words = log.lines().last().expect("the log is not empty");
-        assert!(!status.success() && words.starts_with("muster: ") && words.contains(" version "), "{status}: {words}");
-    } else {
-        cluster.node_ready(2).await;
+        // A downgrade works only as long as the previous version understands the log.
         cluster.node_mut(2).stop().await;
+        cluster.node_mut(2).install(previous);
+        cluster.node_mut(2).start();
+        if has_new_level {
+            let status = cluster.node_mut(2).ended(DEADLINE).await;
+            let log = cluster.node(2).log();
+            let message = log.lines().last().expect("the log is not empty");
+            assert!(
+                !status.success() && message.starts_with("muster: ") && message.contains(" version "),
+                "{status}: {message}"
+            );
+        } else {
+            cluster.node_ready(2).await;
+            cluster.node_mut(2).stop().await;
+        }
+        cluster.node_mut(2).install(PROGRAM);
+        cluster.node_mut(2).start();
+        cluster.node_ready(2).await;
+        for number in 0..cluster.size() {
+            outcomes.check_besides(cluster.api(number), &["audited"]).await;
+        }
+        cluster.agree().await;
+        drop(agents);
     }
-    cluster.node_mut(2).install(PROGRAM);
-    cluster.node_mut(2).start();
-    cluster.node_ready(2).await;
-    for number in 0..cluster.size() {
-        told.check_besides(cluster.api(number), &["audited"]).await;
-    }
-    cluster.agree().await;
-    drop(agents);
 }

@@ -31,9 +31,9 @@ async fn agent_of(
 async fn active(api: &Api, agent: &Agent) {
     until("the agent is active", DEADLINE, async || {
         let path = format!("/v1/agents/{}/history", agent.identity().id);
-        let answer = api.get(&path).await.map_err(|error| format!("{error:?}"))?;
-        let last = answer.body["history"].as_array().and_then(|history| history.last());
-        if last.is_some_and(|last| last["status"] == "active") { Ok(()) } else { Err(format!("{answer:?}")) }
+        let response = api.get(&path).await.map_err(|error| format!("{error:?}"))?;
+        let last = response.body["history"].as_array().and_then(|history| history.last());
+        if last.is_some_and(|last| last["status"] == "active") { Ok(()) } else { Err(format!("{response:?}")) }
     })
     .await;
 }
@@ -50,7 +50,7 @@ async fn end_of(api: &Api, command: u64) -> Delivery {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_restart_accepted_a_moment_before_the_leader_dies_is_delivered_by_the_next() {
+async fn next_leader_delivers_an_accepted_restart() {
     let _lock = MachineLock::shared().await;
     let mut cluster = Cluster::start(PROGRAM, Settings::new()).await;
     let identity = enroll(&cluster, "heir", 1).await.remove(0);
@@ -60,12 +60,12 @@ async fn a_restart_accepted_a_moment_before_the_leader_dies_is_delivered_by_the_
 
     // The owner is paused, so the command can have no effect before the leader is killed.
     cluster.node(owner).pause().await;
-    let answer = cluster.api(leader).put(&format!("/agents/{}/restart", agent.identity().id)).await;
+    let response = cluster.api(leader).put(&format!("/agents/{}/restart", agent.identity().id)).await;
     cluster.node_mut(leader).kill().await;
     cluster.node(owner).resume().await;
-    let answer = answer.expect("the leader responds");
-    let command = answer.command.unwrap_or_else(|| panic!("{answer:?}"));
-    answer.success();
+    let response = response.expect("the leader responds");
+    let command = response.command.unwrap_or_else(|| panic!("{response:?}"));
+    response.success();
     let (next, later) = cluster.leader().await;
     assert!(next != leader && later > term, "the new leader needs a later term: {next} in {later}, {leader} in {term}");
 
@@ -81,7 +81,7 @@ async fn a_restart_accepted_a_moment_before_the_leader_dies_is_delivered_by_the_
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn ten_restarts_of_one_agent_at_once_restart_it_once_or_twice() {
+async fn concurrent_restarts_of_one_agent_are_coalesced() {
     let _lock = MachineLock::shared().await;
     let cluster = Cluster::start(PROGRAM, Settings::new()).await;
     let identity = enroll(&cluster, "crowd", 1).await.remove(0);
@@ -92,19 +92,19 @@ async fn ten_restarts_of_one_agent_at_once_restart_it_once_or_twice() {
     let path = format!("/agents/{}/restart", agent.identity().id);
 
     let began = Instant::now();
-    let asked = (0..10).map(|number| {
+    let requests = (0..10).map(|number| {
         let (api, path) = (cluster.api(number % 3).clone(), path.clone());
         tokio::spawn(async move { api.put(&path).await.expect("the node responds") })
     });
-    let answers = futures_util::future::join_all(asked).await;
+    let responses = futures_util::future::join_all(requests).await;
     let elapsed = began.elapsed();
     assert!(elapsed < reaction, "the commands took {elapsed:?}, so the run proves nothing");
 
     let mut commands = Vec::new();
-    for answer in answers {
-        let answer = answer.expect("the request task does not panic");
-        commands.push(answer.command.unwrap_or_else(|| panic!("{answer:?}")));
-        answer.success();
+    for response in responses {
+        let response = response.expect("the request task does not panic");
+        commands.push(response.command.unwrap_or_else(|| panic!("{response:?}")));
+        response.success();
     }
     for command in commands {
         let delivery = end_of(cluster.any(), command).await;
@@ -119,7 +119,7 @@ async fn ten_restarts_of_one_agent_at_once_restart_it_once_or_twice() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_active_agent_that_never_told_a_version_is_restarted_like_any_other() {
+async fn active_agent_without_a_version_is_restarted() {
     let _lock = MachineLock::shared().await;
     let cluster = Cluster::start(PROGRAM, Settings::new()).await;
     let identity = enroll(&cluster, "silent", 1).await.remove(0);
@@ -134,24 +134,24 @@ async fn an_active_agent_that_never_told_a_version_is_restarted_like_any_other()
     assert_eq!(agent.stats().get(Count::Keepalives), 0);
 
     // The restart selects all agents, including the one without a version.
-    let answer = cluster.any().put("/agents/restart").await.expect("the node responds");
-    let command = answer.command.unwrap_or_else(|| panic!("{answer:?}"));
-    assert_eq!(answer.items(), [agent.identity().id.as_str()]);
+    let response = cluster.any().put("/agents/restart").await.expect("the node responds");
+    let command = response.command.unwrap_or_else(|| panic!("{response:?}"));
+    assert_eq!(response.items(), [agent.identity().id.as_str()]);
     let delivery = end_of(cluster.any(), command).await;
     assert_eq!((&*delivery.stage, delivery.attempts), ("confirmed", 1), "{delivery:?}");
     assert_eq!(agent.stats().get(Count::RestartsReceived), 1);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_agent_that_never_takes_a_restart_by_request_is_restarted_by_its_active_response() {
+async fn restart_falls_back_to_an_active_response() {
     let _lock = MachineLock::shared().await;
     let cluster = Cluster::start(PROGRAM, Settings::new()).await;
     let identity = enroll(&cluster, "deaf", 1).await.remove(0);
     let agent = agent_of(&cluster, 0, identity, |config| config.has_ar_conf = true).await;
     agent.set_quirks(InjectedFaults { refuse_restarts: u32::MAX, ..InjectedFaults::default() });
-    let answer = cluster.any().put(&format!("/agents/{}/restart", agent.identity().id)).await;
-    let answer = answer.expect("the node responds");
-    let command = answer.command.unwrap_or_else(|| panic!("{answer:?}"));
+    let response = cluster.any().put(&format!("/agents/{}/restart", agent.identity().id)).await;
+    let response = response.expect("the node responds");
+    let command = response.command.unwrap_or_else(|| panic!("{response:?}"));
 
     let delivery = end_of(cluster.any(), command).await;
     assert_eq!((&*delivery.stage, delivery.form.as_deref()), ("confirmed", Some("execd_json")), "{delivery:?}");
@@ -167,7 +167,7 @@ async fn an_agent_that_never_takes_a_restart_by_request_is_restarted_by_its_acti
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_active_response_reaches_its_agent_once_from_any_node_and_ends_as_written() {
+async fn active_response_reaches_its_agent_once_from_any_node() {
     let _lock = MachineLock::shared().await;
     let cluster = Cluster::start(PROGRAM, Settings::new()).await;
     let identity = enroll(&cluster, "responder", 1).await.remove(0);
@@ -179,14 +179,14 @@ async fn an_active_response_reaches_its_agent_once_from_any_node_and_ends_as_wri
     let api = cluster.any();
     let version = format!("/agents?agents_list={}&select=version", agent.identity().id);
     until("the agent has reported its version", DEADLINE, async || {
-        let answer = api.get(&version).await.map_err(|error| format!("{error:?}"))?;
-        let version = &answer.body["data"]["affected_items"][0]["version"];
-        if version.is_string() { Ok(()) } else { Err(format!("{answer:?}")) }
+        let response = api.get(&version).await.map_err(|error| format!("{error:?}"))?;
+        let version = &response.body["data"]["affected_items"][0]["version"];
+        if version.is_string() { Ok(()) } else { Err(format!("{response:?}")) }
     })
     .await;
-    let answer = api.put_json(&path, body).await.expect("the node responds");
-    let command = answer.command.unwrap_or_else(|| panic!("{answer:?}"));
-    assert_eq!(answer.items(), [agent.identity().id.as_str()]);
+    let response = api.put_json(&path, body).await.expect("the node responds");
+    let command = response.command.unwrap_or_else(|| panic!("{response:?}"));
+    assert_eq!(response.items(), [agent.identity().id.as_str()]);
     let delivery = end_of(cluster.any(), command).await;
     assert_eq!((&*delivery.stage, delivery.attempts), ("written", 1), "{delivery:?}");
     let done = agent.stats().until(|stats| stats.get(Count::RestartsDone) > 0);

@@ -30,9 +30,9 @@ const DEADLINE: Duration = Duration::from_secs(60);
 const EVIDENCE_DEADLINE: Duration = Duration::from_secs(300);
 
 /// Returns the status of the command from a linearizable read.
-async fn look(api: &Api, command: u64) -> Result<Value, String> {
-    let answer = api.get(&format!("/v1/commands/{command}?limit=1")).await.map_err(|error| format!("{error:?}"))?;
-    if answer.status == 200 { Ok(answer.body["command"].clone()) } else { Err(format!("{answer:?}")) }
+async fn read_command(api: &Api, command: u64) -> Result<Value, String> {
+    let response = api.get(&format!("/v1/commands/{command}?limit=1")).await.map_err(|error| format!("{error:?}"))?;
+    if response.status == 200 { Ok(response.body["command"].clone()) } else { Err(format!("{response:?}")) }
 }
 
 fn number(command: &Value, name: &str) -> u64 {
@@ -42,8 +42,8 @@ fn number(command: &Value, name: &str) -> u64 {
 /// Waits until this number of restarts is confirmed.
 async fn confirmed(api: &Api, command: u64, count: u64) -> Value {
     until("restarts are confirmed", DEADLINE, async || {
-        let told = look(api, command).await?;
-        if number(&told, "confirmed") >= count { Ok(told) } else { Err(told.to_string()) }
+        let progress = read_command(api, command).await?;
+        if number(&progress, "confirmed") >= count { Ok(progress) } else { Err(progress.to_string()) }
     })
     .await
 }
@@ -67,8 +67,8 @@ impl Watch {
                 let received = stats.get(Count::RestartsReceived);
                 let busy = received.saturating_sub(stats.get(Count::RestartsDone));
                 seen.fetch_max(busy, Ordering::Relaxed);
-                if let Ok(told) = look(api, command).await {
-                    seen.fetch_max(number(&told, "in_flight"), Ordering::Relaxed);
+                if let Ok(progress) = read_command(api, command).await {
+                    seen.fetch_max(number(&progress, "in_flight"), Ordering::Relaxed);
                     counted.fetch_add(1, Ordering::Relaxed);
                 }
                 tokio::time::sleep(Duration::from_millis(10)).await;
@@ -107,7 +107,7 @@ fn most_at_once(deliveries: &[Delivery]) -> i64 {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_rolling_restart_keeps_to_its_plan_while_leaders_die_and_stops_at_the_fifth_failure() {
+async fn rollout_keeps_its_limits_during_leader_failures() {
     let _lock = MachineLock::exclusive().await;
     let mut cluster = Cluster::start(PROGRAM, Settings::new()).await;
     let mut identities = enroll(&cluster, "rolling", AGENTS).await;
@@ -118,8 +118,8 @@ async fn a_rolling_restart_keeps_to_its_plan_while_leaders_die_and_stops_at_the_
     let fleet = Fleet::launch(config, identities);
     let api = cluster.any().clone();
     until("all agents are active", DEADLINE, async || {
-        let answer = api.get("/agents/summary/status").await.map_err(|error| format!("{error:?}"))?;
-        let active = answer.body["data"]["connection"]["active"].as_u64();
+        let response = api.get("/agents/summary/status").await.map_err(|error| format!("{error:?}"))?;
+        let active = response.body["data"]["connection"]["active"].as_u64();
         if active == Some(AGENTS as u64) { Ok(()) } else { Err(format!("{active:?}")) }
     })
     .await;
@@ -144,14 +144,18 @@ async fn a_rolling_restart_keeps_to_its_plan_while_leaders_die_and_stops_at_the_
 
     let pause = cluster.api((dead + 1) % 3).post(&format!("/v1/commands/{command}/pause"), json!({})).await;
     pause.expect("the node responds").success();
-    let paused = look(cluster.api((dead + 1) % 3), command).await.expect("the node reports the command");
+    let paused = read_command(cluster.api((dead + 1) % 3), command).await.expect("the node reports the command");
     cluster.ready().await;
     let dead = cluster.kill_leader().await;
     cluster.node_mut(dead).start();
     let api = cluster.api((dead + 1) % 3);
     let drained = until("the deliveries in flight have ended", DEADLINE, async || {
-        let told = look(api, command).await?;
-        if number(&told, "queued") == 0 && number(&told, "in_flight") < LOST { Ok(told) } else { Err(told.to_string()) }
+        let progress = read_command(api, command).await?;
+        if number(&progress, "queued") == 0 && number(&progress, "in_flight") < LOST {
+            Ok(progress)
+        } else {
+            Err(progress.to_string())
+        }
     })
     .await;
     assert_eq!((&drained["state"], number(&drained, "held")), (&json!("paused"), number(&paused, "held")));
@@ -159,14 +163,14 @@ async fn a_rolling_restart_keeps_to_its_plan_while_leaders_die_and_stops_at_the_
     api.post(&format!("/v1/commands/{command}/resume"), json!({})).await.expect("the node responds").success();
 
     let stopped = until("the rollout has stopped", DEADLINE, async || {
-        let told = look(api, command).await?;
-        if told["state"] == "stopped" { Ok(told) } else { Err(told.to_string()) }
+        let progress = read_command(api, command).await?;
+        if progress["state"] == "stopped" { Ok(progress) } else { Err(progress.to_string()) }
     })
     .await;
     assert_eq!((&stopped["stopped_by"], number(&stopped, "held")), (&json!("too_many_failures"), 0), "{stopped}");
     until("the deliveries in flight have ended", EVIDENCE_DEADLINE, async || {
-        let told = look(api, command).await?;
-        if number(&told, "in_flight") < LOST { Ok(()) } else { Err(told.to_string()) }
+        let progress = read_command(api, command).await?;
+        if number(&progress, "in_flight") < LOST { Ok(()) } else { Err(progress.to_string()) }
     })
     .await;
     let (looks, most) = watch.end();

@@ -141,41 +141,48 @@ fn report(what: &str, latencies: &[Duration]) -> Duration {
     at(50)
 }
 
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "performance measurement: run it with make bench"]
-async fn an_agent_on_another_node_gets_what_a_rule_triggered_within_twenty_milliseconds() {
-    let _lock = MachineLock::exclusive().await;
-    let mut stage = Stage::start().await;
-    let mut latencies = Vec::new();
-    for _ in 0..100 {
-        stage.write().await;
-        latencies.extend(stage.all_arrive().await);
+mod slow {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn triggered_responses_arrive_once_and_hide_no_user_command() {
+        let _lock = MachineLock::exclusive().await;
+        let mut stage = Stage::start().await;
+        let latencies = stage.at_full_rate(5).await;
+        report("1,000 triggered responses per second, for 5 s", &latencies);
+        stage.restart_one().await;
+        stage.check_lists().await;
     }
-    latencies.sort_unstable();
-    let median = report("one triggered response at a time", &latencies);
-    assert!(median < Duration::from_millis(20), "{latencies:?}");
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_thousand_triggered_responses_a_second_all_arrive_once_and_hide_no_command_of_a_user() {
-    let _lock = MachineLock::exclusive().await;
-    let mut stage = Stage::start().await;
-    let latencies = stage.at_full_rate(5).await;
-    report("1,000 triggered responses per second, for 5 s", &latencies);
-    stage.restart_one().await;
-    stage.check_lists().await;
-}
+mod measure {
+    use super::*;
 
-/// Run it with `cargo nextest run --release -p muster-tests --test system --run-ignored only sixty_thousand`.
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "performance measurement: run it with make bench"]
-async fn sixty_thousand_triggered_responses_within_a_minute_all_arrive_once() {
-    let _lock = MachineLock::exclusive().await;
-    let mut stage = Stage::start().await;
-    let latencies = stage.at_full_rate(60).await;
-    assert_eq!(latencies.len(), 60 * RATE);
-    let median = report("1,000 triggered responses per second, for a minute", &latencies);
-    stage.restart_one().await;
-    stage.check_lists().await;
-    assert!(median < Duration::from_millis(20), "{median:?}");
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "performance measurement: run it with make bench"]
+    async fn triggered_response_reaches_another_node_within_20_ms() {
+        let _lock = MachineLock::exclusive().await;
+        let mut stage = Stage::start().await;
+        let mut latencies = Vec::new();
+        for _ in 0..100 {
+            stage.write().await;
+            latencies.extend(stage.all_arrive().await);
+        }
+        latencies.sort_unstable();
+        let median = report("one triggered response at a time", &latencies);
+        assert!(median < Duration::from_millis(20), "{latencies:?}");
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "performance measurement: run it with make bench"]
+    async fn sixty_thousand_triggered_responses_arrive_once() {
+        let _lock = MachineLock::exclusive().await;
+        let mut stage = Stage::start().await;
+        let latencies = stage.at_full_rate(60).await;
+        assert_eq!(latencies.len(), 60 * RATE);
+        let median = report("1,000 triggered responses per second, for a minute", &latencies);
+        stage.restart_one().await;
+        stage.check_lists().await;
+        assert!(median < Duration::from_millis(20), "{median:?}");
+    }
 }

@@ -15,15 +15,8 @@ const DEADLINE: Duration = Duration::from_secs(120);
 const PACKAGE: &str = "wazuh_agent_v5.0.0_linux_x86_64.deb.wpk";
 
 #[tokio::test(flavor = "multi_thread")]
-async fn agents_that_are_upgraded_to_5_0_while_a_node_dies_keep_their_ids_keys_and_groups() {
+async fn upgrade_to_v5_keeps_id_key_and_groups_if_a_node_fails() {
     migrate(50).await;
-}
-
-/// Run it with `cargo nextest run --release -p muster-tests --test system --run-ignored only a_thousand_upgrades`.
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "long run: run it with make bench"]
-async fn a_thousand_upgrades_to_5_0_lose_no_agent_while_a_node_dies() {
-    migrate(1_000).await;
 }
 
 async fn migrate(count: usize) {
@@ -53,8 +46,8 @@ async fn migrate(count: usize) {
     });
     // Each node reports its port for these agents some seconds after its start.
     until("all agents can move", DEADLINE, async || {
-        let answer = cluster.any().post("/v1/commands?dry_run=true", body.clone()).await;
-        let expected = answer.map_err(|error| format!("{error:?}"))?.body;
+        let response = cluster.any().post("/v1/commands?dry_run=true", body.clone()).await;
+        let expected = response.map_err(|error| format!("{error:?}"))?.body;
         if expected["targets"] == count { Ok(()) } else { Err(expected.to_string()) }
     })
     .await;
@@ -93,4 +86,14 @@ async fn agents(api: &Api, what: &str, is_reached: impl Fn(&[Value]) -> bool) ->
         if is_reached(&agents) { Ok(agents) } else { Err(format!("{agents:?}")) }
     })
     .await
+}
+
+mod measure {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "long run: run it with make bench"]
+    async fn thousand_upgrades_to_v5_survive_a_node_failure() {
+        migrate(1_000).await;
+    }
 }

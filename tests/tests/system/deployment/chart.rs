@@ -22,54 +22,60 @@ async fn until_up(pods: &Pods, number: usize) {
 
 async fn until_agents_connected(pods: &Pods) {
     until("all agents are connected", DEADLINE, async || {
-        let answer = pods.clients()[0].get("/agents?status=active&select=id&q=id!=000").await;
-        let answer = answer.map_err(|error| format!("{error:?}"))?;
-        let connected = answer.body["data"]["affected_items"].as_array().map(Vec::len);
-        if connected == Some(AGENTS) { Ok(()) } else { Err(format!("{answer:?}")) }
+        let response = pods.clients()[0].get("/agents?status=active&select=id&q=id!=000").await;
+        let response = response.map_err(|error| format!("{error:?}"))?;
+        let connected = response.body["data"]["affected_items"].as_array().map(Vec::len);
+        if connected == Some(AGENTS) { Ok(()) } else { Err(format!("{response:?}")) }
     })
     .await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn pods_pass_their_probes_and_the_cluster_stays_writable_while_they_restart() {
-    let _lock = MachineLock::shared().await;
-    let Some(pods) = Pods::start(PROGRAM) else { return };
-    for number in 0..3 {
-        until_up(&pods, number).await;
-    }
-    let enroller = Enroller::new(pods.addresses(1515)).with_password(Some(PASSWORD.to_owned()));
-    let identities = enroll_with(&enroller, "agent", AGENTS).await;
-    let names: Vec<String> = identities.iter().map(|identity| identity.name.to_string()).collect();
-    let config = AgentConfig { pace: QUICK, ..AgentConfig::new(pods.addresses(1514)) };
-    let _fleet = Fleet::launch(Arc::new(config), identities);
-    until_agents_connected(&pods).await;
+mod slow {
+    mod needs_docker_helm_and_root {
+        use super::super::*;
 
-    // Without a majority, clients must not use the pod, and a restart would not help it.
-    [1, 2].into_iter().for_each(|number| pods.kill(number));
-    until("the pod without a majority is not ready", DEADLINE, async || {
-        let readiness = pods.probe(0, "readinessProbe").await;
-        pods.probe(0, "livenessProbe").await.expect("Kubernetes must not restart the pod");
-        if readiness.is_err() { Ok(()) } else { Err("the readiness probe succeeds".to_owned()) }
-    })
-    .await;
-    [1, 2].into_iter().for_each(|number| pods.start_again(number));
-    for number in 0..3 {
-        until_up(&pods, number).await;
-    }
+        #[tokio::test(flavor = "multi_thread")]
+        async fn pods_pass_probes_and_accept_writes_during_restarts() {
+            let _lock = MachineLock::shared().await;
+            let pods = Pods::start(PROGRAM);
+            for number in 0..3 {
+                until_up(&pods, number).await;
+            }
+            let enroller = Enroller::new(pods.addresses(1515)).with_password(Some(PASSWORD.to_owned()));
+            let identities = enroll_with(&enroller, "agent", AGENTS).await;
+            let names: Vec<String> = identities.iter().map(|identity| identity.name.to_string()).collect();
+            let config = AgentConfig { pace: QUICK, ..AgentConfig::new(pods.addresses(1514)) };
+            let _fleet = Fleet::launch(Arc::new(config), identities);
+            until_agents_connected(&pods).await;
 
-    // The hook waits until the agents of the killed pods, and later those of the restarted one, are connected again.
-    let writers = Writers::start_with(pods.clients().iter().enumerate(), "while-pods-restart");
-    for number in (0..3).rev() {
-        pods.delete(number);
-        let before = writers.acknowledged();
-        until("the other pods accept writes", DEADLINE, async || {
-            let now = writers.acknowledged();
-            if now > before + 20 { Ok(()) } else { Err(format!("{now} acknowledged writes, {before} before")) }
-        })
-        .await;
-        pods.create(number);
-        until_up(&pods, number).await;
+            // Without a majority, clients must not use the pod, and a restart would not help it.
+            [1, 2].into_iter().for_each(|number| pods.kill(number));
+            until("the pod without a majority is not ready", DEADLINE, async || {
+                let readiness = pods.probe(0, "readinessProbe").await;
+                pods.probe(0, "livenessProbe").await.expect("Kubernetes must not restart the pod");
+                if readiness.is_err() { Ok(()) } else { Err("the readiness probe succeeds".to_owned()) }
+            })
+            .await;
+            [1, 2].into_iter().for_each(|number| pods.start_again(number));
+            for number in 0..3 {
+                until_up(&pods, number).await;
+            }
+
+            // The hook waits until the agents of the killed pods, and later those of the restarted one, are connected again.
+            let writers = Writers::start_with(pods.clients().iter().enumerate(), "while-pods-restart");
+            for number in (0..3).rev() {
+                pods.delete(number);
+                let before = writers.acknowledged();
+                until("the other pods accept writes", DEADLINE, async || {
+                    let now = writers.acknowledged();
+                    if now > before + 20 { Ok(()) } else { Err(format!("{now} acknowledged writes, {before} before")) }
+                })
+                .await;
+                pods.create(number);
+                until_up(&pods, number).await;
+            }
+            writers.stop().await.with_agents(names).check(&pods.clients()[0]).await;
+            until_agents_connected(&pods).await;
+        }
     }
-    writers.stop().await.with_agents(names).check(&pods.clients()[0]).await;
-    until_agents_connected(&pods).await;
 }

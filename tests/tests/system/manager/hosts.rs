@@ -248,7 +248,7 @@ async fn cluster_raises_one_alert_about_an_agent() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn remoted_that_takes_a_socket_is_a_problem() {
+async fn socket_taken_by_remoted_is_reported_as_a_problem() {
     let (cluster, hosts) = start(Settings::new().single(), |_| {}).await;
     let path = hosts[0].home.join("queue/alerts/cfgarq");
     let own = hosts[0].home.join("queue/alerts/new");

@@ -117,7 +117,7 @@ pub(crate) fn muster(cluster: &Cluster, node: usize, command: &str, keys: &Path)
 }
 
 #[track_caller]
-pub(crate) fn told(output: &Output, code: i32) -> String {
+pub(crate) fn expect_exit(output: &Output, code: i32) -> String {
     let text = String::from_utf8(output.stdout.clone()).expect("UTF-8");
     assert_eq!(output.status.code(), Some(code), "{text}\n{}", String::from_utf8_lossy(&output.stderr));
     text
@@ -138,7 +138,7 @@ async fn all_connect(cluster: &Cluster, first: usize, identities: &[ClientKeyLin
     let servers = nodes.iter().map(|layout| layout.channel.to_string()).collect();
     let pace = AgentTimings { handshake: DEADLINE, ..QUICK };
     let config = Arc::new(AgentConfig { pace, ..AgentConfig::new(servers) });
-    let (mut connected, mut told) = (0, Instant::now());
+    let (mut connected, mut reported_at) = (0, Instant::now());
     for some in identities.chunks(AT_ONCE) {
         let fleet = Fleet::launch(config.clone(), some.to_vec());
         let all = timeout(DEADLINE, fleet.all_online()).await;
@@ -151,32 +151,32 @@ async fn all_connect(cluster: &Cluster, first: usize, identities: &[ClientKeyLin
         }
         fleet.stop(Duration::from_secs(5)).await;
         connected += some.len();
-        if told.elapsed() >= PROGRESS {
+        if reported_at.elapsed() >= PROGRESS {
             println!("{connected} of {} agents connected", identities.len());
-            told = Instant::now();
+            reported_at = Instant::now();
         }
     }
 }
 
 async fn agent(cluster: &Cluster, id: &str) -> Value {
-    let answer = cluster.api(2).get(&format!("/agents?agents_list={id}")).await.expect("the node responds");
-    answer.items().pop().expect("the agent exists")
+    let response = cluster.api(2).get(&format!("/agents?agents_list={id}")).await.expect("the node responds");
+    response.items().pop().expect("the agent exists")
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_fleet_moves_from_a_manager_to_a_cluster_and_back_without_one_agent_noticing() {
+async fn agents_keep_working_through_import_and_export() {
     let _lock = MachineLock::exclusive().await;
     let manager = Manager::with(3_000);
     let cluster = Cluster::start(PROGRAM, Settings::new()).await;
 
-    let compared = told(&manager.import(&cluster, 0, &["--dry-run"]).await, 0);
+    let compared = expect_exit(&manager.import(&cluster, 0, &["--dry-run"]).await, 0);
     assert!(
         compared.contains("agents: 2970 in client.keys, 2970 to register, 0 unchanged, 0 in conflict"),
         "{compared}"
     );
     assert_eq!(cluster.api(1).texts("/agents?select=id", "id").await.len(), 1, "only the manager itself is listed");
 
-    let report = told(&manager.import(&cluster, 0, &[]).await, 0);
+    let report = expect_exit(&manager.import(&cluster, 0, &[]).await, 0);
     assert!(report.contains("2970 registered, 0 unchanged, 0 in conflict"), "{report}");
     let connected = agent(&cluster, "2997").await;
     assert_eq!(
@@ -195,40 +195,40 @@ async fn a_fleet_moves_from_a_manager_to_a_cluster_and_back_without_one_agent_no
     all_connect(&cluster, 0, &manager.identities).await;
     all_connect_everywhere(&cluster, &manager.sample()).await;
 
-    let again = told(&manager.import(&cluster, 1, &[]).await, 0);
+    let again = expect_exit(&manager.import(&cluster, 1, &[]).await, 0);
     assert!(again.contains("0 registered, 2970 unchanged, 0 in conflict"), "{again}");
     let enrolled = muster_tests::enroll(&cluster, "new", 1).await;
     assert_eq!(enrolled[0].id, "3001", "the id of the last removed agent must not be reused");
     cluster.agree().await;
 
     let exported = manager.directory.path().join("exported");
-    told(&muster(&cluster, 2, "export", &exported).output().await.expect("the program starts"), 0);
+    expect_exit(&muster(&cluster, 2, "export", &exported).output().await.expect("the program starts"), 0);
     let mut lines: Vec<String> =
         fs::read_to_string(&exported).expect("the file is accessible").lines().map(str::to_owned).collect();
     assert_eq!(lines.pop(), Some(enrolled[0].to_string()));
     assert_eq!(lines, manager.identities.iter().map(ToString::to_string).collect::<Vec<_>>());
     let refused = muster(&cluster, 2, "export", &exported).output().await.expect("the program starts");
-    told(&refused, 1);
+    expect_exit(&refused, 1);
 }
 
 /// Returns everything that an import can change: agents, groups and keys.
 async fn holds(cluster: &Cluster) -> (Value, Value, String) {
     cluster.agree().await;
     let api = cluster.api(0);
-    let answer = async |path| api.get(path).await.expect("the node responds").success()["data"].clone();
+    let response = async |path| api.get(path).await.expect("the node responds").success()["data"].clone();
     let directory = tempfile::tempdir().expect("the directory is accessible");
     let keys = directory.path().join("client.keys");
     until("the default group has its agent.conf", DEADLINE, async || {
-        let groups = answer("/groups?groups_list=default").await;
+        let groups = response("/groups?groups_list=default").await;
         if groups["affected_items"][0]["configSum"].is_string() { Ok(()) } else { Err(groups.to_string()) }
     })
     .await;
-    told(&muster(cluster, 0, "export", &keys).output().await.expect("the program starts"), 0);
-    (answer("/agents").await, answer("/groups").await, fs::read_to_string(keys).expect("the file is accessible"))
+    expect_exit(&muster(cluster, 0, "export", &keys).output().await.expect("the program starts"), 0);
+    (response("/agents").await, response("/groups").await, fs::read_to_string(keys).expect("the file is accessible"))
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_import_that_collides_or_is_broken_changes_nothing_and_skips_what_it_is_told_to() {
+async fn invalid_import_changes_nothing_and_conflicts_can_be_skipped() {
     let _lock = MachineLock::shared().await;
     let manager = Manager::with(3_000);
     let cluster = Cluster::start(PROGRAM, Settings::new()).await;
@@ -237,18 +237,18 @@ async fn an_import_that_collides_or_is_broken_changes_nothing_and_skips_what_it_
     let before = holds(&cluster).await;
 
     let stopped = manager.import(&cluster, 0, &[]).await;
-    let report = told(&stopped, 65);
+    let report = expect_exit(&stopped, 65);
     assert!(report.contains("conflict: agent 001 (moved-1): an agent with this id"), "{report}");
     assert!(String::from_utf8_lossy(&stopped.stderr).contains("--skip-conflicts"));
     let keys = fs::read(manager.keys()).expect("the file is accessible");
     fs::write(manager.keys(), [&keys[..], b"\xff any k\n"].concat()).expect("the file is accessible");
     let broken = manager.import(&cluster, 0, &["--skip-conflicts"]).await;
-    told(&broken, 65);
+    expect_exit(&broken, 65);
     assert!(String::from_utf8_lossy(&broken.stderr).contains("line 3001: not UTF-8"), "{broken:?}");
     fs::write(manager.keys(), keys).expect("the file is accessible");
     assert_eq!(holds(&cluster).await, before);
 
-    let report = told(&manager.import(&cluster, 1, &["--skip-conflicts"]).await, 0);
+    let report = expect_exit(&manager.import(&cluster, 1, &["--skip-conflicts"]).await, 0);
     assert!(report.contains("2969 registered, 0 unchanged, 1 in conflict"), "{report}");
     let listed = cluster.api(2).texts("/agents?select=id", "id").await;
     assert_eq!(
@@ -260,8 +260,8 @@ async fn an_import_that_collides_or_is_broken_changes_nothing_and_skips_what_it_
 
 /// Returns the number of files that a node has accepted.
 async fn files_taken(cluster: &Cluster, node: usize) -> u64 {
-    let answer = cluster.api(node).probe("/metrics").await.expect("the node responds");
-    let text = String::from_utf8(answer.bytes).expect("UTF-8");
+    let response = cluster.api(node).probe("/metrics").await.expect("the node responds");
+    let text = String::from_utf8(response.bytes).expect("UTF-8");
     let is_of_files = |line: &&str| line.contains("files/{*path}") && line.contains("status=\"200\"");
     text.lines().find(is_of_files).map_or(0, |line| {
         line.rsplit(' ').next().and_then(|number| number.parse().ok()).expect("the value is a number")
@@ -269,7 +269,7 @@ async fn files_taken(cluster: &Cluster, node: usize) -> u64 {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_import_that_is_cut_off_leaves_nothing_and_one_whose_leader_dies_comes_all_at_once() {
+async fn import_is_atomic_if_the_client_or_the_leader_fails() {
     let _lock = MachineLock::shared().await;
     let (manager, files) = (Manager::with(2_000), 300);
     for number in 0..files {
@@ -306,16 +306,16 @@ async fn an_import_that_is_cut_off_leaves_nothing_and_one_whose_leader_dies_come
     let mut output = std::pin::pin!(running.wait_with_output());
     let api = cluster.api(node).stale();
     let output = loop {
-        let look = api.get("/agents?select=id&limit=1");
+        let listing = api.get("/agents?select=id&limit=1");
         tokio::select! {
             output = &mut output => break output.expect("the process ends"),
-            looked = look => {
+            looked = listing => {
                 let total = looked.expect("the node responds").success()["data"]["total_affected_items"].as_u64();
                 assert!([Some(1), Some(all)].contains(&total), "the import is partly visible: {total:?} agents");
             }
         }
     };
-    let report = told(&output, 0);
+    let report = expect_exit(&output, 0);
     assert!(report.contains("1980 registered, 0 unchanged, 0 in conflict"), "{report}");
     assert_eq!(cluster.api(node).texts("/agents?select=id", "id").await.len() as u64, all);
     assert!(files_of(&cluster, node, "default").await.len() >= files);
@@ -329,7 +329,7 @@ async fn files_of(cluster: &Cluster, node: usize, group: &str) -> BTreeMap<Strin
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn files_of_groups_are_imported_once_and_one_that_collides_stops_everything() {
+async fn group_files_are_imported_once_and_conflicts_abort() {
     let _lock = MachineLock::shared().await;
     let manager = Manager::with(3);
     let cluster = Cluster::start(PROGRAM, Settings::new()).await;
@@ -352,18 +352,18 @@ async fn files_of_groups_are_imported_once_and_one_that_collides_stops_everythin
     cluster.api(1).put_text(there, "application/xml", other).await.expect("the node responds").success();
     let kept = files_of(&cluster, 2, "default").await;
     let stopped = manager.import(&cluster, 0, &[]).await;
-    let report = told(&stopped, 65);
+    let report = expect_exit(&stopped, 65);
     assert!(report.contains("conflict: file agent.conf of group default: the group has a different file"), "{report}");
     assert!(report.contains("group files: 3, 2 to import, 0 unchanged, 1 in conflict"), "{report}");
     assert!(String::from_utf8_lossy(&stopped.stderr).contains("nothing was written"), "{stopped:?}");
     assert_eq!(cluster.api(1).texts("/agents?select=id", "id").await.len(), 1, "an agent was imported");
     assert_eq!(cluster.api(1).texts("/groups?select=name", "name").await.len(), 1, "a group was imported");
 
-    let report = told(&manager.import(&cluster, 0, &["--skip-conflicts", "--dry-run"]).await, 0);
+    let report = expect_exit(&manager.import(&cluster, 0, &["--skip-conflicts", "--dry-run"]).await, 0);
     assert!(report.contains("group files: 3, 2 to import, 0 unchanged, 1 in conflict"), "{report}");
     assert_eq!(cluster.api(1).texts("/groups?select=name", "name").await.len(), 1, "the dry run changed something");
 
-    let report = told(&manager.import(&cluster, 0, &["--skip-conflicts"]).await, 0);
+    let report = expect_exit(&manager.import(&cluster, 0, &["--skip-conflicts"]).await, 0);
     assert!(report.contains("group files: 3, 2 imported, 0 unchanged, 1 in conflict"), "{report}");
     assert!(report.contains("left out: file tool of group web: binary"), "{report}");
     let web = files_of(&cluster, 2, "web").await;
@@ -374,18 +374,18 @@ async fn files_of_groups_are_imported_once_and_one_that_collides_stops_everythin
     assert_eq!(files_of(&cluster, 2, "default").await, kept, "the import replaced a file of the cluster");
 
     cluster.api(1).delete(there).await.expect("the node responds").success();
-    let report = told(&manager.import(&cluster, 1, &[]).await, 0);
+    let report = expect_exit(&manager.import(&cluster, 1, &[]).await, 0);
     assert!(report.contains("group files: 3, 1 imported, 2 unchanged, 0 in conflict"), "{report}");
     let before = (files_of(&cluster, 0, "web").await, files_of(&cluster, 0, "default").await);
     assert_eq!(before.0, web);
-    let again = told(&manager.import(&cluster, 2, &[]).await, 0);
+    let again = expect_exit(&manager.import(&cluster, 2, &[]).await, 0);
     assert!(again.contains("group files: 3, 0 imported, 3 unchanged, 0 in conflict"), "{again}");
     assert_eq!((files_of(&cluster, 0, "web").await, files_of(&cluster, 0, "default").await), before);
     cluster.agree().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_file_that_the_cluster_refuses_is_a_conflict_and_the_others_are_there_after_it_was_skipped() {
+async fn refused_group_file_is_a_conflict_that_can_be_skipped() {
     let _lock = MachineLock::shared().await;
     let manager = Manager::with(3);
     let cluster = Cluster::start(PROGRAM, Settings::new().with("api.max_body", "16KiB")).await;
@@ -393,7 +393,7 @@ async fn a_file_that_the_cluster_refuses_is_a_conflict_and_the_others_are_there_
         fs::write(manager.groups().join("default").join(name), "x".repeat(bytes)).expect("the file is accessible");
     }
     let stopped = manager.import(&cluster, 0, &[]).await;
-    let report = told(&stopped, 65);
+    let report = expect_exit(&stopped, 65);
     assert!(report.contains("conflict: file a-large of group default: 413"), "{report}");
     assert!(
         report.contains("3 to register") && report.contains("group files: 2, 1 to import, 0 unchanged"),
@@ -402,36 +402,39 @@ async fn a_file_that_the_cluster_refuses_is_a_conflict_and_the_others_are_there_
     assert!(String::from_utf8_lossy(&stopped.stderr).contains("nothing was written"), "{stopped:?}");
     assert_eq!(cluster.api(1).texts("/agents?select=id", "id").await.len(), 1, "an agent was imported");
 
-    let report = told(&manager.import(&cluster, 0, &["--skip-conflicts"]).await, 0);
+    let report = expect_exit(&manager.import(&cluster, 0, &["--skip-conflicts"]).await, 0);
     assert!(report.contains("group files: 2, 1 imported, 0 unchanged, 1 in conflict"), "{report}");
     assert!(files_of(&cluster, 1, "default").await.contains_key("b-small"));
 }
 
-/// Run it with `cargo nextest run --release -p muster-tests --test system --run-ignored only fifty_thousand`.
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "performance measurement: run it with make bench"]
-async fn fifty_thousand_agents_are_imported_within_thirty_seconds() {
-    let _lock = MachineLock::exclusive().await;
-    let manager = Manager::with(50_505);
-    assert_eq!(manager.identities.len(), 50_000);
-    let cluster = Cluster::start(PROGRAM, Settings::new()).await;
-    let begun = Instant::now();
-    let output = manager.import(&cluster, 0, &[]).await;
-    let elapsed = begun.elapsed();
-    let report = told(&output, 0);
-    print!("{}", String::from_utf8_lossy(&output.stderr));
-    println!("50,000 agents imported in {:.1} s", elapsed.as_secs_f64());
-    assert!(report.contains("50000 registered"), "{report}");
-    let begun = Instant::now();
-    all_connect(&cluster, 0, &manager.identities).await;
-    println!("50,000 agents connected, {AT_ONCE} concurrently, in {:.1} s", begun.elapsed().as_secs_f64());
-    all_connect_everywhere(&cluster, &manager.sample()).await;
-    for node in 0..cluster.size() {
-        let exported = manager.directory.path().join(format!("exported-{node}"));
-        told(&muster(&cluster, node, "export", &exported).output().await.expect("the program starts"), 0);
-        let text = fs::read_to_string(&exported).expect("the file is accessible");
-        assert_eq!(text.lines().count(), manager.identities.len(), "the export must end with the last agent");
-        assert!(manager.identities.iter().zip(text.lines()).all(|(one, other)| one.to_string() == other));
+mod measure {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "performance measurement: run it with make bench"]
+    async fn fifty_thousand_agents_are_imported_within_thirty_seconds() {
+        let _lock = MachineLock::exclusive().await;
+        let manager = Manager::with(50_505);
+        assert_eq!(manager.identities.len(), 50_000);
+        let cluster = Cluster::start(PROGRAM, Settings::new()).await;
+        let begun = Instant::now();
+        let output = manager.import(&cluster, 0, &[]).await;
+        let elapsed = begun.elapsed();
+        let report = expect_exit(&output, 0);
+        print!("{}", String::from_utf8_lossy(&output.stderr));
+        println!("50,000 agents imported in {:.1} s", elapsed.as_secs_f64());
+        assert!(report.contains("50000 registered"), "{report}");
+        let begun = Instant::now();
+        all_connect(&cluster, 0, &manager.identities).await;
+        println!("50,000 agents connected, {AT_ONCE} concurrently, in {:.1} s", begun.elapsed().as_secs_f64());
+        all_connect_everywhere(&cluster, &manager.sample()).await;
+        for node in 0..cluster.size() {
+            let exported = manager.directory.path().join(format!("exported-{node}"));
+            expect_exit(&muster(&cluster, node, "export", &exported).output().await.expect("the program starts"), 0);
+            let text = fs::read_to_string(&exported).expect("the file is accessible");
+            assert_eq!(text.lines().count(), manager.identities.len(), "the export must end with the last agent");
+            assert!(manager.identities.iter().zip(text.lines()).all(|(one, other)| one.to_string() == other));
+        }
+        assert!(elapsed < Duration::from_secs(30), "{elapsed:?}");
     }
-    assert!(elapsed < Duration::from_secs(30), "{elapsed:?}");
 }

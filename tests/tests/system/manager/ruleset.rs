@@ -14,7 +14,7 @@ use tempfile::TempDir;
 use tokio::process::Command;
 
 use crate::PROGRAM;
-use crate::manager::import::told;
+use crate::manager::import::expect_exit;
 use substitute::{Analysisd, BAD, IGNORED, REFUSAL, WARNING, install};
 
 const DEADLINE: Duration = Duration::from_secs(60);
@@ -75,9 +75,9 @@ impl Site {
         .await;
     }
 
-    async fn muster(&self, words: &[&str], directory: &Path) -> Output {
+    async fn muster(&self, arguments: &[&str], directory: &Path) -> Output {
         let mut program = Command::new(PROGRAM);
-        program.args(words).args(Some(directory).filter(|directory| !directory.as_os_str().is_empty()));
+        program.args(arguments).args(Some(directory).filter(|directory| !directory.as_os_str().is_empty()));
         program.arg("--api").arg(format!("https://{}", self.cluster.node(2).layout().api));
         program.arg("--ca").arg(self.cluster.server_certificate()).env("MUSTER_PASSWORD", PASSWORD);
         program.stdin(Stdio::null()).output().await.expect("the program starts")
@@ -85,7 +85,7 @@ impl Site {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn change_reaches_a_host_that_was_down_and_a_bad_one_none() {
+async fn only_a_valid_change_reaches_a_host_that_was_down() {
     let _lock = MachineLock::shared().await;
     let mut site = Site::start().await;
     let (first, second) = tokio::join!(site.upload("a.xml", "a "), site.upload("b.xml", IGNORED));
@@ -165,40 +165,40 @@ async fn ruleset_is_imported_pulled_and_pushed() {
     let master = site.directory.path().join("master");
     install(&master);
     fs::write(master.join("etc/client.keys"), format!("001 web any {}\n", "a".repeat(64))).expect("a file");
-    let imported = told(&site.muster(&["import", "--manager"], &master).await, 0);
+    let imported = expect_exit(&site.muster(&["import", "--manager"], &master).await, 0);
     assert!(imported.contains("1 registered") && imported.contains("lists: 2, 2 imported"), "{imported}");
     site.until_states(["loaded", "loaded"]).await;
     assert_eq!((site.read(1, "rules/own.xml"), site.analysisd(0).daemon().reloads), (None, 0));
-    let again = told(&site.muster(&["import", "--ruleset"], &master.join("etc")).await, 0);
+    let again = expect_exit(&site.muster(&["import", "--ruleset"], &master.join("etc")).await, 0);
     assert!(again.contains("0 imported, 2 unchanged"), "{again}");
 
     let work = site.directory.path().join("work");
-    assert_eq!(told(&site.muster(&["ruleset", "pull"], &work).await, 0), "files: 2 written, 0 unchanged\n");
+    assert_eq!(expect_exit(&site.muster(&["ruleset", "pull"], &work).await, 0), "files: 2 written, 0 unchanged\n");
     let large = "10.0.0.1:\n".repeat(500_000);
     fs::write(work.join("lists/keys"), &large).expect("a file");
     fs::rename(work.join("rules/local.xml"), work.join("rules/new #1.xml")).expect("a file");
     fs::write(work.join("rules/bad.xml"), BAD).expect("a file");
     let refused = site.muster(&["ruleset", "push"], &work).await;
-    assert!(told(&refused, 65).contains("2 new, 1 changed, 0 unchanged, 1 only in the cluster"));
+    assert!(expect_exit(&refused, 65).contains("2 new, 1 changed, 0 unchanged, 1 only in the cluster"));
     assert!(String::from_utf8_lossy(&refused.stderr).contains(REFUSAL), "{refused:?}");
     fs::remove_file(work.join("rules/bad.xml")).expect("a file");
     assert!(
-        told(&site.muster(&["ruleset", "push", "--delete", "--dry-run"], &work).await, 0)
+        expect_exit(&site.muster(&["ruleset", "push", "--delete", "--dry-run"], &work).await, 0)
             .contains("delete:  rules/local")
     );
     assert_eq!([0, 1].map(|host| site.read(host, "lists/keys")), [(); 2].map(|()| Some("local:\n".to_owned())));
 
     site.analysisd(1).daemon().refuses = Some("local");
-    let pushed = told(&site.muster(&["ruleset", "push", "--delete"], &work).await, 0);
+    let pushed = expect_exit(&site.muster(&["ruleset", "push", "--delete"], &work).await, 0);
     assert!(pushed.contains("was accepted by") && pushed.contains("refused"), "{pushed}");
     assert!(site.read(0, "lists/keys.cdb") == Some(large) && site.read(0, "rules/local.xml").is_none());
-    assert!(told(&site.muster(&["ruleset", "status"], Path::new("")).await, 0).contains(REFUSAL));
+    assert!(expect_exit(&site.muster(&["ruleset", "status"], Path::new("")).await, 0).contains(REFUSAL));
     until("the second host is a problem", DEADLINE, async || {
         let problems = site.cluster.api(2).get("/v1/problems").await.expect("a response").body.to_string();
         if problems.contains("has not loaded the current rules") { Ok(()) } else { Err(problems) }
     })
     .await;
-    told(&site.muster(&["ruleset", "pull"], &master.join("etc")).await, 1);
-    told(&site.muster(&["ruleset", "pull", "--overwrite"], &master.join("etc")).await, 0);
+    expect_exit(&site.muster(&["ruleset", "pull"], &master.join("etc")).await, 1);
+    expect_exit(&site.muster(&["ruleset", "pull", "--overwrite"], &master.join("etc")).await, 0);
     assert!(master.join("etc/rules/new #1.xml").exists());
 }

@@ -19,7 +19,7 @@ const DATA: &str = "version config_sum merged_sum manager_host node_name group_c
                     os_major os_minor os_codename os_platform os_build os_uname os_arch";
 
 /// Length at which an answer is cut.
-const MAX_ANSWER: usize = 65_536;
+const MAX_RESPONSE: usize = 65_536;
 
 /// The database, and its server while it runs.
 pub(super) struct Database {
@@ -58,9 +58,9 @@ impl Database {
                 let connection = connection.clone();
                 clients.spawn(async move {
                     while let Ok(request) = sized::read(&mut stream).await {
-                        assert!(request.len() <= MAX_ANSWER, "this request would end a thread of wazuh-db");
-                        let answer = answer(&connection, &String::from_utf8_lossy(&request)).into_bytes();
-                        _ = stream.write_all(&sized::frame(&answer[..answer.len().min(MAX_ANSWER)])).await;
+                        assert!(request.len() <= MAX_RESPONSE, "this request would end a thread of wazuh-db");
+                        let reply = reply(&connection, &String::from_utf8_lossy(&request)).into_bytes();
+                        _ = stream.write_all(&sized::frame(&reply[..reply.len().min(MAX_RESPONSE)])).await;
                     }
                 });
             }
@@ -78,12 +78,12 @@ impl Database {
     }
 }
 
-fn answer(connection: &Mutex<Connection>, request: &str) -> String {
+fn reply(connection: &Mutex<Connection>, request: &str) -> String {
     let request = request.trim_end_matches('\0');
     let mut words = request.splitn(3, ' ').skip(1);
     let (command, argument) = (words.next().unwrap_or_default(), words.next().unwrap_or_default());
     match run(&connection.lock().expect("no panic"), command, argument) {
-        Ok(answer) => answer,
+        Ok(reply) => reply,
         Err(_) if command == "set-agent-groups" => "err An error occurred during the set of the groups".to_owned(),
         Err(_) if command == "insert-agent-group" => "err Error inserting group in global.db.".to_owned(),
         Err(error) => format!("err Cannot execute Global database query; {error}"),
@@ -168,7 +168,7 @@ fn rows(db: &Connection, statement: &str) -> rusqlite::Result<Vec<Value>> {
 }
 
 #[test]
-fn substitute_answers_as_wazuh_db_did() {
+fn substitute_matches_the_recordings_of_wazuh_db() {
     let database = Database::new(Path::new("unused"));
     database.sql("INSERT INTO `group` (name) VALUES ('default'), ('db')");
     let lifecycle = "modulesd-new-group enroll enroll-groups enroll-set-groups startup default-group first-keepalive \
@@ -177,6 +177,6 @@ fn substitute_answers_as_wazuh_db_did() {
     let ids = lifecycle.split(' ').chain(cases.iter().map(String::as_str));
     for id in ids.chain(["modulesd-delete-group", "remove-row", "remove-database"]) {
         let [request, expected] = &recording(&format!("wdb-{id}"))[..] else { panic!("{id} has two messages") };
-        assert_eq!(&answer(&database.connection, request), expected, "{id}");
+        assert_eq!(&reply(&database.connection, request), expected, "{id}");
     }
 }
