@@ -21,6 +21,7 @@ use std::sync::Arc;
 
 use axum::Router;
 use axum::middleware::{from_fn_with_state, map_request};
+use muster_api as api;
 
 use crate::app::App;
 use crate::routes::openapi::registry::{Routes, delete, get, post, put};
@@ -148,9 +149,10 @@ fn operations() -> Routes {
         .route("/v1/cluster/members", get(cluster::members::members))
         .route("/v1/cluster/members/{node_id}", put(cluster::members::add).delete(cluster::members::remove))
         .route("/v1/cluster/members/{node_id}/vote", put(cluster::members::promote))
-        .route("/v1/cluster/members/{node_id}/draining", put(cluster::members::drain).delete(cluster::members::fill))
+        .add(api::cluster::DrainNode, cluster::members::drain)
+        .add(api::cluster::EndDraining, cluster::members::fill)
         .route("/v1/cluster/leader", put(cluster::members::transfer_leadership))
-        .route("/v1/cluster/rebalance", put(cluster::members::rebalance))
+        .add(api::cluster::Rebalance, cluster::members::rebalance)
         .route("/v1/cluster/signing-key", post(security::signing_key::replace_signing_key))
         .route("/v1/cluster/snapshot", get(cluster::snapshot::snapshot))
         .route(

@@ -6,6 +6,8 @@ use axum::Extension;
 use axum::extract::{Request, State};
 
 use super::Operation;
+use crate::response::api_response::ApiResponse;
+use crate::response::problem::Problem;
 
 /// Handler parameter that describes what the operation accepts.
 pub(crate) trait DescribeOperation {
@@ -20,8 +22,19 @@ impl<T> DescribeOperation for Extension<T> {}
 /// The whole request. Its type does not describe what the handler reads.
 impl DescribeOperation for Request {}
 
+/// Result of a handler whose successful response is a `T`.
+#[diagnostic::on_unimplemented(message = "the handler must return the declared response, `ApiResponse<{T}>`")]
+pub(crate) trait Returns<T> {}
+
+impl<T> Returns<T> for ApiResponse<T> {}
+
+impl<T> Returns<T> for Result<ApiResponse<T>, Problem> {}
+
 /// Handler function. `T` is the type by which axum identifies its parameters.
 pub(crate) trait DocumentedHandler<T> {
+    /// Result of the function.
+    type Output;
+
     /// Adds the descriptions of all parameters.
     fn document(operation: &mut Operation);
 }
@@ -31,8 +44,11 @@ macro_rules! handlers {
         impl<F, A, M, $($taken,)*> DocumentedHandler<(M, $($taken,)*)> for F
         where
             F: Fn($($taken,)*) -> A,
+            A: Future,
             $($taken: DescribeOperation,)*
         {
+            type Output = A::Output;
+
             fn document(operation: &mut Operation) {
                 $($taken::document(operation);)*
             }

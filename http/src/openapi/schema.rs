@@ -2,8 +2,9 @@
 
 use std::ops::{Bound, RangeBounds};
 
-use schemars::JsonSchema;
 use schemars::generate::SchemaSettings;
+use schemars::transform::RecursiveTransform;
+use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde_json::{Map, Value, json};
 
 /// Text that is not empty.
@@ -46,6 +47,58 @@ pub(crate) fn of<T: JsonSchema>() -> Value {
     let mut schema = settings.into_generator().into_root_schema_for::<T>();
     schema.remove("title"); // The title is the name of the Rust type.
     schema.to_value()
+}
+
+/// Returns a generator for the schemas of responses. It collects the named schemas of the document.
+pub(crate) fn response_generator() -> SchemaGenerator {
+    let settings = SchemaSettings::draft2020_12().for_serialize().with(|settings| {
+        settings.definitions_path = "/components/schemas".into();
+        settings.meta_schema = None;
+    });
+    settings.with_transform(RecursiveTransform(describe_exactly)).into_generator()
+}
+
+/// Restricts a derived schema to what a node sends: no further fields, and no `null` in place of a missing field. Removes
+/// what only Rust or a client needs: the widths of numbers, and defaults.
+fn describe_exactly(schema: &mut Schema) {
+    let Some(schema) = schema.as_object_mut() else { return };
+    schema.remove("default");
+    if schema.get("format").is_some_and(|format| format != "date-time") {
+        schema.remove("format");
+        schema.remove("maximum");
+    }
+    let required = schema.get("required").and_then(Value::as_array).cloned().unwrap_or_default();
+    let Some(Value::Object(properties)) = schema.get_mut("properties") else { return };
+    let optional = properties.iter_mut().filter(|(name, _)| !required.iter().any(|required| required == *name));
+    optional.filter_map(|(_, property)| property.as_object_mut()).for_each(remove_null);
+    // The variants of a flattened enum add fields.
+    if !schema.contains_key("oneOf") && !schema.contains_key("anyOf") {
+        schema.entry("additionalProperties").or_insert(false.into());
+    }
+}
+
+/// Removes `null` from the values that a schema accepts, unless the field has the attribute
+/// `schemars(extend("nullable" = true))`.
+fn remove_null(schema: &mut Map<String, Value>) {
+    if schema.remove("nullable").is_some() {
+        return;
+    }
+    if let Some(Value::Array(keywords)) = schema.get_mut("enum") {
+        keywords.retain(|keyword| !keyword.is_null());
+    }
+    if let Some([kind, null]) = schema.get("type").and_then(Value::as_array).map(Vec::as_slice)
+        && null == "null"
+    {
+        schema.insert("type".to_owned(), kind.clone());
+    }
+    if let Some(Value::Array(variants)) = schema.get_mut("anyOf") {
+        variants.retain(|variant| variant["type"] != "null");
+        if let [Value::Object(only)] = variants.as_mut_slice() {
+            let only = std::mem::take(only);
+            schema.remove("anyOf");
+            schema.extend(only);
+        }
+    }
 }
 
 /// Returns a valid value for the schema of a parameter, in the form that it has in a request.
@@ -102,6 +155,22 @@ fn object(fields: &Map<String, Value>) -> Value {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_response_schema_has_exactly_the_fields_that_are_sent() {
+        #[derive(serde::Serialize, JsonSchema)]
+        struct Sample {
+            null: Option<u8>,
+            #[serde(skip_serializing_if = "Option::is_none")]
+            missing: Option<String>,
+        }
+        let mut generator = response_generator();
+        assert_eq!(generator.subschema_for::<Sample>(), json!({"$ref": "#/components/schemas/Sample"}));
+        let properties = json!({"null": {"type": ["integer", "null"], "minimum": 0}, "missing": {"type": "string"}});
+        let expected =
+            json!({"type": "object", "properties": properties, "required": ["null"], "additionalProperties": false});
+        assert_eq!(generator.take_definitions(true)["Sample"], expected);
+    }
 
     #[test]
     fn an_object_has_its_keys_and_no_others() {

@@ -1,5 +1,7 @@
 //! Successful response of a handler.
 
+use std::marker::PhantomData;
+
 use axum::body::Body;
 use axum::http::{HeaderName, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
@@ -16,17 +18,40 @@ pub(crate) const INDEX: HeaderName = HeaderName::from_static("muster-index");
 /// Header with the id of the command that a request issued.
 pub(crate) const COMMAND: HeaderName = HeaderName::from_static("muster-command");
 
-/// Successful response.
-pub(crate) struct ApiResponse {
+/// Marks a body that no type of `muster_api` has produced.
+pub(crate) enum Untyped {}
+
+/// Successful response whose body is a `T`.
+pub(crate) struct ApiResponse<T = Untyped> {
     status: StatusCode,
     body: Body,
     media_type: &'static str,
     index: Option<LogIndex>,
     command: Option<CommandId>,
     successor: Option<&'static str>,
+    content: PhantomData<fn() -> T>,
+}
+
+impl<T: Serialize> ApiResponse<T> {
+    /// JSON response from the state at `index`.
+    pub(crate) fn new(index: LogIndex, body: &T) -> Result<Self, Problem> {
+        Ok(Self { index: Some(index), ..Self::stateless(body)? })
+    }
+
+    /// JSON response that does not depend on the state.
+    pub(crate) fn stateless(body: &T) -> Result<Self, Problem> {
+        ApiResponse::plain_json(body).map(ApiResponse::described_as)
+    }
 }
 
 impl ApiResponse {
+    /// Declares that the body has the format of `T`. For bodies that are not JSON, and for JSON that is streamed, has
+    /// selected fields or comes from another program. The tests compare each response with the schema of `T`.
+    pub(crate) fn described_as<T>(self) -> ApiResponse<T> {
+        let Self { status, body, media_type, index, command, successor, content: _ } = self;
+        ApiResponse { status, body, media_type, index, command, successor, content: PhantomData }
+    }
+
     /// JSON response from the state at `index`.
     pub(crate) fn json(index: LogIndex, body: &impl Serialize) -> Result<Self, Problem> {
         Ok(Self { index: Some(index), ..Self::plain_json(body)? })
@@ -35,7 +60,7 @@ impl ApiResponse {
     /// JSON response that does not depend on the state.
     pub(crate) fn plain_json(body: &impl Serialize) -> Result<Self, Problem> {
         let body = serde_json::to_vec(body).map_err(|error| Problem::internal(&error))?;
-        Ok(Self::new(None, "application/json", body.into()))
+        Ok(Self::with_body(None, "application/json", body.into()))
     }
 
     /// JSON list from the state at `index`. It is [serialized](JsonListStream) while it is sent.
@@ -43,33 +68,35 @@ impl ApiResponse {
     where
         W: FnMut(&mut Vec<u8>) -> bool + Unpin + Send + 'static,
     {
-        Self::new(Some(index), "application/json", Body::new(list))
+        Self::with_body(Some(index), "application/json", Body::new(list))
     }
 
     /// Text response.
     pub(crate) fn text(index: Option<LogIndex>, media_type: &'static str, body: impl Into<Body>) -> Self {
-        Self::new(index, media_type, body.into())
+        Self::with_body(index, media_type, body.into())
     }
 
     /// Contents of files.
     pub(crate) fn files(index: LogIndex, media_type: &'static str, pieces: Vec<FileContent>) -> Self {
-        Self::new(Some(index), media_type, Body::new(FileBody::new(pieces)))
+        Self::with_body(Some(index), media_type, Body::new(FileBody::new(pieces)))
     }
 
     /// Server-sent events, starting with the state at `index`.
     pub(crate) fn events(index: LogIndex, body: Body) -> Self {
-        Self::new(Some(index), "text/event-stream", body)
+        Self::with_body(Some(index), "text/event-stream", body)
     }
 
     /// Snapshot of the state at `index`, as a file.
     pub(crate) fn saved(index: LogIndex, body: Body) -> Self {
-        Self::new(Some(index), "application/octet-stream", body)
+        Self::with_body(Some(index), "application/octet-stream", body)
     }
 
-    fn new(index: Option<LogIndex>, media_type: &'static str, body: Body) -> Self {
-        Self { status: StatusCode::OK, body, media_type, index, command: None, successor: None }
+    fn with_body(index: Option<LogIndex>, media_type: &'static str, body: Body) -> Self {
+        Self { status: StatusCode::OK, body, media_type, index, command: None, successor: None, content: PhantomData }
     }
+}
 
+impl<T> ApiResponse<T> {
     /// Sets the status 202: the request is accepted but not finished.
     pub(crate) fn accepted(self) -> Self {
         Self { status: StatusCode::ACCEPTED, ..self }
@@ -86,7 +113,7 @@ impl ApiResponse {
     }
 }
 
-impl IntoResponse for ApiResponse {
+impl<T> IntoResponse for ApiResponse<T> {
     fn into_response(self) -> Response {
         let mut response = self.body.into_response();
         *response.status_mut() = self.status;

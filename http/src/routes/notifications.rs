@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use axum::extract::State;
+use muster_api::ApiTimestamp;
 use muster_control::{Action, Notification, NotificationKind, NotificationReceiver, Resource, Timestamp};
 use serde::Serialize;
 
@@ -13,7 +14,6 @@ use crate::request::params::{FromQuery, Params};
 use crate::request::query::Query;
 use crate::response::api_response::ApiResponse;
 use crate::response::problem::Problem;
-use crate::response::timestamp::ApiTimestamp;
 
 pub(super) struct NotificationsParams(Page);
 

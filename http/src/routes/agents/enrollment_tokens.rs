@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use axum::extract::State;
+use muster_api::ApiTimestamp;
 use muster_control::{
     Action, Change, EnrollmentToken, EnrollmentTokenChange, EnrollmentTokenId, EnrollmentTokenRefusal,
     EnrollmentTokenSecret, Millis, NewEnrollmentToken, Refusal, Resource, Timestamp,
@@ -21,7 +22,6 @@ use crate::request::params::{NoParams, Params, PathParams, Segment};
 use crate::response::api_response::ApiResponse;
 use crate::response::envelope::{Confirmation, FailedItems, ItemsResponse, Object, ResultMessages};
 use crate::response::problem::Problem;
-use crate::response::timestamp::ApiTimestamp;
 
 /// Default time for which a token is valid: one day.
 const DEFAULT_VALIDITY: &str = "1d";

@@ -1,5 +1,6 @@
 //! `GET /v1/agents/{agent_id}/history`
 
+use muster_api::ApiTimestamp;
 use muster_control::{Action, Control, History, StatusCode, Timestamp, Transition};
 use serde::Serialize;
 
@@ -11,7 +12,6 @@ use crate::response::envelope::Id;
 use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
 use crate::response::timestamp;
-use crate::response::timestamp::ApiTimestamp;
 use crate::routes::agents::warnings::AgentWarnings;
 
 pub(in crate::routes) struct HistoryParams {

@@ -2,6 +2,7 @@
 
 use std::num::NonZeroU32;
 
+use muster_api::ApiTimestamp;
 use muster_control::{
     Agent, AgentId, AgentVersion, Control, GroupName, Node, OperatingSystem, Resource, ShortText, Status, Timestamp,
 };
@@ -9,7 +10,6 @@ use serde::ser::{Serialize, SerializeMap, Serializer};
 
 use super::field::{Field, Fields};
 use crate::list::query_language::{FieldSource, FieldValue};
-use crate::response::timestamp::ApiTimestamp;
 
 /// Placeholder for missing values in counts.
 pub(crate) const NOT_TOLD: &str = "N/A";

@@ -1,9 +1,8 @@
 //! Problems of an agent that an operator should know. Wazuh has no fields for them, so only muster's own API has them.
 
+use muster_api::ApiTimestamp;
 use muster_control::{Agent, RefusedFiles};
 use serde::Serialize;
-
-use crate::response::timestamp::ApiTimestamp;
 
 /// Problems of one agent. Fields without a problem are left out.
 #[derive(Serialize)]

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use axum::extract::State;
+use muster_api::ApiTimestamp;
 use muster_control::AgentVersion;
 use serde::Serialize;
 
@@ -12,7 +13,6 @@ use crate::request::params::{OnlyPretty, Params};
 use crate::response::api_response::ApiResponse;
 use crate::response::envelope::Object;
 use crate::response::problem::Problem;
-use crate::response::timestamp::ApiTimestamp;
 use crate::routes::agents::row::Manager;
 
 /// Returns a version as three numbers, without a `v`.

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use axum::extract::State;
+use muster_api::ApiTimestamp;
 use muster_control::{Action, Node, Resource, Timestamp};
 use serde::Serialize;
 
@@ -15,7 +16,6 @@ use crate::request::params::Params;
 use crate::response::api_response::ApiResponse;
 use crate::response::envelope::{FailedItems, ItemsResponse};
 use crate::response::problem::Problem;
-use crate::response::timestamp::ApiTimestamp;
 
 #[derive(Serialize)]
 struct Health<'a> {

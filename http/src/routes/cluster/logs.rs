@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use axum::extract::State;
+use muster_api::ApiTimestamp;
 use muster_control::Action;
 use serde::Serialize;
 use serde_json::json;
@@ -22,7 +23,6 @@ use crate::response::api_response::ApiResponse;
 use crate::response::envelope::{FailedItems, ItemsResponse, ResultMessages};
 use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
-use crate::response::timestamp::ApiTimestamp;
 
 /// Maximum number of lines in a response.
 const MAX_LIMIT: usize = 500;

@@ -7,6 +7,7 @@
 use std::sync::Arc;
 
 use axum::extract::State;
+use muster_api::Confirmation;
 use muster_control::{Action, Change, Control, DrainNode, LogIndex, MaintainNodes, MaintenanceStep, NodeId, Resource};
 use muster_raft::{Group, MembersChange};
 use serde::Serialize;
@@ -23,7 +24,6 @@ use crate::request::format::Format;
 use crate::request::params::{FromQuery, NoParams, Params, PathParams, take_number};
 use crate::request::query::{Query, required};
 use crate::response::api_response::ApiResponse;
-use crate::response::envelope::Confirmation;
 use crate::response::problem::Problem;
 
 const PEER_ADDRESS: Format = Format {
@@ -200,7 +200,7 @@ pub(in crate::routes) async fn drain(
     PathParams(node): PathParams<u64>,
     _: Params<NoParams>,
     _: NoBody,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Confirmation>, Problem> {
     set_draining(&app, &writer, node, true).await
 }
 
@@ -211,14 +211,19 @@ pub(in crate::routes) async fn fill(
     PathParams(node): PathParams<u64>,
     _: Params<NoParams>,
     _: NoBody,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Confirmation>, Problem> {
     set_draining(&app, &writer, node, false).await
 }
 
-async fn set_draining(app: &App, writer: &WriteContext, node: u64, drains: bool) -> Result<ApiResponse, Problem> {
+async fn set_draining(
+    app: &App,
+    writer: &WriteContext,
+    node: u64,
+    drains: bool,
+) -> Result<ApiResponse<Confirmation>, Problem> {
     let index = app.propose_whole(writer, Change::DrainNode(DrainNode { node: NodeId::new(node), drains })).await?;
     let done = if drains { "is being drained of agents" } else { "accepts agents again" };
-    ApiResponse::json(index, &Confirmation::new(format!("Node {node} {done}.")))
+    ApiResponse::new(index, &Confirmation::new(format!("Node {node} {done}.")))
 }
 
 /// Moves agents from nodes that have too many.
@@ -227,10 +232,10 @@ pub(in crate::routes) async fn rebalance(
     State(app): State<Arc<App>>,
     _: Params<NoParams>,
     _: NoBody,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Confirmation>, Problem> {
     let order = MaintainNodes { nodes: Vec::new(), step: MaintenanceStep::Rebalance };
     let index = app.propose_whole(&writer, Change::MaintainNodes(order)).await?;
-    ApiResponse::json(index, &Confirmation::new("Nodes with too many agents move some of them to the others."))
+    ApiResponse::new(index, &Confirmation::new("Nodes with too many agents move some of them to the others."))
 }
 
 /// Changes the members. A membership change affects every node, so the caller needs `cluster:update_config` for all of

@@ -3,6 +3,7 @@
 //! muster receives the messages of agents, like Wazuh's `wazuh-remoted`. It does not analyze events. If no other process
 //! does, the counts of the analysis are zero.
 
+use muster_api::ApiTimestamp;
 use muster_control::Control;
 use serde::Serialize;
 use serde_json::{Map, Value, json};
@@ -10,7 +11,6 @@ use serde_json::{Map, Value, json};
 use crate::app::App;
 use crate::metrics::render;
 use crate::response::problem::Problem;
-use crate::response::timestamp::ApiTimestamp;
 
 /// Days of the week, as Wazuh abbreviates them.
 const DAYS: [&str; 7] = ["Sun", "Mon", "Tue", "Wed", "Thu", "Fri", "Sat"];

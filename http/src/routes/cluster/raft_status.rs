@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use axum::extract::State;
+use muster_api::ApiTimestamp;
 use muster_control::{Action, Control, LogIndex, Node, NodeId, Resource};
 use muster_raft::{Member as MemberStatus, Role};
 use serde::Serialize;
@@ -12,7 +13,6 @@ use crate::extract::read_context::ReadContext;
 use crate::request::params::{NoParams, Params};
 use crate::response::api_response::ApiResponse;
 use crate::response::problem::Problem;
-use crate::response::timestamp::ApiTimestamp;
 
 /// The Raft group, as this node knows it. Ids, terms and indexes are numbers, durations are in milliseconds.
 #[derive(Serialize)]

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use axum::extract::State;
+use muster_api::ApiTimestamp;
 use muster_control::{Action, AgentId, Command, Delivery};
 use muster_raft::View;
 use serde::Serialize;
@@ -16,7 +17,6 @@ use crate::response::api_response::ApiResponse;
 use crate::response::envelope::Id;
 use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
-use crate::response::timestamp::ApiTimestamp;
 use crate::routes::commands::representation::{Life, Sight, issuer};
 
 pub(in crate::routes) struct DeliveriesParams(Page);

@@ -1,5 +1,6 @@
 //! JSON representation of commands and deliveries.
 
+use muster_api::ApiTimestamp;
 use muster_control::{
     Action, AgentId, Command, CommandHead, Control, Delivery, FailureThreshold, GroupName, NodeName, Offline,
     Permissions, Reason, Resource, RolloutPlan, RolloutState, Scope, Selector, Stage, StopCause, Upgrade,
@@ -8,7 +9,6 @@ use serde::Serialize;
 use serde::ser::{SerializeMap, Serializer};
 
 use crate::response::envelope::Id;
-use crate::response::timestamp::ApiTimestamp;
 
 /// Agents, groups and nodes that a caller may read in commands.
 #[derive(Clone)]

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use axum::extract::State;
+use muster_api::ApiTimestamp;
 use muster_control::{AgentId, Command, CommandId, CommandKind, Control, Stage};
 use muster_raft::View;
 use serde::Serialize;
@@ -16,7 +17,6 @@ use crate::request::query::Query;
 use crate::response::api_response::ApiResponse;
 use crate::response::envelope::Sequence;
 use crate::response::problem::Problem;
-use crate::response::timestamp::ApiTimestamp;
 
 pub(in crate::routes) struct CommandsParams {
     kind: Option<CommandKind>,

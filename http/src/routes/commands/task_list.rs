@@ -1,5 +1,6 @@
 //! Lists of tasks: filter, search, sort, page and JSON representation.
 
+use muster_api::ApiTimestamp;
 use muster_control::Timestamp;
 use muster_raft::View;
 use serde::ser::{Serialize, SerializeMap, Serializer};
@@ -13,7 +14,6 @@ use crate::request::query::Query;
 use crate::response::api_response::ApiResponse;
 use crate::response::envelope::{FailedItems, Id, ItemsResponse, ResultMessages};
 use crate::response::problem::Problem;
-use crate::response::timestamp::ApiTimestamp;
 
 const WORDS: ResultMessages = ResultMessages {
     all: "All specified task's status were returned",

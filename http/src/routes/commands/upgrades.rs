@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use axum::extract::State;
+use muster_api::ApiTimestamp;
 use muster_control::{
     Action, AgentId, AgentSet, AgentVersion, Change, CommandKind, IssueCommand, Millis, Offline, Outcome, PackageFile,
     PackageKind, Refusal, Release, Selector, Shared, ShortText, Status, Upgrade,
@@ -23,7 +24,6 @@ use crate::response::api_response::ApiResponse;
 use crate::response::envelope::{FailedItems, Id, ItemsResponse, ResultMessages};
 use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
-use crate::response::timestamp::ApiTimestamp;
 use crate::routes::agents;
 use crate::routes::agents::filter::Filter;
 use crate::routes::agents::selection::chosen;

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use axum::extract::State;
+use muster_api::ApiTimestamp;
 use muster_control::{
     Action, AuditRecord, Change, Control, GroupName, LogIndex, Outcome, PerAgent, Resource, Timestamp,
 };
@@ -22,7 +23,6 @@ use crate::request::query::Query;
 use crate::response::api_response::ApiResponse;
 use crate::response::envelope::Confirmation;
 use crate::response::problem::Problem;
-use crate::response::timestamp::ApiTimestamp;
 use crate::routes::commands::representation::Sight;
 
 pub(in crate::routes) struct ChangesParams {

@@ -2,11 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use muster_api::Declaration;
+use schemars::SchemaGenerator;
 use serde_json::{Map, Value, json};
 
 use super::registry::DocumentedRoute;
 use super::{operations, parameters, schemas};
 use crate::openapi::operation::{AuthRequirement, Operation, Parameter, ParameterLocation};
+use crate::openapi::schema;
 use crate::response::problem::ProblemKind;
 use crate::routes::security::permission_catalog;
 use crate::server::middleware::PROBES;
@@ -43,6 +46,7 @@ const ABOUT: &str = "The Wazuh 4.x REST API, served by every node of a muster cl
 /// Returns the document for these operations.
 pub(crate) fn of(registered: &[DocumentedRoute]) -> Value {
     let (mut paths, mut problems) = (BTreeMap::<String, Map<String, Value>>::new(), BTreeMap::new());
+    let mut generator = schema::response_generator();
     for one in registered {
         let mut operation = one.operation();
         if !PROBES.contains(&operation.path()) {
@@ -55,10 +59,12 @@ pub(crate) fn of(registered: &[DocumentedRoute]) -> Value {
             problems.entry(kind.status().as_u16()).or_insert_with(BTreeSet::new).insert(kind.title());
         }
         let methods = paths.entry(operation.path.clone()).or_default();
-        methods.insert(operation.method.to_lowercase(), described(&operation, one));
+        methods.insert(operation.method.to_lowercase(), described(&operation, one, &mut generator));
     }
     let problems: Map<String, Value> =
         problems.iter().map(|(status, titles)| (name_of(*status), problem(*status, titles))).collect();
+    let mut all_schemas = schemas::schemas();
+    all_schemas.extend(generator.take_definitions(true));
     json!({
         "openapi": "3.1.0",
         "info": {
@@ -70,7 +76,7 @@ pub(crate) fn of(registered: &[DocumentedRoute]) -> Value {
         "tags": TAGS.map(|(name, _, about)| json!({"name": name, "description": about})),
         "paths": paths,
         "components": {
-            "schemas": schemas::schemas(),
+            "schemas": all_schemas,
             "responses": problems,
             "securitySchemes": {
                 "token": {"type": "http", "scheme": "bearer", "bearerFormat": "JWT"},
@@ -80,7 +86,7 @@ pub(crate) fn of(registered: &[DocumentedRoute]) -> Value {
     })
 }
 
-fn described(operation: &Operation, registered: &DocumentedRoute) -> Value {
+fn described(operation: &Operation, registered: &DocumentedRoute, generator: &mut SchemaGenerator) -> Value {
     let name = format!("{} {}", operation.method, operation.path);
     let statuses: BTreeSet<u16> = operation.problems.iter().map(|kind| kind.status().as_u16()).collect();
     let refer =
@@ -115,6 +121,13 @@ fn described(operation: &Operation, registered: &DocumentedRoute) -> Value {
         }
         (None, None) => {} // a test reports missing summaries
     }
+    if let Some(declaration) = &registered.declaration {
+        told["summary"] = declaration.summary().into();
+        if declaration.is_deprecated {
+            told["deprecated"] = true.into();
+        }
+        responses.insert(declaration.status.to_string(), success(operation, content(declaration, generator)));
+    }
     if let needs @ [_, ..] = permission_catalog::needs(&name) {
         // In a cluster, permissions for a manager apply to the node.
         let needs = needs.join(" and ").replace("manager:", "cluster:");
@@ -126,6 +139,16 @@ fn described(operation: &Operation, registered: &DocumentedRoute) -> Value {
     }
     told["responses"] = responses.into();
     told
+}
+
+/// Returns the schema of a successful response for each media type.
+fn content(declaration: &Declaration, generator: &mut SchemaGenerator) -> Value {
+    let json = declaration.response_schema(generator).map(|mut schema| {
+        generator.transforms_mut().for_each(|transform| transform.transform(&mut schema));
+        ("application/json", schema.to_value())
+    });
+    let others = declaration.media_types.iter().map(|media_type| (*media_type, json!({"type": "string"})));
+    json.into_iter().chain(others).map(|(media_type, schema)| (media_type, json!({"schema": schema}))).collect()
 }
 
 fn success(operation: &Operation, content: Value) -> Value {

@@ -272,10 +272,7 @@ const OPERATIONS: &[(&str, &str, Answer)] = &[
         "Makes a learner a voter, or replaces a voter with it.",
         plain("Members"),
     ),
-    ("PUT /v1/cluster/members/{node_id}/draining", "Drains a node: its agents move to other nodes.", DONE),
-    ("DELETE /v1/cluster/members/{node_id}/draining", "Ends the draining of a node: it accepts agents again.", DONE),
     ("PUT /v1/cluster/leader", "Transfers the leadership to another node.", plain("Members")),
-    ("PUT /v1/cluster/rebalance", "Moves agents from nodes that have more than their share to the others.", DONE),
     ("POST /v1/cluster/signing-key", "Replaces the key that signs tokens, and revokes all tokens.", DONE),
     (
         "GET /v1/cluster/snapshot",
@@ -354,8 +351,9 @@ mod tests {
             let here = methods.as_object().unwrap().iter().filter(|(_, operation)| operation["tags"][0] != "absent");
             served.extend(here.map(|(method, _)| format!("{} {path}", method.to_uppercase())));
         }
-        let told: BTreeSet<String> = OPERATIONS.iter().map(|(name, ..)| (*name).to_owned()).collect();
+        let declared = muster_api::declarations().map(muster_api::Declaration::name);
+        let told: BTreeSet<String> = OPERATIONS.iter().map(|(name, ..)| (*name).to_owned()).chain(declared).collect();
         assert_eq!(told, served);
-        assert_eq!(told.len(), OPERATIONS.len(), "duplicate operation");
+        assert_eq!(told.len(), OPERATIONS.len() + muster_api::declarations().count(), "duplicate operation");
     }
 }

@@ -3,14 +3,16 @@
 use std::sync::{Arc, LazyLock};
 
 use axum::handler::Handler;
-use axum::routing::MethodRouter;
+use axum::http::Method;
+use axum::routing::{MethodFilter, MethodRouter};
 use axum::{Extension, Router};
 use bytes::Bytes;
+use muster_api::Declaration;
 
 use super::{document, html_page};
 use crate::app::App;
 use crate::openapi::Operation;
-use crate::openapi::handler::DocumentedHandler;
+use crate::openapi::handler::{DocumentedHandler, Returns};
 use crate::response::api_response::ApiResponse;
 
 /// Describes an operation by the types of its handler.
@@ -39,6 +41,8 @@ pub(crate) struct DocumentedRoute {
     method: &'static str,
     path: String,
     tell: Tell,
+    /// Missing for operations that muster only forwards.
+    pub(crate) declaration: Option<Declaration>,
     /// Missing part of Wazuh that the operation requires.
     pub(crate) part: Option<&'static str>,
     /// Whether an upstream manager answers if there is one.
@@ -98,6 +102,37 @@ impl PathRoutes {
 }
 
 impl Routes {
+    /// Adds a declared operation. The handler must return its response.
+    pub(crate) fn add<O, H, T>(self, operation: O, handler: H) -> Self
+    where
+        O: muster_api::Operation,
+        H: Handler<T, Arc<App>> + DocumentedHandler<T, Output: Returns<O::Response>>,
+        T: 'static,
+    {
+        self.add_at(O::DECLARATION.path, operation, handler)
+    }
+
+    /// Adds a declared operation at a route that has a variable in place of a fixed segment of its path.
+    pub(crate) fn add_at<O, H, T>(mut self, path: &str, _: O, handler: H) -> Self
+    where
+        O: muster_api::Operation,
+        H: Handler<T, Arc<App>> + DocumentedHandler<T, Output: Returns<O::Response>>,
+        T: 'static,
+    {
+        let declaration = O::DECLARATION;
+        let method = declaration.method.parse::<Method>().ok().and_then(|method| MethodFilter::try_from(method).ok());
+        self.registered.push(DocumentedRoute {
+            method: declaration.method,
+            path: path.to_owned(),
+            tell: H::document,
+            declaration: Some(declaration),
+            part: None,
+            is_of_upstream: false,
+        });
+        let methods = axum::routing::on(method.expect("the declared method exists"), handler);
+        Self { router: self.router.route(path, methods), ..self }
+    }
+
     /// Adds a path and its operations.
     pub(crate) fn route(mut self, path: &str, on: PathRoutes) -> Self {
         self.register(path, &on);
@@ -130,6 +165,7 @@ impl Routes {
             method,
             path: path.to_owned(),
             tell: *tell,
+            declaration: None,
             part: on.part,
             is_of_upstream: on.is_of_upstream,
         };

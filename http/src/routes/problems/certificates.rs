@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
+use muster_api::ApiTimestamp;
 use muster_control::{Control, Resource};
 
 use super::Found;
-use crate::response::timestamp::ApiTimestamp;
 use crate::routes::commands::representation::Sight;
 
 /// Returns the certificates that have expired, or expire `within` this time. Each node reports its own.

@@ -7,11 +7,19 @@ mod actions;
 mod endpoints;
 
 use std::collections::BTreeMap;
+use std::sync::LazyLock;
 
 use serde::Serialize;
 
 use actions::{ACTIONS, RESOURCES};
-use endpoints::ENDPOINTS;
+use endpoints::UNDECLARED;
+
+/// Operations that require a permission, with their actions.
+static ENDPOINTS: LazyLock<Vec<(String, &[&str])>> = LazyLock::new(|| {
+    let declared = muster_api::declarations().filter(|declaration| !declaration.actions.is_empty());
+    let undeclared = UNDECLARED.iter().map(|(name, actions)| ((*name).to_owned(), *actions));
+    declared.map(|declaration| (declaration.name(), declaration.actions)).chain(undeclared).collect()
+});
 
 /// Resource name of actions that apply to no specific resource.
 const NOTHING: &str = "*:*";
@@ -43,11 +51,12 @@ pub(crate) struct ResourceEntry {
 /// this operation. Returns `None` if the operation is unknown.
 pub(crate) fn actions(endpoint: Option<&str>) -> Option<BTreeMap<&'static str, ActionEntry>> {
     let needing = match endpoint {
-        None => ENDPOINTS,
+        None => ENDPOINTS.as_slice(),
         Some(name) => std::slice::from_ref(ENDPOINTS.iter().find(|(known, _)| *known == name)?),
     };
     let entries = ACTIONS.iter().map(|(name, description, resources)| {
-        let related = needing.iter().filter(|(_, actions)| actions.contains(name)).map(|(endpoint, _)| *endpoint);
+        let related =
+            needing.iter().filter(|(_, actions)| actions.contains(name)).map(|(endpoint, _)| endpoint.as_str());
         let examples = resources.iter().map(|kind| {
             let resource = RESOURCES.iter().find(|(known, ..)| known == kind);
             resource.map_or("*:*:*", |(_, example, _)| *example)
@@ -75,7 +84,7 @@ pub(crate) struct Operation<'a> {
 impl<'a> Operation<'a> {
     /// Returns the operation with this method and these path segments, or `None` if the catalog does not have it.
     pub(crate) fn find(method: &str, segments: &'a [&'a str]) -> Option<Self> {
-        let is_asked = |(name, _): &&(&'static str, _)| {
+        let is_asked = |(name, _): &&(String, _)| {
             let path = name.strip_prefix(method).and_then(|rest| rest.strip_prefix(" /"));
             path.is_some_and(|path| {
                 path.split('/').count() == segments.len()
@@ -160,9 +169,9 @@ mod tests {
     fn names_are_there_once_and_in_order_and_every_need_is_an_action() {
         assert!(ACTIONS.is_sorted_by(|left, right| left.0 < right.0));
         assert!(RESOURCES.iter().any(|(name, ..)| *name == NOTHING) && RESOURCES.len() == 12);
-        let endpoints: BTreeSet<&str> = ENDPOINTS.iter().map(|(name, _)| *name).collect();
+        let endpoints: BTreeSet<&str> = ENDPOINTS.iter().map(|(name, _)| name.as_str()).collect();
         assert_eq!(endpoints.len(), ENDPOINTS.len());
-        for (endpoint, needs) in ENDPOINTS {
+        for (endpoint, needs) in ENDPOINTS.iter() {
             assert!(!needs.is_empty(), "{endpoint}");
             for need in *needs {
                 assert!(ACTIONS.iter().any(|(name, ..)| name == need), "{endpoint}: {need}");

@@ -1,5 +1,6 @@
 //! Data of the events: the changed object in the format of lists, or a note that it was removed.
 
+use muster_api::ApiTimestamp;
 use muster_control::{
     Action, Agent, AgentId, BeforeAfter, Command, Control, Delivery, Epoch, GroupName, ObjectChange, ObjectId,
     Permissions, Resource, Scope, SecurityObject,
@@ -9,7 +10,6 @@ use serde_json::{Value, json};
 
 use super::filter::{EventKind, Wanted};
 use crate::response::envelope::Id;
-use crate::response::timestamp::ApiTimestamp;
 use crate::routes::agents;
 use crate::routes::agents::warnings::AgentWarnings;
 use crate::routes::cluster::raft_status::Registered;

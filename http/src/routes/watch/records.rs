@@ -4,11 +4,11 @@ use std::cmp::Ordering;
 use std::fmt;
 use std::str::FromStr;
 
+use muster_api::ApiTimestamp;
 use muster_control::{LogIndex, Timestamp};
 use serde_json::json;
 
 use super::EventPosition;
-use crate::response::timestamp::ApiTimestamp;
 
 /// Content of a stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

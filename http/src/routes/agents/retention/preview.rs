@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use muster_api::ApiTimestamp;
 use muster_control::{
     Action, Agent, Control, GroupName, Millis, Retention, RetentionPolicy, RetentionState, Scope, Timestamp,
 };
@@ -14,7 +15,6 @@ use crate::list::Page;
 use crate::response::api_response::ApiResponse;
 use crate::response::envelope::Id;
 use crate::response::problem::Problem;
-use crate::response::timestamp::ApiTimestamp;
 
 /// Time for which a preview looks ahead.
 const AHEAD: Millis = Millis::from_secs(7 * 86_400);

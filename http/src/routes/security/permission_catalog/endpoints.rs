@@ -2,7 +2,7 @@
 //! and operations that require only a token, are left out.
 
 /// Method and path, and the required actions.
-pub(super) const ENDPOINTS: &[(&str, &[&str])] = &[
+pub(super) const UNDECLARED: &[(&str, &[&str])] = &[
     ("GET /agents", &["agent:read"]),
     ("POST /agents", &["agent:create"]),
     ("POST /agents/insert", &["agent:create"]),

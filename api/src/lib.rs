@@ -1,0 +1,26 @@
+//! The HTTP API of a node: its operations, and the types of their requests and responses.
+//!
+//! Each operation is declared once, in the module of its subject: see [`Operation`]. The server must return the declared
+//! response, and a client gets it. The OpenAPI document and the types of the console derive from the declarations.
+//!
+//! Clients and nodes can have different versions. Therefore a response ignores unknown fields, and a field that an
+//! earlier release lacks has a default. The comments on types and fields are descriptions in the OpenAPI document.
+
+#[macro_use]
+mod operation; // first, because a macro applies only to the modules after it
+
+pub mod cluster;
+mod envelope;
+mod request;
+mod timestamp;
+pub mod wazuh;
+
+pub use envelope::{Confirmation, Failure, FailureCause, ItemId, Items, ItemsData, Object};
+pub use operation::{Declaration, Operation, Raw};
+pub use request::Request;
+pub use timestamp::ApiTimestamp;
+
+/// Returns the declarations of all operations.
+pub fn declarations() -> impl Iterator<Item = &'static Declaration> {
+    wazuh::declarations().chain([cluster::OPERATIONS].into_iter().flatten())
+}

@@ -1,0 +1,129 @@
+//! Declaration of an operation.
+
+use std::borrow::Cow;
+
+use schemars::{JsonSchema, Schema, SchemaGenerator};
+
+/// Operation of the API. The macro `operations!` declares one and implements this trait:
+///
+/// ```text
+/// operations! {
+///     /// Renames an agent.
+///     RenameAgent(agent_id): PUT "/v1/agents/{agent_id}/name" with NewName -> Confirmation {
+///         actions: &["agent:create"],
+///     };
+/// }
+/// ```
+///
+/// The comment is the summary. The variables of the path and the JSON body are optional. The braces can set further
+/// fields of the [`Declaration`]. `RenameAgent::request(agent_id, &body)` returns a [`Request`](crate::Request).
+pub trait Operation {
+    /// Body of a successful response.
+    type Response;
+
+    /// Method, path and description.
+    const DECLARATION: Declaration;
+}
+
+/// Method, path and description of an operation.
+#[derive(Clone, Copy, Debug)]
+pub struct Declaration {
+    /// HTTP method.
+    pub method: &'static str,
+    /// Path. `{name}` is a variable for one segment, and `{*name}` for all remaining segments.
+    pub path: &'static str,
+    /// Actions for which the caller needs a permission, as `GET /security/actions` lists them.
+    pub actions: &'static [&'static str],
+    /// Media types of the response, apart from JSON.
+    pub media_types: &'static [&'static str],
+    /// Status of a successful response.
+    pub status: u16,
+    /// Whether clients should use another operation.
+    pub is_deprecated: bool,
+    comment: &'static str,
+    response: fn(&mut SchemaGenerator) -> Schema,
+}
+
+impl Declaration {
+    /// Creates a declaration for a response of type `T` with status 200.
+    pub(crate) const fn new<T: JsonSchema>(method: &'static str, path: &'static str, comment: &'static str) -> Self {
+        let response = SchemaGenerator::subschema_for::<T>;
+        Self { method, path, actions: &[], media_types: &[], status: 200, is_deprecated: false, comment, response }
+    }
+
+    /// Returns the method and the path as in the OpenAPI document, such as `GET /agents/{agent_id}/key`.
+    pub fn name(&self) -> String {
+        format!("{} {}", self.method, self.path.replace("{*", "{"))
+    }
+
+    /// Returns what the operation does.
+    pub fn summary(&self) -> &'static str {
+        self.comment.trim()
+    }
+
+    /// Returns the schema of the JSON response, or `None` if the response is [`Raw`].
+    pub fn response_schema(&self, generator: &mut SchemaGenerator) -> Option<Schema> {
+        Some((self.response)(generator)).filter(|schema| schema.as_bool() != Some(false))
+    }
+}
+
+/// Response that is never JSON. [`Declaration::media_types`] names its formats.
+#[derive(Debug)]
+pub enum Raw {}
+
+impl JsonSchema for Raw {
+    fn inline_schema() -> bool {
+        true
+    }
+
+    fn schema_name() -> Cow<'static, str> {
+        "Raw".into()
+    }
+
+    fn json_schema(_: &mut SchemaGenerator) -> Schema {
+        false.into()
+    }
+}
+
+/// Declares operations (see [`Operation`]), and lists them in the constant `OPERATIONS`.
+macro_rules! operations {
+    ($(
+        $(#[doc = $comment:literal])+
+        $name:ident $(($($variable:ident),+))?: $method:ident $path:literal $(with $body:ident)? -> $response:ty
+        $({ $($field:ident: $value:expr),+ $(,)? })?;
+    )+) => {
+        $(
+            $(#[doc = $comment])+
+            #[derive(Clone, Copy, Debug)]
+            pub struct $name;
+
+            impl $crate::Operation for $name {
+                type Response = $response;
+
+                const DECLARATION: $crate::Declaration = {
+                    let declaration =
+                        $crate::Declaration::new::<$response>(stringify!($method), $path, concat!($($comment),+));
+                    $(
+                        let mut declaration = declaration;
+                        $(declaration.$field = $value;)+
+                    )?
+                    declaration
+                };
+            }
+
+            impl $name {
+                /// Creates a request for this operation.
+                pub fn request(
+                    $($($variable: impl std::fmt::Display,)+)?
+                    $(body: &$body)?
+                ) -> $crate::Request<$response> {
+                    let variables: &[(&str, String)] = &[$($((stringify!($variable), $variable.to_string())),+)?];
+                    $crate::Request::new(stringify!($method), $path, variables)$(.with_json::<$body>(body))?
+                }
+            }
+        )+
+
+        /// Operations of this module.
+        pub(crate) const OPERATIONS: &[$crate::Declaration] = &[$(<$name as $crate::Operation>::DECLARATION),+];
+    };
+}

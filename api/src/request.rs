@@ -1,0 +1,116 @@
+//! Request for an operation.
+
+use std::fmt::{Display, Write as _};
+use std::marker::PhantomData;
+
+use percent_encoding::{AsciiSet, CONTROLS, NON_ALPHANUMERIC, utf8_percent_encode};
+use serde::Serialize;
+
+/// Characters that are encoded in a query.
+const QUERY: &AsciiSet = &NON_ALPHANUMERIC.remove(b'*').remove(b'-').remove(b'.').remove(b'_');
+
+/// Characters that are encoded in a variable for several segments.
+const SEGMENTS: &AsciiSet = &CONTROLS
+    .add(b' ')
+    .add(b'"')
+    .add(b'#')
+    .add(b'%')
+    .add(b'<')
+    .add(b'>')
+    .add(b'?')
+    .add(b'\\')
+    .add(b'`')
+    .add(b'{')
+    .add(b'}');
+
+/// Characters that are encoded in a variable for one segment.
+const SEGMENT: &AsciiSet = &SEGMENTS.add(b'/');
+
+/// Request whose successful response is a `T`. Each [`Operation`](crate::Operation) has a function that creates one.
+#[derive(Clone, Debug)]
+#[must_use]
+pub struct Request<T> {
+    method: &'static str,
+    target: String,
+    headers: Vec<(&'static str, String)>,
+    body: Option<Vec<u8>>,
+    response: PhantomData<fn() -> T>,
+}
+
+impl<T> Request<T> {
+    /// Creates a request, and replaces the variables of the path.
+    pub(crate) fn new(method: &'static str, path: &str, variables: &[(&str, String)]) -> Self {
+        let segments = path.split('/').map(|segment| {
+            let Some(name) = segment.strip_prefix('{').and_then(|name| name.strip_suffix('}')) else {
+                return segment.to_owned();
+            };
+            let (name, encoded) = name.strip_prefix('*').map_or((name, SEGMENT), |name| (name, SEGMENTS));
+            let (_, value) = variables.iter().find(|(known, _)| *known == name).expect("the variable is declared");
+            utf8_percent_encode(value, encoded).to_string()
+        });
+        let target = segments.collect::<Vec<_>>().join("/");
+        Self { method, target, headers: Vec::new(), body: None, response: PhantomData }
+    }
+
+    /// Adds a query parameter.
+    pub fn with_parameter(mut self, name: &str, value: impl Display) -> Self {
+        let separator = if self.target.contains('?') { '&' } else { '?' };
+        // Writing to a `String` never fails.
+        _ = write!(self.target, "{separator}{name}={}", utf8_percent_encode(&value.to_string(), QUERY));
+        self
+    }
+
+    /// Adds a header.
+    pub fn with_header(mut self, name: &'static str, value: impl Display) -> Self {
+        self.headers.push((name, value.to_string()));
+        self
+    }
+
+    /// Sets the body.
+    pub fn with_body(self, media_type: &'static str, body: Vec<u8>) -> Self {
+        Self { body: Some(body), ..self.with_header("content-type", media_type) }
+    }
+
+    /// Sets a JSON body.
+    pub fn with_json<B: Serialize>(self, body: &B) -> Self {
+        self.with_body("application/json", serde_json::to_vec(body).expect("the keys of a body are strings"))
+    }
+
+    /// Returns the HTTP method.
+    pub fn method(&self) -> &'static str {
+        self.method
+    }
+
+    /// Returns the encoded path with its query.
+    pub fn target(&self) -> &str {
+        &self.target
+    }
+
+    /// Returns the headers.
+    pub fn headers(&self) -> &[(&'static str, String)] {
+        &self.headers
+    }
+
+    /// Returns the body.
+    pub fn body(&self) -> Option<&[u8]> {
+        self.body.as_deref()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn parameters_are_encoded() {
+        let request = Request::<()>::new("GET", "/agents", &[]).with_parameter("q", "a~b c;d+e&f");
+        assert_eq!(request.with_parameter("limit", 5).target(), "/agents?q=a%7Eb%20c%3Bd%2Be%26f&limit=5");
+    }
+
+    #[test]
+    fn only_the_last_variable_keeps_its_slashes() {
+        let variables = [("group", "a/b?{path}".to_owned()), ("path", "own rules/#1 í%41+.yml".to_owned())];
+        let request = Request::<()>::new("PUT", "/groups/{group}/files/{*path}", &variables);
+        assert_eq!(request.target(), "/groups/a%2Fb%3F%7Bpath%7D/files/own%20rules/%231%20%C3%AD%2541+.yml");
+    }
+}
