@@ -2,7 +2,7 @@
 
 SHELL := bash
 .SHELLFLAGS := -euo pipefail -c
-.PHONY: help run build image packages machines test slow upgrade real-wazuh seeds bench scorecard sizing fuzz console verify fmt clippy doc deny purity console-check monitoring-check chart-check
+.PHONY: help run build image packages machines test quick slow upgrade real-wazuh seeds bench scorecard sizing fuzz console verify fmt clippy doc lint deny purity console-check monitoring-check chart-check
 
 help: ## Lists the commands.
 	@sed -n 's/^\([a-z-]*\):.*## /  make \1\t/p' $(MAKEFILE_LIST) | expand -t 19
@@ -11,9 +11,10 @@ run: build ## Builds muster and runs a cluster of three nodes on this machine, u
 	@exec "$$(tools/with-rocksdb cargo metadata --locked --no-deps --format-version 1 | \
 		sed 's/.*"target_directory":"\([^"]*\)".*/\1/')/debug/muster" dev $(ARGS)
 
+# With `--workspace --examples`, the dependencies have the features that they have in tests. So `make test` reuses this build.
 build: ## Builds the program in the development profile.
 	@tools/install-prerequisites
-	tools/with-rocksdb cargo build --locked --package muster
+	tools/with-rocksdb cargo build --locked --workspace --bin muster --examples
 
 # `make bench` uses the same release build. Tests create an image from the development build.
 image: ## Builds the container image muster:latest for deploy/compose.yaml.
@@ -33,19 +34,23 @@ machines: packages ## Tests the packages and the steps of docs/operations/instal
 	tools/test-packages "$$(cargo metadata --locked --no-deps --format-version 1 | \
 		sed 's/.*"target_directory":"\([^"]*\)".*/\1/')/release/muster" $(EARLIER)
 
-test: ## Runs all tests that take less than half a minute each. Uses the network only for package registries.
-	@tools/install-prerequisites --python --faults --console
-	tools/with-rocksdb tools/test
-
-slow: ## Runs the other tests: random faults, races and changing containers.
+test: ## Runs all tests that take less than half a minute each, or those whose path contains ONLY=TEXT. Uses the network only for package registries.
 	@tools/install-prerequisites --python --faults
+	tools/with-rocksdb tools/test $(if $(ONLY),--only $(ONLY))
+
+quick: ## Runs the library tests of the crates with changes against HEAD, or of CRATE=FOLDER.
+	@tools/install-prerequisites
+	tools/with-rocksdb tools/test --quick $(CRATE)
+
+slow: ## Runs the other tests: random faults, races, containers and the console in a browser.
+	@tools/install-prerequisites --python --faults --console
 	tools/with-rocksdb tools/test --slow
 
 # It selects the workspace, so that cargo does not compile the dependencies again with other features.
 upgrade: ## Tests a rolling upgrade from the last release, which it builds first.
 	@tools/install-prerequisites --faults
 	previous=$$(tools/previous); MUSTER_PREVIOUS=$$previous \
-		tools/with-rocksdb cargo test --locked --workspace --test system -- --ignored versions:: restored_disk::
+		tools/with-rocksdb cargo test --locked --workspace --test system -- --ignored needs_last_release::
 
 # tools/real-wazuh lists further variables, which select checks.
 real-wazuh: ## Tests with copies of an installed Wazuh manager and agent: MANAGER=DIR AGENT=DIR. Needs root.
@@ -59,18 +64,15 @@ fuzz: ## Fuzzes each parser of untrusted input for SECONDS_EACH (300) seconds. W
 seeds: ## Runs simulated clusters with random faults for FOR (3600) seconds, with seeds from FROM (1000).
 	@tools/install-prerequisites
 	MUSTER_SEEDS=$${FROM:-1000} MUSTER_SEED_SECONDS=$${FOR:-3600} tools/with-rocksdb \
-		cargo test --locked --package muster-raft --lib -- --nocapture simulation::seeds
+		cargo test --locked --package muster-raft --package muster-features --lib -- --nocapture simulation::slow::
 
 bench: ## Measures speed against the targets, and against etcd if it is installed. BENCH=quick only checks that the benchmarks run.
 	@tools/install-prerequisites
 	tools/with-rocksdb --from-source cargo bench --locked --package muster-control --bench state
 	tools/with-rocksdb --from-source cargo bench --locked --package muster-tests --bench cluster
 	@if [ "$${BENCH:-}" != quick ]; then \
-		tools/with-rocksdb --from-source cargo test --locked --release --package muster-gateway --test agents -- \
-			--ignored --nocapture --test-threads 1 figures; \
-		tools/with-rocksdb --from-source cargo test --locked --release --package muster-tests --test system -- \
-			--ignored --nocapture --test-threads 1 fifty_thousand sixty_thousand twenty_milliseconds ten_thousand \
-			a_thousand_upgrades five_thousand_moving; \
+		tools/with-rocksdb --from-source cargo test --locked --release --package muster-gateway --package muster-tests \
+			--test agents --test system -- --ignored --nocapture --test-threads 1 measure::; \
 	fi
 
 # Needs root to cut networks. BENCH_ONLY selects parts: see tests/benches/cluster/scorecard.rs.
@@ -86,10 +88,13 @@ console: ## Builds the web console that the nodes serve, after a change of its s
 	@tools/install-prerequisites --console
 	tools/console build
 
-verify: fmt clippy doc deny purity console-check monitoring-check chart-check ## Checks formatting, lints, docs, licences, security advisories, alert rules and the Helm chart. Changes nothing.
+verify: fmt lint clippy doc deny purity console-check monitoring-check chart-check ## Checks formatting, lints, docs, licences, security advisories, alert rules and the Helm chart. Changes nothing.
 
 fmt:
 	cargo fmt --all -- --check
+
+lint:
+	tools/lint
 
 clippy:
 	@tools/install-prerequisites

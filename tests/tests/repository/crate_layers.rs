@@ -13,7 +13,7 @@ fn names(manifest: &toml::Table, table: &str) -> Vec<String> {
 }
 
 /// Returns the packages that the tests of the crate in `folder` need, directly or through other crates of the workspace.
-fn needed_to_test(folder: &str) -> BTreeSet<String> {
+pub(crate) fn needed_to_test(folder: &str) -> BTreeSet<String> {
     let packages: BTreeMap<String, toml::Table> = members()
         .iter()
         .map(|member| manifest(member))

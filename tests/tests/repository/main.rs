@@ -5,5 +5,6 @@
 mod crate_layers;
 mod doc_references;
 mod folder_sizes;
+mod manifests;
 mod module_layers;
 mod workspace;
