@@ -1,14 +1,15 @@
-//! Forwards the events of agents to a Unix datagram socket of the analysis daemon. `analysis_replies` handles the
-//! opposite direction.
+//! Forwards the events of agents to a Unix datagram socket of the analysis daemon. `v4::analysis_replies` handles
+//! the opposite direction.
 //!
 //! Connections never wait for this socket: events wait in a spool (`docs/operations/events.md`). Therefore a slow or missing analysis
 //! daemon does not delay control messages.
 
+mod config;
 mod connection;
+mod metrics;
 mod pacer;
 mod writer;
 
-use std::fmt;
 use std::io;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
@@ -18,49 +19,21 @@ use std::time::Duration;
 use bytes::Bytes;
 use muster_control::Agent;
 use muster_spool::{DropCause, Refusal, Spool, SpoolConfig};
+use prometheus_client::registry::Registry;
 use tokio::time::Instant;
 
-use self::writer::{Writer, WriterState};
-use crate::config::EventsConfig;
-use crate::metrics::Metrics;
+pub use self::config::{EventObserver, EventsConfig};
+pub(crate) use self::metrics::EventDropReason;
 use muster_wazuh::v4::{AddressPattern, Event, EventSource};
+
+use self::metrics::Metrics;
+use self::writer::{Writer, WriterState};
 
 /// Time for which a stopping node still sends events that could also stay in the spool.
 const SEND_AT_STOP: Duration = Duration::from_secs(1);
 
-/// Reason why an event was dropped.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum EventDropReason {
-    /// No socket is configured.
-    NoSink,
-    /// The event is an internal keepalive mark of the agent.
-    Mark,
-    /// Too many events wait.
-    Busy,
-    /// Too many events wait, and no process listens on the socket.
-    Absent,
-    /// The socket never accepts the event, or its file in the spool is damaged.
-    Failed,
-    /// The node stopped before the event was sent, and the spool could not keep it.
-    Stopped,
-}
-
-impl EventDropReason {
-    /// Returns the stable label value for metrics.
-    pub(crate) fn label(self) -> &'static str {
-        match self {
-            Self::NoSink => "no_sink",
-            Self::Mark => "mark",
-            Self::Busy => "busy",
-            Self::Absent => "absent",
-            Self::Failed => "failed",
-            Self::Stopped => "stopped",
-        }
-    }
-}
-
 /// Forwards the events of this node's agents.
-pub(crate) struct Events {
+pub struct EventForwarder {
     sink: Option<Queue>,
     metrics: Metrics,
 }
@@ -81,22 +54,26 @@ pub struct EventsStatus {
     pub spool_fault: Option<String>,
 }
 
-impl Events {
+impl EventForwarder {
     /// Reads the spool, and starts the writer thread. The analysis daemon may start later.
     ///
     /// # Errors
     /// If a thread cannot start.
-    pub(crate) fn start(config: &EventsConfig, metrics: Metrics) -> io::Result<Self> {
+    pub fn start(config: &EventsConfig, registry: &mut Registry) -> io::Result<Self> {
+        Self::with_metrics(config, Metrics::register(registry))
+    }
+
+    fn with_metrics(config: &EventsConfig, metrics: Metrics) -> io::Result<Self> {
         let sink = config.socket.clone().map(|socket| Queue::start(socket, config, metrics.clone()));
         Ok(Self { sink: sink.transpose()?, metrics })
     }
 
     /// Forwards an event of an agent, or drops it.
     pub(crate) fn offer(&self, source: &EventSource, event: &Event<'_>) {
-        let Some(queue) = &self.sink else { return self.metrics.event_dropped(EventDropReason::NoSink.label()) };
+        let Some(queue) = &self.sink else { return self.metrics.count_dropped(EventDropReason::NoSink, 1) };
         match event.to_datagram(source) {
             Some(datagram) => queue.spool.push(source.agent(), datagram.into()),
-            None => self.metrics.event_dropped(EventDropReason::Mark.label()),
+            None => self.metrics.count_dropped(EventDropReason::Mark, 1),
         }
     }
 
@@ -105,6 +82,51 @@ impl Events {
         let (source, address) = source_of(agent);
         let text = text(agent.name.as_str(), &address);
         self.offer(&source, &Event { queue: b'1', text: &text });
+    }
+
+    /// Returns whether the configuration names a socket. Without it, all events are dropped.
+    pub(crate) fn has_socket(&self) -> bool {
+        self.sink.is_some()
+    }
+
+    /// Returns what is wrong with the socket and the spool.
+    pub fn status(&self) -> EventsStatus {
+        let Some(queue) = &self.sink else { return EventsStatus::default() };
+        EventsStatus { socket_error: queue.state.socket_error(), spool_fault: queue.spool.fault() }
+    }
+
+    /// Forwards all these events of one agent, or none. Each has its queue byte, and the text after `Q:`. It never waits.
+    ///
+    /// # Errors
+    /// If the spool has no space for them. The agent has to keep them.
+    pub(crate) fn forward(
+        &self,
+        agent: &Agent,
+        events: impl IntoIterator<Item = (u8, Vec<u8>)>,
+    ) -> Result<(), Refusal> {
+        let Self { sink, metrics } = self;
+        let Some(sink) = sink else {
+            metrics.count_dropped(EventDropReason::NoSink, events.into_iter().count() as u64);
+            return Ok(());
+        };
+        let ((source, _), mut datagrams, mut marks) = (source_of(agent), Vec::new(), 0);
+        for (queue, text) in events {
+            match (Event { queue, text: &text }).to_datagram(&source) {
+                Some(datagram) => datagrams.push(Bytes::from(datagram)),
+                None => marks += 1,
+            }
+        }
+        sink.spool.check(agent.id, &datagrams)?;
+        sink.spool.push_accepted(agent.id, datagrams);
+        if marks > 0 {
+            metrics.count_dropped(EventDropReason::Mark, marks);
+        }
+        Ok(())
+    }
+
+    /// Counts an event that was dropped before it reached the forwarder.
+    pub(crate) fn count_dropped(&self, reason: EventDropReason) {
+        self.metrics.count_dropped(reason, 1);
     }
 
     /// Sends the waiting events while the analysis daemon takes them, at most until `deadline`. Then it writes the others
@@ -132,58 +154,6 @@ pub(crate) fn source_of(agent: &Agent) -> (EventSource, String) {
     (EventSource::new(&agent.id.to_string(), agent.name.as_str(), &address), address)
 }
 
-/// Forwards the events of agents that are not connected to this gateway. Clones share its queue and its metrics.
-#[derive(Clone)]
-pub struct EventForwarder(Arc<Events>);
-
-impl EventForwarder {
-    pub(crate) fn new(events: Arc<Events>) -> Self {
-        Self(events)
-    }
-
-    /// Returns whether the configuration names a socket. Without it, all events are dropped.
-    pub fn has_socket(&self) -> bool {
-        self.0.sink.is_some()
-    }
-
-    /// Returns what is wrong with the socket and the spool.
-    pub fn status(&self) -> EventsStatus {
-        let Some(queue) = &self.0.sink else { return EventsStatus::default() };
-        EventsStatus { socket_error: queue.state.socket_error(), spool_fault: queue.spool.fault() }
-    }
-
-    /// Forwards all these events of one agent, or none. Each has its queue byte, and the text after `Q:`. It never waits.
-    ///
-    /// # Errors
-    /// If the spool has no space for them. The agent has to keep them.
-    pub fn forward(&self, agent: &Agent, events: impl IntoIterator<Item = (u8, Vec<u8>)>) -> Result<(), Refusal> {
-        let Events { sink, metrics } = &*self.0;
-        let Some(sink) = sink else {
-            metrics.events_dropped_by(EventDropReason::NoSink.label(), events.into_iter().count() as u64);
-            return Ok(());
-        };
-        let ((source, _), mut datagrams, mut marks) = (source_of(agent), Vec::new(), 0);
-        for (queue, text) in events {
-            match (Event { queue, text: &text }).to_datagram(&source) {
-                Some(datagram) => datagrams.push(Bytes::from(datagram)),
-                None => marks += 1,
-            }
-        }
-        sink.spool.check(agent.id, &datagrams)?;
-        sink.spool.push_accepted(agent.id, datagrams);
-        if marks > 0 {
-            metrics.events_dropped_by(EventDropReason::Mark.label(), marks);
-        }
-        Ok(())
-    }
-}
-
-impl fmt::Debug for EventForwarder {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("EventForwarder").finish_non_exhaustive()
-    }
-}
-
 impl Queue {
     fn start(socket: PathBuf, config: &EventsConfig, metrics: Metrics) -> io::Result<Self> {
         let state = Arc::<WriterState>::default();
@@ -196,12 +166,12 @@ impl Queue {
                     DropCause::Damaged => EventDropReason::Failed,
                     DropCause::Stopped => EventDropReason::Stopped,
                 };
-                metrics.events_dropped_by(reason.label(), events);
+                metrics.count_dropped(reason, events);
             }
         };
         let limits =
             SpoolConfig { receiver: "the analysis daemon", backlog: config.backlog, disk: config.spool.clone() };
-        let (spool, reader) = Spool::open(limits, metrics.events_waiting.clone(), on_drop)?;
+        let (spool, reader) = Spool::open(limits, metrics.waiting.clone(), on_drop)?;
         let writer = Writer::new(socket, reader, Arc::clone(&state), config.observer.clone(), metrics);
         let thread = std::thread::Builder::new().name("muster-events".to_owned()).spawn(move || writer.run())?;
         Ok(Self { spool: Arc::new(spool), state, thread: Mutex::new(Some(thread)) })

@@ -12,8 +12,6 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
-use crate::config::UpgradeConfig;
-
 /// Largest size of a package. Packages of Wazuh releases have about 10 MiB.
 const MAX_PACKAGE_BYTES: usize = 512 << 20;
 
@@ -35,6 +33,26 @@ const AUTHORITY: &str = "root-ca.pem";
 
 /// Result of a search: the package, or the reason why there is none, as text for the operator.
 type Found = Result<Arc<Package>, String>;
+
+/// Sources of agent upgrade packages.
+#[derive(Clone, Debug)]
+pub struct UpgradeConfig {
+    /// Directory with packages. A package is found by its path in a repository, or by its file name. Default: none.
+    pub directory: Option<PathBuf>,
+    /// URL of a repository. It is used for releases that the directory does not contain. Default: none.
+    pub repository: Option<String>,
+    /// Largest number of agents that receive a package at the same time. Other agents wait. Default: 16.
+    pub at_once: usize,
+    /// Certificate authority, in PEM, that agents get before an upgrade to Wazuh 5.x. They then check the certificate of
+    /// the port for such agents. With `None`, they do not. Default: none.
+    pub authority: Option<String>,
+}
+
+impl Default for UpgradeConfig {
+    fn default() -> Self {
+        Self { directory: None, repository: None, at_once: 16, authority: None }
+    }
+}
 
 /// Provides packages. All agents of a node that need the same package share one read or download.
 pub struct Packages {
@@ -67,13 +85,13 @@ pub struct Package {
     /// Content of the file.
     pub content: Bytes,
     /// SHA-1 checksum of the content, in lower-case hex.
-    pub sum: String,
+    pub sha1: String,
 }
 
 impl Package {
     fn new(name: &str, content: Bytes) -> Self {
-        let sum = Sha1::digest(&content).iter().map(|byte| format!("{byte:02x}")).collect();
-        Self { name: name.to_owned(), content, sum }
+        let sha1 = hex::encode(Sha1::digest(&content));
+        Self { name: name.to_owned(), content, sha1 }
     }
 }
 
@@ -269,7 +287,7 @@ mod tests {
         std::fs::write(directory.path().join(name), "flat").unwrap();
         let found = get().await.unwrap();
         assert_eq!((found.name.as_str(), &found.content[..]), (name, &b"flat"[..]));
-        assert_eq!(found.sum, "b9c7b42de27fde88448357eef801bbafbf848468");
+        assert_eq!(found.sha1, "b9c7b42de27fde88448357eef801bbafbf848468");
         let candidate = directory.path().join("linux/deb/amd64");
         std::fs::create_dir_all(&candidate).unwrap();
         std::fs::write(candidate.join(name), "in its place").unwrap();

@@ -1,9 +1,9 @@
-//! The agent side of a node for agents of Wazuh 5.x, which send HTTPS requests to port 1517.
+//! The gateway for Wazuh 5.x agents, which send HTTPS requests to port 1517.
 //!
 //! `server` accepts connections and limits them, and `client` counts each one for its agent. `service` answers each
 //! request: `authentication` finds the agent, and the replicated state has its groups and files. `enrollment` gives new
-//! agents their identities. `enrollment_lines` writes tokens for them. `tasks` offers them their commands, and
-//! `packages` has the packages for upgrades. `events` reads and forwards their events, to `engine` among others.
+//! agents their identities. `enrollment_lines` writes tokens for them. `tasks` offers them their commands.
+//! `events` reads their events, and forwards them to `engine` and to the analysis daemon.
 //! `poll_recorder` and `delivery_recorder` report to the log which agents run, and what became of commands.
 //! [`muster_wazuh::v5`] implements the protocol without IO.
 
@@ -20,7 +20,7 @@ mod events;
 mod gateway;
 mod group_file_hashes;
 mod metrics;
-mod packages;
+mod package_check;
 mod pieces;
 mod poll_recorder;
 mod request_body;
@@ -30,8 +30,7 @@ mod service;
 mod tasks;
 mod tls;
 
-pub use config::{EnrollmentRules, EventReceiver, EventReceivers, HttpsGatewayConfig, UpgradeRules};
+pub use config::{EngineConfig, EnrollmentRules, HttpsGatewayConfig};
 pub use enrollment_lines::{AddressError, EnrollmentLines};
 pub use gateway::{HttpsGateway, StartError};
-pub use packages::{PackageResult, PackageSource, UpgradePackage};
 pub use tls::{TlsError, TlsIdentity};

@@ -17,7 +17,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use muster_control::{NodeId, NodeName};
-use muster_gateway::GatewayConfig;
+use muster_gateway::v4::GatewayConfig;
 use muster_http::ApiConfig;
 use muster_manager::Home;
 use muster_raft::{ClusterId, MemberConfig, Tuning};

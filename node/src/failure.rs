@@ -135,11 +135,13 @@ impl From<Fatal> for Failure {
     }
 }
 
-impl From<muster_gateway::StartError> for Failure {
-    fn from(error: muster_gateway::StartError) -> Self {
+impl From<muster_gateway::v4::StartError> for Failure {
+    fn from(error: muster_gateway::v4::StartError) -> Self {
         let exit = match &error {
-            muster_gateway::StartError::Listen { .. } | muster_gateway::StartError::Answers { .. } => Exit::Port,
-            muster_gateway::StartError::Thread(_) => Exit::Other,
+            muster_gateway::v4::StartError::Listen { .. } | muster_gateway::v4::StartError::Answers { .. } => {
+                Exit::Port
+            }
+            muster_gateway::v4::StartError::Thread(_) => Exit::Other,
         };
         Self::new(exit, error)
     }

@@ -7,7 +7,6 @@ use muster_control::{AgentId, Change, ChangeId, Control, EnrollAgent, Entry, Log
 use muster_spool::DiskConfig;
 
 use super::*;
-use crate::config::EventObserver;
 
 /// Time limit for events that a test expects.
 const TEST_TIMEOUT: Duration = Duration::from_secs(30);
@@ -38,7 +37,7 @@ fn until(what: &str, mut is_true: impl FnMut() -> bool) {
 }
 
 fn config(socket: Option<PathBuf>, backlog: usize) -> EventsConfig {
-    EventsConfig { socket, answers: None, manager_sockets: None, observer: None, backlog, spool: None }
+    EventsConfig { socket, backlog, ..EventsConfig::default() }
 }
 
 #[derive(Debug, Default)]
@@ -51,7 +50,7 @@ impl EventObserver for Observer {
 }
 
 struct Site {
-    events: Arc<Events>,
+    events: Arc<EventForwarder>,
     config: EventsConfig,
     metrics: Metrics,
     observer: Arc<Observer>,
@@ -72,7 +71,7 @@ impl Site {
             observer: Some(observer.clone()),
             ..config(Some(directory.path().join("queue")), backlog)
         };
-        let events = Arc::new(Events::start(&config, metrics.clone()).unwrap());
+        let events = Arc::new(EventForwarder::with_metrics(&config, metrics.clone()).unwrap());
         Self { events, config, metrics, observer, source: EventSource::new("001", "web-01", "any"), directory }
     }
 
@@ -85,7 +84,7 @@ impl Site {
     }
 
     fn status(&self) -> EventsStatus {
-        EventForwarder::new(Arc::clone(&self.events)).status()
+        self.events.status()
     }
 
     fn offer_all(&self, numbers: Range<u64>) {
@@ -123,7 +122,7 @@ async fn an_event_names_its_agent_and_keeps_its_place() {
     assert_eq!(read(&analysis), "1:[001] (web-01) any->/var/log/a:first");
     assert_eq!(read(&analysis), "1:[001] (web-01) any->/var/log/a:second");
     site.finish().await;
-    assert_eq!((site.metrics.events_forwarded.get(), site.metrics.events_dropped("mark")), (2, 1));
+    assert_eq!((site.metrics.forwarded.get(), site.metrics.dropped("mark")), (2, 1));
 }
 
 #[tokio::test]
@@ -158,8 +157,8 @@ async fn events_from_the_spool_reach_the_observer() {
     let mut site = Site::with_spool();
     site.offer_all(0..50);
     site.finish().await;
-    assert_eq!((site.metrics.events_dropped("stopped"), site.observer.0.lock().unwrap().len()), (0, 0));
-    site.events = Arc::new(Events::start(&site.config, site.metrics.clone()).unwrap());
+    assert_eq!((site.metrics.dropped("stopped"), site.observer.0.lock().unwrap().len()), (0, 0));
+    site.events = Arc::new(EventForwarder::with_metrics(&site.config, site.metrics.clone()).unwrap());
     site.offer_all(50..60);
     expect(&analysis(&site.path()), 0..60);
     site.finish().await;
@@ -174,7 +173,7 @@ async fn drops_without_a_daemon_count_as_absent() {
     site.offer_all(0..100);
     assert!(site.status().spool_fault.unwrap().contains("agent 001"));
     site.finish().await;
-    let [absent, stopped] = ["absent", "stopped"].map(|cause| site.metrics.events_dropped(cause));
+    let [absent, stopped] = ["absent", "stopped"].map(|cause| site.metrics.dropped(cause));
     assert!(absent > 80 && absent + stopped == 100, "{absent} and {stopped}");
 }
 
@@ -183,7 +182,7 @@ async fn full_buffer_of_a_killed_daemon_is_sent_again() {
     let site = Site::with_spool();
     let hung = analysis(&site.path());
     site.offer_all(0..2_000);
-    until("the daemon has not read for a second", || site.metrics.events_waiting.oldest_seconds.get() > 0);
+    until("the daemon has not read for a second", || site.metrics.waiting.oldest_seconds.get() > 0);
     let daemon = site.restart(hung);
     // With a long queue, the wide socket blocks. That proves nothing about the few events that took the narrow one before.
     let first: u64 = read(&daemon).rsplit(':').next().unwrap().parse().unwrap();
@@ -199,12 +198,12 @@ async fn only_unread_events_are_sent_again() {
     expect(&daemon, 0..600);
     let mut offered = 600;
     until("the daemon has not read for a second", || {
-        if site.metrics.events_forwarded.get() == offered {
+        if site.metrics.forwarded.get() == offered {
             std::thread::sleep(Duration::from_millis(1)); // so that the event is not part of a burst
             site.offer_all(offered..offered + 1);
             offered += 1;
         }
-        offered > 600 && site.metrics.events_waiting.oldest_seconds.get() > 0
+        offered > 600 && site.metrics.waiting.oldest_seconds.get() > 0
     });
     expect(&site.restart(daemon), 600..offered);
 }
@@ -215,7 +214,7 @@ async fn events_of_a_failed_start_are_sent_again() {
     drop(UnixListener::bind(site.directory.path().join("analysis")).unwrap()); // of an earlier process
     let starting = analysis(&site.path());
     site.offer_all(0..3);
-    until("the events are in the buffer", || site.metrics.events_forwarded.get() == 3);
+    until("the events are in the buffer", || site.metrics.forwarded.get() == 3);
     expect(&site.restart(starting), 0..3);
 }
 
@@ -271,24 +270,24 @@ async fn who_does_not_read_holds_up_nobody_and_not_the_end() {
     let site = Site::with_backlog(1_000);
     let _analysis = analysis(&site.path());
     site.offer_all(0..1);
-    until("the node is connected", || site.metrics.events_forwarded.get() == 1);
+    until("the node is connected", || site.metrics.forwarded.get() == 1);
     let began = std::time::Instant::now();
     for _ in 0..100_000 {
         site.offer("/var/log/a:text");
     }
     assert!(began.elapsed() < TEST_TIMEOUT);
-    assert!(site.metrics.events_dropped("busy") > 90_000);
+    assert!(site.metrics.dropped("busy") > 90_000);
     site.events.finish(Instant::now()).await;
-    assert!(site.metrics.events_dropped("stopped") > 0);
+    assert!(site.metrics.dropped("stopped") > 0);
 }
 
 #[tokio::test]
 async fn no_sink_takes_nothing() {
     let metrics = Metrics::default();
-    let events = Events::start(&config(None, 1), metrics.clone()).unwrap();
+    let events = EventForwarder::with_metrics(&config(None, 1), metrics.clone()).unwrap();
     events.offer(&EventSource::new("001", "web-01", "any"), &Event { queue: b'1', text: b"a:b" });
     events.finish(Instant::now()).await;
-    assert_eq!(metrics.events_dropped("no_sink"), 1);
+    assert_eq!(metrics.dropped("no_sink"), 1);
 }
 
 #[tokio::test]
@@ -296,8 +295,7 @@ async fn events_of_agents_of_other_gateways_are_forwarded_too() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("queue");
     let analysis = analysis(&path);
-    let events = Arc::new(Events::start(&config(Some(path), 1 << 10), Metrics::default()).unwrap());
-    let forwarder = EventForwarder::new(Arc::clone(&events));
+    let forwarder = EventForwarder::with_metrics(&config(Some(path), 1 << 10), Metrics::default()).unwrap();
     assert!(forwarder.has_socket());
     let mut control = Control::default();
     let change = Change::EnrollAgent(EnrollAgent::new("web-01".parse().unwrap(), "00".repeat(32).parse().unwrap()));
@@ -307,5 +305,5 @@ async fn events_of_agents_of_other_gateways_are_forwarded_too() {
     assert_eq!(forwarder.forward(agent, vec![(b'1', b"a:refused".to_vec()); 100]), Err(Refusal::TooLarge));
     assert_eq!(forwarder.forward(agent, [(b'1', b"/var/log/a:text".to_vec())]), Ok(()));
     assert_eq!(read(&analysis), "1:[001] (web-01) any->/var/log/a:text");
-    events.finish(Instant::now() + TEST_TIMEOUT).await;
+    forwarder.finish(Instant::now() + TEST_TIMEOUT).await;
 }

@@ -9,10 +9,10 @@ use muster_spool::Reader;
 use rustix::io::Errno;
 
 use super::EventDropReason;
+use super::config::EventObserver;
 use super::connection::{Connection, connect};
+use super::metrics::Metrics;
 use super::pacer::Pacer;
-use crate::config::EventObserver;
-use crate::metrics::Metrics;
 
 /// Delay before the next attempt to connect or to send, and longest wait for an event.
 const RETRY_DELAY: Duration = Duration::from_millis(100);
@@ -103,7 +103,7 @@ impl Writer {
                 let Some(record) = self.reader.advance() else { return };
                 (self.is_blocked, self.checked_at) = (false, now);
                 self.pacer.count();
-                self.metrics.events_forwarded.inc();
+                self.metrics.forwarded.inc();
                 if let Some(observer) = &self.observer {
                     observer.forwarded(&record.data);
                 }
@@ -123,7 +123,7 @@ impl Writer {
             _ if Errno::from_io_error(&error) == Some(Errno::MSGSIZE) => {
                 tracing::debug!(%error, bytes = record.data.len(), "cannot write an event to the analysis daemon");
                 self.reader.advance();
-                self.metrics.event_dropped(EventDropReason::Failed.label());
+                self.metrics.count_dropped(EventDropReason::Failed, 1);
             }
             _ => {
                 tracing::debug!(%error, "cannot write an event to the analysis daemon now");

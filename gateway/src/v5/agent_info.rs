@@ -1,7 +1,6 @@
 //! Converts what an agent reports about itself to the type of the replicated state.
 
 use muster_control::{AgentInfo, AgentVersion, OperatingSystem, Shared, ShortText};
-
 use muster_wazuh::v5::{Host, HostSystem, Report};
 
 /// Returns the information in a startup.
@@ -55,8 +54,9 @@ fn label(text: &Option<String>) -> Option<ShortText> {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use muster_wazuh::v5::ControlMessage;
+
+    use super::*;
 
     #[test]
     fn a_report_reads_like_that_of_a_4_x_agent() {

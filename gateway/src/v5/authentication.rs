@@ -9,9 +9,8 @@ use hyper::header::AUTHORIZATION;
 use muster_control::{AddressPattern, Agent, AgentId};
 use muster_net::LogThrottle;
 use muster_raft::{Replica, SharedReads, View};
-use tokio::time::{Instant, timeout};
-
 use muster_wazuh::v5::{AgentToken, AuthError, RequestError};
+use tokio::time::{Instant, timeout};
 
 use crate::limits::RefusalThrottle;
 

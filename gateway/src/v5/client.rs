@@ -6,10 +6,10 @@ use std::sync::{Mutex, PoisonError};
 use muster_control::AgentId;
 use muster_net::ConnectionPermit;
 use muster_spool::{AgentShare, AgentShares};
+use muster_wazuh::v5::RequestError;
 use tokio_rustls::rustls::pki_types::CertificateDer;
 
 use crate::v5::request_body::exceeded;
-use muster_wazuh::v5::RequestError;
 
 /// Other side of a connection.
 pub(crate) struct Client {

@@ -2,15 +2,12 @@
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
-use std::sync::Arc;
 use std::time::Duration;
 
-use muster_control::{Agent, AgentVersion, Force};
+use muster_control::{AgentVersion, Force};
 use muster_net::{AgentVerifier, Balancer};
-use muster_spool::{DiskConfig, Refusal};
-
-use crate::v5::packages::PackageSource;
-use muster_wazuh::v5::{DEFAULT_PREFIX, EnrollmentKey, Event};
+use muster_spool::DiskConfig;
+use muster_wazuh::v5::{DEFAULT_PREFIX, EnrollmentKey};
 
 /// Newest version that agents may have. All releases with this major version use the same protocol.
 pub(crate) const NEWEST_AGENT: AgentVersion = AgentVersion::new(5, u32::MAX, 0);
@@ -49,42 +46,22 @@ pub struct HttpsGatewayConfig {
     pub report_interval: Duration,
     /// Rules for enrollment.
     pub enrollment: EnrollmentRules,
-    /// Upgrades of agents.
-    pub upgrades: UpgradeRules,
-    /// Processes that receive the events of agents.
-    pub events: EventReceivers,
-}
-
-/// Upgrades of agents.
-#[derive(Clone, Debug)]
-pub struct UpgradeRules {
-    /// Source of packages. With `None`, upgrades fail. Default: none.
-    pub packages: Option<Arc<dyn PackageSource>>,
     /// Largest number of agents that download a package from this node at the same time. Other agents wait.
     /// Default: 16.
-    pub at_once: usize,
+    pub max_downloads: usize,
+    /// Forwarding of events to the engine.
+    pub engine: EngineConfig,
 }
 
-/// Process that receives single events, such as the analysis daemon of a Wazuh 4.x manager.
-pub trait EventReceiver: std::fmt::Debug + Send + Sync {
-    /// Accepts all events of one batch, or none. It never waits for the process.
-    ///
-    /// # Errors
-    /// If there is no space for them. The agent then keeps them.
-    fn receive(&self, agent: &Agent, events: &[Event<'_>]) -> Result<(), Refusal>;
-}
-
-/// Processes that receive the events of agents. Without one, events are dropped.
+/// Forwarding of events to the engine of a Wazuh 5.0 manager.
 #[derive(Clone, Debug)]
-pub struct EventReceivers {
-    /// Analysis daemon of a Wazuh 4.x manager. Default: none.
-    pub analysis: Option<Arc<dyn EventReceiver>>,
-    /// Unix socket on which the engine of a Wazuh 5.0 manager accepts events. Default: none.
-    pub engine_socket: Option<PathBuf>,
+pub struct EngineConfig {
+    /// Unix socket on which the engine accepts events. Default: none.
+    pub socket: Option<PathBuf>,
     /// Largest number of bytes that wait for the engine in memory. Default: 64 MiB.
-    pub engine_backlog: usize,
+    pub backlog: usize,
     /// Files for batches that wait for the engine. With `None`, they wait only in memory. Default: none.
-    pub engine_spool: Option<DiskConfig>,
+    pub spool: Option<DiskConfig>,
 }
 
 /// Rules for the enrollment of agents. They are the same as for 4.x agents.
@@ -148,13 +125,8 @@ impl HttpsGatewayConfig {
             read_within: Duration::from_secs(3),
             report_interval: Duration::from_secs(30),
             enrollment: EnrollmentRules::default(),
-            upgrades: UpgradeRules { packages: None, at_once: 16 },
-            events: EventReceivers {
-                analysis: None,
-                engine_socket: None,
-                engine_backlog: 64 << 20,
-                engine_spool: None,
-            },
+            max_downloads: 16,
+            engine: EngineConfig { socket: None, backlog: 64 << 20, spool: None },
         }
     }
 }

@@ -15,15 +15,15 @@ use hyper::{Request, StatusCode};
 use hyper_util::rt::TokioIo;
 use muster_control::AgentId;
 use muster_spool::{DropCause, Reader, Record, Refusal, Spool, SpoolConfig};
+use muster_wazuh::v5::split_events;
 use tokio::net::UnixStream;
 use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
-use crate::v5::config::EventReceivers;
+use crate::v5::config::EngineConfig;
 use crate::v5::metrics::{BatchResult, Metrics};
 use crate::v5::pieces::Pieces;
-use muster_wazuh::v5::split_events;
 
 /// Timeout for one request.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
@@ -74,7 +74,7 @@ impl Engine {
     /// If a thread cannot start.
     pub(crate) fn open(
         socket: &Path,
-        config: &EventReceivers,
+        config: &EngineConfig,
         metrics: Metrics,
         stop: CancellationToken,
     ) -> io::Result<(Self, impl Future<Output = ()> + use<>)> {
@@ -87,8 +87,7 @@ impl Engine {
             };
             counted.batches(result, batches);
         };
-        let limits =
-            SpoolConfig { receiver: "the engine", backlog: config.engine_backlog, disk: config.engine_spool.clone() };
+        let limits = SpoolConfig { receiver: "the engine", backlog: config.backlog, disk: config.spool.clone() };
         let (spool, reader) = Spool::open(limits, metrics.engine_waiting.clone(), on_drop)?;
         let spool = Arc::new(spool);
         let writer = EngineWriter { socket: socket.to_owned(), spool: Arc::clone(&spool), metrics, is_absent: false };

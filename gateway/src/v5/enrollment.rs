@@ -10,6 +10,9 @@ use muster_control::{
 };
 use muster_net::{CertificateFault, LogThrottle, is_for_address};
 use muster_raft::{Replica, SharedReads, View};
+use muster_wazuh::v5::{
+    AuthError, Credential, EnrollmentBearer, EnrollmentError, EnrollmentKey, EnrollmentRequest, Identity, RequestError,
+};
 use ring::rand::{SecureRandom, SystemRandom};
 use tokio::time::{Instant, timeout};
 use tokio_rustls::rustls::pki_types::{CertificateDer, UnixTime};
@@ -17,9 +20,6 @@ use tokio_rustls::rustls::pki_types::{CertificateDer, UnixTime};
 use crate::limits::{AddressLimit, PasswordThrottle, RefusalThrottle};
 use crate::v5::authentication::bearer_token;
 use crate::v5::config::{EnrollmentRules, HttpsGatewayConfig, NEWEST_AGENT};
-use muster_wazuh::v5::{
-    AuthError, Credential, EnrollmentBearer, EnrollmentError, EnrollmentKey, EnrollmentRequest, Identity, RequestError,
-};
 
 /// Shortest interval between two log messages about refused agents.
 const LOG_INTERVAL: Duration = Duration::from_secs(10);
@@ -223,8 +223,7 @@ impl Registrar {
 
     /// Returns a new key: 64 lower-case hex digits.
     fn random_key(&self) -> Result<ClientKey, EnrollmentError> {
-        let digits: String = self.random_bytes()?.iter().map(|byte| format!("{byte:02x}")).collect();
-        Ok(digits.parse().expect("64 hex digits are a valid key"))
+        Ok(hex::encode(self.random_bytes()?).parse().expect("64 hex digits are a valid key"))
     }
 
     fn random_bytes(&self) -> Result<[u8; 32], EnrollmentError> {

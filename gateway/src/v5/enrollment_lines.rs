@@ -5,13 +5,13 @@ use std::fmt;
 
 use muster_control::{EnrollmentTokenId, EnrollmentTokenSecret};
 use muster_net::{IdentityError, stand_in};
+use muster_wazuh::v5::{Authority, DEFAULT_PORT, DEFAULT_PREFIX, EnrollmentToken};
 use ring::digest::{SHA256, digest};
 use tokio_rustls::rustls::client::verify_server_name;
 use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName};
 use tokio_rustls::rustls::server::ParsedCertificate;
 
 use crate::v5::tls::{TlsError, TlsIdentity};
-use muster_wazuh::v5::{Authority, DEFAULT_PORT, DEFAULT_PREFIX, EnrollmentToken};
 
 /// Writes enrollment tokens with the certificate authority of this cluster.
 #[derive(Clone)]

@@ -6,16 +6,16 @@ use hyper::HeaderMap;
 use hyper::body::{Bytes, Incoming};
 use muster_raft::Replica;
 use muster_spool::{AgentShares, Refusal};
+use muster_wazuh::v5::{Event, RequestError, parse_events, without_other_lines};
 
+use crate::events::EventForwarder;
 use crate::v5::authentication::Caller;
-use crate::v5::config::EventReceiver;
 use crate::v5::engine::Engine;
 use crate::v5::metrics::{BatchResult, Metrics};
 use crate::v5::poll_recorder::PollRecorder;
 use crate::v5::request_body;
 use crate::v5::request_body::exceeded;
 use crate::v5::tasks::Tasks;
-use muster_wazuh::v5::{Event, RequestError, parse_events, without_other_lines};
 
 /// Largest batch of events that is read, in bytes, also after decompression. Agents send a batch at 1 MiB, and split a
 /// larger one.
@@ -26,7 +26,7 @@ pub(crate) struct Events {
     replica: Replica,
     polls: Arc<PollRecorder>,
     tasks: Arc<Tasks>,
-    analysis: Option<Arc<dyn EventReceiver>>,
+    analysis: Option<Arc<EventForwarder>>,
     engine: Option<Engine>,
     /// Memory for batches that are being received. All agents can send at once, for example after an
     /// interruption.
@@ -42,7 +42,7 @@ impl Events {
         replica: Replica,
         polls: Arc<PollRecorder>,
         tasks: Arc<Tasks>,
-        analysis: Option<Arc<dyn EventReceiver>>,
+        analysis: Option<Arc<EventForwarder>>,
         engine: Option<Engine>,
         space: AgentShares,
         metrics: Metrics,
@@ -96,7 +96,8 @@ impl Events {
             engine.check(caller.agent.id, text).map_err(refused)?;
         }
         if let Some(analysis) = &self.analysis {
-            analysis.receive(&caller.agent, &events).map_err(refused)?;
+            let text = |event: &Event<'_>| (event.queue, [&event.location[..], b":", &event.message[..]].concat());
+            analysis.forward(&caller.agent, events.iter().map(text)).map_err(refused)?;
             self.metrics.batch(BatchResult::Analysis);
         }
         if let Some((engine, text)) = for_engine {

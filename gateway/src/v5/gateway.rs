@@ -13,15 +13,17 @@ use tokio::time::{Instant, timeout_at};
 use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
 
+use crate::events::EventForwarder;
+use crate::packages::Packages;
+use crate::port::bind;
 use crate::v5::config::HttpsGatewayConfig;
 use crate::v5::delivery_recorder::DeliveryRecorder;
 use crate::v5::download_slots::DownloadSlots;
 use crate::v5::engine::Engine;
 use crate::v5::events::Events;
 use crate::v5::metrics::Metrics;
-use crate::v5::packages::Packages;
 use crate::v5::poll_recorder::PollRecorder;
-use crate::v5::server::{Server, bind};
+use crate::v5::server::Server;
 use crate::v5::service::Service;
 use crate::v5::tasks::Tasks;
 use crate::v5::tls::{TlsError, TlsIdentity};
@@ -72,6 +74,8 @@ impl HttpsGateway {
         replica: Replica,
         registry: &mut Registry,
         tls: &TlsIdentity,
+        packages: Arc<Packages>,
+        forwarder: Arc<EventForwarder>,
     ) -> Result<Self, StartError> {
         let acceptor = TlsAcceptor::from(tls.server_config(config.enrollment.verifier.as_ref())?);
         let authority = tls.published_authority()?;
@@ -80,8 +84,8 @@ impl HttpsGateway {
         let address = socket.local_addr().map_err(failed)?;
         let metrics = Metrics::register(registry);
         let stop_recording = CancellationToken::new();
-        let open = |socket| Engine::open(socket, &config.events, metrics.clone(), stop_recording.clone());
-        let opened = config.events.engine_socket.as_deref().map(open).transpose();
+        let open = |socket| Engine::open(socket, &config.engine, metrics.clone(), stop_recording.clone());
+        let opened = config.engine.socket.as_deref().map(open).transpose();
         let (engine, engine_writer) = opened.map_err(StartError::Spool)?.unzip();
         let polls = Arc::new(PollRecorder::new(replica.clone()));
         let deliveries = Arc::new(DeliveryRecorder::new(replica.clone()));
@@ -92,17 +96,16 @@ impl HttpsGateway {
         let (recorder, stop) = (Arc::clone(&deliveries), stop_recording.clone());
         recorders.push(tokio::spawn(async move { recorder.run(stop).await }));
         recorders.extend(engine_writer.map(tokio::spawn));
-        let packages = Packages::new(config.upgrades.packages.clone());
-        let slots = DownloadSlots::new(config.upgrades.at_once);
+        let slots = DownloadSlots::new(config.max_downloads);
         let tasks = Arc::new(Tasks::new(replica.clone(), deliveries, packages, slots, config.read_within));
-        let analysis = config.events.analysis.clone();
+        let analysis = forwarder.has_socket().then_some(forwarder);
         let (polled, offered) = (Arc::clone(&polls), Arc::clone(&tasks));
         let space = AgentShares::new(config.agent_event_bytes, config.event_bytes);
         let events = Events::new(replica.clone(), polled, offered, analysis, engine.clone(), space, metrics.clone());
         let service = Service::new(config.clone(), replica, authority, polls, tasks, events, metrics.clone());
         let server = Arc::new(Server::new(config, acceptor, service, metrics));
         let listening = tokio::spawn(Arc::clone(&server).listen(socket));
-        tracing::info!(%address, "agents of Wazuh 5.x are served");
+        tracing::info!(%address, "listening for Wazuh 5.x agents");
         Ok(Self { server, listening, recorders, stop_recording, engine, address })
     }
 

@@ -4,9 +4,8 @@ use std::collections::HashMap;
 use std::sync::{Arc, PoisonError, RwLock};
 
 use muster_control::{Bundle, BundleSum};
-use tokio::sync::Mutex;
-
 use muster_wazuh::v5::config_hash;
+use tokio::sync::Mutex;
 
 /// Largest number of stored hashes. Each group set has one, and each change of its files adds one.
 const LIMIT: usize = 4096;

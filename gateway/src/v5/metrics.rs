@@ -2,12 +2,11 @@
 
 use hyper::StatusCode;
 use muster_spool::SpoolGauges;
+use muster_wazuh::v5::{RequestError, Route};
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
-
-use muster_wazuh::v5::{RequestError, Route};
 
 const CONNECTIONS: &str = "muster_https_agent_connections";
 const CONNECTIONS_CLOSED: &str = "muster_https_agent_connections_closed";

@@ -8,9 +8,8 @@ use hyper::HeaderMap;
 use hyper::body::{Body, Bytes};
 use hyper::header::CONTENT_ENCODING;
 use muster_spool::{AgentShare, ShareExceeded};
-use tokio::time::timeout;
-
 use muster_wazuh::v5::{Encoding, RequestError};
+use tokio::time::timeout;
 
 /// Largest part of a body that is read and discarded, in bytes. An agent that still sends when the connection closes
 /// does not see the response, and sends the same request again.

@@ -4,11 +4,11 @@ use hyper::body::Bytes;
 use hyper::header::{CONNECTION, CONTENT_TYPE, HeaderValue, RETRY_AFTER, WWW_AUTHENTICATE};
 use hyper::{Response, StatusCode};
 use muster_control::FileContent;
+use muster_wazuh::v5::{AuthError, EnrollmentError, RequestError};
 use serde_json::Value;
 
 use crate::v5::enrollment::EnrollmentRefusal;
 use crate::v5::pieces::Pieces;
-use muster_wazuh::v5::{AuthError, EnrollmentError, RequestError};
 
 /// Returns a response without a body.
 pub(crate) fn empty(status: StatusCode) -> Response<Pieces> {

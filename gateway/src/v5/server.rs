@@ -2,7 +2,7 @@
 
 use std::convert::Infallible;
 use std::io;
-use std::net::{IpAddr, SocketAddr};
+use std::net::IpAddr;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,7 +11,7 @@ use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use muster_net::{Balancers, ConnectionLimit, ConnectionPermit};
-use tokio::net::{TcpListener, TcpSocket, TcpStream};
+use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep, timeout_at};
 use tokio_io_timeout::TimeoutWriter;
 use tokio_rustls::TlsAcceptor;
@@ -21,20 +21,14 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use crate::limits::RefusalThrottle;
+use crate::port::{ACCEPT_RETRY_DELAY, bind};
 use crate::v5::client::Client;
 use crate::v5::config::HttpsGatewayConfig;
 use crate::v5::metrics::Metrics;
 use crate::v5::service::Service;
 
-/// Delay after a failed accept. The usual cause is a missing file descriptor, and an immediate retry would fail again.
-const RETRY_DELAY: Duration = Duration::from_millis(20);
-
 /// Interval between checks whether the node drains.
 const DRAIN_CHECK_INTERVAL: Duration = Duration::from_millis(200);
-
-/// Length of the kernel's accept queue. The kernel reduces it to its own limit. Agents open a connection for each
-/// request.
-const BACKLOG: u32 = 16_384;
 
 /// Largest head of a request, in bytes. Each connection can use this much before it authenticates. Agents send less than
 /// 1 KiB.
@@ -51,14 +45,6 @@ pub(crate) struct Server {
     metrics: Metrics,
     connections: TaskTracker,
     stop: CancellationToken,
-}
-
-/// Starts to listen. Port 0 selects a free port.
-pub(crate) fn bind(address: SocketAddr) -> io::Result<TcpListener> {
-    let socket = if address.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
-    socket.set_reuseaddr(true)?; // allows a restarted node to bind while old connections are in TIME_WAIT
-    socket.bind(address)?;
-    socket.listen(BACKLOG)
 }
 
 impl Server {
@@ -93,7 +79,7 @@ impl Server {
                     if let Some(suppressed) = self.refusals.pass("accept failed") {
                         tracing::warn!(%error, suppressed, "accept failed");
                     }
-                    sleep(RETRY_DELAY).await;
+                    sleep(ACCEPT_RETRY_DELAY).await;
                 }
             }
         }

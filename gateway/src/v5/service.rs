@@ -10,10 +10,14 @@ use hyper::{HeaderMap, Request, Response, StatusCode};
 use muster_control::{AgentInfo, GroupName, PollKind, Shared, ShortText};
 use muster_raft::Replica;
 use muster_spool::AgentShares;
+use muster_wazuh::v5::{
+    ControlMessage, Download, Identity, NotifyResponse, RequestError, Route, Settings, config_token, startup_response,
+};
 use serde_json::json;
 use tokio::time::timeout;
 
 use crate::limits::RefusalThrottle;
+use crate::port;
 use crate::v5::agent_info;
 use crate::v5::authentication::{Authenticator, Caller, Freshness};
 use crate::v5::client::Client;
@@ -29,9 +33,6 @@ use crate::v5::request_body::encoding;
 use crate::v5::response;
 use crate::v5::tasks::Tasks;
 use crate::v5::tls::PublishedAuthority;
-use muster_wazuh::v5::{
-    ControlMessage, Download, Identity, NotifyResponse, RequestError, Route, Settings, config_token, startup_response,
-};
 
 /// Header with the version of the protocol.
 const PROTOCOL_VERSION: &str = "protocol-version";
@@ -85,8 +86,7 @@ impl Service {
 
     /// Returns whether the cluster state marks this node as draining.
     pub(crate) fn is_draining(&self) -> bool {
-        let node = self.replica.node_id();
-        self.replica.view().control.node(node).is_some_and(|node| node.draining_since.is_some())
+        port::is_draining(&self.replica)
     }
 
     /// Returns the response to a request.

@@ -10,20 +10,21 @@ use muster_control::{
     Agent, Command, CommandId, CommandKind, Control, Evidence, Receipt, Release, ShortText, TaskOffer, Upgrade,
 };
 use muster_raft::{Replica, View};
+use muster_wazuh::v5::{Action, Package, RequestError, Task, TaskId};
 use tokio::time::{Instant, timeout_at};
 
 use self::active_response::responses;
+use crate::packages::Packages;
 use crate::v5::authentication::Caller;
 use crate::v5::delivery_recorder::DeliveryRecorder;
 use crate::v5::download_slots::DownloadSlots;
-use crate::v5::packages::Packages;
-use muster_wazuh::v5::{Action, Package, RequestError, Task, TaskId};
+use crate::v5::package_check::checked;
 
 /// Offers commands to agents.
 pub(crate) struct Tasks {
     replica: Replica,
     deliveries: Arc<DeliveryRecorder>,
-    packages: Packages,
+    packages: Arc<Packages>,
     slots: DownloadSlots,
     permit_within: Duration,
 }
@@ -33,7 +34,7 @@ impl Tasks {
     pub(crate) fn new(
         replica: Replica,
         deliveries: Arc<DeliveryRecorder>,
-        packages: Packages,
+        packages: Arc<Packages>,
         slots: DownloadSlots,
         permit_within: Duration,
     ) -> Self {
@@ -129,14 +130,14 @@ impl Tasks {
         let refusal = upgrade.refusal(report, control.feature_level()).filter(|_| !offer.is_permitted);
         let found = match refusal {
             Some(refusal) => Err(refusal.to_string()),
-            None => self.packages.find(upgrade, report)?,
+            None => self.packages.find(upgrade, report)?.and_then(checked),
         };
         match found {
             Ok(package) if offer.is_permitted || self.slots.reserve(offer.agent) => Some(Package {
                 installer: upgrade.installer(report).to_owned(),
                 version: version(upgrade).to_owned(),
-                file: package.name,
-                sha1: package.sha1,
+                file: package.name.clone(),
+                sha1: package.sha1.clone(),
             }),
             Ok(_) => None,
             Err(reason) => {
@@ -180,10 +181,10 @@ impl Tasks {
         let offer = offered_upgrade(caller).ok_or(RequestError::Forbidden)?;
         let command = caller.view.control.command(offer.command);
         let upgrade = command.and_then(|command| command.head.upgrade.as_ref()).ok_or(RequestError::Forbidden)?;
-        match self.packages.load(upgrade, &caller.agent.report).await {
+        match self.packages.get(upgrade, &caller.agent.report).await.and_then(checked) {
             // A node of an earlier version may have offered the package under another of its names.
             Ok(package) if package.name == name || upgrade.has_package_named(name, &caller.agent.report) => {
-                Ok(self.slots.download(offer.agent, package.content))
+                Ok(self.slots.download(offer.agent, package.content.clone()))
             }
             Ok(_) => Err(RequestError::Forbidden),
             Err(reason) => {

@@ -13,9 +13,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use muster_control::{Force, NodeId, NodeName};
-use muster_gateway::{
-    ChannelConfig, DrainConfig, EnrollmentConfig, EventsConfig, GatewayConfig, PushConfig, RebalanceConfig,
-    SessionConfig, UpgradeConfig,
+use muster_gateway::events::EventsConfig;
+use muster_gateway::packages::UpgradeConfig;
+use muster_gateway::v4::{
+    ChannelConfig, DrainConfig, EnrollmentConfig, GatewayConfig, PushConfig, RebalanceConfig, SessionConfig,
 };
 use muster_http::{ApiConfig, ManagerSettings, ProcessLog};
 use muster_manager::Home;

@@ -1,7 +1,7 @@
 //! Connects the HTTP API with the gateway, so that the two crates do not depend on each other.
 
 use muster_control::{AgentId, ShortText};
-use muster_gateway::{Relay, RelayError};
+use muster_gateway::v4::{Relay, RelayError};
 use muster_http::{AgentQueryClient, AgentQueryError, AnswerOfAgent, ComponentQuery};
 use muster_wazuh::v4::AgentQuery;
 use tokio::time::Instant;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use anyhow::Context;
-use muster_gateway::GatewayConfig;
+use muster_gateway::v4::GatewayConfig;
 use muster_http::{TlsIdentity, UpstreamConfig};
 use muster_notify::{NotifyConfig, ReceiverConfig};
 use muster_raft::{PeerTls, ReplicaConfig};

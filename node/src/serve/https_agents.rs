@@ -1,21 +1,18 @@
 //! Starts the listener for agents of Wazuh 5.x, if the configuration names an address for it.
 
-mod adapters;
-
 use std::sync::Arc;
 
-use muster_control::AgentListener;
-use muster_gateway::v5::{
-    EnrollmentLines, EnrollmentRules, EventReceiver, HttpsGateway, HttpsGatewayConfig, StartError, TlsIdentity,
-};
-use muster_gateway::{EnrollmentConfig, EventForwarder, Packages};
+use muster_control::{AgentListener, EnrollmentTokenId, EnrollmentTokenSecret};
+use muster_gateway::events::EventForwarder;
+use muster_gateway::packages::Packages;
+use muster_gateway::v4::EnrollmentConfig;
+use muster_gateway::v5::{EnrollmentLines, EnrollmentRules, HttpsGateway, HttpsGatewayConfig, StartError, TlsIdentity};
 use muster_http::EnrollmentLineWriter;
 use muster_net::AgentVerifier;
 use muster_raft::Replica;
 use muster_wazuh::v5::EnrollmentKey;
 use prometheus_client::registry::Registry;
 
-use self::adapters::{AnalysisDaemon, Lines, PackageFiles};
 use super::agent_listener;
 use super::certificate_reader::CertificateReader;
 use crate::config::HttpsAgentsConfig;
@@ -89,13 +86,19 @@ impl HttpsAgents {
         replica: &Replica,
         registry: &mut Registry,
         packages: Arc<Packages>,
-        events: EventForwarder,
+        events: Arc<EventForwarder>,
     ) -> Result<HttpsGateway, Failure> {
-        let Self { mut config, tls } = self;
-        config.upgrades.packages = Some(Arc::new(PackageFiles(packages)));
-        let has_daemon = events.has_socket();
-        config.events.analysis = has_daemon.then(|| Arc::new(AnalysisDaemon(events)) as Arc<dyn EventReceiver>);
-        Ok(HttpsGateway::start(config, replica.clone(), registry, &tls)?)
+        Ok(HttpsGateway::start(self.config, replica.clone(), registry, &self.tls, packages, events)?)
+    }
+}
+
+/// Writes enrollment tokens for the API.
+#[derive(Debug)]
+struct Lines(EnrollmentLines);
+
+impl EnrollmentLineWriter for Lines {
+    fn write(&self, address: &str, id: EnrollmentTokenId, secret: EnrollmentTokenSecret) -> Result<String, String> {
+        self.0.write(address, id, secret).map_err(|error| error.to_string())
     }
 }
 

@@ -9,7 +9,7 @@ use std::process::Command;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use listenfd::ListenFd;
-use muster_gateway::SocketStore;
+use muster_gateway::v4::SocketStore;
 use rustix::io::{FdFlags, fcntl_setfd};
 
 use super::service_state::notify;

@@ -5,8 +5,9 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use muster_gateway::events::{EventObserver, EventsStatus};
+use muster_gateway::v4::{Gateway, GatewayConfig, SocketKind, SocketStatus};
 use muster_gateway::v5::HttpsGateway;
-use muster_gateway::{EventObserver, EventsStatus, Gateway, GatewayConfig, SocketKind, SocketStatus};
 use muster_manager::router::Publisher;
 use muster_manager::{Health, Interface, Manager, ManagerConfig};
 use muster_raft::Replica;

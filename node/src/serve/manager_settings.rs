@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use muster_gateway::GatewayConfig;
+use muster_gateway::v4::GatewayConfig;
 use muster_http::{LogLevel, ManagerSettings, SecretText};
 use tracing_subscriber::filter::LevelFilter;
 

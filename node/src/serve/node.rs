@@ -4,8 +4,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use muster_gateway::v4::{Gateway, Relay};
 use muster_gateway::v5::HttpsGateway;
-use muster_gateway::{Gateway, Relay};
 use muster_http::{Api, ApiConfig, ProcessLog, RestartHandler};
 use muster_notify::Notifier;
 use muster_raft::{Replica, StartError};

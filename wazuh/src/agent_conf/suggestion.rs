@@ -28,24 +28,15 @@ fn nearest<'a>(wrong: &str, names: impl Iterator<Item = &'a str>) -> Option<&'a 
         return None;
     }
     names
-        .map(|name| (edits(wrong.as_bytes(), name.replace('-', "_").as_bytes()), name))
+        .map(|name| (edits(&wrong, &name.replace('-', "_")), name))
         .filter(|(edits, name)| *edits <= 2 && edits * 3 < name.len())
         .min_by_key(|(edits, _)| *edits)
         .map(|(_, name)| name)
 }
 
-/// Levenshtein distance.
-fn edits(one: &[u8], other: &[u8]) -> usize {
-    let mut row: Vec<usize> = (0..=other.len()).collect();
-    for (line, left) in one.iter().enumerate() {
-        let mut diagonal = std::mem::replace(&mut row[0], line + 1);
-        for (column, right) in other.iter().enumerate() {
-            let changed = diagonal + usize::from(left != right);
-            diagonal = row[column + 1];
-            row[column + 1] = changed.min(diagonal + 1).min(row[column] + 1);
-        }
-    }
-    row[other.len()]
+/// Returns the Levenshtein distance in bytes.
+fn edits(one: &str, other: &str) -> usize {
+    strsim::generic_levenshtein(&one.as_bytes().to_vec(), &other.as_bytes().to_vec())
 }
 
 #[cfg(test)]

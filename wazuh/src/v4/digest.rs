@@ -9,16 +9,8 @@ pub(super) fn md5_hex(parts: &[&[u8]]) -> [u8; 32] {
         hasher.update(part);
     }
     let mut text = [0; 32];
-    write_hex(&hasher.finalize(), &mut text);
+    hex::encode_to_slice(hasher.finalize(), &mut text).expect("16 bytes are 32 digits");
     text
-}
-
-fn write_hex(bytes: &[u8], text: &mut [u8]) {
-    const DIGITS: &[u8; 16] = b"0123456789abcdef";
-    for (byte, pair) in bytes.iter().zip(text.chunks_exact_mut(2)) {
-        pair[0] = DIGITS[usize::from(byte >> 4)];
-        pair[1] = DIGITS[usize::from(byte & 15)];
-    }
 }
 
 #[cfg(test)]

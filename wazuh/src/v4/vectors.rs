@@ -32,6 +32,5 @@ fn hex(vector: &Value, key: &str) -> Vec<u8> {
 }
 
 fn unhex(digits: &str) -> Vec<u8> {
-    assert!(digits.len().is_multiple_of(2));
-    (0..digits.len()).step_by(2).map(|at| u8::from_str_radix(&digits[at..at + 2], 16).unwrap()).collect()
+    hex::decode(digits).unwrap()
 }

@@ -6,7 +6,6 @@ use muster_control::{AddressPattern, AgentId, AgentName, AgentVersion, ClientKey
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::digest::hex;
 use super::json_text;
 
 /// A valid request. The replicated state decides whether its groups exist and which agent it replaces.
@@ -87,7 +86,7 @@ impl Identity {
             "key": self.key.to_string(),
         });
         if let Some(secret) = &self.reenrollment_secret {
-            response["reenroll_secret"] = hex(secret).into();
+            response["reenroll_secret"] = hex::encode(secret).into();
         }
         response
     }

@@ -5,9 +5,8 @@
 use std::net::IpAddr;
 
 use muster_control::{ActiveResponse, Agent, Command, Control, ResponseProgram};
-use serde_json::Value;
-
 use muster_wazuh::v5::Response;
+use serde_json::Value;
 
 /// Places of the address in an alert. That of Wazuh 5.x is the first one.
 const ADDRESSES: [&str; 3] = ["/data/source/ip", "/data/srcip", "/data/src_ip"];

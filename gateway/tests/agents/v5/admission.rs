@@ -18,7 +18,7 @@ use tokio_rustls::rustls::crypto::ring::sign::any_supported_type;
 use tokio_rustls::rustls::pki_types::PrivateKeyDer;
 use tokio_rustls::rustls::sign::{CertifiedKey, SingleCertAndKey};
 
-use super::support::{Reply, Request, Site};
+use crate::support::v5::{Reply, Request, Site};
 
 const PASSWORD: &str = "open sesame";
 const TOKEN: EnrollmentTokenId = EnrollmentTokenId::new([1; 16]);
@@ -159,7 +159,7 @@ async fn an_enrolled_agent_needs_no_certificate() {
         Some((Credential::ReEnrollment(id), EnrollmentKey::of_reenrollment(secret)))
     };
     let secret = identity["reenroll_secret"].as_str().unwrap();
-    let secret = std::array::from_fn(|at| u8::from_str_radix(&secret[2 * at..2 * at + 2], 16).unwrap());
+    let secret = hex::FromHex::from_hex(secret).unwrap();
     for machine in [Machine::default(), authority.certify("127.0.0.1", 2020)] {
         let notify = Request::post("/wazuh-manager/control", &agent.token(site.replica()), br#"{"type":"notify"}"#);
         assert_eq!(machine.send(&site, &notify).await.status, 200);

@@ -7,7 +7,7 @@ use muster_control::{
 use serde_json::json;
 use tokio::io::AsyncWriteExt;
 
-use super::support::{Identity, Reply, Request, Site};
+use crate::support::v5::{Identity, Reply, Request, Site};
 
 const STARTUP: &str = r#"{"type":"startup","version":"v5.0.0"}"#;
 const NOTIFY: &str = r#"{"type":"notify"}"#;

@@ -10,7 +10,8 @@ use tokio::task::JoinSet;
 use tokio::time::timeout;
 use tokio_rustls::rustls::version::{TLS12, TLS13};
 
-use super::support::{Request, Site, TIMEOUT, Tls, free_address, until};
+use crate::support::v5::{Request, Site, Tls};
+use crate::support::{TIMEOUT, free_address, until};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn trap_2_agents_connect_with_tls_1_3_and_nothing_older() {

@@ -1,18 +1,18 @@
 //! Tests of events, and of the processes that receive them.
 
 use std::path::Path;
-use std::sync::{Arc, Mutex};
 
-use muster_control::{Agent, AgentId, Timestamp};
-use muster_gateway::v5::{EventReceiver, HttpsGatewayConfig};
-use muster_spool::{DiskConfig, Refusal};
-use muster_wazuh::v5::Event;
+use muster_control::{AgentId, Timestamp};
+use muster_gateway::events::EventsConfig;
+use muster_gateway::v5::HttpsGatewayConfig;
+use muster_spool::DiskConfig;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::UnixListener;
+use tokio::net::{UnixDatagram, UnixListener};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use tokio::time::timeout;
 
-use super::support::{Identity, Request, Site, TIMEOUT, until};
+use crate::support::v5::{Identity, Request, SharedConfig, Site};
+use crate::support::{TIMEOUT, until};
 
 const STARTUP: &str = r#"{"type":"startup","version":"v5.0.0"}"#;
 
@@ -59,7 +59,7 @@ async fn the_engine_gets_each_batch_in_parts_that_it_accepts() {
     let directory = tempfile::tempdir().unwrap();
     let socket = directory.path().join("engine.sock");
     let mut requests = engine(&socket, vec![503, 413]);
-    let site = Site::start_with(1, |config| config.events.engine_socket = Some(socket.clone())).await;
+    let site = Site::start_with(1, |config| config.engine.socket = Some(socket.clone())).await;
     let agent = site.register("web-01").await;
     let whole = batch(&agent, &["1:a:one", "1:a:two"]);
     assert_eq!(site.post(&agent, "stateless", &whole).await.status, 202);
@@ -82,7 +82,7 @@ async fn the_engine_gets_no_second_header_line() {
     let directory = tempfile::tempdir().unwrap();
     let socket = directory.path().join("engine.sock");
     let mut requests = engine(&socket, Vec::new());
-    let site = Site::start_with(1, |config| config.events.engine_socket = Some(socket.clone())).await;
+    let site = Site::start_with(1, |config| config.engine.socket = Some(socket.clone())).await;
     let agent = site.register("web-01").await;
     let other = batch(&Identity { id: AgentId::new(7), ..agent.clone() }, &["1:a:two"]);
     assert_eq!(site.post(&agent, "stateless", &(batch(&agent, &["1:a:one"]) + &other)).await.status, 202);
@@ -95,8 +95,8 @@ async fn trap_9_agents_keep_their_events_if_too_much_waits_for_the_engine() {
     let directory = tempfile::tempdir().unwrap();
     let socket = directory.path().join("engine.sock");
     let site = Site::start_with(1, |config| {
-        config.events.engine_socket = Some(socket.clone());
-        config.events.engine_backlog = 150;
+        config.engine.socket = Some(socket.clone());
+        config.engine.backlog = 150;
     })
     .await;
     let agent = site.register("web-01").await;
@@ -117,9 +117,9 @@ async fn spool_of_the_engine_refuses_only_the_loudest() {
     let directory = tempfile::tempdir().unwrap();
     let socket = directory.path().join("engine.sock");
     let adapt = |config: &mut HttpsGatewayConfig| {
-        config.events.engine_socket = Some(socket.clone());
+        config.engine.socket = Some(socket.clone());
         let directory = directory.path().join("spool");
-        config.events.engine_spool = Some(DiskConfig { directory, size: 1 << 20, disk_reserve: 0 });
+        config.engine.spool = Some(DiskConfig { directory, size: 1 << 20, disk_reserve: 0 });
     };
     let site = Site::start_with(1, adapt).await;
     let (loud, quiet) = (site.register("loud").await, site.register("quiet").await);
@@ -146,18 +146,23 @@ async fn spool_of_the_engine_refuses_only_the_loudest() {
 #[tokio::test(flavor = "multi_thread")]
 async fn refused_batch_reaches_no_receiver() {
     let directory = tempfile::tempdir().unwrap();
-    let socket = directory.path().join("engine.sock");
+    let (socket, queue) = (directory.path().join("engine.sock"), directory.path().join("queue"));
     let mut requests = engine(&socket, Vec::new());
-    let site = Site::start_with(1, |config| {
-        config.events.engine_socket = Some(socket.clone());
-        config.events.analysis = Some(Arc::new(Analysis::default()));
-    })
-    .await;
+    let events = EventsConfig { socket: Some(queue.clone()), backlog: 1_000, ..EventsConfig::default() };
+    let shared = SharedConfig { events, ..SharedConfig::default() };
+    let site = Site::start_sharing(1, shared, |config| config.engine.socket = Some(socket.clone())).await;
     let agent = site.register("web-01").await;
-    let [refused, accepted] = ["1:a:no space", "1:a:text"].map(|event| batch(&agent, &[event]));
-    assert_eq!(site.post(&agent, "stateless", &refused).await.status, 503);
-    assert_eq!(site.post(&agent, "stateless", &accepted).await.status, 202);
-    assert!(next(&mut requests).await.ends_with(&accepted));
+    let [first, refused, last] = ["f", "r", "l"].map(|letter| batch(&agent, &[&format!("1:a:{}", letter.repeat(600))]));
+    assert_eq!(site.post(&agent, "stateless", &first).await.status, 202);
+    assert_eq!(site.post(&agent, "stateless", &refused).await.status, 503, "the first one waits for the daemon");
+    let daemon = UnixDatagram::bind(queue).unwrap();
+    assert!(next_event(&daemon).await.ends_with('f'));
+    let is_accepted = || async { (site.post(&agent, "stateless", &last).await.status == 202).then_some(()) };
+    until("there is space again", is_accepted).await;
+    assert!(next_event(&daemon).await.ends_with('l'));
+    for events in [first, last] {
+        assert!(next(&mut requests).await.ends_with(&events));
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -166,7 +171,7 @@ async fn events_that_the_engine_cannot_process_do_not_hold_up_others() {
     let directory = tempfile::tempdir().unwrap();
     let socket = directory.path().join("engine.sock");
     let mut requests = engine(&socket, vec![500; ATTEMPTS]);
-    let site = Site::start_with(1, |config| config.events.engine_socket = Some(socket.clone())).await;
+    let site = Site::start_with(1, |config| config.engine.socket = Some(socket.clone())).await;
     let agent = site.register("web-01").await;
     let [bad, good] = ["1:a:bad", "1:a:good"].map(|event| batch(&agent, &[event]));
     for events in [&bad, &good] {
@@ -178,45 +183,38 @@ async fn events_that_the_engine_cannot_process_do_not_hold_up_others() {
     assert!(next(&mut requests).await.ends_with(&good));
 }
 
-/// Analysis daemon that stores the events of agents.
-#[derive(Debug, Default)]
-pub(crate) struct Analysis(Mutex<Vec<(AgentId, String)>>);
-
-impl EventReceiver for Analysis {
-    fn receive(&self, agent: &Agent, events: &[Event<'_>]) -> Result<(), Refusal> {
-        if events.iter().any(|event| *event.message == *b"no space") {
-            return Err(Refusal::Full);
-        }
-        let text = |event: &Event<'_>| (agent.id, String::from_utf8_lossy(&event.message).into_owned());
-        self.0.lock().unwrap().extend(events.iter().map(text));
-        Ok(())
-    }
+/// Returns the next event that the analysis daemon gets.
+async fn next_event(daemon: &UnixDatagram) -> String {
+    let mut bytes = [0; 1024];
+    let length = timeout(TIMEOUT, daemon.recv(&mut bytes)).await.expect("an event before the timeout").unwrap();
+    String::from_utf8(bytes[..length].to_vec()).unwrap()
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_analysis_daemon_gets_single_events() {
-    let analysis = Arc::new(Analysis::default());
-    let site = Site::start_with(1, |config| config.events.analysis = Some(analysis.clone())).await;
+    let directory = tempfile::tempdir().unwrap();
+    let queue = directory.path().join("queue");
+    let daemon = UnixDatagram::bind(&queue).unwrap();
+    let site = Site::start_forwarding(queue, |_| {}).await;
     let agent = site.register("web-01").await;
     let events = batch(&agent, &["1:a:one\n line", "1:a:two"]);
     assert_eq!(site.post(&agent, "stateless", &events).await.status, 202);
-    let expected = ["one\nline", "two"].map(|text| (agent.id, text.to_owned()));
-    assert_eq!(*analysis.0.lock().unwrap(), expected);
+    for text in ["one\nline", "two"] {
+        assert_eq!(next_event(&daemon).await, format!("1:[001] (web-01) any->a:{text}"));
+    }
     let unreadable = Request::post("/wazuh-manager/stateless", &agent.token(site.replica()), b"");
     assert_eq!(site.send(&unreadable.with("content-encoding", "gzip")).await.status, 415);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn trap_9_agents_keep_their_events_if_too_many_send_at_once() {
-    let analysis = Arc::new(Analysis::default());
-    let site = Site::start_with(1, |config| {
-        config.events.analysis = Some(analysis.clone());
-        config.event_bytes = 10;
-    })
-    .await;
+    let directory = tempfile::tempdir().unwrap();
+    let queue = directory.path().join("queue");
+    let daemon = UnixDatagram::bind(&queue).unwrap();
+    let site = Site::start_forwarding(queue, |config| config.event_bytes = 10).await;
     let agent = site.register("web-01").await;
     assert_eq!(site.post(&agent, "stateless", &batch(&agent, &["1:a:one"])).await.status, 503);
-    assert!(analysis.0.lock().unwrap().is_empty());
+    assert!(daemon.try_recv(&mut [0; 1]).is_err());
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,17 +1,16 @@
 //! Tests that one agent cannot use up a node.
 
-use std::sync::Arc;
-
 use muster_control::{CommandKind, IssueCommand, Millis, Selector, Stage};
-use muster_gateway::AgentRate;
+use muster_gateway::limits::AgentRate;
 use serde_json::json;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout};
 use tokio_rustls::client::TlsStream;
 
-use super::events::{Analysis, batch};
-use super::support::{Identity, Request, Site, TIMEOUT, until};
+use super::events::batch;
+use crate::support::v5::{Identity, Request, Site};
+use crate::support::{TIMEOUT, until};
 
 const NOTIFY: &str = r#"{"type":"notify"}"#;
 
@@ -42,8 +41,8 @@ fn enrollment() -> Request {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn requests_that_send_nothing_reserve_no_memory() {
-    let site = Site::start_with(1, |config| {
-        config.events.analysis = Some(Arc::new(Analysis::default()));
+    let directory = tempfile::tempdir().unwrap();
+    let site = Site::start_forwarding(directory.path().join("queue"), |config| {
         config.event_bytes = 8 << 20;
     })
     .await;
@@ -55,8 +54,8 @@ async fn requests_that_send_nothing_reserve_no_memory() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn unfinished_batches_use_the_share_of_their_agent() {
-    let site = Site::start_with(1, |config| {
-        config.events.analysis = Some(Arc::new(Analysis::default()));
+    let directory = tempfile::tempdir().unwrap();
+    let site = Site::start_forwarding(directory.path().join("queue"), |config| {
         (config.agent_event_bytes, config.event_bytes) = (1_000, 2_000);
     })
     .await;

@@ -7,7 +7,8 @@ use muster_control::{Agent, AgentId, Status, StatusCode};
 use muster_raft::Replica;
 use serde_json::json;
 
-use super::support::{Site, until};
+use crate::support::until;
+use crate::support::v5::Site;
 
 const STARTUP: &str = r#"{"type":"startup","version":"v5.0.0"}"#;
 const NOTIFY: &str = r#"{"type":"notify","host":{"os":{"name":"Debian GNU/Linux","platform":"debian"}}}"#;

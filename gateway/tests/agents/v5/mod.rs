@@ -1,16 +1,14 @@
-//! Tests of the listener with real sockets and a real replica.
-//!
-//! `docs/internals/agent-protocol-5.md`, section 11, lists the tests for each trap of the protocol.
+//! Tests with Wazuh 5.x agents. A name that starts with `trap_` has the number of a trap in
+//! `docs/internals/agent-protocol-5.md`.
 
 mod admission;
 mod commands;
 mod connections;
-mod enrolling;
+mod enrollment;
 mod events;
-mod files;
+mod group_files;
 mod limits;
 mod liveness;
 mod quorum;
 mod requests;
-mod support;
 mod upgrades;

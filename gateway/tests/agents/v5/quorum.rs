@@ -6,7 +6,8 @@ use muster_control::{AgentId, Change, CommitImport, IdempotencyKey, ImportAgents
 use muster_gateway::v5::HttpsGatewayConfig;
 use tokio::time::timeout;
 
-use super::support::{Identity, Site, until};
+use crate::support::until;
+use crate::support::v5::{Identity, Site};
 
 const NOTIFY: &str = r#"{"type":"notify"}"#;
 

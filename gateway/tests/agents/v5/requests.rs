@@ -3,7 +3,8 @@
 use muster_wazuh::v5::DEFAULT_PREFIX;
 use serde_json::json;
 
-use super::support::{Identity, Request, Site, until};
+use crate::support::until;
+use crate::support::v5::{Identity, Request, Site};
 
 const STARTUP: &str = r#"{"type":"startup","version":"v5.0.0"}"#;
 const NOTIFY: &str = r#"{"type":"notify","agent":{"version":"v5.0.0"}}"#;

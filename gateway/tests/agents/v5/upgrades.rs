@@ -1,39 +1,27 @@
 //! Tests of upgrades.
 
-use std::sync::Arc;
+use std::path::Path;
 
 use muster_control::{
-    AgentInfo, CommandId, CommandKind, IssueCommand, Millis, Reason, Release, Selector, Shared, ShortText, Stage,
-    Upgrade,
+    CommandId, CommandKind, IssueCommand, Millis, Reason, Release, Selector, Shared, ShortText, Stage, Upgrade,
 };
-use muster_gateway::v5::{PackageResult, PackageSource, UpgradePackage};
+use muster_gateway::packages::UpgradeConfig;
 use serde_json::{Value, json};
 
-use super::support::{Identity, Reply, Site, until};
+use crate::support::until;
+use crate::support::v5::{Identity, Reply, SharedConfig, Site};
 
 const NAME: &str = "wazuh_agent_v5.0.1_linux_amd64.deb.wpk";
 const NOTIFY: &str = r#"{"type":"notify","agent":{"version":"v5.0.0"},
     "host":{"architecture":"x86_64","os":{"platform":"debian","type":"linux"}}}"#;
 
-/// Source with one package, or without any.
-#[derive(Debug)]
-struct Source(Option<Vec<u8>>);
-
-impl PackageSource for Source {
-    fn find(&self, _: &Upgrade, _: &AgentInfo) -> Option<PackageResult> {
-        let package = self.0.clone().ok_or_else(|| "no such package".to_owned());
-        Some(package.map(|content| UpgradePackage {
-            name: NAME.to_owned(),
-            sha1: "92ff30637c93a8ae8a5241046fdd7ce0f0645248".to_owned(),
-            content: content.into(),
-        }))
-    }
-}
-
 /// Returns an agent with version 5.0.0 that has to be upgraded to 5.0.1, with this package.
-async fn upgrading(content: Option<Vec<u8>>) -> (Site, Identity, CommandId) {
-    let source = Arc::new(Source(content));
-    let site = Site::start_with(1, |config| config.upgrades.packages = Some(source.clone())).await;
+async fn upgrading(directory: &Path, content: Option<Vec<u8>>) -> (Site, Identity, CommandId) {
+    if let Some(content) = content {
+        std::fs::write(directory.join(NAME), content).unwrap();
+    }
+    let upgrades = UpgradeConfig { directory: Some(directory.to_owned()), ..UpgradeConfig::default() };
+    let site = Site::start_sharing(1, SharedConfig { upgrades, ..SharedConfig::default() }, |_| {}).await;
     let agent = site.register("web-01").await;
     site.until_active(&agent, NOTIFY).await;
     assert_eq!(download(&site, &agent, NAME).await.status, 403, "the agent is not upgraded");
@@ -58,7 +46,8 @@ async fn until_task(site: &Site, agent: &Identity) -> Value {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_agent_downloads_its_package_and_proves_the_upgrade_with_its_version() {
     let content: Vec<u8> = (0..300_000_u32).map(|number| number.to_le_bytes()[0]).collect();
-    let (site, agent, command) = upgrading(Some(content.clone())).await;
+    let directory = tempfile::tempdir().unwrap();
+    let (site, agent, command) = upgrading(directory.path(), Some(content.clone())).await;
     let task = until_task(&site, &agent).await;
     assert_eq!((&task["task_type"], &task["payload"]["wpk_file"]), (&json!("remote_upgrade"), &json!(NAME)));
     assert_eq!(
@@ -81,7 +70,8 @@ async fn an_agent_downloads_its_package_and_proves_the_upgrade_with_its_version(
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_upgrade_that_the_agent_reports_as_failed_has_its_reason() {
-    let (site, agent, command) = upgrading(Some(vec![1])).await;
+    let directory = tempfile::tempdir().unwrap();
+    let (site, agent, command) = upgrading(directory.path(), Some(vec![1])).await;
     until_task(&site, &agent).await;
     let result = json!({ "event.module": "agent-upgrade", "collector": "upgrade_result", "status": "Failed",
         "error": 2, "message": "the signature is invalid" });
@@ -93,7 +83,8 @@ async fn an_upgrade_that_the_agent_reports_as_failed_has_its_reason() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_upgrade_without_a_package_fails_and_names_the_node() {
-    let (site, agent, command) = upgrading(None).await;
+    let directory = tempfile::tempdir().unwrap();
+    let (site, agent, command) = upgrading(directory.path(), None).await;
     let is_failed = || async {
         site.tasks(&agent, NOTIFY).await;
         let control = site.replica().view().control;
@@ -103,5 +94,5 @@ async fn an_upgrade_without_a_package_fails_and_names_the_node() {
     let Some(Reason::CameToNothing(reason)) = site.until_stage(&agent, command, Stage::Failed).await else {
         panic!("no reason")
     };
-    assert!(reason.as_str().ends_with(": no such package"), "{reason}");
+    assert!(reason.as_str().contains(&format!(": package linux/deb/amd64/{NAME} not found")), "{reason}");
 }

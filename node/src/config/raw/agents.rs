@@ -3,7 +3,8 @@
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
-use muster_gateway::{GatewayConfig, UpgradeConfig};
+use muster_gateway::packages::UpgradeConfig;
+use muster_gateway::v4::GatewayConfig;
 use serde::{Deserialize, Serialize};
 
 use super::everywhere;

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use muster_gateway::v5::{EventReceivers, HttpsGatewayConfig, UpgradeRules};
+use muster_gateway::v5::{EngineConfig, HttpsGatewayConfig};
 
 use super::{at_least, balancers, bytes, resolve, resolve_option, spool, tls, value};
 use crate::config::TlsFiles;
@@ -27,8 +27,8 @@ pub(super) fn config(config: &RawConfig, base: &Path) -> Result<Option<HttpsAgen
     }
     let max_connections = at_least("https_agents.max_connections", raw.max_connections, 1)?;
     let balancers = balancers("https_agents.balancers", &raw.balancers)?;
-    let events = receivers(config, base)?;
-    let upgrades = UpgradeRules { packages: None, at_once: config.upgrades.at_once }; // the packages are read at startup
+    let engine = engine(config, base)?;
+    let max_downloads = config.upgrades.at_once;
     let Some(listen) = raw.listen else { return Ok(None) };
     let (tls, authority) = match own {
         Some(own) => (own, ca),
@@ -39,21 +39,26 @@ pub(super) fn config(config: &RawConfig, base: &Path) -> Result<Option<HttpsAgen
         }
     };
     let prefix = raw.prefix.clone();
-    let gateway =
-        HttpsGatewayConfig { balancers, prefix, max_connections, events, upgrades, ..HttpsGatewayConfig::new(listen) };
+    let gateway = HttpsGatewayConfig {
+        balancers,
+        prefix,
+        max_connections,
+        max_downloads,
+        engine,
+        ..HttpsGatewayConfig::new(listen)
+    };
     Ok(Some(HttpsAgentsConfig { gateway, tls, authority }))
 }
 
 /// Checks that the sockets of the two kinds of managers have different paths: they use different protocols.
-fn receivers(config: &RawConfig, base: &Path) -> Result<EventReceivers, ConfigError> {
+fn engine(config: &RawConfig, base: &Path) -> Result<EngineConfig, ConfigError> {
     let raw = &config.events;
     if let Some(engine) = raw.engine_socket.as_ref().filter(|engine| raw.socket.as_ref() == Some(*engine)) {
         return Err(value("events.engine_socket", engine.display(), "must differ from events.socket"));
     }
-    Ok(EventReceivers {
-        analysis: None, // connected at startup
-        engine_socket: resolve_option("events.engine_socket", &raw.engine_socket, base)?,
-        engine_backlog: bytes("events.backlog", raw.backlog.0, 64 << 10)?,
-        engine_spool: spool(config, "engine", base)?,
+    Ok(EngineConfig {
+        socket: resolve_option("events.engine_socket", &raw.engine_socket, base)?,
+        backlog: bytes("events.backlog", raw.backlog.0, 64 << 10)?,
+        spool: spool(config, "engine", base)?,
     })
 }

@@ -274,7 +274,7 @@ async fn restart_of_a_node_loses_no_response() {
     let daemon = hosts[0].connect("ar");
     assert_eq!(cluster.api(0).put("/cluster/restart").await.expect("a response").status, 202);
     until("the node has restarted", DEADLINE, async || {
-        let starts = cluster.node(0).log().matches("agents are served").count();
+        let starts = cluster.node(0).log().matches("listening for agents").count();
         if starts == 2 { Ok(()) } else { Err(format!("{starts} starts")) }
     })
     .await;

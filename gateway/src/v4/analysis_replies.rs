@@ -1,0 +1,190 @@
+//! Sends messages of the analysis daemon to agents (`docs/internals/agent-protocol.md`, section 4.9). The daemon writes them to
+//! sockets of this node: see `manager_socket`.
+//!
+//! Active responses go through the log: see `triggered_responses`. Replies synchronize the databases of agents with
+//! those of this host. They reach only agents of this node, without the log. An agent without a reply repeats its
+//! request at the next interval. So a reply that exceeds the limits of a connection is dropped and counted.
+
+mod manager_socket;
+mod socket_file;
+mod triggered_responses;
+
+use std::io;
+use std::sync::Arc;
+
+use muster_control::FeatureLevel;
+use muster_raft::Replica;
+use tokio::sync::Semaphore;
+use tokio::task::JoinSet;
+use tokio_util::sync::CancellationToken;
+
+use self::manager_socket::ManagerSocket;
+pub use self::manager_socket::{SocketKind, SocketStatus};
+use muster_wazuh::v4::{AnalysisMessage, MAX_PAYLOAD, NoAnswer, Recipient};
+
+use self::triggered_responses::{Response, ResponseQueue};
+use crate::v4::config::GatewayConfig;
+use crate::v4::metrics::Metrics;
+use crate::v4::session::{BestEffortMessage, Input, ReplyDropReason, SessionManagerHandle};
+
+/// Longest datagram that is read completely, in bytes.
+const MAX_DATAGRAM: usize = MAX_PAYLOAD + 256;
+
+/// Largest number of reply bytes that wait for all agents together.
+const MAX_QUEUED_BYTES: usize = 16 << 20;
+
+/// Sockets for messages of the analysis daemon.
+pub(crate) struct AnalysisReplies {
+    stop: CancellationToken,
+    tasks: JoinSet<()>,
+    dispatcher: Arc<Dispatcher>,
+    statuses: Vec<SocketStatus>,
+}
+
+/// Passes replies to the session manager, and active responses to their queue.
+struct Dispatcher {
+    /// Longest message that a connection accepts, in bytes.
+    longest: usize,
+    capacity: Arc<Semaphore>,
+    replica: Replica,
+    manager: SessionManagerHandle,
+    metrics: Metrics,
+    responses: ResponseQueue,
+}
+
+impl AnalysisReplies {
+    /// Creates the sockets that the configuration names, and starts to read from them.
+    ///
+    /// # Errors
+    /// If the socket of `events.answers` cannot be created, or if another process listens on it.
+    pub(crate) fn start(
+        config: &GatewayConfig,
+        replica: Replica,
+        manager: SessionManagerHandle,
+        metrics: Metrics,
+    ) -> io::Result<Self> {
+        let sockets = ManagerSocket::open_all(config)?;
+        // A message may fill only half of the write backlog, so that commands still fit.
+        let longest = config.channel.write_backlog / 2;
+        let responses = ResponseQueue::start(&config.node_name, longest, replica.clone(), metrics.clone());
+        let capacity = Arc::new(Semaphore::new(MAX_QUEUED_BYTES));
+        let dispatcher = Arc::new(Dispatcher { longest, capacity, replica, manager, metrics, responses });
+        let (stop, mut tasks) = (CancellationToken::new(), JoinSet::new());
+        let statuses = sockets.iter().map(ManagerSocket::status).collect();
+        for socket in sockets {
+            let (stop, dispatcher) = (stop.clone(), dispatcher.clone());
+            tasks.spawn(async move { dispatcher.read(socket, stop).await });
+        }
+        Ok(Self { stop, tasks, dispatcher, statuses })
+    }
+
+    /// Returns the status of each socket.
+    pub(crate) fn statuses(&self) -> &[SocketStatus] {
+        &self.statuses
+    }
+
+    /// Stops reading, and proposes the active responses that wait.
+    pub(crate) async fn finish(mut self) {
+        self.stop.cancel();
+        while let Some(ended) = self.tasks.join_next().await {
+            if let Err(error) = ended {
+                tracing::error!(%error, "task for replies of the analysis daemon failed");
+            }
+        }
+        if let Some(dispatcher) = Arc::into_inner(self.dispatcher) {
+            dispatcher.responses.finish().await;
+        }
+    }
+}
+
+impl Dispatcher {
+    async fn read(&self, mut socket: ManagerSocket, stop: CancellationToken) {
+        let mut buffer = vec![0; MAX_DATAGRAM + 1];
+        while let Some(length) = stop.run_until_cancelled(socket.recv(&mut buffer)).await {
+            let message = match socket.kind() {
+                _ if length > MAX_DATAGRAM => Err(NoAnswer::TooLong), // it has been truncated
+                SocketKind::Responses => AnalysisMessage::parse(&buffer[..length]),
+                SocketKind::Assessments => AnalysisMessage::parse_assessment(&buffer[..length]),
+            };
+            match message {
+                Ok(message) => self.dispatch(&message).await,
+                Err(error) => self.responses.drop_one(error.into()),
+            }
+        }
+    }
+
+    async fn dispatch(&self, message: &AnalysisMessage<'_>) {
+        if let Some(agent) = message.reply_to() {
+            match self.reply(agent, message.to_payload()) {
+                // The session manager does no IO, so this wait is short.
+                Ok(input) => self.manager.send(input).await,
+                Err(cause) => self.metrics.reply_dropped(cause.label()),
+            }
+            return;
+        }
+        match response(message, self.longest, self.replica.view().control.feature_level()) {
+            Ok(response) => self.responses.push(response),
+            Err(cause) => self.responses.drop_one(cause),
+        }
+    }
+
+    fn reply(&self, id: &str, payload: Vec<u8>) -> Result<Input, ReplyDropReason> {
+        if payload.len() > self.longest {
+            return Err(ReplyDropReason::TooLong);
+        }
+        let agent = id.parse().map_err(|_| ReplyDropReason::UnknownAgent)?;
+        let view = self.replica.view();
+        let known = view.control.agents().get(agent).filter(|known| known.id.to_string() == id);
+        let agent = known.ok_or(ReplyDropReason::UnknownAgent)?.id;
+        let offer = BestEffortMessage::reserve(payload, &self.capacity).ok_or(ReplyDropReason::Busy)?;
+        Ok(Input::Offered { agent, offer })
+    }
+}
+
+/// Converts a message that goes through the log. `longest` is the largest payload that a connection accepts.
+fn response(message: &AnalysisMessage<'_>, longest: usize, level: FeatureLevel) -> Result<Response, ReplyDropReason> {
+    let (program, format) = message.program()?;
+    if level < FeatureLevel::WAZUH_COMPATIBILITY {
+        return Err(ReplyDropReason::Upgrading);
+    }
+    let payload = message.to_payload();
+    if payload.len() > longest {
+        return Err(ReplyDropReason::TooLong);
+    }
+    // The log knows whether the agent exists. This node may not have applied a new registration.
+    let agent = match message.recipient {
+        Recipient::All => None,
+        Recipient::Agent(id) => Some(id.parse().map_err(|_| ReplyDropReason::UnknownAgent)?),
+    };
+    Ok(Response { agent, program, format, payload })
+}
+
+impl From<NoAnswer> for ReplyDropReason {
+    fn from(error: NoAnswer) -> Self {
+        match error {
+            NoAnswer::OtherForm => Self::NotUnderstood,
+            NoAnswer::Reserved => Self::Reserved,
+            NoAnswer::TooLong => Self::TooLong,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_a_rule_triggered_is_dropped_by_cause_until_all_nodes_support_it() {
+        let (newest, former) = (FeatureLevel::WAZUH_COMPATIBILITY, FeatureLevel::SECURITY_HARDENING);
+        let cause = |text: &str, longest, level| {
+            response(&AnalysisMessage::parse(text.as_bytes()).unwrap(), longest, level).err()
+        };
+        let text = "(local_source) [] NRN 001 firewall-drop0 - 10.0.0.9";
+        assert_eq!(cause(text, 100, newest), None);
+        assert_eq!(cause(text, 100, former), Some(ReplyDropReason::Upgrading));
+        assert_eq!(cause(text, 10, newest), Some(ReplyDropReason::TooLong));
+        let beyond = "(local_source) [] NRN 99999999999 firewall-drop0";
+        assert_eq!(cause(beyond, 100, newest), Some(ReplyDropReason::UnknownAgent));
+        assert_eq!(cause("(local_source) [] NRN 001 {}", 100, newest), Some(ReplyDropReason::NotUnderstood));
+    }
+}

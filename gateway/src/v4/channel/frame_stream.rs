@@ -1,0 +1,127 @@
+//! Reads and writes the frames of one connection, with a buffer for each direction.
+
+use std::io;
+use std::io::Read;
+use std::time::Duration;
+
+use bytes::BytesMut;
+use muster_wazuh::v4::frame;
+use muster_wazuh::v4::frame::FrameError;
+use socket2::{SockRef, TcpKeepalive};
+use tokio::io::{Interest, Ready};
+use tokio::net::TcpStream;
+use tokio::task::coop::consume_budget;
+
+use super::close_reason::CloseReason;
+use super::write_buffer::WriteBuffer;
+
+/// Size of one read. The buffer grows for larger frames.
+pub(super) const READ_BYTES: usize = 4_096;
+
+/// Socket that transfers frames in both directions.
+pub(super) struct FrameStream {
+    stream: TcpStream,
+    inbox: BytesMut,
+    /// Frames that wait to be written.
+    pub(super) outbox: WriteBuffer,
+}
+
+impl FrameStream {
+    /// Creates the stream of an accepted connection.
+    pub(super) fn new(stream: TcpStream) -> Self {
+        Self { stream, inbox: BytesMut::new(), outbox: WriteBuffer::default() }
+    }
+
+    /// Returns the socket, to read what precedes the first frame.
+    pub(super) fn socket(&mut self) -> &mut TcpStream {
+        &mut self.stream
+    }
+
+    /// Sets the socket options.
+    pub(super) fn tune(&self) -> io::Result<()> {
+        // Replies are small and agents wait for them, so the kernel must not delay them.
+        self.stream.set_nodelay(true)?;
+        probe(&self.stream)
+    }
+
+    /// Returns the next complete frame. From time to time it lets other tasks run first, because a peer may send faster
+    /// than its frames are handled.
+    pub(super) async fn take(&mut self) -> Result<Option<BytesMut>, FrameError> {
+        consume_budget().await;
+        let taken = frame::take(&mut self.inbox)?;
+        if taken.is_none() && self.inbox.is_empty() {
+            self.inbox = BytesMut::new(); // releases the memory of an idle connection
+        }
+        Ok(taken)
+    }
+
+    /// Returns the approximate size of both buffers, in bytes.
+    pub(super) fn kept(&self) -> usize {
+        self.inbox.capacity() + self.outbox.capacity()
+    }
+
+    /// Waits until the socket is readable or writable.
+    pub(super) async fn ready(&self, interest: Interest) -> io::Result<Ready> {
+        self.stream.ready(interest).await
+    }
+
+    /// Reads the available bytes.
+    pub(super) fn read(&mut self) -> Result<(), CloseReason> {
+        if self.inbox.capacity() == self.inbox.len() {
+            self.inbox.reserve(READ_BYTES);
+        }
+        match self.stream.try_read_buf(&mut self.inbox) {
+            Ok(0) => Err(CloseReason::ByPeer),
+            Err(error) if error.kind() != io::ErrorKind::WouldBlock => Err(error.into()),
+            Ok(_) | Err(_) => Ok(()),
+        }
+    }
+
+    /// Reads the available bytes directly from the socket. It works before tokio reports the socket as readable.
+    pub(super) fn read_at_once(&mut self) -> io::Result<usize> {
+        let mut bytes = [0; READ_BYTES];
+        let count = (&*SockRef::from(&self.stream)).read(&mut bytes)?;
+        self.inbox.extend_from_slice(&bytes[..count]);
+        Ok(count)
+    }
+
+    /// Writes as much as the socket accepts. Returns the number of deliveries whose first byte was written.
+    pub(super) fn flush(&mut self) -> io::Result<usize> {
+        self.outbox.flush(&self.stream)
+    }
+}
+
+/// Enables TCP keepalives, so that the kernel detects a dead peer on an idle connection (`docs/internals/agent-protocol.md`,
+/// section 3.1).
+fn probe(stream: &TcpStream) -> io::Result<()> {
+    let (time, interval) = (Duration::from_secs(30), Duration::from_secs(10));
+    let keepalive = TcpKeepalive::new().with_time(time).with_interval(interval).with_retries(3);
+    SockRef::from(stream).set_tcp_keepalive(&keepalive)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn other_tasks_run_while_a_peer_sends_without_pause() {
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let stream = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+        let mut frames = FrameStream::new(stream);
+        frames.inbox.extend_from_slice(&[1, 0, 0, 0, b'x'].repeat(1_000));
+        let other = tokio::spawn(async {});
+        while frames.take().await.unwrap().is_some() {}
+        assert!(other.is_finished());
+    }
+
+    #[tokio::test]
+    async fn a_peer_that_is_not_heard_is_probed() {
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let stream = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+        probe(&stream).unwrap();
+        let socket = SockRef::from(&stream);
+        assert!(socket.keepalive().unwrap());
+        let durations = [socket.tcp_keepalive_time().unwrap(), socket.tcp_keepalive_interval().unwrap()];
+        assert_eq!((durations, socket.tcp_keepalive_retries().unwrap()), ([30, 10].map(Duration::from_secs), 3));
+    }
+}

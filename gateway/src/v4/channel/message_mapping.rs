@@ -1,0 +1,143 @@
+//! Maps protocol messages to session messages.
+
+use muster_control::{AgentInfo, MessageCounter, ProcessNumbers, ProcessState, Shared, ShortText};
+use muster_wazuh::v4::{AgentState, Keepalive, RequestNumber, SequenceNumber, step_answer};
+
+use crate::v4::session::{Purpose, RequestTag, SessionMessage};
+
+/// Returns the agent info of a keepalive.
+pub(crate) fn agent_info(keepalive: &Keepalive) -> AgentInfo {
+    let label = |text: &Option<String>| text.as_deref().map(ShortText::truncated);
+    AgentInfo {
+        version: label(&keepalive.version),
+        os: Shared::new((&keepalive.os).into()),
+        config_sum: label(&keepalive.config_sum),
+        merged_sum: label(&keepalive.merged_sum),
+        address: label(&keepalive.agent_ip),
+        labels: labels(keepalive),
+        uname: label(&keepalive.os.uname),
+        refused_files: None,
+    }
+}
+
+/// Returns the complete labels that fit into the agent info. A complete keepalive without labels removes earlier ones.
+fn labels(keepalive: &Keepalive) -> Option<ShortText> {
+    let all = keepalive.labels.as_deref().or(keepalive.version.as_ref().map(|_| ""))?;
+    let mut fitting = String::new();
+    for label in all.split('\n') {
+        let separator = if fitting.is_empty() { "" } else { "\n" };
+        if fitting.len() + separator.len() + label.len() <= ShortText::LIMIT {
+            fitting.extend([separator, label]);
+        }
+    }
+    Some(ShortText::truncated(&fitting))
+}
+
+/// Converts the version of a startup into the format of the agent info.
+pub(crate) fn product_version(version: &str) -> ShortText {
+    let number = version.strip_prefix('v').unwrap_or(version);
+    ShortText::truncated(&format!("Wazuh v{number}"))
+}
+
+/// Maps a reply to the command that its request number names. A reply with a foreign number only shows that the agent
+/// is active. `place` is the message number of the reply.
+pub(super) fn map_reply(number: RequestNumber<'_>, body: &[u8], place: SequenceNumber) -> SessionMessage {
+    let Ok(RequestTag { purpose, command, .. }) = number.as_str().parse() else { return SessionMessage::Spoke };
+    match purpose {
+        Purpose::RequestState => AgentState::from_answer(body)
+            .map_or(SessionMessage::Spoke, |state| SessionMessage::State(command, process_state(&state, place))),
+        // Newer agents reply to an install request in JSON. Older agents reply in plain text, as they do to a restart.
+        Purpose::Deliver { attempt } if [&b"ok"[..], b"err", b"{\""].iter().any(|begin| body.starts_with(begin)) => {
+            match step_answer(body) {
+                Ok(_) => SessionMessage::Answered(command, attempt),
+                Err(text) => SessionMessage::Refused(command, attempt, ShortText::truncated(&text)),
+            }
+        }
+        Purpose::Deliver { .. } | Purpose::Probe => SessionMessage::Spoke,
+    }
+}
+
+/// Returns the state of an agent's process, with the message numbers that show its age.
+///
+/// The process sent at least `msg_sent` messages before this reply. It does not count all of them, so it may have begun
+/// earlier, but not later. A message that it repeats over UDP has a new number.
+fn process_state(state: &AgentState, place: SequenceNumber) -> ProcessState {
+    let first = place.before(state.msg_sent).map(|first| MessageCounter::new(first.get()));
+    let numbers = first.map(|first| ProcessNumbers { first, reply: MessageCounter::new(place.get()) });
+    ProcessState { has_sent_keepalive: state.has_sent_keepalive(), numbers }
+}
+
+#[cfg(test)]
+mod tests {
+    use muster_control::CommandId;
+    use muster_wazuh::v4::Numbering;
+
+    use super::*;
+
+    fn message(local: u16) -> SequenceNumber {
+        Numbering { global: 0, local, noise: 0 }.place()
+    }
+
+    fn mapped(tag: RequestTag, body: &[u8]) -> SessionMessage {
+        map_reply(RequestNumber::new(&tag.to_string()).unwrap(), body, message(195))
+    }
+
+    #[test]
+    fn labels_are_complete_or_left_out() {
+        let labels = |lines: &str| {
+            let keepalive = Keepalive::parse(format!("Linux - Wazuh v4.14.7\n{lines}").as_bytes()).unwrap();
+            agent_info(&keepalive).labels.map(|labels| labels.to_string())
+        };
+        let lines = format!("\"a\":1\n\"long\":{}\n\"b\":2\n", "x".repeat(ShortText::LIMIT));
+        assert_eq!(labels(&lines).as_deref(), Some("\"a\":1\n\"b\":2"));
+        assert_eq!(labels("").as_deref(), Some(""));
+        assert_eq!(agent_info(&Keepalive::default()).labels, None);
+    }
+
+    #[test]
+    fn answers_find_their_sending_by_the_number_alone() {
+        let command = CommandId::new(0x1f);
+        let deliver = RequestTag::new(Purpose::Deliver { attempt: 2 }, command);
+        assert_eq!(mapped(deliver, b"ok "), SessionMessage::Answered(command, 2));
+        let refused = SessionMessage::Refused(command, 2, ShortText::truncated("Connection refused"));
+        assert_eq!(mapped(deliver, b"err Connection refused"), refused);
+        assert_eq!(mapped(deliver, br#"{"error":0,"message":"ok","data":[]}"#), SessionMessage::Answered(command, 2));
+        assert_eq!(mapped(deliver, b"{}"), SessionMessage::Spoke);
+        let foreign = map_reply(RequestNumber::new("5f3a9c01").unwrap(), b"ok ", message(1));
+        assert_eq!(foreign, SessionMessage::Spoke);
+    }
+
+    #[test]
+    fn a_state_tells_whether_the_process_is_new() {
+        let command = CommandId::new(7);
+        let request = RequestTag::new(Purpose::RequestState, command);
+        for (last_keepalive, has_sent_keepalive) in [("", false), ("2026-11-22 08:15:55", true)] {
+            let state = AgentState { last_keepalive: last_keepalive.into(), ..AgentState::default() };
+            let SessionMessage::State(requested, reported) = mapped(request, &state.to_answer()) else {
+                panic!("no state")
+            };
+            assert_eq!((requested, reported.has_sent_keepalive), (command, has_sent_keepalive));
+        }
+        assert_eq!(mapped(request, b"err Too many requests"), SessionMessage::Spoke);
+        let before_the_send = mapped(RequestTag::new(Purpose::Probe, command), &AgentState::default().to_answer());
+        assert_eq!(before_the_send, SessionMessage::Spoke);
+    }
+
+    /// The numbers are those of a real agent: its process began with message 190 (`docs/internals/agent-protocol.md`, section 8).
+    #[test]
+    fn a_state_tells_when_the_process_began() {
+        let state = |msg_sent| AgentState { msg_sent, ..AgentState::default() };
+        let began = |sent, place| process_state(&state(sent), place).numbers.map(|numbers| numbers.first.get());
+        assert_eq!(began(5, message(195)), Some(190));
+        assert_eq!(began(200, message(195)), None, "the agent lost its counter");
+        let wrapped = Numbering { global: 1, local: 17, noise: 0 }.place();
+        assert_eq!(began(47, wrapped), Some(9_967), "agents skip three numbers after 9997");
+    }
+
+    #[test]
+    fn trap_16_versions_carry_the_product_in_front() {
+        for text in ["v4.14.9", "4.14.9"] {
+            assert_eq!(product_version(text).as_str(), "Wazuh v4.14.9");
+        }
+    }
+}

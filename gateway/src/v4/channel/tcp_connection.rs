@@ -1,0 +1,437 @@
+//! The task of one TCP connection. It reads frames, sends acks without waiting for the cluster, and writes the messages
+//! of the session manager.
+
+use std::convert::Infallible;
+use std::io::ErrorKind;
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use muster_control::AgentId;
+use muster_wazuh::v4::envelope::{Envelope, PONG, Sealed};
+use muster_wazuh::v4::{FromAgent, SequenceNumber, ToAgent, frame};
+use tokio::io::Interest;
+use tokio::net::TcpStream;
+use tokio::task::yield_now;
+use tokio::time::{Instant, sleep_until};
+use tokio_util::sync::CancellationToken;
+
+use super::Channel;
+use super::authenticated_agent::{AuthenticatedAgent, find, find_afresh};
+use super::bounded_queue::Receiver;
+use super::challenge::Message;
+use super::close_reason::CloseReason;
+use super::connection_sink::{ConnectionCommand, ConnectionSink, give_back, next_in};
+use super::conversation::{Conversation, MessageActions, MessageContext};
+use super::frame_stream::{FrameStream, READ_BYTES};
+use super::push_rate_check::PushRateCheck;
+use super::unauthenticated::{UnauthenticatedConnection, displaced};
+use super::unverified_startup::UnverifiedStartup;
+use crate::events::EventDropReason;
+use crate::v4::session::{BestEffortMessage, BundlePush, Input, OutgoingMessage, ReplyDropReason, SendPermit};
+
+/// Number of buffered bytes above which a push adds no further message. It limits the time that a reply waits.
+const PUSH_BYTES: usize = 8 * 1024;
+
+/// Largest number of push messages that are added before the connection handles other work.
+const PUSH_BURST: usize = 16;
+
+/// Largest number of received bytes that are still handled after the end of a connection. More would delay the end too
+/// long.
+const MAX_FINAL_BYTES: usize = 4 << 20;
+
+/// TCP connection of an agent.
+pub(crate) struct Connection {
+    channel: Arc<Channel>,
+    frames: FrameStream,
+    peer: SocketAddr,
+    began: Instant,
+    /// State of the agent. It exists after a message that names a known agent.
+    conversation: Option<Box<Conversation>>,
+    /// Startup that may be a replay, until its sender has answered the challenge.
+    unverified: Option<Box<UnverifiedStartup>>,
+    /// Commands of the session manager. The queue exists after the first valid startup.
+    commands: Option<Receiver<ConnectionCommand>>,
+    /// Best-effort messages of the session manager.
+    offers: Option<Receiver<BestEffortMessage>>,
+    /// Push in progress.
+    bundle: Option<(BundlePush, PushRateCheck)>,
+    hang_up: CancellationToken,
+    /// Whether writing has ended.
+    is_over: bool,
+    /// Place among the unauthenticated connections, until a valid startup arrives.
+    pre_auth: Option<UnauthenticatedConnection>,
+}
+
+impl Connection {
+    /// Creates the state of an accepted connection.
+    pub(crate) fn new(
+        channel: Arc<Channel>,
+        stream: TcpStream,
+        peer: SocketAddr,
+        pre_auth: UnauthenticatedConnection,
+    ) -> Self {
+        Self {
+            hang_up: channel.hang_up.child_token(),
+            channel,
+            frames: FrameStream::new(stream),
+            peer,
+            began: Instant::now(),
+            conversation: None,
+            unverified: None,
+            commands: None,
+            offers: None,
+            bundle: None,
+            is_over: false,
+            pre_auth: Some(pre_auth),
+        }
+    }
+
+    /// Serves the connection until it ends.
+    pub(crate) async fn run(mut self) -> CloseReason {
+        let Err(close_reason) = self.serve().await;
+        let is_refused = self.commands.is_none() || close_reason == CloseReason::TooFrequent;
+        if let Some(refused) = self.conversation.as_ref().filter(|_| is_refused) {
+            self.channel.log_refusal(close_reason, Some(&refused.agent().to_string()), self.peer);
+        }
+        // An agent that has connected again, here or on another node, does not repeat what it sent before.
+        if matches!(close_reason, CloseReason::Stopping | CloseReason::Broken | CloseReason::SessionOver) {
+            self.read_remaining().await;
+        }
+        let (Some(conversation), Some(commands)) = (self.conversation.take(), self.commands.take()) else {
+            return close_reason;
+        };
+        let mut unwritten: Vec<SendPermit> = self.frames.outbox.unwritten().collect();
+        unwritten.extend(give_back(&commands));
+        for _ in self.offers.iter().flat_map(Receiver::close) {
+            self.channel.metrics.reply_dropped(ReplyDropReason::Gone.label());
+        }
+        self.report_written(conversation.agent()).await;
+        drop(self.frames); // before the input below, which may wait for a busy session manager
+        if let Some(connection) = conversation.connection() {
+            self.channel.key_owners.release(conversation.agent(), connection, Instant::now());
+            let (agent, is_lost) = (conversation.agent(), close_reason != CloseReason::Stopping);
+            self.channel.manager.send(Input::Disconnected { agent, connection, unwritten, is_lost }).await;
+        }
+        close_reason
+    }
+
+    /// Waits for the first bytes. If a load balancer reports its client, this client is the peer from now on.
+    async fn read_proxy_header(&mut self) -> Result<(), CloseReason> {
+        let reported = tokio::select! {
+            biased;
+            () = self.hang_up.cancelled() => return Err(self.cancel_reason()),
+            () = displaced(self.pre_auth.as_ref()) => return Err(CloseReason::TooMany),
+            reported = self.channel.balancers.reported_client(self.frames.socket(), self.peer.ip()) => reported,
+            () = sleep_until(self.began + self.channel.config.channel.startup_within) => return Err(CloseReason::NoStartup),
+        };
+        let client = reported.map_err(|error| match error.kind() {
+            ErrorKind::UnexpectedEof => CloseReason::ByPeer,
+            ErrorKind::InvalidData => CloseReason::ProxyHeader,
+            _ => CloseReason::Broken,
+        })?;
+        if let (Some(client), Some(pre_auth)) = (client, &mut self.pre_auth) {
+            self.peer = client;
+            pre_auth.reassign(client.ip());
+        }
+        Ok(())
+    }
+
+    async fn serve(&mut self) -> Result<Infallible, CloseReason> {
+        self.frames.tune()?;
+        self.read_proxy_header().await?;
+        loop {
+            while let Some(envelope) = self.frames.take().await? {
+                self.envelope(&envelope).await?;
+            }
+            self.flush()?;
+            self.keep()?;
+            self.push_bundle().await?;
+            if let Some(agent) = self.conversation.as_ref().map(|with| with.agent()) {
+                self.report_written(agent).await;
+            }
+            let interest = match self.frames.outbox.len() {
+                0 if self.bundle.is_none() => Interest::READABLE,
+                // An unauthenticated client that does not read its replies is not read from either.
+                _ if self.pre_auth.is_some() => Interest::WRITABLE,
+                _ => Interest::READABLE | Interest::WRITABLE,
+            };
+            // Also checked here, because a peer that sends without pause would keep the timer below from running.
+            let deadline = self.deadline();
+            if deadline.is_some_and(|deadline| deadline <= Instant::now()) {
+                return Err(self.timeout_reason());
+            }
+            tokio::select! {
+                biased;
+                () = self.hang_up.cancelled() => return Err(self.cancel_reason()),
+                () = displaced(self.pre_auth.as_ref()) => return Err(CloseReason::TooMany),
+                command = next_in(&self.commands) => match command {
+                    ConnectionCommand::Send(outgoing) => self.push_outgoing(&outgoing),
+                    ConnectionCommand::Push(push) => {
+                        let duration = self.channel.config.channel.write_within;
+                        let written = self.frames.outbox.written();
+                        self.bundle = Some((push, PushRateCheck::new(duration, Instant::now(), written)));
+                    }
+                },
+                ready = self.frames.ready(interest) => {
+                    if ready?.is_readable() {
+                        self.frames.read()?;
+                        self.keep()?;
+                    }
+                }
+                // During a push, a message that is unknown to the agent would corrupt the files.
+                offer = next_in(&self.offers), if self.frames.outbox.len() == 0 && self.bundle.is_none() => {
+                    self.push(&offer.into_payload(), None);
+                    self.channel.metrics.replies_sent.inc();
+                }
+                () = sleep_until(deadline.unwrap_or(self.began)), if deadline.is_some() => {}
+            }
+        }
+    }
+
+    /// Handles the messages that the agent sent before the end. They may include its shutdown, which no other node
+    /// receives. The agent gets no replies.
+    async fn read_remaining(&mut self) {
+        if self.commands.is_none() {
+            return; // unauthenticated clients have no state to report
+        }
+        self.is_over = true;
+        let mut remaining = MAX_FINAL_BYTES;
+        loop {
+            match self.frames.take().await {
+                Ok(Some(envelope)) => match self.envelope(&envelope).await {
+                    Ok(()) => {}
+                    Err(_) => return,
+                },
+                Ok(None) if remaining > 0 => match self.frames.read_at_once() {
+                    Ok(0) | Err(_) => return,
+                    Ok(count) => remaining = remaining.saturating_sub(count),
+                },
+                Ok(None) | Err(_) => return,
+            }
+        }
+    }
+
+    /// Returns the time of the next timeout.
+    fn deadline(&self) -> Option<Instant> {
+        let config = &self.channel.config.channel;
+        let startup = self.commands.is_none().then(|| self.began + config.startup_within);
+        let write = self.frames.outbox.stalled_since().map(|since| since + config.write_within);
+        let push = self.bundle.as_ref().map(|(_, rate_check)| rate_check.due());
+        startup.into_iter().chain(write).chain(push).min()
+    }
+
+    fn timeout_reason(&self) -> CloseReason {
+        match (&self.commands, &self.unverified) {
+            (Some(_), _) => CloseReason::Stalled,
+            (None, Some(_)) => CloseReason::Repeated,
+            (None, None) => CloseReason::NoStartup,
+        }
+    }
+
+    fn cancel_reason(&self) -> CloseReason {
+        if self.channel.hang_up.is_cancelled() { CloseReason::Stopping } else { CloseReason::SessionOver }
+    }
+
+    /// Limits the memory of an unauthenticated connection.
+    fn keep(&mut self) -> Result<(), CloseReason> {
+        let stored = self.unverified.as_ref().map_or(0, |unverified| unverified.kept());
+        // The first 4 KiB are free here too, because agents send "Agent started" before they answer the challenge.
+        let kept = self.frames.kept() + stored.saturating_sub(READ_BYTES);
+        self.pre_auth.as_mut().map_or(Ok(()), |pre_auth| pre_auth.keep(kept))
+    }
+
+    /// Writes as much as the socket accepts.
+    fn flush(&mut self) -> Result<(), CloseReason> {
+        let started = self.frames.flush()?;
+        self.channel.metrics.written.inc_by(started as u64);
+        if self.frames.outbox.len() > self.channel.config.channel.write_backlog {
+            Err(CloseReason::Stalled)
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Writes the next part of a push, and then yields to other tasks.
+    async fn push_bundle(&mut self) -> Result<(), CloseReason> {
+        let Some((mut bundle, mut rate_check)) = self.bundle.take() else { return Ok(()) };
+        let ahead = PUSH_BYTES.min(self.channel.config.channel.write_backlog / 4);
+        for _ in 0..PUSH_BURST {
+            if self.frames.outbox.len() > ahead {
+                break;
+            }
+            let Some(message) = bundle.next_message() else { break };
+            self.push(&message, None);
+        }
+        self.flush()?;
+        if !bundle.is_over() {
+            rate_check.wrote(Instant::now(), self.frames.outbox.written(), self.frames.outbox.len() == 0);
+            self.bundle = Some((bundle, rate_check));
+            yield_now().await;
+        } else if let Some((agent, connection)) =
+            self.conversation.as_ref().and_then(|with| Some((with.agent(), with.connection()?)))
+        {
+            self.channel.manager.send(Input::Pushed { agent, connection }).await;
+        }
+        Ok(())
+    }
+
+    async fn envelope(&mut self, bytes: &[u8]) -> Result<(), CloseReason> {
+        match Envelope::parse(bytes)? {
+            Envelope::Ping if self.is_over => Ok(()),
+            Envelope::Ping => {
+                let mut pong = Vec::new();
+                frame::put(PONG, &mut pong);
+                self.frames.outbox.push(&pong, None);
+                Ok(())
+            }
+            Envelope::Sealed(sealed) => {
+                let at = self.channel.replica.view().index; // read before the lookup, which may wait for the cluster
+                self.check_sender(&sealed).await?;
+                let Some(conversation) = &mut self.conversation else { return Ok(()) };
+                let opened = conversation.sender.keys.open(&sealed)?;
+                conversation.sender.method = opened.method;
+                let (agent, place) = (conversation.agent(), opened.numbering.place());
+                let message = Message { place, at, payload: opened.payload };
+                if self.commands.is_some() {
+                    self.handle(&message).await
+                } else {
+                    let is_startup = matches!(FromAgent::decode(&message.payload), FromAgent::Startup(_));
+                    if is_startup && self.channel.key_keeper(agent, self.peer, message.place).is_some() {
+                        Box::pin(self.await_key(agent, message.place)).await?;
+                    }
+                    self.handle_before_startup(agent, message).await
+                }
+            }
+        }
+    }
+
+    /// Waits while another machine keeps the agent's key. The agent gets no ack in this time.
+    async fn await_key(&self, agent: AgentId, place: SequenceNumber) -> Result<(), CloseReason> {
+        tokio::select! {
+            biased;
+            () = self.hang_up.cancelled() => Err(self.cancel_reason()),
+            () = displaced(self.pre_auth.as_ref()) => Err(CloseReason::TooMany),
+            result = self.channel.delay_refused(agent, self.peer, place) => result,
+        }
+    }
+
+    /// Handles a message of an agent whose startup is not accepted yet.
+    async fn handle_before_startup(&mut self, agent: AgentId, message: Message) -> Result<(), CloseReason> {
+        let decoded = FromAgent::decode(&message.payload);
+        match (self.unverified.take(), &decoded) {
+            // Boxed, because this rare state would otherwise increase the size of every connection.
+            (Some(unverified), decoded) if unverified.challenge.is_met_by(decoded) => {
+                Box::pin(self.accept_verified(*unverified)).await
+            }
+            (Some(mut unverified), _) => {
+                // Only an agent that sends events fills this buffer before it answers.
+                if !unverified.keep(message) {
+                    self.channel.events.count_dropped(EventDropReason::Busy);
+                }
+                self.unverified = Some(unverified);
+                Ok(())
+            }
+            (None, FromAgent::Startup(startup)) if self.channel.may_be_replay(agent, startup, message.place) => {
+                let unverified = UnverifiedStartup::new(message);
+                self.push(&ToAgent::Ack.encode(), None);
+                self.push(&unverified.challenge.request().encode(), None);
+                self.unverified = Some(Box::new(unverified));
+                self.flush()
+            }
+            (None, _) => self.handle(&message).await,
+        }
+    }
+
+    /// Accepts a startup whose sender has answered the challenge, and then handles the messages that followed it.
+    async fn accept_verified(&mut self, unverified: UnverifiedStartup) -> Result<(), CloseReason> {
+        let (startup, following) = unverified.end();
+        let mut reaction = self.take(&startup);
+        if reaction.close_reason.is_none() {
+            reaction.reply = None; // the startup has already been acknowledged
+        }
+        self.execute(reaction).await?;
+        for message in &following {
+            self.handle(message).await?;
+        }
+        Ok(())
+    }
+
+    async fn handle(&mut self, message: &Message) -> Result<(), CloseReason> {
+        let reaction = self.take(message);
+        self.execute(reaction).await
+    }
+
+    fn take(&mut self, message: &Message) -> MessageActions {
+        let Some(conversation) = &mut self.conversation else { return MessageActions::default() };
+        let connect = |_| {
+            let (sink, handed) = ConnectionSink::new(self.hang_up.clone());
+            (self.commands, self.offers) = (Some(handed.commands), Some(handed.offers));
+            self.pre_auth = None;
+            Arc::new(sink) as _
+        };
+        let via = MessageContext { peer: self.peer, place: message.place, at: message.at, is_connection: true };
+        conversation.take(&self.channel, FromAgent::decode(&message.payload), &via, connect)
+    }
+
+    /// Checks that the message is from the agent of this connection. The first message selects the agent. The key is
+    /// checked when the message is decrypted.
+    async fn check_sender(&mut self, sealed: &Sealed<'_>) -> Result<(), CloseReason> {
+        match &self.conversation {
+            Some(known) if known.sender.is_named(sealed) => Ok(()),
+            Some(_) => Err(CloseReason::OtherAgent),
+            None => {
+                let found = find(&self.channel, sealed.id, self.peer.ip()).await;
+                let agent =
+                    found.inspect_err(|close_reason| self.channel.log_refusal(*close_reason, sealed.id, self.peer))?;
+                let mut sender = AuthenticatedAgent::new(&agent, sealed.id, sealed.method);
+                // Without an id, the agent is found by its address. Another agent may have received this address a
+                // moment ago, so the cluster is read again.
+                if sealed.id.is_none() && sender.keys.open(sealed).is_err() {
+                    let agent = find_afresh(&self.channel, None, self.peer.ip()).await?;
+                    sender = AuthenticatedAgent::new(&agent, None, sealed.method);
+                }
+                self.conversation = Some(Box::new(Conversation::with(sender)));
+                Ok(())
+            }
+        }
+    }
+
+    /// Sends the reply at once, without waiting for the cluster. Then it passes the inputs to the session manager.
+    async fn execute(&mut self, reaction: MessageActions) -> Result<(), CloseReason> {
+        let written = match reaction.reply.filter(|_| !self.is_over) {
+            Some(reply) => {
+                self.push(&reply, None);
+                self.flush()
+            }
+            None => Ok(()),
+        };
+        for input in reaction.inputs {
+            self.channel.manager.send(input).await;
+        }
+        written?;
+        reaction.close_reason.map_or(Ok(()), Err)
+    }
+
+    /// Adds a message of the session manager to the write buffer.
+    fn push_outgoing(&mut self, outgoing: &OutgoingMessage) {
+        self.push(&outgoing.payload, outgoing.ticket);
+        outgoing.following.iter().for_each(|payload| self.push(payload, None));
+        if let Some(permit) = outgoing.ticket.filter(|_| outgoing.is_unanswered) {
+            self.frames.outbox.report_end(permit);
+        }
+    }
+
+    /// Reports the written deliveries that agents do not reply to.
+    async fn report_written(&mut self, agent: AgentId) {
+        while let Some(permit) = self.frames.outbox.take_written() {
+            self.channel.manager.send(Input::Written { agent, permit }).await;
+        }
+    }
+
+    /// Encrypts a message for the agent and adds its frame to the write buffer.
+    fn push(&mut self, payload: &[u8], permit: Option<SendPermit>) {
+        let Some(conversation) = &self.conversation else { return };
+        let frame = conversation.sender.seal_frame(self.channel.counter.next(), payload);
+        self.frames.outbox.push(&frame, permit);
+    }
+}

@@ -1,0 +1,191 @@
+//! The secure channel on UDP: one socket, without connections. The reader finds the agent of each datagram. A worker
+//! then decrypts the datagram. All datagrams of one agent go to the same worker.
+
+mod association;
+mod backlog;
+mod challenges;
+mod drop_reason;
+mod paced_pushes;
+mod replay_window;
+mod sink;
+mod socket;
+mod worker;
+
+use std::net::{IpAddr, SocketAddr};
+use std::os::fd::AsFd;
+use std::sync::Arc;
+use std::thread::available_parallelism;
+use std::time::Duration;
+
+use muster_control::Agent;
+use muster_wazuh::v4::envelope::{Envelope, PONG};
+use muster_wazuh::v4::frame::MAX_FRAME;
+use tokio::net::UdpSocket;
+use tokio::sync::Semaphore;
+use tokio::sync::mpsc;
+use tokio::sync::mpsc::{Receiver, Sender};
+use tokio::time::sleep;
+use tokio_util::sync::CancellationToken;
+
+use self::backlog::Backlog;
+use self::drop_reason::DatagramDropReason;
+use self::worker::{Arrival, Lookup, Worker};
+use super::Channel;
+use super::agent_lookup::identify;
+use super::authenticated_agent::{find, find_afresh};
+use super::close_reason::CloseReason;
+
+pub(crate) use self::socket::bind;
+
+/// Largest number of datagrams that wait for one worker. A common limit applies to their bytes.
+const ARRIVAL_BACKLOG: usize = 4_096;
+
+/// Largest number of datagrams with unknown ids that wait for a linearizable read.
+const UNKNOWN_AT_ONCE: usize = 1_024;
+
+/// Largest datagram with an unknown id that may wait for this read, in bytes. The first message of an agent is a
+/// startup, which is shorter.
+const STARTUP_BYTES: usize = 1_024;
+
+/// Delay after a failed read.
+const RETRY_DELAY: Duration = Duration::from_millis(20);
+
+/// Reads datagrams and passes them to the workers.
+struct Reader {
+    channel: Arc<Channel>,
+    socket: Arc<UdpSocket>,
+    workers: Vec<Sender<Arrival>>,
+    backlog: Backlog,
+    unknown: Arc<Semaphore>,
+}
+
+/// A datagram without an id that could not be decrypted with the key for its address.
+pub(super) type Unopened = (Vec<u8>, SocketAddr);
+
+impl Channel {
+    /// Handles datagrams until `stop`. Open sessions stay until the channel is closed.
+    pub(crate) async fn listen_for_datagrams(self: Arc<Self>, socket: UdpSocket, stop: CancellationToken) {
+        let socket = Arc::new(socket);
+        let (unopened, again) = mpsc::channel(UNKNOWN_AT_ONCE);
+        let workers = (0..available_parallelism().map_or(1, usize::from)).map(|_| {
+            let (sender, arrivals) = mpsc::channel(ARRIVAL_BACKLOG);
+            Worker::spawn(&self, socket.clone(), arrivals, unopened.clone());
+            sender
+        });
+        let reader = Arc::new(Reader {
+            workers: workers.collect(),
+            backlog: Backlog::new(self.config.channel.udp_backlog, ARRIVAL_BACKLOG),
+            unknown: Arc::new(Semaphore::new(UNKNOWN_AT_ONCE)),
+            channel: self,
+            socket,
+        });
+        tokio::select! {
+            () = stop.cancelled() => {}
+            () = reader.read(again) => {}
+        }
+        reader.read_the_rest();
+    }
+}
+
+impl Reader {
+    async fn read(self: &Arc<Self>, mut again: Receiver<Unopened>) {
+        let mut buffer = vec![0; MAX_FRAME];
+        loop {
+            let received = tokio::select! {
+                received = self.socket.recv_from(&mut buffer) => received,
+                Some((bytes, from)) = again.recv() => {
+                    self.count(self.look_up(Lookup::Second, None, &bytes, from));
+                    continue;
+                }
+            };
+            match received {
+                Ok((length, from)) => {
+                    self.count(self.take(&buffer[..length], from));
+                }
+                Err(error) => {
+                    tracing::warn!(%error, "cannot read from the UDP socket, retrying");
+                    sleep(RETRY_DELAY).await;
+                }
+            }
+        }
+    }
+
+    /// Handles the datagrams that the kernel received before the stop. It reads the socket directly, because tokio may
+    /// not have reported them yet.
+    fn read_the_rest(self: &Arc<Self>) {
+        let Ok(socket) = self.socket.as_fd().try_clone_to_owned().map(std::net::UdpSocket::from) else { return };
+        let mut buffer = vec![0; MAX_FRAME];
+        for _ in 0..ARRIVAL_BACKLOG {
+            let Ok((length, from)) = socket.recv_from(&mut buffer) else { return }; // the socket is non-blocking
+            self.count(self.take(&buffer[..length], from));
+        }
+    }
+
+    fn count(&self, taken: Result<(), DatagramDropReason>) {
+        if let Err(cause) = taken {
+            self.channel.metrics.datagram_dropped(cause.label());
+        }
+    }
+
+    fn take(self: &Arc<Self>, bytes: &[u8], from: SocketAddr) -> Result<(), DatagramDropReason> {
+        let Envelope::Sealed(sealed) = Envelope::parse(bytes)? else {
+            _ = self.socket.try_send_to(PONG, from); // if the reply is lost, the client repeats its ping
+            return Ok(());
+        };
+        match identify(&self.channel.replica.view().control, sealed.id, peer(from)) {
+            Ok(agent) => self.dispatch(agent.clone(), bytes, from, Lookup::First),
+            Err(CloseReason::UnknownAgent) => self.look_up(Lookup::First, sealed.id, bytes, from),
+            Err(close_reason) => {
+                self.channel.log_refusal(close_reason, sealed.id, from);
+                Err(close_reason.into())
+            }
+        }
+    }
+
+    fn dispatch(
+        &self,
+        agent: Arc<Agent>,
+        bytes: &[u8],
+        from: SocketAddr,
+        lookup: Lookup,
+    ) -> Result<(), DatagramDropReason> {
+        let reserved = self.backlog.reserve(agent.id, bytes.len()).ok_or(DatagramDropReason::Busy)?;
+        let worker = &self.workers[agent.id.get() as usize % self.workers.len()];
+        let arrival = Arrival { agent, from, bytes: bytes.to_vec(), reserved, lookup };
+        worker.try_send(arrival).map_err(|_| DatagramDropReason::Busy)
+    }
+
+    /// Finds the agent with a linearizable read, because another node may have enrolled it a moment ago.
+    fn look_up(
+        self: &Arc<Self>,
+        lookup: Lookup,
+        id: Option<&str>,
+        bytes: &[u8],
+        from: SocketAddr,
+    ) -> Result<(), DatagramDropReason> {
+        if bytes.len() > STARTUP_BYTES {
+            return Err(CloseReason::UnknownAgent.into());
+        }
+        let place = self.unknown.clone().try_acquire_owned().map_err(|_| DatagramDropReason::Busy)?;
+        let (reader, id, bytes) = (self.clone(), id.map(str::to_owned), bytes.to_vec());
+        self.channel.tasks.spawn(async move {
+            let found = tokio::select! {
+                () = reader.channel.hang_up.cancelled() => Err(CloseReason::Stopping),
+                found = find(&reader.channel, id.as_deref(), peer(from)), if lookup == Lookup::First => found,
+                found = find_afresh(&reader.channel, id.as_deref(), peer(from)), if lookup == Lookup::Second => found,
+            };
+            let found =
+                found.inspect_err(|close_reason| reader.channel.log_refusal(*close_reason, id.as_deref(), from));
+            let taken =
+                found.map_err(DatagramDropReason::from).and_then(|agent| reader.dispatch(agent, &bytes, from, lookup));
+            reader.count(taken);
+            drop(place);
+        });
+        Ok(())
+    }
+}
+
+/// Returns the address that is compared with registered addresses.
+fn peer(from: SocketAddr) -> IpAddr {
+    from.ip().to_canonical()
+}

@@ -1,0 +1,144 @@
+//! Detects repeated datagrams (`docs/internals/agent-protocol.md`, section 3.7). The network may duplicate or delay a datagram,
+//! and an attacker may send a recorded one again.
+
+use muster_wazuh::v4::SequenceNumber;
+
+/// Width of the window. A datagram that is further behind the newest one counts as repeated.
+const WIDTH: u64 = u128::BITS as u64;
+
+/// Sequence numbers that one agent has used.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct ReplayWindow {
+    newest: SequenceNumber,
+    /// Bit n is set if the message with the number `newest - n` has arrived.
+    came: u128,
+    /// Highest sequence number before the agent's counters were reset.
+    used: u64,
+}
+
+/// Result of the check of a sequence number.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum ReplayCheck {
+    /// The number is higher than all earlier ones, so the agent has just sent the message.
+    Fresh,
+    /// The number is lower than the newest one and has not been used before.
+    Late,
+    /// The number has been used before, or it is outside the window.
+    Repeated,
+}
+
+impl ReplayWindow {
+    /// Continues from `place` after the agent has proved its key. `used` is the highest number that it may have used
+    /// before.
+    pub(super) fn go_on_from(&mut self, place: SequenceNumber, used: u64) {
+        let used = used.max(self.used).max(self.newest.get());
+        *self = Self { newest: place, came: 1, used };
+    }
+
+    /// Returns whether the agent reuses numbers after a reset. A higher number may then belong to a recorded message.
+    pub(super) fn is_behind(&self) -> bool {
+        self.newest.get() < self.used
+    }
+
+    /// Checks the sequence number of a decrypted message, and records it.
+    pub(super) fn judge(&mut self, place: SequenceNumber) -> ReplayCheck {
+        if let Some(ahead) = place.get().checked_sub(self.newest.get()).filter(|ahead| *ahead > 0) {
+            if self.is_behind() && ahead >= WIDTH {
+                return ReplayCheck::Repeated;
+            }
+            self.came = u32::try_from(ahead).ok().and_then(|ahead| self.came.checked_shl(ahead)).unwrap_or(0) | 1;
+            self.newest = place;
+            return ReplayCheck::Fresh;
+        }
+        let behind = self.newest.get() - place.get();
+        if behind >= WIDTH || self.came & (1 << behind) != 0 {
+            return ReplayCheck::Repeated;
+        }
+        self.came |= 1 << behind;
+        ReplayCheck::Late
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use muster_wazuh::v4::Numbering;
+    use proptest::prelude::*;
+
+    use super::*;
+
+    fn place(global: u64, local: u16) -> SequenceNumber {
+        Numbering { global, local, noise: 0 }.place()
+    }
+
+    #[test]
+    fn what_came_before_is_told_from_what_comes_late() {
+        let mut window = ReplayWindow::default();
+        for (local, check) in [
+            (10, ReplayCheck::Fresh),
+            (11, ReplayCheck::Fresh),
+            (14, ReplayCheck::Fresh),
+            (13, ReplayCheck::Late),
+            (13, ReplayCheck::Repeated),
+            (14, ReplayCheck::Repeated),
+            (10, ReplayCheck::Repeated),
+            (12, ReplayCheck::Late),
+        ] {
+            assert_eq!(window.judge(place(0, local)), check, "{local}");
+        }
+    }
+
+    #[test]
+    fn what_is_too_old_to_tell_counts_as_repeated() {
+        let mut window = ReplayWindow::default();
+        assert_eq!(window.judge(place(0, 1000)), ReplayCheck::Fresh);
+        assert_eq!(window.judge(place(0, 999 - 126)), ReplayCheck::Late);
+        assert_eq!(window.judge(place(0, 999 - 127)), ReplayCheck::Repeated);
+    }
+
+    #[test]
+    fn a_carry_from_local_to_global_goes_on() {
+        let mut window = ReplayWindow::default();
+        assert_eq!(window.judge(place(4, 9_997)), ReplayCheck::Fresh);
+        assert_eq!(window.judge(place(5, 1)), ReplayCheck::Fresh);
+        assert_eq!(window.judge(place(4, 9_996)), ReplayCheck::Late);
+        assert_eq!(window.judge(place(4, 9_997)), ReplayCheck::Repeated);
+    }
+
+    #[test]
+    fn an_agent_whose_counters_went_back_makes_no_leap_until_it_is_where_it_was() {
+        let mut window = ReplayWindow::default();
+        assert_eq!(window.judge(place(0, 300)), ReplayCheck::Fresh);
+        window.go_on_from(place(0, 100), 0);
+        for (local, check, is_behind) in [
+            (100, ReplayCheck::Repeated, true),
+            (301, ReplayCheck::Repeated, true),
+            (228, ReplayCheck::Repeated, true),
+            (227, ReplayCheck::Fresh, true),
+            (300, ReplayCheck::Fresh, false),
+            (900, ReplayCheck::Fresh, false),
+        ] {
+            assert_eq!((window.judge(place(0, local)), window.is_behind()), (check, is_behind), "{local}");
+        }
+        window.go_on_from(place(0, 901), 950);
+        assert!(window.is_behind(), "another node knows a higher number");
+    }
+
+    proptest! {
+        #[test]
+        fn nothing_is_taken_twice_and_what_grows_is_always_fresh(
+            locals in proptest::collection::vec(1u16..400, 1..300),
+        ) {
+            let (mut window, mut taken) = (ReplayWindow::default(), BTreeSet::new());
+            for local in &locals {
+                let newest = taken.last().copied().unwrap_or_default();
+                match window.judge(place(0, *local)) {
+                    ReplayCheck::Fresh => prop_assert!(*local > newest && taken.insert(*local)),
+                    ReplayCheck::Late => prop_assert!(*local < newest && taken.insert(*local)),
+                    ReplayCheck::Repeated => prop_assert!(taken.contains(local) || newest - local >= 128),
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,144 @@
+//! The enrollment server. Each connection has one request line inside TLS and one response. Requests are committed in
+//! batches.
+
+mod batches;
+mod connection;
+mod log_client;
+mod peer_limit;
+mod refusal_log;
+mod registrar;
+#[cfg(test)]
+mod tests;
+mod undo;
+
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+
+use muster_net::Balancers;
+use muster_raft::Replica;
+use tokio::net::TcpStream;
+use tokio::sync::OwnedSemaphorePermit;
+use tokio::time::{Instant, timeout_at};
+use tokio_rustls::TlsAcceptor;
+use tokio_rustls::rustls::ServerConfig;
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
+
+use self::connection::EnrollmentResult;
+use self::peer_limit::{PeerPermit, Peers};
+use self::refusal_log::RefusalLog;
+use self::registrar::Registrar;
+use crate::limits::PasswordThrottle;
+use crate::v4::config::GatewayConfig;
+use crate::v4::drain::PortGate;
+use crate::v4::listener::Listener;
+use crate::v4::metrics::Metrics;
+
+/// Enrollment server.
+pub(crate) struct Enrollment {
+    registrar: Registrar,
+    acceptor: TlsAcceptor,
+    balancers: Balancers,
+    peers: Peers,
+    guesses: PasswordThrottle,
+    refusal_log: RefusalLog,
+    config: GatewayConfig,
+    metrics: Metrics,
+    tasks: TaskTracker,
+    /// Cancelled when connections without a request must close.
+    stop: CancellationToken,
+}
+
+impl Enrollment {
+    /// Creates a server that uses the certificate of `tls`.
+    pub(crate) fn new(config: GatewayConfig, replica: Replica, tls: Arc<ServerConfig>, metrics: Metrics) -> Arc<Self> {
+        let tasks = TaskTracker::new();
+        Arc::new(Self {
+            registrar: Registrar::new(config.clone(), replica, tasks.clone()),
+            acceptor: TlsAcceptor::from(tls),
+            balancers: Balancers::new("enrollment.balancers", config.enrollment.balancers.clone()),
+            peers: Peers::new(config.enrollment.max_per_peer),
+            guesses: PasswordThrottle::new(config.enrollment.failed_passwords, config.enrollment.password_block),
+            refusal_log: RefusalLog::default(),
+            config,
+            metrics,
+            tasks,
+            stop: CancellationToken::new(),
+        })
+    }
+
+    /// Accepts connections until `stop`. Open requests are still finished.
+    pub(crate) async fn listen(self: Arc<Self>, listener: Listener, gate: PortGate, stop: CancellationToken) {
+        let serve = |stream, peer, permit| self.serve(stream, peer, permit);
+        listener.run(gate, stop, serve, || self.metrics.enrollment(EnrollmentResult::TooMany.label())).await;
+    }
+
+    /// Closes connections without a request, and waits until all other requests have a response.
+    pub(crate) async fn finish(&self) {
+        self.stop.cancel();
+        self.tasks.close();
+        self.tasks.wait().await;
+    }
+
+    fn serve(self: &Arc<Self>, stream: TcpStream, peer: SocketAddr, permit: OwnedSemaphorePermit) {
+        let peer = peer.ip().to_canonical();
+        let place = match self.admit(peer) {
+            // The limits of a balancer's own address do not count for the agents behind it.
+            Err(result) if !self.balancers.is_known(peer) => return self.record(peer, result),
+            place => place,
+        };
+        let server = self.clone();
+        self.tasks.spawn(async move {
+            server.metrics.enrolling.inc();
+            let (client, result) = server.exchange(stream, peer, place).await;
+            server.record(client, result);
+            drop(permit); // before the metric shows that it is free
+            server.metrics.enrolling.dec();
+        });
+    }
+
+    /// Checks the limits of an address, and counts one more open connection for it.
+    fn admit(&self, address: IpAddr) -> Result<PeerPermit, EnrollmentResult> {
+        if self.guesses.are_too_many(address, Instant::now()) {
+            return Err(EnrollmentResult::Blocked);
+        }
+        self.peers.admit(address).ok_or(EnrollmentResult::TooMany)
+    }
+
+    /// Serves one connection. Returns the address of its client, and the result. `place` is that of the peer.
+    async fn exchange(
+        &self,
+        mut stream: TcpStream,
+        peer: IpAddr,
+        place: Result<PeerPermit, EnrollmentResult>,
+    ) -> (IpAddr, EnrollmentResult) {
+        let config = &self.config.enrollment;
+        let handshake_by = Instant::now() + config.request_within;
+        let reported = timeout_at(handshake_by, self.balancers.reported_client(&mut stream, peer));
+        let (client, place) = match self.stop.run_until_cancelled(reported).await {
+            Some(Ok(Ok(None))) => (peer, place),
+            Some(Ok(Ok(Some(client)))) => {
+                drop(place);
+                (client.ip(), self.admit(client.ip()))
+            }
+            Some(_) => (peer, Err(EnrollmentResult::NoHandshake)),
+            None => (peer, Err(EnrollmentResult::Stopping)),
+        };
+        let _place = match place {
+            Ok(place) => place,
+            Err(result) => return (client, result),
+        };
+        let handlers = (&self.registrar, &self.refusal_log);
+        (client, connection::run(stream, client, handshake_by, &self.acceptor, handlers, config, &self.stop).await)
+    }
+
+    /// Records the result of a connection.
+    fn record(&self, peer: IpAddr, result: EnrollmentResult) {
+        if result == EnrollmentResult::WrongPassword {
+            self.guesses.add(peer, Instant::now());
+        }
+        self.refusal_log.record(peer, result);
+        tracing::debug!(%peer, result = result.label(), "enrollment connection closed");
+        self.metrics.enrollment(result.label());
+    }
+}

@@ -1,0 +1,253 @@
+//! Starts the parts of the gateway, and stops them in order.
+
+use std::io;
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use muster_raft::Replica;
+use prometheus_client::registry::Registry;
+use tokio::net::UdpSocket;
+use tokio::task::JoinHandle;
+use tokio::time::{Instant, timeout_at};
+use tokio_rustls::rustls::ServerConfig;
+use tokio_util::sync::CancellationToken;
+
+use crate::events::EventForwarder;
+use crate::packages::Packages;
+use crate::v4::analysis_replies::{AnalysisReplies, SocketStatus};
+use crate::v4::channel::{Channel, bind_datagrams};
+use crate::v4::config::{ChannelConfig, GatewayConfig};
+use crate::v4::drain::Drain;
+use crate::v4::enrollment::Enrollment;
+use crate::v4::listener::Listener;
+use crate::v4::metrics::Metrics;
+use crate::v4::moves::{MoveAll, Rebalance};
+use crate::v4::relay::QueryHandler;
+use crate::v4::session::{SessionManagerHandle, SessionManagerTask};
+
+/// Attempts to find a port that is free on TCP and UDP.
+const ANY_PORT_TRIES: usize = 16;
+
+/// Error that prevents the start of a gateway.
+#[derive(Debug, thiserror::Error)]
+pub enum StartError {
+    /// The node cannot listen on a port.
+    #[error("cannot listen for agents on {address}")]
+    Listen {
+        /// Address of the port.
+        address: SocketAddr,
+        /// Error of the operating system.
+        #[source]
+        source: io::Error,
+    },
+    /// The node cannot create the socket for replies of the analysis daemon.
+    #[error("events.answers = {path}: cannot create the socket; no other process may listen on it", path = path.display())]
+    Answers {
+        /// Path of the socket.
+        path: PathBuf,
+        /// Error of the operating system.
+        #[source]
+        source: io::Error,
+    },
+    /// The node cannot start a thread.
+    #[error("cannot start the thread that forwards events")]
+    Thread(#[source] io::Error),
+}
+
+/// The agent side of one node.
+///
+/// The gateway opens sessions only while the node holds a lease. The gateway does not renew this lease. Without a
+/// lease, agents can connect and get acks.
+pub struct Gateway {
+    enrollment: Arc<Enrollment>,
+    channel: Arc<Channel>,
+    events: Arc<EventForwarder>,
+    packages: Arc<Packages>,
+    analysis_replies: AnalysisReplies,
+    manager: SessionManagerHandle,
+    manager_task: SessionManagerTask,
+    /// Tasks that have to end before the agents move to other nodes: the TCP ports and the rebalance.
+    ports: Vec<JoinHandle<()>>,
+    close_ports: CancellationToken,
+    listeners: Vec<JoinHandle<()>>,
+    stop_listening: CancellationToken,
+    /// Largest number of agents that move to other nodes in one step.
+    moves_at_once: usize,
+    enrollment_address: SocketAddr,
+    channel_address: SocketAddr,
+}
+
+impl Gateway {
+    /// Opens both ports and serves agents. Call this only when the node is ready: agents handle a closed port better
+    /// than a port that does not respond.
+    ///
+    /// It must be called in a Tokio runtime. It is not async, so that only this crate compiles the tasks, and not each
+    /// crate that calls it.
+    ///
+    /// # Errors
+    /// If the node cannot listen on a port. No task keeps running in this case.
+    pub fn start(
+        config: GatewayConfig,
+        replica: Replica,
+        registry: &mut Registry,
+        tls: Arc<ServerConfig>,
+    ) -> Result<Self, StartError> {
+        let (enrollment_listener, enrollment_address) =
+            listen(config.enrollment.listen, config.enrollment.max_in_flight)?;
+        let ports = ChannelPorts::open(&config.channel)?;
+        let channel_address = ports.address;
+        let metrics = Metrics::register(registry);
+        let events = Arc::new(EventForwarder::start(&config.events, registry).map_err(StartError::Thread)?);
+        let packages = Arc::new(Packages::new(config.upgrades.clone()));
+        let (manager, manager_task) =
+            SessionManagerTask::spawn(&config, replica.clone(), events.clone(), packages.clone(), metrics.clone());
+        let analysis_replies =
+            AnalysisReplies::start(&config, replica.clone(), manager.clone(), metrics.clone()).map_err(|source| {
+                StartError::Answers { path: config.events.answers.clone().unwrap_or_default(), source }
+            })?;
+        replica.node_rpc().set_handler(Arc::new(QueryHandler::new(manager.clone(), metrics.clone())));
+        let channel = Channel::new(config.clone(), replica.clone(), manager.clone(), events.clone(), metrics.clone());
+        tracing::info!(node = %config.node_name, %enrollment_address, %channel_address, "listening for agents");
+        let (drain, gate) = Drain::new(replica.clone(), config.drain);
+        let moves_at_once = config.drain.at_once;
+        let rebalance = Rebalance::new(replica.clone(), manager.clone(), channel.refused.clone(), config.rebalance);
+        let enrollment = Enrollment::new(config, replica, tls, metrics);
+        let stop_listening = CancellationToken::new();
+        let close_ports = stop_listening.child_token();
+        let enrolling = enrollment.clone().listen(enrollment_listener, gate.clone(), close_ports.clone());
+        let mut open = vec![tokio::spawn(enrolling), tokio::spawn(rebalance.run(close_ports.clone()))];
+        let mut listeners = vec![tokio::spawn(drain.run(stop_listening.clone()))];
+        if let Some(tcp) = ports.tcp {
+            open.push(tokio::spawn(channel.clone().listen(tcp, gate, close_ports.clone())));
+        }
+        if let Some(udp) = ports.udp {
+            listeners.push(tokio::spawn(channel.clone().listen_for_datagrams(udp, stop_listening.clone())));
+        }
+        Ok(Self {
+            enrollment,
+            channel,
+            events,
+            packages,
+            analysis_replies,
+            manager,
+            manager_task,
+            ports: open,
+            close_ports,
+            listeners,
+            stop_listening,
+            moves_at_once,
+            enrollment_address,
+            channel_address,
+        })
+    }
+
+    /// Returns the address of the enrollment server.
+    pub fn enrollment_address(&self) -> SocketAddr {
+        self.enrollment_address
+    }
+
+    /// Returns the address of the secure channel. It is the same for TCP and UDP.
+    pub fn channel_address(&self) -> SocketAddr {
+        self.channel_address
+    }
+
+    /// Returns the forwarder of events. The gateway for Wazuh 5.x uses the same instance.
+    pub fn event_forwarder(&self) -> Arc<EventForwarder> {
+        Arc::clone(&self.events)
+    }
+
+    /// Returns the status of each socket to which the manager writes messages for agents.
+    pub fn socket_statuses(&self) -> &[SocketStatus] {
+        self.analysis_replies.statuses()
+    }
+
+    /// Returns the upgrade packages. The gateway for Wazuh 5.x uses the same instance.
+    pub fn packages(&self) -> Arc<Packages> {
+        Arc::clone(&self.packages)
+    }
+
+    /// Closes the TCP ports, and moves the agents to other nodes. It takes at most `within`. Agents that use UDP stay,
+    /// because they continue with the next process of this node.
+    ///
+    /// # Cancel safety
+    /// The ports stay closed, and the remaining agents stay connected.
+    pub async fn move_agents(&mut self, within: Duration) {
+        self.close_ports.cancel();
+        finished(std::mem::take(&mut self.ports)).await;
+        MoveAll::new(self.channel.replica.clone(), self.manager.clone(), self.moves_at_once).run(within).await;
+    }
+
+    /// Stops the gateway within `grace`. It closes the ports first, because agents reconnect within milliseconds. Then
+    /// it closes the connections. Last, it commits the pending agent updates.
+    pub async fn stop(self, grace: Duration) {
+        let deadline = Instant::now() + grace;
+        self.stop_listening.cancel();
+        self.channel.replica.node_rpc().clear_handler();
+        finished(self.ports).await;
+        finished(self.listeners).await;
+        self.analysis_replies.finish().await;
+        let (closed, finished) = tokio::join!(
+            timeout_at(deadline, self.channel.close()),
+            timeout_at(deadline - grace / 2, self.enrollment.finish()),
+        );
+        if closed.is_err() {
+            tracing::warn!("grace period ended, agent connections are still open");
+        }
+        if finished.is_err() {
+            tracing::warn!("half of the grace period has passed, enrollment requests are still open");
+        }
+        self.manager_task.finish(deadline).await;
+        self.events.finish(deadline).await;
+    }
+}
+
+/// Waits for the end of tasks.
+async fn finished(tasks: Vec<JoinHandle<()>>) {
+    for task in tasks {
+        if let Err(error) = task.await {
+            tracing::error!(%error, "agent listener failed");
+        }
+    }
+}
+
+/// Open ports of the secure channel.
+struct ChannelPorts {
+    tcp: Option<Listener>,
+    udp: Option<UdpSocket>,
+    address: SocketAddr,
+}
+
+impl ChannelPorts {
+    /// Opens the same port on the enabled protocols.
+    fn open(config: &ChannelConfig) -> Result<Self, StartError> {
+        let attempt = || {
+            let mut address = config.listen;
+            let mut tcp = None;
+            if config.tcp {
+                let (listener, bound) = listen(address, config.max_connections)?;
+                (tcp, address) = (Some(listener), bound);
+            }
+            let mut udp = None;
+            if config.udp {
+                let failed = |source| StartError::Listen { address, source };
+                let socket = bind_datagrams(address, config.udp_receive_buffer).map_err(failed)?;
+                address = socket.local_addr().map_err(failed)?;
+                udp = Some(socket);
+            }
+            Ok(Self { tcp, udp, address })
+        };
+        // With port 0, the port that the kernel selects for TCP may be in use on UDP. Therefore this is tried several
+        // times.
+        let tries = if config.listen.port() == 0 { ANY_PORT_TRIES } else { 1 };
+        (1..tries).find_map(|_| attempt().ok()).map_or_else(attempt, Ok)
+    }
+}
+
+fn listen(address: SocketAddr, limit: usize) -> Result<(Listener, SocketAddr), StartError> {
+    let failed = |source| StartError::Listen { address, source };
+    let listener = Listener::bind(address, limit).map_err(failed)?;
+    let bound = listener.address().map_err(failed)?;
+    Ok((listener, bound))
+}

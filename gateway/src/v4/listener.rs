@@ -1,0 +1,98 @@
+//! Accept loop of the enrollment server and the secure channel.
+
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use muster_net::LogThrottle;
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
+
+use crate::port::{ACCEPT_RETRY_DELAY, bind};
+use crate::v4::drain::PortGate;
+
+/// Minimum interval between two log messages about failed accepts.
+const LOG_INTERVAL: Duration = Duration::from_secs(10);
+
+/// Delay after a failed attempt to open a port again.
+const REOPEN_DELAY: Duration = Duration::from_secs(1);
+
+/// Listening socket with a limit on open connections.
+pub(crate) struct Listener {
+    socket: TcpListener,
+    permits: Arc<Semaphore>,
+}
+
+impl Listener {
+    /// Starts to listen. Port 0 selects a free port.
+    pub(crate) fn bind(address: SocketAddr, limit: usize) -> io::Result<Self> {
+        Ok(Self { socket: bind(address)?, permits: Arc::new(Semaphore::new(limit.min(Semaphore::MAX_PERMITS))) })
+    }
+
+    /// Returns the address of the socket.
+    pub(crate) fn address(&self) -> io::Result<SocketAddr> {
+        self.socket.local_addr()
+    }
+
+    /// Passes each connection to `serve` until `stop`, and then closes the socket at once. The socket is also closed
+    /// while the port gate is closed. Agents and load balancers try another node only if the port is closed.
+    ///
+    /// Connections above the limit are closed at once and do not wait, because agents handle a closed connection better
+    /// than a silent one.
+    pub(crate) async fn run(
+        mut self,
+        mut gate: PortGate,
+        stop: CancellationToken,
+        serve: impl Fn(TcpStream, SocketAddr, OwnedSemaphorePermit),
+        on_limit: impl Fn(),
+    ) {
+        let failures = LogThrottle::new(LOG_INTERVAL);
+        loop {
+            let accepted = tokio::select! {
+                () = stop.cancelled() => return,
+                () = wait_for_gate(&mut gate, false) => {
+                    let Some(opened) = stop.run_until_cancelled(reopen(self.socket, &mut gate)).await else { return };
+                    self.socket = opened;
+                    continue;
+                }
+                accepted = self.socket.accept() => accepted,
+            };
+            match accepted {
+                Ok((stream, peer)) => match self.permits.clone().try_acquire_owned() {
+                    Ok(permit) => serve(stream, peer, permit),
+                    Err(_) => on_limit(),
+                },
+                Err(error) => {
+                    if let Some(suppressed) = failures.pass(Instant::now()) {
+                        tracing::warn!(%error, suppressed, "accept failed");
+                    }
+                    tokio::time::sleep(ACCEPT_RETRY_DELAY).await;
+                }
+            }
+        }
+    }
+}
+
+/// Closes a socket, and opens it again when the port gate opens.
+async fn reopen(socket: TcpListener, gate: &mut PortGate) -> TcpListener {
+    let address = socket.local_addr();
+    drop(socket);
+    wait_for_gate(gate, true).await;
+    loop {
+        match address.as_ref().map_err(|error| io::Error::from(error.kind())).and_then(|address| bind(*address)) {
+            Ok(socket) => return socket,
+            Err(error) => tracing::warn!(%error, "cannot reopen an agent port, retrying"),
+        }
+        tokio::time::sleep(REOPEN_DELAY).await;
+    }
+}
+
+/// Waits until the port gate is open or closed, as `open` says.
+async fn wait_for_gate(gate: &mut PortGate, open: bool) {
+    if gate.wait_for(|is_open| *is_open == open).await.is_err() {
+        std::future::pending::<()>().await; // the gateway stops, and `stop` ends the caller
+    }
+}

@@ -1,0 +1,177 @@
+//! Metrics of the gateway.
+
+use prometheus_client::metrics::counter::Counter;
+use prometheus_client::metrics::family::Family;
+use prometheus_client::metrics::gauge::Gauge;
+use prometheus_client::registry::Registry;
+
+const CONNECTIONS: &str = "muster_agent_connections";
+const CONNECTIONS_CLOSED: &str = "muster_agent_connections_closed";
+const UDP_SESSIONS: &str = "muster_agent_udp_sessions";
+const DATAGRAMS_DROPPED: &str = "muster_agent_datagrams_dropped";
+const KEY_CONFLICTS: &str = "muster_agent_key_contests";
+const MESSAGES: &str = "muster_agent_messages";
+const REPLIES_SENT: &str = "muster_analysis_answers_carried";
+const REPLIES_DROPPED: &str = "muster_analysis_answers_dropped";
+const RESPONSES_COMMITTED: &str = "muster_analysis_responses_committed";
+const BATCHES: &str = "muster_agent_batches";
+const UPDATES: &str = "muster_agent_statements";
+const UPDATES_REFUSED: &str = "muster_agent_statements_refused";
+const DELIVERIES_WRITTEN: &str = "muster_agent_deliveries_written";
+const DELIVERIES_UNWRITTEN: &str = "muster_agent_deliveries_unwritten";
+const AGENT_REQUESTS: &str = "muster_agent_questions";
+const BUNDLES_PUSHED: &str = "muster_agent_bundles_pushed";
+const BUNDLES_NOT_TAKEN: &str = "muster_agent_bundles_not_taken";
+const AGENTS_WITHOUT_BUNDLE: &str = "muster_agents_without_bundle";
+const ENROLLMENTS: &str = "muster_enrollments";
+const ENROLLMENTS_IN_FLIGHT: &str = "muster_enrollments_in_flight";
+
+/// One label with its value.
+type Label = [(&'static str, &'static str); 1];
+
+/// Metrics of one gateway. Clones share the counters.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Metrics {
+    /// Open TCP connections of the secure channel.
+    pub(crate) connections: Gauge,
+    closed: Family<Label, Counter>,
+    /// Agents that are connected over UDP.
+    pub(crate) udp_sessions: Gauge,
+    datagrams_dropped: Family<Label, Counter>,
+    /// Key conflicts in which one of two machines was refused.
+    pub(crate) key_conflicts: Counter,
+    messages: Family<Label, Counter>,
+    /// Replies of the analysis daemon that were sent to agents.
+    pub(crate) replies_sent: Counter,
+    replies_dropped: Family<Label, Counter>,
+    /// Active responses of the analysis daemon that are in the log.
+    pub(crate) responses_committed: Counter,
+    batches: Family<Label, Counter>,
+    updates: Family<Label, Counter>,
+    /// Agent updates that were refused in `apply`, because their session had ended.
+    pub(crate) refused: Counter,
+    /// Deliveries of which at least one byte was written to the agent's socket.
+    pub(crate) written: Counter,
+    /// Deliveries of which no byte was written to the agent's socket.
+    pub(crate) unwritten: Counter,
+    agent_requests: Family<Label, Counter>,
+    /// Started pushes of group files.
+    pub(crate) bundles_pushed: Counter,
+    /// Pushes after which the agent did not report the new files.
+    pub(crate) bundles_not_taken: Counter,
+    /// Agents that do not accept their group files.
+    pub(crate) agents_without_bundle: Gauge,
+    enrollments: Family<Label, Counter>,
+    /// Open enrollment connections.
+    pub(crate) enrolling: Gauge,
+}
+
+impl Metrics {
+    /// Creates the metrics and adds them to `registry`.
+    pub(crate) fn register(registry: &mut Registry) -> Self {
+        let metrics = Self::default();
+        registry.register(CONNECTIONS, "Open TCP connections of agents", metrics.connections.clone());
+        registry.register(CONNECTIONS_CLOSED, "Closed agent connections, by cause", metrics.closed.clone());
+        registry.register(UDP_SESSIONS, "Agents that are connected over UDP", metrics.udp_sessions.clone());
+        registry.register(DATAGRAMS_DROPPED, "Dropped datagrams, by cause", metrics.datagrams_dropped.clone());
+        registry.register(KEY_CONFLICTS, "Connections refused due to a key conflict", metrics.key_conflicts.clone());
+        registry.register(MESSAGES, "Valid messages from agents, by kind", metrics.messages.clone());
+        registry.register(REPLIES_SENT, "Replies of the analysis daemon sent to agents", metrics.replies_sent.clone());
+        registry.register(
+            REPLIES_DROPPED,
+            "Dropped replies and active responses of the analysis daemon, by cause",
+            metrics.replies_dropped.clone(),
+        );
+        registry.register(
+            RESPONSES_COMMITTED,
+            "Active responses of the analysis daemon that the cluster accepted",
+            metrics.responses_committed.clone(),
+        );
+        registry.register(BATCHES, "Committed batches of agent updates, by change", metrics.batches.clone());
+        registry.register(UPDATES, "Committed agent updates, by change", metrics.updates.clone());
+        registry.register(UPDATES_REFUSED, "Refused outdated agent updates", metrics.refused.clone());
+        registry.register(DELIVERIES_WRITTEN, "Deliveries written to agents", metrics.written.clone());
+        registry.register(DELIVERIES_UNWRITTEN, "Deliveries not written to a socket", metrics.unwritten.clone());
+        registry.register(AGENT_REQUESTS, "Requests to agents of this node, by result", metrics.agent_requests.clone());
+        registry.register(BUNDLES_PUSHED, "Pushes of group files to agents", metrics.bundles_pushed.clone());
+        registry.register(
+            BUNDLES_NOT_TAKEN,
+            "Pushes after which the agent did not report the new files",
+            metrics.bundles_not_taken.clone(),
+        );
+        registry.register(
+            AGENTS_WITHOUT_BUNDLE,
+            "Agents of this node that received their group files and do not report them",
+            metrics.agents_without_bundle.clone(),
+        );
+        registry.register(ENROLLMENTS, "Closed enrollment connections, by result", metrics.enrollments.clone());
+        registry.register(ENROLLMENTS_IN_FLIGHT, "Open enrollment connections", metrics.enrolling.clone());
+        metrics
+    }
+
+    /// Counts a closed connection of the secure channel.
+    pub(crate) fn closed(&self, cause: &'static str) {
+        self.closed.get_or_create(&[("cause", cause)]).inc();
+    }
+
+    /// Counts a dropped datagram.
+    pub(crate) fn datagram_dropped(&self, cause: &'static str) {
+        self.datagrams_dropped.get_or_create(&[("cause", cause)]).inc();
+    }
+
+    /// Counts a valid message.
+    pub(crate) fn message(&self, kind: &'static str) {
+        self.messages.get_or_create(&[("kind", kind)]).inc();
+    }
+
+    /// Counts a dropped reply of the analysis daemon.
+    pub(crate) fn reply_dropped(&self, cause: &'static str) {
+        self.replies_dropped(cause, 1);
+    }
+
+    /// Counts dropped replies and active responses of the analysis daemon.
+    pub(crate) fn replies_dropped(&self, cause: &'static str, count: u64) {
+        self.replies_dropped.get_or_create(&[("cause", cause)]).inc_by(count);
+    }
+
+    /// Counts a committed batch of agent updates.
+    pub(crate) fn batch(&self, change: &'static str, updates: usize) {
+        self.batches.get_or_create(&[("change", change)]).inc();
+        self.updates.get_or_create(&[("change", change)]).inc_by(updates as u64);
+    }
+
+    /// Counts a finished request to an agent of this node.
+    pub(crate) fn agent_request(&self, result: &'static str) {
+        self.agent_requests.get_or_create(&[("result", result)]).inc();
+    }
+
+    /// Counts a closed enrollment connection.
+    pub(crate) fn enrollment(&self, result: &'static str) {
+        self.enrollments.get_or_create(&[("result", result)]).inc();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    #[test]
+    fn every_metric_has_a_name_of_its_own() {
+        let mut registry = Registry::default();
+        let metrics = Metrics::register(&mut registry);
+        metrics.closed("peer");
+        metrics.datagram_dropped("repeated");
+        metrics.message("event");
+        metrics.reply_dropped("busy");
+        metrics.batch("seen", 2);
+        metrics.agent_request("answered");
+        metrics.enrollment("enrolled");
+        let mut text = String::new();
+        prometheus_client::encoding::text::encode(&mut text, &registry).unwrap();
+        let names: Vec<&str> = text.lines().filter_map(|line| line.strip_prefix("# HELP ")).collect();
+        let distinct: BTreeSet<&str> = names.iter().filter_map(|line| line.split(' ').next()).collect();
+        assert_eq!((names.len(), distinct.len()), (20, 20), "{text}");
+    }
+}

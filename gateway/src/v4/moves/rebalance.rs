@@ -1,0 +1,210 @@
+//! Moves agents to other nodes while this node has more than its share.
+//!
+//! Each node decides from the replicated number of agents, so no node coordinates the others. An agent chooses the next
+//! node from its own configuration. That node may have too many agents itself, and then moves some of them again.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use muster_control::{AgentId, Change, Control, Epoch, MaintainNodes, MaintenanceStep, Timestamp};
+use muster_raft::Replica;
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
+
+use super::refused_agents::RefusedAgents;
+use super::server_list::ServerList;
+use crate::v4::config::RebalanceConfig;
+use crate::v4::drain::{check_timer, sessions};
+use crate::v4::session::{Input, SessionManagerHandle};
+
+/// Delay of the next check if no agent can move.
+const STUCK_DELAY: Duration = Duration::from_secs(10);
+
+/// Time in which an agent finds another node. With default settings, it needs 50 s.
+const MOVE_TIMEOUT: Duration = Duration::from_secs(120);
+
+/// Time after which this node may move an agent again. An agent that knows only some of the nodes therefore does not
+/// move back and forth.
+const REPEAT_DELAY: Duration = Duration::from_secs(3600);
+
+/// Moves agents above the share of this node.
+pub(crate) struct Rebalance {
+    replica: Replica,
+    manager: SessionManagerHandle,
+    refused: Arc<RefusedAgents>,
+    config: RebalanceConfig,
+    /// Agents that look for another node, with the epoch of the session that they leave.
+    moving: HashMap<AgentId, (Epoch, Instant)>,
+    /// Agents that this node has tried to move.
+    tried: HashMap<AgentId, Instant>,
+    /// Start of the node that started last. Each start changes the distribution, so all agents may move again.
+    last_start: Timestamp,
+    /// Time of the next group.
+    next: Instant,
+    /// Numbers of agents that moved and that stayed, since the last message in the log.
+    results: (usize, usize),
+}
+
+impl Rebalance {
+    /// Creates the task state.
+    pub(crate) fn new(
+        replica: Replica,
+        manager: SessionManagerHandle,
+        refused: Arc<RefusedAgents>,
+        config: RebalanceConfig,
+    ) -> Self {
+        Self {
+            replica,
+            manager,
+            refused,
+            config,
+            moving: HashMap::new(),
+            tried: HashMap::new(),
+            last_start: Timestamp::default(),
+            next: Instant::now(),
+            results: (0, 0),
+        }
+    }
+
+    /// Checks the number of agents at every interval until `stop`.
+    pub(crate) async fn run(mut self, stop: CancellationToken) {
+        let mut checks = check_timer();
+        let run = async {
+            loop {
+                checks.tick().await;
+                self.check().await;
+            }
+        };
+        stop.run_until_cancelled(run).await;
+    }
+
+    async fn check(&mut self) {
+        let view = self.replica.view();
+        let control = &view.control;
+        let here = self.replica.node_id();
+        self.settle(control);
+        let connected = control.agents().session_count(here);
+        let ordered = control.node(here).and_then(|node| node.keeps);
+        let keeps = match ordered {
+            Some(keeps) => keeps as usize,
+            None if self.config.automatic => connected - control.surplus_agents(here),
+            None => connected,
+        };
+        let surplus = connected.saturating_sub(keeps + self.moving.len());
+        let nodes = control.nodes().filter(|node| node.lease_until.is_some()).count();
+        let has_leader = self.replica.status().leader.is_some();
+        let allowed = allowed(control.absences_left(0), nodes, has_leader).saturating_sub(self.moving.len());
+        // Restarts change the distribution.
+        let has_to_wait =
+            allowed == 0 || Instant::now() < self.next || control.nodes().any(|node| node.restart.is_some());
+        if surplus > 0 && has_to_wait {
+            return; // without a look at the agents, because this can take minutes
+        }
+        let agents = self.candidates(control, surplus.min(self.config.per_second as usize).min(allowed));
+        if agents.is_empty() {
+            if surplus > 0 && ordered.is_none() {
+                self.next = Instant::now() + STUCK_DELAY; // the remaining agents cannot move
+            }
+            if self.moving.is_empty() {
+                self.finish(ordered.is_some()).await;
+            }
+            return;
+        }
+        self.move_agents(agents).await;
+    }
+
+    /// Returns agents of this node that it has not tried to move, at most `most`.
+    fn candidates(&mut self, control: &Control, most: usize) -> Vec<(AgentId, Epoch)> {
+        if most == 0 {
+            return Vec::new();
+        }
+        let last_start = control.nodes().map(|node| node.started_at).max().unwrap_or_default();
+        if std::mem::replace(&mut self.last_start, last_start) != last_start {
+            self.tried.clear();
+        }
+        self.tried.retain(|_, at| at.elapsed() < REPEAT_DELAY);
+        let agents = sessions(control, &self.replica).into_iter();
+        agents.filter(|(agent, _)| !self.tried.contains_key(agent)).take(most).collect()
+    }
+
+    /// Makes agents connect again, and refuses them until they use another node.
+    async fn move_agents(&mut self, agents: Vec<(AgentId, Epoch)>) {
+        let count = u32::try_from(agents.len()).unwrap_or(u32::MAX);
+        if count == 0 {
+            return;
+        }
+        let now = Instant::now();
+        self.next = now + Duration::from_secs(1) * count / self.config.per_second;
+        self.tried.extend(agents.iter().map(|(agent, _)| (*agent, now)));
+        let ids = agents.iter().map(|(agent, _)| *agent).collect();
+        let known: HashMap<_, _> = ServerList::of_agents(&self.manager, ids).await.into_iter().collect();
+        self.results.1 += agents.len() - known.len();
+        for (agent, epoch) in agents {
+            let Some(servers) = known.get(&agent) else { continue };
+            // A single server may be a balancer, which leads to another node without a refusal.
+            if servers.only.is_none() {
+                self.refused.refuse(agent, servers.attempts);
+            }
+            self.moving.insert(agent, (epoch, Instant::now()));
+        }
+        self.manager.send(Input::Reconnect(known.into_keys().collect())).await;
+    }
+
+    /// Removes the agents that have a new session, on any node, and those that need too long.
+    fn settle(&mut self, control: &Control) {
+        let here = self.replica.node_id();
+        let Self { moving, refused, results: (moved, stayed), .. } = self;
+        moving.retain(|agent, (epoch, since)| {
+            let record = control.agents().get(*agent);
+            if record.is_some_and(|record| record.epoch == *epoch) && since.elapsed() < MOVE_TIMEOUT {
+                return true;
+            }
+            refused.accept(*agent);
+            let has_moved = record.and_then(|record| record.session_node()).is_some_and(|node| node != here);
+            if has_moved {
+                *moved += 1;
+            } else {
+                *stayed += 1;
+            }
+            false
+        });
+    }
+
+    /// Logs the result, and reports that the order of a client is done.
+    async fn finish(&mut self, is_ordered: bool) {
+        let (moved, stayed) = std::mem::take(&mut self.results);
+        if moved + stayed > 0 {
+            tracing::info!(moved, stayed, "agents above the share of this node moved to other nodes");
+        }
+        if is_ordered {
+            let end = MaintainNodes { nodes: vec![self.replica.node_id()], step: MaintenanceStep::EndRebalance };
+            if let Err(error) = self.replica.propose(Change::MaintainNodes(end)).await {
+                tracing::debug!(%error, "end of the rebalance not committed, retrying");
+            }
+        }
+    }
+}
+
+/// Returns how many agents may look for another node at the same time, if `absences` more agents of the cluster may be
+/// absent.
+///
+/// Other nodes may move agents too. All of them together stay within the limit. Without a leader, no other node could
+/// accept the agents.
+fn allowed(absences: usize, nodes: usize, has_leader: bool) -> usize {
+    if has_leader { absences.div_ceil(nodes.max(1)) } else { 0 }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_nodes_share_the_limit_and_agents_stay_while_there_is_no_leader() {
+        assert_eq!(
+            [(20, 3), (1, 3), (0, 3), (4, 0)].map(|(absences, nodes)| allowed(absences, nodes, true)),
+            [7, 1, 0, 4]
+        );
+        assert_eq!(allowed(20, 3, false), 0);
+    }
+}

@@ -1,0 +1,48 @@
+//! The receiving side: handles queries from all nodes, this one included, for agents that are connected here.
+
+use std::future::Future;
+use std::pin::Pin;
+
+use bytes::Bytes;
+use muster_raft::NodeRpcHandler;
+use tokio::time::Instant;
+
+use super::wire::{Reply, decode_query};
+use crate::v4::metrics::Metrics;
+use crate::v4::session::{AgentRequestError, SessionManagerHandle};
+
+/// Passes queries to the session manager. It holds no replica, because the replica holds it.
+pub(crate) struct QueryHandler {
+    manager: SessionManagerHandle,
+    metrics: Metrics,
+}
+
+impl QueryHandler {
+    pub(crate) fn new(manager: SessionManagerHandle, metrics: Metrics) -> Self {
+        Self { manager, metrics }
+    }
+}
+
+impl NodeRpcHandler for QueryHandler {
+    fn reply(&self, request: Bytes, deadline: Instant) -> Pin<Box<dyn Future<Output = Bytes> + Send>> {
+        let (manager, metrics) = (self.manager.clone(), self.metrics.clone());
+        Box::pin(async move {
+            let reply = match decode_query(&request) {
+                Ok((agent, query)) => {
+                    tracing::debug!(agent_id = %agent, question = %query, "agent query received");
+                    let answered = manager.query(agent, query, deadline).await;
+                    metrics.agent_request(
+                        answered.as_ref().map_or_else(|why| AgentRequestError::label(*why), |_| "answered"),
+                    );
+                    answered.into()
+                }
+                Err(error) => {
+                    tracing::warn!(%error, "invalid agent query from a peer, rejected");
+                    metrics.agent_request("not_understood");
+                    Reply::NotUnderstood
+                }
+            };
+            reply.encode().into()
+        })
+    }
+}

@@ -1,0 +1,162 @@
+//! Encoding of agent queries and their results between nodes: CBOR with numbered fields, so that fields can be added.
+
+use minicbor::{Decode, Encode};
+use muster_control::AgentId;
+use muster_wazuh::v4::{AgentQuery, InvalidQuestion};
+
+use crate::v4::session::AgentRequestError;
+
+#[derive(Encode, Decode)]
+struct EncodedQuery {
+    #[n(0)]
+    agent: u32,
+    #[n(1)]
+    component: String,
+    #[n(2)]
+    section: Option<String>,
+    /// Earlier versions ignore this field, and request the first page again.
+    #[n(3)]
+    is_next_page: Option<bool>,
+}
+
+/// Result of an agent query, as the agent's node returns it.
+#[derive(Debug, PartialEq, Eq, Encode, Decode)]
+pub(super) enum Reply {
+    /// The reply of the agent.
+    #[n(0)]
+    Answered(#[cbor(n(0), with = "minicbor::bytes")] Vec<u8>),
+    /// The agent has no session on this node and did not receive the query.
+    #[n(1)]
+    NotHere,
+    /// The agent moved to another node after it received the query.
+    #[n(2)]
+    Moved,
+    /// The agent's session ended.
+    #[n(3)]
+    NotActive,
+    /// No reply arrived before the deadline.
+    #[n(4)]
+    NoAnswer,
+    /// Too many requests wait for the agent.
+    #[n(5)]
+    Busy,
+    /// This node does not know the query.
+    #[n(6)]
+    NotUnderstood,
+}
+
+/// Reason why bytes are not a valid query.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum NotUnderstood {
+    #[error("invalid encoding of an agent query")]
+    Encoding(#[from] minicbor::decode::Error),
+    #[error("agents do not accept this query")]
+    Query(#[from] InvalidQuestion),
+}
+
+pub(super) fn encode_query(agent: AgentId, query: &AgentQuery) -> Vec<u8> {
+    let (component, section) = (query.component().as_str().to_owned(), query.section().map(str::to_owned));
+    let is_next_page = query.is_next_page().then_some(true);
+    encode(&EncodedQuery { agent: agent.get(), component, section, is_next_page })
+}
+
+/// # Errors
+///
+/// If the bytes are not a query, or the query is not allowed.
+pub(super) fn decode_query(bytes: &[u8]) -> Result<(AgentId, AgentQuery), NotUnderstood> {
+    let EncodedQuery { agent, component, section, is_next_page } = minicbor::decode(bytes)?;
+    let query = AgentQuery::read(&component, section.as_deref())?;
+    let query = if is_next_page == Some(true) { query.next_page() } else { query };
+    Ok((AgentId::new(agent), query))
+}
+
+impl Reply {
+    pub(super) fn encode(&self) -> Vec<u8> {
+        encode(self)
+    }
+
+    /// # Errors
+    ///
+    /// If this version does not know the reply.
+    pub(super) fn decode(bytes: &[u8]) -> Result<Self, minicbor::decode::Error> {
+        minicbor::decode(bytes)
+    }
+}
+
+fn encode(value: &impl Encode<()>) -> Vec<u8> {
+    minicbor::to_vec(value).expect("encoding to a vector cannot fail")
+}
+
+impl From<Result<Vec<u8>, AgentRequestError>> for Reply {
+    fn from(answered: Result<Vec<u8>, AgentRequestError>) -> Self {
+        match answered {
+            Ok(body) => Self::Answered(body),
+            Err(AgentRequestError::NotHere) => Self::NotHere,
+            Err(AgentRequestError::Moved) => Self::Moved,
+            Err(AgentRequestError::NotActive) => Self::NotActive,
+            Err(AgentRequestError::NoAnswer) => Self::NoAnswer,
+            Err(AgentRequestError::Busy) => Self::Busy,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use muster_wazuh::v4::Component;
+    use proptest::prelude::*;
+
+    use super::*;
+
+    #[test]
+    fn a_question_arrives_as_it_was_sent() {
+        for query in [
+            AgentQuery::config(Component::Com, "active-response").unwrap(),
+            AgentQuery::state(Component::Agent),
+            AgentQuery::state(Component::Logcollector).next_page(),
+        ] {
+            let (agent, arrived) = decode_query(&encode_query(AgentId::new(7), &query)).unwrap();
+            assert_eq!((agent, arrived), (AgentId::new(7), query));
+        }
+    }
+
+    #[test]
+    fn what_a_peer_sends_is_checked_like_anything_else() {
+        let encoded = |component: &str, section: Option<&str>| {
+            encode(&EncodedQuery {
+                agent: 1,
+                component: component.to_owned(),
+                section: section.map(str::to_owned),
+                is_next_page: None,
+            })
+        };
+        assert!(decode_query(&encoded("agent", Some("client"))).is_ok());
+        for (component, section) in [("../sockets/com", None), ("com", Some("x y")), ("com\nrestart", None)] {
+            assert!(decode_query(&encoded(component, section)).is_err(), "{component} {section:?}");
+        }
+    }
+
+    #[test]
+    fn replies_keep_the_form_they_were_first_written_in() {
+        for (reply, hex) in [
+            (Reply::Answered(b"ok ".to_vec()), "820081436f6b20"),
+            (Reply::NotHere, "820180"),
+            (Reply::Moved, "820280"),
+            (Reply::NotActive, "820380"),
+            (Reply::NoAnswer, "820480"),
+            (Reply::Busy, "820580"),
+            (Reply::NotUnderstood, "820680"),
+        ] {
+            let bytes = reply.encode();
+            assert_eq!(hex::encode(&bytes), hex, "{reply:?}");
+            assert_eq!(Reply::decode(&bytes).unwrap(), reply);
+        }
+    }
+
+    proptest! {
+        #[test]
+        fn arbitrary_bytes_never_panic(bytes in proptest::collection::vec(any::<u8>(), 0..80)) {
+            let _ = decode_query(&bytes);
+            let _ = Reply::decode(&bytes);
+        }
+    }
+}

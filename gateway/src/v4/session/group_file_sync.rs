@@ -1,0 +1,354 @@
+//! Group files of one agent: what it reported, what was pushed, and whether another push is necessary
+//! (`docs/internals/agent-protocol.md`, section 4.8).
+
+use std::time::Duration;
+
+use muster_control::{BundleSum, ShortText};
+use tokio::time::Instant;
+
+use super::sink::ConnectionId;
+use crate::v4::config::PushConfig;
+
+/// Number of keepalives after a push, or on a new connection, before the reported checksum counts. The first keepalive
+/// may still contain the old checksum, or the checksum of a partly written file.
+const MIN_KEEPALIVES: u32 = 2;
+
+/// State of one agent's group files on this node. Another owner of the agent does not have it, and starts with the
+/// checksum that the agent reports.
+#[derive(Debug, Default)]
+pub(crate) struct GroupFileSync {
+    /// Checksum in the newest keepalive of this connection, or `Some(None)` if the keepalive has none. `None` before
+    /// the first keepalive.
+    reported: Option<Option<ShortText>>,
+    /// Number of keepalives on this connection.
+    keepalives: u32,
+    under_way: Option<(ConnectionId, BundleSum)>,
+    last: Option<LastPush>,
+    /// End of the last push.
+    ended: Option<Instant>,
+}
+
+/// A push that the agent has not confirmed by its checksum.
+#[derive(Debug)]
+struct LastPush {
+    checksum: BundleSum,
+    /// Number of pushes of this bundle, including this one.
+    tries: u32,
+    /// Whether the push was sent completely.
+    is_whole: bool,
+    keepalives: u32,
+    is_judged: bool,
+}
+
+/// Decision about an agent that should have a certain bundle.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum SyncDecision {
+    /// Do nothing: the agent has the bundle.
+    UpToDate,
+    /// Wait.
+    Wait,
+    /// The agent did not accept the last push. This is returned once for each push.
+    NotTaken {
+        /// Number of pushes of this bundle so far.
+        tries: u32,
+    },
+    /// Push the bundle.
+    Push,
+}
+
+impl GroupFileSync {
+    /// Records a keepalive, with the checksum that it contains. `None` if the keepalive was not parsed.
+    pub(crate) fn record_keepalive(&mut self, reported: Option<Option<ShortText>>) {
+        if reported.is_some() {
+            self.reported = reported;
+        }
+        self.keepalives = self.keepalives.saturating_add(1);
+        if let Some(last) = &mut self.last {
+            last.keepalives += 1;
+        }
+    }
+
+    /// Records the start of a push.
+    pub(crate) fn begun(&mut self, connection: ConnectionId, checksum: BundleSum) {
+        self.under_way = Some((connection, checksum));
+    }
+
+    /// Records the end of a push on this connection: it was sent completely, or the connection closed. Returns `false`
+    /// if there was no push.
+    pub(crate) fn ended(&mut self, connection: ConnectionId, is_whole: bool) -> bool {
+        let Some((_, checksum)) = self.under_way.take_if(|(on, _)| *on == connection) else { return false };
+        let tries = self.last.as_ref().filter(|last| last.checksum == checksum).map_or(0, |last| last.tries) + 1;
+        self.last = Some(LastPush { checksum, tries, is_whole, keepalives: 0, is_judged: false });
+        self.ended = None; // set by the next call of `judge` or `set_end`
+        true
+    }
+
+    /// Records a new connection. Returns `true` if this ended a push on the previous one.
+    pub(crate) fn connected(&mut self, connection: ConnectionId) -> bool {
+        (self.reported, self.keepalives) = (None, 0);
+        match self.under_way {
+            Some((on, _)) if on != connection => self.ended(on, false),
+            _ => false,
+        }
+    }
+
+    /// Returns the checksum of the files that the agent received last, as far as this node knows.
+    pub(crate) fn newest(&self) -> Option<String> {
+        let pushed =
+            self.under_way.as_ref().map(|(_, checksum)| checksum).or(self.last.as_ref().map(|last| &last.checksum));
+        let reported = || self.reported.iter().flatten().map(|checksum| checksum.as_str().to_owned()).next();
+        pushed.map(|checksum| checksum.as_str().to_owned()).or_else(reported)
+    }
+
+    /// Decides what to do about the bundle that the agent should have.
+    pub(crate) fn judge(&mut self, checksum: BundleSum, now: Instant, config: &PushConfig) -> SyncDecision {
+        let Some(reported) = self.reported.as_ref().filter(|_| self.under_way.is_none()) else {
+            return SyncDecision::Wait;
+        };
+        if reported.as_ref().is_some_and(|reported| reported.as_str() == checksum.as_str()) {
+            self.last = None;
+            return SyncDecision::UpToDate;
+        }
+        let has_files = reported.as_ref().is_some_and(|reported| is_checksum(reported.as_str()));
+        if self.last.is_none() {
+            // The previous owner may have pushed a moment ago, unless the agent has no files at all.
+            let may_be_taking = self.keepalives < MIN_KEEPALIVES && has_files;
+            return if may_be_taking { SyncDecision::Wait } else { SyncDecision::Push };
+        }
+        let ended = *self.ended.get_or_insert(now);
+        let is_settling = self.is_settling(now, config);
+        let Some(last) = &mut self.last else { return SyncDecision::Wait };
+        if last.is_whole && (last.keepalives < MIN_KEEPALIVES || is_settling) {
+            return SyncDecision::Wait;
+        }
+        if last.checksum == checksum {
+            if !std::mem::replace(&mut last.is_judged, true) {
+                return SyncDecision::NotTaken { tries: last.tries };
+            }
+            if now < ended + retry_delay(last.tries, config) {
+                return SyncDecision::Wait;
+            }
+        }
+        SyncDecision::Push
+    }
+
+    /// Sets the end time of a push that ended since the last call.
+    pub(crate) fn set_end(&mut self, now: Instant) {
+        if self.last.is_some() {
+            self.ended.get_or_insert(now);
+        }
+    }
+
+    /// Returns whether a push is in progress or the agent may still be applying one. Meanwhile the agent restarts, or
+    /// it reloads and loses commands for execd.
+    pub(crate) fn is_settling(&self, now: Instant, config: &PushConfig) -> bool {
+        self.under_way.is_some()
+            || (self.last.is_some() && self.ended.is_none())
+            || self.ended.is_some_and(|ended| now < ended + config.settle)
+    }
+
+    /// Returns whether the agent did not accept the current bundle after one or more pushes.
+    pub(crate) fn is_refused(&self) -> bool {
+        self.last.as_ref().is_some_and(|last| last.tries > 1 || last.is_judged)
+    }
+
+    /// Returns whether this node could push too soon if it removed this state.
+    pub(crate) fn is_worth_keeping(&self, now: Instant, config: &PushConfig) -> bool {
+        let lately = |ended: Instant| now < ended + config.again_after_max.saturating_mul(2);
+        self.under_way.is_some() || (self.last.is_some() && self.ended.is_none_or(lately))
+    }
+}
+
+/// Returns whether the text is an MD5 checksum. An agent without files reports `x` or nothing.
+fn is_checksum(text: &str) -> bool {
+    text.len() == 32 && text.bytes().all(|byte| byte.is_ascii_hexdigit())
+}
+
+/// Returns the delay before the next push to an agent that did not accept the bundle.
+fn retry_delay(tries: u32, config: &PushConfig) -> Duration {
+    config.again_after.saturating_mul(1 << (tries - 1).min(16)).min(config.again_after_max)
+}
+
+#[cfg(test)]
+mod tests {
+    use muster_control::Control;
+
+    use super::*;
+
+    const CONNECTION: ConnectionId = ConnectionId(1);
+    const CONFIG: PushConfig = PushConfig {
+        at_once: 1,
+        per_second: 1,
+        again_after: Duration::from_secs(60),
+        again_after_max: Duration::from_secs(200),
+        settle: Duration::from_secs(15),
+    };
+
+    /// Returns the checksums of two bundles.
+    fn checksums() -> [BundleSum; 2] {
+        use muster_control::{
+            Change, ChangeId, Entry, FileContent, GroupName, LogIndex, PutGroupFile, Shared, Timestamp,
+        };
+        let mut control = Control::default();
+        [1, 2].map(|number| {
+            let group = GroupName::default_group();
+            let content = FileContent::new(vec![b'x'; number]);
+            let put = PutGroupFile { group: group.clone(), path: "a".parse().unwrap(), content, keep: false };
+            control.apply(&Entry {
+                index: LogIndex::new(number as u64),
+                stamp: Timestamp::default(),
+                change_id: ChangeId::new([number as u8; 16]),
+                fingerprint: 0,
+                change: Change::PutGroupFile(put),
+            });
+            control.bundle(&Shared::new(vec![group])).unwrap().sum()
+        })
+    }
+
+    struct Story {
+        group_files: GroupFileSync,
+        now: Instant,
+        checksums: [BundleSum; 2],
+    }
+
+    impl Story {
+        fn new() -> Self {
+            Self { group_files: GroupFileSync::default(), now: Instant::now(), checksums: checksums() }
+        }
+
+        fn keepalive(&mut self, checksum: &str) -> SyncDecision {
+            self.group_files.record_keepalive(Some(Some(ShortText::truncated(checksum))));
+            self.judge()
+        }
+
+        fn has_it(&mut self) -> SyncDecision {
+            let checksum = self.checksums[0];
+            self.keepalive(checksum.as_str())
+        }
+
+        fn judge(&mut self) -> SyncDecision {
+            self.group_files.judge(self.checksums[0], self.now, &CONFIG)
+        }
+
+        fn pass(&mut self, seconds: u64) {
+            self.now += Duration::from_secs(seconds);
+        }
+
+        /// Pushes the bundle, and advances the time until the agent has reloaded.
+        fn push(&mut self) {
+            self.group_files.begun(CONNECTION, self.checksums[0]);
+            assert!(self.group_files.ended(CONNECTION, true));
+            self.group_files.set_end(self.now);
+            self.pass(20);
+        }
+    }
+
+    #[test]
+    fn an_agent_is_pushed_to_that_reports_another_sum_or_none() {
+        let mut story = Story::new();
+        assert_eq!(story.judge(), SyncDecision::Wait, "the files are unknown before the first keepalive");
+        assert_eq!(story.keepalive("x"), SyncDecision::Push);
+        story.group_files.record_keepalive(Some(None));
+        assert_eq!(story.judge(), SyncDecision::Push);
+        assert_eq!(story.has_it(), SyncDecision::UpToDate);
+        let checksum = story.checksums[0];
+        assert_eq!(story.keepalive(&checksum.as_str().to_uppercase()), SyncDecision::Push);
+    }
+
+    #[test]
+    fn trap_23_what_is_reported_during_a_push_or_first_after_it_is_not_judged() {
+        let mut story = Story::new();
+        story.keepalive("x");
+        story.group_files.begun(CONNECTION, story.checksums[0]);
+        for _ in 0..3 {
+            assert_eq!(
+                story.keepalive("d41d8cd98f00b204e9800998ecf8427e"),
+                SyncDecision::Wait,
+                "the checksum of a partly written file"
+            );
+        }
+        assert!(story.group_files.ended(CONNECTION, true));
+        assert_eq!(story.keepalive("d41d8cd98f00b204e9800998ecf8427e"), SyncDecision::Wait);
+        story.pass(20);
+        assert_eq!(story.has_it(), SyncDecision::UpToDate);
+        assert!(!story.group_files.is_refused());
+    }
+
+    #[test]
+    fn a_sum_that_is_told_first_on_a_connection_may_be_that_of_before_a_push_by_the_owner_before() {
+        let mut story = Story::new();
+        assert_eq!(story.keepalive("d41d8cd98f00b204e9800998ecf8427e"), SyncDecision::Wait);
+        assert_eq!(story.has_it(), SyncDecision::UpToDate);
+        story.group_files.connected(ConnectionId(2));
+        assert_eq!(story.keepalive("d41d8cd98f00b204e9800998ecf8427e"), SyncDecision::Wait);
+        assert_eq!(story.keepalive("d41d8cd98f00b204e9800998ecf8427e"), SyncDecision::Push);
+    }
+
+    #[test]
+    fn trap_11_an_agent_that_never_reports_the_sum_is_told_of_and_left_alone_for_ever_longer() {
+        let mut story = Story::new();
+        assert_eq!(story.keepalive("x"), SyncDecision::Push);
+        for (tries, delay) in [(1, 60), (2, 120), (3, 200), (4, 200)] {
+            story.push();
+            assert_eq!(story.keepalive("x"), SyncDecision::Wait);
+            assert_eq!(story.keepalive("x"), SyncDecision::NotTaken { tries });
+            assert_eq!(story.keepalive("x"), SyncDecision::Wait, "the decision is returned once");
+            story.pass(delay - 20 - 1);
+            assert_eq!(story.keepalive("x"), SyncDecision::Wait);
+            story.pass(1);
+            assert_eq!(story.keepalive("x"), SyncDecision::Push);
+            assert!(story.group_files.is_refused());
+        }
+        story.push();
+        assert_eq!(story.has_it(), SyncDecision::UpToDate);
+        assert!(!story.group_files.is_refused());
+    }
+
+    #[test]
+    fn another_bundle_does_not_wait_for_the_pause_of_the_one_before() {
+        let mut story = Story::new();
+        story.keepalive("x");
+        story.push();
+        story.keepalive("x");
+        assert_eq!(story.keepalive("x"), SyncDecision::NotTaken { tries: 1 });
+        story.checksums.swap(0, 1);
+        assert_eq!(story.keepalive("x"), SyncDecision::Push);
+    }
+
+    #[test]
+    fn a_push_that_was_cut_off_counts_as_a_try_whatever_is_reported_then() {
+        let mut story = Story::new();
+        story.keepalive("x");
+        story.group_files.begun(CONNECTION, story.checksums[0]);
+        assert!(story.group_files.connected(ConnectionId(2)) && !story.group_files.ended(CONNECTION, false));
+        assert_eq!(story.judge(), SyncDecision::Wait, "the new connection has had no keepalive yet");
+        assert_eq!(story.keepalive("x"), SyncDecision::NotTaken { tries: 1 });
+        assert_eq!(story.keepalive("x"), SyncDecision::Wait);
+        story.pass(60);
+        assert_eq!(story.keepalive("x"), SyncDecision::Push);
+    }
+
+    #[test]
+    fn an_agent_that_was_sent_nothing_takes_nothing_up_however_long_it_waits_for_its_turn() {
+        let mut story = Story::new();
+        assert_eq!(story.keepalive("x"), SyncDecision::Push);
+        assert!(!story.group_files.is_settling(story.now, &CONFIG));
+    }
+
+    #[test]
+    fn an_agent_takes_its_files_up_from_the_beginning_of_a_push_until_a_while_after_it() {
+        let mut story = Story::new();
+        assert!(!story.group_files.is_settling(story.now, &CONFIG));
+        story.group_files.begun(CONNECTION, story.checksums[0]);
+        assert!(story.group_files.is_settling(story.now, &CONFIG));
+        story.group_files.ended(CONNECTION, true);
+        assert!(story.group_files.is_settling(story.now, &CONFIG));
+        story.group_files.set_end(story.now);
+        // The agent reports the new checksum long before it has reloaded.
+        story.has_it();
+        story.pass(14);
+        assert!(story.group_files.is_settling(story.now, &CONFIG));
+        story.pass(1);
+        assert!(!story.group_files.is_settling(story.now, &CONFIG));
+    }
+}

@@ -1,0 +1,377 @@
+//! The session manager. It combines messages from connections, pending updates and committed events of this node's
+//! agents. It does no IO, and a single task owns it, so it needs no lock.
+
+mod agent_requests;
+mod batch;
+mod deferred_commands;
+mod deliveries;
+mod file_pushes;
+mod session_events;
+#[cfg(test)]
+mod tests;
+mod triggered_responses;
+mod upgrades;
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::time::Duration;
+
+use deferred_commands::DeferredCommands;
+use deliveries::RejectedPermit;
+use file_pushes::PushRate;
+use muster_control::{AgentId, CloseCause, Control, Evidence, FeatureLevel, Generation, NodeId, RefusedStartup};
+use muster_wazuh::v4::ToAgent;
+use tokio::time::Instant;
+use triggered_responses::TriggeredResponses;
+use upgrades::Upgrades;
+
+use super::agent_request::AgentRequestError;
+use super::agent_request_queue::AgentRequestQueue;
+use super::agent_update::{AgentUpdate, EvidenceTarget, PendingLiveness, PendingSession};
+use super::input::{Beginning, Connected, Input, SessionMessage};
+use super::last_seen::LastSeenClock;
+use super::local_agent::{LiveConnection, LocalAgent};
+use super::sink::{BestEffortMessage, ConnectionId, OutgoingMessage, ReplyDropReason, SendPermit};
+use super::update_queue::AgentUpdateQueue;
+use crate::limits::RefusalThrottle;
+use crate::v4::config::PushConfig;
+use crate::v4::metrics::Metrics;
+
+pub(crate) use batch::{Batch, Next};
+
+/// Number of changes of an agent's info that are committed at once, after each startup and in each interval. Further ones
+/// are merged, and wait for the end of the interval.
+const PROMPT_REPORTS: usize = 3;
+
+/// Configuration of the session manager.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct SessionManagerConfig {
+    /// This node.
+    pub(crate) node: NodeId,
+    /// Generation of this node's process.
+    pub(crate) generation: Generation,
+    /// Time without a message after which an agent is disconnected.
+    pub(crate) disconnection_time: Duration,
+    /// Time after which an agent without a connection is disconnected, if it is lost. Zero means never.
+    pub(crate) lost_after: Duration,
+    /// Most updates in one change.
+    pub(crate) batch_limit: usize,
+    /// Settings for pushes of group files.
+    pub(crate) pushes: PushConfig,
+}
+
+/// State of all agents on this node.
+pub(crate) struct SessionManager {
+    config: SessionManagerConfig,
+    last_seen_clock: LastSeenClock,
+    agents: HashMap<AgentId, LocalAgent>,
+    queue: AgentUpdateQueue,
+    limits: batch::Limits,
+    /// Agents with keepalives that wait for the next interval.
+    pending_liveness: Vec<AgentId>,
+    /// Refused startups that wait for the log. If one is lost, the next startup reports it again, because agents retry
+    /// without limit.
+    refused: BTreeMap<AgentId, RefusedStartup>,
+    requests: AgentRequestQueue,
+    /// Agents whose group files must be checked.
+    file_checks_due: BTreeSet<AgentId>,
+    /// Commands that must not reach an agent yet.
+    deferred: DeferredCommands,
+    /// Active responses that rules triggered, for agents of this node.
+    responses: TriggeredResponses,
+    /// Package transfers to agents.
+    upgrades: Upgrades,
+    /// Rejected send permits. It is still unknown whether an earlier attempt committed them.
+    rejected_permits: Vec<RejectedPermit>,
+    /// Number of pushes in progress.
+    pushing: usize,
+    /// Limits the number of pushes per second.
+    push_rate: PushRate,
+    /// Limits log messages about refused group files.
+    refusals: RefusalThrottle,
+    metrics: Metrics,
+}
+
+impl SessionManager {
+    /// Returns a session manager without agents.
+    pub(crate) fn new(config: SessionManagerConfig, last_seen_clock: LastSeenClock, metrics: Metrics) -> Self {
+        Self {
+            config,
+            last_seen_clock,
+            agents: HashMap::new(),
+            queue: AgentUpdateQueue::default(),
+            limits: batch::Limits::default(),
+            pending_liveness: Vec::new(),
+            refused: BTreeMap::new(),
+            requests: AgentRequestQueue::default(),
+            file_checks_due: BTreeSet::new(),
+            deferred: DeferredCommands::default(),
+            responses: TriggeredResponses::default(),
+            upgrades: Upgrades::default(),
+            rejected_permits: Vec::new(),
+            pushing: 0,
+            push_rate: PushRate::default(),
+            refusals: RefusalThrottle::default(),
+            metrics,
+        }
+    }
+
+    /// Handles an input from a connection.
+    pub(crate) fn input(&mut self, input: Input) {
+        match input {
+            Input::Connected(connected) => self.connected(connected),
+            Input::Message { agent, connection, message } => self.received(agent, connection, message),
+            Input::Pushed { agent, connection } => self.push_ended(agent, connection, true),
+            Input::Written { agent, permit } => {
+                self.written(agent, permit);
+                self.responses.written(agent, permit);
+            }
+            Input::Disconnected { agent, connection, unwritten, is_lost } => {
+                self.disconnected(agent, connection, unwritten, is_lost);
+            }
+            Input::Refused(startup) => _ = self.refused.insert(startup.agent, startup),
+            Input::AgentRequest(request) => self.requested(request),
+            Input::Reconnect(agents) => agents.into_iter().for_each(|agent| self.reconnect(agent)),
+            Input::Stopping => self.config.lost_after = Duration::ZERO,
+            Input::Offered { agent, offer } => self.offered(agent, offer),
+        }
+    }
+
+    /// Returns whether all updates are in the log.
+    pub(crate) fn is_settled(&self) -> bool {
+        self.queue.is_empty()
+    }
+
+    /// Replaces the agent's previous connection. The new one has proved the key, and an agent has only one process.
+    fn connected(&mut self, new: Connected) {
+        self.flush_liveness(new.agent);
+        self.responses.check(new.agent);
+        let local = self
+            .agents
+            .entry(new.agent)
+            .or_insert_with(|| LocalAgent::new(new.connection, new.peer.clone(), new.last_seen.clone()));
+        if !local.is_on(new.connection) {
+            local.hang_up();
+        }
+        local.connection = Some(LiveConnection {
+            id: new.connection,
+            sink: new.sink,
+            epoch: None,
+            announced: false,
+            is_probed: false,
+            is_state_requested: false,
+        });
+        if local.group_files.connected(new.connection) {
+            self.pushing -= 1;
+            self.file_checks_due.insert(new.agent); // the end time of the push must be set even if no session follows
+        }
+        local.last_seen = new.last_seen;
+        local.lost_since = None;
+        local.reports = 0;
+        let (connection, peer) = (new.connection, new.peer);
+        let opening = match new.began {
+            Beginning::Resumed(ended) => PendingSession::resuming(ended, connection, peer),
+            Beginning::Startup { version, at, counter } => {
+                PendingSession { connection, peer, version, spoke: false, resume: None, startup_at: Some(at), counter }
+            }
+        };
+        for permit in self.queue.push_open(new.agent, opening) {
+            self.forget_permit(new.agent, permit);
+        }
+    }
+
+    /// Removes the connection but leaves the session open: a lost connection does not prove that the agent has stopped.
+    /// Most agents are back after a moment, here or on another node.
+    fn disconnected(&mut self, agent: AgentId, connection: ConnectionId, unwritten: Vec<SendPermit>, is_lost: bool) {
+        for permit in unwritten {
+            self.unwritten(agent, permit);
+        }
+        self.push_ended(agent, connection, false);
+        self.responses.check(agent);
+        // There is no current connection if this node closed it. The agent has to connect again in this case too.
+        let has_no_other = |local: &&mut LocalAgent| local.connection.is_none() || local.is_on(connection);
+        if let Some(local) = self.agents.get_mut(&agent).filter(has_no_other) {
+            local.connection = None;
+            local.lost_since = is_lost.then(Instant::now);
+            self.flush_liveness(agent);
+        }
+    }
+
+    fn received(&mut self, agent: AgentId, connection: ConnectionId, message: SessionMessage) {
+        let live = self.agents.get(&agent).is_some_and(|local| local.is_on(connection));
+        let (subject, evidence) = match message {
+            // Evidence counts from any connection. The other messages count only for the current one.
+            SessionMessage::Answered(command, attempt) => {
+                (EvidenceTarget::attempt(command, attempt), Evidence::Answered)
+            }
+            SessionMessage::Refused(command, attempt, text) => {
+                (EvidenceTarget::attempt(command, attempt), Evidence::Refused(text))
+            }
+            SessionMessage::State(command, state) => (EvidenceTarget::command(command), Evidence::State(state)),
+            SessionMessage::Reply(number, body) => {
+                self.requests.replied(agent, number, body);
+                if live {
+                    self.spoke(agent);
+                }
+                return self.send_next_request(agent);
+            }
+            _ if !live => return,
+            SessionMessage::Spoke => return self.spoke(agent),
+            SessionMessage::Keepalive { at, report } => {
+                return self.keepalive(agent, PendingLiveness { keepalive_at: Some(at), report });
+            }
+            SessionMessage::Taken(number) => {
+                self.requests.taken(agent, number);
+                return self.spoke(agent);
+            }
+            SessionMessage::FilesRefused(part) => return self.files_refused(agent, part),
+            SessionMessage::Shutdown => return self.shutdown(agent),
+            SessionMessage::Started => (EvidenceTarget::default(), Evidence::Started),
+            SessionMessage::Upgraded(result) => {
+                (EvidenceTarget::default(), result.map_or_else(Evidence::NotUpgraded, |()| Evidence::Upgraded))
+            }
+        };
+        if live {
+            self.spoke(agent);
+        }
+        if self.agents.contains_key(&agent) {
+            self.queue.push(agent, AgentUpdate::Evidence(subject, evidence));
+        }
+    }
+
+    /// Makes the agent active at its first message after the ack, without waiting for the interval.
+    fn spoke(&mut self, agent: AgentId) {
+        let Some(connection) = self.agents.get_mut(&agent).and_then(|local| local.connection.as_mut()) else { return };
+        if connection.announced {
+            return;
+        }
+        connection.announced = true;
+        self.deferred.check_again(agent);
+        match self.queue.waiting_open(agent) {
+            Some(opening) => opening.spoke = true,
+            None => self.queue.push(agent, AgentUpdate::Liveness(PendingLiveness::default())),
+        }
+    }
+
+    /// Records a keepalive. The first one of a connection is committed at once: it contains the version, and shows that
+    /// the agent's process sends keepalives.
+    fn keepalive(&mut self, agent: AgentId, liveness: PendingLiveness) {
+        let Some(local) = self.agents.get_mut(&agent) else { return };
+        let announced = local.connection.as_ref().is_some_and(|connection| connection.announced);
+        local.group_files.record_keepalive(liveness.report.as_ref().map(|report| report.merged_sum.clone()));
+        self.file_checks_due.insert(agent);
+        if self.add_liveness(agent, liveness) || !announced {
+            self.spoke(agent);
+            self.flush_liveness(agent);
+        }
+    }
+
+    /// Stores liveness for the end of the interval. Returns whether it has agent info that has to be committed at once.
+    fn add_liveness(&mut self, agent: AgentId, liveness: PendingLiveness) -> bool {
+        let Some(local) = self.agents.get_mut(&agent) else { return false };
+        let is_news = liveness.report.is_some();
+        local.reports += usize::from(is_news);
+        match &mut local.liveness {
+            Some(waiting) => waiting.absorb(liveness),
+            None => {
+                local.liveness = Some(liveness);
+                self.pending_liveness.push(agent);
+            }
+        }
+        is_news && local.reports <= PROMPT_REPORTS
+    }
+
+    fn shutdown(&mut self, agent: AgentId) {
+        self.spoke(agent);
+        self.flush_liveness(agent);
+        if let Some(local) = self.agents.get_mut(&agent) {
+            local.hang_up();
+            self.queue.push(agent, AgentUpdate::Close(CloseCause::Shutdown));
+        }
+        self.requests.end(agent, AgentRequestError::NotActive);
+    }
+
+    /// Makes an agent close its connection and connect again. It sends all that it has written before. Over UDP, agents do
+    /// not notice that a node refuses them, so they stay.
+    fn reconnect(&mut self, agent: AgentId) {
+        let Some(local) = self.agents.get_mut(&agent) else { return };
+        let Some(connection) = local.connection.as_ref().filter(|connection| !connection.sink.is_lossy()) else {
+            return;
+        };
+        let reconnect = OutgoingMessage { payload: ToAgent::ForceReconnect.encode(), ..OutgoingMessage::default() };
+        if connection.sink.send(reconnect).is_err() {
+            local.hang_up();
+        }
+    }
+
+    /// Sends a best-effort message to an agent that is connected and acknowledged here, or drops it.
+    fn offered(&mut self, agent: AgentId, offer: BestEffortMessage) {
+        let connection = self.agents.get(&agent).and_then(|local| local.connection.as_ref());
+        let taken = connection.ok_or(ReplyDropReason::Elsewhere);
+        if let Err(cause) = taken.and_then(|connection| connection.sink.offer(offer).map_err(|_| ReplyDropReason::Busy))
+        {
+            self.metrics.reply_dropped(cause.label());
+        }
+    }
+
+    /// Queues the keepalives of the interval that ends.
+    pub(crate) fn end_interval(&mut self) {
+        for agent in std::mem::take(&mut self.pending_liveness) {
+            self.agents.entry(agent).and_modify(|local| local.reports = 0);
+            self.flush_liveness(agent);
+        }
+    }
+
+    /// Takes at most `most` refused startups for one change. Drops those that the log does not support yet.
+    fn take_refused(&mut self, most: usize, control: &Control) -> Vec<RefusedStartup> {
+        let rest = self.refused.keys().nth(most).copied();
+        let rest = rest.map(|first| self.refused.split_off(&first)).unwrap_or_default();
+        let taken = std::mem::replace(&mut self.refused, rest);
+        let knows_conflicts = control.feature_level() >= FeatureLevel::WAZUH_COMPATIBILITY;
+        taken.into_values().filter(|startup| startup.rival.is_none() || knows_conflicts).collect()
+    }
+
+    fn flush_liveness(&mut self, agent: AgentId) {
+        if let Some(liveness) = self.agents.get_mut(&agent).and_then(|local| local.liveness.take()) {
+            self.queue.push(agent, AgentUpdate::Liveness(liveness));
+        }
+    }
+
+    /// Returns how long a lost agent has to connect again. It is `None` if its session stays open for the whole
+    /// disconnection time.
+    fn lost_after(&self, control: &Control) -> Option<Duration> {
+        let is_known = control.feature_level() >= FeatureLevel::FLEET_MAINTENANCE;
+        Some(self.config.lost_after).filter(|after| is_known && !after.is_zero())
+    }
+
+    /// Disconnects agents that timed out, removes agents without remaining state, and releases deferred commands. Agents
+    /// that install a package stay until they return or the time for the installation ends.
+    pub(crate) fn sweep(&mut self, control: &Control, now: Instant) {
+        self.settle_rejected_permits(control);
+        self.adopt(control);
+        self.responses.check_all(control);
+        let lost_after = self.lost_after(control);
+        let is_draining = control.node(self.config.node).is_some_and(|node| node.draining_since.is_some());
+        let Self { agents, queue, config, .. } = self;
+        let mut refusing = 0;
+        agents.retain(|agent, local| {
+            if is_draining {
+                local.lost_since = local.lost_since.map(|_| now); // the node has asked it to use another one
+            }
+            let lost_for = local.lost_since.map(|since| now.saturating_duration_since(since));
+            let is_silent = local.last_seen.elapsed(now) >= config.disconnection_time;
+            if is_silent {
+                local.hang_up();
+            }
+            let is_lost = lost_after.is_some_and(|after| lost_for >= Some(after));
+            let is_away = (is_silent || is_lost) && !control.is_installing(*agent);
+            if is_away && local.epoch.is_some() && !queue.holds(*agent) {
+                let cause = if is_silent { CloseCause::Silent } else { CloseCause::ConnectionLost };
+                queue.push(*agent, AgentUpdate::Close(cause));
+            }
+            refusing += i64::from(local.group_files.is_refused());
+            !local.is_vacant() || queue.holds(*agent) || local.group_files.is_worth_keeping(now, &config.pushes)
+        });
+        self.metrics.agents_without_bundle.set(refusing);
+        self.release_deferred(control, now);
+    }
+}

@@ -1,0 +1,145 @@
+//! Decides which agents need group files, and starts the pushes.
+
+use std::time::Duration;
+
+use muster_control::{AgentId, AgentInfo, Bundle, Control, RefusedFiles, Shared, ShortText};
+use muster_wazuh::v4::FilePush;
+use tokio::time::Instant;
+
+use super::SessionManager;
+use crate::v4::session::agent_update::PendingLiveness;
+use crate::v4::session::group_file_sync::SyncDecision;
+use crate::v4::session::sink::ConnectionId;
+
+/// File name under which agents store a bundle.
+const NAME: &str = "merged.mg";
+
+/// Reason for the limit of log messages. All agents of a group may do the same.
+pub(super) const NOT_ACCEPTED: &str = "group files not accepted";
+
+/// Number of pushes that started in the current second.
+#[derive(Debug, Default)]
+pub(super) struct PushRate {
+    since: Option<Instant>,
+    started: usize,
+}
+
+impl PushRate {
+    /// Returns whether another push may start now.
+    fn is_free(&mut self, now: Instant, per_second: usize) -> bool {
+        if self.since.is_none_or(|since| now >= since + Duration::from_secs(1)) {
+            (self.since, self.started) = (Some(now), 0);
+        }
+        self.started < per_second
+    }
+}
+
+/// Result of the check of one agent.
+enum FileCheck {
+    Done,
+    /// The state is older than the agent's session.
+    TooEarly,
+    UnknownChecksum(Bundle),
+}
+
+impl SessionManager {
+    /// Returns whether agents must be checked after a keepalive or a push.
+    pub(crate) fn has_file_checks_due(&self) -> bool {
+        !self.file_checks_due.is_empty()
+    }
+
+    /// Checks the group files of all agents that are due. If the checksum of a bundle is unknown, its agents stay due.
+    /// One such bundle is returned, so that the caller computes its checksum on another thread.
+    pub(crate) fn check_group_files(&mut self, control: &Control, now: Instant) -> Option<Bundle> {
+        let mut unknown = None;
+        for agent in std::mem::take(&mut self.file_checks_due) {
+            match self.check_agent_files(agent, control, now) {
+                FileCheck::Done => {}
+                FileCheck::TooEarly => _ = self.file_checks_due.insert(agent),
+                FileCheck::UnknownChecksum(bundle) => {
+                    self.file_checks_due.insert(agent);
+                    unknown.get_or_insert(bundle);
+                }
+            }
+        }
+        unknown
+    }
+
+    fn check_agent_files(&mut self, agent: AgentId, control: &Control, now: Instant) -> FileCheck {
+        let Some(local) = self.agents.get_mut(&agent) else { return FileCheck::Done };
+        local.group_files.set_end(now);
+        // Only the owner pushes. On other nodes, a connection has no epoch, or an old one.
+        let Some((connection, epoch)) =
+            local.connection.as_ref().and_then(|connection| Some((connection.id, connection.epoch?)))
+        else {
+            return FileCheck::Done;
+        };
+        if control.index() < local.opened_at {
+            return FileCheck::TooEarly;
+        }
+        let Some(record) = control.agents().get(agent).filter(|record| record.holds(epoch)) else {
+            return FileCheck::Done;
+        };
+        let Some(bundle) = control.bundle(&record.groups) else { return FileCheck::Done };
+        let Some(checksum) = bundle.known_sum() else { return FileCheck::UnknownChecksum(bundle) };
+        match local.group_files.judge(checksum, now, &self.config.pushes) {
+            SyncDecision::UpToDate | SyncDecision::Wait => {}
+            SyncDecision::NotTaken { tries } => {
+                self.metrics.bundles_not_taken.inc();
+                if tries == 1
+                    && let Some(suppressed) = self.refusals.pass_agent(NOT_ACCEPTED, agent)
+                {
+                    tracing::warn!(
+                        agent_id = %agent, version = ?record.report.version, sum = %checksum, suppressed,
+                        "agent did not accept its group files, retrying later"
+                    );
+                }
+            }
+            // A restart because of the files could look like the result of a restart command.
+            SyncDecision::Push if control.delivery_queue(agent).is_some() || local.requested_permit.is_some() => {}
+            SyncDecision::Push if self.pushing >= self.config.pushes.at_once => {}
+            SyncDecision::Push if !self.push_rate.is_free(now, self.config.pushes.per_second) => {}
+            SyncDecision::Push => {
+                let push = FilePush::new(NAME, checksum.as_str(), bundle.pieces());
+                if local.connection.as_ref().is_some_and(|connection| connection.sink.push(push).is_ok()) {
+                    local.group_files.begun(connection, checksum);
+                    self.pushing += 1;
+                    self.push_rate.started += 1;
+                    self.metrics.bundles_pushed.inc();
+                    tracing::debug!(agent_id = %agent, sum = %checksum, "pushing group files");
+                }
+            }
+        }
+        FileCheck::Done
+    }
+
+    /// Records that an agent refused the configuration in its group files. It still reports their checksum.
+    pub(super) fn files_refused(&mut self, agent: AgentId, part: ShortText) {
+        self.spoke(agent);
+        let Some(checksum) = self.agents.get(&agent).and_then(|local| local.group_files.newest()) else { return };
+        let refused_files = Some(Shared::new(RefusedFiles { sum: ShortText::truncated(&checksum), part }));
+        let report = Some(Box::new(AgentInfo { refused_files, ..AgentInfo::default() }));
+        if self.add_liveness(agent, PendingLiveness { keepalive_at: None, report }) {
+            self.flush_liveness(agent);
+        }
+    }
+
+    /// Logs that an agent refused its group files, at a limited rate, because all agents of a group may refuse them.
+    pub(super) fn log_refused_files(&self, agent: AgentId, refused: &RefusedFiles) {
+        if let Some(suppressed) = self.refusals.pass("group files") {
+            let (part, checksum) = (refused.part.as_str(), refused.sum.as_str());
+            tracing::warn!(
+                agent_id = %agent, part, sum = checksum, suppressed,
+                "agent refused its group files, keeping its settings"
+            );
+        }
+    }
+
+    /// Records the end of a push on this connection, if there was one.
+    pub(super) fn push_ended(&mut self, agent: AgentId, connection: ConnectionId, is_whole: bool) {
+        if self.agents.get_mut(&agent).is_some_and(|local| local.group_files.ended(connection, is_whole)) {
+            self.pushing -= 1;
+            self.file_checks_due.insert(agent);
+        }
+    }
+}

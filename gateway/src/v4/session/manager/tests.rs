@@ -1,0 +1,316 @@
+//! Tests of the session manager with the real state machine, without a replica. Each test defines its own interleaving.
+
+mod active_response;
+mod agent_requests;
+mod deliveries;
+mod evidence;
+mod file_pushes;
+mod histories;
+mod lost_agents;
+mod sessions;
+mod triggered_responses;
+mod upgrades;
+
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use muster_control::{
+    AgentId, AgentInfo, AgentSet, Applied, Change, ChangeId, Command, CommandId, CommandKind, Control, EnrollAgent,
+    Entry, Event, FeatureLevel, Generation, IssueCommand, LogIndex, MessageCounter, Millis, NodeId, OpenSession,
+    OpenSessions, Outcome, ProcessState, Reason, RemoveAgents, RenewLease, Selector, ShortText, Stage, Status,
+    Timestamp,
+};
+use tokio::time::Instant;
+
+use super::{Batch, SessionManager, SessionManagerConfig};
+use crate::v4::config::PushConfig;
+use crate::v4::metrics::Metrics;
+use crate::v4::session::agent_update::UpdateKind;
+use crate::v4::session::input::{Beginning, Connected, Input, SessionMessage};
+use crate::v4::session::last_seen::LastSeenClock;
+use crate::v4::session::sink::{BundlePush, ConnectionId, OutgoingMessage, SendRejected, Sink};
+
+const HERE: NodeId = NodeId::new(1);
+const ELSEWHERE: NodeId = NodeId::new(2);
+const FIRST: Generation = Generation::new(1);
+const LEASE: Millis = Millis::from_secs(10);
+const DISCONNECTION_TIME: Duration = Duration::from_secs(900);
+const LOST_AFTER: Duration = Duration::from_secs(120);
+const PUSHES: PushConfig = PushConfig {
+    per_second: 3,
+    at_once: 2,
+    again_after: Duration::from_secs(60),
+    again_after_max: Duration::from_secs(3600),
+    settle: Duration::from_secs(15),
+};
+
+/// Stores everything that it is given.
+#[derive(Default)]
+struct Recorder(Mutex<Recorded>);
+
+#[derive(Default)]
+struct Recorded {
+    sent: Vec<OutgoingMessage>,
+    pushed: usize,
+    closed: bool,
+}
+
+impl Sink for Recorder {
+    fn send(&self, outgoing: OutgoingMessage) -> Result<(), SendRejected> {
+        let mut recorded = self.0.lock().unwrap();
+        if recorded.closed {
+            return Err(SendRejected);
+        }
+        recorded.sent.push(outgoing);
+        Ok(())
+    }
+
+    fn push(&self, _: BundlePush) -> Result<(), SendRejected> {
+        let mut recorded = self.0.lock().unwrap();
+        if recorded.closed {
+            return Err(SendRejected);
+        }
+        recorded.pushed += 1;
+        Ok(())
+    }
+
+    fn close(&self) {
+        self.0.lock().unwrap().closed = true;
+    }
+}
+
+/// The session manager of a node, the state machine, and the connections between them.
+struct Story {
+    control: Control,
+    manager: SessionManager,
+    last_seen_clock: LastSeenClock,
+    now: Instant,
+    timestamp: Timestamp,
+    connections: HashMap<AgentId, (ConnectionId, Arc<Recorder>)>,
+    next_connection: u64,
+}
+
+impl Story {
+    fn new() -> Self {
+        let config = SessionManagerConfig {
+            node: HERE,
+            generation: FIRST,
+            disconnection_time: DISCONNECTION_TIME,
+            lost_after: LOST_AFTER,
+            batch_limit: 1000,
+            pushes: PUSHES,
+        };
+        let last_seen_clock = LastSeenClock::new();
+        let mut story = Self {
+            control: Control::default(),
+            manager: SessionManager::new(config, last_seen_clock, Metrics::default()),
+            last_seen_clock,
+            now: Instant::now(),
+            timestamp: Timestamp::from_millis(1_000_000),
+            connections: HashMap::new(),
+            next_connection: 0,
+        };
+        story.renew(HERE);
+        story.renew(ELSEWHERE);
+        story
+    }
+
+    /// Applies a change without a notice to the session manager.
+    fn apply_unseen(&mut self, change: Change) -> Applied {
+        let index = LogIndex::new(self.control.index().get() + 1);
+        let mut id = [0; 16];
+        id[..8].copy_from_slice(&index.get().to_be_bytes());
+        self.control.apply(&Entry {
+            index,
+            stamp: self.timestamp,
+            change_id: ChangeId::new(id),
+            fingerprint: 0,
+            change,
+        })
+    }
+
+    fn apply(&mut self, change: Change) -> Outcome {
+        let applied = self.apply_unseen(change);
+        self.manager.applied(&applied.events, &self.control);
+        applied.outcome
+    }
+
+    fn renew(&mut self, node: NodeId) {
+        self.apply(renewal(node));
+    }
+
+    /// Advances the time in the log. Leases expire unless they are renewed.
+    fn pass(&mut self, duration: Millis) {
+        self.timestamp = self.timestamp.plus(duration);
+        self.apply(Change::Tick);
+    }
+
+    /// Advances the time in the log by a number of seconds, while both nodes renew their leases.
+    fn pass_with_leases(&mut self, seconds: u64) {
+        for _ in 0..seconds.div_ceil(5) {
+            self.timestamp = self.timestamp.plus(Millis::from_secs(5));
+            self.renew(HERE);
+            self.renew(ELSEWHERE);
+        }
+    }
+
+    fn enroll(&mut self) -> AgentId {
+        let enroll = EnrollAgent::new(
+            format!("agent-{}", self.control.agents().len()).parse().unwrap(),
+            "0f".repeat(32).parse().unwrap(),
+        );
+        match self.apply(Change::EnrollAgent(enroll)) {
+            Outcome::Enrolled(enrolled) => enrolled.agent,
+            other => panic!("{other:?}"),
+        }
+    }
+
+    fn connect(&mut self, agent: AgentId) -> Arc<Recorder> {
+        self.connect_with(agent, Beginning::Startup { version: None, at: self.control.index(), counter: None })
+    }
+
+    fn connect_with(&mut self, agent: AgentId, began: Beginning) -> Arc<Recorder> {
+        self.next_connection += 1;
+        let (connection, sink) = (ConnectionId(self.next_connection), Arc::new(Recorder::default()));
+        self.connections.insert(agent, (connection, sink.clone()));
+        self.manager.input(Input::Connected(Connected {
+            agent,
+            connection,
+            peer: ShortText::truncated("10.0.0.1:4000"),
+            began,
+            last_seen: self.last_seen_clock.start(),
+            sink: sink.clone(),
+        }));
+        sink
+    }
+
+    fn connected(&mut self) -> (AgentId, Arc<Recorder>) {
+        let agent = self.enroll();
+        let sink = self.connect(agent);
+        self.say(agent, SessionMessage::Spoke);
+        self.settle();
+        (agent, sink)
+    }
+
+    fn disconnect(&mut self, agent: AgentId) {
+        let connection = self.connections[&agent].0;
+        self.manager.input(Input::Disconnected { agent, connection, unwritten: Vec::new(), is_lost: true });
+    }
+
+    fn say(&mut self, agent: AgentId, message: SessionMessage) {
+        let connection = self.connections[&agent].0;
+        self.manager.input(Input::Message { agent, connection, message });
+    }
+
+    fn keepalive(&mut self, agent: AgentId, version: Option<&str>) {
+        let report = version.map(|version| {
+            Box::new(AgentInfo { version: Some(ShortText::truncated(version)), ..AgentInfo::default() })
+        });
+        self.say(agent, SessionMessage::Keepalive { at: self.timestamp, report });
+    }
+
+    fn sweep(&mut self, now: Instant) {
+        self.manager.sweep(&self.control, now);
+    }
+
+    fn take(&mut self, kind: UpdateKind) -> Option<Batch> {
+        self.manager.take(kind, &self.control, self.now)
+    }
+
+    /// Commits a batch. The session manager receives either the events first, or the outcome.
+    fn commit(&mut self, batch: Batch, events_first: bool) {
+        let applied = self.apply_unseen(batch.change.clone());
+        if events_first {
+            self.manager.applied(&applied.events, &self.control);
+        }
+        self.manager.settled(batch, applied.index, applied.outcome, &self.control);
+        if !events_first {
+            self.manager.applied(&applied.events, &self.control);
+        }
+    }
+
+    /// Commits all waiting batches, and returns the names of the changes.
+    fn settle(&mut self) -> Vec<&'static str> {
+        let mut changes = Vec::new();
+        self.manager.send_responses(self.now);
+        while let Some(kind) = UpdateKind::ALL.into_iter().find(|kind| self.manager.has_waiting(*kind)) {
+            let Some(batch) = self.take(kind) else { continue };
+            changes.push(batch.change.name());
+            self.commit(batch, changes.len() % 2 == 0);
+            self.manager.send_responses(self.now);
+            assert!(changes.len() < 100, "{changes:?}");
+        }
+        assert!(self.manager.is_settled());
+        changes
+    }
+
+    fn open_elsewhere(&mut self, agent: AgentId) {
+        self.apply(elsewhere(agent, self.control.index()));
+    }
+
+    fn issue(&mut self, kind: CommandKind, agent: AgentId) -> CommandId {
+        let selector = Selector::Agents(vec![agent]);
+        let issue = IssueCommand::new(kind, selector, None, Millis::from_secs(600));
+        match self.apply(Change::IssueCommand(issue)) {
+            Outcome::Issued(issued) => {
+                assert_eq!(issued.targets, [agent]);
+                issued.command
+            }
+            other => panic!("{other:?}"),
+        }
+    }
+
+    fn restart(&mut self, agent: AgentId) -> CommandId {
+        let command = self.issue(CommandKind::Restart, agent);
+        self.settle();
+        assert_eq!(self.stage(agent, command), Stage::Sent);
+        command
+    }
+
+    fn delivery(&self, agent: AgentId, command: CommandId) -> muster_control::Delivery {
+        let command: &Command = self.control.command(command).unwrap();
+        command.deliveries[&agent].clone()
+    }
+
+    fn stage(&self, agent: AgentId, command: CommandId) -> Stage {
+        self.delivery(agent, command).stage
+    }
+
+    fn proof(&self, agent: AgentId, command: CommandId) -> Option<Reason> {
+        let delivery = self.delivery(agent, command);
+        (delivery.stage == Stage::Confirmed).then_some(delivery.reason).flatten()
+    }
+
+    fn agent(&self, agent: AgentId) -> &muster_control::Agent {
+        self.control.agents().get(agent).unwrap()
+    }
+}
+
+fn renewal(node: NodeId) -> Change {
+    Change::RenewLease(RenewLease {
+        node,
+        name: format!("node-{node}").parse().unwrap(),
+        generation: FIRST,
+        lease: LEASE,
+        address: ShortText::truncated("127.0.0.1"),
+        version: ShortText::truncated("0.1.0"),
+        system: None,
+        responses: None,
+    })
+}
+
+fn elsewhere(agent: AgentId, startup_at: LogIndex) -> Change {
+    let (peer, startup_at) = (ShortText::truncated("10.0.0.1:5000"), Some(startup_at));
+    let session = OpenSession { agent, peer, version: None, spoke: true, resume: None, startup_at, counter: None };
+    Change::OpenSessions(OpenSessions { node: ELSEWHERE, generation: FIRST, sessions: vec![session] })
+}
+
+fn sent(sink: &Recorder) -> Vec<String> {
+    let text = |outgoing: &OutgoingMessage| String::from_utf8(outgoing.payload.clone()).unwrap();
+    sink.0.lock().unwrap().sent.iter().map(text).collect()
+}
+
+fn is_closed(sink: &Recorder) -> bool {
+    sink.0.lock().unwrap().closed
+}

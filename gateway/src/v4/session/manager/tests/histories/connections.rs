@@ -1,0 +1,235 @@
+//! The simulated connections of a history: what they receive, what they write, and what they report.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use muster_control::{Dispatch, Epoch};
+
+use super::*;
+use crate::v4::session::sink::SendPermit;
+
+/// One attempt of a command for an agent.
+type Attempt = (AgentId, CommandId, u32);
+
+/// All connections so far.
+#[derive(Default)]
+pub(super) struct Wires {
+    wires: Vec<Wire>,
+    /// All committed send permits, with the epochs of their sessions.
+    granted: BTreeMap<Attempt, Epoch>,
+    /// Deliveries that connections accepted and did not return.
+    taken: BTreeSet<Attempt>,
+    given_back: BTreeSet<Attempt>,
+    /// Deliveries without a reply that connections reported as written.
+    written: BTreeSet<Attempt>,
+    /// Whether the agent may be applying group files.
+    files: BTreeMap<AgentId, Files>,
+    /// Commands that were ordered while the agent may have been applying files.
+    issued_meanwhile: BTreeSet<CommandId>,
+    pub(super) figures: Figures,
+}
+
+/// Number of events of each kind.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Figures {
+    pushes: u32,
+    cut_off_pushes: u32,
+    /// Active responses that a connection received.
+    responses: u32,
+    /// Restarts that a connection received in a format for execd.
+    restarts_by_execd: u32,
+    /// Commands that were ordered while their agent may have been applying files, and that a connection received.
+    deferred: u32,
+    written: u32,
+    given_back: u32,
+}
+
+impl Figures {
+    fn all(&mut self) -> [&mut u32; 7] {
+        let Self { pushes, cut_off_pushes, responses, restarts_by_execd, deferred, written, given_back } = self;
+        [pushes, cut_off_pushes, responses, restarts_by_execd, deferred, written, given_back]
+    }
+
+    pub(super) fn add(&mut self, mut others: Self) {
+        self.all().into_iter().zip(others.all()).for_each(|(sum, other)| *sum += *other);
+    }
+
+    pub(super) fn are_all_above(mut self, least: u32) -> bool {
+        self.all().into_iter().all(|figure| *figure > least)
+    }
+}
+
+/// An open connection.
+struct Wire {
+    agent: AgentId,
+    connection: ConnectionId,
+    sink: Arc<Recorder>,
+    /// Numbers of messages and pushes that were checked so far.
+    checked: (usize, usize),
+    /// Deliveries of which nothing was written, and whether a report is expected when all is written.
+    waiting: VecDeque<(SendPermit, bool)>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Files {
+    UnderWay(ConnectionId),
+    TakenUpSince(Instant),
+}
+
+impl Wires {
+    pub(super) fn connect(&mut self, story: &mut Story, agent: AgentId) {
+        let sink = story.connect(agent);
+        let connection = story.connections[&agent].0;
+        if let Some(Files::UnderWay(_)) = self.files.get(&agent) {
+            self.push_ends(agent, story.now, true);
+        }
+        self.wires.push(Wire { agent, connection, sink, checked: (0, 0), waiting: VecDeque::new() });
+    }
+
+    pub(super) fn granted(&mut self, dispatch: &Dispatch) {
+        self.granted.insert((dispatch.agent, dispatch.command, dispatch.attempt), dispatch.epoch);
+    }
+
+    pub(super) fn issued(&mut self, command: CommandId, agent: AgentId, now: Instant) {
+        if self.may_take_up_files(agent, now) {
+            self.issued_meanwhile.insert(command);
+        }
+    }
+
+    /// The oldest connection of the agent writes everything that it was given.
+    pub(super) fn write(&mut self, story: &mut Story, agent: AgentId) {
+        let Some(wire) = self.wires.iter_mut().find(|wire| wire.agent == agent) else { return };
+        let connection = wire.connection;
+        for (permit, is_unanswered) in std::mem::take(&mut wire.waiting) {
+            if is_unanswered {
+                self.written.insert((agent, permit.command, permit.attempt));
+                self.figures.written += 1;
+                story.manager.input(Input::Written { agent, permit });
+            }
+        }
+        if self.files.get(&agent) == Some(&Files::UnderWay(connection)) {
+            self.push_ends(agent, story.now, false);
+            story.manager.input(Input::Pushed { agent, connection });
+        }
+    }
+
+    /// The oldest connection of the agent closes. A part of its first waiting delivery may be written, and no report
+    /// follows.
+    pub(super) fn end(&mut self, story: &mut Story, agent: AgentId, in_the_middle: bool) {
+        if let Some(place) = self.wires.iter().position(|wire| wire.agent == agent) {
+            self.end_at(place, story, in_the_middle);
+        }
+    }
+
+    fn end_at(&mut self, place: usize, story: &mut Story, in_the_middle: bool) {
+        let Wire { agent, connection, sink, waiting, .. } = self.wires.remove(place);
+        sink.close();
+        if story.connections.get(&agent).is_some_and(|(live, _)| *live == connection) {
+            story.connections.remove(&agent); // no more messages arrive on it
+        }
+        if self.files.get(&agent) == Some(&Files::UnderWay(connection)) {
+            self.push_ends(agent, story.now, true);
+        }
+        let unwritten: Vec<_> = waiting.iter().skip(usize::from(in_the_middle)).map(|(permit, _)| *permit).collect();
+        for permit in &unwritten {
+            let attempt = (agent, permit.command, permit.attempt);
+            self.taken.remove(&attempt);
+            self.given_back.insert(attempt);
+            self.figures.given_back += 1;
+        }
+        story.manager.input(Input::Disconnected { agent, connection, unwritten, is_lost: true });
+    }
+
+    /// Removes the connections that the manager closed, and lets the others write. Returns `false` if the manager
+    /// received new inputs.
+    pub(super) fn come_to_rest(&mut self, story: &mut Story) -> bool {
+        let count = self.wires.len();
+        for place in (0..count).rev() {
+            if is_closed(&self.wires[place].sink) {
+                self.end_at(place, story, false);
+            }
+        }
+        let mut is_quiet = count == self.wires.len();
+        for agent in self.wires.iter().map(|wire| wire.agent).collect::<Vec<_>>() {
+            is_quiet &= self.wires.iter().all(|wire| wire.waiting.is_empty())
+                && !matches!(self.files.get(&agent), Some(Files::UnderWay(_)));
+            self.write(story, agent);
+        }
+        is_quiet
+    }
+
+    /// Checks everything that the manager gave to connections since the last call. One agent reloads after a push.
+    pub(super) fn check(&mut self, story: &Story, reloads: AgentId) {
+        for place in 0..self.wires.len() {
+            let wire = &mut self.wires[place];
+            let (agent, connection) = (wire.agent, wire.connection);
+            let (new, pushes) = {
+                let recorded = wire.sink.0.lock().unwrap();
+                (recorded.sent[wire.checked.0..].to_vec(), recorded.pushed - wire.checked.1)
+            };
+            wire.checked = (wire.checked.0 + new.len(), wire.checked.1 + pushes);
+            for OutgoingMessage { payload, ticket: permit, is_unanswered, .. } in new {
+                if let Some(permit) = permit {
+                    self.wires[place].waiting.push_back((permit, is_unanswered));
+                    self.delivery_was_given(story, agent, &payload, permit, agent == reloads);
+                }
+            }
+            if pushes > 0 {
+                assert_eq!(pushes, 1, "agent {agent} has two pushes at once");
+                self.push_was_given(story, agent, connection);
+            }
+        }
+    }
+
+    /// A connection receives a command only with a send permit, only once, and not while the agent applies files that
+    /// the command must not meet.
+    fn delivery_was_given(&mut self, story: &Story, agent: AgentId, payload: &[u8], permit: SendPermit, reloads: bool) {
+        let attempt = (agent, permit.command, permit.attempt);
+        assert_eq!(self.granted.get(&attempt), Some(&permit.epoch), "{attempt:?} was sent without a send permit");
+        let is_new = !self.given_back.contains(&attempt) && self.taken.insert(attempt);
+        assert!(is_new, "{attempt:?} was sent twice");
+        let kind = story.control.command(permit.command).unwrap().head.kind;
+        let is_execd = payload.starts_with(b"#!-execd ");
+        let may_meet_files = !is_execd && (kind == CommandKind::Reconnect || reloads);
+        let meets_files = self.may_take_up_files(agent, story.now);
+        assert!(may_meet_files || !meets_files, "{attempt:?} was sent while the agent applies files");
+        self.figures.responses += u32::from(kind == CommandKind::ActiveResponse);
+        self.figures.restarts_by_execd += u32::from(kind == CommandKind::Restart && is_execd);
+        self.figures.deferred += u32::from(!may_meet_files && self.issued_meanwhile.contains(&permit.command));
+    }
+
+    /// An agent has one push at a time, and none while a command is open. The total number of pushes is limited.
+    fn push_was_given(&mut self, story: &Story, agent: AgentId, connection: ConnectionId) {
+        assert_eq!(story.control.delivery_queue(agent), None, "agent {agent} has a push while a command is open");
+        let before = self.files.insert(agent, Files::UnderWay(connection));
+        assert!(!matches!(before, Some(Files::UnderWay(_))), "agent {agent} has two pushes at once");
+        let under_way = self.files.values().filter(|files| matches!(files, Files::UnderWay(_))).count();
+        assert!(under_way <= PUSHES.at_once, "{under_way} agents have a push at once");
+        self.figures.pushes += 1;
+    }
+
+    fn push_ends(&mut self, agent: AgentId, now: Instant, is_cut_off: bool) {
+        self.files.insert(agent, Files::TakenUpSince(now));
+        self.figures.cut_off_pushes += u32::from(is_cut_off);
+    }
+
+    fn may_take_up_files(&self, agent: AgentId, now: Instant) -> bool {
+        match self.files.get(&agent) {
+            None => false,
+            Some(Files::UnderWay(_)) => true,
+            Some(Files::TakenUpSince(at)) => now < *at + PUSHES.settle,
+        }
+    }
+
+    pub(super) fn is_written(&self, agent: AgentId, command: CommandId, attempt: u32) -> bool {
+        self.written.contains(&(agent, command, attempt))
+    }
+
+    pub(super) fn written(&self) -> impl Iterator<Item = Attempt> {
+        self.written.iter().copied()
+    }
+
+    /// Returns whether a connection accepted the delivery and did not return it.
+    pub(super) fn has_taken(&self, agent: AgentId, command: CommandId, attempt: u32) -> bool {
+        self.taken.contains(&(agent, command, attempt))
+    }
+}

@@ -1,0 +1,7 @@
+//! A cluster with a gateway for Wazuh 5.x, and requests to it.
+
+mod client;
+mod site;
+
+pub(crate) use client::{Reply, Request, Tls};
+pub(crate) use site::{Identity, SharedConfig, Site};

@@ -1,0 +1,176 @@
+//! Tests of events from agents to the analysis daemon, and of its replies (`docs/internals/agent-protocol.md`, section 4.9).
+
+use std::path::Path;
+use std::time::Duration;
+
+use muster_control::Status;
+use muster_wazuh::v4::ToAgent;
+use tokio::net::UnixDatagram;
+use tokio::time::timeout;
+
+use crate::support::TIMEOUT;
+use crate::support::v4::{Agent, Dialect, Site};
+
+async fn site(socket: &Path) -> Site {
+    Site::start_with(1, 1, |config| config.events.socket = Some(socket.to_owned())).await
+}
+
+async fn read(analysis: &UnixDatagram) -> String {
+    let mut bytes = [0; 1024];
+    let length = timeout(TIMEOUT, analysis.recv(&mut bytes)).await.expect("an event before the timeout").unwrap();
+    String::from_utf8(bytes[..length].to_vec()).unwrap()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn events_reach_the_analysis_side_in_order_over_tcp_and_udp() {
+    let directory = tempfile::tempdir().unwrap();
+    let analysis = UnixDatagram::bind(directory.path().join("queue")).unwrap();
+    let site = site(&directory.path().join("queue")).await;
+    for (name, id, dialect) in [("web-01", "001", Dialect::default()), ("web-02", "002", Dialect::udp())] {
+        let mut agent = site.active_as(name, dialect).await;
+        agent.event(b"/var/log/a:first").await;
+        agent.event(b"/var/log/a:second").await;
+        for text in ["first", "second"] {
+            assert_eq!(read(&analysis).await, format!("1:[{id}] ({name}) any->/var/log/a:{text}"));
+        }
+        agent.started().await;
+        assert!(read(&analysis).await.contains("->wazuh-agent:ossec: Agent started: "));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_analysis_side_that_reads_nothing_delays_no_control_message() {
+    let directory = tempfile::tempdir().unwrap();
+    let _analysis = UnixDatagram::bind(directory.path().join("queue")).unwrap();
+    let adapt = |config: &mut muster_gateway::v4::GatewayConfig| {
+        config.events.socket = Some(directory.path().join("queue"));
+        config.events.backlog = 64 << 10;
+    };
+    let site = Site::start_with(1, 1, adapt).await;
+    let mut agent = site.active("web-01").await;
+    for _ in 0..5_000 {
+        agent.event(b"/var/log/a:a line that nobody reads").await;
+    }
+    agent.keepalive().await;
+    assert!(site.count(1, "muster_agent_events_dropped_total{cause=\"busy\"}") > 0);
+}
+
+/// Returns a node with a socket for replies in this folder, and the socket with which the analysis daemon writes.
+async fn answering(directory: &Path, adapt: impl Fn(&mut muster_gateway::v4::GatewayConfig)) -> (Site, UnixDatagram) {
+    let path = directory.join("ar");
+    let site = Site::start_with(1, 1, |config| {
+        config.events.answers = Some(path.clone());
+        adapt(config);
+    })
+    .await;
+    let analysis = UnixDatagram::unbound().unwrap();
+    analysis.connect(path).unwrap();
+    (site, analysis)
+}
+
+fn dropped(cause: &str) -> String {
+    format!("muster_analysis_answers_dropped_total{{cause=\"{cause}\"}}")
+}
+
+const REPLIES_SENT: &str = "muster_analysis_answers_carried_total";
+
+#[tokio::test(flavor = "multi_thread")]
+async fn answers_of_the_analysis_side_reach_their_agents_over_tcp_and_udp() {
+    let directory = tempfile::tempdir().unwrap();
+    let (mut site, analysis) = answering(directory.path(), |_| {}).await;
+    for (name, id, dialect) in [("web-01", "001", Dialect::default()), ("web-02", "002", Dialect::udp())] {
+        let mut agent = site.active_as(name, dialect).await;
+        for text in ["fim_file dbsync checksum_fail {\"id\":1}", "syscollector_packages dbsync no_data {}"] {
+            analysis.send(format!("(msg_to_agent) [] N!S {id} {text}").as_bytes()).await.unwrap();
+            agent.expect(&ToAgent::Other(format!("#!-{text}").as_bytes())).await;
+        }
+        agent.keepalive().await;
+    }
+    site.until_count(REPLIES_SENT, 4).await;
+    site.stop_gateway(1).await;
+    assert!(!directory.path().join("ar").exists());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn answers_that_cannot_be_carried_are_counted_by_cause() {
+    let directory = tempfile::tempdir().unwrap();
+    let (site, analysis) = answering(directory.path(), |_| {}).await;
+    let mut agent = site.active("web-01").await;
+    site.enroll("web-02").await;
+    let long = format!("(msg_to_agent) [] N!S 001 fim_file dbsync {}", "x".repeat(70_000));
+    for (text, cause) in [
+        ("(local_source) [] NNN 001 restart-wazuh0", "not_understood"),
+        ("(msg_to_agent) [] N!S 001 execd restart-ossec0 - null x y", "reserved"),
+        ("(msg_to_agent) [] N!S 999 fim_file dbsync x", "unknown_agent"),
+        ("(msg_to_agent) [] N!S 1 fim_file dbsync x", "unknown_agent"),
+        ("(msg_to_agent) [] N!S 002 fim_file dbsync x", "elsewhere"),
+        (&long, "too_long"),
+    ] {
+        let before = site.count(1, &dropped(cause));
+        analysis.send(text.as_bytes()).await.unwrap();
+        site.until_count(&dropped(cause), before + 1).await;
+    }
+    agent.keepalive().await;
+    assert_eq!(site.count(1, REPLIES_SENT), 0);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_answer_of_the_analysis_side_never_comes_before_the_ack() {
+    let directory = tempfile::tempdir().unwrap();
+    let (site, analysis) = answering(directory.path(), |_| {}).await;
+    let identity = site.enroll("web-01").await;
+    let mut agent = Agent::connect(site.gateway(1).channel_address(), &identity).await;
+    analysis.send(b"(msg_to_agent) [] N!S 001 fim_file dbsync early").await.unwrap();
+    site.until_count(&dropped("elsewhere"), 1).await;
+    agent.startup().await;
+    agent.keepalive().await;
+    site.until_agent(agent.id(), "the agent is active", |agent| agent.status == Status::Active).await;
+    analysis.send(b"(msg_to_agent) [] N!S 001 fim_file dbsync late").await.unwrap();
+    agent.expect(&ToAgent::Other(b"#!-fim_file dbsync late")).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_flood_of_answers_for_an_agent_that_does_not_read_delays_nobody() {
+    let directory = tempfile::tempdir().unwrap();
+    let (site, analysis) = answering(directory.path(), |_| {}).await;
+    let _deaf = site.active("deaf").await;
+    let mut bystander = site.active("bystander").await;
+    // Bytes that do not compress, so that they fill the buffers of the kernel.
+    let noise: String = (0..40_000u64).map(|n| char::from(b'!' + (n.wrapping_mul(n) % 94) as u8)).collect();
+    let reply = format!("(msg_to_agent) [] N!S 001 fim_file dbsync {noise}");
+    while site.count(1, &dropped("busy")) < 10 {
+        timeout(TIMEOUT, analysis.send(reply.as_bytes())).await.expect("the socket is read").unwrap();
+    }
+    bystander.keepalive().await;
+    analysis.send(b"(msg_to_agent) [] N!S 002 fim_file dbsync x").await.unwrap();
+    bystander.expect(&ToAgent::Other(b"#!-fim_file dbsync x")).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_agent_that_stops_is_reported_as_by_a_manager() {
+    let directory = tempfile::tempdir().unwrap();
+    let analysis = UnixDatagram::bind(directory.path().join("queue")).unwrap();
+    let site = site(&directory.path().join("queue")).await;
+    for (name, id, dialect) in [("web-01", "001", Dialect::default()), ("web-02", "002", Dialect::udp())] {
+        site.active_as(name, dialect).await.shutdown().await;
+        let stopped = format!("1:[{id}] ({name}) any->wazuh-remoted:ossec: Agent stopped: '{name}->any'.");
+        assert_eq!(read(&analysis).await, stopped);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_agent_that_falls_silent_is_reported_as_by_a_manager() {
+    let directory = tempfile::tempdir().unwrap();
+    let analysis = UnixDatagram::bind(directory.path().join("queue")).unwrap();
+    let site = Site::start_with(1, 1, |config| {
+        config.events.socket = Some(directory.path().join("queue"));
+        config.sessions.disconnection_time = Duration::from_millis(500);
+    })
+    .await;
+    let identity = site.enroll("web-01").await;
+    let mut agent = Agent::connect(site.gateway(1).channel_address(), &identity).await;
+    agent.startup().await;
+    let disconnected = "1:[001] (web-01) any->wazuh-monitord:ossec: Agent disconnected: 'web-01-any'.";
+    assert_eq!(read(&analysis).await, disconnected);
+    site.until_agent(agent.id(), "the agent is disconnected", |agent| agent.status == Status::Disconnected).await;
+}

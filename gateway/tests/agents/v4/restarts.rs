@@ -1,0 +1,216 @@
+//! Tests of restart and reconnect, and of the evidence for them (`docs/internals/agent-protocol.md`, section 4.7).
+
+use muster_control::{CommandKind, Reason, Stage};
+use muster_wazuh::v4::{FromAgent, Startup, ToAgent};
+use tokio::time::Instant;
+
+use crate::support::TIMEOUT;
+use crate::support::v4::{Agent, Dialect, Release, Site};
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restart_is_proven_by_agent_started() {
+    let site = Site::start().await;
+    let mut agent = site.active("web-01").await;
+    let (id, command) = (agent.id(), site.issue(CommandKind::Restart, agent.id()).await);
+    let number = agent.expect_restart().await;
+    site.until_stage(id, command, Stage::Sent).await;
+    agent.reply(&number, b"ok ").await;
+    site.until_stage(id, command, Stage::Acknowledged).await;
+    agent.shutdown().await;
+    agent.expect_close().await;
+    let mut agent = site.reconnect(agent).await;
+    agent.startup().await;
+    agent.started().await;
+    let delivery = site.until_stage(id, command, Stage::Confirmed).await;
+    // The startup after the shutdown is evidence a moment before the event.
+    assert_eq!(delivery.reason, Some(Reason::ShutdownThenStartup));
+    assert_eq!(delivery.attempts, 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn agent_started_alone_proves_a_restart_after_a_hard_kill() {
+    let site = Site::start().await;
+    let mut agent = site.active("web-01").await;
+    let (id, command) = (agent.id(), site.issue(CommandKind::Restart, agent.id()).await);
+    agent.expect_restart().await;
+    let mut agent = site.reconnect(agent).await;
+    // The startup and the event are in one segment, so the event arrives before the session exists.
+    let startup = agent.frame(&FromAgent::Startup(Startup::Silent));
+    tokio::io::AsyncWriteExt::write_all(agent.stream(), &startup).await.unwrap();
+    agent.started().await;
+    agent.expect_ack().await;
+    let delivery = site.until_stage(id, command, Stage::Confirmed).await;
+    assert_eq!(delivery.reason, Some(Reason::Started));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn agent_started_behind_a_startup_that_was_doubted_until_after_the_sending_proves_nothing() {
+    let site = Site::start().await;
+    let mut dead = site.active("web-01").await;
+    let mut agent = Agent::connect(site.gateway(1).channel_address(), &dead.identity).await;
+    agent.lose_counters();
+    agent.startup().await;
+    let state_request = agent.expect_request("agent", "getstate").await;
+    let (id, command) = (agent.id(), site.issue(CommandKind::Restart, agent.id()).await);
+    let number = dead.expect_restart().await;
+    site.until_stage(id, command, Stage::Sent).await;
+    agent.started().await;
+    agent.reply_with_state(&state_request, true).await;
+    // The updates of an agent are committed in order, so a wrong effect of earlier messages would be in the log by now.
+    agent.reply(&number, b"ok ").await;
+    site.until_stage(id, command, Stage::Acknowledged).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_mere_reconnect_proves_nothing_and_the_state_of_a_new_process_does() {
+    let site = Site::start().await;
+    let mut agent = site.active("web-01").await;
+    let (id, command) = (agent.id(), site.issue(CommandKind::Restart, agent.id()).await);
+    agent.expect_restart().await;
+    let mut agent = site.reconnect(agent).await;
+    agent.startup().await;
+    let number = agent.expect_request("agent", "getstate").await;
+    agent.reply_with_state(&number, true).await;
+    agent.keepalive().await;
+    assert_eq!(site.delivery(id, command).stage, Stage::Sent);
+    let mut agent = site.reconnect(agent).await;
+    agent.startup().await;
+    let number = agent.expect_request("agent", "getstate").await;
+    agent.reply_with_state(&number, false).await;
+    let delivery = site.until_stage(id, command, Stage::Confirmed).await;
+    assert_eq!(delivery.reason, Some(Reason::NewProcess));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn trap_10_ok_alone_stays_acknowledged() {
+    let site = Site::start().await;
+    let mut agent = site.active("web-01").await;
+    let (id, command) = (agent.id(), site.issue(CommandKind::Restart, agent.id()).await);
+    let number = agent.expect_restart().await;
+    agent.reply(&number, b"ok ").await;
+    site.until_stage(id, command, Stage::Acknowledged).await;
+    agent.keepalive().await;
+    agent.keepalive().await;
+    let delivery = site.delivery(id, command);
+    assert_eq!((delivery.stage, delivery.attempts), (Stage::Acknowledged, 1));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_refused_restart_is_sent_again_under_another_number() {
+    let site = Site::start().await;
+    let mut agent = site.active("web-01").await;
+    let (id, command) = (agent.id(), site.issue(CommandKind::Restart, agent.id()).await);
+    let first = agent.expect_restart().await;
+    agent.reply(&first, b"err Connection refused").await;
+    let delivery = site.until_stage(id, command, Stage::Queued).await;
+    assert!(matches!(delivery.reason, Some(Reason::Refused(text)) if text.as_str() == "Connection refused"));
+    let second = agent.expect_restart().await;
+    assert_ne!(first, second);
+    let delivery = site.until_stage(id, command, Stage::Sent).await;
+    assert_eq!(delivery.attempts, 2);
+    agent.reply(&second, b"ok ").await;
+    site.until_stage(id, command, Stage::Acknowledged).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_answer_counts_from_a_later_connection_even_on_another_node() {
+    let site = Site::start_with(3, 2, |_| {}).await;
+    let mut agent = site.active("web-01").await;
+    let (id, command) = (agent.id(), site.issue(CommandKind::Restart, agent.id()).await);
+    let number = agent.expect_restart().await;
+    // Only a startup after the attempt can be evidence. The other node must therefore have applied the attempt.
+    let here = site.replica().view().index;
+    site.replicas.node(2).view_at(here, Instant::now() + TIMEOUT).await.unwrap();
+    let mut agent = Agent::connect(site.gateway(2).channel_address(), &agent.identity).await;
+    // The reply may even arrive before the startup.
+    agent.reply(&number, b"ok ").await;
+    agent.startup().await;
+    site.until_stage(id, command, Stage::Acknowledged).await;
+    agent.started().await;
+    let delivery = site.until_stage(id, command, Stage::Confirmed).await;
+    assert_eq!(delivery.reason, Some(Reason::Started));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restart_for_an_agent_that_is_away_is_sent_when_it_comes_back_and_behind_the_ack() {
+    let site = Site::start().await;
+    let agent = site.active("web-01").await;
+    let id = agent.id();
+    let identity = site.close_connection(agent).await;
+    let command = site.issue(CommandKind::Restart, id).await;
+    assert_eq!(site.delivery(id, command).stage, Stage::Queued);
+    let mut agent = Agent::connect(site.gateway(1).channel_address(), &identity).await;
+    agent.startup().await;
+    let probe = agent.expect_request("agent", "getstate").await;
+    agent.reply_with_state(&probe, true).await;
+    agent.expect_restart().await;
+    assert_eq!(site.until_stage(id, command, Stage::Sent).await.attempts, 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_reconnect_is_proven_by_the_next_startup() {
+    let site = Site::start().await;
+    let mut agent = site.active("web-01").await;
+    let (id, command) = (agent.id(), site.issue(CommandKind::Reconnect, agent.id()).await);
+    let payload = agent.receive().await.unwrap();
+    assert_eq!(ToAgent::decode(&payload), ToAgent::ForceReconnect);
+    let mut agent = site.reconnect(agent).await;
+    agent.startup().await;
+    let delivery = site.until_stage(id, command, Stage::Confirmed).await;
+    assert_eq!(delivery.reason, Some(Reason::Reconnected));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn trap_19_the_next_restart_waits_until_the_one_before_is_settled() {
+    let site = Site::start().await;
+    let mut agent = site.active("web-01").await;
+    let id = agent.id();
+    let first = site.issue(CommandKind::Restart, id).await;
+    agent.expect_restart().await;
+    let second = site.issue(CommandKind::Restart, id).await;
+    let third = site.issue(CommandKind::Restart, id).await;
+    agent.keepalive().await;
+    assert_eq!(site.delivery(id, second).stage, Stage::Queued);
+    let mut agent = site.reconnect(agent).await;
+    agent.startup().await;
+    agent.expect_request("agent", "getstate").await;
+    agent.started().await;
+    site.until_stage(id, first, Stage::Confirmed).await;
+    agent.expect_restart().await;
+    for command in [second, third] {
+        site.until_stage(id, command, Stage::Sent).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn trap_9_an_agent_whose_execd_stays_away_is_told_by_execd_in_the_end() {
+    let site = Site::start().await;
+    for (name, release, expected) in
+        [("web-01", Release::LATEST, ToAgent::EXECD_RESTART), ("web-02", Release::ALL[1], ToAgent::EXECD_RESTART_OLD)]
+    {
+        let mut agent = site.active_as(name, Dialect { release, ..Dialect::default() }).await;
+        let (id, command) = (agent.id(), site.issue(CommandKind::Restart, agent.id()).await);
+        let mut refused = 0;
+        let last = loop {
+            let payload = agent.receive().await.expect("a command");
+            match ToAgent::decode(&payload) {
+                ToAgent::Request { number, .. } => {
+                    let number = number.to_string();
+                    agent.reply(&number, b"err Connection refused").await;
+                    refused += 1;
+                }
+                _ => break payload,
+            }
+        };
+        assert_eq!(last, expected.encode(), "{}", String::from_utf8_lossy(&last));
+        let delivery = site.until_stage(id, command, Stage::Sent).await;
+        assert!(delivery.form.unwrap().is_execd(), "{delivery:?}");
+        assert!(refused > 1 && delivery.attempts == refused + 1, "{refused} refused: {delivery:?}");
+        assert!(matches!(delivery.fallback_reason, Some(Reason::Refused(_))), "{delivery:?}");
+        // Agents before 4.2 send no shutdown message.
+        let mut agent = site.reconnect(agent).await;
+        agent.startup().await;
+        agent.started().await;
+        site.until_stage(id, command, Stage::Confirmed).await;
+    }
+}

@@ -1,0 +1,361 @@
+//! Tests of the secure channel, from the startup to the end of a session.
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use muster_control::{AgentSet, Change, CommandKind, Millis, Reason, RemoveAgents, Stage, Status, StatusCode};
+use muster_wazuh::v4::{Cipher, FromAgent, Startup, ToAgent};
+use tokio::io::AsyncWriteExt;
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::support::v4::{Agent, Dialect, Site, Transport};
+use crate::support::{TIMEOUT, free_address};
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_agent_is_acked_then_pending_then_active_by_its_first_message() {
+    let site = Site::start().await;
+    let identity = site.enroll("web-01").await;
+    let mut agent = Agent::connect(site.gateway(1).channel_address(), &identity).await;
+    agent.startup().await;
+    let pending = site.until_agent(agent.id(), "the agent is pending", |agent| agent.status == Status::Pending).await;
+    assert_eq!(pending.session_node(), Some(site.replica().node_id()));
+    assert_eq!(pending.report.version.as_ref().unwrap().as_str(), "Wazuh v4.14.7");
+    agent.event(b"wazuh-agent:whatever it is").await;
+    site.until_agent(agent.id(), "the agent is active", |agent| agent.status == Status::Active).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_first_keepalive_is_known_at_once_and_later_ones_by_interval() {
+    let site = Site::start_with(1, 1, |config| config.sessions.seen_interval = Duration::from_millis(50)).await;
+    let mut agent = site.active("web-01").await;
+    let first =
+        site.until_agent(agent.id(), "the operating system is known", |agent| agent.report.os.name.is_some()).await;
+    assert_eq!(first.report.os.platform.as_ref().unwrap().as_str(), "debian");
+    let (id, control) = (agent.id(), || site.replica().view().control);
+    let sending = async {
+        while control().agents().get(id).unwrap().last_keepalive <= first.last_keepalive {
+            agent.keepalive().await; // several, because the first ones may have the same time
+            sleep(Duration::from_millis(10)).await;
+        }
+    };
+    timeout(TIMEOUT, sending).await.expect("a later keepalive counts");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_shutdown_disconnects_at_once_and_a_broken_connection_does_not() {
+    let site = Site::start().await;
+    let agent = site.active("web-01").await;
+    let mut agent = site.reconnect(agent).await;
+    assert_eq!(site.replica().view().control.agents().get(agent.id()).unwrap().status, Status::Active);
+    agent.startup().await;
+    agent.shutdown().await;
+    let gone =
+        site.until_agent(agent.id(), "the agent is disconnected", |agent| agent.status == Status::Disconnected).await;
+    assert_eq!(gone.status_code, StatusCode::Shutdown);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn trap_13_a_new_connection_takes_over_from_the_old_one() {
+    let site = Site::start().await;
+    let mut old = site.active("web-01").await;
+    let before = site.replica().view().control.agents().get(old.id()).unwrap().epoch;
+    let mut new = Agent::connect(site.gateway(1).channel_address(), &old.identity).await;
+    new.startup().await;
+    old.expect_close().await;
+    site.until_agent(new.id(), "the new session exists", |agent| agent.session.is_some() && agent.epoch > before).await;
+    new.keepalive().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn events_that_an_agent_sent_before_it_connected_again_are_not_lost() {
+    const EVENTS: usize = 100;
+    let site = Site::start().await;
+    let mut agent = site.active("web-01").await;
+    // Small in the network and slow to unpack, so the node still reads them when the agent returns.
+    let text = format!("1:/var/log/a:{}", "x".repeat(60_000));
+    let frames: Vec<u8> = (0..EVENTS).flat_map(|_| agent.frame(&FromAgent::decode(text.as_bytes()))).collect();
+    agent.stream().write_all(&frames).await.unwrap();
+    site.reconnect(agent).await.startup().await;
+    site.until_count("muster_agent_messages_total{kind=\"event\"}", EVENTS as u64).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn trap_6_4_an_agent_that_moves_is_owned_by_the_node_it_moved_to() {
+    let site = Site::start_with(3, 2, |_| {}).await;
+    let identity = site.enroll("web-01").await;
+    let (mut agents, mut last_received) = (Vec::new(), None);
+    for turn in 0..6 {
+        let number = turn % 2 + 1;
+        let here = site.replica().view().index;
+        site.replicas.node(number).view_at(here, Instant::now() + TIMEOUT).await.unwrap();
+        let mut agent = Agent::connect(site.gateway(number).channel_address(), &identity).await;
+        agent.last_received = last_received; // counters grow, also across nodes
+        agent.startup().await;
+        agent.keepalive().await;
+        last_received = agent.last_received;
+        site.until_agent(agent.id(), "the agent is active on this node", |agent| {
+            agent.status == Status::Active && agent.session_node().is_some_and(|node| node.get() == number as u64)
+        })
+        .await;
+        agents.push(agent);
+    }
+    for agent in &mut agents[..5] {
+        agent.expect_close().await;
+    }
+    agents[5].keepalive().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn trap_6_1_a_removed_agent_is_cut_off_and_not_known_any_more() {
+    let site = Site::start().await;
+    let mut agent = site.active("web-01").await;
+    let agents = AgentSet::Only(vec![agent.id()]);
+    site.propose(Change::RemoveAgents(RemoveAgents { agents, statuses: None, older_than: Millis::new(0) })).await;
+    agent.expect_close().await;
+    let mut again = site.reconnect(agent).await;
+    again.say(&FromAgent::Startup(Startup::Silent)).await;
+    again.expect_close().await;
+    site.until_count("muster_agent_connections_closed_total{cause=\"unknown_agent\"}", 1).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_agent_that_falls_silent_is_disconnected() {
+    let site = Site::start_with(1, 1, |config| config.sessions.disconnection_time = Duration::from_secs(3)).await;
+    let mut agent = site.active("web-01").await;
+    agent.expect_close().await;
+    let gone =
+        site.until_agent(agent.id(), "the agent is disconnected", |agent| agent.status == Status::Disconnected).await;
+    assert_eq!(gone.status_code, StatusCode::Silent);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_agent_that_does_not_return_after_its_connection_closed_is_disconnected_early() {
+    let site = Site::start_with(1, 1, |config| config.sessions.lost_after = Duration::from_millis(400)).await;
+    let agent = site.active("web-01").await;
+    let id = agent.id();
+    drop(agent);
+    let gone = site.until_agent(id, "the agent is disconnected", |agent| agent.status == Status::Disconnected).await;
+    assert_eq!(gone.status_code, StatusCode::ConnectionLost);
+}
+
+/// The only server of an agent behind a balancer.
+const BALANCER: &str = r#"{"address":"balancer.example.com","port":1514,"protocol":"tcp"}"#;
+
+/// Replies to the node until it asks for a new connection.
+async fn until_reconnect(mut agent: Agent) -> Agent {
+    loop {
+        let payload = agent.receive().await.expect("the node asks the agent to leave before it closes the connection");
+        let number = match ToAgent::decode(&payload) {
+            ToAgent::Request { number, .. } => number.to_string(),
+            ToAgent::ForceReconnect => return agent,
+            other => panic!("{other:?}"),
+        };
+        agent.reply(&number, format!(r#"ok {{"client":{{"server":[{BALANCER}]}}}}"#).as_bytes()).await;
+    }
+}
+
+/// Connects to `next` when the node asks for a new connection.
+async fn reconnect_to(agent: Agent, next: SocketAddr) -> Agent {
+    let mut agent = until_reconnect(agent).await.dial_again(next).await;
+    agent.startup().await;
+    agent.keepalive().await;
+    agent
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn agents_that_do_not_leave_do_not_delay_the_stop_of_their_node() {
+    let mut site = Site::start_with(2, 2, |_| {}).await;
+    let agents = [site.active("web-01").await, site.active("web-02").await];
+    // One of them keeps its connection, and the other one has to wait for it.
+    let _staying = agents.map(|agent| tokio::spawn(until_reconnect(agent)));
+    let began = Instant::now();
+    site.move_agents(1, Duration::from_secs(1)).await;
+    assert!(began.elapsed() < Duration::from_secs(20), "{:?}", began.elapsed());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn agents_behind_a_balancer_move_before_their_node_stops() {
+    let mut site = Site::start_with(2, 2, |_| {}).await;
+    let other = site.gateway(2).channel_address();
+    let mut agents = Vec::new();
+    for number in 1..=6 {
+        agents.push(site.active(&format!("web-{number}")).await);
+    }
+    let ids: Vec<_> = agents.iter().map(Agent::id).collect();
+    let following: Vec<_> = agents.into_iter().map(|agent| tokio::spawn(reconnect_to(agent, other))).collect();
+    site.move_agents(1, TIMEOUT).await;
+    let mut moved_agents = Vec::new(); // they stay connected
+    for agent in following {
+        moved_agents.push(agent.await.expect("the agent has reached the other node"));
+    }
+    for id in ids {
+        let moved = |agent: &muster_control::Agent| agent.session_node().is_some_and(|node| node.get() == 2);
+        site.until_agent(id, "the agent is on the other node", moved).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn sessions_that_ended_with_the_lease_go_on_with_the_next_one() {
+    let site = Site::start().await;
+    let mut agent = site.active("web-01").await;
+    let before = site.replica().view().control.agents().get(agent.id()).unwrap().epoch;
+    site.renew_lease(1, Duration::from_millis(50)).await;
+    site.until_agent(agent.id(), "the lease has expired", |agent| agent.status_code == StatusCode::NodeLost).await;
+    site.renew_lease(1, Duration::from_secs(3600)).await;
+    site.until_agent(agent.id(), "it is active again", |agent| agent.status == Status::Active && agent.epoch > before)
+        .await;
+    agent.keepalive().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_agent_of_a_newer_line_gets_an_error_in_place_of_the_ack() {
+    let site = Site::start().await;
+    let identity = site.enroll("web-01").await;
+    let mut agent = Agent::connect(site.gateway(1).channel_address(), &identity).await;
+    agent.say(&FromAgent::Startup(Startup::Version("v4.15.0".into()))).await;
+    let payload = agent.receive().await.unwrap();
+    assert_eq!(ToAgent::decode(&payload), ToAgent::refused_as_too_new());
+    agent.expect_close().await;
+    site.until_agent(agent.id(), "the code is set", |agent| agent.status_code == StatusCode::TooNew).await;
+    let mut agent = site.reconnect(agent).await;
+    agent.say(&FromAgent::Startup(Startup::Unreadable)).await;
+    agent.expect(&ToAgent::refused_as_unreadable()).await;
+    agent.expect_close().await;
+    site.until_agent(agent.id(), "the code is set", |agent| agent.status_code == StatusCode::NoVersion).await;
+    let mut agent = site.reconnect(agent).await;
+    agent.startup().await;
+    site.until_agent(agent.id(), "the status code is cleared", |agent| agent.status_code == StatusCode::None).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn agents_of_a_newer_line_are_taken_if_that_is_configured() {
+    let site = Site::start_with(1, 1, |config| config.allow_higher_versions = true).await;
+    let identity = site.enroll("web-01").await;
+    let mut agent = Agent::connect(site.gateway(1).channel_address(), &identity).await;
+    agent.say(&FromAgent::Startup(Startup::Version("v4.15.0".into()))).await;
+    agent.expect_ack().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_agent_of_one_address_needs_no_id_in_front() {
+    let site = Site::start().await;
+    let response = site.request(1, "OSSEC A:'web-01' IP:'src'\n").await;
+    let Some(muster_wazuh::v4::enrollment::Answer::Enrolled(identity)) = response else { panic!("{response:?}") };
+    assert_eq!(identity.address.to_string(), "127.0.0.1");
+    let mut agent = Agent::connect(site.gateway(1).channel_address(), &identity).await;
+    agent.startup().await;
+    agent.keepalive().await;
+    site.until_agent(agent.id(), "the agent is active", |agent| agent.status == Status::Active).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn trap_6_5_a_gateway_that_stops_closes_its_ports_first_and_leaves_no_statement_behind() {
+    let mut site = Site::start_with(1, 1, |config| config.channel.listen = free_address()).await;
+    let mut agent = site.active("web-01").await;
+    let address = site.gateway(1).channel_address();
+    let half_open = site.enrollment(1).await;
+    agent.shutdown().await;
+    let started = Instant::now();
+    site.stop_gateway(1).await;
+    assert!(
+        started.elapsed() < Duration::from_secs(9),
+        "the shutdown did not wait for the enrollment request: {:?}",
+        started.elapsed()
+    );
+    drop(half_open);
+    agent.expect_close().await;
+    assert!(tokio::net::TcpStream::connect(address).await.is_err());
+    let record = site.replica().read().await.unwrap().control.agents().get(agent.id()).unwrap().clone();
+    assert_eq!(record.status, Status::Disconnected);
+}
+
+/// Returns the state of agents that sent many messages and a shutdown immediately before their node stopped.
+async fn statuses_after_shutdown(transport: Transport) -> Vec<(Status, StatusCode)> {
+    let mut site = Site::start().await;
+    let mut agents = Vec::new();
+    for number in 0..8 {
+        let dialect = Dialect { transport, ..Dialect::default() };
+        agents.push(site.active_as(&format!("web-{number}"), dialect).await);
+    }
+    let ids: Vec<_> = agents.iter().map(Agent::id).collect();
+    for agent in &mut agents {
+        if transport == Transport::Tcp {
+            agent.stream().set_nodelay(true).unwrap(); // the messages have arrived at the node's socket
+        }
+        for _ in 0..20 {
+            agent.event(&[b'x'; 500]).await;
+        }
+        agent.shutdown().await;
+    }
+    site.stop_gateway(1).await;
+    let control = site.replica().read().await.unwrap().control;
+    ids.into_iter().filter_map(|id| control.agents().get(id)).map(|agent| (agent.status, agent.status_code)).collect()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn what_agents_said_before_their_node_stops_is_heard() {
+    for transport in [Transport::Tcp, Transport::Udp] {
+        let known = statuses_after_shutdown(transport).await;
+        assert_eq!(known, [(Status::Disconnected, StatusCode::Shutdown); 8], "over {transport:?}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_shutdown_counts_although_the_connection_breaks_behind_it() {
+    let site = Site::start().await;
+    let mut ids = Vec::new();
+    for number in 0..8 {
+        let mut agent = site.active(&format!("web-{number}")).await;
+        let mut bytes = Vec::new();
+        for message in [FromAgent::Keepalive(b"x\n"), FromAgent::Keepalive(b"y\n"), FromAgent::Shutdown] {
+            bytes.extend(agent.frame(&message));
+        }
+        ids.push(agent.id());
+        agent.stream().set_nodelay(true).unwrap(); // otherwise the bytes may wait, and the reset would discard them
+        // A reset follows at once, so the node cannot deliver its replies.
+        socket2::SockRef::from(&*agent.stream()).set_linger(Some(Duration::ZERO)).unwrap();
+        agent.stream().write_all(&bytes).await.unwrap();
+        drop(agent);
+    }
+    for id in ids {
+        site.until_agent(id, "the shutdown is committed", |agent| agent.status_code == StatusCode::Shutdown).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn trap_8_an_agent_is_answered_in_the_cipher_of_its_latest_message() {
+    let site = Site::start().await;
+    for (name, transport) in [("tcp", Transport::Tcp), ("udp", Transport::Udp)] {
+        let mut agent = site.active_as(name, Dialect { transport, ..Dialect::default() }).await;
+        for method in [Cipher::Blowfish, Cipher::Aes, Cipher::Blowfish] {
+            agent.dialect.method = method;
+            agent.keepalive().await;
+        }
+        site.issue(CommandKind::Restart, agent.id()).await;
+        agent.expect_restart().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn trap_12_counters_that_stand_still_or_go_back_are_taken_over_tcp() {
+    let site = Site::start().await;
+    let mut agent = site.active("web-01").await;
+    let keepalive = agent.frame(&FromAgent::Keepalive(b"x\n"));
+    for _ in 0..3 {
+        agent.stream().write_all(&keepalive).await.unwrap();
+        agent.expect_ack().await;
+    }
+    let (id, command) = (agent.id(), site.issue(CommandKind::Restart, agent.id()).await);
+    agent.expect_restart().await;
+    site.until_stage(id, command, Stage::Sent).await;
+    // The agent has to pass the challenge. Messages that it sent before the challenge count too.
+    let mut agent = site.reconnect(agent).await;
+    agent.lose_counters();
+    agent.startup().await;
+    agent.started().await;
+    agent.report_checksum("x").await;
+    agent.show_itself().await;
+    agent.expect_ack().await;
+    let delivery = site.until_stage(id, command, Stage::Confirmed).await;
+    assert_eq!(delivery.reason, Some(Reason::Started));
+}

@@ -1,0 +1,178 @@
+//! Tests of active responses that rules trigger: from the socket of the analysis daemon to agents on any node
+//! (`docs/internals/agent-protocol.md`, section 4.9).
+
+use std::path::Path;
+use std::time::Duration;
+
+use muster_control::{Change, CommandKind, Poll, PollKind, RecordPolls, Stage, Status};
+use muster_wazuh::v4::ToAgent;
+use tokio::net::UnixDatagram;
+use tokio::time::timeout;
+
+use super::group_files::put;
+use crate::support::v4::{Agent, Dialect, Release, Site};
+use crate::support::{TIMEOUT, until};
+
+const JSON: &str = r#"{"version":1,"origin":{"name":"node-1","module":"wazuh-analysisd"},"command":"firewall-drop600","parameters":{"extra_args":[],"alert":{"data":{"srcip":"10.0.0.9"}}}}"#;
+
+const TEXT: &str = "firewall-drop600 - 10.0.0.9 1577.42 5712";
+
+/// Returns a cluster with gateways on all nodes, and the socket with which the analysis daemon of the first node writes.
+/// Agents get no group files, unless `pushes` is 1.
+async fn triggering(directory: &Path, nodes: u64, pushes: usize) -> (Site, UnixDatagram) {
+    let socket = |name: &str| directory.join(name);
+    let site = Site::start_with(nodes, nodes as usize, |config| {
+        config.events.answers = Some(socket(config.node_name.as_str()));
+        config.sessions.lost_after = Duration::from_secs(16); // swept each second
+        config.pushes.at_once = pushes;
+        config.pushes.settle = Duration::from_secs(5);
+    })
+    .await;
+    let analysis = UnixDatagram::unbound().unwrap();
+    analysis.connect(socket("node-1")).unwrap();
+    (site, analysis)
+}
+
+async fn write(analysis: &UnixDatagram, text: &str) {
+    timeout(TIMEOUT, analysis.send(text.as_bytes())).await.expect("the socket is read").unwrap();
+}
+
+/// Returns an agent that is active on this node.
+async fn active_on(site: &Site, node: usize, name: &str, dialect: Dialect) -> Agent {
+    let identity = site.enroll(name).await;
+    let mut agent = Agent::dial(site.address_from(node, dialect.from), &identity, dialect).await;
+    agent.startup().await;
+    agent.keepalive().await;
+    site.until_reported(agent.id()).await;
+    agent
+}
+
+async fn expect_text(agent: &mut Agent, expected: &str) {
+    assert_eq!(String::from_utf8(agent.receive().await.expect("a message")).unwrap(), expected);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn what_a_rule_triggers_reaches_agents_on_any_node_unchanged() {
+    let directory = tempfile::tempdir().unwrap();
+    let (site, analysis) = triggering(directory.path(), 2, 0).await;
+    let old = Dialect { release: Release::ALL[1], ..Dialect::default() };
+    let mut here = active_on(&site, 1, "here", Dialect::default()).await;
+    let mut there = active_on(&site, 2, "there", Dialect::default()).await;
+    let mut by_udp = active_on(&site, 2, "by-udp", Dialect::udp()).await;
+    let mut old = active_on(&site, 2, "old", old).await;
+    for (agent, text) in [(&mut here, JSON), (&mut there, JSON), (&mut by_udp, JSON), (&mut old, TEXT)] {
+        for flags in ["NRN", "NNS"] {
+            write(&analysis, &format!("(local_source) [] {flags} {} {text}\0", agent.identity.id)).await;
+            expect_text(agent, &format!("#!-execd {text}")).await;
+        }
+        write(&analysis, &format!("(local_source) [] N!S {} syscheck restart", agent.identity.id)).await;
+        expect_text(agent, "#!-syscheck restart").await;
+    }
+    // One command reaches all agents that can read it.
+    write(&analysis, &format!("(local_source) [] ANN (null) {JSON}")).await;
+    for agent in [&mut here, &mut there, &mut by_udp] {
+        expect_text(agent, &format!("#!-execd {JSON}")).await;
+        agent.keepalive().await;
+    }
+    old.keepalive().await;
+    let check = || async {
+        let control = site.replica().view().control;
+        let last = control.commands().next_back()?.clone();
+        (last.count(Stage::Written) == 3).then_some(last)
+    };
+    let command = until("all three deliveries are written", check).await;
+    assert_eq!((command.head.issuer.as_ref().unwrap().as_str(), command.deliveries.len()), ("analysis@node-1", 3));
+    site.until_count("muster_analysis_responses_committed_total", 13).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_flood_for_one_agent_arrives_once_and_a_restart_does_not_hold_it_up() {
+    const COUNT: usize = 3_000;
+    let directory = tempfile::tempdir().unwrap();
+    let (site, analysis) = triggering(directory.path(), 1, 0).await;
+    let mut agent = active_on(&site, 1, "web-01", Dialect::default()).await;
+    site.issue(CommandKind::Restart, agent.id()).await;
+    let restart = agent.receive().await.expect("the restart");
+    assert!(matches!(ToAgent::decode(&restart), ToAgent::Request { .. }));
+    let writing = async {
+        for number in 0..COUNT {
+            write(&analysis, &format!("(local_source) [] NRN 001 firewall-drop0 - 10.0.0.9 {number}")).await;
+        }
+    };
+    let reading = async {
+        let mut numbers = Vec::new();
+        while numbers.len() < COUNT {
+            let payload = agent.receive().await.expect("a message");
+            let ToAgent::Execd(command) = ToAgent::decode(&payload) else { continue };
+            let text = str::from_utf8(command).unwrap();
+            numbers.push(text.rsplit(' ').next().unwrap().parse::<usize>().unwrap());
+        }
+        numbers
+    };
+    let (numbers, ()) = tokio::join!(timeout(TIMEOUT, reading), writing);
+    let mut numbers = numbers.expect("all responses arrive");
+    numbers.sort_unstable();
+    assert_eq!(numbers, (0..COUNT).collect::<Vec<_>>());
+    agent.keepalive().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_agent_that_is_away_gets_what_a_rule_triggered_when_it_returns_to_another_node() {
+    let directory = tempfile::tempdir().unwrap();
+    let (site, analysis) = triggering(directory.path(), 2, 0).await;
+    let mut agent = active_on(&site, 1, "web-01", Dialect::default()).await;
+    agent.shutdown().await;
+    site.until_agent("001".parse().unwrap(), "the agent is gone", |agent| agent.status == Status::Disconnected).await;
+    write(&analysis, &format!("(local_source) [] NRN 001 {JSON}")).await;
+    site.until_count("muster_analysis_responses_committed_total", 1).await;
+    let mut agent = agent.dial_again(site.gateway(2).channel_address()).await;
+    agent.startup().await;
+    expect_text(&mut agent, &format!("#!-execd {JSON}")).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn what_a_rule_triggers_comes_after_the_reload_behind_a_push() {
+    let directory = tempfile::tempdir().unwrap();
+    let (site, analysis) = triggering(directory.path(), 1, 1).await;
+    put(&site, "default", "agent.conf", *b"<agent_config/>").await;
+    let mut agent = active_on(&site, 1, "web-01", Dialect::default()).await;
+    let pushed = agent.take_push().await;
+    write(&analysis, &format!("(local_source) [] NRN 001 {JSON}")).await;
+    site.until_count("muster_analysis_responses_committed_total", 1).await;
+    agent.report_checksum(&pushed.checksum).await;
+    agent.expect_ack().await; // and not the command, which would be lost
+    expect_text(&mut agent, &format!("#!-execd {JSON}")).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn triggered_responses_that_cannot_be_delivered_are_counted_by_cause() {
+    let directory = tempfile::tempdir().unwrap();
+    let (site, analysis) = triggering(directory.path(), 1, 0).await;
+    let long = format!("(local_source) [] NRN 001 firewall-drop0 {}", "x".repeat(70_000));
+    for (text, cause) in [
+        ("(local_source) [] NNN 001 firewall-drop0", "not_understood"),
+        ("(local_source) [] N!S 001 execd restart-ossec0 - null x y", "reserved"),
+        ("(local_source) [] NRN 999 firewall-drop0", "unknown_agent"),
+        ("(local_source) [] NRN 000 firewall-drop0", "unknown_agent"),
+        ("(local_source) [] ANN (null) firewall-drop0", "no_agents"),
+        (&long, "too_long"),
+    ] {
+        let metric = format!("muster_analysis_answers_dropped_total{{cause=\"{cause}\"}}");
+        let before = site.count(1, &metric);
+        write(&analysis, text).await;
+        site.until_count(&metric, before + 1).await;
+    }
+    assert_eq!(site.count(1, "muster_analysis_responses_committed_total"), 0);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_agent_of_wazuh_5_gets_no_response_that_it_cannot_run() {
+    let directory = tempfile::tempdir().unwrap();
+    let (site, analysis) = triggering(directory.path(), 1, 0).await;
+    let agent = site.enroll("web-01").await.id.parse().unwrap();
+    let (at, read_at) = (site.replica().now(), site.replica().view().index);
+    let poll = Poll { agent, kind: PollKind::Notify, at, read_at, report: None, started_at: None };
+    site.propose(Change::RecordPolls(RecordPolls { polls: vec![poll] })).await;
+    write(&analysis, "(local_source) [] NRN 001 kaspersky0 - 10.0.0.9").await;
+    site.until_count("muster_analysis_answers_dropped_total{cause=\"no_program\"}", 1).await;
+}
