@@ -2,6 +2,7 @@
 
 mod error;
 mod https_agents;
+mod log_targets;
 mod notify;
 mod raw;
 mod relations;
@@ -26,6 +27,7 @@ use tracing_subscriber::filter::Targets;
 use crate::text_file;
 pub use error::ConfigError;
 pub(crate) use https_agents::HttpsAgentsConfig;
+pub(crate) use log_targets::earlier_log_target;
 pub(crate) use notify::{MailSource, NotifySource, WebhookSource, WebhookUrl};
 pub(crate) use raw::LogFormat;
 use raw::RawConfig;

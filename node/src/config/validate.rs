@@ -27,6 +27,7 @@ use muster_wazuh::v4::enrollment::Password;
 use tokio_util::sync::CancellationToken;
 
 use super::error::ConfigError;
+use super::log_targets::with_present_paths;
 use super::raw::{Protocol, RawCluster, RawConfig, RawEnrollment, RawEvents, RawMember};
 use super::relations;
 use super::unit::{Size, Span};
@@ -83,7 +84,10 @@ impl RawConfig {
                 wazuh: self.users.wazuh_password.clone(),
                 wazuh_wui: self.users.wazuh_wui_password.clone(),
             },
-            log: LogConfig { format: self.log.format, filter: parse("log.filter", &self.log.filter)? },
+            log: LogConfig {
+                format: self.log.format,
+                filter: with_present_paths(parse("log.filter", &self.log.filter)?),
+            },
             effective: self,
         })
     }
