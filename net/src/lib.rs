@@ -11,6 +11,8 @@ mod balancers;
 mod certificate;
 mod certificate_fault;
 mod connection_limit;
+pub mod ephemeral_ports;
+pub mod host;
 mod identity;
 mod log_throttle;
 mod server_verifier;

@@ -4,27 +4,28 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, Parser, Subcommand};
+use muster_cli::agents::AgentsCommand;
+use muster_cli::audit::AuditArgs;
+use muster_cli::cluster::ClusterCommand;
+use muster_cli::commands::CommandsCommand;
+use muster_cli::events::EventsArgs;
+use muster_cli::export::ExportArgs;
+use muster_cli::groups::GroupsCommand;
+use muster_cli::import::ImportArgs;
+use muster_cli::input::duration;
+use muster_cli::login::LoginArgs;
+use muster_cli::problems::ProblemsArgs;
+use muster_cli::ruleset::RulesetCommand;
+use muster_cli::security::SecurityCommand;
+use muster_cli::users::UsersCommand;
+use muster_net::host::certificate_host;
+use muster_simulator::SimulateArgs;
 
-use crate::agents::AgentsCommand;
-use crate::audit::AuditArgs;
-use crate::cluster::ClusterCommand;
-use crate::commands::CommandsCommand;
 use crate::completion::{CompletionArgs, ManPagesArgs};
 use crate::dev::LAST_BASE_PORT;
-use crate::events::EventsArgs;
-use crate::export::ExportArgs;
-use crate::groups::GroupsCommand;
-use crate::host::certificate_host;
-use crate::import::ImportArgs;
-use crate::login::LoginArgs;
 use crate::manager::ManagerCommand;
 use crate::notify::NotifyCommand;
-use crate::problems::ProblemsArgs;
-use crate::ruleset::RulesetCommand;
-use crate::security::SecurityCommand;
-use crate::simulate::{SimulateArgs, duration};
 use crate::snapshot::SnapshotCommand;
-use crate::users::UsersCommand;
 
 /// A Raft-replicated control plane for Wazuh 4.x agents.
 ///

@@ -5,9 +5,9 @@ use std::path::PathBuf;
 use anyhow::Context;
 use clap::{Args, CommandFactory};
 use clap_complete::Shell;
+use muster_cli::output::print;
 
 use crate::cli::Cli;
-use crate::output::print;
 
 /// Arguments of `muster completion`.
 #[derive(Debug, Args)]

@@ -6,7 +6,6 @@ mod log_targets;
 mod notify;
 mod raw;
 mod relations;
-mod secret;
 mod stream;
 #[cfg(test)]
 mod tests;
@@ -17,6 +16,8 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use muster_cli::input::Secret;
+use muster_cli::input::text_file;
 use muster_control::{NodeId, NodeName};
 use muster_gateway::v4::GatewayConfig;
 use muster_http::ApiConfig;
@@ -24,14 +25,12 @@ use muster_manager::Home;
 use muster_raft::{ClusterId, MemberConfig, Tuning};
 use tracing_subscriber::filter::Targets;
 
-use crate::text_file;
 pub use error::ConfigError;
 pub(crate) use https_agents::HttpsAgentsConfig;
 pub(crate) use log_targets::earlier_log_target;
 pub(crate) use notify::{MailSource, NotifySource, WebhookSource, WebhookUrl};
 pub(crate) use raw::LogFormat;
 use raw::RawConfig;
-pub(crate) use secret::Secret;
 pub(crate) use stream::{DatagramAddress, StreamConfig, StreamTarget, StreamTls};
 
 /// Configuration of one node.

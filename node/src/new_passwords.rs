@@ -6,12 +6,13 @@
 
 use std::path::{Path, PathBuf};
 
+use muster_cli::input::Secret;
+use muster_cli::private_files::{create_dir, write_private};
 use muster_control::{Control, NewUser, ShortText, UserName};
 use serde::{Deserialize, Serialize};
 
-use crate::config::{Secret, UsersConfig};
+use crate::config::UsersConfig;
 use crate::failure::{Exit, Failure};
-use crate::private_files::{create_dir, write_private};
 
 /// File with the passwords for the operator.
 pub(crate) const PASSWORDS: &str = "passwords.toml";

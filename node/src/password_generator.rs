@@ -1,9 +1,8 @@
 //! Generates random passwords.
 
+use muster_cli::input::Secret;
 use rand::Rng;
 use rand::seq::SliceRandom;
-
-use crate::config::Secret;
 
 const LOWER: &[u8] = b"abcdefghijkmnopqrstuvwxyz";
 const UPPER: &[u8] = b"ABCDEFGHJKLMNPQRSTUVWXYZ";

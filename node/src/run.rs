@@ -4,17 +4,17 @@ use std::process::ExitCode;
 
 use clap::error::ErrorKind;
 use clap::{CommandFactory, FromArgMatches};
+use muster_cli::input::exposed_file::warn_if_exposed;
+use muster_cli::input::local_path::expand_arguments;
+use muster_cli::{
+    agents, audit, cluster, commands, events, export, groups, import, login, problems, ruleset, security, users,
+};
 use muster_control::NodeId;
 
 use crate::certs::{Authority, keep_self_signed};
 use crate::cli::{CertsCommand, Cli, Command};
-use crate::exposed_file::warn_if_exposed;
 use crate::failure::{Exit, Failure};
-use crate::local_path::expand_arguments;
-use crate::{
-    agents, audit, cluster, commands, completion, dev, events, export, groups, health, import, login, manager, notify,
-    problems, ruleset, security, serve, simulate, snapshot, users,
-};
+use crate::{completion, dev, health, manager, notify, serve, snapshot};
 
 /// Runs the program.
 pub fn main() -> ExitCode {
@@ -48,23 +48,25 @@ fn run(command: Command) -> Result<(), Failure> {
         match command {
             Command::Serve(args) => serve::run(&args).await,
             Command::Dev(args) => dev::run(&args).await,
-            Command::Simulate(args) => simulate::run(*args).await.map_err(|error| Failure::new(Exit::Other, error)),
-            Command::Cluster(command) => cluster::run(&command).await,
-            Command::Security(command) => security::run(&command).await,
-            Command::Import(args) => import::run(&args).await,
-            Command::Export(args) => export::run(&args).await,
+            Command::Simulate(args) => {
+                muster_simulator::run(*args).await.map_err(|error| Failure::new(Exit::Other, error))
+            }
+            Command::Cluster(command) => cluster::run(&command).await.map_err(Failure::from),
+            Command::Security(command) => security::run(&command).await.map_err(Failure::from),
+            Command::Import(args) => import::run(&args).await.map_err(Failure::from),
+            Command::Export(args) => export::run(&args).await.map_err(Failure::from),
             Command::Snapshot(command) => snapshot::run(&command).await,
             Command::Health(args) => health::run(&args).await,
-            Command::Groups(command) => groups::run(&command).await,
+            Command::Groups(command) => groups::run(&command).await.map_err(Failure::from),
             Command::Manager(command) => manager::run(&command).await,
-            Command::Ruleset(command) => ruleset::run(&command).await,
+            Command::Ruleset(command) => ruleset::run(&command).await.map_err(Failure::from),
             Command::Notify(command) => notify::run(&command).await,
             Command::Login(args) => login::log_in(&args).await.map_err(Failure::of_request),
             Command::Logout => login::log_out().await.map_err(Failure::of_request),
             Command::Agents(command) => agents::run(&command).await.map_err(Failure::of_request),
             Command::Commands(command) => commands::run(&command).await.map_err(Failure::of_request),
             Command::Users(command) => users::run(&command).await.map_err(Failure::of_request),
-            Command::Audit(args) => audit::run(&args).await,
+            Command::Audit(args) => audit::run(&args).await.map_err(Failure::from),
             Command::Events(args) => events::run(&args).await.map_err(Failure::of_request),
             Command::Problems(args) => problems::run(&args).await.map_err(Failure::of_request),
             Command::Completion(args) => completion::complete(&args).map_err(Failure::of_request),
@@ -131,5 +133,28 @@ fn usage(error: &clap::Error) -> ExitCode {
             eprintln!("muster: {}; see muster --help", message.trim_start_matches("error: "));
             ExitCode::from(Exit::Usage as u8)
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::any::TypeId;
+    use std::path::PathBuf;
+
+    use super::*;
+
+    #[test]
+    fn every_path_on_the_command_line_is_expanded() {
+        fn paths(command: &clap::Command) -> usize {
+            let own = command.get_arguments().filter(|arg| arg.get_value_parser().type_id() == TypeId::of::<PathBuf>());
+            own.count() + command.get_subcommands().map(paths).sum::<usize>()
+        }
+        let command = expand_arguments(Cli::command());
+        assert_eq!(paths(&command), paths(&Cli::command()), "the type of the arguments stays the same");
+        let matches = command.clone().try_get_matches_from(["muster", "dev", "--dir=~/x"]).unwrap();
+        let Command::Dev(args) = Cli::from_arg_matches(&matches).unwrap().command else { panic!("another command") };
+        assert_eq!(args.dir, std::env::home_dir().unwrap().join("x"));
+        let error = command.try_get_matches_from(["muster", "groups", "check", "~ops/agent.conf"]).unwrap_err();
+        assert!(error.to_string().contains("instead of ~ops"), "{error}");
     }
 }

@@ -7,19 +7,16 @@ use std::io::{BufReader, BufWriter, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail};
 use clap::{Args, Subcommand};
+use muster_cli::ClusterArgs;
+use muster_cli::snapshot::download;
 use muster_raft::SavedState;
 
-use crate::client::{Client, ClusterArgs};
 use crate::config::Config;
 use crate::failure::{Exit, Failure};
 use crate::new_passwords::NewPasswords;
-
-/// Interval for printing the progress.
-const DISPLAY_INTERVAL: Duration = Duration::from_secs(2);
 
 /// File name for standard input or output. Containers without a shell need it.
 const STREAM: &str = "-";
@@ -96,17 +93,7 @@ pub(crate) async fn run(command: &SnapshotCommand) -> Result<(), Failure> {
 
 async fn save(args: &SaveArgs) -> anyhow::Result<()> {
     let mut file = Unfinished::create(&args.file)?;
-    let mut client = Client::log_in(&args.cluster).await?;
-    let (mut bytes, mut shown) = (0, Instant::now());
-    let take = |part: &[u8]| {
-        bytes += part.len();
-        if shown.elapsed() >= DISPLAY_INTERVAL {
-            eprintln!("saved {:.1} MB", bytes as f64 / 1e6);
-            shown = Instant::now();
-        }
-        file.into.write_all(part).with_context(|| format!("cannot write {}", file.path.display()))
-    };
-    client.download("/v1/cluster/snapshot", take).await?;
+    download(&args.cluster, &mut file.into, &file.path).await?;
     file.keep(&args.file)
 }
 
@@ -184,7 +171,7 @@ fn read(path: &Path) -> Result<SavedState, Failure> {
 /// Returns a summary of a snapshot in several lines. Equal states have equal hashes, also in copies.
 fn description(saved: &SavedState) -> String {
     let control = &saved.view.control;
-    let hash: String = saved.view.state_hash().iter().map(|byte| format!("{byte:02x}")).collect();
+    let hash = hex::encode(saved.view.state_hash());
     format!(
         "cluster {}, index {}, as of {}\n{} agents, {} groups, {} users\nwritten by muster {}\nsha256 of the state {hash}",
         saved.cluster,

@@ -3,6 +3,8 @@
 use std::fmt;
 use std::path::Path;
 
+use muster_cli::input::pem;
+use muster_cli::private_files::{create_dir, write_private};
 use muster_net::{Identity, IdentityError, ServerVerifier};
 use rcgen::{CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, KeyPair, KeyUsagePurpose};
 use rustls::pki_types::pem::PemObject;
@@ -10,8 +12,6 @@ use rustls::pki_types::{CertificateDer, ServerName};
 use time::{Duration, OffsetDateTime};
 
 use super::CertError;
-use crate::pem;
-use crate::private_files::{create_dir, write_private};
 
 /// Certificate chain and private key in PEM format.
 #[derive(Clone, PartialEq, Eq)]

@@ -3,10 +3,9 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use muster_cli::input::Secret;
 use muster_control::NotificationKind;
 use muster_notify::{Limits, MailEncryption, WebhookFormat};
-
-use super::secret::Secret;
 
 /// Limits and receivers of notifications.
 #[derive(Clone, Debug)]

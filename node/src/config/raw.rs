@@ -8,12 +8,12 @@ mod notify;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 
+use muster_cli::input::Secret;
 use muster_http::ApiConfig;
 use muster_raft::Tuning;
 use serde::{Deserialize, Serialize};
 
 use super::https_agents::RawHttpsAgents;
-use super::secret::Secret;
 use super::stream::RawStream;
 use super::unit::{Size, Span};
 pub(crate) use agents::{Protocol, RawAgents, RawChannel, RawEnrollment, RawEvents, RawUpgrades};

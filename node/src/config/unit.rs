@@ -4,6 +4,7 @@ use std::fmt;
 use std::str::FromStr;
 use std::time::Duration;
 
+use muster_cli::input::duration;
 use serde::{Deserialize, Serialize};
 
 /// Duration: `150ms`, `10s`, `15m`, `1h`, `7d`.
@@ -24,9 +25,6 @@ pub(crate) struct NotAQuantity {
     expected: &'static str,
 }
 
-/// Units of time in milliseconds, in descending order.
-const SPANS: [(&str, u64); 5] = [("d", 86_400_000), ("h", 3_600_000), ("m", 60_000), ("s", 1000), ("ms", 1)];
-
 /// Units of size in bytes, in descending order.
 const SIZES: [(&str, u64); 4] = [("GiB", 1 << 30), ("MiB", 1 << 20), ("KiB", 1 << 10), ("B", 1)];
 
@@ -34,8 +32,8 @@ impl FromStr for Span {
     type Err = NotAQuantity;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let millis = parse(text, &SPANS, "a duration such as \"150ms\", \"10s\", \"15m\", \"1h\" or \"7d\"")?;
-        Ok(Self(Duration::from_millis(millis)))
+        let expected = "a duration such as \"150ms\", \"10s\", \"15m\", \"1h\" or \"7d\"";
+        duration::parse_with_unit(text).map(Self).map_err(|_| NotAQuantity { text: text.to_owned(), expected })
     }
 }
 
@@ -43,20 +41,12 @@ impl FromStr for Size {
     type Err = NotAQuantity;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        parse(text, &SIZES, "a size such as \"4096B\", \"512KiB\", \"64MiB\" or \"2GiB\"").map(Self)
+        let expected = "a size such as \"4096B\", \"512KiB\", \"64MiB\" or \"2GiB\"";
+        let (number, unit) = text.split_at(text.bytes().take_while(u8::is_ascii_digit).count());
+        let factor = SIZES.iter().find(|(name, _)| *name == unit).map(|(_, factor)| *factor);
+        let bytes = number.parse::<u64>().ok().zip(factor).and_then(|(number, factor)| number.checked_mul(factor));
+        bytes.map(Self).ok_or_else(|| NotAQuantity { text: text.to_owned(), expected })
     }
-}
-
-fn parse(text: &str, units: &[(&str, u64)], expected: &'static str) -> Result<u64, NotAQuantity> {
-    let digits = text.bytes().take_while(u8::is_ascii_digit).count();
-    let (number, unit) = text.split_at(digits);
-    let factor = units.iter().find(|(name, _)| *name == unit).map(|(_, factor)| *factor);
-    number
-        .parse::<u64>()
-        .ok()
-        .zip(factor)
-        .and_then(|(number, factor)| number.checked_mul(factor))
-        .ok_or_else(|| NotAQuantity { text: text.to_owned(), expected })
 }
 
 /// Writes the number with the largest unit that divides it without a remainder.
@@ -68,7 +58,7 @@ fn show(number: u64, units: &[(&str, u64)], f: &mut fmt::Formatter<'_>) -> fmt::
 
 impl fmt::Display for Span {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        show(u64::try_from(self.0.as_millis()).unwrap_or(u64::MAX), &SPANS, f)
+        show(u64::try_from(self.0.as_millis()).unwrap_or(u64::MAX), &duration::UNITS, f)
     }
 }
 

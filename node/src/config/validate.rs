@@ -12,6 +12,7 @@ use std::str::FromStr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use muster_cli::input::local_path;
 use muster_control::{Force, NodeId, NodeName};
 use muster_gateway::events::EventsConfig;
 use muster_gateway::packages::UpgradeConfig;
@@ -21,6 +22,7 @@ use muster_gateway::v4::{
 use muster_http::{ApiConfig, ManagerSettings, ProcessLog};
 use muster_manager::Home;
 use muster_net::Balancer;
+use muster_net::host::{host, host_and_port};
 use muster_raft::{MemberConfig, Tuning};
 use muster_spool::DiskConfig;
 use muster_wazuh::v4::enrollment::Password;
@@ -32,8 +34,6 @@ use super::raw::{Protocol, RawCluster, RawConfig, RawEnrollment, RawEvents, RawM
 use super::relations;
 use super::unit::{Size, Span};
 use super::{Config, EnrollmentFiles, LogConfig, NodeConfig, PeersConfig, TlsFiles, UsersConfig};
-use crate::host::{host, host_and_port};
-use crate::local_path;
 
 impl RawConfig {
     /// Checks every value and the relations between values. Relative paths start in `base`.

@@ -5,10 +5,10 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
+use muster_cli::private_files::create_dir;
 
 use crate::config::Config;
 use crate::failure::{Exit, Failure};
-use crate::private_files::create_dir;
 
 /// Number of nodes of a development cluster.
 pub(super) const NODES: usize = 3;

@@ -5,15 +5,17 @@ use std::fmt::Write;
 use std::path::Path;
 
 use anyhow::Context;
+use muster_cli::input::Secret;
+use muster_cli::input::exposed_file::warn_if_exposed;
+use muster_cli::input::text_file;
+use muster_cli::private_files::{create_dir, write_private};
 use muster_control::NodeId;
 
 use super::layout::{CLUSTER_ID, DATA_DIR, Layout, NodeLayout};
 use super::user_sections::user_sections;
 use crate::certs::{Authority, Pair, keep_self_signed};
-use crate::config::{Config, Secret};
-use crate::exposed_file::warn_if_exposed;
-use crate::private_files::{create_dir, write_private};
-use crate::{password_generator, text_file};
+use crate::config::Config;
+use crate::password_generator;
 
 /// Creates missing files and returns the configurations of the nodes. It writes the configurations at each start,
 /// because they depend on the ports. Sections that the user added stay.

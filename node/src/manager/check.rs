@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use anyhow::ensure;
 use clap::Args;
+use muster_cli::output::{Format, OutputArgs, aligned, cell, print, structured};
 use muster_manager::check::{self, Finding};
 use muster_manager::setup::{Account, manager_version};
 use tokio::net::TcpStream;
@@ -13,7 +14,6 @@ use super::host::{Host, HostArgs};
 use super::manager_api;
 use crate::failure::{Exit, Failure};
 use crate::health::local_state;
-use crate::output::{Format, OutputArgs, aligned, cell, print, structured};
 
 /// Start of the lines of the metric for interfaces.
 const INTERFACE_UP: &str = "muster_manager_interface_up{interface=\"";

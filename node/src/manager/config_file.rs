@@ -3,12 +3,12 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
+use muster_cli::input::text_file;
 use muster_manager::setup::{Setting, Settings};
 use serde_json::Value;
 use toml_edit::{DocumentMut, Item, TableLike};
 
 use crate::config::Config;
-use crate::text_file;
 
 /// The text of a configuration file, and what it means.
 pub(super) struct ConfigFile {

@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use anyhow::{Context, bail};
+use muster_cli::input::password_file;
 use muster_manager::Home;
 use muster_manager::setup::{Account, ApiYaml, Attributes, Plan, Setting, Settings};
 use muster_wazuh::password_hash::is_imported_password;
@@ -12,7 +13,6 @@ use rusqlite::{Connection, OpenFlags, OptionalExtension};
 use super::host::Host;
 use crate::certs::Pair;
 use crate::config::{Config, UpstreamPassword, UpstreamSource};
-use crate::password_file;
 
 /// User that every manager has, with all permissions. Its first password is its name.
 const USER: &str = "wazuh-wui";

@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use anyhow::Context;
+use muster_cli::input::{pem, text_file};
 use muster_manager::setup::{
     Account, ApiYaml, Attributes, DropIn, InternalOptions, OssecConf, Plan, Settings, manager_version,
 };
@@ -13,7 +14,7 @@ use super::host::Host;
 use super::manager_api;
 use crate::certs::Pair;
 use crate::config::TlsFiles;
-use crate::{password_generator, pem, text_file};
+use crate::password_generator;
 
 /// The changes of a setup.
 pub(super) struct Setup {

@@ -4,6 +4,8 @@ use std::path::Path;
 
 use anyhow::bail;
 use clap::Args;
+use muster_cli::output::print;
+use muster_cli::terminal::confirm;
 use muster_manager::setup::{Account, OssecConf, Plan, Record};
 
 use super::config_file::ConfigFile;
@@ -11,8 +13,6 @@ use super::host::{Host, HostArgs};
 use super::planning::{self, Setup};
 use super::preview;
 use crate::failure::{Exit, Failure};
-use crate::output::print;
-use crate::terminal::confirm;
 
 /// Arguments of `muster manager setup`.
 #[derive(Debug, Args)]

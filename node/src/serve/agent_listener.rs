@@ -3,6 +3,7 @@
 
 use std::net::IpAddr;
 
+use muster_cli::input::pem;
 use muster_control::{AgentListener, ShortText, Timestamp};
 use muster_gateway::v5::TlsIdentity;
 use muster_wazuh::v5::DEFAULT_PREFIX;
@@ -10,7 +11,6 @@ use x509_parser::extensions::GeneralName;
 use x509_parser::parse_x509_certificate;
 
 use super::certificate_expiry::ends;
-use crate::pem;
 
 /// Largest number of names of a certificate that are reported to the cluster.
 const MAX_HOSTS: usize = 256;

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use anyhow::Context;
+use muster_cli::input::text_file::to_utf8;
 use muster_net::AgentVerifier;
 use muster_wazuh::v4::enrollment::Password;
 use rustls::ServerConfig;
@@ -12,7 +13,6 @@ use super::tls;
 use crate::certs::Pair;
 use crate::config::EnrollmentFiles;
 use crate::failure::{Exit, Failure};
-use crate::text_file::to_utf8;
 
 /// Reads the password if the configuration names a file.
 ///

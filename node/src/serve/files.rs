@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use anyhow::Context;
+use muster_cli::private_files::create_dir;
 use muster_gateway::v4::GatewayConfig;
 use muster_http::{TlsIdentity, UpstreamConfig};
 use muster_notify::{NotifyConfig, ReceiverConfig};
@@ -18,7 +19,6 @@ use super::{enrollment, notify, stream, tls, upstream};
 use crate::certs::Pair;
 use crate::config::{Config, NodeConfig};
 use crate::failure::{Exit, Failure};
-use crate::private_files::create_dir;
 
 /// Content of the files, and certificates that the node created because the configuration names none.
 pub(super) struct Files {

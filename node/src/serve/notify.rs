@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use muster_cli::input::password_file;
 use muster_control::{AgentListener, CertificateFact, Shared, ShortText, Timestamp};
 use muster_notify::{MailConfig, NotifyConfig, ReceiverAddress, ReceiverConfig, WebhookConfig};
 
@@ -9,7 +10,6 @@ use super::certificate_expiry::setting;
 use super::tls::{certificates, of_file};
 use crate::config::{Config, MailSource, WebhookSource, WebhookUrl};
 use crate::failure::Failure;
-use crate::password_file;
 
 /// Returns the receivers of notifications, and checks their addresses.
 ///

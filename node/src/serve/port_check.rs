@@ -4,8 +4,9 @@ use std::io;
 use std::net::{SocketAddr, TcpListener, UdpSocket};
 use std::ops::RangeInclusive;
 
+use muster_net::ephemeral_ports;
+
 use crate::config::Config;
-use crate::ephemeral_ports;
 use crate::failure::{Exit, Failure};
 
 /// Binds every port once and releases it.
@@ -35,7 +36,7 @@ pub(crate) fn check(config: &Config) -> Result<(), Failure> {
 
 fn failure(key: &str, address: SocketAddr, on: &str, error: &io::Error) -> Failure {
     let why = if error.kind() == io::ErrorKind::AddrInUse {
-        outgoing_port_hint(address.port(), ephemeral_ports::lent())
+        outgoing_port_hint(address.port(), ephemeral_ports::range())
     } else {
         None
     };

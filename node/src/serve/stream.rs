@@ -18,6 +18,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
+use muster_cli::private_files::create_dir;
 use muster_http::{Record, RecordKind, RecordPosition};
 use muster_raft::Replica;
 use prometheus_client::registry::Registry;
@@ -31,7 +32,6 @@ use tokio_util::sync::CancellationToken;
 use crate::config::{Config, StreamTarget};
 use crate::failure::{Exit, Failure};
 use crate::metrics::StreamMetrics;
-use crate::private_files::create_dir;
 use checkpoint::Checkpoint;
 use connection::ConnectionTarget;
 use datagrams::DatagramTarget;

@@ -4,11 +4,12 @@ use std::fmt::Display;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
+use muster_cli::input::pem;
 
+use crate::certs;
 use crate::certs::Pair;
 use crate::config::{NodeConfig, TlsFiles};
 use crate::failure::{Exit, Failure};
-use crate::{certs, pem};
 
 /// Returns the self-signed certificate from `tls/` in the data directory. Creates it if it is missing.
 ///

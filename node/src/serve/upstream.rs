@@ -1,11 +1,11 @@
 //! Reads the files for the connection to the upstream manager: certificates and password.
 
+use muster_cli::input::password_file;
 use muster_http::UpstreamConfig;
 
 use super::tls::{certificates, of_file};
 use crate::config::{UpstreamPassword, UpstreamSource};
 use crate::failure::Failure;
-use crate::password_file;
 
 /// Returns the configuration of the connection to the upstream manager.
 ///

@@ -4,14 +4,14 @@ use std::fmt;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
+use muster_cli::input::exposed_file::ExposedFile;
+use muster_cli::input::password_file;
+use muster_cli::input::password_file::has_outer_blank;
 use time::OffsetDateTime;
 
 use super::{certificate_expiry, tls};
 use crate::config::{Config, UpstreamPassword, WebhookSource};
-use crate::exposed_file::ExposedFile;
 use crate::new_passwords::PASSWORDS;
-use crate::password_file;
-use crate::password_file::has_outer_blank;
 
 /// Setting that an operator should correct.
 #[derive(Debug, PartialEq, Eq)]

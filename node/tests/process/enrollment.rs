@@ -4,7 +4,7 @@ use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::time::{Duration, Instant};
 
-use muster_node::simulate::Enroller;
+use muster_simulator::Enroller;
 
 use crate::program::{Single, wait_for};
 

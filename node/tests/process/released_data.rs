@@ -200,6 +200,6 @@ fn a_snapshot_of_level_4_is_read_without_a_loss() {
     assert!(agent(3).enrollment.is_some() && agent(5).secrets.is_some() && agent(5).polling.is_some());
     assert_eq!(control.enrollment_tokens().filter(|token| token.revoked_at.is_some()).count(), 1);
     // The release printed this checksum of all records. Nodes of both versions must agree on it.
-    let hash: String = saved.view.state_hash().iter().map(|byte| format!("{byte:02x}")).collect();
+    let hash = hex::encode(saved.view.state_hash());
     assert_eq!(hash, "64f2c78ca02aa902dac3594c86b993377bf5bf6ac430e674eec8b4b0dcd9f825");
 }

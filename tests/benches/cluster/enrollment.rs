@@ -4,7 +4,7 @@ use std::time::Instant;
 
 use anyhow::Context;
 use futures_util::StreamExt;
-use muster_node::simulate::Enroller;
+use muster_simulator::Enroller;
 use muster_wazuh::v4::ClientKeyLine;
 
 use crate::figures::{Aim, Table};

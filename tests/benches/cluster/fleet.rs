@@ -11,7 +11,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context, bail, ensure};
 use futures_util::future::try_join_all;
-use muster_node::simulate::{AgentConfig, AgentStats, AgentTimings, Count, Fleet, HttpsNodes, Release};
+use muster_simulator::{AgentConfig, AgentStats, AgentTimings, Count, Fleet, HttpsNodes, Release};
 use muster_wazuh::v4::ClientKeyLine;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines};
 use tokio::process::{Child, ChildStdin, ChildStdout, Command};

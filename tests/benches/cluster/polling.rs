@@ -4,7 +4,7 @@
 use std::time::{Duration, Instant};
 
 use anyhow::ensure;
-use muster_node::simulate::HttpsNodes;
+use muster_simulator::HttpsNodes;
 use muster_wazuh::v4::ClientKeyLine;
 use tokio::time::sleep;
 

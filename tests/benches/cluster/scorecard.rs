@@ -20,7 +20,7 @@ use std::panic::AssertUnwindSafe;
 use anyhow::ensure;
 use futures_util::future::join_all;
 use futures_util::{FutureExt, StreamExt};
-use muster_node::simulate::Enroller;
+use muster_simulator::Enroller;
 use muster_tests::{Cluster, Settings};
 
 use crate::site::PROGRAM;

@@ -2,7 +2,7 @@
 
 use anyhow::Context;
 use futures_util::StreamExt;
-use muster_node::simulate::Enroller;
+use muster_simulator::Enroller;
 use muster_tests::most_open_files;
 use muster_wazuh::v4::ClientKeyLine;
 

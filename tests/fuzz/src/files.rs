@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::io::Write as _;
 
-use muster_node::{try_global_db, try_rbac_db};
+use muster_cli::import::{try_global_db, try_rbac_db};
 use muster_wazuh::v4::KeyFile;
 use tempfile::NamedTempFile;
 

@@ -3,8 +3,8 @@
 use std::fs;
 use std::path::Path;
 
+use muster_cli::import::{try_global_db, try_rbac_db};
 use muster_fuzz::TARGETS;
-use muster_node::{try_global_db, try_rbac_db};
 use muster_wazuh::agent_conf::AgentConf;
 
 #[test]

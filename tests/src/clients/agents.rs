@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::StreamExt;
-use muster_node::simulate::{AgentConfig, AgentStats, AgentTimings, Count, Enroller, HttpsNodes, Release};
+use muster_simulator::{AgentConfig, AgentStats, AgentTimings, Count, Enroller, HttpsNodes, Release};
 use muster_wazuh::v4::ClientKeyLine;
 use tokio::time::timeout;
 

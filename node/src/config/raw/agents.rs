@@ -3,12 +3,12 @@
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
+use muster_cli::input::Secret;
 use muster_gateway::packages::UpgradeConfig;
 use muster_gateway::v4::GatewayConfig;
 use serde::{Deserialize, Serialize};
 
 use super::everywhere;
-use crate::config::secret::Secret;
 use crate::config::unit::{Size, Span};
 
 /// The enrollment server.

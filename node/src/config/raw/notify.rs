@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
+use muster_cli::input::Secret;
 use muster_notify::Limits;
 use serde::{Deserialize, Serialize};
 
 use super::ten_seconds;
-use crate::config::secret::Secret;
 use crate::config::unit::{Size, Span};
 
 /// Notifications by webhook and mail.

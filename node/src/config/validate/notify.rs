@@ -5,6 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use muster_control::{GroupName, NotificationKind};
+use muster_net::host::host_and_port;
 use muster_notify::{Limits, MailEncryption, WebhookFormat};
 use reqwest::Url;
 
@@ -13,7 +14,6 @@ use crate::config::error::ConfigError;
 use crate::config::raw::{RawMail, RawMailEncryption, RawNotify, RawWebhook, RawWebhookFormat};
 use crate::config::unit::{Size, Span};
 use crate::config::{MailSource, NotifySource, WebhookSource, WebhookUrl};
-use crate::host::host_and_port;
 
 /// Shortest limit for silent agents. Agents send a message every 10 to 20 s.
 const MIN_SILENT_AFTER: Span = Span(Duration::from_secs(60));

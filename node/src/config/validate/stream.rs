@@ -2,10 +2,11 @@
 
 use std::path::Path;
 
+use muster_net::host::host_and_port;
+
 use super::{resolve, tls, value};
 use crate::config::error::ConfigError;
 use crate::config::stream::{DatagramAddress, RawStream, StreamConfig, StreamTarget, StreamTls};
-use crate::host::host_and_port;
 
 pub(super) fn config(raw: &RawStream, base: &Path) -> Result<StreamConfig, ConfigError> {
     let audit = raw.audit.as_deref().map(|text| target("stream.audit", text, base)).transpose()?;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use muster_node::simulate::{Count, Fleet};
+use muster_simulator::{Count, Fleet};
 use muster_tests::{Api, ApiResponse, Cluster, QUICK, RequestError, enroll, fleet_config, until};
 use rand::Rng;
 use serde_json::{Value, json};

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use muster_node::simulate::{Agent, AgentConfig, Count, InjectedFaults, Transport};
+use muster_simulator::{Agent, AgentConfig, Count, InjectedFaults, Transport};
 use muster_tests::{Api, ApiResponse, Cluster, MachineLock, QUICK, Settings, enroll, until};
 use muster_wazuh::v4::ClientKeyLine;
 use serde_json::Value;

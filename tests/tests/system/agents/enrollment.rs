@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use muster_node::simulate::{AgentConfig, AgentTimings, Count, Fleet};
+use muster_simulator::{AgentConfig, AgentTimings, Count, Fleet};
 use muster_tests::{Cluster, MachineLock, QUICK, Settings, enroll};
 use tokio::time::timeout;
 

@@ -3,7 +3,7 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use muster_node::simulate::Agent;
+use muster_simulator::Agent;
 use muster_tests::{Cluster, MachineLock, QUICK, Settings, Tmpfs, enroll, fleet_config, until};
 use tokio::net::UnixDatagram;
 use tokio::time::timeout;

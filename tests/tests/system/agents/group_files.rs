@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use muster_node::simulate::{Agent, Count, Transport};
+use muster_simulator::{Agent, Count, Transport};
 use muster_tests::{Cluster, MachineLock, Settings, enroll, until};
 
 use crate::PROGRAM;

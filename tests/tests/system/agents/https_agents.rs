@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use muster_node::simulate::{AgentConfig, Count, Enroller, Fleet};
+use muster_simulator::{AgentConfig, Count, Enroller, Fleet};
 use muster_tests::{Cluster, MachineLock, QUICK, Settings, enroll_with, https_fleet_config, until, until_counted};
 use serde_json::json;
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use muster_node::simulate::{Enroller, Transport};
+use muster_simulator::{Enroller, Transport};
 use muster_tests::{Cluster, MachineLock, Settings, enroll, until};
 use serde_json::json;
 

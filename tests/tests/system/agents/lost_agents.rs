@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use muster_node::simulate::{Agent, AgentConfig, AgentTimings, Count, Fleet, Member};
+use muster_simulator::{Agent, AgentConfig, AgentTimings, Count, Fleet, Member};
 use muster_tests::{Api, Cluster, MachineLock, QUICK, Settings, enroll, fleet_config, until};
 use serde_json::Value;
 use tokio::time::timeout;

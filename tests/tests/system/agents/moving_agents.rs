@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use muster_node::simulate::{Agent, AgentConfig, AgentTimings, Count, Enroller, Fleet, Member, Mover};
+use muster_simulator::{Agent, AgentConfig, AgentTimings, Count, Enroller, Fleet, Member, Mover};
 use muster_tests::{
     Api, Cluster, Delivery, MachineLock, QUICK, Settings, enroll, enroll_with, fleet_config, https_fleet_config, until,
     until_counted,

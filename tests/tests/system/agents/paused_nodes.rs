@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use muster_node::simulate::{Agent, AgentConfig, AgentTimings, Transport};
+use muster_simulator::{Agent, AgentConfig, AgentTimings, Transport};
 use muster_tests::{Api, Cluster, MachineLock, QUICK, Settings, enroll, until};
 use serde_json::Value;
 

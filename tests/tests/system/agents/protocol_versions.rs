@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures_util::StreamExt;
-use muster_node::simulate::{Agent, AgentConfig, AgentTimings, Count, Enroller, Fleet, Member, Release, Transport};
+use muster_simulator::{Agent, AgentConfig, AgentTimings, Count, Enroller, Fleet, Member, Release, Transport};
 use muster_tests::{Api, Cluster, Delivery, MachineLock, QUICK, Settings, fleet_config, until, until_counted};
 use muster_wazuh::v4::Cipher;
 use serde_json::Value;

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use muster_node::simulate::{Count, Fleet};
+use muster_simulator::{Count, Fleet};
 use muster_tests::{Cluster, MachineLock, PASSWORD, QUICK, Settings, enroll, fleet_config, until};
 use rand::Rng as _;
 use reqwest::Method;

@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
 
-use muster_node::simulate::Fleet;
+use muster_simulator::Fleet;
 use muster_tests::{Cluster, MachineLock, PASSWORD, QUICK, Settings, enroll, fleet_config, until};
 use serde_json::{Value, json};
 use tokio::process::Command;

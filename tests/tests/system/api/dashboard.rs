@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use muster_node::simulate::Transport;
+use muster_simulator::Transport;
 use muster_tests::{Api, Cluster, MachineLock, Settings, enroll, until};
 use serde_json::{Value, json};
 

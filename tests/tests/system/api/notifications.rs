@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use muster_node::simulate::{AgentConfig, Fleet};
+use muster_simulator::{AgentConfig, Fleet};
 use muster_tests::{
     Cluster, MachineLock, MailReceiver, NodeLayout, QUICK, Settings, WebhookReceiver, WebhookRequest, enroll, until,
 };

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-use muster_node::simulate::Agent;
+use muster_simulator::Agent;
 use muster_tests::{Cluster, MachineLock, PASSWORD, PseudoTerminal, QUICK, Settings, enroll, fleet_config, until};
 
 use crate::PROGRAM;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use muster_node::simulate::Fleet;
+use muster_simulator::Fleet;
 use muster_tests::{Api, Cluster, MachineLock, QUICK, Settings, WatchEvent, enroll, fleet_config, until};
 use serde_json::Value;
 

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use muster_node::simulate::{AgentConfig, AgentStats, Count, Fleet, Member};
+use muster_simulator::{AgentConfig, AgentStats, Count, Fleet, Member};
 use muster_tests::{Api, Cluster, MachineLock, QUICK, Settings, fleet_config, until};
 use muster_wazuh::v4::ClientKeyLine;
 use rand::Rng;

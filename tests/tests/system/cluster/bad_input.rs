@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use futures_util::future::try_join_all;
 use muster_node::Authority;
-use muster_node::simulate::{Count, Fleet};
+use muster_simulator::{Count, Fleet};
 use muster_tests::{Cluster, MachineLock, QUICK, Settings, enroll, fleet_config, until, until_counted};
 use serde_json::json;
 use tokio::io::AsyncWriteExt as _;

@@ -4,7 +4,7 @@ use std::process::{Output, Stdio};
 use std::sync::Arc;
 use std::time::Duration;
 
-use muster_node::simulate::{AgentConfig, Count, Fleet};
+use muster_simulator::{AgentConfig, Count, Fleet};
 use muster_tests::{Cluster, MachineLock, PASSWORD, QUICK, Settings, enroll, fleet_config, until};
 use tokio::net::TcpStream;
 use tokio::process::Command;

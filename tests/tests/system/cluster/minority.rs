@@ -4,7 +4,7 @@ use std::process::Stdio;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use muster_node::simulate::{Agent, AgentConfig, AgentTimings, Count};
+use muster_simulator::{Agent, AgentConfig, AgentTimings, Count};
 use muster_tests::{Api, ApiResponse, Cluster, MachineLock, PASSWORD, QUICK, RequestError, Settings, enroll, until};
 use serde_json::json;
 use tokio::process::Command;

@@ -4,7 +4,7 @@ use std::fs;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use muster_node::simulate::{AgentTimings, Count, Fleet, Member};
+use muster_simulator::{AgentTimings, Count, Fleet, Member};
 use muster_tests::{Cluster, MachineLock, PASSWORD, QUICK, Settings, enroll, fleet_config, until, until_counted};
 use muster_wazuh::v4::ClientKeyLine;
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use muster_node::simulate::Fleet;
+use muster_simulator::Fleet;
 use muster_tests::{Cluster, MachineLock, QUICK, Settings, enroll, fleet_config, until};
 
 use crate::PROGRAM;

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::{Output, Stdio};
 use std::time::Duration;
 
-use muster_node::simulate::Agent;
+use muster_simulator::Agent;
 use muster_tests::{Api, Cluster, MachineLock, PASSWORD, QUICK, Settings, enroll, fleet_config, until};
 use serde_json::json;
 use tokio::process::Command;

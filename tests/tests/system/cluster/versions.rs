@@ -5,7 +5,7 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use muster_control::FeatureLevel;
-use muster_node::simulate::Agent;
+use muster_simulator::Agent;
 use muster_tests::{Cluster, MachineLock, PASSWORD, QUICK, Settings, enroll, fleet_config, until};
 use serde_json::json;
 use tokio::process::Command;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use muster_node::simulate::{Agent, AgentConfig, AgentTimings, Count, InjectedFaults};
+use muster_simulator::{Agent, AgentConfig, AgentTimings, Count, InjectedFaults};
 use muster_tests::{Api, Cluster, Delivery, MachineLock, QUICK, Settings, enroll, until, until_counted};
 use muster_wazuh::v4::ClientKeyLine;
 use tokio::time::timeout;

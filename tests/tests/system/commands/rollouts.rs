@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use muster_node::simulate::{Agent, Count, Fleet};
+use muster_simulator::{Agent, Count, Fleet};
 use muster_tests::{Api, Cluster, Delivery, MachineLock, QUICK, Settings, enroll, fleet_config, until};
 use serde_json::{Value, json};
 use tokio::task::JoinHandle;

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use muster_node::simulate::{Agent, AgentConfig, ReceivedResponse};
+use muster_simulator::{Agent, AgentConfig, ReceivedResponse};
 use muster_tests::{Cluster, MachineLock, QUICK, Settings, enroll, fleet_config, report_duration, until};
 use tokio::net::UnixDatagram;
 use tokio::sync::mpsc::UnboundedReceiver;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use muster_node::simulate::{Count, Transport};
+use muster_simulator::{Count, Transport};
 use muster_tests::{Cluster, MachineLock, Settings, enroll, until};
 use serde_json::{Value, json};
 

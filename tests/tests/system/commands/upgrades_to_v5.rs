@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use muster_node::simulate::{Count, Fleet};
+use muster_simulator::{Count, Fleet};
 use muster_tests::{Api, Cluster, MachineLock, QUICK, Settings, enroll, fleet_config, until};
 use serde_json::{Value, json};
 use tokio::time::timeout;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use muster_node::simulate::{AgentConfig, Enroller, Fleet};
+use muster_simulator::{AgentConfig, Enroller, Fleet};
 use muster_tests::{MachineLock, PASSWORD, Pods, QUICK, enroll_with, until};
 
 use crate::PROGRAM;

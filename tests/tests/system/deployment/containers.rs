@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::StreamExt;
-use muster_node::simulate::{Agent, AgentConfig, Count, Enroller};
+use muster_simulator::{Agent, AgentConfig, Count, Enroller};
 use muster_tests::{
     Api, ConsistencyChecker, Containers, Fault, MachineLock, Nodes, QUICK, require_root, until, until_counted,
 };

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use muster_node::simulate::{Agent, AgentConfig, ReceivedResponse};
+use muster_simulator::{Agent, AgentConfig, ReceivedResponse};
 use muster_tests::{Cluster, QUICK, Settings, enroll, fleet_config, until};
 use serde_json::{Value, json};
 use tokio::net::UnixDatagram;

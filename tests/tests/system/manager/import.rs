@@ -9,7 +9,7 @@ use std::process::{Output, Stdio};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use muster_node::simulate::{AgentConfig, AgentTimings, Count, Fleet};
+use muster_simulator::{AgentConfig, AgentTimings, Count, Fleet};
 use muster_tests::{Cluster, MachineLock, NodeLayout, PASSWORD, QUICK, Settings, until};
 use muster_wazuh::v4::ClientKeyLine;
 use rusqlite::Connection;

@@ -1,0 +1,75 @@
+//! `muster agents`: shows and manages agents.
+
+mod change;
+mod explanation;
+mod list;
+mod listing;
+mod migration;
+mod reference;
+mod registration;
+mod retention;
+mod rollout;
+mod selection;
+mod show;
+mod tokens;
+mod watch;
+
+use clap::Subcommand;
+
+/// Lists, explains, restarts, upgrades and removes agents.
+#[derive(Debug, Subcommand)]
+pub enum AgentsCommand {
+    /// Lists agents.
+    List(list::ListArgs),
+    /// Shows an agent, and explains its status in one sentence.
+    Show(show::ShowArgs),
+    /// Restarts agents, and shows the progress. Ctrl-C ends only the display.
+    Restart(rollout::RolloutArgs),
+    /// Lets agents connect again, and shows the progress. Ctrl-C ends only the display.
+    Reconnect(rollout::RolloutArgs),
+    /// Upgrades agents, and shows the progress. Ctrl-C ends only the display.
+    Upgrade(rollout::UpgradeArgs),
+    /// Moves agents from 4.x to Wazuh 5.x, and shows the progress. Ctrl-C ends only the display.
+    ///
+    /// Agents that cannot move stay as they are. `--dry-run` lists them with the reasons. Without `--canary`, 5 agents
+    /// move first. Without `--stop-after-failures`, the command stops when 5% of the agents have failed.
+    Migrate(migration::MigrateArgs),
+    /// Removes agents from the cluster. They have to enroll again.
+    Remove(change::RemoveArgs),
+    /// Adds agents to a group, removes them from a group, or moves them.
+    Assign(change::AssignArgs),
+    /// Renames an agent.
+    Rename(registration::RenameArgs),
+    /// Permits reinstalled agents to enroll again and to keep their ids, groups and histories.
+    Approve(registration::ApproveArgs),
+    /// Shows and changes the policies that remove agents which have been gone for a long time.
+    #[command(subcommand)]
+    Retention(retention::RetentionCommand),
+    /// Creates, lists and revokes enrollment tokens for agents of Wazuh 5.x.
+    #[command(subcommand)]
+    Tokens(tokens::TokensCommand),
+    /// Shows when agents connect and disconnect, until Ctrl-C.
+    Watch(watch::WatchArgs),
+}
+
+/// Runs `muster agents`.
+///
+/// # Errors
+/// Fails if the cluster is unreachable or refuses the request, or if an operation failed for an agent.
+pub async fn run(command: &AgentsCommand) -> anyhow::Result<()> {
+    match command {
+        AgentsCommand::List(args) => list::run(args).await,
+        AgentsCommand::Show(args) => show::run(args).await,
+        AgentsCommand::Restart(args) => rollout::run("restart", args).await,
+        AgentsCommand::Reconnect(args) => rollout::run("reconnect", args).await,
+        AgentsCommand::Upgrade(args) => rollout::upgrade(args).await,
+        AgentsCommand::Migrate(args) => migration::run(args).await,
+        AgentsCommand::Remove(args) => change::remove(args).await,
+        AgentsCommand::Assign(args) => change::assign(args).await,
+        AgentsCommand::Rename(args) => registration::rename(args).await,
+        AgentsCommand::Approve(args) => registration::approve(args).await,
+        AgentsCommand::Retention(command) => retention::run(command).await,
+        AgentsCommand::Tokens(command) => tokens::run(command).await,
+        AgentsCommand::Watch(args) => watch::run(args).await,
+    }
+}

@@ -1,0 +1,363 @@
+//! Selects agents by id, name, group, node, status or query.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use anyhow::{Context, ensure};
+use clap::{Args, ValueEnum};
+use muster_control::AgentId;
+use reqwest::{Method, StatusCode};
+use serde_json::Value;
+
+use super::listing::{Target, first_of};
+use super::reference::{AgentReference, resolve};
+use crate::client::{Client, ItemResponse, Refusal, encoded_path};
+use crate::failure::UsageError;
+use crate::input::text_file::trim_word;
+
+/// Number of agents per request.
+const PAGE: usize = 10_000;
+/// Number of named agents per request. A query can have at most 1,000 conditions and 16 KiB.
+const NAMED: usize = 100;
+
+/// Agents of the API, by id.
+type Found = BTreeMap<AgentId, Value>;
+
+/// Agents that a command means. Conditions of different kinds must all be met.
+#[derive(Clone, Debug, Default, Args)]
+pub(super) struct SelectionArgs {
+    /// Ids or names of agents. If digits are both, write id:1001 or name:1001.
+    #[arg(value_name = "AGENT")]
+    agents: Vec<AgentReference>,
+    /// Members of a group. Several groups, comma separated: members of any of them.
+    #[arg(long, value_name = "GROUP", value_delimiter = ',', value_parser = word)]
+    group: Vec<String>,
+    /// Agents of a node. Several nodes, comma separated: agents of any of them.
+    #[arg(long, value_name = "NODE", value_delimiter = ',', value_parser = word)]
+    node: Vec<String>,
+    /// Agents with a connection status.
+    #[arg(long, value_name = "STATUS", value_delimiter = ',', value_enum)]
+    status: Vec<Status>,
+    /// Agents that match a query, for example "os.name~ubuntu;version<4.12". docs/reference/wazuh-api.md, section 1.9, explains the
+    /// language.
+    #[arg(short = 'q', long, value_name = "QUERY", value_parser = query)]
+    query: Option<String>,
+}
+
+/// Connection status of an agent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+#[value(rename_all = "snake_case")]
+enum Status {
+    Active,
+    Pending,
+    NeverConnected,
+    Disconnected,
+}
+
+/// Agents that an operation changes, with its confirmation.
+#[derive(Debug, Args)]
+pub(super) struct TargetArgs {
+    #[command(flatten)]
+    selection: SelectionArgs,
+    /// All agents. Required if there is no other condition.
+    #[arg(long)]
+    all: bool,
+    /// Only list the agents that would be affected, and those that would be skipped.
+    #[arg(long)]
+    pub(super) dry_run: bool,
+    /// Do not ask for a confirmation.
+    #[arg(short = 'y', long)]
+    pub(super) yes: bool,
+}
+
+/// Parses the name of a group or a node. In queries, the value `all` matches every agent, and `null` those without a value.
+pub(super) fn word(text: &str) -> Result<String, String> {
+    let text = trim_word(text);
+    let is_word = text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte));
+    let is_name = is_word && !["", "all", "null"].contains(&text);
+    if is_name {
+        Ok(text.to_owned())
+    } else {
+        Err("expected letters, digits and - _ ., but not all or null".to_owned())
+    }
+}
+
+/// Checks that a query is not empty. An unset variable of a script must not select more agents than the user meant.
+fn query(text: &str) -> Result<String, String> {
+    if text.trim().is_empty() { Err("the query is empty".to_owned()) } else { Ok(text.to_owned()) }
+}
+
+impl SelectionArgs {
+    /// Returns whether there is no condition.
+    pub(super) fn is_empty(&self) -> bool {
+        self.agents.is_empty() && self.conditions().is_empty()
+    }
+
+    /// Returns the conditions in the query language of the API, without the named agents.
+    fn conditions(&self) -> Vec<String> {
+        let each = |field: &str, values: &[String]| any(values.iter().map(|value| format!("{field}={value}")));
+        let statuses = self.status.iter().filter_map(ValueEnum::to_possible_value);
+        let statuses: Vec<String> = statuses.map(|value| value.get_name().to_owned()).collect();
+        // The query comes first, so that positions in error messages are those of the user.
+        let enclosed = |query: &String| if query.contains(',') { format!("({query})") } else { query.clone() };
+        let all = [
+            self.query.as_ref().map(enclosed),
+            each("group", &self.group),
+            each("node_name", &self.node),
+            each("status", &statuses),
+        ];
+        all.into_iter().flatten().collect()
+    }
+
+    /// Reads the selected agents, in order of their ids.
+    ///
+    /// # Errors
+    /// Fails if the cluster refuses the query, or if an agent that the user named is ambiguous or not selected.
+    pub(super) async fn read(&self, client: &mut Client) -> anyhow::Result<Vec<Value>> {
+        self.read_fields(client, None).await
+    }
+
+    /// Reads some fields of the selected agents, like [`SelectionArgs::read`]. They include `id`, `name` and `group`.
+    async fn read_fields(&self, client: &mut Client, fields: Option<&str>) -> anyhow::Result<Vec<Value>> {
+        if self.agents.is_empty() {
+            return Ok(self.read_matching(client, &[self.conditions()], fields).await?.into_values().collect());
+        }
+        // The other conditions have no say in which agent an argument means. They could exclude the one that the user means.
+        let (ids, mut named) = read_named(client, &self.agents, fields).await?;
+        let conditions = self.conditions();
+        if !conditions.is_empty() {
+            let with_ids = |some: &[AgentId]| {
+                conditions.iter().cloned().chain(any(some.iter().map(|id| format!("id={id}")))).collect()
+            };
+            let queries: Vec<Vec<String>> = ids.chunks(NAMED).map(with_ids).collect();
+            named = self.read_matching(client, &queries, fields).await?;
+            let is_excluded = |(_, id): &(&AgentReference, &AgentId)| !named.contains_key(id);
+            let excluded: Vec<_> = self.agents.iter().zip(&ids).filter(is_excluded).map(|(agent, _)| agent).collect();
+            ensure!(excluded.is_empty(), "no such agent meets the other conditions: {}", first_of(&excluded, ", "));
+        }
+        Ok(named.into_values().collect())
+    }
+
+    /// Reads the agents that meet all conditions of one of the queries.
+    async fn read_matching(
+        &self,
+        client: &mut Client,
+        queries: &[Vec<String>],
+        fields: Option<&str>,
+    ) -> anyhow::Result<Found> {
+        let mut found = Found::new();
+        for conditions in queries {
+            if let Err(error) = read_all(client, conditions, fields, &mut found).await {
+                if is_bad_request(&error) {
+                    self.check_query(client).await?;
+                }
+                return Err(error);
+            }
+        }
+        found.retain(|_, agent| self.is_in_group(agent));
+        Ok(found)
+    }
+
+    /// Sends only the query of the user. An error about the combined query could name characters that the user did not type.
+    ///
+    /// # Errors
+    /// Fails if the cluster refuses the query.
+    async fn check_query(&self, client: &mut Client) -> anyhow::Result<()> {
+        if let Some(query) = &self.query {
+            let _: Value =
+                client.ask_for(Method::GET, &encoded_path("/agents", &[("q", query), ("limit", "1")])).await?;
+        }
+        Ok(())
+    }
+
+    /// Returns the groups that the user named and that do not exist. `found` are the selected agents. Users who may not read
+    /// groups get no names.
+    pub(super) async fn unknown_groups(&self, client: &mut Client, found: &[Value]) -> Vec<String> {
+        let groups = found.iter().filter_map(|agent| agent["group"].as_array());
+        let used: BTreeSet<&str> = groups.flatten().filter_map(Value::as_str).collect();
+        let unused: Vec<&str> = self.group.iter().map(String::as_str).filter(|group| !used.contains(group)).collect();
+        if unused.is_empty() {
+            return Vec::new();
+        }
+        let path = encoded_path("/groups", &[("groups_list", &*unused.join(","))]);
+        let response: anyhow::Result<ItemResponse> = client.ask_for(Method::GET, &path).await;
+        response.map(|response| response.unknown_groups()).unwrap_or_default()
+    }
+
+    /// Returns whether an agent is in a group that the user named. Queries ignore case, but `web` and `Web` are two groups.
+    fn is_in_group(&self, agent: &Value) -> bool {
+        let mut groups = agent["group"].as_array().into_iter().flatten().filter_map(Value::as_str);
+        self.group.is_empty() || groups.any(|group| self.group.iter().any(|named| named == group))
+    }
+}
+
+/// Reads the agent that an argument means, and returns it with its id.
+///
+/// # Errors
+/// Fails if the argument means no agent, or several.
+pub(super) async fn read_one(client: &mut Client, agent: &AgentReference) -> anyhow::Result<(AgentId, Value)> {
+    let (_, mut found) = read_named(client, std::slice::from_ref(agent), None).await?;
+    found.pop_first().with_context(|| format!("no such agent: {agent}"))
+}
+
+/// Returns the id that each argument means, and these agents.
+async fn read_named(
+    client: &mut Client,
+    references: &[AgentReference],
+    fields: Option<&str>,
+) -> anyhow::Result<(Vec<AgentId>, Found)> {
+    let mut found = Found::new();
+    for some in references.chunks(NAMED) {
+        read_all(client, any(some.iter().flat_map(AgentReference::clauses)).as_slice(), fields, &mut found).await?;
+    }
+    let candidates: Vec<Target> = found.values().map(Target::of).collect::<Result<_, _>>()?;
+    let ids: Vec<AgentId> = resolve(references, &candidates)?.iter().map(|agent| agent.id).collect();
+    let named = ids.iter().filter_map(|id| found.remove_entry(id)).collect();
+    Ok((ids, named))
+}
+
+/// Returns the condition that one of the clauses holds. `None` if there is no clause.
+fn any(clauses: impl Iterator<Item = String>) -> Option<String> {
+    let clauses: Vec<String> = clauses.collect();
+    (!clauses.is_empty()).then(|| format!("({})", clauses.join(",")))
+}
+
+/// Returns whether the cluster does not accept the query.
+fn is_bad_request(error: &anyhow::Error) -> bool {
+    error.downcast_ref::<Refusal>().is_some_and(|refusal| refusal.status == StatusCode::BAD_REQUEST)
+}
+
+/// Reads all agents that meet the conditions, by id.
+async fn read_all(
+    client: &mut Client,
+    conditions: &[String],
+    fields: Option<&str>,
+    found: &mut Found,
+) -> anyhow::Result<()> {
+    let limit = PAGE.to_string();
+    let mut last = 0;
+    loop {
+        // The next page begins after the last id, so agents that enroll or leave meanwhile shift nothing.
+        let query = [conditions, &[format!("id>{last}")]].concat().join(";");
+        let mut parameters = vec![("q", query.as_str()), ("limit", limit.as_str())];
+        parameters.extend(fields.map(|fields| ("select", fields)));
+        let path = encoded_path("/agents", &parameters);
+        let page = client.ask_for::<ItemResponse>(Method::GET, &path).await?.into_items()?;
+        let is_last = page.len() < PAGE;
+        for agent in page {
+            let id = Target::of(&agent)?.id;
+            last = id.get();
+            found.insert(id, agent);
+        }
+        if is_last {
+            return Ok(());
+        }
+    }
+}
+
+impl TargetArgs {
+    /// Reads the ids and names of the selected agents.
+    ///
+    /// # Errors
+    /// Fails if the user has selected nothing, or if no agent matches.
+    pub(super) async fn read(&self, client: &mut Client) -> anyhow::Result<Vec<Target>> {
+        client.state_selection(&self.selection.conditions().join(";"));
+        // Whole records of 50,000 agents are 30 MB.
+        let agents = self.selection.read_fields(client, Some("id,name,group")).await?;
+        ensure!(!agents.is_empty(), "no agent matches");
+        agents.iter().map(Target::of).collect()
+    }
+
+    /// Checks that the user has selected agents. A command without conditions must not change all of them by mistake.
+    ///
+    /// # Errors
+    /// Fails without a condition and without `--all`, or with both.
+    pub(super) fn check(&self) -> anyhow::Result<()> {
+        let mistake = match (self.all, self.selection.is_empty()) {
+            (false, true) => "no agents selected: name agents, or set --group, --node, --status, -q or --all",
+            (true, false) => "--all selects all agents: remove it, or the other conditions",
+            _ => return Ok(()),
+        };
+        Err(UsageError(mistake.to_owned()).into())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::{Command, FromArgMatches};
+    use serde_json::json;
+
+    use super::*;
+
+    fn conditions(line: &[&str]) -> Option<String> {
+        let command = SelectionArgs::augment_args(Command::new("list").no_binary_name(true));
+        let matches = command.try_get_matches_from(line).ok()?;
+        let selection = SelectionArgs::from_arg_matches(&matches).unwrap();
+        Some(selection.conditions().join(";"))
+    }
+
+    #[test]
+    fn all_conditions_become_one_query() {
+        for (line, query) in [
+            (&[][..], ""),
+            (&["--group", "web,db", "--node", "node-1"], "(group=web,group=db);(node_name=node-1)"),
+            (&["--status", "never_connected", "-q", "id>5,name~x"], "(id>5,name~x);(status=never_connected)"),
+            (&["7", "-q", "id>5;name~x"], "id>5;name~x"),
+        ] {
+            assert_eq!(conditions(line).as_deref(), Some(query), "{line:?}");
+        }
+    }
+
+    #[test]
+    fn a_name_cannot_change_the_query() {
+        for line in [["--group", "a)b"], ["--node", "a;b"], ["--status", "gone"], ["a=b", "c"], ["", "c"]] {
+            assert_eq!(conditions(&line), None, "{line:?}");
+        }
+        for line in [["--group", "all"], ["--node", "null"], ["all", "c"]] {
+            assert_eq!(conditions(&line), None, "{line:?}");
+        }
+    }
+
+    #[test]
+    fn groups_with_another_case_are_other_groups() {
+        let selection = SelectionArgs { group: vec!["web".to_owned()], ..SelectionArgs::default() };
+        assert!(selection.is_in_group(&json!({ "group": ["default", "web"] })));
+        assert!(!selection.is_in_group(&json!({ "group": ["Web"] })));
+        assert!(SelectionArgs::default().is_in_group(&json!({})));
+    }
+
+    #[test]
+    fn an_empty_value_selects_nothing() {
+        // Scripts pass empty values if a variable is not set.
+        for line in [
+            &[""][..],
+            &[" "],
+            &["--group", ""],
+            &["--group="],
+            &["--group", "web,"],
+            &["--node", ""],
+            &["--node", ","],
+            &["--status", ""],
+            &["--status", "active,"],
+            &["-q", ""],
+            &["-q", " \t\n"],
+            &["--query="],
+        ] {
+            assert_eq!(conditions(line), None, "{line:?}");
+            assert_eq!(conditions(&[line, &["7"]].concat()), None, "{line:?} and an agent");
+            assert_eq!(conditions(&[&["--group", "web"][..], line].concat()), None, "a group and {line:?}");
+        }
+    }
+
+    #[test]
+    fn all_agents_are_selected_only_on_purpose() {
+        let targets = |agent: Option<&str>, all| {
+            let agents = agent.iter().map(|agent| agent.parse().unwrap()).collect();
+            let selection = SelectionArgs { agents, ..SelectionArgs::default() };
+            TargetArgs { selection, all, dry_run: false, yes: false }.check()
+        };
+        assert!(targets(None, true).is_ok() && targets(Some("007"), false).is_ok());
+        for mistake in [targets(None, false), targets(Some("007"), true)] {
+            assert!(mistake.unwrap_err().is::<UsageError>());
+        }
+    }
+}

@@ -1,0 +1,233 @@
+//! `muster audit`: who changed what.
+
+mod chain_check;
+mod retention;
+mod stream_file;
+mod verify;
+
+use std::net::IpAddr;
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use clap::builder::PossibleValuesParser;
+use clap::{Args, Subcommand};
+use muster_control::{AuditObject, AuditResult, LogIndex, SelectorKind, Timestamp};
+use muster_http::PointInTime;
+use reqwest::{Method, StatusCode};
+use serde::Deserialize;
+use serde_json::Value;
+
+use crate::client::{Client, ClusterArgs, Refusal, encoded_path};
+use crate::failure::Failure;
+use crate::output::{Column, OutputArgs, print_list};
+
+const COLUMNS: [Column; 8] = [
+    ("AT", "/at"),
+    ("USER", "/user"),
+    ("CHANGE", "/change"),
+    ("TARGET", "/target"),
+    ("REFUSED", "/refused"),
+    ("RESULT", "/result"),
+    ("COUNT", "/count"),
+    ("ADDRESS", "/address"),
+];
+
+/// Largest page of the API.
+const MAX_LIMIT: u32 = 100_000;
+
+/// Arguments of `muster audit`.
+#[derive(Debug, Args)]
+#[command(args_conflicts_with_subcommands = true)]
+pub struct AuditArgs {
+    #[command(subcommand)]
+    command: Option<AuditCommand>,
+    /// Only changes of this user. --user is the name for the login.
+    #[arg(long, value_name = "NAME")]
+    by: Option<String>,
+    /// Only changes since this time: a duration such as 1h or 7d, a date such as 2027-01-15, or a time such as
+    /// 2027-01-15T08:00. Without a time zone, times are in UTC.
+    #[arg(long, value_name = "TIME", value_parser = time)]
+    since: Option<String>,
+    /// Only changes before this time.
+    #[arg(long, value_name = "TIME", value_parser = time)]
+    until: Option<String>,
+    /// Only changes that name this object: "agent 001", "group web", "user alice", "role readonly", "command 17"
+    /// or "node 2".
+    #[arg(long, value_name = "OBJECT", value_parser = object)]
+    object: Option<String>,
+    /// Only these actions, comma separated, for example restart, link_roles, login or read_key.
+    #[arg(long, value_name = "ACTION")]
+    action: Option<String>,
+    /// Only records with this result.
+    #[arg(long, value_parser = PossibleValuesParser::new(AuditResult::WORDS.iter().map(|(word, _)| *word)))]
+    result: Option<String>,
+    /// Only changes that selected their objects in this way.
+    #[arg(long, value_parser = PossibleValuesParser::new(SelectorKind::WORDS.iter().map(|(word, _)| *word)))]
+    selector: Option<String>,
+    /// Only requests from this IP address.
+    #[arg(long, value_name = "IP", value_parser = address)]
+    address: Option<String>,
+    /// Largest number of changes. Default: 100, or all changes since the time of --since.
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=i64::from(MAX_LIMIT)))]
+    limit: Option<u32>,
+    #[command(flatten)]
+    output: OutputArgs,
+    #[command(flatten)]
+    cluster: ClusterArgs,
+}
+
+#[derive(Debug, Subcommand)]
+enum AuditCommand {
+    /// Checks the hash chain of the cluster's records, or of the files of a stream.
+    ///
+    /// Exit codes: 0 if the records are intact. 65 if one is missing or changed; the message names the first. Every
+    /// other code means that the check was not possible.
+    Verify(verify::VerifyArgs),
+    /// Shows or sets how long the cluster keeps audit records, and their largest size.
+    Retention(retention::RetentionArgs),
+}
+
+/// Response of `/v1/audit`.
+#[derive(Deserialize)]
+struct Audit {
+    deeds: Vec<Value>,
+}
+
+/// Parses a point in time, and returns it in the format of the API.
+fn time(text: &str) -> Result<String, String> {
+    let given = text.trim().replace(' ', "T");
+    let local = given.strip_suffix('Z').unwrap_or(&given);
+    let time = match local.len() {
+        16 => format!("{local}:00Z"), // 2027-01-15T08:00
+        19 => format!("{local}Z"),
+        _ => given,
+    };
+    match time.parse::<PointInTime>() {
+        Ok(_) => Ok(time),
+        Err(error) => Err(error.to_string()),
+    }
+}
+
+fn object(text: &str) -> Result<String, String> {
+    text.parse::<AuditObject>().map(|_| text.to_owned()).map_err(|error| error.to_string())
+}
+
+fn address(text: &str) -> Result<String, String> {
+    text.parse::<IpAddr>().map(|address| address.to_string()).map_err(|error| error.to_string())
+}
+
+/// Runs `muster audit`.
+///
+/// # Errors
+/// Fails if the cluster is unreachable or refuses the request, or if a check finds a fault.
+pub async fn run(args: &AuditArgs) -> Result<(), Failure> {
+    match &args.command {
+        None => list(args).await.map_err(Failure::of_request),
+        Some(AuditCommand::Verify(args)) => verify::run(args).await,
+        Some(AuditCommand::Retention(args)) => retention::run(args).await.map_err(Failure::of_request),
+    }
+}
+
+/// Prints the records, newest first.
+async fn list(args: &AuditArgs) -> anyhow::Result<()> {
+    let mut client = Client::log_in(&args.cluster).await?;
+    let limit = args.limit.unwrap_or(if args.since.is_some() { MAX_LIMIT } else { 100 });
+    let filters = [("since", &args.since), ("until", &args.until), ("object", &args.object)];
+    let typed =
+        [("action", &args.action), ("result", &args.result), ("selector", &args.selector), ("address", &args.address)];
+    let is_typed = typed.iter().any(|(_, value)| value.is_some());
+    let filters: Vec<(&str, &str)> =
+        filters.into_iter().chain(typed).filter_map(|(name, value)| Some((name, value.as_deref()?))).collect();
+    let deeds = match read(&mut client, args, limit, &filters).await {
+        Err(error) if !filters.is_empty() && !is_typed && is_bad_request(&error) => {
+            let mut deeds = read(&mut client, args, MAX_LIMIT, &[]).await?;
+            deeds.retain(|deed| args.selects(deed));
+            deeds.truncate(limit as usize);
+            if args.object.is_some() {
+                eprintln!("muster: warning: changes may be missing, because the node runs an earlier version");
+            }
+            deeds
+        }
+        deeds => deeds?,
+    };
+    print_list(&deeds, args.output.format, &COLUMNS, "index")
+}
+
+async fn read(
+    client: &mut Client,
+    args: &AuditArgs,
+    limit: u32,
+    filters: &[(&str, &str)],
+) -> anyhow::Result<Vec<Value>> {
+    let limit = limit.to_string();
+    let mut parameters = vec![("limit", limit.as_str())];
+    parameters.extend(args.by.as_deref().map(|user| ("user", user)));
+    parameters.extend(filters);
+    let audit: Audit = client.ask_for(Method::GET, &encoded_path("/v1/audit", &parameters)).await?;
+    Ok(audit.deeds)
+}
+
+/// Returns whether the node does not know a parameter.
+fn is_bad_request(error: &anyhow::Error) -> bool {
+    error.downcast_ref::<Refusal>().is_some_and(|refusal| refusal.status == StatusCode::BAD_REQUEST)
+}
+
+impl AuditArgs {
+    /// Returns whether a record meets the conditions that version 0.1.0 of the API does not know.
+    fn selects(&self, deed: &Value) -> bool {
+        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+        let now = Timestamp::from_secs(now.as_secs());
+        let moment = |text: &str| text.parse::<PointInTime>().ok().map(|time| time.seen_at(now));
+        let text = |field: &str| deed[field].as_str().unwrap_or_default();
+        let (since, until) = (self.since.as_deref().and_then(moment), self.until.as_deref().and_then(moment));
+        let at = moment(text("at")).unwrap_or_default();
+        let object = self.object.as_ref().and_then(|object| object.parse::<AuditObject>().ok());
+        let index = LogIndex::new(deed["index"].as_u64().unwrap_or_default());
+        since.is_none_or(|since| at >= since)
+            && until.is_none_or(|until| at < until)
+            && object.is_none_or(|object| object.is_named_by(index, text("change"), text("target")))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::{Command, FromArgMatches};
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_time_may_be_short() {
+        for (text, sent) in [
+            ("7d", "7d"),
+            ("2027-01-15", "2027-01-15"),
+            ("2027-01-15 08:00", "2027-01-15T08:00:00Z"),
+            ("2027-01-15T08:00Z", "2027-01-15T08:00:00Z"),
+            ("2027-01-15T08:00:30", "2027-01-15T08:00:30Z"),
+            ("2027-01-15T08:00:30+01:00", "2027-01-15T08:00:30+01:00"),
+        ] {
+            assert_eq!(time(text).as_deref(), Ok(sent));
+        }
+        for text in ["", "yesterday", "2027", "2027-1-15", "2027-01-15T8"] {
+            assert!(time(text).is_err(), "{text}");
+        }
+    }
+
+    #[test]
+    fn records_of_an_earlier_version_are_selected_here() {
+        let deed = json!({
+            "index": 17, "at": "2027-01-15T08:00:00.123Z", "user": "ops", "change": "issue_command", "target": "restart: 001",
+        });
+        for (line, is_selected) in [
+            (&["--since", "2027-01-15", "--until", "2027-01-16"][..], true),
+            (&["--until", "2027-01-15T08:00"], false),
+            (&["--since", "2027-01-16"], false),
+            (&["--object", "agent 1"], true),
+            (&["--object", "command 17"], true),
+            (&["--object", "agent 2", "--since", "2027-01-15"], false),
+        ] {
+            let command = AuditArgs::augment_args(Command::new("audit").no_binary_name(true));
+            let matches = command.try_get_matches_from(line).unwrap();
+            assert_eq!(AuditArgs::from_arg_matches(&matches).unwrap().selects(&deed), is_selected, "{line:?}");
+        }
+    }
+}

@@ -1,0 +1,288 @@
+//! Address of the cluster and credentials: from the command line, or from `muster login`.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use anyhow::Context;
+use clap::Args;
+use muster_net::host::host;
+use reqwest::Url;
+
+use super::{SavedLogin, TrustedCa};
+use crate::failure::UsageError;
+use crate::input::Secret;
+use crate::input::exposed_file::warn_if_exposed;
+use crate::input::{password_file, text_file};
+use crate::terminal;
+
+/// Default port of the API.
+const API_PORT: u16 = 55000;
+
+/// Default URL of the API, for a node on this machine.
+const LOCAL_API: &str = "https://127.0.0.1:55000";
+
+/// Default name of the user.
+const FIRST_USER: &str = "wazuh";
+
+/// Address of the cluster and credentials.
+#[derive(Clone, Debug, Default, Args)]
+#[command(next_help_heading = "Cluster")]
+pub struct ClusterArgs {
+    /// URL of the API of any node of the cluster. NODE alone means https://NODE:55000. Default: the nodes of `muster
+    /// login`, or https://127.0.0.1:55000 with --ca. Other nodes than those of the login need a password.
+    #[arg(long, value_name = "URL", value_parser = api_url)]
+    pub(crate) api: Option<String>,
+    /// PEM file with the certificate of the API, or of the authority that signed it. With `muster dev`:
+    /// .muster/server.pem. Not needed after `muster login`.
+    #[arg(long, value_name = "FILE")]
+    pub(crate) ca: Option<PathBuf>,
+    /// Name of the API user. Default: the user of `muster login`, or wazuh with --ca. Changes of the cluster need an
+    /// administrator.
+    #[arg(long, value_name = "NAME")]
+    pub(crate) user: Option<String>,
+    /// File with the password of the user. Either its first line is the password, or it is the passwords.toml that a
+    /// node wrote for a new cluster. With `muster dev`: .muster/password. Default: the environment variable
+    /// MUSTER_PASSWORD, or a question at the terminal.
+    #[arg(long, value_name = "FILE")]
+    pub(crate) password_file: Option<PathBuf>,
+}
+
+/// What a client needs to use a cluster.
+pub(super) struct Access {
+    /// URLs of nodes, at least one.
+    pub(super) nodes: Vec<String>,
+    pub(super) ca: TrustedCa,
+    pub(super) credentials: Credentials,
+    /// Login whose token is valid for these credentials.
+    pub(super) saved: Option<SavedLogin>,
+}
+
+impl Access {
+    /// Returns the access for a first login.
+    pub(super) fn new(nodes: Vec<String>, ca: TrustedCa, user: Option<String>, password_file: Option<PathBuf>) -> Self {
+        let credentials = Credentials::new(user.as_deref().unwrap_or(FIRST_USER), password_file);
+        Self { nodes, ca, credentials, saved: None }
+    }
+}
+
+impl ClusterArgs {
+    /// Returns the access that the options describe. `muster login` provides what they leave out.
+    ///
+    /// # Errors
+    /// Fails if a file is unreadable, or without both `--ca` and `muster login`.
+    pub(super) fn access(&self) -> anyhow::Result<Access> {
+        if let Some(file) = &self.ca {
+            return Ok(Access {
+                nodes: vec![self.api.clone().unwrap_or_else(|| LOCAL_API.to_owned())],
+                ca: TrustedCa::read(file)?,
+                credentials: Credentials::new(self.user.as_deref().unwrap_or(FIRST_USER), self.password_file.clone()),
+                saved: None,
+            });
+        }
+        let saved = SavedLogin::load()?;
+        saved.map(|saved| self.after_login(saved)).ok_or_else(|| {
+            UsageError("not logged in: run `muster login URL --ca FILE` once, or set --ca".to_owned()).into()
+        })
+    }
+
+    /// Returns the access after `muster login`. Options replace parts of it for this command.
+    ///
+    /// The token and the password of the login are only for its own nodes. Another address may belong to another cluster.
+    fn after_login(&self, saved: SavedLogin) -> Access {
+        let user = self.user.as_ref().unwrap_or(&saved.user);
+        let other_node = self.api.clone().filter(|api| !saved.has_node(api));
+        let is_same_user = *user == saved.user && other_node.is_none();
+        let saved_file = saved.password_file.clone().filter(|_| is_same_user);
+        let credentials = Credentials::new(user, self.password_file.clone().or(saved_file));
+        Access {
+            nodes: self.api.clone().map_or_else(|| saved.nodes.clone(), |api| vec![api]),
+            ca: TrustedCa::of_login(&saved),
+            credentials: Credentials { other_node, ..credentials },
+            saved: Some(saved).filter(|_| is_same_user && self.password_file.is_none()),
+        }
+    }
+}
+
+/// User and source of the password.
+pub(super) struct Credentials {
+    pub(super) user: String,
+    pub(super) password_file: Option<PathBuf>,
+    /// Node that does not belong to the login. The user must see where the password goes.
+    other_node: Option<String>,
+    /// The password, after its first use.
+    password: Option<Secret>,
+}
+
+impl Credentials {
+    fn new(user: &str, password_file: Option<PathBuf>) -> Self {
+        Self { user: user.to_owned(), password_file, other_node: None, password: None }
+    }
+
+    /// Returns the password from the file, the environment or the terminal.
+    ///
+    /// # Errors
+    /// Fails if the file has no password for the user, or if there is no source.
+    pub(super) fn password(&mut self) -> anyhow::Result<Secret> {
+        if let Some(password) = &self.password {
+            return Ok(password.clone());
+        }
+        let password = self.read_password()?;
+        self.password = Some(password.clone());
+        Ok(password)
+    }
+
+    fn read_password(&self) -> anyhow::Result<Secret> {
+        if let Some(file) = &self.password_file {
+            let text = text_file::read(file).with_context(|| format!("cannot read {}", file.display()))?;
+            warn_if_exposed(file);
+            return find_password(&text, &self.user).with_context(|| file.display().to_string());
+        }
+        if let Some(password) = std::env::var("MUSTER_PASSWORD").ok().filter(|password| !password.is_empty()) {
+            return Ok(Secret::new(password));
+        }
+        let (place, reason) = match &self.other_node {
+            Some(node) => (format!(" at {node}"), format!(" for {node}, which is not a node of `muster login`")),
+            None => Default::default(),
+        };
+        terminal::ask_password(&format!("Password of {}{place}: ", self.user))?.ok_or_else(|| {
+            let next_step = "set --password-file or the environment variable MUSTER_PASSWORD";
+            UsageError(format!("no password{reason}: {next_step}")).into()
+        })
+    }
+}
+
+/// Returns the password of `user` from the text of a password file.
+///
+/// The text is either a TOML table of user names and passwords, like `passwords.toml`, or has the password in its first
+/// line.
+fn find_password(text: &str, user: &str) -> anyhow::Result<Secret> {
+    match toml::from_str::<BTreeMap<String, Secret>>(text) {
+        // A password that begins with `#` is an empty table in TOML.
+        Ok(mut passwords) if !passwords.is_empty() => passwords.remove(user).with_context(|| {
+            let users: Vec<&str> = passwords.keys().map(String::as_str).collect();
+            format!("no password for the user {user}, only for {}", users.join(", "))
+        }),
+        _ => Ok(password_file::first_line(text)?),
+    }
+}
+
+/// Parses the URL of an API. Adds `https://` if the scheme is missing, and the default port if both are missing.
+pub(crate) fn api_url(text: &str) -> Result<String, String> {
+    let url = match text.split_once("://") {
+        Some((scheme, _)) if scheme.eq_ignore_ascii_case("https") => text.to_owned(),
+        Some(_) => return Err("nodes support only https://".to_owned()),
+        None if host(text).is_ok_and(|host| host.contains(':')) => {
+            format!("https://[{}]:{API_PORT}", text.trim_matches(['[', ']']))
+        }
+        None if host(text).is_ok() => format!("https://{text}:{API_PORT}"),
+        None => format!("https://{text}"),
+    };
+    let parsed = Url::parse(&url).ok().filter(|url| {
+        let has_user = !url.username().is_empty() || url.password().is_some();
+        let is_path = url.path() == "/" || text.contains("://"); // a proxy may serve the API below a path
+        is_path && url.query().is_none() && url.fragment().is_none() && !has_user
+    });
+    let is_valid = parsed.is_some_and(|url| url.host_str().is_some_and(|name| host(name).is_ok()));
+    if is_valid { Ok(url.trim_end_matches('/').to_owned()) } else { Err("expected https://HOST:PORT".to_owned()) }
+}
+
+#[cfg(test)]
+mod tests {
+    use rustls::pki_types::CertificateDer;
+    use rustls::pki_types::pem::PemObject;
+
+    use super::*;
+    use crate::input::self_signed;
+
+    #[test]
+    fn the_url_of_a_node_may_be_short() {
+        for (text, url) in [
+            ("https://127.0.0.1:28000", "https://127.0.0.1:28000"),
+            ("https://node1:55000/", "https://node1:55000"),
+            ("HTTPS://node1.example.:55000", "HTTPS://node1.example.:55000"),
+            ("https://balancer.example/muster/", "https://balancer.example/muster"),
+            ("https://[::1]:55000", "https://[::1]:55000"),
+            ("127.0.0.1:28000", "https://127.0.0.1:28000"),
+            ("node1", "https://node1:55000"),
+            ("::1", "https://[::1]:55000"),
+            ("[::1]", "https://[::1]:55000"),
+            ("[::1]:28000", "https://[::1]:28000"),
+        ] {
+            assert_eq!(api_url(text).as_deref(), Ok(url), "{text}");
+        }
+        assert!(api_url("http://node1:55000").unwrap_err().contains("only https"));
+        for text in ["", "https://", "node1,node2", "a b", "https://me:secret@node1", "node1:70000", "node1/agents"] {
+            assert!(api_url(text).unwrap_err().contains("HOST:PORT"), "{text:?}");
+        }
+    }
+
+    #[test]
+    fn a_password_file_has_a_password_or_a_table_of_users() {
+        let find = |text: &str, user: &str| find_password(text, user).map(|password| password.reveal().to_owned());
+        for password in ["hunter2", "#hunter2", "a=1", "dGVzdA==", " with spaces "] {
+            assert_eq!(find(&format!("{password}\n"), "wazuh").unwrap(), password);
+        }
+        let table = "wazuh = \"one\"\nwazuh-wui = \"two\"\n";
+        assert_eq!(find(table, "wazuh").unwrap(), "one");
+        assert_eq!(find(table, "wazuh-wui").unwrap(), "two");
+        let message = find(table, "admin").unwrap_err().to_string();
+        assert_eq!(message, "no password for the user admin, only for wazuh, wazuh-wui");
+        assert!(find("\n", "wazuh").unwrap_err().to_string().contains("expected a password"));
+    }
+
+    fn login() -> SavedLogin {
+        SavedLogin {
+            nodes: vec!["https://node1:55000".to_owned(), "https://node2:55000".to_owned()],
+            user: "ops".to_owned(),
+            ca: "certificate".to_owned(),
+            password_file: Some("/home/ops/password".into()),
+            token: "token".to_owned(),
+        }
+    }
+
+    #[test]
+    fn options_replace_parts_of_the_login() {
+        let access = ClusterArgs::default().after_login(login());
+        assert_eq!((access.nodes.len(), access.ca.pem.as_str()), (2, "certificate"));
+        assert_eq!(access.saved.map(|saved| saved.token).as_deref(), Some("token"));
+
+        let node = ClusterArgs { api: Some("HTTPS://Node2:55000".to_owned()), ..ClusterArgs::default() };
+        let access = node.after_login(login());
+        assert_eq!(access.nodes, ["HTTPS://Node2:55000"]);
+        assert!(access.saved.is_some() && access.credentials.password_file.is_some());
+
+        let other = ClusterArgs { user: Some("audit".to_owned()), ..ClusterArgs::default() };
+        let access = other.after_login(login());
+        assert!(access.saved.is_none(), "the token belongs to another user");
+        assert_eq!((access.credentials.user.as_str(), access.credentials.password_file), ("audit", None));
+    }
+
+    #[test]
+    fn other_nodes_get_neither_the_token_nor_the_password_of_the_login() {
+        for api in ["https://node3:55000", "https://node1", "https://node1:55001", "https://node1:55000/muster"] {
+            let other = ClusterArgs { api: Some(api.to_owned()), ..ClusterArgs::default() };
+            let access = other.after_login(login());
+            assert!(access.saved.is_none() && access.credentials.password_file.is_none(), "{api}");
+        }
+    }
+
+    #[test]
+    fn files_in_options_are_read_as_people_save_them() {
+        let directory = tempfile::tempdir().unwrap();
+        let write = |name: &str, content: &[u8]| {
+            let path = directory.path().join(name);
+            std::fs::write(&path, content).unwrap();
+            path
+        };
+        let (certificate, key) = self_signed();
+        let der = CertificateDer::from_pem_slice(certificate.as_bytes()).unwrap();
+        let password = write("password", "\u{feff}hunter2\r\n".as_bytes());
+        let args =
+            |ca: PathBuf| ClusterArgs { ca: Some(ca), password_file: Some(password.clone()), ..ClusterArgs::default() };
+        let mut access = args(write("ca.der", &der)).access().unwrap();
+        assert!(access.ca.pem.starts_with("-----BEGIN CERTIFICATE-----"), "{}", access.ca.pem);
+        assert_eq!(access.credentials.password().unwrap().reveal(), "hunter2");
+        let error = args(write("ca.key", key.as_bytes())).access().err().unwrap();
+        assert!(format!("{error:#}").contains("contains a private key, expected a certificate"), "{error:#}");
+    }
+}

@@ -1,0 +1,127 @@
+//! Login that `muster login` stores for the other commands.
+
+use std::path::PathBuf;
+use std::{fs, io};
+
+use anyhow::Context;
+use reqwest::Url;
+use serde::{Deserialize, Serialize};
+
+use crate::input::text_file;
+use crate::private_files::{create_dir, write_private};
+
+/// Addresses of a cluster and the identity of the user, in a file that only the user can read.
+#[derive(Clone, Deserialize, Serialize)]
+pub(crate) struct SavedLogin {
+    /// URLs of nodes.
+    pub(crate) nodes: Vec<String>,
+    /// Name of the API user.
+    pub(crate) user: String,
+    /// Trusted certificates in PEM.
+    pub(crate) ca: String,
+    /// File with the password, for the time after the token has expired.
+    pub(crate) password_file: Option<PathBuf>,
+    /// Newest token.
+    pub(crate) token: String,
+}
+
+impl SavedLogin {
+    /// Returns the path of the file: `muster/login.toml` in the configuration directory of the user.
+    ///
+    /// # Errors
+    /// Fails if the home directory is unknown.
+    pub(crate) fn path() -> anyhow::Result<PathBuf> {
+        let absolute = |path: &PathBuf| path.is_absolute();
+        let directory = std::env::var_os("XDG_CONFIG_HOME").map(PathBuf::from).filter(absolute);
+        let home = || std::env::home_dir().filter(absolute).map(|home| home.join(".config"));
+        Ok(directory.or_else(home).context("the home directory is unknown, set HOME")?.join("muster/login.toml"))
+    }
+
+    /// Reads the file. Returns `None` if the user has not logged in.
+    ///
+    /// # Errors
+    /// Fails if the file is unreadable or damaged.
+    pub(crate) fn load() -> anyhow::Result<Option<Self>> {
+        let path = Self::path()?;
+        match text_file::read(&path) {
+            // The cause could show a part of the token.
+            Ok(text) => match toml::from_str::<Self>(&text).ok().filter(|login| !login.nodes.is_empty()) {
+                Some(login) => Ok(Some(login)),
+                None => anyhow::bail!("{} is damaged, run `muster login` again", path.display()),
+            },
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+            Err(error) => Err(error).with_context(|| format!("cannot read {}", path.display())),
+        }
+    }
+
+    /// Writes the file. Several commands can do this at the same time.
+    ///
+    /// # Errors
+    /// Fails if the directory is not writable.
+    pub(crate) fn save(&self) -> anyhow::Result<()> {
+        let path = Self::path()?;
+        let text = toml::to_string(self)?;
+        let directory = path.parent().context("the path has a directory")?;
+        let own = path.with_extension(format!("{}.toml", std::process::id()));
+        let written = create_dir(directory)
+            .and_then(|()| write_private(&own, text.as_bytes()))
+            .and_then(|()| fs::rename(&own, &path));
+        written.with_context(|| format!("cannot write {}", path.display()))
+    }
+
+    /// Stores the token of this login. Does nothing if the user has logged out or used another login meanwhile: a command
+    /// that runs for long must not bring its own login back.
+    ///
+    /// # Errors
+    /// Fails if the file is damaged or cannot be written.
+    pub(crate) fn save_token(&self) -> anyhow::Result<()> {
+        match Self::load()? {
+            Some(stored) if self.is_same(&stored) => Self { token: self.token.clone(), ..stored }.save(),
+            _ => Ok(()),
+        }
+    }
+
+    /// Returns whether a URL is that of a node. No other server may get the token.
+    pub(crate) fn has_node(&self, url: &str) -> bool {
+        let url = Url::parse(url).ok();
+        url.is_some() && self.nodes.iter().any(|node| Url::parse(node).ok() == url)
+    }
+
+    /// Returns whether both logins are of one user of one cluster.
+    fn is_same(&self, other: &Self) -> bool {
+        self.nodes == other.nodes && self.user == other.user && self.ca == other.ca
+    }
+
+    /// Deletes the file. Returns whether there was one.
+    ///
+    /// # Errors
+    /// Fails if the file cannot be deleted.
+    pub(crate) fn delete() -> anyhow::Result<bool> {
+        let path = Self::path()?;
+        match fs::remove_file(&path) {
+            Ok(()) => Ok(true),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(false),
+            Err(error) => Err(error).with_context(|| format!("cannot delete {}", path.display())),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_login_is_that_of_a_user_and_a_cluster() {
+        let login = |node: &str, user: &str| SavedLogin {
+            nodes: vec![node.to_owned()],
+            user: user.to_owned(),
+            ca: "certificate".to_owned(),
+            password_file: None,
+            token: "token".to_owned(),
+        };
+        let own = login("https://node1:55000", "ops");
+        assert!(own.is_same(&SavedLogin { token: "newer token".to_owned(), ..own.clone() }));
+        assert!(!own.is_same(&login("https://test1:55000", "ops")));
+        assert!(!own.is_same(&login("https://node1:55000", "audit")));
+    }
+}

@@ -1,0 +1,184 @@
+//! Command line of `muster cluster`.
+
+use std::time::Duration;
+
+use clap::{Args, Subcommand};
+use muster_net::host::host_and_port;
+
+use crate::client::ClusterArgs;
+use crate::input::duration;
+
+/// Shows, adds, replaces and removes the nodes of a running cluster.
+#[derive(Debug, Subcommand)]
+pub enum ClusterCommand {
+    /// Shows all nodes: role, number of missing log entries, number of agents, version.
+    Status(StatusArgs),
+    /// Adds a node that was started with cluster.join = true, and waits until it has caught up. The node has no vote
+    /// yet.
+    Add(AddArgs),
+    /// Waits until a node has caught up, and gives it a vote.
+    Promote(PromoteArgs),
+    /// Replaces a node, running or not, by a new node. Adds the new node, waits until it has caught up, and exchanges
+    /// both in one step.
+    Replace(ReplaceArgs),
+    /// Moves the agents of a node to other nodes, and waits until it has none. The node accepts agents again after
+    /// --undo.
+    Drain(DrainArgs),
+    /// Waits until all nodes run, and the agents of nodes that restarted are connected again. Use it after each node that
+    /// you restart or upgrade. Agents that do not connect within three minutes count as gone. If these are more than a
+    /// third of all agents, the command fails.
+    Wait(WaitArgs),
+    /// Restarts all nodes, one after the other, and waits until their agents are connected again. Each node reads its
+    /// configuration and its program again. Ctrl-C ends only the wait.
+    Restart(RestartArgs),
+    /// Moves agents from nodes with too many to the others, for example after nodes restarted. Agents that know only one
+    /// node stay. An agent that moves is offline for about 1 s with tuned settings, and for 50 s with default settings.
+    Rebalance(RebalanceArgs),
+    /// Removes a node permanently. The node stops, and the cluster never accepts its id or its data again. An id that
+    /// never joined is blocked, for example because its certificate was lost. The removal of a member also replaces the
+    /// signing key, so all users have to log in again.
+    Remove(RemoveArgs),
+    /// Transfers the leadership to another node, for example before the leader is stopped or disconnected.
+    TransferLeader(TransferArgs),
+    /// Replaces the key that signs the tokens of the API, for example after a disk or an old backup was stolen. All
+    /// tokens become invalid, so all users have to log in again.
+    ReplaceSigningKey(ReplaceSigningKeyArgs),
+}
+
+/// Arguments of `muster cluster status`.
+#[derive(Debug, Args)]
+pub struct StatusArgs {
+    #[command(flatten)]
+    pub(super) cluster: ClusterArgs,
+}
+
+/// Timeout of the commands that wait for one node.
+#[derive(Debug, Args)]
+pub(crate) struct NodeWaitArgs {
+    /// Time after which the command stops waiting and fails. Run it again to continue.
+    #[arg(long, value_parser = duration::parse, default_value = "24h", value_name = "TIME")]
+    pub(super) timeout: Duration,
+}
+
+/// Arguments of `muster cluster add`.
+#[derive(Debug, Args)]
+pub struct AddArgs {
+    /// Id of the new node, as in its node.id. It must never have been used in this cluster.
+    #[arg(long, value_name = "ID", value_parser = clap::value_parser!(u64).range(1..))]
+    pub(super) node: u64,
+    /// Address at which all other nodes reach the peers.listen of the new node.
+    #[arg(long, value_name = "HOST:PORT", value_parser = host_and_port)]
+    pub(super) peer_address: String,
+    #[command(flatten)]
+    pub(super) wait: NodeWaitArgs,
+    #[command(flatten)]
+    pub(super) cluster: ClusterArgs,
+}
+
+/// Arguments of `muster cluster promote`.
+#[derive(Debug, Args)]
+pub struct PromoteArgs {
+    /// Id of the node.
+    #[arg(long, value_name = "ID")]
+    pub(super) node: u64,
+    #[command(flatten)]
+    pub(super) wait: NodeWaitArgs,
+    #[command(flatten)]
+    pub(super) cluster: ClusterArgs,
+}
+
+/// Arguments of `muster cluster replace`.
+#[derive(Debug, Args)]
+pub struct ReplaceArgs {
+    /// Id of the node to remove.
+    #[arg(long, value_name = "ID")]
+    pub(super) old: u64,
+    /// Id of the new node. It must never have been used in this cluster.
+    #[arg(long, value_name = "ID", value_parser = clap::value_parser!(u64).range(1..))]
+    pub(super) new: u64,
+    /// Address at which all other nodes reach the peers.listen of the new node.
+    #[arg(long, value_name = "HOST:PORT", value_parser = host_and_port)]
+    pub(super) peer_address: String,
+    /// Do not ask for a confirmation at a terminal.
+    #[arg(short = 'y', long)]
+    pub(super) yes: bool,
+    #[command(flatten)]
+    pub(super) wait: NodeWaitArgs,
+    #[command(flatten)]
+    pub(super) cluster: ClusterArgs,
+}
+
+/// Arguments of `muster cluster drain`.
+#[derive(Debug, Args)]
+pub struct DrainArgs {
+    /// Id of the node.
+    #[arg(long, value_name = "ID")]
+    pub(super) node: u64,
+    /// Let the node accept agents again.
+    #[arg(long)]
+    pub(super) undo: bool,
+    #[command(flatten)]
+    pub(super) wait: NodeWaitArgs,
+    #[command(flatten)]
+    pub(super) cluster: ClusterArgs,
+}
+
+/// Arguments of `muster cluster wait`.
+#[derive(Debug, Args)]
+pub struct WaitArgs {
+    /// Time after which the command fails.
+    #[arg(long, value_parser = duration::parse, default_value = "30m", value_name = "TIME")]
+    pub(super) timeout: Duration,
+    #[command(flatten)]
+    pub(super) cluster: ClusterArgs,
+}
+
+/// Arguments of `muster cluster restart`.
+#[derive(Debug, Args)]
+pub struct RestartArgs {
+    /// Do not ask for a confirmation at a terminal.
+    #[arg(short = 'y', long)]
+    pub(super) yes: bool,
+    #[command(flatten)]
+    pub(super) wait: WaitArgs,
+}
+
+/// Arguments of `muster cluster rebalance`.
+#[derive(Debug, Args)]
+pub struct RebalanceArgs {
+    /// Show how many agents would move from which nodes, and move none.
+    #[arg(long)]
+    pub(super) dry_run: bool,
+    #[command(flatten)]
+    pub(super) cluster: ClusterArgs,
+}
+
+/// Arguments of `muster cluster remove`.
+#[derive(Debug, Args)]
+pub struct RemoveArgs {
+    /// Id of the node to remove, or id to block.
+    #[arg(long, value_name = "ID", value_parser = clap::value_parser!(u64).range(1..))]
+    pub(super) node: u64,
+    /// Do not ask for a confirmation at a terminal.
+    #[arg(short = 'y', long)]
+    pub(super) yes: bool,
+    #[command(flatten)]
+    pub(super) cluster: ClusterArgs,
+}
+
+/// Arguments of `muster cluster transfer-leader`.
+#[derive(Debug, Args)]
+pub struct TransferArgs {
+    /// Id of the new leader. Default: the voter with the most log entries.
+    #[arg(long, value_name = "ID")]
+    pub(super) to: Option<u64>,
+    #[command(flatten)]
+    pub(super) cluster: ClusterArgs,
+}
+
+/// Arguments of `muster cluster replace-signing-key`.
+#[derive(Debug, Args)]
+pub struct ReplaceSigningKeyArgs {
+    #[command(flatten)]
+    pub(super) cluster: ClusterArgs,
+}

@@ -1,0 +1,65 @@
+//! `muster export`: writes the agents and the group files of a cluster for a Wazuh manager.
+
+mod groups;
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, anyhow, bail};
+use clap::{ArgGroup, Args};
+use muster_wazuh::v4::KeyFile;
+
+use crate::client::{Client, ClusterArgs};
+use crate::failure::{Exit, Failure};
+use crate::private_files::write_private;
+
+/// Arguments of `muster export`.
+#[derive(Debug, Args)]
+#[command(group = ArgGroup::new("content").required(true).multiple(true))]
+pub struct ExportArgs {
+    /// New file for the agents, which only its owner can read. An existing file is not overwritten.
+    #[arg(long, value_name = "FILE", group = "content")]
+    client_keys: Option<PathBuf>,
+    /// New directory that gets a directory with the files of each group, like etc/shared of a manager. It must not exist.
+    #[arg(long, value_name = "DIRECTORY", group = "content")]
+    groups: Option<PathBuf>,
+    #[command(flatten)]
+    cluster: ClusterArgs,
+}
+
+/// Runs `muster export`.
+///
+/// # Errors
+/// Fails if a file exists or cannot be written, or if the cluster is unreachable.
+pub async fn run(args: &ExportArgs) -> Result<(), Failure> {
+    export(args).await.map_err(|error| Failure::new(Exit::Other, error))
+}
+
+async fn export(args: &ExportArgs) -> anyhow::Result<()> {
+    for (path, content) in [(&args.client_keys, "keys"), (&args.groups, "group files")] {
+        path.as_deref().map_or(Ok(()), |path| check_new(path, content))?;
+    }
+    let mut client = Client::log_in(&args.cluster).await?;
+    if let Some(path) = &args.client_keys {
+        let text = client.get("/v1/export/client-keys").await?;
+        // Parses the file first, because a manager must be able to read it.
+        let wrong = |errors: Vec<_>| anyhow!("the cluster returned an invalid client.keys: {}", errors[0]);
+        let file = KeyFile::parse(text.as_bytes()).map_err(wrong)?;
+        write_private(path, file.to_string().as_bytes()).with_context(|| format!("cannot write {}", path.display()))?;
+        println!("{}: {} agents", path.display(), file.agents.len());
+    }
+    if let Some(path) = &args.groups {
+        let (groups, files) = groups::export(&mut client, path).await?;
+        println!("{}: {groups} groups with {files} files", path.display());
+    }
+    Ok(())
+}
+
+fn check_new(path: &Path, content: &str) -> anyhow::Result<()> {
+    let name = path.display();
+    match std::fs::symlink_metadata(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        Err(error) => Err(error).with_context(|| format!("cannot check whether {name} exists")),
+        Ok(_) => bail!("{name} exists, and export does not overwrite {content}; move the file or choose another name"),
+    }
+}

@@ -1,0 +1,103 @@
+//! Errors that end the process: one line on standard error, and an exit code that shows what to do.
+
+use std::fmt;
+use std::process::ExitCode;
+
+use reqwest::StatusCode;
+
+use crate::client::{ConnectionError, Refusal};
+
+/// Exit codes. They follow sysexits.h where it has a suitable code.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[repr(u8)]
+pub enum Exit {
+    /// Any other error.
+    Other = 1,
+    /// Wrong usage or configuration. The user has to change it.
+    Usage = 64,
+    /// The data directory belongs to another node, is damaged, was erased or is an older copy. An operator has to put
+    /// back the data or replace the node. `muster import` returns this code if a file is damaged, or its data conflicts
+    /// with the cluster.
+    Data = 65,
+    /// A port is in use, or an address does not belong to this machine. Commands for agents, groups and users return
+    /// this code if no node answers.
+    Port = 69,
+    /// Internal error of the consensus or the protocol.
+    Software = 70,
+    /// The disk has failed or is full.
+    Disk = 74,
+    /// The cluster has removed the node. A restart does not help.
+    Removed = 77,
+}
+
+/// Mistake on the command line that only the command itself can detect. Its exit code is [`Exit::Usage`].
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub struct UsageError(pub String);
+
+/// Error message and exit code of the process.
+#[derive(Debug)]
+pub struct Failure {
+    exit: Exit,
+    message: String,
+}
+
+impl Failure {
+    /// Creates a failure from an error. The message includes all causes.
+    pub fn new(exit: Exit, cause: impl Into<anyhow::Error>) -> Self {
+        let cause = cause.into();
+        let exit = if cause.is::<UsageError>() { Exit::Usage } else { exit };
+        Self { exit, message: format!("{cause:#}") }
+    }
+
+    /// Creates the failure of a command that uses the API. The exit code shows whether the cluster can be used.
+    pub fn of_request(cause: anyhow::Error) -> Self {
+        Self::new(if is_unavailable(&cause) { Exit::Port } else { Exit::Other }, cause)
+    }
+
+    /// Creates a failure with this message.
+    pub fn message(exit: Exit, message: impl fmt::Display) -> Self {
+        Self { exit, message: message.to_string() }
+    }
+
+    /// Returns the exit code of the process.
+    pub fn code(&self) -> ExitCode {
+        ExitCode::from(self.exit as u8)
+    }
+}
+
+/// Returns whether a request failed because no node can answer it now.
+pub(crate) fn is_unavailable(error: &anyhow::Error) -> bool {
+    error.is::<reqwest::Error>()
+        || error.is::<ConnectionError>()
+        || error.downcast_ref::<Refusal>().is_some_and(|refusal| refusal.status == StatusCode::SERVICE_UNAVAILABLE)
+}
+
+impl fmt::Display for Failure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut lines = self.message.lines().map(str::trim).filter(|line| !line.is_empty());
+        f.write_str(lines.next().unwrap_or("failed"))?;
+        lines.try_for_each(|line| write!(f, "; {line}"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_mistake_of_the_user_has_its_own_exit_code() {
+        let mistake = || anyhow::Error::new(UsageError("no agents selected".to_owned())).context("restart");
+        assert_eq!(Failure::new(Exit::Other, mistake()).exit, Exit::Usage);
+        assert_eq!(Failure::of_request(mistake()).exit, Exit::Usage);
+        assert_eq!(Failure::of_request(anyhow::Error::msg("refused")).exit, Exit::Other);
+        let no_majority = Refusal { status: StatusCode::SERVICE_UNAVAILABLE, detail: "no majority".to_owned() };
+        assert_eq!(Failure::of_request(anyhow::Error::new(no_majority).context("/agents")).exit, Exit::Port);
+    }
+
+    #[test]
+    fn a_failure_is_one_line() {
+        let failure = Failure::message(Exit::Usage, "first\n  second\n\nthird\n");
+        assert_eq!(failure.to_string(), "first; second; third");
+    }
+}

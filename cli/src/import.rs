@@ -1,0 +1,246 @@
+//! `muster import`: imports the agents of a Wazuh manager through the API of a running cluster.
+//!
+//! `plan` combines the manager's files, and the result is compared with the cluster. Then `staged_upload` sends it
+//! in parts: agents in batches, group files (`group_file_upload`) one by one, the ruleset, and users and
+//! permissions last. A single log entry applies all parts. An import that is interrupted before that has no effect.
+
+mod args;
+mod files_report;
+mod global_db;
+mod group_file_upload;
+mod group_files;
+mod groups_path;
+mod plan;
+mod policy_agent_check;
+mod progress;
+mod rbac_db;
+mod rbac_plan;
+mod rbac_report;
+mod report;
+mod ruleset_report;
+mod sources;
+mod sqlite;
+mod staged_upload;
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use anyhow::Context;
+use muster_control::AgentId;
+use muster_http::{ImportAnswer, ImportCommitAnswer, SecurityImport, SecurityImportAnswer};
+
+pub use args::ImportArgs;
+
+use crate::client::Client;
+use crate::failure::{Exit, Failure};
+use crate::output::print;
+use crate::ruleset::plan::RulesetPlan;
+use crate::ruleset::status;
+use files_report::FilesReport;
+use group_files::GroupDirectories;
+use plan::ImportPlan;
+use progress::Progress;
+use rbac_plan::RbacImportPlan;
+use rbac_report::RightsReport;
+use report::Report;
+use ruleset_report::RulesetReport;
+use sources::Sources;
+use staged_upload::Transfer;
+
+/// Path for batches of agents.
+const PATH: &str = "/v1/import/agents";
+
+/// Path for users, roles, policies and rules.
+const RIGHTS_PATH: &str = "/v1/import/security";
+
+/// Runs `muster import`.
+///
+/// # Errors
+/// Fails if a file is invalid, the cluster is unreachable, or agents conflict with agents of the cluster.
+pub async fn run(args: &ImportArgs) -> Result<(), Failure> {
+    let Sources { plan, files, rights, ruleset } =
+        Sources::read(args).map_err(|error| Failure::new(Exit::Data, error))?;
+    let failed = |error| Failure::new(Exit::Other, error);
+    let mut client = Client::log_in(&args.cluster).await.map_err(failed)?;
+    let mut found = compare(&mut client, args, plan.as_ref(), files.as_ref(), rights).await.map_err(failed)?;
+    if let Some(local) = &ruleset {
+        let plan = RulesetPlan::new(local, &status::read(&mut client).await.map_err(failed)?);
+        found.ruleset = Some(RulesetReport { plan, is_written: false });
+    }
+    if found.conflicts() > 0 && !args.skip_conflicts {
+        found.show().map_err(failed)?;
+        return Err(Failure::message(Exit::Data, stopped(found.conflicts(), "nothing was written")));
+    }
+    if !args.dry_run {
+        let is_taken = take_over(&mut client, args, plan.as_ref(), &mut found).await.map_err(failed)?;
+        if !is_taken {
+            found.show().map_err(failed)?;
+            let why = "nothing was written, because the cluster has changed or refuses a file";
+            return Err(Failure::message(Exit::Data, stopped(found.conflicts(), why)));
+        }
+    }
+    found.show().map_err(failed)?;
+    if found.ruleset.is_some() && !args.dry_run {
+        show_hosts(&mut client, args).await;
+    }
+    Ok(())
+}
+
+/// Shows whether the hosts have loaded the ruleset. The import is complete even if this fails.
+async fn show_hosts(client: &mut Client, args: &ImportArgs) {
+    // With imported passwords, the login of this command may have ended.
+    let hosts = if args.reserved_passwords { None } else { status::wait_for_hosts(client).await.ok() };
+    if hosts.is_none_or(|hosts| print(&status::hosts_table(&hosts, &[])).is_err()) {
+        eprintln!("`muster ruleset status` shows whether the hosts have loaded the ruleset");
+    }
+}
+
+/// Result of the comparison with the cluster.
+struct Found<'a> {
+    agents: Option<Report<'a>>,
+    files: Option<FilesReport<'a>>,
+    rights: Option<RightsReport>,
+    ruleset: Option<RulesetReport<'a>>,
+}
+
+impl Found<'_> {
+    fn conflicts(&self) -> usize {
+        self.agents.as_ref().map_or(0, Report::conflicts)
+            + self.ruleset.as_ref().map_or(0, RulesetReport::conflicts)
+            + self.files.as_ref().map_or(0, |files| files.conflicts.len())
+            + self.rights.as_ref().map_or(0, RightsReport::conflicts)
+    }
+
+    /// Adds the result of the commit. Returns whether the cluster applied the import.
+    fn judge(&mut self, answer: ImportCommitAnswer) -> bool {
+        let ImportCommitAnswer { stopped_by, agents, file, objects } = answer;
+        let is_taken = stopped_by.is_none();
+        if let Some(report) = &mut self.agents {
+            report.judge(is_taken, &agents);
+        }
+        if let Some(ruleset) = &mut self.ruleset {
+            ruleset.is_written = is_taken;
+        }
+        if let Some(files) = &mut self.files {
+            files.judge(stopped_by, file);
+        }
+        if let Some(rights) = &mut self.rights {
+            rights.judge(is_taken, objects);
+        }
+        is_taken
+    }
+
+    fn show(&self) -> anyhow::Result<()> {
+        let files = self.files.as_ref().map(ToString::to_string).unwrap_or_default();
+        let rights = self.rights.as_ref().map(ToString::to_string).unwrap_or_default();
+        let agents = self.agents.as_ref().map(ToString::to_string).unwrap_or_default();
+        let ruleset = self.ruleset.as_ref().map(ToString::to_string).unwrap_or_default();
+        Ok(print(&format!("{agents}{files}{rights}{ruleset}"))?)
+    }
+
+    /// Returns the agents with conflicts.
+    fn colliding(&self) -> BTreeSet<AgentId> {
+        self.agents.as_ref().map(Report::colliding).unwrap_or_default()
+    }
+}
+
+/// Compares the import with the cluster. Writes nothing.
+async fn compare<'a>(
+    client: &mut Client,
+    args: &ImportArgs,
+    plan: Option<&'a ImportPlan>,
+    files: Option<&'a GroupDirectories>,
+    rights: Option<RbacImportPlan>,
+) -> anyhow::Result<Found<'a>> {
+    let mut found = Found { agents: None, files: None, rights: None, ruleset: None };
+    let Some(plan) = plan else { return Ok(found) };
+    let mut agents = Report::new(plan);
+    let mut progress = Progress::new("compared", "agents", plan.agents.len());
+    for batch in plan.batches(&BTreeSet::new(), true) {
+        let answer: ImportAnswer = client.post(PATH, &batch).await?;
+        agents.compared(&answer);
+        progress.add(batch.agents.len());
+    }
+    progress.show();
+    found.agents = Some(agents);
+    if let Some(files) = files {
+        found.files = Some(group_file_upload::compare(client, files).await?);
+    }
+    if let Some(mut rights) = rights {
+        rights.leave_out(&found.colliding());
+        let import = SecurityImport { dry_run: true, ..permissions_of(&rights, args) };
+        let compared: SecurityImportAnswer = client.post(RIGHTS_PATH, &import).await?;
+        found.rights = Some(RightsReport::new(rights, compared));
+    }
+    Ok(found)
+}
+
+/// Sends everything without conflicts, and commits it. Returns whether the cluster applied the import. It applies all
+/// parts or none.
+async fn take_over(
+    client: &mut Client,
+    args: &ImportArgs,
+    plan: Option<&ImportPlan>,
+    found: &mut Found<'_>,
+) -> anyhow::Result<bool> {
+    let mut transfer = Transfer::begin(client);
+    let is_sent = send(&mut transfer, args, plan, found).await.context("nothing was imported")?;
+    if !is_sent {
+        transfer.discard().await;
+        return Ok(false);
+    }
+    // Without parts, the cluster has all files of the ruleset already.
+    let answer = if transfer.parts() == 0 { ImportCommitAnswer::default() } else { transfer.commit().await? };
+    Ok(found.judge(answer))
+}
+
+/// Sends all parts. Returns `false` if the cluster refuses a file and conflicts are not skipped.
+async fn send(
+    transfer: &mut Transfer<'_>,
+    args: &ImportArgs,
+    plan: Option<&ImportPlan>,
+    found: &mut Found<'_>,
+) -> anyhow::Result<bool> {
+    // Agents with conflicts are always omitted. Otherwise policies could refer to a different agent with the same id.
+    if let Some(plan) = plan {
+        transfer.add_agents(plan, &found.colliding()).await?;
+    }
+    if let Some(files) = &mut found.files
+        && !group_file_upload::send(transfer, files, args.skip_conflicts).await?
+    {
+        return Ok(false);
+    }
+    for part in found.ruleset.iter().flat_map(RulesetReport::parts) {
+        transfer.add_ruleset(&part).await?;
+    }
+    // Users are sent last, because the import may change the password of the user that runs it.
+    if let Some(rights) = &found.rights {
+        transfer.add_rights(&permissions_of(rights.plan(), args)).await?;
+    }
+    Ok(true)
+}
+
+fn permissions_of(rights: &RbacImportPlan, args: &ImportArgs) -> SecurityImport {
+    SecurityImport { skip_conflicts: args.skip_conflicts, ..rights.import.clone() }
+}
+
+fn stopped(conflicts: usize, state: &str) -> String {
+    format!("{conflicts} conflicts with the cluster, {state}; see --skip-conflicts in muster import --help")
+}
+
+/// Reads `global.db` of a manager like an import does, and returns the number of agents in it.
+///
+/// # Errors
+/// Fails if an import would refuse the file.
+pub fn try_global_db(path: &Path) -> anyhow::Result<usize> {
+    Ok(global_db::GlobalDb::read(path)?.agents.len())
+}
+
+/// Reads `rbac.db` of a manager like an import does, and returns the number of users to import.
+///
+/// # Errors
+/// Fails if an import would refuse the file.
+pub fn try_rbac_db(path: &Path) -> anyhow::Result<usize> {
+    let plan = RbacImportPlan::new(rbac_db::RbacDb::read(path)?, true);
+    plan.map(|plan| plan.import.users.len()).map_err(|errors| anyhow::Error::msg(errors.join(", ")))
+}

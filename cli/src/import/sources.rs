@@ -1,0 +1,219 @@
+//! Reads and checks the manager's files before the import sends requests to the cluster.
+
+use std::fs::File;
+use std::io;
+use std::io::Read;
+use std::path::Path;
+
+use muster_wazuh::v4::KeyFile;
+
+use super::args::{ImportArgs, SourcePaths};
+use super::global_db::GlobalDb;
+use super::group_files::GroupDirectories;
+use super::groups_path;
+use super::groups_path::WrongDirectory;
+use super::plan::ImportPlan;
+use super::rbac_db::RbacDb;
+use super::rbac_plan::RbacImportPlan;
+use super::sqlite::DatabaseError;
+use crate::input::text_file::to_utf8;
+use crate::ruleset::folder::LocalRuleset;
+
+/// Size limit for the key file, enough for some million agents.
+const MAX_FILE_BYTES: u64 = 256 << 20;
+
+/// Largest number of errors in one message.
+const SHOWN: usize = 20;
+
+/// Error in a file to import.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum SourceError {
+    /// The file is unreadable.
+    #[error("cannot read {path}")]
+    Read {
+        /// Path of the file.
+        path: String,
+        /// Cause.
+        #[source]
+        source: io::Error,
+    },
+    /// The directory contains no groups.
+    #[error("--groups {path}")]
+    Directory {
+        /// Path of the directory.
+        path: String,
+        /// Cause.
+        #[source]
+        source: WrongDirectory,
+    },
+    /// The key file exceeds the size limit.
+    #[error("{path} is larger than {} MiB: not a client.keys", MAX_FILE_BYTES >> 20)]
+    TooLarge {
+        /// Path of the file.
+        path: String,
+    },
+    /// The group files exceed the limits of a cluster.
+    #[error("{path}: {what}, which is more than a cluster accepts")]
+    TooMuch {
+        /// Path where the limit was exceeded.
+        path: String,
+        /// Exceeded limit.
+        what: String,
+    },
+    /// The key file has invalid lines.
+    #[error("{path}: {errors}; nothing was imported")]
+    Lines {
+        /// Path of the file.
+        path: String,
+        /// First errors.
+        errors: String,
+    },
+    /// The permissions database has invalid objects.
+    #[error("{path}: {errors}; nothing was imported")]
+    Rights {
+        /// Path of the file.
+        path: String,
+        /// First errors.
+        errors: String,
+    },
+    /// The rules, decoders and lists are unreadable, or exceed the limits of a cluster.
+    #[error(transparent)]
+    Ruleset(anyhow::Error),
+    /// The database is unreadable.
+    #[error("{path}")]
+    Database {
+        /// Path of the file.
+        path: String,
+        /// Cause.
+        #[source]
+        source: DatabaseError,
+    },
+}
+
+impl SourceError {
+    pub(super) fn read(path: &Path, source: io::Error) -> Self {
+        Self::Read { path: path.display().to_string(), source }
+    }
+}
+
+/// Content of the manager's files.
+pub(super) struct Sources {
+    /// It is `None` if only the ruleset is imported.
+    pub(super) plan: Option<ImportPlan>,
+    pub(super) files: Option<GroupDirectories>,
+    pub(super) rights: Option<RbacImportPlan>,
+    pub(super) ruleset: Option<LocalRuleset>,
+}
+
+impl Sources {
+    /// Reads all files that the arguments name.
+    ///
+    /// # Errors
+    /// Fails if a file is unreadable or invalid.
+    pub(super) fn read(args: &ImportArgs) -> Result<Self, SourceError> {
+        let paths = args.paths();
+        if let Some(root) = &paths.groups {
+            groups_path::check(root)
+                .map_err(|source| SourceError::Directory { path: root.display().to_string(), source })?;
+        }
+        let files = paths.groups.as_deref().map(GroupDirectories::read).transpose()?;
+        let plan = paths.client_keys.as_deref().map(|keys| agents(keys, &paths, files.as_ref())).transpose()?;
+        let rights = paths.rbac_db.as_deref().zip(plan.as_ref()).map(|(path, plan)| rights(path, args, &paths, plan));
+        let ruleset = paths.ruleset.as_deref().map(LocalRuleset::read).transpose().map_err(SourceError::Ruleset)?;
+        Ok(Self { rights: rights.transpose()?, plan, files, ruleset })
+    }
+}
+
+fn rights(
+    path: &Path,
+    args: &ImportArgs,
+    paths: &SourcePaths,
+    agents: &ImportPlan,
+) -> Result<RbacImportPlan, SourceError> {
+    let name = || path.display().to_string();
+    let db = RbacDb::read(path).map_err(|source| SourceError::Database { path: name(), source })?;
+    let rights = RbacImportPlan::new(db, args.reserved_passwords).and_then(|rights| {
+        let errors = rights.without_meaning(agents, paths.global_db.is_some());
+        if errors.is_empty() { Ok(rights) } else { Err(errors) }
+    });
+    rights.map_err(|errors| SourceError::Rights { path: name(), errors: listed(&errors) })
+}
+
+fn agents(keys: &Path, paths: &SourcePaths, directories: Option<&GroupDirectories>) -> Result<ImportPlan, SourceError> {
+    let keys = key_file(keys)?;
+    let database = |path: &std::path::PathBuf| {
+        GlobalDb::read(path).map_err(|source| SourceError::Database { path: path.display().to_string(), source })
+    };
+    let db = paths.global_db.as_ref().map(database).transpose()?;
+    let groups = directories.map(|found| found.groups.clone()).unwrap_or_default();
+    Ok(ImportPlan::new(&keys, db, groups))
+}
+
+fn key_file(path: &Path) -> Result<KeyFile, SourceError> {
+    let name = || path.display().to_string();
+    let unreadable = |source| SourceError::read(path, source);
+    let mut bytes = Vec::new();
+    File::open(path).and_then(|file| file.take(MAX_FILE_BYTES + 1).read_to_end(&mut bytes)).map_err(unreadable)?;
+    if bytes.len() as u64 > MAX_FILE_BYTES {
+        return Err(SourceError::TooLarge { path: name() });
+    }
+    KeyFile::parse(&to_utf8(bytes)).map_err(|errors| SourceError::Lines { path: name(), errors: listed(&errors) })
+}
+
+fn listed(errors: &[impl ToString]) -> String {
+    let mut lines: Vec<String> = errors.iter().take(SHOWN).map(ToString::to_string).collect();
+    if errors.len() > SHOWN {
+        lines.push(format!("and {} more", errors.len() - SHOWN));
+    }
+    lines.join("; ")
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use super::*;
+
+    fn told(bytes: &[u8]) -> String {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("client.keys");
+        fs::write(&path, bytes).unwrap();
+        key_file(&path).expect_err("it is broken").to_string()
+    }
+
+    #[test]
+    fn the_first_wrong_lines_are_told_and_the_others_counted() {
+        assert!(told(b"001 web-01 any k1\n002 web\n").contains("client.keys: line 2: expected id, name"));
+        let many = told(&b"broken\n".repeat(SHOWN + 2));
+        assert!(many.contains("line 20: ") && !many.contains("line 21: ") && many.contains("and 2 more"), "{many}");
+    }
+
+    #[test]
+    fn key_files_are_read_as_people_save_them() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("client.keys");
+        let read = |bytes: &[u8]| {
+            fs::write(&path, bytes).unwrap();
+            key_file(&path).unwrap()
+        };
+        let (crlf, bom) =
+            (include_str!("../../tests/fixtures/crlf.keys"), include_str!("../../tests/fixtures/bom.keys"));
+        let clean = read(crlf.replace('\r', "").as_bytes());
+        assert_eq!((clean.agents.len(), clean.removed.len()), (2, 1));
+        let utf16: Vec<u8> = format!("\u{feff}{crlf}").encode_utf16().flat_map(u16::to_le_bytes).collect();
+        for bytes in [crlf.as_bytes(), &utf16] {
+            assert_eq!(read(bytes), clean);
+        }
+        assert_eq!(read(bom.as_bytes()), read(bom.trim_start_matches('\u{feff}').as_bytes()));
+        assert_eq!(read(include_bytes!("../../tests/fixtures/one-network.keys")).agents.len(), 4);
+    }
+
+    #[test]
+    fn a_file_without_end_is_not_read_to_its_end() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("client.keys");
+        File::create(&path).unwrap().set_len(MAX_FILE_BYTES + 1).unwrap(); // sparse
+        let error = key_file(&path).expect_err("it is too large");
+        assert!(error.to_string().contains("larger than 256 MiB"), "{error}");
+    }
+}

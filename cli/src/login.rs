@@ -1,0 +1,104 @@
+//! `muster login` and `muster logout`.
+
+use clap::Args;
+use reqwest::{Method, Url};
+use serde::Deserialize;
+
+use crate::client::{Client, ClusterArgs, SavedLogin, TrustedCa, api_url};
+use crate::failure::UsageError;
+
+/// Arguments of `muster login`.
+#[derive(Debug, Args)]
+pub struct LoginArgs {
+    /// URLs of nodes. NODE alone means https://NODE:55000. Without a URL: the nodes of the last login. Commands use the
+    /// next node if one does not answer. Other nodes of the cluster are added if their API has the same port.
+    #[arg(value_name = "URL", value_parser = api_url, conflicts_with = "api")]
+    nodes: Vec<String>,
+    #[command(flatten)]
+    cluster: ClusterArgs,
+}
+
+/// Response of `/v1/cluster`.
+#[derive(Deserialize)]
+struct Cluster {
+    members: Vec<Member>,
+}
+
+#[derive(Deserialize)]
+struct Member {
+    /// Missing before the node has registered.
+    address: Option<String>,
+}
+
+/// Logs in and stores the login.
+///
+/// # Errors
+/// Fails if no node is reachable, its certificate is not trusted, or the password is wrong.
+pub async fn log_in(args: &LoginArgs) -> anyhow::Result<()> {
+    let last = SavedLogin::load().unwrap_or_default(); // a damaged file is replaced
+    let last_nodes = || last.as_ref().map(|last| last.nodes.clone());
+    let given = Some(args.nodes.clone()).filter(|nodes| !nodes.is_empty());
+    let given = given.or_else(|| args.cluster.api.clone().map(|api| vec![api]));
+    let nodes = given.or_else(last_nodes);
+    let nodes = nodes.ok_or_else(|| UsageError("name a node: muster login URL --ca FILE".to_owned()))?;
+    let ca = match (&args.cluster.ca, &last) {
+        (Some(file), _) => TrustedCa::read(file)?,
+        (None, Some(last)) => TrustedCa::of_login(last),
+        (None, None) => return Err(UsageError("set --ca to the certificate of the API".to_owned()).into()),
+    };
+    let user = args.cluster.user.clone().or_else(|| last.map(|last| last.user));
+    let password_file = args.cluster.password_file.as_ref().map(std::path::absolute).transpose()?;
+    let ca_pem = ca.pem.clone();
+    let mut client = Client::first_login(nodes.clone(), ca, user, password_file).await?;
+    // Users without the permission for the cluster use the nodes that they name.
+    let found = client.ask_for::<Cluster>(Method::GET, "/v1/cluster").await;
+    let others = found.map(|cluster| other_nodes(&nodes[0], &cluster.members)).unwrap_or_default();
+    client.add_nodes(others);
+    let login = client.into_login(ca_pem);
+    login.save()?;
+    eprintln!("logged in as {}; nodes: {}", login.user, login.nodes.join(", "));
+    Ok(())
+}
+
+/// Ends the stored login in the cluster, and deletes it. If the cluster cannot end it, prints a warning.
+///
+/// # Errors
+/// Fails if the file cannot be deleted.
+pub async fn log_out() -> anyhow::Result<()> {
+    let saved = SavedLogin::load().unwrap_or_default(); // a damaged file has no token
+    let existed = SavedLogin::delete()?;
+    if let Some(saved) = saved
+        && let Err(error) = Client::end_login(saved).await
+    {
+        eprintln!("muster: warning: the cluster did not end the login, so a copy of its token still works: {error:#}");
+    }
+    eprintln!("{}", if existed { "logged out" } else { "not logged in" });
+    Ok(())
+}
+
+/// Returns the URLs of the members, with the port of `node`.
+fn other_nodes(node: &str, members: &[Member]) -> Vec<String> {
+    let Some(port) = Url::parse(node).ok().filter(|url| url.path() == "/").and_then(|url| url.port()) else {
+        return Vec::new(); // a proxy or a balancer
+    };
+    let url = |member: &Member| {
+        let host = member.address.as_deref()?;
+        let host = if host.contains(':') { format!("[{host}]") } else { host.to_owned() };
+        api_url(&format!("https://{host}:{port}")).ok()
+    };
+    members.iter().filter_map(url).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn other_nodes_have_the_port_of_the_first_one() {
+        let member = |address: Option<&str>| Member { address: address.map(str::to_owned) };
+        let members = [member(Some("node2")), member(Some("2001:db8::1")), member(None)];
+        let found = other_nodes("https://node1:55000", &members);
+        assert_eq!(found, ["https://node2:55000", "https://[2001:db8::1]:55000"]);
+        assert!(other_nodes("https://balancer.example/muster", &members).is_empty());
+    }
+}

@@ -1,0 +1,198 @@
+//! Output of commands: tables for people, JSON and YAML for programs.
+
+use std::io;
+use std::io::{IsTerminal, Write};
+
+use clap::{Args, ValueEnum};
+use serde_json::Value;
+
+/// Format of the output.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
+pub enum Format {
+    /// Table for people. Its columns can change.
+    #[default]
+    Table,
+    /// JSON with the fields of the API.
+    Json,
+    /// YAML with the fields of the API.
+    Yaml,
+    /// One name per line, for agents and commands the id.
+    Name,
+}
+
+/// Option for the format of the output.
+#[derive(Clone, Copy, Debug, Default, Args)]
+pub struct OutputArgs {
+    /// Format of the output.
+    #[arg(short = 'o', long = "output", value_name = "FORMAT", value_enum, default_value_t)]
+    pub format: Format,
+}
+
+/// Column of a table: its header, and the JSON pointer of its value (RFC 6901).
+pub(crate) type Column = (&'static str, &'static str);
+
+/// Prints a list of objects. `name` is the field that identifies an object.
+///
+/// # Errors
+/// Fails if standard output cannot be written.
+pub(crate) fn print_list(items: &[Value], format: Format, columns: &[Column], name: &str) -> anyhow::Result<()> {
+    let text = match format {
+        Format::Table => table(items, columns),
+        Format::Name => items.iter().map(|item| cell(&item[name]) + "\n").collect(),
+        Format::Json | Format::Yaml => structured(&items, format)?,
+    };
+    Ok(print(&text)?)
+}
+
+/// Returns a value as JSON or YAML.
+///
+/// # Errors
+/// Fails if the value has no such form.
+pub fn structured(value: &impl serde::Serialize, format: Format) -> anyhow::Result<String> {
+    if format == Format::Yaml {
+        let yaml = serde_saphyr::to_string(value)?;
+        // YAML has escapes only in double quotes. JSON has all texts in them, and is YAML too.
+        if escaped(&yaml) == yaml {
+            return Ok(yaml);
+        }
+    }
+    Ok(serde_json::to_string_pretty(value)? + "\n")
+}
+
+/// Returns a table with a header.
+pub(crate) fn table(items: &[Value], columns: &[Column]) -> String {
+    let header = columns.iter().map(|(header, _)| (*header).to_owned()).collect();
+    let row = |item: &Value| columns.iter().map(|(_, at)| item.pointer(at).map_or("-".to_owned(), cell)).collect();
+    let rows: Vec<Vec<String>> = std::iter::once(header).chain(items.iter().map(row)).collect();
+    aligned(&rows)
+}
+
+/// Returns one line for each row. All rows have the same number of cells, and columns the width of their longest cell.
+pub fn aligned<R: AsRef<[String]>>(rows: &[R]) -> String {
+    let mut widths: Vec<usize> = Vec::new();
+    for row in rows {
+        widths.resize(row.as_ref().len(), 0);
+        widths.iter_mut().zip(row.as_ref()).for_each(|(width, cell)| *width = cell.chars().count().max(*width));
+    }
+    let line = |row: &R| {
+        let cells = row.as_ref().iter().zip(&widths).map(|(cell, width)| format!("{cell:width$}"));
+        cells.collect::<Vec<String>>().join("  ").trim_end().to_owned() + "\n"
+    };
+    rows.iter().map(line).collect()
+}
+
+/// Returns a value as one line of text. Control characters are replaced: agents report some of the texts, and these could
+/// control the terminal.
+pub fn cell(value: &Value) -> String {
+    let text = match value {
+        Value::Null => String::new(),
+        Value::String(text) => text.replace(is_control, "\u{fffd}"),
+        Value::Array(items) => items.iter().map(cell).collect::<Vec<_>>().join(","),
+        Value::Bool(_) | Value::Number(_) | Value::Object(_) => value.to_string(),
+    };
+    if text.is_empty() { "-".to_owned() } else { text }
+}
+
+/// Returns whether a character can control a terminal, change the order of the text around it, or hide in a name.
+fn is_control(character: char) -> bool {
+    character.is_control()
+        || matches!(
+            character,
+            '\u{61c}' | '\u{200b}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2060}'..='\u{206f}' | '\u{feff}'
+        )
+}
+
+/// Returns a text in which control characters have the form `\u001b`. Tabs and the ends of lines stay.
+///
+/// JSON keeps its values: it has such characters only in strings, where this form means the same.
+pub fn escaped(text: &str) -> String {
+    let mut escaped = String::with_capacity(text.len());
+    for (at, character) in text.char_indices() {
+        let is_layout = matches!(character, '\t' | '\n') || text[at..].starts_with("\r\n");
+        if is_control(character) && !is_layout {
+            escaped += &format!("\\u{:04x}", u32::from(character));
+        } else {
+            escaped.push(character);
+        }
+    }
+    escaped
+}
+
+/// Returns a number of agents, for example `1 agent` or `12 agents`.
+pub(crate) fn agents(count: usize) -> String {
+    format!("{count} agent{}", if count == 1 { "" } else { "s" })
+}
+
+/// Writes a text to standard output, [`escaped`]. A reader that closes the pipe early, such as `head`, is no error.
+///
+/// # Errors
+/// Fails if standard output cannot be written.
+pub fn print(text: &str) -> io::Result<()> {
+    allow_closed_pipe(write(text))
+}
+
+/// Writes the content of a file to standard output. A pipe or file gets each byte, and a terminal an [`escaped`] text.
+///
+/// # Errors
+/// Fails if standard output cannot be written.
+pub(crate) fn print_file(content: &[u8]) -> io::Result<()> {
+    if io::stdout().is_terminal() {
+        print(&String::from_utf8_lossy(content))
+    } else {
+        allow_closed_pipe(write_bytes(content))
+    }
+}
+
+/// Writes a part of an endless output, [`escaped`]. The caller ends when the reader has closed the pipe.
+///
+/// # Errors
+/// Fails if standard output cannot be written, also if its reader has closed the pipe.
+pub(crate) fn write(text: &str) -> io::Result<()> {
+    write_bytes(escaped(text).as_bytes())
+}
+
+fn write_bytes(bytes: &[u8]) -> io::Result<()> {
+    let mut output = io::stdout().lock();
+    output.write_all(bytes)?;
+    output.flush()
+}
+
+fn allow_closed_pipe(written: io::Result<()>) -> io::Result<()> {
+    match written {
+        Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
+        result => result,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_table_has_aligned_columns_and_no_control_characters() {
+        let agents = [
+            json!({ "id": "001", "name": "web-01", "os": { "name": "Debian" }, "group": ["web", "db"] }),
+            json!({ "id": "1002", "name": "\u{1b}[2J", "group": [] }),
+        ];
+        let columns = [("ID", "/id"), ("NAME", "/name"), ("SYSTEM", "/os/name"), ("GROUPS", "/group")];
+        let expected = "ID    NAME    SYSTEM  GROUPS\n001   web-01  Debian  web,db\n1002  \u{fffd}[2J    -       -\n";
+        assert_eq!(table(&agents, &columns), expected);
+    }
+
+    #[test]
+    fn only_tabs_and_ends_of_lines_stay_unescaped() {
+        assert_eq!(escaped("a\tü\r\nb\n"), "a\tü\r\nb\n");
+        assert_eq!(escaped("\r\u{1b}\u{7f}\u{9b}\u{202e}\u{2066}"), r"\u000d\u001b\u007f\u009b\u202e\u2066");
+    }
+
+    #[test]
+    fn json_and_yaml_have_the_fields_of_the_api() {
+        let value = json!([{ "id": "001", "count": 2 }]);
+        let text = structured(&value, Format::Json).unwrap();
+        assert_eq!(serde_json::from_str::<Value>(&text).unwrap(), value);
+        let text = structured(&value, Format::Yaml).unwrap();
+        assert!(text.contains("count: 2") && (text.contains("id: \"001\"") || text.contains("id: '001'")), "{text}");
+    }
+}

@@ -1,0 +1,60 @@
+//! `muster ruleset pull`: writes the ruleset of the cluster to a directory.
+
+use std::fs;
+use std::path::PathBuf;
+
+use anyhow::{Context as _, ensure};
+use clap::Args;
+use muster_control::{RulesetFile, RulesetPath};
+
+use super::status;
+use crate::client::{Client, ClusterArgs, encoded_file};
+use crate::output::print;
+
+/// Arguments of `muster ruleset pull`.
+#[derive(Debug, Args)]
+pub struct PullArgs {
+    /// Directory that gets the folders rules, decoders and lists. It is created if necessary. Its other files stay.
+    directory: PathBuf,
+    /// Replace files of the directory that have another content. Without it, such a file stops the command.
+    #[arg(long)]
+    overwrite: bool,
+    #[command(flatten)]
+    cluster: ClusterArgs,
+}
+
+/// Downloads all files that differ, and then writes them.
+///
+/// # Errors
+/// Fails if the cluster is unreachable, or if a file cannot be written or would be replaced.
+pub(super) async fn run(args: &PullArgs) -> anyhow::Result<()> {
+    let mut client = Client::log_in(&args.cluster).await?;
+    let (files, mut downloads) = (status::read(&mut client).await?.files, Vec::new());
+    for file in &files {
+        let path: RulesetPath = file.path.parse()?; // so that it stays in the directory
+        let target = args.directory.join(path.as_str());
+        if fs::read(&target).is_ok_and(|content| RulesetFile::checksum_of(&content) == file.sha256) {
+            continue;
+        }
+        let is_free = args.overwrite || target.symlink_metadata().is_err();
+        ensure!(is_free, "nothing was written: {} differs from the cluster, --overwrite replaces it", target.display());
+        let mut content = Vec::new();
+        client
+            .download(&format!("/v1/ruleset/files{}", encoded_file(path.as_str())), |part| {
+                content.extend_from_slice(part);
+                Ok(())
+            })
+            .await?;
+        ensure!(
+            RulesetFile::checksum_of(&content) == file.sha256,
+            "nothing was written: {path} has changed, try again"
+        );
+        downloads.push((target, content));
+    }
+    for (target, content) in &downloads {
+        let folder = target.parent().unwrap_or(&args.directory);
+        let written = fs::create_dir_all(folder).and_then(|()| fs::write(target, content));
+        written.with_context(|| format!("cannot write {}", target.display()))?;
+    }
+    Ok(print(&format!("files: {} written, {} unchanged\n", downloads.len(), files.len() - downloads.len()))?)
+}

@@ -1,0 +1,121 @@
+//! `muster ruleset push`: changes the ruleset of the cluster to that of a directory.
+
+use std::path::PathBuf;
+
+use anyhow::Context as _;
+use clap::Args;
+use muster_http::{ChangeState, EditAction, RulesetChangeInfo, RulesetEdits};
+use reqwest::Method;
+use serde_json::{Value, json};
+use tokio::time::sleep;
+
+use super::folder::LocalRuleset;
+use super::plan::{Parts, RulesetPlan};
+use super::status;
+use super::status::{POLL_INTERVAL, printable};
+use crate::client::{Client, ClusterArgs};
+use crate::failure::{Exit, Failure};
+use crate::output::print;
+
+/// Arguments of `muster ruleset push`.
+#[derive(Debug, Args)]
+pub struct PushArgs {
+    /// Directory with the folders rules, decoders and lists, like the etc of a manager. A missing folder is not changed.
+    directory: PathBuf,
+    /// Also delete the files that these folders of the directory do not have, in the cluster and on all hosts.
+    #[arg(long)]
+    delete: bool,
+    /// Show the differences, without a trial and without any effect.
+    #[arg(long)]
+    dry_run: bool,
+    #[command(flatten)]
+    cluster: ClusterArgs,
+}
+
+/// Runs the command.
+///
+/// # Errors
+/// Fails if the directory is unreadable, the cluster is unreachable, or the change is refused.
+pub(super) async fn run(args: &PushArgs) -> Result<(), Failure> {
+    let local = LocalRuleset::read(&args.directory).map_err(|error| Failure::new(Exit::Data, error))?;
+    let Some(refused) = push(args, &local).await.map_err(Failure::of_request)? else { return Ok(()) };
+    let (reason, details) = (refused.reason.unwrap_or_default(), refused.messages.iter().map(|text| printable(text)));
+    let details: String = details.map(|text| format!("\n  {text}")).collect();
+    Err(match refused.host {
+        Some(host) => Failure::message(Exit::Data, format!("nothing was changed: {host}: {reason}{details}")),
+        None => Failure::message(Exit::Port, format!("nothing was changed: {reason}{details}")),
+    })
+}
+
+/// Shows the differences and sends them. Returns the change if it was refused.
+async fn push(args: &PushArgs, local: &LocalRuleset) -> anyhow::Result<Option<RulesetChangeInfo>> {
+    let mut client = Client::log_in(&args.cluster).await?;
+    let plan = RulesetPlan::new(local, &status::read(&mut client).await?);
+    print(&differences(&plan, args.delete))?;
+    let parts = edits(&plan, args.delete);
+    if args.dry_run || parts.is_empty() {
+        return Ok(None);
+    }
+    let change = send(&mut client, &parts).await?;
+    if change.state == ChangeState::Refused {
+        return Ok(Some(change));
+    }
+    let warnings: String = change.messages.iter().map(|text| format!("warning: {}\n", printable(text))).collect();
+    let host = change.host.map(|host| format!(" by {host}")).unwrap_or_default();
+    print(&format!("{warnings}change {} was accepted{host}\n", change.change))?;
+    print(&status::hosts_table(&status::wait_for_hosts(&mut client).await?, &change.messages))?;
+    Ok(None)
+}
+
+fn differences(plan: &RulesetPlan<'_>, deletes: bool) -> String {
+    let RulesetPlan { new, changed, unchanged, extra, open_folders, .. } = plan;
+    let mut text = plan.left_out();
+    text.extend(new.iter().map(|path| format!("new:     {path}\n")));
+    text.extend(changed.iter().map(|path| format!("changed: {path}\n")));
+    if deletes {
+        text.extend(extra.iter().map(|path| format!("delete:  {path}\n")));
+        text.extend(open_folders.iter().map(|kind| {
+            format!("take over: {}. Hosts remove their other files from this folder, and keep copies\n", kind.folder())
+        }));
+    }
+    let others = match extra.len() {
+        count if deletes => format!(", {count} to delete"),
+        0 => String::new(),
+        count => format!(", {count} only in the cluster (--delete removes them)"),
+    };
+    format!("{text}files: {} new, {} changed, {unchanged} unchanged{others}\n", new.len(), changed.len())
+}
+
+fn edits(plan: &RulesetPlan<'_>, deletes: bool) -> Vec<RulesetEdits> {
+    let mut parts = Parts::default();
+    if deletes {
+        plan.extra.iter().for_each(|path| parts.add(EditAction::Delete, path.as_str(), None));
+        plan.open_folders.iter().for_each(|kind| parts.add(EditAction::TakeOver, kind.folder(), None));
+    }
+    for path in &plan.new {
+        // Before the takeover, hosts may have a file that the cluster does not know.
+        let action = if plan.open_folders.contains(&path.kind()) { EditAction::Replace } else { EditAction::Create };
+        parts.write(action, path, &plan.local.files[*path]);
+    }
+    plan.changed.iter().for_each(|path| parts.write(EditAction::Replace, path, &plan.local.files[*path]));
+    parts.requests
+}
+
+/// Sends the edits as one change, and waits for its result. The cluster ends each trial in time.
+async fn send(client: &mut Client, parts: &[RulesetEdits]) -> anyhow::Result<RulesetChangeInfo> {
+    let (name, staged) = (format!("{:032x}", rand::random::<u128>()), parts.len() - 1);
+    for (number, part) in parts[..staged].iter().enumerate() {
+        let path = format!("/v1/ruleset/parts?import={name}&part={number}");
+        let _: Value = client.post(&path, part).await.context("nothing was changed")?;
+    }
+    let query = if staged == 0 { String::new() } else { format!("?import={name}&parts={staged}") };
+    let (path, last) = (format!("/v1/ruleset/changes{query}"), json!(parts[staged]));
+    let mut change: RulesetChangeInfo = client.send_once(Method::POST, &path, Some(&last)).await?;
+    let path = format!("/v1/ruleset/changes/{}", change.change);
+    while change.state == ChangeState::Trying {
+        sleep(POLL_INTERVAL).await;
+        change =
+            client.ask_for(Method::GET, &path).await.context("the result is unknown: see `muster ruleset status`")?;
+    }
+    Ok(change)
+}

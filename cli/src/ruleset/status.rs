@@ -1,0 +1,95 @@
+//! `muster ruleset status`: the files, and what each host has loaded.
+
+use std::time::{Duration, Instant};
+
+use clap::Args;
+use muster_control::FileKind;
+use muster_http::{LoadState, RulesetHostInfo, RulesetStatus};
+use reqwest::Method;
+use serde_json::{Value, json};
+use tokio::time::sleep;
+
+use crate::client::{Client, ClusterArgs};
+use crate::output::{Column, Format, OutputArgs, cell, print, structured, table};
+
+/// Interval between requests while a command waits for hosts.
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+/// Time for which a command waits until the running hosts have reported on a change.
+const HOSTS_TIMEOUT: Duration = Duration::from_secs(30);
+
+const FILES: [Column; 3] = [("FILE", "/path"), ("BYTES", "/size"), ("REVISION", "/revision")];
+const HOSTS: [Column; 3] = [("HOST", "/node"), ("STATE", "/state"), ("REVISION", "/revision")];
+
+/// Arguments of `muster ruleset status`.
+#[derive(Debug, Args)]
+pub struct StatusArgs {
+    #[command(flatten)]
+    output: OutputArgs,
+    #[command(flatten)]
+    cluster: ClusterArgs,
+}
+
+/// Prints the files and the hosts.
+///
+/// # Errors
+/// Fails if the cluster is unreachable or refuses the request.
+pub(super) async fn run(args: &StatusArgs) -> anyhow::Result<()> {
+    let status = read(&mut Client::log_in(&args.cluster).await?).await?;
+    let text = match args.output.format {
+        Format::Table => overview(&status),
+        Format::Name => status.files.iter().map(|file| format!("{}\n", file.path)).collect(),
+        format @ (Format::Json | Format::Yaml) => structured(&status, format)?,
+    };
+    Ok(print(&text)?)
+}
+
+pub(crate) async fn read(client: &mut Client) -> anyhow::Result<RulesetStatus> {
+    client.ask_for(Method::GET, "/v1/ruleset").await
+}
+
+/// Returns the hosts as soon as each running one has reported on the current revision, or after a timeout.
+pub(crate) async fn wait_for_hosts(client: &mut Client) -> anyhow::Result<Vec<RulesetHostInfo>> {
+    let deadline = Instant::now() + HOSTS_TIMEOUT;
+    loop {
+        let hosts = read(client).await?.hosts;
+        if hosts.iter().all(|host| host.state != LoadState::Loading) || Instant::now() >= deadline {
+            return Ok(hosts);
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+}
+
+fn overview(status: &RulesetStatus) -> String {
+    let files: Vec<Value> = status.files.iter().map(|file| json!(file)).collect();
+    let mut text = format!("{}\nrevision: {}\n", table(&files, &FILES), status.revision);
+    text.extend(status.on_trial.map(|change| format!("a host is trying change {change}\n")));
+    let open = FileKind::ALL
+        .map(FileKind::folder)
+        .into_iter()
+        .filter(|folder| !status.taken_over.iter().any(|it| it == folder));
+    if let open @ [_, ..] = &open.collect::<Vec<_>>()[..] {
+        text += &format!("not taken over: {}. Each host keeps its other files there\n", open.join(", "));
+    }
+    if status.hosts.is_empty() {
+        return text + "no node runs beside a manager, or you may not read the nodes\n";
+    }
+    format!("{text}\n{}", hosts_table(&status.hosts, &[]))
+}
+
+/// Returns the states of the hosts, and their messages except those that the user has seen.
+pub(crate) fn hosts_table(hosts: &[RulesetHostInfo], seen: &[String]) -> String {
+    let rows: Vec<Value> = hosts.iter().map(|host| json!(host)).collect();
+    let mut text = if rows.is_empty() { String::new() } else { table(&rows, &HOSTS) };
+    for RulesetHostInfo { node, messages, .. } in hosts {
+        text.extend(
+            messages.iter().filter(|line| !seen.contains(line)).map(|line| format!("{node}: {}\n", printable(line))),
+        );
+    }
+    text
+}
+
+/// Returns a message of a host without control characters. It can quote any file.
+pub(super) fn printable(message: &str) -> String {
+    cell(&message.into())
+}

@@ -1,0 +1,31 @@
+//! The download of `muster snapshot save`. The program verifies the file, because that needs the snapshot format.
+
+use std::io::Write;
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use anyhow::Context;
+
+use crate::client::{Client, ClusterArgs};
+
+/// Interval for printing the progress.
+const DISPLAY_INTERVAL: Duration = Duration::from_secs(2);
+
+/// Writes the state of a cluster to `file`, and prints the progress. `path` names the file in errors.
+///
+/// # Errors
+/// Fails if the cluster is unreachable or refuses the request, or if the file cannot be written.
+pub async fn download(cluster: &ClusterArgs, file: &mut impl Write, path: &Path) -> anyhow::Result<()> {
+    let mut client = Client::log_in(cluster).await?;
+    let (mut bytes, mut shown) = (0, Instant::now());
+    let write = |part: &[u8]| {
+        bytes += part.len();
+        if shown.elapsed() >= DISPLAY_INTERVAL {
+            eprintln!("saved {:.1} MB", bytes as f64 / 1e6);
+            shown = Instant::now();
+        }
+        file.write_all(part).with_context(|| format!("cannot write {}", path.display()))
+    };
+    client.download("/v1/cluster/snapshot", write).await?;
+    Ok(())
+}

@@ -1,0 +1,77 @@
+//! Questions to the user at the terminal, and the display of progress.
+
+mod progress_line;
+
+use std::io;
+use std::io::IsTerminal;
+
+use anyhow::ensure;
+
+pub(crate) use progress_line::ProgressLine;
+
+use crate::failure::UsageError;
+use crate::input::Secret;
+use crate::output::escaped;
+
+/// Asks for a password. The terminal does not show what the user types. Returns `None` without a terminal, or if the user
+/// types nothing.
+///
+/// # Errors
+/// Fails if the terminal cannot be read.
+pub(crate) fn ask_password(question: &str) -> io::Result<Option<Secret>> {
+    if !io::stdin().is_terminal() {
+        return Ok(None);
+    }
+    let password = rpassword::prompt_password(escaped(question))?;
+    Ok(Some(password).filter(|password| !password.is_empty()).map(Secret::new))
+}
+
+/// Asks whether to continue with an operation. `effect` describes it, for example `restart 12 agents`.
+///
+/// # Errors
+/// Fails if the answer is not `y` or `yes`, or if there is no terminal for the question.
+pub fn confirm(effect: &str) -> anyhow::Result<()> {
+    if !io::stdin().is_terminal() {
+        return Err(UsageError(format!("{effect}: set --yes, because there is no terminal for a confirmation")).into());
+    }
+    eprint!("{effect}? [y/N] ");
+    let mut answer = String::new();
+    io::stdin().read_line(&mut answer)?;
+    ensure!(is_yes(&answer), "nothing was changed");
+    Ok(())
+}
+
+/// Asks like [`confirm`], except with `--yes`. Then the output shows the effect without a question.
+///
+/// # Errors
+/// The same as for [`confirm`].
+pub(crate) fn confirm_unless(yes: bool, effect: &str) -> anyhow::Result<()> {
+    if yes {
+        eprintln!("{effect}");
+        return Ok(());
+    }
+    confirm(effect)
+}
+
+/// Asks like [`confirm`], but only at a terminal. Scripts of version 0.1.0 call some commands without `--yes`.
+///
+/// # Errors
+/// Fails if the answer is not `y` or `yes`.
+pub(crate) fn confirm_at_terminal(yes: bool, effect: &str) -> anyhow::Result<()> {
+    if yes || !io::stdin().is_terminal() { Ok(()) } else { confirm(effect) }
+}
+
+fn is_yes(answer: &str) -> bool {
+    ["y", "yes"].contains(&answer.trim().to_lowercase().as_str())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_yes_confirms() {
+        assert!(["y\n", "Yes\r\n", " YES "].into_iter().all(is_yes));
+        assert!(!["", "\n", "n\n", "yess\n"].into_iter().any(is_yes));
+    }
+}

@@ -1,0 +1,185 @@
+//! Reads `merged.mg` in pieces, so that a fleet can receive large files without storing them (`docs/internals/agent-protocol.md`,
+//! section 4.8).
+
+use md5::{Digest, Md5};
+
+/// Size limit for the stored part of a file. Only relevant files are stored.
+const MAX_KEPT: usize = 64 * 1024;
+
+/// Size limit for the line before a file.
+const MAX_LINE: usize = 4_096;
+
+/// Result of a complete bundle.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Bundle {
+    /// Number of files.
+    pub(crate) files: usize,
+    /// Content of `ar.conf`, if the bundle contains it.
+    pub(crate) ar_conf: Option<String>,
+    /// MD5 checksum of `agent.conf`, if the bundle contains a valid one.
+    pub(crate) config_sum: Option<String>,
+}
+
+/// Parser for a bundle that arrives in pieces.
+#[derive(Debug, Default)]
+pub(crate) struct BundleReader {
+    place: Place,
+    /// Received part of the current line.
+    line: Vec<u8>,
+    files: usize,
+    ar_conf: Option<Vec<u8>>,
+    agent_conf: Option<AgentConf>,
+}
+
+#[derive(Debug, Default, PartialEq, Eq)]
+enum Place {
+    /// In the first line, which contains the group name.
+    #[default]
+    Title,
+    /// In a line with the size and path of a file.
+    Announcement,
+    /// In a file, with the number of missing bytes.
+    File(u64, Kind),
+    /// After an error. The rest is ignored.
+    Broken,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Kind {
+    ArConf,
+    AgentConf,
+    Other,
+}
+
+#[derive(Debug, Default)]
+struct AgentConf {
+    sum: Md5,
+    text: Vec<u8>,
+}
+
+impl BundleReader {
+    /// Parses the next bytes.
+    pub(crate) fn feed(&mut self, mut bytes: &[u8]) {
+        while !bytes.is_empty() {
+            match &mut self.place {
+                Place::Broken => return,
+                Place::File(left, kind) => {
+                    let taken = usize::try_from(*left).unwrap_or(usize::MAX).min(bytes.len());
+                    let (piece, rest) = bytes.split_at(taken);
+                    *left -= taken as u64;
+                    let (is_complete, kind) = (*left == 0, *kind);
+                    bytes = rest;
+                    self.keep(kind, piece);
+                    if is_complete {
+                        self.place = Place::Announcement;
+                    }
+                }
+                Place::Title | Place::Announcement => {
+                    let end = bytes.iter().position(|byte| *byte == b'\n');
+                    let (piece, rest) = bytes.split_at(end.map_or(bytes.len(), |end| end + 1));
+                    self.line.extend_from_slice(piece);
+                    bytes = rest;
+                    if end.is_some() {
+                        self.place = self.read_line();
+                        self.line.clear();
+                    } else if self.line.len() > MAX_LINE {
+                        self.place = Place::Broken;
+                    }
+                }
+            }
+        }
+    }
+
+    /// Returns the content, or `None` if the bundle is invalid or incomplete.
+    pub(crate) fn finish(self) -> Option<Bundle> {
+        if self.place != Place::Announcement || !self.line.is_empty() {
+            return None;
+        }
+        let config = self.agent_conf.filter(|conf| is_plausible(&conf.text));
+        Some(Bundle {
+            files: self.files,
+            ar_conf: self.ar_conf.map(|bytes| String::from_utf8_lossy(&bytes).into_owned()),
+            config_sum: config.map(|conf| hex::encode(conf.sum.finalize())),
+        })
+    }
+
+    /// Parses a line: `#group` at the start, or `!SIZE PATH` before a file.
+    fn read_line(&mut self) -> Place {
+        let line = String::from_utf8_lossy(&self.line);
+        if self.place == Place::Title {
+            return if line.starts_with('#') { Place::Announcement } else { Place::Broken };
+        }
+        let announced = line.trim_end_matches('\n').strip_prefix('!').and_then(|line| line.split_once(' '));
+        let Some((Ok(size), path)) = announced.map(|(size, path)| (size.parse(), path)) else {
+            return Place::Broken;
+        };
+        self.files += 1;
+        let kind = match path {
+            "ar.conf" => Kind::ArConf,
+            "agent.conf" => Kind::AgentConf,
+            _ => Kind::Other,
+        };
+        self.keep(kind, b"");
+        if size == 0 { Place::Announcement } else { Place::File(size, kind) }
+    }
+
+    fn keep(&mut self, kind: Kind, piece: &[u8]) {
+        let kept = match kind {
+            Kind::ArConf => self.ar_conf.get_or_insert_default(),
+            Kind::AgentConf => {
+                let conf = self.agent_conf.get_or_insert_default();
+                conf.sum.update(piece);
+                &mut conf.text
+            }
+            Kind::Other => return,
+        };
+        let room = MAX_KEPT.saturating_sub(kept.len());
+        kept.extend_from_slice(&piece[..piece.len().min(room)]);
+    }
+}
+
+/// Returns whether a text may be a valid `agent.conf`: it has as many closing as opening tags. Real agents check more.
+/// A text that exceeds the size limit is accepted.
+fn is_plausible(text: &[u8]) -> bool {
+    let text = String::from_utf8_lossy(text);
+    let (opened, closed) = (text.matches("<agent_config").count(), text.matches("</agent_config>").count());
+    text.len() >= MAX_KEPT || (opened > 0 && opened == closed)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const CONF: &str = "<agent_config>\n</agent_config>\n";
+
+    fn read(text: &str, piece: usize) -> Option<Bundle> {
+        let mut reader = BundleReader::default();
+        text.as_bytes().chunks(piece).for_each(|piece| reader.feed(piece));
+        reader.finish()
+    }
+
+    #[test]
+    fn a_bundle_reads_the_same_in_pieces_of_any_size() {
+        let text =
+            format!("#web\n!14 ar.conf\nrestart - a 0\n!{} agent.conf\n{CONF}!4 sub/x\n!!\n\n!0 empty\n", CONF.len());
+        let whole = read(&text, text.len()).unwrap();
+        assert_eq!((whole.files, whole.ar_conf.as_deref()), (4, Some("restart - a 0\n")));
+        assert_eq!(whole.config_sum.as_deref(), Some(&*hex::encode(Md5::digest(CONF))));
+        for piece in 1..text.len() {
+            assert_eq!(read(&text, piece), Some(whole.clone()), "{piece}");
+        }
+    }
+
+    #[test]
+    fn what_lacks_its_end_or_is_none_is_refused() {
+        for text in ["", "#web", "#web\n!5 a\n1234", "#web\n!x a\n", "web\n!1 a\nb", "#web\n!1 a\nbc"] {
+            assert_eq!(read(text, 3), None, "{text:?}");
+        }
+    }
+
+    #[test]
+    fn a_configuration_that_does_not_close_what_it_opens_is_none() {
+        let bundle = read("#web\n!15 agent.conf\n<agent_config>\n", 100).unwrap();
+        assert_eq!((bundle.files, bundle.config_sum), (1, None));
+    }
+}

@@ -1,0 +1,5 @@
+//! Wazuh 4.x agents, which use the secure channel on TCP or UDP (`docs/internals/agent-protocol.md`).
+
+pub(crate) mod behaviour;
+pub(crate) mod driver;
+mod link;

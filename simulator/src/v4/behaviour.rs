@@ -1,0 +1,261 @@
+//! Behaviour of an agent, without a socket, a clock or a runtime. Inputs arrive with their time, and effects are
+//! returned.
+//!
+//! `connecting` implements connections and the changes between them, `session` the messages of a session, and
+//! `fault_injector` deliberate errors. [`Behaviour`] contains the state that survives a restart, and `process` the
+//! state that does not.
+
+mod agent_channel;
+mod answers;
+mod connecting;
+mod fault_injector;
+mod files;
+mod packages;
+mod process;
+mod requests;
+mod restarts;
+mod session;
+#[cfg(test)]
+mod tests;
+
+use std::collections::VecDeque;
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use self::agent_channel::AgentChannel;
+use self::connecting::Line;
+use self::fault_injector::FaultInjector;
+use self::files::SharedFiles;
+use self::packages::Packages;
+use self::process::Process;
+use self::restarts::Restarts;
+use muster_wazuh::v4::{ClientKeyLine, FromAgent};
+use rand::SeedableRng;
+use rand::rngs::StdRng;
+
+use crate::config::AgentConfig;
+use crate::faults::InjectedFaults;
+use crate::operator_action::Order;
+use crate::release::Release;
+use crate::stats::{AgentStats, Count};
+
+/// Input for an agent.
+#[derive(Debug)]
+pub enum Input<'a> {
+    /// The requested connection is established. The agent's own address is this one.
+    Connected(IpAddr),
+    /// The requested connection failed.
+    Unreachable,
+    /// A message arrived: a datagram, or the content of a frame without its length.
+    Envelope(&'a [u8]),
+    /// The connection failed, or the other side closed it.
+    Lost,
+    /// Result of an enrollment.
+    Enrolled(Option<ClientKeyLine>),
+    /// Whether the nodes can be reached by an agent of this version, which was requested with [`Effect::Probe`].
+    Probed(Release, bool),
+    /// Order from the user of the simulation.
+    Order(Order),
+    /// The requested wake-up time may have passed.
+    Woken,
+}
+
+/// Action of an agent.
+#[derive(Debug, PartialEq, Eq)]
+pub enum Effect {
+    /// Closes the current connection or connection attempt, and connects to the server with this index.
+    Connect(usize),
+    /// Sends a complete message.
+    Send(Vec<u8>),
+    /// Sends bytes without the length of a frame.
+    SendRaw(Vec<u8>),
+    /// Closes the current connection or connection attempt.
+    Close,
+    /// Requests a new key from the server with this index. The request contains the current key.
+    Enroll(usize, Arc<ClientKeyLine>),
+    /// Checks whether an agent of this version, 5.0 or later, can reach the nodes. The second value is the certificate
+    /// authority that it has to trust, in PEM.
+    Probe(Release, Option<Vec<u8>>),
+    /// Ends this behaviour. The agent continues with this version, 5.0 or later, in another protocol.
+    Migrate(Release),
+    /// Ends the agent permanently.
+    End,
+}
+
+/// Simulated agent.
+///
+/// Times are durations since the Unix epoch, and never decrease. The driver passes inputs, executes all [`Effect`]s in
+/// order, and passes [`Input::Woken`] at [`Behaviour::wake_at`].
+pub struct Behaviour {
+    config: Arc<AgentConfig>,
+    identity: Arc<ClientKeyLine>,
+    stats: Arc<AgentStats>,
+    quirks: InjectedFaults,
+    random: StdRng,
+    now: Duration,
+    effects: VecDeque<Effect>,
+    voice: AgentChannel,
+    files: SharedFiles,
+    packages: Packages,
+    first_server: usize,
+    server: usize,
+    line: Line,
+    process: Process,
+    restarts: Restarts,
+    misdeeds: FaultInjector,
+}
+
+impl Behaviour {
+    /// Creates an agent with this `identity`. It connects at the time `begins`, and after each start first to the
+    /// server with the index `first_server`. `seed` determines all random decisions.
+    pub fn new(
+        config: Arc<AgentConfig>,
+        identity: ClientKeyLine,
+        first_server: usize,
+        seed: u64,
+        begins: Duration,
+        stats: Arc<AgentStats>,
+    ) -> Self {
+        let first_server = first_server % config.servers.len();
+        Self {
+            quirks: InjectedFaults::default(),
+            random: StdRng::seed_from_u64(seed),
+            now: Duration::ZERO,
+            effects: VecDeque::new(),
+            voice: AgentChannel::new(&identity, config.method, begins),
+            files: SharedFiles::new(config.has_ar_conf),
+            packages: Packages::default(),
+            first_server,
+            server: first_server,
+            line: Line::first(begins),
+            process: Process::default(),
+            restarts: Restarts::default(),
+            misdeeds: FaultInjector::default(),
+            identity: Arc::new(identity),
+            config,
+            stats,
+        }
+    }
+
+    /// Returns the current identity. It changes if the agent enrolls again.
+    pub fn identity(&self) -> &Arc<ClientKeyLine> {
+        &self.identity
+    }
+
+    /// Returns the faults of the agent.
+    pub(crate) fn quirks(&self) -> &InjectedFaults {
+        &self.quirks
+    }
+
+    /// Processes an input, and everything that is due.
+    pub fn handle(&mut self, now: Duration, input: Input<'_>) {
+        self.now = self.now.max(now);
+        match input {
+            Input::Connected(address) => self.connected(address),
+            Input::Unreachable => self.unreachable(),
+            Input::Envelope(envelope) => self.received(envelope),
+            Input::Lost => self.lost(),
+            Input::Enrolled(identity) => self.enrolled(identity),
+            Input::Probed(release, is_reachable) => self.probed(release, is_reachable),
+            Input::Order(order) => self.obey_order(order),
+            Input::Woken => {}
+        }
+        self.proceed();
+    }
+
+    /// Returns the next effect.
+    pub fn next_effect(&mut self) -> Option<Effect> {
+        self.effects.pop_front()
+    }
+
+    /// Returns the next effect if it sends a message.
+    pub(crate) fn next_envelope(&mut self) -> Option<Vec<u8>> {
+        if !matches!(self.effects.front(), Some(Effect::Send(_))) {
+            return None;
+        }
+        match self.effects.pop_front() {
+            Some(Effect::Send(envelope)) => Some(envelope),
+            _ => None,
+        }
+    }
+
+    /// Returns the time of the next wake-up without further inputs. It may be in the past.
+    pub fn wake_at(&self) -> Option<Duration> {
+        let restart = || self.process.announced.then(|| self.restarts.next_due()).flatten();
+        match &self.line {
+            Line::Ended => None,
+            Line::Enrolling => restart(),
+            Line::Resting { until, then: connecting::Next::Process(_) } => Some(*until),
+            Line::Resting { until, .. } | Line::Connecting { until, .. } => earliest([Some(*until), restart()]),
+            Line::Greeting { until, .. } => earliest([Some(*until), restart(), self.process.requests.next_due()]),
+            Line::Online { give_up, .. } if self.misdeeds.is_frozen => Some(*give_up),
+            Line::Online { give_up, .. } => earliest([
+                Some(*give_up),
+                restart(),
+                self.process.requests.next_due(),
+                self.process.keepalive_due,
+                self.misdeeds.next_due(),
+            ]),
+        }
+    }
+
+    /// Returns whether the agent reads from its connection. A refused connection stays open and unread until the next
+    /// attempt.
+    pub fn listens(&self) -> bool {
+        matches!(self.line, Line::Greeting { .. } | Line::Online { .. })
+    }
+
+    /// Does everything that is due.
+    fn proceed(&mut self) {
+        self.proceed_with_requests();
+        self.proceed_with_restarts();
+        self.proceed_with_connecting();
+        if matches!(self.line, Line::Online { .. }) && !self.misdeeds.is_frozen {
+            self.keep_alive_if_due();
+            self.proceed_with_misdeeds();
+        }
+    }
+
+    fn obey_order(&mut self, order: Order) {
+        match order {
+            Order::MoveTo(server) => self.move_to(server),
+            Order::Event(payload) if matches!(self.line, Line::Online { .. }) => {
+                self.stats.add(Count::Events);
+                self.process.sent_message();
+                self.say(&FromAgent::Other(&payload));
+            }
+            // The agent is not connected or does not run, so it sends no event.
+            Order::Event(_) => {}
+            Order::Restart if self.is_between_processes() => {}
+            Order::Restart => self.restarts.push(restarts::Cause::Operator, self.now + self.config.pace.reaction),
+            Order::Quirks(quirks) => {
+                self.quirks = quirks;
+                self.misdeeds.offend_from(self.now, self.quirks.again, &mut self.random);
+            }
+            Order::Stop => {
+                if matches!(self.line, Line::Online { .. }) && !self.misdeeds.is_frozen {
+                    self.say_shutdown();
+                }
+                self.end();
+            }
+        }
+    }
+
+    fn say(&mut self, message: &FromAgent<'_>) {
+        // Messages above the size limit of the protocol are not sent.
+        if let Some(envelope) = self.voice.seal(message) {
+            self.effects.push_back(Effect::Send(envelope));
+        }
+    }
+
+    fn end(&mut self) {
+        self.line = Line::Ended;
+        self.effects.push_back(Effect::Close);
+        self.effects.push_back(Effect::End);
+    }
+}
+
+fn earliest<const N: usize>(times: [Option<Duration>; N]) -> Option<Duration> {
+    times.into_iter().flatten().min()
+}

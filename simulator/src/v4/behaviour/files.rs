@@ -1,0 +1,167 @@
+//! Group files on the disk of an agent, and their transfer (`docs/internals/agent-protocol.md`, sections 4.4 and 4.8).
+
+use md5::{Digest, Md5};
+
+use crate::bundle::BundleReader;
+
+/// MD5 checksum of zero bytes. Agents report it while a file is being transferred.
+const EMPTY: &str = "d41d8cd98f00b204e9800998ecf8427e";
+
+/// Group files of an agent. They remain after a restart.
+#[derive(Debug)]
+pub(super) struct SharedFiles {
+    /// Checksum of `merged.mg`, if the file exists.
+    sum: Option<String>,
+    /// Previous checksum. After a refused file, the agent reports it once.
+    cached: Option<String>,
+    /// Checksum of `agent.conf`, if the file exists.
+    config_sum: Option<String>,
+    ar_conf: String,
+    transfer: Option<Transfer>,
+}
+
+#[derive(Debug)]
+struct Transfer {
+    expected: String,
+    sum: Md5,
+    bundle: BundleReader,
+}
+
+/// Result of a transfer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Taken {
+    /// No transfer was active.
+    Nothing,
+    /// The checksum was wrong, or the file could not be stored. The file is deleted.
+    Refused,
+    /// The files are stored, but there is no valid `agent.conf`.
+    Unusable,
+    /// The files are stored, and the agent must load them.
+    New,
+}
+
+impl SharedFiles {
+    /// Creates the files of a new agent.
+    pub(super) fn new(has_ar_conf: bool) -> Self {
+        let ar_conf = if has_ar_conf { "restart-ossec0 \nrestart-wazuh0 ".to_owned() } else { String::new() };
+        Self { sum: None, cached: None, config_sum: None, ar_conf, transfer: None }
+    }
+
+    /// Returns whether `ar.conf` contains this command.
+    pub(super) fn names_command(&self, command: &str) -> bool {
+        self.ar_conf.lines().any(|line| line.split(' ').next() == Some(command))
+    }
+
+    /// Starts a transfer. An unfinished one is discarded.
+    pub(super) fn open(&mut self, md5: &str) {
+        self.transfer = Some(Transfer { expected: md5.to_owned(), sum: Md5::new(), bundle: BundleReader::default() });
+    }
+
+    /// Returns whether a transfer is active.
+    pub(super) fn is_open(&self) -> bool {
+        self.transfer.is_some()
+    }
+
+    /// Adds the next part of the file.
+    pub(super) fn feed(&mut self, bytes: &[u8]) {
+        if let Some(transfer) = &mut self.transfer {
+            transfer.sum.update(bytes);
+            transfer.bundle.feed(bytes);
+        }
+    }
+
+    /// Ends the transfer. Agents compare the checksum as text, so upper case letters are refused.
+    pub(super) fn close(&mut self, can_store: bool) -> Taken {
+        let Some(transfer) = self.transfer.take() else { return Taken::Nothing };
+        let sum = hex::encode(transfer.sum.finalize());
+        let bundle = transfer.bundle.finish().filter(|_| can_store && sum == transfer.expected);
+        let Some(bundle) = bundle else {
+            self.spoil();
+            return Taken::Refused;
+        };
+        self.sum = Some(sum);
+        self.cached = None;
+        self.ar_conf = bundle.ar_conf.unwrap_or_default();
+        self.config_sum = bundle.config_sum;
+        if self.config_sum.is_some() { Taken::New } else { Taken::Unusable }
+    }
+
+    /// Cancels the transfer because of another message. Returns whether one was active.
+    pub(super) fn interrupt(&mut self) -> bool {
+        let was_open = self.transfer.take().is_some();
+        if was_open {
+            self.spoil();
+        }
+        was_open
+    }
+
+    fn spoil(&mut self) {
+        self.cached = self.sum.take();
+    }
+
+    /// Returns the checksum for the next report.
+    pub(super) fn report(&mut self) -> Option<String> {
+        if self.is_open() { Some(EMPTY.to_owned()) } else { self.cached.take().or_else(|| self.sum.clone()) }
+    }
+
+    /// Returns the checksum of `agent.conf` for reports.
+    pub(super) fn config_sum(&self) -> Option<&str> {
+        self.config_sum.as_deref()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const BUNDLE: &[u8] =
+        b"#web\n!31 ar.conf\nrestart-wazuh0 - restart-wazuh\n!30 agent.conf\n<agent_config></agent_config>\n";
+
+    fn take(files: &mut SharedFiles, bytes: &[u8], md5: &str) -> Taken {
+        files.open(md5);
+        bytes.chunks(10).for_each(|piece| files.feed(piece));
+        files.close(true)
+    }
+
+    fn sum(bytes: &[u8]) -> String {
+        hex::encode(Md5::digest(bytes))
+    }
+
+    #[test]
+    fn a_file_with_the_right_sum_is_kept_and_reported() {
+        let mut files = SharedFiles::new(false);
+        assert_eq!((files.report(), files.names_command("restart-wazuh0")), (None, false));
+        assert_eq!(take(&mut files, BUNDLE, &sum(BUNDLE)), Taken::New);
+        assert_eq!(files.report(), Some(sum(BUNDLE)));
+        assert!(files.names_command("restart-wazuh0") && !files.names_command("restart-ossec0"));
+        assert!(files.config_sum().is_some());
+    }
+
+    #[test]
+    fn a_file_with_a_wrong_sum_costs_the_one_before_after_one_more_report() {
+        let mut files = SharedFiles::new(false);
+        take(&mut files, BUNDLE, &sum(BUNDLE));
+        assert_eq!(take(&mut files, BUNDLE, &sum(BUNDLE).to_uppercase()), Taken::Refused);
+        assert_eq!((files.report(), files.report()), (Some(sum(BUNDLE)), None));
+        assert!(files.names_command("restart-wazuh0"), "the previous files still exist");
+    }
+
+    #[test]
+    fn a_report_in_the_middle_tells_the_sum_of_nothing() {
+        let mut files = SharedFiles::new(true);
+        files.open(&sum(BUNDLE));
+        files.feed(&BUNDLE[..10]);
+        assert_eq!(files.report().as_deref(), Some(EMPTY));
+        assert!(files.interrupt() && !files.interrupt());
+        assert_eq!((files.report(), files.close(true)), (None, Taken::Nothing));
+    }
+
+    #[test]
+    fn files_without_a_configuration_replace_those_of_before() {
+        let mut files = SharedFiles::new(true);
+        let bundle = b"#web\n!1 a\nb";
+        assert_eq!(take(&mut files, bundle, &sum(bundle)), Taken::Unusable);
+        assert_eq!(files.report(), Some(sum(bundle)));
+        assert!(!files.names_command("restart-wazuh0"));
+    }
+}

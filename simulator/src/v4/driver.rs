@@ -1,0 +1,242 @@
+//! Runs the behaviour of an agent with real sockets and a real clock.
+
+use std::future::Future;
+use std::io;
+use std::net::IpAddr;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use muster_wazuh::v4::ClientKeyLine;
+use tokio::sync::mpsc::UnboundedReceiver;
+use tokio::time::error::Elapsed;
+use tokio::time::{Instant, sleep_until, timeout};
+
+use super::behaviour::{Behaviour, Effect, Input};
+use super::link::Link;
+use crate::config::AgentConfig;
+use crate::operator_action::Order;
+use crate::release::Release;
+use crate::stats::AgentStats;
+use crate::v5::{Cause, HttpsBehaviour, HttpsDriver, HttpsNodes};
+
+/// Duration that stands for "never", near the limit of timers.
+const NEVER: Duration = Duration::from_secs(86_400 * 365);
+
+/// Clock for behaviours. It returns the time since the Unix epoch, and never goes back.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Clock {
+    began: Instant,
+    unix: Duration,
+}
+
+impl Clock {
+    pub(crate) fn start() -> Self {
+        let unix = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+        Self { began: Instant::now(), unix }
+    }
+
+    pub(crate) fn now(&self) -> Duration {
+        self.unix + self.began.elapsed()
+    }
+
+    pub(crate) fn instant(&self, time: Option<Duration>) -> Instant {
+        time.map_or_else(|| Instant::now() + NEVER, |time| self.began + time.saturating_sub(self.unix))
+    }
+}
+
+/// Operation in progress.
+pub(crate) type Pending<T> = Pin<Box<dyn Future<Output = T> + Send>>;
+
+pub(crate) struct Driver {
+    pub(crate) config: Arc<AgentConfig>,
+    pub(crate) behaviour: Behaviour,
+    pub(crate) clock: Clock,
+    /// Source address of its connections.
+    pub(crate) from: Option<IpAddr>,
+    /// Counters of the agent.
+    pub(crate) stats: Arc<AgentStats>,
+    /// Upgrade to version 5.0 or later that the agent installs.
+    pub(crate) migration: Migration,
+}
+
+/// Upgrade of an agent to version 5.0 or later.
+#[derive(Default)]
+pub(crate) struct Migration {
+    /// Check of the nodes before the installation.
+    probing: Option<Pending<(Release, Option<HttpsNodes>)>>,
+    /// Nodes that the upgraded agent uses.
+    nodes: Option<HttpsNodes>,
+    /// Version of the next process.
+    release: Option<Release>,
+}
+
+/// Open connection and operations in progress.
+#[derive(Default)]
+struct Open {
+    link: Option<Link>,
+    dialing: Option<Pending<io::Result<Link>>>,
+    enrolling: Option<Pending<Option<ClientKeyLine>>>,
+}
+
+impl Driver {
+    /// Runs the agent until an order stops it, it ends by itself, or all order senders are dropped.
+    pub(crate) async fn run(mut self, mut orders: UnboundedReceiver<Order>) {
+        self.serve(&mut orders).await;
+        if let Some(upgraded) = self.upgraded() {
+            Box::pin(upgraded.run(orders)).await; // few agents need this memory
+        }
+    }
+
+    /// Runs the agent until its end, or until its upgrade to version 5.0 or later.
+    async fn serve(&mut self, orders: &mut UnboundedReceiver<Order>) {
+        let mut open = Open::default();
+        let mut wake = Box::pin(sleep_until(Instant::now()));
+        loop {
+            let due = self.clock.instant(self.behaviour.wake_at());
+            if wake.deadline() != due {
+                wake.as_mut().reset(due);
+            }
+            let is_heard = self.behaviour.listens();
+            // Orders have priority, so an earlier order takes effect before a later message.
+            tokio::select! {
+                biased;
+                order = orders.recv() => self.handle(Input::Order(order.unwrap_or(Order::Stop))),
+                dialed = ready(&mut open.dialing) => match dialed.and_then(|link| Ok((link.local_address()?, link))) {
+                    Ok((address, link)) => {
+                        open.link = Some(link);
+                        self.handle(Input::Connected(address));
+                    }
+                    Err(error) => {
+                        tracing::debug!(agent_id = %self.behaviour.identity().id, %error, "agent connection failed");
+                        self.handle(Input::Unreachable);
+                    }
+                },
+                identity = ready(&mut open.enrolling) => self.handle(Input::Enrolled(identity)),
+                (release, nodes) = ready(&mut self.migration.probing) => {
+                    self.migration.nodes = nodes;
+                    self.handle(Input::Probed(release, self.migration.nodes.is_some()));
+                }
+                received = receive(&mut open.link), if is_heard => match received {
+                    Ok(envelope) => self.handle(Input::Envelope(&envelope)),
+                    Err(error) => self.lost(&mut open, &error),
+                },
+                () = &mut wake => self.handle(Input::Woken),
+            }
+            if self.carry_out(&mut open).await {
+                return;
+            }
+        }
+    }
+
+    fn handle(&mut self, input: Input<'_>) {
+        self.behaviour.handle(self.clock.now(), input);
+    }
+
+    fn lost(&mut self, open: &mut Open, error: &io::Error) {
+        tracing::debug!(agent_id = %self.behaviour.identity().id, %error, "connection lost");
+        open.link = None;
+        self.handle(Input::Lost);
+    }
+
+    /// Executes the effects. Returns whether the agent has ended.
+    async fn carry_out(&mut self, open: &mut Open) -> bool {
+        while let Some(effect) = self.behaviour.next_effect() {
+            match effect {
+                Effect::Send(envelope) => {
+                    // Consecutive messages are sent with one write.
+                    let mut envelopes = vec![envelope];
+                    while let Some(envelope) = self.behaviour.next_envelope() {
+                        envelopes.push(envelope);
+                    }
+                    let Some(link) = &mut open.link else { continue };
+                    let sent = timeout(self.config.pace.longest_silence(), link.send(&envelopes)).await;
+                    self.check_write(open, sent);
+                }
+                Effect::SendRaw(bytes) => {
+                    let Some(link) = &mut open.link else { continue };
+                    let sent = timeout(self.config.pace.longest_silence(), link.send_raw(&bytes)).await;
+                    self.check_write(open, sent);
+                }
+                Effect::Connect(server) => {
+                    (open.link, open.enrolling) = (None, None);
+                    let (config, from) = (self.config.clone(), self.from);
+                    open.dialing =
+                        Some(Box::pin(
+                            async move { Link::open(config.transport, &config.servers[server], from).await },
+                        ));
+                }
+                Effect::Close => *open = Open::default(),
+                Effect::Enroll(server, identity) => open.enrolling = self.enroll(server, identity),
+                Effect::Probe(release, root_ca) => self.migration.probing = Some(self.probe(release, root_ca)),
+                Effect::Migrate(release) => {
+                    self.migration.release = Some(release);
+                    return true;
+                }
+                Effect::End => return true,
+            }
+        }
+        false
+    }
+
+    /// Checks whether the upgraded agent can reach the nodes.
+    fn probe(&self, release: Release, root_ca: Option<Vec<u8>>) -> Pending<(Release, Option<HttpsNodes>)> {
+        let (nodes, from) = (self.config.https.clone(), self.from);
+        let server = self.stats.server().unwrap_or_default();
+        Box::pin(async move {
+            let Some(nodes) = nodes else { return (release, None) };
+            (release, nodes.for_upgrade(root_ca.as_deref(), server, from).await)
+        })
+    }
+
+    /// Returns the agent after its upgrade to version 5.0 or later. It keeps its identity.
+    fn upgraded(self) -> Option<HttpsDriver> {
+        let Self { config, behaviour, clock, from, stats, migration } = self;
+        let (release, nodes) = (migration.release?, migration.nodes?);
+        let config = Arc::new(AgentConfig { release, https: Some(nodes.clone()), ..(*config).clone() });
+        let (identity, server) = (behaviour.identity().clone(), stats.server().unwrap_or_default());
+        let start = (clock.now(), Some(Cause::Upgrade(release)));
+        let behaviour = HttpsBehaviour::new(config, identity, server, rand::random(), start, stats)
+            .with_quirks(behaviour.quirks().clone());
+        Some(HttpsDriver { behaviour, nodes, clock, from })
+    }
+
+    /// Handles the result of a write. An error or a timeout ends the connection.
+    fn check_write(&mut self, open: &mut Open, sent: Result<io::Result<()>, Elapsed>) {
+        if let Err(error) = sent.map_err(io::Error::from).flatten() {
+            self.lost(open, &error);
+        }
+    }
+
+    fn enroll(&self, server: usize, identity: Arc<ClientKeyLine>) -> Option<Pending<Option<ClientKeyLine>>> {
+        let (enroller, release) = (self.config.enroller.clone()?, self.config.release);
+        Some(Box::pin(async move {
+            match enroller.renew(&identity, release, server).await {
+                Ok(identity) => Some(identity),
+                Err(error) => {
+                    tracing::debug!(agent_id = %identity.id, %error, "agent enrollment failed");
+                    None
+                }
+            }
+        }))
+    }
+}
+
+/// Waits for an operation and removes it. Waits forever if there is none.
+pub(crate) async fn ready<T>(pending: &mut Option<Pending<T>>) -> T {
+    match pending {
+        Some(future) => {
+            let value = future.await;
+            *pending = None;
+            value
+        }
+        None => std::future::pending().await,
+    }
+}
+
+async fn receive(link: &mut Option<Link>) -> io::Result<Vec<u8>> {
+    match link {
+        Some(link) => link.receive().await,
+        None => std::future::pending().await,
+    }
+}
