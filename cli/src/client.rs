@@ -32,7 +32,7 @@ pub(crate) use request_error::{Refusal, names_lost_majority};
 pub(crate) use saved_login::SavedLogin;
 pub(crate) use trusted_ca::TrustedCa;
 
-use crate::failure::UsageError;
+use crate::input::UsageError;
 use crate::input::password_file;
 use cluster_args::{Access, Credentials};
 use node_errors::NodeErrors;

@@ -6,6 +6,7 @@ use std::process::ExitCode;
 use reqwest::StatusCode;
 
 use crate::client::{ConnectionError, Refusal};
+use crate::input::UsageError;
 
 /// Exit codes. They follow sysexits.h where it has a suitable code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,11 +30,6 @@ pub enum Exit {
     /// The cluster has removed the node. A restart does not help.
     Removed = 77,
 }
-
-/// Mistake on the command line that only the command itself can detect. Its exit code is [`Exit::Usage`].
-#[derive(Debug, thiserror::Error)]
-#[error("{0}")]
-pub struct UsageError(pub String);
 
 /// Error message and exit code of the process.
 #[derive(Debug)]

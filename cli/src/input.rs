@@ -7,8 +7,10 @@ pub mod password_file;
 pub mod pem;
 mod secret;
 pub mod text_file;
+mod usage_error;
 
 pub use secret::Secret;
+pub use usage_error::UsageError;
 
 /// Returns a self-signed certificate and its private key, both in PEM.
 #[cfg(test)]

@@ -30,4 +30,4 @@ pub mod terminal;
 pub mod users;
 
 pub use client::ClusterArgs;
-pub use failure::{Exit, Failure, UsageError};
+pub use failure::{Exit, Failure};

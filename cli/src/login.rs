@@ -5,7 +5,7 @@ use reqwest::{Method, Url};
 use serde::Deserialize;
 
 use crate::client::{Client, ClusterArgs, SavedLogin, TrustedCa, api_url};
-use crate::failure::UsageError;
+use crate::input::UsageError;
 
 /// Arguments of `muster login`.
 #[derive(Debug, Args)]

@@ -9,8 +9,8 @@ use anyhow::ensure;
 
 pub(crate) use progress_line::ProgressLine;
 
-use crate::failure::UsageError;
 use crate::input::Secret;
+use crate::input::UsageError;
 use crate::output::escaped;
 
 /// Asks for a password. The terminal does not show what the user types. Returns `None` without a terminal, or if the user

@@ -6,11 +6,13 @@
 //! certificate for any node. Private keys are ECDSA P-256, and only the owner can read their files.
 
 mod authority;
+mod command;
 mod pair;
 
 use std::path::Path;
 
 pub use authority::Authority;
+pub(crate) use command::{CertsCommand, run};
 pub use pair::Pair;
 
 /// Error when a certificate is created, read or saved.

@@ -1,9 +1,6 @@
 //! Definition of the command line. The doc comments are the `--help` texts.
 
-use std::path::PathBuf;
-use std::time::Duration;
-
-use clap::{Args, Parser, Subcommand};
+use clap::{Parser, Subcommand};
 use muster_cli::agents::AgentsCommand;
 use muster_cli::audit::AuditArgs;
 use muster_cli::cluster::ClusterCommand;
@@ -12,19 +9,20 @@ use muster_cli::events::EventsArgs;
 use muster_cli::export::ExportArgs;
 use muster_cli::groups::GroupsCommand;
 use muster_cli::import::ImportArgs;
-use muster_cli::input::duration;
 use muster_cli::login::LoginArgs;
 use muster_cli::problems::ProblemsArgs;
 use muster_cli::ruleset::RulesetCommand;
 use muster_cli::security::SecurityCommand;
 use muster_cli::users::UsersCommand;
-use muster_net::host::certificate_host;
 use muster_simulator::SimulateArgs;
 
+use crate::certs::CertsCommand;
 use crate::completion::{CompletionArgs, ManPagesArgs};
-use crate::dev::LAST_BASE_PORT;
+use crate::dev::DevArgs;
+use crate::health::HealthArgs;
 use crate::manager::ManagerCommand;
 use crate::notify::NotifyCommand;
+use crate::serve::ServeArgs;
 use crate::snapshot::SnapshotCommand;
 
 /// A Raft-replicated control plane for Wazuh 4.x agents.
@@ -156,96 +154,4 @@ pub(crate) enum Command {
     Completion(CompletionArgs),
     /// Writes man pages.
     ManPages(ManPagesArgs),
-}
-
-/// Arguments of `muster serve`.
-#[derive(Debug, Args)]
-pub(crate) struct ServeArgs {
-    /// Configuration file. deploy/muster.example.toml explains every key.
-    #[arg(long, value_name = "FILE")]
-    pub(crate) config: PathBuf,
-    /// Check the configuration, print it with all defaults, and exit.
-    #[arg(long)]
-    pub(crate) check: bool,
-    /// Stop the node also when its standard input closes. A parent process can use this to stop the node when it exits.
-    #[arg(long)]
-    pub(crate) stop_with_stdin: bool,
-}
-
-/// Arguments of `muster dev`.
-#[derive(Debug, Args)]
-pub(crate) struct DevArgs {
-    /// Directory for the data of the cluster.
-    #[arg(long, value_name = "DIRECTORY", default_value = ".muster")]
-    pub(crate) dir: PathBuf,
-    /// First of the ports to use instead of the default ports: API on PORT, agents on PORT+4, enrollment on PORT+5,
-    /// other nodes on PORT+6. The ports of nodes 2 and 3 are 10 and 20 higher. An existing cluster keeps its ports.
-    #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..=i64::from(LAST_BASE_PORT)))]
-    pub(crate) base_port: Option<u16>,
-    /// Restart a node when its process ends.
-    #[arg(long)]
-    pub(crate) restart: bool,
-}
-
-/// Commands that create certificates.
-#[derive(Debug, Subcommand)]
-pub(crate) enum CertsCommand {
-    /// Creates the certificate authority of a cluster. Copy ca.pem to every node, and store ca.key elsewhere.
-    Authority(AuthorityArgs),
-    /// Creates the certificate of one node: node-ID.pem and node-ID.key. The authority in the directory signs it.
-    Node(NodeArgs),
-    /// Creates a self-signed certificate for agents and clients, which all nodes can use: server.pem and server.key.
-    Server(ServerArgs),
-}
-
-/// Arguments of `muster health`.
-#[derive(Debug, Args)]
-pub(crate) struct HealthArgs {
-    /// Configuration file of the node.
-    #[arg(long, value_name = "FILE", default_value = "/etc/muster/muster.toml")]
-    pub(crate) config: PathBuf,
-    /// Also wait until the agents of other nodes that restarted are connected again, at most for this time. Use it
-    /// before you restart the next node. Agents that do not connect within three minutes count as gone. The wait ends
-    /// earlier if the node is not ready for 15 seconds.
-    #[arg(long, value_parser = duration::parse, value_name = "TIME")]
-    pub(crate) await_agents: Option<Duration>,
-}
-
-/// Arguments of `muster certs server`.
-#[derive(Debug, Args)]
-pub(crate) struct ServerArgs {
-    /// Host names or IP addresses that agents and clients use for a node, comma separated. The option can be repeated.
-    #[arg(long = "host", value_name = "HOST", required = true, value_delimiter = ',', value_parser = certificate_host)]
-    pub(crate) hosts: Vec<String>,
-    /// Directory for the new files.
-    #[arg(long, value_name = "DIRECTORY", default_value = ".")]
-    pub(crate) dir: PathBuf,
-}
-
-/// Arguments of `muster certs authority`.
-#[derive(Debug, Args)]
-pub(crate) struct AuthorityArgs {
-    /// Id of the cluster, as in `cluster.id`.
-    #[arg(long)]
-    pub(crate) cluster: muster_raft::ClusterId,
-    /// Directory for the new files.
-    #[arg(long, value_name = "DIRECTORY", default_value = ".")]
-    pub(crate) dir: PathBuf,
-}
-
-/// Arguments of `muster certs node`.
-#[derive(Debug, Args)]
-pub(crate) struct NodeArgs {
-    /// Id of the cluster, as in `cluster.id`.
-    #[arg(long)]
-    pub(crate) cluster: muster_raft::ClusterId,
-    /// Id of the node, as in `node.id`.
-    #[arg(long, value_name = "ID", value_parser = clap::value_parser!(u64).range(1..))]
-    pub(crate) node: u64,
-    /// Host names or IP addresses that other nodes use for this node, comma separated. The option can be repeated.
-    #[arg(long = "host", value_name = "HOST", required = true, value_delimiter = ',', value_parser = certificate_host)]
-    pub(crate) hosts: Vec<String>,
-    /// Directory with the files of the authority. The new files are written there too.
-    #[arg(long, value_name = "DIRECTORY", default_value = ".")]
-    pub(crate) dir: PathBuf,
 }

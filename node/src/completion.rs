@@ -3,11 +3,9 @@
 use std::path::PathBuf;
 
 use anyhow::Context;
-use clap::{Args, CommandFactory};
+use clap::{Args, Command};
 use clap_complete::Shell;
 use muster_cli::output::print;
-
-use crate::cli::Cli;
 
 /// Arguments of `muster completion`.
 #[derive(Debug, Args)]
@@ -29,9 +27,9 @@ pub(crate) struct ManPagesArgs {
 ///
 /// # Errors
 /// Fails if standard output cannot be written.
-pub(crate) fn complete(args: &CompletionArgs) -> anyhow::Result<()> {
+pub(crate) fn complete(args: &CompletionArgs, mut root: Command) -> anyhow::Result<()> {
     let mut script = Vec::new();
-    clap_complete::generate(args.shell, &mut Cli::command(), "muster", &mut script);
+    clap_complete::generate(args.shell, &mut root, "muster", &mut script);
     Ok(print(&String::from_utf8(script)?)?)
 }
 
@@ -39,7 +37,7 @@ pub(crate) fn complete(args: &CompletionArgs) -> anyhow::Result<()> {
 ///
 /// # Errors
 /// Fails if the directory cannot be written.
-pub(crate) fn write_man_pages(args: &ManPagesArgs) -> anyhow::Result<()> {
+pub(crate) fn write_man_pages(args: &ManPagesArgs, root: Command) -> anyhow::Result<()> {
     let directory = &args.directory;
-    clap_mangen::generate_to(Cli::command(), directory).with_context(|| format!("cannot write {}", directory.display()))
+    clap_mangen::generate_to(root, directory).with_context(|| format!("cannot write {}", directory.display()))
 }

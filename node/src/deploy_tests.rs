@@ -7,8 +7,9 @@ use clap::Parser;
 use muster_control::Control;
 use roxmltree::{Document, Node};
 
-use crate::cli::{Cli, Command, HealthArgs};
+use crate::cli::{Cli, Command};
 use crate::config::Config;
+use crate::health::HealthArgs;
 
 const MANAGER_HOST: &str = include_str!("../../docs/operations/manager-host.md");
 const AGENT: &str = include_str!("../../deploy/agent-ossec.conf");

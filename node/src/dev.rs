@@ -9,17 +9,30 @@ mod user_sections;
 
 use std::path::PathBuf;
 
+use clap::Args;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
 
-use crate::cli::DevArgs;
 use crate::config::ConfigError;
 use crate::failure::{Exit, Failure};
 use crate::serve::port_check;
 use child::{Ended, Node};
-use layout::Layout;
+use layout::{LAST_BASE_PORT, Layout};
 
-pub(crate) use layout::LAST_BASE_PORT;
+/// Arguments of `muster dev`.
+#[derive(Debug, Args)]
+pub(crate) struct DevArgs {
+    /// Directory for the data of the cluster.
+    #[arg(long, value_name = "DIRECTORY", default_value = ".muster")]
+    pub(crate) dir: PathBuf,
+    /// First of the ports to use instead of the default ports: API on PORT, agents on PORT+4, enrollment on PORT+5,
+    /// other nodes on PORT+6. The ports of nodes 2 and 3 are 10 and 20 higher. An existing cluster keeps its ports.
+    #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..=i64::from(LAST_BASE_PORT)))]
+    pub(crate) base_port: Option<u16>,
+    /// Restart a node when its process ends.
+    #[arg(long)]
+    pub(crate) restart: bool,
+}
 
 /// Runs `muster dev`. Returns after all nodes have stopped.
 ///

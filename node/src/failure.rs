@@ -5,7 +5,7 @@ use std::process::ExitCode;
 
 use muster_raft::{Fatal, RestoreError, StartError};
 
-pub(crate) use muster_cli::{Exit, UsageError};
+pub(crate) use muster_cli::Exit;
 
 use crate::config::ConfigError;
 

@@ -2,11 +2,13 @@
 //! HTTP client.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
+use clap::Args;
+use muster_cli::input::duration;
 use reqwest::{Client, Response};
 
-use crate::cli::HealthArgs;
 use crate::config::Config;
 use crate::failure::{Exit, Failure};
 
@@ -22,6 +24,19 @@ const NOT_READY_CHECKS: usize = 15;
 
 /// Metric with the number of agents that have to connect again.
 const RETURNING: &str = "muster_agents_returning ";
+
+/// Arguments of `muster health`.
+#[derive(Debug, Args)]
+pub(crate) struct HealthArgs {
+    /// Configuration file of the node.
+    #[arg(long, value_name = "FILE", default_value = "/etc/muster/muster.toml")]
+    pub(crate) config: PathBuf,
+    /// Also wait until the agents of other nodes that restarted are connected again, at most for this time. Use it
+    /// before you restart the next node. Agents that do not connect within three minutes count as gone. The wait ends
+    /// earlier if the node is not ready for 15 seconds.
+    #[arg(long, value_parser = duration::parse, value_name = "TIME")]
+    pub(crate) await_agents: Option<Duration>,
+}
 
 /// Runs `muster health`.
 ///

@@ -4,17 +4,14 @@ use std::process::ExitCode;
 
 use clap::error::ErrorKind;
 use clap::{CommandFactory, FromArgMatches};
-use muster_cli::input::exposed_file::warn_if_exposed;
 use muster_cli::input::local_path::expand_arguments;
 use muster_cli::{
     agents, audit, cluster, commands, events, export, groups, import, login, problems, ruleset, security, users,
 };
-use muster_control::NodeId;
 
-use crate::certs::{Authority, keep_self_signed};
-use crate::cli::{CertsCommand, Cli, Command};
+use crate::cli::{Cli, Command};
 use crate::failure::{Exit, Failure};
-use crate::{completion, dev, health, manager, notify, serve, snapshot};
+use crate::{certs, completion, dev, health, manager, notify, serve, snapshot};
 
 /// Runs the program.
 pub fn main() -> ExitCode {
@@ -37,7 +34,7 @@ fn run(command: Command) -> Result<(), Failure> {
     // here.
     let _ = rustls::crypto::ring::default_provider().install_default();
     if let Command::Certs(command) = command {
-        return certs(&command);
+        return certs::run(&command);
     }
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
@@ -69,48 +66,14 @@ fn run(command: Command) -> Result<(), Failure> {
             Command::Audit(args) => audit::run(&args).await.map_err(Failure::from),
             Command::Events(args) => events::run(&args).await.map_err(Failure::of_request),
             Command::Problems(args) => problems::run(&args).await.map_err(Failure::of_request),
-            Command::Completion(args) => completion::complete(&args).map_err(Failure::of_request),
-            Command::ManPages(args) => completion::write_man_pages(&args).map_err(Failure::of_request),
+            Command::Completion(args) => completion::complete(&args, Cli::command()).map_err(Failure::of_request),
+            Command::ManPages(args) => completion::write_man_pages(&args, Cli::command()).map_err(Failure::of_request),
             Command::Certs(_) => Ok(()),
         }
     });
     // A thread may still block, for example in a read of standard input. It must not delay the exit.
     runtime.shutdown_background();
     result
-}
-
-fn certs(command: &CertsCommand) -> Result<(), Failure> {
-    let failed = |error: crate::CertError| Failure::new(Exit::Other, error);
-    match command {
-        CertsCommand::Authority(args) => {
-            Authority::keep(&args.dir, args.cluster.clone()).map_err(failed)?;
-            warn_if_exposed(&args.dir.join("ca.key"));
-            println!("{}", args.dir.join("ca.pem").display());
-        }
-        CertsCommand::Node(args) => {
-            let authority = Authority::keep(&args.dir, args.cluster.clone()).map_err(failed)?;
-            warn_if_exposed(&args.dir.join("ca.key"));
-            let name = format!("node-{}", args.node);
-            let pair = authority.issue(NodeId::new(args.node), &args.hosts).map_err(failed)?;
-            pair.save(&args.dir, &name).map_err(failed)?;
-            println!("{}", args.dir.join(name).with_extension("pem").display());
-        }
-        CertsCommand::Server(args) => {
-            let pair = keep_self_signed(&args.dir, "server", &args.hosts).map_err(failed)?;
-            let path = args.dir.join("server.pem");
-            warn_if_exposed(&args.dir.join("server.key"));
-            let missing = pair.missing_hosts(&args.hosts);
-            if !missing.is_empty() {
-                eprintln!(
-                    "muster: warning: {} was kept, but it is not valid for {}. Delete it to create a new one.",
-                    path.display(),
-                    missing.join(", "),
-                );
-            }
-            println!("{}", path.display());
-        }
-    }
-    Ok(())
 }
 
 /// Prints help to standard output, in colour on a terminal. Prints an error as one line to standard error, and returns

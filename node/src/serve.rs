@@ -27,11 +27,12 @@ mod tls;
 mod upstream;
 mod warnings;
 
+use std::path::PathBuf;
 use std::sync::Arc;
 
+use clap::Args;
 use tokio_util::sync::CancellationToken;
 
-use crate::cli::ServeArgs;
 use crate::config::Config;
 use crate::failure::Failure;
 use files::Files;
@@ -40,6 +41,20 @@ use node::Node;
 use self_restart::CheckedRestart;
 use service_state::ServiceState;
 use warnings::Warning;
+
+/// Arguments of `muster serve`.
+#[derive(Debug, Args)]
+pub(crate) struct ServeArgs {
+    /// Configuration file. deploy/muster.example.toml explains every key.
+    #[arg(long, value_name = "FILE")]
+    pub(crate) config: PathBuf,
+    /// Check the configuration, print it with all defaults, and exit.
+    #[arg(long)]
+    pub(crate) check: bool,
+    /// Stop the node also when its standard input closes. A parent process can use this to stop the node when it exits.
+    #[arg(long)]
+    pub(crate) stop_with_stdin: bool,
+}
 
 /// Runs `muster serve`. Returns after the node has stopped.
 ///

@@ -9,12 +9,13 @@ use tokio::sync::mpsc;
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::task::JoinHandle;
 
+use crate::clock::Clock;
 use crate::config::AgentConfig;
 use crate::faults::InjectedFaults;
 use crate::operator_action::Order;
 use crate::stats::AgentStats;
 use crate::v4::behaviour::Behaviour;
-use crate::v4::driver::{Clock, Driver, Migration};
+use crate::v4::driver::{Driver, Migration};
 use crate::v5::{HttpsBehaviour, HttpsDriver};
 
 /// Running agent. If it is dropped, its connection closes without a shutdown message.

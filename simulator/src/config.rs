@@ -7,8 +7,8 @@ use muster_wazuh::v4::Cipher;
 use tokio::sync::mpsc::UnboundedSender;
 
 use crate::enroll::Enroller;
+use crate::https::HttpsNodes;
 use crate::release::Release;
-use crate::v5::HttpsNodes;
 
 /// Configuration of an agent, like its `ossec.conf`. Agents of one kind share it.
 #[derive(Clone, Debug)]

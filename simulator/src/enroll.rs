@@ -1,6 +1,8 @@
 //! Enrollment of an agent (`docs/internals/agent-protocol.md`, section 1). Agents of version 5.0 or later use another protocol:
 //! see [`HttpsEnroller`].
 
+mod https;
+
 use std::fmt;
 use std::io;
 use std::time::Duration;
@@ -14,9 +16,10 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
+use crate::https::HttpsNodes;
 use crate::release::Release;
 use crate::unverified_tls;
-use crate::v5::{Applicant, HttpsEnroller, HttpsNodes};
+use https::{Applicant, HttpsEnroller};
 
 /// Largest response that agents read, in bytes.
 const MAX_ANSWER: usize = 2_048;

@@ -14,13 +14,16 @@ extern crate muster_cli; // print macros that escape control characters
 
 mod agent;
 mod bundle;
+mod clock;
 mod command;
 mod config;
 mod enroll;
 mod faults;
 mod fleet;
+mod https;
 mod log_line;
 mod operator_action;
+mod pending;
 mod release;
 mod stats;
 #[cfg(test)]
@@ -39,8 +42,8 @@ pub use enroll::{EnrollError, Enroller};
 pub use faults::{InjectedFaults, Offence, RestartFault};
 pub use fleet::Fleet;
 pub use fleet::mover::Mover;
+pub use https::HttpsNodes;
 pub use operator_action::Order;
 pub use release::Release;
 pub use stats::{AgentStats, Count};
 pub use v4::behaviour::{Behaviour, Effect, Input};
-pub use v5::HttpsNodes;

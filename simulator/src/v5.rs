@@ -1,26 +1,21 @@
 //! Agents of version 5.0 or later, which send HTTPS requests (`docs/internals/agent-protocol-5.md`).
 //!
 //! [`HttpsBehaviour`] implements the behaviour of an agent without sockets and without a clock, and [`HttpsDriver`]
-//! runs it. [`HttpsNodes`] sends the requests. [`HttpsEnroller`] gets new keys.
+//! runs it. [`HttpsNodes`](crate::HttpsNodes) sends the requests.
 
 mod behaviour;
 mod control;
 mod downloads;
 mod driver;
-mod enrollment;
 mod event_queue;
 mod exchange;
 mod identity;
-mod nodes;
 mod process;
 mod reporting;
-mod request;
 mod task;
 #[cfg(test)]
 mod tests;
 
 pub(crate) use behaviour::HttpsBehaviour;
 pub(crate) use driver::HttpsDriver;
-pub(crate) use enrollment::{Applicant, HttpsEnroller};
-pub use nodes::HttpsNodes;
 pub(crate) use process::Cause;

@@ -7,7 +7,7 @@ use reqwest::Method;
 use super::listing::{Listing, Target};
 use super::selection::{TargetArgs, word};
 use crate::client::{Client, ClusterArgs, ItemResponse, encoded_path};
-use crate::failure::UsageError;
+use crate::input::UsageError;
 use crate::output;
 use crate::output::print;
 use crate::terminal::confirm_unless;

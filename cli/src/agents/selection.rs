@@ -11,7 +11,7 @@ use serde_json::Value;
 use super::listing::{Target, first_of};
 use super::reference::{AgentReference, resolve};
 use crate::client::{Client, ItemResponse, Refusal, encoded_path};
-use crate::failure::UsageError;
+use crate::input::UsageError;
 use crate::input::text_file::trim_word;
 
 /// Number of agents per request.

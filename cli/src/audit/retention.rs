@@ -7,7 +7,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::client::{Client, ClusterArgs};
-use crate::failure::UsageError;
+use crate::input::UsageError;
 use crate::output::print;
 
 const PATH: &str = "/v1/audit/retention";

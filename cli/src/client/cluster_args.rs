@@ -9,8 +9,8 @@ use muster_net::host::host;
 use reqwest::Url;
 
 use super::{SavedLogin, TrustedCa};
-use crate::failure::UsageError;
 use crate::input::Secret;
+use crate::input::UsageError;
 use crate::input::exposed_file::warn_if_exposed;
 use crate::input::{password_file, text_file};
 use crate::terminal;

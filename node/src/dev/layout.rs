@@ -20,7 +20,7 @@ pub(super) const CLUSTER_ID: &str = "dev";
 pub(super) const DATA_DIR: &str = "data";
 
 /// Largest base port. The highest port in use is 27 above it.
-pub(crate) const LAST_BASE_PORT: u16 = u16::MAX - 27;
+pub(super) const LAST_BASE_PORT: u16 = u16::MAX - 27;
 
 /// Directory and ports of a cluster.
 #[derive(Clone, Debug)]

@@ -4,11 +4,11 @@ use std::path::{Path, PathBuf, absolute};
 
 use anyhow::bail;
 use clap::Args;
+use muster_cli::input::UsageError;
 use muster_manager::Home;
 use muster_manager::setup::{Account, Identity, Permissions, Ports};
 
 use crate::config::{Config, UpstreamPassword};
-use crate::failure::UsageError;
 
 /// Directory of a manager from the packages of Wazuh.
 const DEFAULT_HOME: &str = "/var/ossec";

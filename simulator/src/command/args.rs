@@ -16,8 +16,8 @@ use crate::config::{AgentConfig, AgentTimings, Transport};
 use crate::enroll::Enroller;
 use crate::fleet::fault_profile::Share;
 use crate::fleet::spec::FleetSpec;
+use crate::https::HttpsNodes;
 use crate::release::Release;
-use crate::v5::HttpsNodes;
 
 /// Runs simulated agents that use the real agent protocol.
 #[derive(Clone, Debug, Args)]

@@ -14,8 +14,8 @@ use crate::agent::Member;
 use crate::config::{AgentConfig, AgentTimings, EventLoad, Transport};
 use crate::enroll::Enroller;
 use crate::faults::InjectedFaults;
+use crate::https::HttpsNodes;
 use crate::release::Release;
-use crate::v5::HttpsNodes;
 
 /// Number of agents per loopback address, about a third of its ports.
 const AGENTS_PER_ADDRESS: usize = 10_000;

@@ -1,11 +1,8 @@
 //! Runs the behaviour of an agent with real sockets and a real clock.
 
-use std::future::Future;
 use std::io;
 use std::net::IpAddr;
-use std::pin::Pin;
 use std::sync::Arc;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use muster_wazuh::v4::ClientKeyLine;
 use tokio::sync::mpsc::UnboundedReceiver;
@@ -14,39 +11,14 @@ use tokio::time::{Instant, sleep_until, timeout};
 
 use super::behaviour::{Behaviour, Effect, Input};
 use super::link::Link;
+use crate::clock::Clock;
 use crate::config::AgentConfig;
+use crate::https::HttpsNodes;
 use crate::operator_action::Order;
+use crate::pending::{Pending, ready};
 use crate::release::Release;
 use crate::stats::AgentStats;
-use crate::v5::{Cause, HttpsBehaviour, HttpsDriver, HttpsNodes};
-
-/// Duration that stands for "never", near the limit of timers.
-const NEVER: Duration = Duration::from_secs(86_400 * 365);
-
-/// Clock for behaviours. It returns the time since the Unix epoch, and never goes back.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Clock {
-    began: Instant,
-    unix: Duration,
-}
-
-impl Clock {
-    pub(crate) fn start() -> Self {
-        let unix = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        Self { began: Instant::now(), unix }
-    }
-
-    pub(crate) fn now(&self) -> Duration {
-        self.unix + self.began.elapsed()
-    }
-
-    pub(crate) fn instant(&self, time: Option<Duration>) -> Instant {
-        time.map_or_else(|| Instant::now() + NEVER, |time| self.began + time.saturating_sub(self.unix))
-    }
-}
-
-/// Operation in progress.
-pub(crate) type Pending<T> = Pin<Box<dyn Future<Output = T> + Send>>;
+use crate::v5::{Cause, HttpsBehaviour, HttpsDriver};
 
 pub(crate) struct Driver {
     pub(crate) config: Arc<AgentConfig>,
@@ -219,18 +191,6 @@ impl Driver {
                 }
             }
         }))
-    }
-}
-
-/// Waits for an operation and removes it. Waits forever if there is none.
-pub(crate) async fn ready<T>(pending: &mut Option<Pending<T>>) -> T {
-    match pending {
-        Some(future) => {
-            let value = future.await;
-            *pending = None;
-            value
-        }
-        None => std::future::pending().await,
     }
 }
 

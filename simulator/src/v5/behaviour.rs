@@ -16,10 +16,10 @@ use rand::rngs::StdRng;
 
 use super::identity::Enrolled;
 use super::process::{Attempts, Cause, Process};
-use super::request::{Answer, HttpsRequest};
 use super::task::TaskMemory;
 use crate::config::AgentConfig;
 use crate::faults::{InjectedFaults, RestartFault};
+use crate::https::request::{Answer, HttpsRequest};
 use crate::operator_action::Order;
 use crate::stats::{AgentStats, Count};
 

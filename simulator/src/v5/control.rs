@@ -10,14 +10,11 @@ use time::format_description::well_known::Rfc3339;
 
 use super::behaviour::{HttpsBehaviour, Work};
 use super::process::{Attempts, Cause, GroupFiles};
-use super::request::{Answer, Outcome};
 use super::task::{Action, Task};
 use crate::config::ReceivedResponse;
 use crate::faults::RestartFault;
+use crate::https::request::{Answer, Outcome, TIMEOUT};
 use crate::stats::Count;
-
-/// Timeout for most requests.
-pub(super) const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Timeout for a shutdown message.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);

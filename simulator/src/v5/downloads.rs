@@ -7,9 +7,9 @@ use serde_json::json;
 
 use super::behaviour::{HttpsBehaviour, Work};
 use super::process::Cause;
-use super::request::Outcome;
 use super::task::Package;
 use crate::bundle::BundleReader;
+use crate::https::request::Outcome;
 use crate::release::Release;
 use crate::stats::Count;
 

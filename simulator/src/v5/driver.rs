@@ -9,9 +9,10 @@ use tokio::time::{Instant, sleep_until};
 
 use super::behaviour::{HttpsBehaviour, HttpsEffect, HttpsInput};
 use super::identity::Enrolled;
-use super::nodes::HttpsNodes;
+use crate::clock::Clock;
+use crate::https::HttpsNodes;
 use crate::operator_action::Order;
-use crate::v4::driver::{Clock, Pending, ready};
+use crate::pending::{Pending, ready};
 
 /// Agent of version 5.0 or later that runs.
 pub(crate) struct HttpsDriver {

@@ -8,7 +8,7 @@ use rand::Rng;
 
 use super::behaviour::{HttpsBehaviour, HttpsEffect, Work};
 use super::process::Attempts;
-use super::request::{Answer, HttpsRequest, Outcome};
+use crate::https::request::{Answer, HttpsRequest, Outcome};
 use crate::stats::Count;
 
 /// Longest delay before the next attempt, in [pauses](crate::AgentTimings::pause).

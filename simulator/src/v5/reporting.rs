@@ -4,8 +4,8 @@ use rand::Rng;
 use serde_json::{Value, json};
 
 use super::behaviour::{HttpsBehaviour, Work};
-use super::control::TIMEOUT;
-use super::request::Outcome;
+use crate::https::request::Outcome;
+use crate::https::request::TIMEOUT;
 use crate::log_line::log_line;
 use crate::stats::Count;
 

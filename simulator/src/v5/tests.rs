@@ -14,8 +14,8 @@ use serde_json::json;
 
 use super::behaviour::{HttpsBehaviour, HttpsEffect, HttpsInput};
 use super::identity::Enrolled;
-use super::nodes::HttpsNodes;
-use super::request::{Answer, HttpsRequest};
+use crate::https::HttpsNodes;
+use crate::https::request::{Answer, HttpsRequest};
 use crate::{AgentConfig, AgentStats, Count, Enroller, Order, Release};
 
 /// Start time of every test.

@@ -5,43 +5,46 @@ use std::time::Duration;
 use muster_wazuh::v5::AuthError;
 use serde_json::Value;
 
+/// Timeout for most requests.
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(10);
+
 /// A request.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct HttpsRequest {
+pub(crate) struct HttpsRequest {
     /// Path below the prefix.
-    pub(super) route: &'static str,
+    pub(crate) route: &'static str,
     /// Index of the server that gets it.
-    pub(super) server: usize,
+    pub(crate) server: usize,
     /// Timeout for the connection and the whole response.
-    pub(super) timeout: Duration,
+    pub(crate) timeout: Duration,
     /// Token that proves the identity or the credential of the agent.
-    pub(super) token: Option<String>,
+    pub(crate) token: Option<String>,
     /// Body of a `POST`. `None`: the request is a `GET`.
-    pub(super) body: Option<Vec<u8>>,
+    pub(crate) body: Option<Vec<u8>>,
     /// Whether the body is compressed.
-    pub(super) is_compressed: bool,
+    pub(crate) is_compressed: bool,
     /// Whether the response is a package. Only its checksum is kept.
-    pub(super) wants_package: bool,
+    pub(crate) wants_package: bool,
 }
 
 /// A response.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Answer {
+pub(crate) struct Answer {
     /// HTTP status.
-    pub(super) status: u16,
+    pub(crate) status: u16,
     /// Index of the server that sent it.
-    pub(super) server: usize,
+    pub(crate) server: usize,
     /// Time of the server in Unix seconds, from the header `Date`.
-    pub(super) date: Option<u64>,
+    pub(crate) date: Option<u64>,
     /// Delay before the next request, from the header `Retry-After`.
-    pub(super) retry_after: Option<Duration>,
+    pub(crate) retry_after: Option<Duration>,
     /// Body. For a package: its SHA-1 in hexadecimal digits.
-    pub(super) body: Vec<u8>,
+    pub(crate) body: Vec<u8>,
 }
 
 /// What a response means for the agent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Outcome {
+pub(crate) enum Outcome {
     /// The node has carried out the request.
     Done,
     /// The cluster does not know the agent.
@@ -62,14 +65,14 @@ pub(super) enum Outcome {
 
 impl HttpsRequest {
     /// Returns a `GET` request.
-    pub(super) fn get(route: &'static str, server: usize, timeout: Duration) -> Self {
+    pub(crate) fn get(route: &'static str, server: usize, timeout: Duration) -> Self {
         Self { route, server, timeout, ..Self::default() }
     }
 }
 
 impl Answer {
     /// Returns the meaning of the response.
-    pub(super) fn outcome(&self) -> Outcome {
+    pub(crate) fn outcome(&self) -> Outcome {
         match self.status {
             200..=299 => Outcome::Done,
             401 if self.class().as_deref() == Some(AuthError::UnknownAgent.class()) => Outcome::UnknownAgent,
@@ -83,14 +86,14 @@ impl Answer {
     }
 
     /// Returns the class of a failed authentication. It has another place in responses to enrollments.
-    pub(super) fn class(&self) -> Option<String> {
+    pub(crate) fn class(&self) -> Option<String> {
         let body = self.json();
         let class = body["code"].as_str().or_else(|| body["error"]["code"].as_str());
         class.map(str::to_owned)
     }
 
     /// Returns the JSON of the body, or `null`.
-    pub(super) fn json(&self) -> Value {
+    pub(crate) fn json(&self) -> Value {
         serde_json::from_slice(&self.body).unwrap_or_default()
     }
 }

@@ -18,8 +18,7 @@ use time::format_description::well_known::Rfc2822;
 use tokio::net::{UdpSocket, lookup_host};
 use tokio::time::sleep;
 
-use super::control::TIMEOUT;
-use super::request::{Answer, HttpsRequest, Outcome};
+use super::request::{Answer, HttpsRequest, Outcome, TIMEOUT};
 use crate::unverified_tls;
 
 /// Attempts of an upgrade package to reach a node, and the timeout of each.
@@ -82,12 +81,12 @@ impl HttpsNodes {
     }
 
     /// Returns whether the agents check the certificates of the servers.
-    pub(super) fn has_authority(&self) -> bool {
+    pub(crate) fn has_authority(&self) -> bool {
         self.authority.get().is_some()
     }
 
     /// Lets all agents with these listeners check the certificates from now on. The first authority counts.
-    pub(super) fn trust(&self, authority: CertificateDer<'static>) {
+    pub(crate) fn trust(&self, authority: CertificateDer<'static>) {
         _ = self.authority.set(authority);
     }
 
@@ -98,7 +97,7 @@ impl HttpsNodes {
     }
 
     /// Returns the address of this machine from which agents reach the servers.
-    pub(super) async fn own_address(&self, from: Option<IpAddr>) -> Option<IpAddr> {
+    pub(crate) async fn own_address(&self, from: Option<IpAddr>) -> Option<IpAddr> {
         if from.is_some() {
             return from;
         }
@@ -153,7 +152,7 @@ impl HttpsNodes {
     }
 
     /// Sends a request on a new connection. Returns `None` without a response.
-    pub(super) async fn send(&self, request: HttpsRequest, from: Option<IpAddr>) -> Option<Answer> {
+    pub(crate) async fn send(&self, request: HttpsRequest, from: Option<IpAddr>) -> Option<Answer> {
         let http = self.client(from)?;
         let body =
             request.body.as_deref().map(|body| if request.is_compressed { compress(body) } else { body.to_vec() });

@@ -15,9 +15,9 @@ use rustls::server::ParsedCertificate;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
-use super::nodes::HttpsNodes;
-use super::request::{Answer, HttpsRequest, Outcome};
-use crate::EnrollError;
+use super::EnrollError;
+use crate::https::HttpsNodes;
+use crate::https::request::{Answer, HttpsRequest, Outcome};
 
 /// Timeout for an enrollment.
 const TIMEOUT: Duration = Duration::from_secs(35);

@@ -1,0 +1,99 @@
+//! `muster certs`: creates the certificates of a cluster.
+
+use std::path::PathBuf;
+
+use clap::{Args, Subcommand};
+use muster_cli::input::exposed_file::warn_if_exposed;
+use muster_control::NodeId;
+use muster_net::host::certificate_host;
+
+use super::{Authority, CertError, keep_self_signed};
+use crate::failure::{Exit, Failure};
+
+/// Commands that create certificates.
+#[derive(Debug, Subcommand)]
+pub(crate) enum CertsCommand {
+    /// Creates the certificate authority of a cluster. Copy ca.pem to every node, and store ca.key elsewhere.
+    Authority(AuthorityArgs),
+    /// Creates the certificate of one node: node-ID.pem and node-ID.key. The authority in the directory signs it.
+    Node(NodeArgs),
+    /// Creates a self-signed certificate for agents and clients, which all nodes can use: server.pem and server.key.
+    Server(ServerArgs),
+}
+
+/// Arguments of `muster certs server`.
+#[derive(Debug, Args)]
+pub(crate) struct ServerArgs {
+    /// Host names or IP addresses that agents and clients use for a node, comma separated. The option can be repeated.
+    #[arg(long = "host", value_name = "HOST", required = true, value_delimiter = ',', value_parser = certificate_host)]
+    hosts: Vec<String>,
+    /// Directory for the new files.
+    #[arg(long, value_name = "DIRECTORY", default_value = ".")]
+    dir: PathBuf,
+}
+
+/// Arguments of `muster certs authority`.
+#[derive(Debug, Args)]
+pub(crate) struct AuthorityArgs {
+    /// Id of the cluster, as in `cluster.id`.
+    #[arg(long)]
+    cluster: muster_raft::ClusterId,
+    /// Directory for the new files.
+    #[arg(long, value_name = "DIRECTORY", default_value = ".")]
+    dir: PathBuf,
+}
+
+/// Arguments of `muster certs node`.
+#[derive(Debug, Args)]
+pub(crate) struct NodeArgs {
+    /// Id of the cluster, as in `cluster.id`.
+    #[arg(long)]
+    cluster: muster_raft::ClusterId,
+    /// Id of the node, as in `node.id`.
+    #[arg(long, value_name = "ID", value_parser = clap::value_parser!(u64).range(1..))]
+    node: u64,
+    /// Host names or IP addresses that other nodes use for this node, comma separated. The option can be repeated.
+    #[arg(long = "host", value_name = "HOST", required = true, value_delimiter = ',', value_parser = certificate_host)]
+    hosts: Vec<String>,
+    /// Directory with the files of the authority. The new files are written there too.
+    #[arg(long, value_name = "DIRECTORY", default_value = ".")]
+    dir: PathBuf,
+}
+
+/// Runs `muster certs`.
+///
+/// # Errors
+/// Fails if a file cannot be read or written.
+pub(crate) fn run(command: &CertsCommand) -> Result<(), Failure> {
+    let failed = |error: CertError| Failure::new(Exit::Other, error);
+    match command {
+        CertsCommand::Authority(args) => {
+            Authority::keep(&args.dir, args.cluster.clone()).map_err(failed)?;
+            warn_if_exposed(&args.dir.join("ca.key"));
+            println!("{}", args.dir.join("ca.pem").display());
+        }
+        CertsCommand::Node(args) => {
+            let authority = Authority::keep(&args.dir, args.cluster.clone()).map_err(failed)?;
+            warn_if_exposed(&args.dir.join("ca.key"));
+            let name = format!("node-{}", args.node);
+            let pair = authority.issue(NodeId::new(args.node), &args.hosts).map_err(failed)?;
+            pair.save(&args.dir, &name).map_err(failed)?;
+            println!("{}", args.dir.join(name).with_extension("pem").display());
+        }
+        CertsCommand::Server(args) => {
+            let pair = keep_self_signed(&args.dir, "server", &args.hosts).map_err(failed)?;
+            let path = args.dir.join("server.pem");
+            warn_if_exposed(&args.dir.join("server.key"));
+            let missing = pair.missing_hosts(&args.hosts);
+            if !missing.is_empty() {
+                eprintln!(
+                    "muster: warning: {} was kept, but it is not valid for {}. Delete it to create a new one.",
+                    path.display(),
+                    missing.join(", "),
+                );
+            }
+            println!("{}", path.display());
+        }
+    }
+    Ok(())
+}
