@@ -18,7 +18,7 @@ use endpoints::UNDECLARED;
 static ENDPOINTS: LazyLock<Vec<(String, &[&str])>> = LazyLock::new(|| {
     let declared = muster_api::declarations().filter(|declaration| !declaration.actions.is_empty());
     let undeclared = UNDECLARED.iter().map(|(name, actions)| ((*name).to_owned(), *actions));
-    declared.map(|declaration| (declaration.name(), declaration.actions)).chain(undeclared).collect()
+    undeclared.chain(declared.map(|declaration| (declaration.name(), declaration.actions))).collect()
 });
 
 /// Resource name of actions that apply to no specific resource.
