@@ -21,7 +21,6 @@ use tempfile::TempDir;
 use crate::clients::api::Api;
 use crate::cluster::node::Node;
 use crate::cluster::node_layout::{NodeLayout, server_certificate};
-use crate::cluster::nodes;
 use crate::cluster::nodes::Nodes;
 use crate::cluster::ports::Ports;
 use crate::cluster::settings::Settings;

@@ -145,7 +145,7 @@ impl Client {
         let groups =
             records.map(|entry| entry["target"].as_str().expect("the target is a group name").to_owned()).collect();
         let mut record = self.record();
-        let checked = record.log_prefix.read_log(session, &acknowledged, groups);
+        let checked = record.log_prefix.check_read(session, &acknowledged, groups);
         record.wrong.extend(checked.err());
         true
     }

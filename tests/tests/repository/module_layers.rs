@@ -70,11 +70,18 @@ fn sources(path: PathBuf) -> Vec<PathBuf> {
 /// count.
 fn imported(source: &str, path: &str) -> Vec<String> {
     let mut names = Vec::new();
-    for line in source.lines().filter(|line| line.starts_with("use ") || line.starts_with("pub")) {
-        let Some((_, rest)) = line.split_once(&format!("use {path}")) else { continue };
-        let name = rest.split([':', ';', ' ']).next().unwrap();
-        assert!(!name.starts_with('{'), "expected one 'use' per module: {line}");
-        names.push(name.to_owned());
+    for start in ["use", "pub use", "pub(crate) use", "pub(super) use"] {
+        for rest in format!("\n{source}").split(&format!("\n{start} {path}")).skip(1) {
+            let statement = rest.split(';').next().unwrap();
+            let items = match statement.strip_prefix('{') {
+                Some(list) => {
+                    assert!(!list.contains('{'), "expected no nested braces: use {path}{statement}");
+                    list.split([',', '}']).map(str::trim).filter(|item| !item.is_empty()).collect()
+                }
+                None => vec![statement],
+            };
+            names.extend(items.into_iter().map(|item| item.split([':', ' ']).next().unwrap().to_owned()));
+        }
     }
     names
 }
@@ -121,6 +128,7 @@ fn modules_of_a_crate_form_no_cycle() {
 fn wrong_imports_are_found() {
     let source = "use crate::a::{A, B};\npub(crate) use crate::b;\n    use crate::c::C;\n// use crate::d;\n";
     assert_eq!(imported(source, "crate::"), ["a", "b"]);
+    assert_eq!(imported("use crate::{\n    a, b::B,\n};\n", "crate::"), ["a", "b"]);
     let imports = |pairs: &[(&str, &str)]| -> Imports {
         pairs.iter().map(|(module, imported)| ((*module).to_owned(), [(*imported).to_owned()].into())).collect()
     };
