@@ -2,22 +2,26 @@
 
 use std::collections::BTreeMap;
 
-use muster_control::{AgentId, RefusedAgent};
+pub(crate) use muster_api::ItemId;
+use muster_api::{Failure, FailureCause, ItemId, Items, ItemsData};
+use muster_control::{AgentId, LogIndex, RefusedAgent};
 use serde::Serialize;
 use serde::ser::Serializer;
 
+use crate::response::api_response::ApiResponse;
 use crate::response::error_code::ErrorCode;
+use crate::response::problem::Problem;
 
 /// Form A: affected items and failed items.
 #[derive(Serialize)]
 pub(crate) struct ItemsResponse<'a, T> {
-    data: ItemsData<'a, T>,
+    data: BorrowedItems<'a, T>,
     message: &'static str,
     error: u8,
 }
 
 #[derive(Serialize)]
-struct ItemsData<'a, T> {
+struct BorrowedItems<'a, T> {
     affected_items: T,
     total_affected_items: usize,
     total_failed_items: usize,
@@ -51,6 +55,54 @@ pub(crate) struct ResultMessages {
     pub(crate) none: &'static str,
 }
 
+impl ResultMessages {
+    /// Returns the body for `items`, which are a page of `total`.
+    pub(crate) fn page<T>(self, items: Vec<T>, total: usize, failures: &FailedItems) -> Items<T> {
+        let (error, message) = match (total, failures.len()) {
+            (0, 0) => (0, self.none),
+            (_, 0) => (0, self.all),
+            (0, _) => (1, self.none),
+            (_, _) => (2, self.some),
+        };
+        let data = ItemsData {
+            affected_items: items,
+            total_affected_items: total,
+            total_failed_items: failures.len(),
+            failed_items: failures.to_vec(),
+        };
+        Items { data, message: message.to_owned(), error }
+    }
+}
+
+impl<T: Serialize> ApiResponse<Items<T>> {
+    /// JSON response with all affected items, from the state at `index`.
+    pub(crate) fn items(
+        index: LogIndex,
+        items: Vec<T>,
+        failures: &FailedItems,
+        messages: ResultMessages,
+    ) -> Result<Self, Problem> {
+        let total = items.len();
+        Self::new(index, &messages.page(items, total, failures))
+    }
+
+    /// JSON response with a page of `total` rows. A row has the fields of a `T` that the client selected.
+    pub(crate) fn rows(
+        index: LogIndex,
+        rows: Vec<impl Serialize>,
+        total: usize,
+        failures: &FailedItems,
+        messages: ResultMessages,
+    ) -> Result<Self, Problem> {
+        ApiResponse::json(index, &messages.page(rows, total, failures)).map(ApiResponse::described_as)
+    }
+}
+
+/// Returns agent ids in the format of the API.
+pub(crate) fn agent_ids(ids: &[AgentId]) -> Vec<String> {
+    ids.iter().map(AgentId::to_string).collect()
+}
+
 impl<'a, T> ItemsResponse<'a, T> {
     /// Creates a response with `items`, which are a page of `total`.
     pub(crate) fn new(items: T, total: usize, failures: &'a FailedItems, words: ResultMessages) -> Self {
@@ -60,7 +112,7 @@ impl<'a, T> ItemsResponse<'a, T> {
             (0, _) => (1, words.none),
             (_, _) => (2, words.some),
         };
-        let data = ItemsData {
+        let data = BorrowedItems {
             affected_items: items,
             total_affected_items: total,
             total_failed_items: failures.len(),
@@ -116,28 +168,6 @@ pub(crate) struct FailedItems {
     count: usize,
 }
 
-/// Id of a failed item.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-#[serde(untagged)]
-pub(crate) enum ItemId {
-    /// Id of a user, role, policy or rule.
-    Number(u64),
-    /// Agent id, or a name.
-    Text(String),
-}
-
-impl From<u64> for ItemId {
-    fn from(number: u64) -> Self {
-        Self::Number(number)
-    }
-}
-
-impl From<String> for ItemId {
-    fn from(text: String) -> Self {
-        Self::Text(text)
-    }
-}
-
 impl FailedItems {
     /// Adds a failed item.
     pub(crate) fn add(&mut self, code: ErrorCode, id: impl ToString) {
@@ -189,29 +219,24 @@ impl FailedItems {
     pub(crate) fn len(&self) -> usize {
         self.count
     }
+
+    /// Returns the groups of failed items.
+    pub(crate) fn to_vec(&self) -> Vec<Failure> {
+        let failures = self.groups.iter().map(|((code, reason), ids)| {
+            let (message, remediation) = match reason {
+                Some(reason) => (reason.clone(), None),
+                None => (code.message().to_owned(), code.remediation().map(str::to_owned)),
+            };
+            let error = FailureCause { code: code.number(), message, remediation };
+            Failure { error, id: sorted(ids).into_iter().cloned().collect() }
+        });
+        failures.collect()
+    }
 }
 
 impl Serialize for FailedItems {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        #[derive(Serialize)]
-        struct Group<'a> {
-            error: Error<'a>,
-            id: Vec<&'a ItemId>,
-        }
-        #[derive(Serialize)]
-        struct Error<'a> {
-            code: u16,
-            message: &'a str,
-            #[serde(skip_serializing_if = "Option::is_none")]
-            remediation: Option<&'static str>,
-        }
-        serializer.collect_seq(self.groups.iter().map(|((code, reason), ids)| {
-            let (message, remediation) = match reason {
-                Some(reason) => (reason.as_str(), None),
-                None => (code.message(), code.remediation()),
-            };
-            Group { error: Error { code: code.number(), message, remediation }, id: sorted(ids) }
-        }))
+        self.to_vec().serialize(serializer)
     }
 }
 
