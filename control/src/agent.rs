@@ -1,20 +1,48 @@
 //! The record of one agent: identity, session, and the last information that it reported.
 
+mod address_pattern;
+mod agents;
+pub(crate) mod apply;
+mod bundle_stats;
+mod counters;
+mod enrollment_state;
+mod free_ids;
+mod history;
+mod info;
+mod interner;
+mod key_conflict;
+mod key_hash;
+mod last_registered;
+mod outcome;
+mod polling;
+mod reenrollment_secret;
+
 use minicbor::{Decode, Encode};
 
-use crate::agent_info::AgentInfo;
-use crate::enrollment_state::EnrollmentState;
-use crate::feature_level::FeatureLevel;
-use crate::former_version::FormerGroups;
-use crate::history::{History, Transition};
-use crate::ids::{AgentId, Epoch, LogIndex, MessageCounter, NodeId};
-use crate::key_conflict::KeyConflict;
-use crate::polling::Polling;
-use crate::reenrollment_secret::ReenrollmentSecrets;
+use crate::base::{
+    AgentId, AgentName, ClientKey, Epoch, FeatureLevel, GroupName, LogIndex, MessageCounter, Millis, NodeId,
+    RegisteredAddress, Shared, ShortText, Timestamp,
+};
+use crate::group::FormerGroups;
 use crate::security::Resource;
-use crate::shared::Shared;
-use crate::text::{AgentName, ClientKey, GroupName, RegisteredAddress, ShortText};
-use crate::timestamp::{Millis, Timestamp};
+
+pub use address_pattern::{AddressPattern, InvalidAddress, wire_address};
+pub use agents::Agents;
+use bundle_stats::BundleStats;
+pub(crate) use bundle_stats::GroupSetStats;
+pub use counters::Counters;
+pub use enrollment_state::{EnrollmentState, FormerKey};
+pub(crate) use free_ids::FreeIds;
+pub use history::{History, Transition};
+pub use info::{AgentInfo, OperatingSystem, RefusedFiles};
+use interner::Interner;
+pub use key_conflict::KeyConflict;
+pub use key_hash::key_hash;
+use last_registered::LastRegistered;
+pub use outcome::{PerAgent, RefusedAgent};
+pub(crate) use polling::SILENT_AFTER;
+pub use polling::{AnnouncedStop, Polling};
+pub use reenrollment_secret::{ReenrollmentSecret, ReenrollmentSecrets};
 
 /// Time in which agents that lost their node can connect to another one before they are disconnected: 15 minutes.
 /// Agents with default settings need over 14 minutes to leave a host that has disappeared (`docs/internals/agent-protocol.md`,
@@ -360,7 +388,8 @@ impl Agent {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::change::{Change, LivenessUpdate, PollKind};
+    use crate::log::Change;
+    use crate::session::{LivenessUpdate, PollKind};
     use crate::testing::Script;
 
     /// Opens a session in which the agent sends a message that is no keepalive.

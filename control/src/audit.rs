@@ -1,34 +1,30 @@
 //! The audit log: what users requested and read, their logins, active responses that rules triggered, and the results.
 //! `docs/operations/audit.md` describes it for auditors.
 //!
-//! A change becomes an [`AuditReport`] (`facts.rs`, `words.rs`). Nodes propose reports of what is not a change, such as
-//! a login. `repeats.rs` counts frequent attempts, `chain.rs` stores the other reports, and `json.rs` computes the hash.
+//! A change becomes an [`AuditReport`] (`apply/facts.rs`, `apply/words.rs`). Nodes propose reports of what is not a
+//! change, such as a login. `repeats.rs` counts frequent attempts, `chain.rs` stores the other reports, and `json.rs`
+//! computes the hash.
 
+mod apply;
 mod chain;
-mod facts;
 mod json;
-mod names;
 mod object;
 mod record;
 mod repeats;
 mod report;
 mod retention;
-mod ruleset;
 mod unchained;
-mod words;
 
 use std::cmp::Reverse;
 
 use minicbor::{Decode, Encode};
 
-use crate::ids::LogIndex;
-use crate::shared::Shared;
-use crate::text::UserName;
-use crate::timestamp::Timestamp;
+use crate::base::{LogIndex, Shared, Timestamp, UserName};
 
 pub use chain::{AuditChain, AuditHead};
 pub use json::AuditHash;
 pub use object::{AuditObject, NotAnAuditObject};
+use record::ShareKey;
 pub use record::{
     AuditDetails, AuditFacts, AuditKind, AuditRecord, AuditResult, AuditSelector, AuditSubject, SelectorKind,
     SubjectKind,
@@ -37,7 +33,6 @@ pub use repeats::AttemptWindow;
 use repeats::Repeats;
 pub use report::{AuditChange, AuditReport, RequestOrigin};
 pub use retention::AuditRetention;
-pub(crate) use ruleset::is_open;
 use unchained::Unchained;
 
 /// Audit records after a log index.

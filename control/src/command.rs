@@ -1,22 +1,51 @@
 //! Commands to agents.
 
+mod active_response;
+mod apply;
+mod change;
+mod commands;
+mod delivery;
+mod delivery_queue;
+mod effect_window;
+mod message_format;
+mod migration;
+mod outcome;
+mod rollout;
+mod stats;
+mod task_offer;
+mod triggered_response;
+mod upgrade;
+
 use std::ops::Bound;
 
 use imbl::OrdMap;
 use minicbor::{Decode, Encode};
 
-use crate::active_response::ActiveResponse;
-use crate::delivery::{Delivery, Reason, Stage};
-use crate::ids::{AgentId, CommandId, LogIndex};
-use crate::message_format::MessageFormat;
-use crate::rollout::{Rollout, RolloutCursor, RolloutState};
-use crate::security::Action;
-use crate::selector::Selector;
-use crate::shared::Shared;
-use crate::text::UserName;
-use crate::timestamp::{Millis, Timestamp};
-use crate::triggered_response::TriggeredResponse;
-use crate::upgrade::Upgrade;
+use crate::base::{Action, AgentId, CommandId, LogIndex, Millis, Selector, Shared, Timestamp, UserName};
+
+pub use active_response::{ActiveResponse, ResponseProgram};
+pub use change::{
+    ControlRollout, Evidence, IssueCommand, MarkSent, ProcessNumbers, ProcessState, Receipt, Receipts, RollOut,
+    RolloutAction, Send,
+};
+pub(crate) use commands::Commands;
+#[cfg(test)]
+pub(crate) use commands::{DELIVERIES_LIMIT, REMEMBERED_DELIVERIES, ROLLOUTS_LIMIT, ROLLOUTS_OF_ONE};
+pub use delivery::{Delivery, Reason, Stage};
+use delivery_queue::{Added, HeadLoss, TakenOut};
+pub use delivery_queue::{DeliveryQueue, DeliveryQueueItem, SendRecord, SendState};
+#[cfg(test)]
+pub(crate) use effect_window::CARRIED_OUT_WITHIN;
+use effect_window::EffectWindow;
+pub use effect_window::WRITE_WITHIN;
+pub use message_format::MessageFormat;
+pub use outcome::{Issued, IssuedUnderKey};
+use rollout::RolloutCursor;
+pub use rollout::{FailureThreshold, Offline, Rollout, RolloutPlan, RolloutState, StopCause};
+use stats::CommandStats;
+pub use task_offer::TaskOffer;
+pub use triggered_response::{TriggeredMessage, TriggeredResponse};
+pub use upgrade::{PackageFile, PackageKind, Release, Upgrade};
 
 /// Time for which a command counts as recently stopped: 24 h.
 const STOP_COUNTS_FOR: Millis = Millis::from_secs(86_400);
@@ -138,7 +167,7 @@ pub struct CommandHead {
 }
 
 impl CommandHead {
-    /// Checks whether the deliveries do not wait in the queues of their agents: see `apply/triggered_response.rs`.
+    /// Checks whether the deliveries do not wait in the queues of their agents: see `apply::triggered_response`.
     pub(crate) fn is_sent_directly(&self) -> bool {
         let may_restart = || self.active_response.as_ref().is_some_and(|response| response.may_restart_agent());
         self.triggered.is_some() && !may_restart()

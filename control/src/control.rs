@@ -1,40 +1,28 @@
-//! The state of the cluster, and the function that applies log entries to it.
+//! The state of the cluster, and the data that all steps of one `apply` call share.
+
+mod quota;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use imbl::OrdMap;
 
-use crate::agents::Agents;
-use crate::audit::{Audit, AuditChain, AuditRecord, AuditReport, AuditTail};
-use crate::author::Authored;
-use crate::change::{Change, IssueCommand};
-use crate::command::Command;
-use crate::commands::Commands;
-use crate::delivery_queue::DeliveryQueue;
-use crate::enrollment_token::{EnrollmentToken, EnrollmentTokenId};
-use crate::entry::{Applied, Entry};
-use crate::event::{Dispatch, Event};
-use crate::feature_level::FeatureLevel;
-use crate::free_ids::FreeIds;
-use crate::group::Group;
-use crate::group_files::{FileContent, GroupFiles};
-use crate::ids::{AgentId, CommandId, LogIndex, NodeId, RoleId};
-use crate::login::EndedLogins;
-use crate::node::{FormerNode, Node};
+use crate::agent::{Agents, FreeIds};
+use crate::audit::{Audit, AuditChain, AuditRecord, AuditTail};
+use crate::base::{
+    AgentId, AppliedAt, ChangeId, CommandId, EnrollmentTokenId, FeatureLevel, GroupName, IdempotencyKey, LogIndex,
+    NodeId, NodeName, RoleId, Shared, ShortText, Timers, Timestamp, UserName,
+};
+use crate::cluster::{AR_CONF, FormerNode, Node};
+use crate::command::{Command, Commands, DeliveryQueue};
+use crate::enrollment::EnrollmentToken;
+use crate::group::{FileContent, Group, GroupFiles};
+use crate::import::Staging;
+use crate::log::{Event, OutcomeCache};
 use crate::notification::Notifications;
-use crate::outcome::{Outcome, Refusal};
-use crate::outcome_cache::{CachedOutcome, OutcomeCache};
-use crate::response_table::AR_CONF;
 use crate::retention::Retention;
 use crate::ruleset::Ruleset;
-use crate::security::{Permissions, Security, WorkBudget};
-use crate::shared::Shared;
-use crate::staging::Staging;
-use crate::text::{GroupName, NodeName, ShortText, UserName};
-use crate::timer::Timers;
-use crate::timestamp::Timestamp;
-use crate::user::{SigningKey, User};
+use crate::security::{EndedLogins, Permissions, Security, SigningKey, User, WorkBudget};
 
 /// The state of the cluster. It depends on the log only.
 ///
@@ -118,6 +106,10 @@ impl ApplyContext {
             budget: WorkBudget::default(),
         }
     }
+
+    pub(crate) const fn at(&self) -> AppliedAt {
+        AppliedAt { index: self.index, now: self.now }
+    }
 }
 
 impl Default for Control {
@@ -162,124 +154,6 @@ impl Default for Control {
 }
 
 impl Control {
-    /// Applies one committed entry. Returns its outcome and events.
-    ///
-    /// An invalid change returns a refusal, never a panic. A repeated change id returns the first outcome, or a refusal
-    /// if the change differs.
-    pub fn apply(&mut self, entry: &Entry) -> Applied {
-        self.index = entry.index;
-        self.clock = self.clock.max(entry.stamp); // the clock of a new leader may be behind
-        let mut context = ApplyContext::new(entry.index, self.clock);
-        self.audit.advance(context.index, context.now);
-        self.run_due_timers(&mut context);
-        self.advance_rollouts(&mut context); // first, so that a command that stops now is not sent by this change
-        let (index, outcome) = match self.outcomes.get(entry.change_id) {
-            Some(first) if first.fingerprint == entry.fingerprint => (first.index, first.outcome.clone()),
-            Some(_) => (entry.index, Outcome::Refused(Refusal::ChangeIdReused)),
-            None => {
-                let outcome = self.apply_first(entry, &mut context);
-                (context.outcome_index, outcome)
-            }
-        };
-        self.advance_rollouts(&mut context);
-        Applied { index, outcome, events: context.events }
-    }
-
-    fn apply_first(&mut self, entry: &Entry, context: &mut ApplyContext) -> Outcome {
-        let outcome = match &entry.change {
-            Change::Authored(authored) => {
-                let before = self.clone(); // it has the names of the objects that the change removes
-                let admitted = self.admit_author(authored, context);
-                let outcome = admitted.map_or_else(Outcome::Refused, |()| self.apply_change(&entry.change, context));
-                if let Some(report) = self.report_of(&before, authored, &outcome, context) {
-                    self.record(report, context);
-                }
-                if admitted.is_err() {
-                    // Not stored: the token stays invalid, but a client may retry the change with a valid one.
-                    return outcome;
-                }
-                outcome
-            }
-            change @ Change::IssueCommand(IssueCommand { triggered: Some(_), issuer: Some(daemon), .. }) => {
-                let outcome = self.apply_change(change, context);
-                self.record(AuditReport::of_change(daemon, None, (change, &outcome), [self, self]), context);
-                outcome
-            }
-            change => self.apply_change(change, context),
-        };
-        if entry.change != Change::Tick {
-            // No proposer retries a tick or needs its outcome.
-            let holder = self.share_holder(context);
-            self.outcomes.remember(Shared::new(CachedOutcome {
-                change_id: entry.change_id,
-                fingerprint: entry.fingerprint,
-                index: context.outcome_index,
-                at: context.now,
-                outcome: outcome.clone(),
-                holder,
-            }));
-        }
-        outcome
-    }
-
-    /// Checks the author of a change, and puts it into the context.
-    pub(crate) fn admit_author(&self, authored: &Authored, context: &mut ApplyContext) -> Result<(), Refusal> {
-        (context.permissions, context.run_as) = (self.authorize_author(authored)?, authored.author.run_as.clone());
-        context.address = authored.origin.as_ref().and_then(|origin| origin.address.clone());
-        Ok(())
-    }
-
-    pub(crate) fn apply_change(&mut self, change: &Change, context: &mut ApplyContext) -> Outcome {
-        match change {
-            Change::Tick => Outcome::Done,
-            Change::InitializeCluster(initialize) => self.initialize_cluster(initialize, context),
-            Change::RenewLease(renew) => self.renew_lease(renew, context),
-            Change::ReleaseLease(release) => self.release_lease(release, context),
-            Change::EnrollAgent(enroll) => self.enroll_agent(enroll, context),
-            Change::RemoveAgents(remove) => self.remove_agents(remove, context),
-            Change::OpenSessions(open) => self.open_sessions(open, context),
-            Change::CloseSessions(close) => self.close_sessions(close, context),
-            Change::RecordLiveness(record) => self.record_liveness(record, context),
-            Change::CreateGroup(name) => self.create_group(name, context),
-            Change::RemoveGroups(remove) => self.remove_groups(remove, context),
-            Change::AssignGroup(assign) => self.assign_group(assign, context),
-            Change::UnassignGroup(unassign) => self.unassign_group(unassign, context),
-            Change::LeaveGroups(leave) => self.leave_groups(leave, context),
-            Change::IssueCommand(issue) => self.issue_command(issue, context),
-            Change::MarkSent(mark) => self.mark_sent(mark, context),
-            Change::Receipts(receipts) => self.receipts(receipts, context),
-            Change::RevokeTokens(user) => self.revoke_tokens(user, context),
-            Change::EndLogin(end) => self.end_login(end, context),
-            Change::ImportAgents(import) => self.import_batch(import, context),
-            Change::Authored(authored) => self.apply_change(&authored.change, context),
-            Change::EnrollAgents(enroll) => self.enroll_agents(enroll, context),
-            Change::PutGroupFile(put) => self.put_group_file(put, context),
-            Change::RemoveGroupFile(remove) => self.remove_group_file(remove, context),
-            Change::Security(change) => self.change_security(change, context),
-            Change::RollOut(roll_out) => self.roll_out(roll_out, context),
-            Change::ControlRollout(steer) => self.steer_command(steer, context),
-            Change::Idempotent(idempotent) => self.apply_idempotent(idempotent, context),
-            Change::DrainNode(drain) => self.drain_node(drain, context),
-            Change::StageImport(stage) => self.stage_import(stage, context),
-            Change::CommitImport(commit) => self.commit_import(commit, context),
-            Change::DiscardImport(import) => self.discard_import(*import, context),
-            Change::RaiseLevel(level) => self.raise_level(*level, context),
-            Change::ReplaceSigningKey(replace) => self.replace_signing_key(replace, context),
-            Change::BarNode(node) => self.bar_node(*node),
-            Change::RenameAgent(rename) => self.rename_agent(rename, context),
-            Change::ApproveEnrollment(approve) => self.approve_enrollment(approve, context),
-            Change::Retention(change) => self.change_retention(change, context),
-            Change::MaintainNodes(maintain) => self.maintain_nodes(maintain, context),
-            Change::Notify(change) => self.notify(change, context),
-            Change::Audit(change) => self.change_audit(change, context),
-            Change::UndoGroupChange(change) => self.undo_group_change(*change, context),
-            Change::RecordPolls(record) => self.record_polls(record, context),
-            Change::EnrollHttpsAgent(request) => self.enroll_https_agent(request, context),
-            Change::EnrollmentToken(change) => self.change_enrollment_token(change, context),
-            Change::Ruleset(change) => self.change_ruleset(change, context),
-        }
-    }
-
     /// Returns the index of the last applied entry.
     pub fn index(&self) -> LogIndex {
         self.index
@@ -293,11 +167,6 @@ impl Control {
     /// Returns the feature level. Every node that may read the log supports it.
     pub fn feature_level(&self) -> FeatureLevel {
         self.level
-    }
-
-    /// Returns when the next timer is due. The leader then proposes a [`Change::Tick`].
-    pub fn next_due(&self) -> Option<Timestamp> {
-        self.first_timer().map(|(due, _)| due)
     }
 
     /// Returns the registered agents.
@@ -420,9 +289,24 @@ impl Control {
         &self.retention
     }
 
-    /// Returns the deliveries that this node may request to send. A node reads them if it missed events.
-    pub fn queued_on(&self, node: NodeId) -> impl Iterator<Item = Dispatch> {
-        let dispatches = self.commands.queues().filter_map(|(agent, _)| self.sendable(agent));
-        dispatches.filter(move |dispatch| dispatch.node == node)
+    /// Returns the enrollment tokens, in order of their ids.
+    pub fn enrollment_tokens(&self) -> impl Iterator<Item = &EnrollmentToken> {
+        self.enrollment_tokens.values()
+    }
+
+    /// Returns the enrollment token with this id.
+    pub fn enrollment_token(&self, id: EnrollmentTokenId) -> Option<&EnrollmentToken> {
+        self.enrollment_tokens.get(&id)
+    }
+
+    /// Returns the id that stands for this key of this author.
+    pub(crate) fn within_author(&self, key: IdempotencyKey, context: &ApplyContext) -> ChangeId {
+        let user = context.permissions.user().and_then(|name| self.user(name)).map(|user| user.id);
+        key.within(user, context.run_as.as_deref())
+    }
+
+    /// Returns the rules, decoders and lists.
+    pub fn ruleset(&self) -> &Ruleset {
+        &self.ruleset
     }
 }

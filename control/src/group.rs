@@ -1,10 +1,25 @@
 //! A group of agents.
 
+mod apply;
+mod bundle;
+mod change;
+mod file_path;
+mod files;
+mod outcome;
+mod previous_version;
+
 use minicbor::{Decode, Encode};
 
-use crate::ids::{LogIndex, UserId};
-use crate::text::GroupName;
-use crate::timestamp::Timestamp;
+use crate::base::{GroupName, LogIndex, Timestamp, UserId};
+
+pub(crate) use bundle::ChecksumCache;
+pub use bundle::{Bundle, BundleSum};
+pub use change::{AssignGroup, LeaveGroups, PutGroupFile, RemoveGroupFile, RemoveGroups, UnassignGroup};
+pub use file_path::{FilePath, InvalidPath};
+use files::Directory;
+pub use files::{EMPTY_AGENT_CONF, FileContent, GroupFile, GroupFiles};
+pub use outcome::{PerGroup, RefusedGroup};
+pub use previous_version::{FormerContent, FormerGroups};
 
 /// The record of one group. The agents store its members.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -22,3 +37,6 @@ pub struct Group {
     #[n(3)]
     pub created_by: Option<UserId>,
 }
+
+/// Largest number of groups of one agent.
+pub const GROUPS_LIMIT: usize = 128;

@@ -1,22 +1,23 @@
 //! Imports from a Wazuh manager: see [`Change::ImportAgents`](crate::Change::ImportAgents) and
 //! [`Change::StageImport`](crate::Change::StageImport).
 
+mod apply;
+mod outcome;
+mod staging;
+
 use minicbor::{Decode, Encode};
 
-use crate::agent::StatusCode;
-use crate::agent_info::AgentInfo;
-use crate::change::PutGroupFile;
-use crate::idempotency::IdempotencyKey;
-use crate::ids::{AgentId, PolicyId, RoleId, RuleId, UserId};
-use crate::outcome::Refusal;
-use crate::ruleset::RulesetEdit;
-use crate::security::PolicyBody;
-use crate::shared::Shared;
-use crate::text::{
-    AgentName, ClientKey, GroupName, NodeName, ObjectName, RegisteredAddress, RuleText, ShortText, UserName,
+use crate::agent::{AgentInfo, StatusCode};
+use crate::base::{
+    AgentId, AgentName, ClientKey, GroupName, IdempotencyKey, NodeName, Refusal, RegisteredAddress, Shared, Timestamp,
 };
-use crate::timestamp::Timestamp;
-use crate::user::UserAccess;
+use crate::group::PutGroupFile;
+use crate::ruleset::RulesetEdit;
+use crate::security::ImportSecurity;
+
+pub use outcome::Imported;
+pub use staging::StagedPart;
+pub(crate) use staging::Staging;
 
 /// One batch of an import.
 ///
@@ -99,95 +100,6 @@ pub enum ImportVerdict {
     Conflict(Refusal),
 }
 
-/// Users, roles, policies and rules of a Wazuh manager.
-///
-/// The import is applied completely or not at all, unless `skip_conflicts` is set. Objects keep their ids, because
-/// policies refer to them.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
-pub struct ImportSecurity {
-    /// Users to create.
-    #[n(0)]
-    pub users: Vec<ImportedUser>,
-    /// Roles to create. A reserved role only gets the rules that it does not have yet.
-    #[n(1)]
-    pub roles: Vec<ImportedRole>,
-    /// Policies to create.
-    #[n(2)]
-    pub policies: Vec<ImportedPolicy>,
-    /// Rules to create.
-    #[n(3)]
-    pub rules: Vec<ImportedRule>,
-    /// Whether to import the other objects if some have a conflict. Objects that are linked to a rejected one are
-    /// rejected too.
-    #[n(4)]
-    pub skip_conflicts: bool,
-    /// Whether the reserved users of the cluster get the passwords of the import.
-    #[n(5)]
-    pub reserved_passwords: bool,
-}
-
-/// A user of an import.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
-pub struct ImportedUser {
-    /// User id, which stays the same.
-    #[n(0)]
-    pub id: UserId,
-    /// Login name.
-    #[n(1)]
-    pub name: UserName,
-    /// Password hash in the format of Wazuh.
-    #[n(2)]
-    pub password_hash: ShortText,
-    /// Roles and `run_as` flag.
-    #[n(3)]
-    pub access: UserAccess,
-}
-
-/// A role of an import.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
-pub struct ImportedRole {
-    /// Role id, which stays the same.
-    #[n(0)]
-    pub id: RoleId,
-    /// Role name.
-    #[n(1)]
-    pub name: ObjectName,
-    /// Policies in order. Each must exist in the import or in the state.
-    #[n(2)]
-    pub policies: Vec<PolicyId>,
-    /// Rules that assign the role. Each must exist in the import or in the state.
-    #[n(3)]
-    pub rules: Vec<RuleId>,
-}
-
-/// A policy of an import.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
-pub struct ImportedPolicy {
-    /// Policy id, which stays the same.
-    #[n(0)]
-    pub id: PolicyId,
-    /// Policy name.
-    #[n(1)]
-    pub name: ObjectName,
-    /// Actions, resources and effect.
-    #[n(2)]
-    pub body: PolicyBody,
-}
-
-/// A rule of an import.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
-pub struct ImportedRule {
-    /// Rule id, which stays the same.
-    #[n(0)]
-    pub id: RuleId,
-    /// Rule name.
-    #[n(1)]
-    pub name: ObjectName,
-    /// Condition on the authorization context.
-    #[n(2)]
-    pub body: RuleText,
-}
-
 /// One part of an import that is too large for one log entry. It has no effect until the import is committed.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct StageImport {
@@ -224,15 +136,4 @@ impl ImportPart {
     pub(crate) fn bytes(&self) -> u64 {
         minicbor::to_vec(self).expect("encoding into memory cannot fail").len() as u64
     }
-}
-
-/// Applies a staged import, completely or not at all.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
-pub struct CommitImport {
-    /// Id of the import.
-    #[n(0)]
-    pub import: IdempotencyKey,
-    /// Number of parts.
-    #[n(1)]
-    pub parts: u32,
 }

@@ -5,167 +5,100 @@
 //! random numbers and has no async code. Therefore all replicas, a replay from disk and a simulation reach the same
 //! state, byte for byte.
 //!
-//! Start with [`Change`], which lists what can be proposed. Then read [`Control`] and the `apply` modules.
+//! Start with [`Change`], which lists what can be proposed. Then read [`Control`] and `apply.rs`.
+//!
+//! Each subject, such as `session` or `command`, is one folder: its types, its changes (`change.rs`), their results
+//! (`outcome.rs`) and its transitions (`apply.rs` and `apply/`). Modules use only lower layers. From the bottom:
+//!
+//! 1. `base`: identifiers, texts, time and refusals.
+//! 2. The types of the subjects. They do not know [`Control`].
+//! 3. `log` and `control`, which combine these types into [`Change`], [`Outcome`] and [`Control`].
+//! 4. The transitions of the subjects.
+//! 5. `apply`, `snapshot` and `state_diff`, which concern all subjects.
+//!
+//! `tests/log/layers.rs` lists the order of the subjects, and checks it.
 
-mod active_response;
-mod address_pattern;
 mod agent;
-mod agent_counts;
-mod agent_info;
-mod agent_listener;
-mod agents;
 mod apply;
 mod audit;
-mod author;
-mod bundle;
-mod bundle_stats;
-mod change;
+mod base;
+mod cluster;
 mod command;
-mod command_stats;
-mod commands;
 mod control;
-mod delivery;
-mod delivery_queue;
-mod effect_window;
-mod enrollment_state;
-mod enrollment_token;
-mod entry;
-mod event;
-mod feature_level;
-mod file_path;
-mod former_version;
-mod free_ids;
+mod enrollment;
 mod group;
-mod group_files;
-mod history;
-mod idempotency;
-mod ids;
 mod import;
-mod interner;
-mod key_conflict;
-mod key_hash;
-mod last_registered;
-mod login;
-mod maintenance;
-mod message_format;
-mod migration;
-mod node;
+mod log;
 mod notification;
-mod outcome;
-mod outcome_cache;
-mod polling;
-mod reenrollment_secret;
-mod response_table;
 mod retention;
-mod rollout;
 mod ruleset;
 mod security;
-mod selector;
-mod shared;
-mod snapshot_record;
-mod staging;
+mod session;
+mod snapshot;
 mod state_diff;
 #[cfg(test)]
 mod testing;
-mod text;
-mod timer;
-mod timestamp;
-mod triggered_response;
-mod upgrade;
-mod user;
-mod version;
 
-pub use active_response::{ActiveResponse, ResponseProgram};
-pub use address_pattern::{AddressPattern, InvalidAddress, wire_address};
-pub use agent::{Agent, Session, Status, StatusCode};
-pub use agent_counts::Counters;
-pub use agent_info::{AgentInfo, OperatingSystem, RefusedFiles};
-pub use agent_listener::AgentListener;
-pub use agents::Agents;
-pub use apply::GROUPS_LIMIT;
+pub use agent::{
+    AddressPattern, Agent, AgentInfo, Agents, AnnouncedStop, Counters, EnrollmentState, FormerKey, History,
+    InvalidAddress, KeyConflict, OperatingSystem, PerAgent, Polling, ReenrollmentSecret, ReenrollmentSecrets,
+    RefusedAgent, RefusedFiles, Session, Status, StatusCode, Transition, key_hash, wire_address,
+};
 pub use audit::{
     AttemptWindow, AuditChain, AuditChange, AuditDetails, AuditFacts, AuditHash, AuditHead, AuditKind, AuditObject,
     AuditPart, AuditRecord, AuditReport, AuditResult, AuditRetention, AuditSelector, AuditSubject, AuditTail,
     NotAnAuditObject, RequestOrigin, SelectorKind, SubjectKind,
 };
-pub use author::{Author, Authored};
-pub use bundle::{Bundle, BundleSum};
-pub use change::{ApproveEnrollment, RenameAgent};
-pub use change::{
-    AssignGroup, Change, CloseCause, CloseSession, CloseSessions, Configure, ControlRollout, DrainNode, EnrollAgent,
-    EnrollAgents, EnrollHttpsAgent, EnrollmentCredential, Evidence, Force, InitializeCluster, IssueCommand,
-    LeaveGroups, LivenessUpdate, MaintainNodes, MaintenanceStep, MarkSent, NewNotification, NewUser, NotifyChange,
-    OpenSession, OpenSessions, Poll, PollKind, ProcessNumbers, ProcessState, PutGroupFile, Receipt, Receipts,
-    Reconfigure, RecordLiveness, RecordNotification, RecordPolls, RecordRecipients, RefusedStartup, Rehash,
-    ReleaseLease, RemoveAgents, RemoveGroupFile, RemoveGroups, RenewLease, ReplaceSigningKey, ReplacementCause,
-    ReportConditions, RollOut, RolloutAction, SecurityChange, Send, UnassignGroup,
+pub use base::{
+    Action, AgentId, AgentName, AgentSet, AgentVersion, AlertText, BeforeAfter, ChangeId, ClientKey, CommandId,
+    CommitImport, EnrollmentTokenId, EnrollmentTokenRefusal, Epoch, FeatureLevel, Generation, GroupName,
+    IdempotencyKey, InvalidText, LogIndex, MessageCounter, MigrationRefusal, Millis, NodeId, NodeName, NotAVersion,
+    NotAnAgentId, NotAnEnrollmentTokenId, ObjectName, PaddedAgentId, PolicyId, QuotaRefusal, Refusal,
+    RegisteredAddress, ResponseName, RoleId, RuleId, RuleText, RulesetRefusal, SecurityRefusal, Selector, Shared,
+    ShortText, Timestamp, UserId, UserName,
 };
-pub use command::{Command, CommandHead, CommandKind};
+pub use cluster::{
+    AR_CONF, DrainNode, FormerNode, InitializeCluster, MaintainNodes, MaintenanceStep, NewUser, Node, NodeRestart,
+    NodeSystem, ReleaseLease, RenewLease, ReplaceSigningKey, ReplacementCause, ResponseTable,
+};
+pub use command::{
+    ActiveResponse, Command, CommandHead, CommandKind, ControlRollout, Delivery, DeliveryQueue, DeliveryQueueItem,
+    Evidence, FailureThreshold, IssueCommand, Issued, IssuedUnderKey, MarkSent, MessageFormat, Offline, PackageFile,
+    PackageKind, ProcessNumbers, ProcessState, Reason, Receipt, Receipts, Release, ResponseProgram, RollOut, Rollout,
+    RolloutAction, RolloutPlan, RolloutState, Send, SendRecord, SendState, Stage, StopCause, TaskOffer,
+    TriggeredMessage, TriggeredResponse, Upgrade, WRITE_WITHIN,
+};
 pub use control::Control;
-pub use delivery::{Delivery, Reason, Stage};
-pub use delivery_queue::{DeliveryQueue, DeliveryQueueItem, SendRecord, SendState};
-pub use effect_window::WRITE_WITHIN;
-pub use enrollment_state::{EnrollmentState, FormerKey};
-pub use enrollment_token::{
-    EnrollmentToken, EnrollmentTokenChange, EnrollmentTokenId, EnrollmentTokenSecret, NewEnrollmentToken,
-    NotAnEnrollmentTokenId, TokenAuthor,
+pub use enrollment::{
+    ApproveEnrollment, EnrollAgent, EnrollAgents, EnrollHttpsAgent, Enrolled, EnrollmentAnswer, EnrollmentCredential,
+    EnrollmentToken, EnrollmentTokenChange, EnrollmentTokenSecret, Force, NewEnrollmentToken, RemoveAgents,
+    RenameAgent, TokenAuthor,
 };
-pub use entry::{Applied, Entry};
-pub use event::{Dispatch, EndCause, Event};
-pub use feature_level::FeatureLevel;
-pub use file_path::{FilePath, InvalidPath};
-pub use former_version::{FormerContent, FormerGroups};
-pub use group::Group;
-pub use group_files::{EMPTY_AGENT_CONF, FileContent, GroupFile, GroupFiles};
-pub use history::{History, Transition};
-pub use idempotency::{IdempotencyKey, IdempotentChange};
-pub use ids::{
-    AgentId, ChangeId, CommandId, Epoch, Generation, LogIndex, MessageCounter, NodeId, NotAnAgentId, PaddedAgentId,
-    PolicyId, RoleId, RuleId, UserId,
+pub use group::{
+    AssignGroup, Bundle, BundleSum, EMPTY_AGENT_CONF, FileContent, FilePath, FormerContent, FormerGroups, GROUPS_LIMIT,
+    Group, GroupFile, GroupFiles, InvalidPath, LeaveGroups, PerGroup, PutGroupFile, RefusedGroup, RemoveGroupFile,
+    RemoveGroups, UnassignGroup,
 };
-pub use import::{
-    CommitImport, ImportAgents, ImportPart, ImportSecurity, ImportVerdict, ImportedAgent, ImportedPolicy, ImportedRole,
-    ImportedRule, ImportedUser, Past, StageImport,
-};
-pub use key_conflict::KeyConflict;
-pub use key_hash::key_hash;
-pub use login::{EndLogin, EndedLogin, LoginId};
-pub use message_format::MessageFormat;
-pub use node::{FormerNode, Node, NodeRestart, NodeSystem};
+pub use import::{ImportAgents, ImportPart, ImportVerdict, Imported, ImportedAgent, Past, StageImport, StagedPart};
+pub use log::{Applied, Authored, CachedOutcome, Change, Dispatch, EndCause, Entry, Event, IdempotentChange, Outcome};
 pub use notification::{
-    CertificateFact, ConditionKey, InterfaceFault, LowDiskSpace, NodeFacts, Notification, NotificationKind,
-    NotificationReceiver, NotificationRecord, NotificationText, Notifications, ReceiverFailure, ReportedCondition,
+    AgentListener, CertificateFact, ConditionKey, InterfaceFault, LowDiskSpace, NewNotification, NodeFacts,
+    Notification, NotificationKind, NotificationReceiver, NotificationRecord, NotificationText, Notifications,
+    NotifyChange, ReceiverFailure, RecordNotification, RecordRecipients, ReportConditions, ReportedCondition,
 };
-pub use outcome::QuotaRefusal;
-pub use outcome::{
-    Enrolled, EnrollmentAnswer, EnrollmentTokenRefusal, Imported, Issued, IssuedUnderKey, MigrationRefusal, ObjectId,
-    Outcome, PerAgent, PerGroup, PerObject, Refusal, RefusedAgent, RefusedGroup, RefusedObject, RulesetRefusal,
-    SecurityObject, SecurityRefusal, SessionAnswer,
-};
-pub use outcome_cache::CachedOutcome;
-pub use polling::{AnnouncedStop, Polling, TaskOffer};
-pub use reenrollment_secret::{ReenrollmentSecret, ReenrollmentSecrets};
-pub use response_table::{AR_CONF, ResponseTable};
 pub use retention::{Expiry, Retention, RetentionChange, RetentionPolicy, RetentionRecord, RetentionState};
-pub use rollout::{FailureThreshold, Offline, Rollout, RolloutPlan, RolloutState, StopCause};
 pub use ruleset::{
     HostState, InvalidRulesetPath, ProposeRuleset, Ruleset, RulesetChange, RulesetEdit, RulesetFile, RulesetFiles,
     RulesetHost, RulesetPath, RulesetRecord, RulesetResult, RulesetTrial, TrialReport, Verdict, list_entry,
 };
-pub use security::{Action, FileKind, Mode, Permissions, Policy, PolicyBody, Resource, Role, Rule, Scope, Security};
-pub use selector::{AgentSet, Selector};
-pub use shared::Shared;
-pub use snapshot_record::{
-    DeliveryRecord, FreeIdsRecord, GroupFileRecord, Head, LaneRecord, Record, Restore, RestoreError,
+pub use security::{
+    Author, Configure, EndLogin, EndedLogin, FileKind, ImportSecurity, ImportedPolicy, ImportedRole, ImportedRule,
+    ImportedUser, LoginId, Mode, ObjectId, PerObject, Permissions, Policy, PolicyBody, Reconfigure, RefusedObject,
+    Rehash, Resource, Role, Rule, Scope, Security, SecurityChange, SecurityObject, SigningKey, User, UserAccess,
 };
-pub use staging::StagedPart;
-pub use state_diff::{BeforeAfter, ObjectChange};
-pub use text::{
-    AgentName, AlertText, ClientKey, GroupName, InvalidText, NodeName, ObjectName, RegisteredAddress, ResponseName,
-    RuleText, ShortText, UserName,
+pub use session::{
+    CloseCause, CloseSession, CloseSessions, LivenessUpdate, OpenSession, OpenSessions, Poll, PollKind, RecordLiveness,
+    RecordPolls, RefusedStartup, SessionAnswer,
 };
-pub use timestamp::{Millis, Timestamp};
-pub use triggered_response::{TriggeredMessage, TriggeredResponse};
-pub use upgrade::{PackageFile, PackageKind, Release, Upgrade};
-pub use user::{SigningKey, User, UserAccess};
-pub use version::{AgentVersion, NotAVersion};
+pub use snapshot::{DeliveryRecord, FreeIdsRecord, GroupFileRecord, Head, LaneRecord, Record, Restore, RestoreError};
+pub use state_diff::ObjectChange;

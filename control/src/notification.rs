@@ -3,15 +3,17 @@
 //! The leader finds the conditions and sends the notifications. The state stores what the next leader needs to
 //! continue: the conditions that were reported, and the receivers that got each notification.
 
+mod agent_listener;
+mod apply;
+mod change;
+
 use imbl::OrdMap;
 use minicbor::{Decode, Encode};
 
-use crate::agent_listener::AgentListener;
-use crate::change::{NewNotification, RecordNotification, RecordRecipients, ReportConditions};
-use crate::ids::{LogIndex, NodeId};
-use crate::shared::Shared;
-use crate::text::ShortText;
-use crate::timestamp::{Millis, Timestamp};
+use crate::base::{LogIndex, Millis, NodeId, Shared, ShortText, Timestamp};
+
+pub use agent_listener::AgentListener;
+pub use change::{NewNotification, NotifyChange, RecordNotification, RecordRecipients, ReportConditions};
 
 /// Largest number of stored notifications. The oldest ones are removed first.
 const MAX_NOTIFICATIONS: usize = 500;

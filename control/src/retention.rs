@@ -1,13 +1,14 @@
 //! Retention policies: they remove agents that have been gone for a long time.
 
+mod apply;
+
 use std::fmt;
 
 use imbl::OrdMap;
 use minicbor::{Decode, Encode};
 
 use crate::agent::{Agent, Status};
-use crate::text::GroupName;
-use crate::timestamp::{Millis, Timestamp};
+use crate::base::{GroupName, Millis, Timestamp};
 
 /// Time in which the removed agents of a policy are counted together.
 const DAY: Millis = Millis::from_secs(86_400);

@@ -3,6 +3,7 @@
 //! A change takes two entries. The first one starts a [`RulesetTrial`] and selects a host. This host loads the files into
 //! its analysis daemon, and proposes the verdict. Only an accepted change becomes part of the ruleset.
 
+mod apply;
 mod change;
 mod files;
 mod host;
@@ -13,11 +14,7 @@ mod trial;
 
 use imbl::{OrdMap, Vector};
 
-use crate::control::Control;
-use crate::ids::{LogIndex, NodeId};
-use crate::node::Node;
-use crate::shared::Shared;
-use crate::timestamp::Millis;
+use crate::base::{LogIndex, NodeId, Shared};
 
 pub use change::{ProposeRuleset, RulesetChange, RulesetEdit};
 pub use files::{RulesetFile, RulesetFiles};
@@ -26,9 +23,6 @@ pub use list::list_entry;
 pub use path::{InvalidRulesetPath, RulesetPath};
 pub use record::RulesetRecord;
 pub use trial::{RulesetResult, RulesetTrial, TrialReport, Verdict};
-
-/// Time after the start of a node in which it still counts as a host, although it has not reported yet.
-const FIRST_REPORT_WITHIN: Millis = Millis::from_secs(60);
 
 /// The files, the change that is being tried, and what each host has loaded.
 #[derive(Clone, Debug, Default)]
@@ -74,22 +68,5 @@ impl Ruleset {
     /// Returns the last report of a node.
     pub fn host(&self, node: NodeId) -> Option<&RulesetHost> {
         self.hosts.get(&node).map(|host| &**host)
-    }
-}
-
-impl Control {
-    /// Returns the rules, decoders and lists.
-    pub fn ruleset(&self) -> &Ruleset {
-        &self.ruleset
-    }
-
-    /// Returns the nodes that run beside a manager, with their last reports, in order of their ids. It includes those
-    /// that are down. A node that was restarted without a manager reports no more, and is left out after a minute.
-    pub fn ruleset_hosts(&self) -> impl Iterator<Item = (&Node, &RulesetHost)> {
-        let hosts = self.ruleset.hosts.values().filter_map(|host| Some((self.nodes.get(&host.node)?, &**host)));
-        hosts.filter(|(node, host)| {
-            let is_starting = self.clock < node.started_at.plus(FIRST_REPORT_WITHIN);
-            host.generation == node.generation || is_starting
-        })
     }
 }

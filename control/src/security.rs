@@ -1,34 +1,42 @@
 //! Users, roles, policies and rules, and the permissions that follow from them (`docs/reference/wazuh-api.md`, section 1.14).
 
-mod action;
+pub(crate) mod apply;
+mod author;
+mod change;
 mod coverage;
 mod defaults;
+mod import;
+mod login;
+mod outcome;
+mod permissions;
 mod policy;
 mod resource;
-mod rights;
 mod role;
 mod scope;
+mod user;
 
 use std::sync::LazyLock;
 
 use imbl::OrdMap;
 use minicbor::{Decode, Encode};
 
-use crate::author::Author;
-use crate::ids::{PolicyId, RoleId, RuleId, UserId};
-use crate::outcome::Refusal;
-use crate::shared::Shared;
-use crate::text::UserName;
-use crate::timestamp::{Millis, Timestamp};
-use crate::user::User;
+use crate::base::{Millis, PolicyId, Refusal, RoleId, RuleId, Shared, Timestamp, UserId, UserName};
 
-pub use action::Action;
-pub(crate) use coverage::{PolicyCoverage, WorkBudget};
+pub use author::Author;
+pub use change::{Configure, Reconfigure, Rehash, SecurityChange};
+use coverage::PolicyCoverage;
+pub(crate) use coverage::WorkBudget;
+pub use import::{ImportSecurity, ImportedPolicy, ImportedRole, ImportedRule, ImportedUser};
+pub(crate) use login::EndedLogins;
+pub use login::{EndLogin, EndedLogin, LoginId};
+pub use outcome::{ObjectId, PerObject, RefusedObject, SecurityObject};
+pub use permissions::Permissions;
 pub use policy::{Policy, PolicyBody};
 pub use resource::{FileKind, Resource};
-pub use rights::Permissions;
+use resource::{Pattern, ResourceKind, agent_called};
 pub use role::{Role, Rule};
 pub use scope::Scope;
+pub use user::{SigningKey, User, UserAccess};
 
 /// Permissions for actions and resources that no policy mentions.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]

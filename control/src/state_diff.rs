@@ -10,13 +10,11 @@ use imbl::OrdMap;
 use imbl::ordmap::DiffItem;
 
 use crate::agent::Agent;
+use crate::base::{AgentId, BeforeAfter, GroupName, versions};
+use crate::cluster::Node;
 use crate::command::Command;
 use crate::control::Control;
-use crate::ids::AgentId;
-use crate::node::Node;
-use crate::outcome::{ObjectId, SecurityObject};
-use crate::security::Security;
-use crate::text::GroupName;
+use crate::security::{ObjectId, Security, SecurityObject};
 
 /// One changed object.
 #[derive(Clone, Debug)]
@@ -51,22 +49,6 @@ pub enum ObjectChange {
         /// The agent.
         agent: AgentId,
     },
-}
-
-/// Old and new version of a record. A new record has no old version, and a removed one has no new version.
-#[derive(Clone, Debug)]
-pub struct BeforeAfter<T> {
-    /// Old version.
-    pub before: Option<T>,
-    /// New version.
-    pub after: Option<T>,
-}
-
-impl<T> BeforeAfter<T> {
-    /// Returns the new version, or the old one of a removed record.
-    pub fn last(&self) -> Option<&T> {
-        self.after.as_ref().or(self.before.as_ref())
-    }
 }
 
 impl Control {
@@ -154,20 +136,6 @@ impl Security {
 
 fn groups_of(agent: &Option<Arc<Agent>>) -> &[GroupName] {
     agent.as_ref().map_or(&[], |agent| &agent.groups)
-}
-
-/// Returns the values that differ.
-pub(crate) fn versions<'a, K: Ord, V: PartialEq>(
-    before: &'a OrdMap<K, V>,
-    after: &'a OrdMap<K, V>,
-) -> impl Iterator<Item = BeforeAfter<&'a V>> {
-    before.diff(after).map(|item| match item {
-        DiffItem::Add(_, after) => BeforeAfter { before: None, after: Some(after) },
-        DiffItem::Remove(_, before) => BeforeAfter { before: Some(before), after: None },
-        DiffItem::Update { old: (_, before), new: (_, after) } => {
-            BeforeAfter { before: Some(before), after: Some(after) }
-        }
-    })
 }
 
 /// Returns the old and new versions of the values that differ.

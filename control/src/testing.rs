@@ -2,30 +2,24 @@
 
 use std::sync::Arc;
 
-use crate::active_response::ActiveResponse;
-use crate::agent::Agent;
-use crate::agent_info::AgentInfo;
-use crate::author::Author;
-use crate::change::{
-    Change, CloseCause, CloseSession, CloseSessions, ControlRollout, EnrollAgent, Evidence, InitializeCluster,
-    IssueCommand, LivenessUpdate, MarkSent, NewUser, OpenSession, OpenSessions, Poll, PollKind, Receipt, Receipts,
-    RecordLiveness, RecordPolls, RemoveAgents, RenewLease, RollOut, RolloutAction, SecurityChange, Send,
+use crate::agent::{Agent, AgentInfo, PerAgent};
+use crate::base::{
+    AgentId, AgentSet, ChangeId, CommandId, Epoch, Generation, LogIndex, Millis, NodeId, PolicyId, Refusal, RoleId,
+    Selector, Shared, ShortText, Timestamp, UserId,
 };
-use crate::command::CommandKind;
+use crate::cluster::{InitializeCluster, NewUser, RenewLease};
+use crate::command::{
+    ActiveResponse, CommandKind, ControlRollout, Delivery, DeliveryQueue, DeliveryQueueItem, Evidence, IssueCommand,
+    Issued, MarkSent, Offline, Receipt, Receipts, RollOut, RolloutAction, RolloutPlan, Send,
+};
 use crate::control::Control;
-use crate::delivery::Delivery;
-use crate::delivery_queue::{DeliveryQueue, DeliveryQueueItem};
-use crate::entry::Entry;
-use crate::event::{Dispatch, Event};
-use crate::ids::{AgentId, ChangeId, CommandId, Epoch, Generation, LogIndex, NodeId, PolicyId, RoleId, UserId};
-use crate::outcome::{Issued, Outcome, PerAgent, PerObject, Refusal, SecurityObject, SessionAnswer};
-use crate::rollout::{Offline, RolloutPlan};
-use crate::security::PolicyBody;
-use crate::selector::{AgentSet, Selector};
-use crate::shared::Shared;
-use crate::text::ShortText;
-use crate::timestamp::{Millis, Timestamp};
-use crate::user::SigningKey;
+use crate::enrollment::{EnrollAgent, RemoveAgents};
+use crate::log::{Change, Dispatch, Entry, Event, Outcome};
+use crate::security::{Author, PerObject, PolicyBody, SecurityChange, SecurityObject, SigningKey};
+use crate::session::{
+    CloseCause, CloseSession, CloseSessions, LivenessUpdate, OpenSession, OpenSessions, Poll, PollKind, RecordLiveness,
+    RecordPolls, SessionAnswer,
+};
 
 #[derive(Clone)]
 pub(crate) struct Script {

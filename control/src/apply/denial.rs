@@ -1,9 +1,9 @@
 //! Finds a denial without the log, so that a large change that is denied does not reach the disks of all nodes.
 
-use super::security::is_denied;
-use crate::change::Change;
+use crate::base::Refusal;
 use crate::control::{ApplyContext, Control};
-use crate::outcome::{Outcome, Refusal};
+use crate::log::{Change, Outcome};
+use crate::security::apply::is_denied;
 
 impl Control {
     /// Returns the refusal if this state would refuse a change with an author as a whole, for lack of a permission or
@@ -27,13 +27,9 @@ impl Control {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::change::IssueCommand;
-    use crate::command::CommandKind;
-    use crate::ids::AgentId;
-    use crate::security::Action;
-    use crate::selector::Selector;
+    use crate::base::{Action, AgentId, Millis, Selector};
+    use crate::command::{CommandKind, IssueCommand};
     use crate::testing::Script;
-    use crate::timestamp::Millis;
 
     #[test]
     fn a_denial_is_found_without_an_entry() {

@@ -1,10 +1,9 @@
 //! Handles due timers.
 
 use crate::agent::StatusCode;
+use crate::base::{Timer, Timestamp};
 use crate::control::{ApplyContext, Control};
-use crate::event::EndCause;
-use crate::timer::Timer;
-use crate::timestamp::Timestamp;
+use crate::log::EndCause;
 
 impl Control {
     pub(crate) fn run_due_timers(&mut self, context: &mut ApplyContext) {
@@ -24,7 +23,7 @@ impl Control {
                 }
                 Timer::DeliveryQueue(agent) => self.wake_queue(agent, context),
                 Timer::Begin(command) => _ = context.concerned.insert(command),
-                Timer::Import(import) => self.forget_import(import),
+                Timer::Import(import) => self.staging.discard(import, &mut self.timers),
                 Timer::Return(agent) => self.disconnect_missing(agent, context),
                 Timer::Retention => self.run_retention(context),
                 Timer::RulesetTrial => self.expire_trial(context),
@@ -47,5 +46,10 @@ impl Control {
         let of_commands = self.commands.first_timer();
         let is_first = of_commands.is_some_and(|first| self.timers.first().is_none_or(|other| first < other));
         if is_first { self.commands.take_due(now) } else { self.timers.take_due(now) }
+    }
+
+    /// Returns when the next timer is due. The leader then proposes a [`Change::Tick`](crate::Change::Tick).
+    pub fn next_due(&self) -> Option<Timestamp> {
+        self.first_timer().map(|(due, _)| due)
     }
 }

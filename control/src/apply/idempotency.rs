@@ -1,11 +1,8 @@
 //! Changes with an idempotency key. They are applied once, however often the client sends them.
 
+use crate::base::{Refusal, Shared};
 use crate::control::{ApplyContext, Control};
-use crate::idempotency::{IdempotencyKey, IdempotentChange};
-use crate::ids::ChangeId;
-use crate::outcome::{Outcome, Refusal};
-use crate::outcome_cache::CachedOutcome;
-use crate::shared::Shared;
+use crate::log::{CachedOutcome, IdempotentChange, Outcome};
 
 impl Control {
     /// Applies the change, or returns the stored outcome of the first request with this key. The same user gets the
@@ -36,12 +33,6 @@ impl Control {
         }
         outcome
     }
-
-    /// Returns the id that stands for this key of this author.
-    pub(crate) fn within_author(&self, key: IdempotencyKey, context: &ApplyContext) -> ChangeId {
-        let user = context.permissions.user().and_then(|name| self.user(name)).map(|user| user.id);
-        key.within(user, context.run_as.as_deref())
-    }
 }
 
 #[cfg(test)]
@@ -49,15 +40,13 @@ mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
-    use crate::author::Author;
-    use crate::change::{Change, ControlRollout, IssueCommand, RollOut, RolloutAction};
-    use crate::command::CommandKind;
-    use crate::ids::{LogIndex, RoleId};
-    use crate::outcome::IssuedUnderKey;
-    use crate::rollout::{Offline, RolloutPlan};
-    use crate::selector::Selector;
+    use crate::base::{IdempotencyKey, LogIndex, Millis, RoleId, Selector};
+    use crate::command::{
+        CommandKind, ControlRollout, IssueCommand, IssuedUnderKey, Offline, RollOut, RolloutAction, RolloutPlan,
+    };
+    use crate::log::Change;
+    use crate::security::Author;
     use crate::testing::Script;
-    use crate::timestamp::Millis;
 
     fn restart(send_within: u64) -> Change {
         Change::IssueCommand(IssueCommand::new(
@@ -162,7 +151,7 @@ mod tests {
     fn what_was_refused_may_be_asked_for_again_under_its_key() {
         let mut script = crowd();
         let key = IdempotencyKey::of("x");
-        let command = script.restart(crate::ids::AgentId::new(1));
+        let command = script.restart(crate::base::AgentId::new(1));
         let steer =
             |steering| Change::ControlRollout(ControlRollout { command, steering }).with_idempotency_key(key, 7);
         assert_eq!(script.apply_by("wazuh", steer(RolloutAction::Pause)), Outcome::Refused(Refusal::NothingWaits));
@@ -176,8 +165,8 @@ mod tests {
         let author = script.author("wazuh");
         let send = |script: &mut Script, id: u8| {
             let change = restart(120).with_idempotency_key(key, 7).with_author(author.clone());
-            let (index, change_id) = (script.control.index().next(), crate::ids::ChangeId::new([id; 16]));
-            let entry = crate::entry::Entry { index, stamp: script.control.clock(), change_id, fingerprint: 1, change };
+            let (index, change_id) = (script.control.index().next(), crate::base::ChangeId::new([id; 16]));
+            let entry = crate::log::Entry { index, stamp: script.control.clock(), change_id, fingerprint: 1, change };
             script.control.apply(&entry).index
         };
         let first: LogIndex = send(&mut script, 1);

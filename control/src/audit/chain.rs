@@ -7,13 +7,11 @@
 use imbl::{OrdMap, Vector};
 use minicbor::{Decode, Encode};
 
-use super::record::ShareKey;
-use super::{AuditDetails, AuditFacts, AuditHash, AuditKind, AuditRecord, AuditReport, AuditRetention};
-use super::{AuditSubject, SubjectKind};
-use crate::ids::LogIndex;
-use crate::shared::Shared;
-use crate::text::{ShortText, UserName};
-use crate::timestamp::Timestamp;
+use crate::audit::{
+    AuditDetails, AuditFacts, AuditHash, AuditKind, AuditRecord, AuditReport, AuditRetention, AuditSubject, ShareKey,
+    SubjectKind,
+};
+use crate::base::{LogIndex, Shared, ShortText, Timestamp, UserName};
 
 /// Memory of a record, of one of its objects, and of a range of agents, without their texts. In bytes.
 const RECORD_BYTES: u64 = 512;

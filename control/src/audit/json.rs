@@ -10,10 +10,8 @@ use std::fmt::{Display, Write as _};
 use minicbor::{Decode, Encode};
 use sha2::{Digest as _, Sha256};
 
-use super::{AuditDetails, AuditRecord, AuditSubject};
-use crate::ids::AgentId;
-use crate::text::ShortText;
-use crate::timestamp::Timestamp;
+use crate::audit::{AuditDetails, AuditRecord, AuditSubject};
+use crate::base::{AgentId, ShortText, Timestamp};
 
 /// The last time with four digits for the year. Later ones come from wrong clocks.
 const LAST_TIME: Timestamp = Timestamp::from_secs(253_402_300_799);

@@ -2,10 +2,8 @@
 
 use std::str::FromStr;
 
-use super::{AuditRecord, AuditSubject, SubjectKind as Kind};
-use crate::control::Control;
-use crate::ids::{AgentId, CommandId, LogIndex, UserId};
-use crate::text::{AgentName, NodeName, ShortText, UserName};
+use crate::audit::{AuditRecord, AuditSubject, SubjectKind as Kind};
+use crate::base::{AgentId, CommandId, LogIndex, ShortText};
 
 /// Object that audit records name. Its text is a kind with an id or a name, such as `agent 001` or `role readonly`.
 ///
@@ -13,12 +11,12 @@ use crate::text::{AgentName, NodeName, ShortText, UserName};
 /// with [`AuditObject::resolved_in`] before the search.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AuditObject {
-    kind: Kind,
+    pub(super) kind: Kind,
     /// Id in the form that records contain.
-    id: Option<String>,
-    name: Option<String>,
+    pub(super) id: Option<String>,
+    pub(super) name: Option<String>,
     /// Whether the text has the name. Otherwise another object that had this name is not meant.
-    is_named: bool,
+    pub(super) is_named: bool,
 }
 
 /// The text names no object.
@@ -68,38 +66,6 @@ impl FromStr for AuditObject {
 }
 
 impl AuditObject {
-    /// Adds the id and the name that the object has in this state. An object that was removed keeps the one of its text.
-    #[must_use]
-    pub fn resolved_in(self, control: &Control) -> Self {
-        let Self { kind, id, name, .. } = &self;
-        let known = match kind {
-            Kind::Agent => {
-                let with_id = id.as_ref().and_then(|id| control.agents().get(id.parse::<AgentId>().ok()?));
-                let named = || name.as_ref().and_then(|name| control.agents().named(&name.parse::<AgentName>().ok()?));
-                with_id.or_else(named).map(|agent| (agent.id.to_string(), agent.name.to_string()))
-            }
-            Kind::User => {
-                let named = name.as_ref().and_then(|name| control.user(&name.parse::<UserName>().ok()?));
-                let number = || id.as_ref().and_then(|id| id.parse::<u64>().ok()).map(UserId::new);
-                let user = named.or_else(|| control.security().user_with_id(number()?));
-                user.map(|user| (user.id.to_string(), user.name.to_string()))
-            }
-            Kind::Node => {
-                let node = name.as_ref().and_then(|name| control.node_named(&name.parse::<NodeName>().ok()?));
-                node.map(|node| (node.id.to_string(), node.name.to_string()))
-            }
-            Kind::Role => {
-                let role = control.security().roles().find(|role| Some(role.name.as_str()) == name.as_deref());
-                role.map(|role| (role.id.to_string(), role.name.to_string()))
-            }
-            Kind::Group | Kind::Command | Kind::Policy | Kind::Rule | Kind::File | Kind::Token => None,
-        };
-        match known {
-            Some((id, name)) => Self { id: Some(id), name: Some(name), ..self },
-            None => self,
-        }
-    }
-
     /// Returns whether a record names the object.
     pub fn is_in(&self, record: &AuditRecord) -> bool {
         let Some(facts) = record.facts() else {
@@ -197,8 +163,10 @@ fn recipients(target: &str) -> Option<Mention<'_>> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::change::{AssignGroup, Change, SecurityChange};
-    use crate::selector::AgentSet;
+    use crate::base::AgentSet;
+    use crate::group::AssignGroup;
+    use crate::log::Change;
+    use crate::security::SecurityChange;
     use crate::testing::{Script, enrollment};
 
     /// Returns the changes of the records that name an object, the oldest first.

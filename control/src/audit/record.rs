@@ -2,11 +2,8 @@
 
 use minicbor::{Decode, Encode};
 
-use super::AuditHash;
-use crate::ids::{AgentId, LogIndex};
-use crate::outcome::Refusal;
-use crate::text::{ShortText, UserName};
-use crate::timestamp::Timestamp;
+use crate::audit::AuditHash;
+use crate::base::{AgentId, LogIndex, Refusal, ShortText, Timestamp, UserName};
 
 /// One request of a user of the API or of an analysis daemon, or the count of several ones.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -150,7 +147,7 @@ pub struct AuditSelector {
     /// Kind of the selector. Its groups or nodes are objects of the record.
     #[n(0)]
     pub kind: SelectorKind,
-    /// See [`RequestOrigin::query`](super::RequestOrigin::query).
+    /// See [`RequestOrigin::query`](crate::RequestOrigin::query).
     #[n(1)]
     pub query: Option<ShortText>,
 }

@@ -4,9 +4,8 @@
 use imbl::{OrdMap, Vector};
 use minicbor::{Decode, Encode};
 
-use super::{AuditKind, AuditReport};
-use crate::text::UserName;
-use crate::timestamp::{Millis, Timestamp};
+use crate::audit::{AuditKind, AuditReport};
+use crate::base::{Millis, Timestamp, UserName};
 
 /// Duration of a window. It begins with an attempt.
 const WINDOW: Millis = Millis::from_secs(60);

@@ -2,14 +2,8 @@
 
 use minicbor::{Decode, Encode};
 
-use super::names::Names;
-use super::words::described;
-use super::{AuditFacts, AuditKind, AuditRecord, AuditResult, AuditRetention, AuditSubject};
-use crate::change::Change;
-use crate::ids::LogIndex;
-use crate::outcome::Refusal;
-use crate::text::{ShortText, UserName};
-use crate::timestamp::Timestamp;
+use crate::audit::{AuditFacts, AuditKind, AuditRecord, AuditResult, AuditRetention, AuditSubject};
+use crate::base::{LogIndex, Refusal, ShortText, Timestamp, UserName};
 
 /// Reason in a record of a request that was not refused and changed nothing.
 const UNCHANGED: &str = "nothing was changed";
@@ -17,7 +11,7 @@ const UNCHANGED: &str = "nothing was changed";
 /// Reason in a record of several requests with different reasons.
 const SEVERAL_REASONS: &str = "several reasons";
 
-/// See [`Change::Audit`].
+/// See [`Change::Audit`](crate::Change::Audit).
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub enum AuditChange {
     /// A node reports requests that have no entry of their own, such as logins.
@@ -82,12 +76,6 @@ impl AuditReport {
             since: None,
         };
         Self { user, is_run_as: false, change: action, target, refusal: None, kind, facts }
-    }
-
-    /// Returns the report of a change with only the fields that every record has.
-    pub(super) fn in_words(user: &UserName, change: &Change, names: Names<'_>, refusal: Option<Refusal>) -> Self {
-        let (change, target) = described(change, names);
-        Self::new(AuditKind::Change, user.clone(), change, &target).with_refusal(refusal)
     }
 
     /// Adds an object.

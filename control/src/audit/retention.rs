@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 
 use minicbor::{Decode, Encode};
 
-use crate::timestamp::Millis;
+use crate::base::Millis;
 
 /// How long the cluster keeps audit records, and their largest size.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]

@@ -3,9 +3,8 @@
 
 use imbl::Vector;
 
-use super::{AuditRecord, AuditTail};
-use crate::ids::LogIndex;
-use crate::shared::Shared;
+use crate::audit::{AuditRecord, AuditTail};
+use crate::base::{LogIndex, Shared};
 
 /// Limit for records of successful changes, and the same for refused ones. Therefore refused requests cannot displace
 /// the records of successful changes.
@@ -61,18 +60,13 @@ impl Unchained {
 mod tests {
     use super::*;
     use crate::audit::AuditReport;
-    use crate::audit::names::Names;
-    use crate::audit::words::described;
-    use crate::change::RemoveAgents;
-    use crate::change::{Change, IssueCommand};
-    use crate::command::CommandKind;
-    use crate::idempotency::IdempotencyKey;
-    use crate::ids::AgentId;
-    use crate::outcome::{Outcome, Refusal};
-    use crate::selector::{AgentSet, Selector};
+    use crate::audit::apply::names::Names;
+    use crate::audit::apply::words::described;
+    use crate::base::{AgentId, AgentSet, IdempotencyKey, Millis, Refusal, Selector, Timestamp, UserName};
+    use crate::command::{CommandKind, IssueCommand};
+    use crate::enrollment::RemoveAgents;
+    use crate::log::{Change, Outcome};
     use crate::testing::Script;
-    use crate::text::UserName;
-    use crate::timestamp::{Millis, Timestamp};
 
     fn records(script: &Script) -> Vec<(String, String, String, bool)> {
         let summary = |record: &&AuditRecord| {

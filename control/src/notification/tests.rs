@@ -1,9 +1,9 @@
 use super::*;
-use crate::change::{Change, NotifyChange};
-use crate::feature_level::FeatureLevel;
-use crate::node::FormerNode;
-use crate::outcome::{Outcome, Refusal};
-use crate::snapshot_record::Restore;
+use crate::base::{FeatureLevel, Refusal};
+use crate::cluster::FormerNode;
+use crate::log::{Change, Outcome};
+use crate::notification::NotifyChange;
+use crate::snapshot::Restore;
 use crate::testing::{Script, node};
 
 fn label(text: &str) -> ShortText {

@@ -4,18 +4,16 @@ use std::fmt;
 
 use minicbor::{Decode, Encode};
 
-use super::{RulesetHost, RulesetPath, TrialReport};
-use crate::group_files::FileContent;
-use crate::import::CommitImport;
-use crate::outcome::Refusal;
-use crate::security::{Action, FileKind, Permissions, Resource};
-use crate::shared::Shared;
+use crate::base::{Action, CommitImport, Refusal, Shared};
+use crate::group::FileContent;
+use crate::ruleset::{RulesetHost, RulesetPath, TrialReport};
+use crate::security::{FileKind, Permissions, Resource};
 
 /// See [`Change::Ruleset`](crate::Change::Ruleset).
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub enum RulesetChange {
     /// A user proposes edits. The index of the entry is the id of the change: see
-    /// [`Ruleset::result`](super::Ruleset::result).
+    /// [`Ruleset::result`](crate::Ruleset::result).
     #[n(0)]
     Propose(#[n(0)] ProposeRuleset),
     /// The host that tried the edits reports its verdict.

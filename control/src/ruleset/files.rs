@@ -6,12 +6,10 @@ use imbl::{OrdMap, OrdSet};
 use minicbor::{Decode, Encode};
 use sha2::{Digest as _, Sha256};
 
-use super::{RulesetEdit, RulesetPath};
-use crate::group_files::FileContent;
-use crate::ids::LogIndex;
-use crate::outcome::RulesetRefusal;
+use crate::base::{LogIndex, RulesetRefusal, Shared};
+use crate::group::FileContent;
+use crate::ruleset::{RulesetEdit, RulesetPath};
 use crate::security::FileKind;
-use crate::shared::Shared;
 
 /// One file of the ruleset.
 #[derive(Debug, Encode, Decode)]

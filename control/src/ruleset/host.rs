@@ -2,8 +2,7 @@
 
 use minicbor::{Decode, Encode};
 
-use crate::ids::{Generation, LogIndex, NodeId};
-use crate::text::ShortText;
+use crate::base::{Generation, LogIndex, NodeId, ShortText};
 
 /// Report of a node that runs beside a manager.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]

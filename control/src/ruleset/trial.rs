@@ -2,12 +2,8 @@
 
 use minicbor::{Decode, Encode};
 
-use super::{Ruleset, RulesetEdit, RulesetFiles};
-use crate::ids::{LogIndex, NodeId};
-use crate::outcome::RulesetRefusal;
-use crate::shared::Shared;
-use crate::text::{NodeName, ShortText, UserName};
-use crate::timestamp::{Millis, Timestamp};
+use crate::base::{LogIndex, Millis, NodeId, NodeName, RulesetRefusal, Shared, ShortText, Timestamp, UserName};
+use crate::ruleset::{Ruleset, RulesetEdit, RulesetFiles};
 
 /// A change that waits for the verdict of a host.
 #[derive(Clone, Debug, Encode, Decode)]
@@ -21,7 +17,7 @@ pub struct RulesetTrial {
     /// Whether the author used a token of a `run_as` login.
     #[n(2)]
     pub(crate) is_run_as: bool,
-    /// See [`ProposeRuleset::is_strict`](super::ProposeRuleset::is_strict).
+    /// See [`ProposeRuleset::is_strict`](crate::ProposeRuleset::is_strict).
     #[n(3)]
     pub is_strict: bool,
     /// Hosts that were selected, in this order. The last one is trying the change.
@@ -59,7 +55,7 @@ impl Ruleset {
     }
 }
 
-/// See [`RulesetChange::Judge`](super::RulesetChange::Judge).
+/// See [`RulesetChange::Judge`](crate::RulesetChange::Judge).
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct TrialReport {
     /// Id of the change.

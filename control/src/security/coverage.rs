@@ -9,8 +9,8 @@
 use std::cell::Cell;
 use std::collections::BTreeMap;
 
-use super::resource::{FileKind, Pattern, ResourceKind};
-use super::{Action, Mode, PolicyBody};
+use crate::base::Action;
+use crate::security::{FileKind, Mode, Pattern, PolicyBody, ResourceKind};
 
 /// Limit for the work of all checks in one log entry: less than 0.1 s. Usual policies need a few hundred units for a
 /// check. If nothing is left, permissions count as exceeding. Results of log entries depend on this number.
@@ -133,7 +133,7 @@ fn reading_work(policy: &PolicyBody) -> usize {
     policy.actions.len().saturating_mul(resources.sum())
 }
 
-/// Adds a statement. Like [`Scope`](super::Scope), it skips unknown patterns.
+/// Adds a statement. Like [`Scope`](crate::Scope), it skips unknown patterns.
 fn add(statements: &mut Vec<Statement>, resource: &str, allows: bool) {
     let Some(parts) = resource.split('&').map(Pattern::parse).collect::<Option<Vec<_>>>() else { return };
     let kind = parts[0].kind();
@@ -205,9 +205,8 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::ids::AgentId;
+    use crate::base::{AgentId, GroupName, ShortText};
     use crate::security::{Resource, Scope};
-    use crate::text::{GroupName, ShortText};
 
     fn policy(effect: &str, action: &str, resources: &[&str]) -> PolicyBody {
         let labels = |texts: &[&str]| texts.iter().map(|text| ShortText::truncated(text)).collect();

@@ -7,10 +7,8 @@ use std::sync::LazyLock;
 
 use imbl::OrdMap;
 
-use super::{Action, Policy, PolicyBody, Role, Rule, Security, SecurityHead};
-use crate::ids::{LogIndex, PolicyId, RoleId, RuleId};
-use crate::shared::Shared;
-use crate::text::ShortText;
+use crate::base::{Action, LogIndex, PolicyId, RoleId, RuleId, Shared, ShortText};
+use crate::security::{Policy, PolicyBody, Role, Rule, Security, SecurityHead};
 
 type Words = &'static [&'static str];
 
@@ -189,8 +187,7 @@ pub(super) fn of_administrators() -> &'static Shared<Policy> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::security::Resource;
-    use crate::user::{User, UserAccess};
+    use crate::security::{Resource, User, UserAccess};
 
     fn policies(role: u64) -> Vec<String> {
         let security = initial();
@@ -211,9 +208,9 @@ mod tests {
     fn only_an_administrator_may_do_everything_there_is() {
         let mut security = initial();
         for role in 1..=7 {
-            let name: crate::text::UserName = format!("user-{role}").parse().expect("a user name");
+            let name: crate::base::UserName = format!("user-{role}").parse().expect("a user name");
             let access = UserAccess { roles: vec![RoleId::new(role)], allow_run_as: false };
-            let (id, password_hash) = (crate::ids::UserId::new(role), ShortText::truncated(""));
+            let (id, password_hash) = (crate::base::UserId::new(role), ShortText::truncated(""));
             let (revoked_at, revision) = (None, LogIndex::default());
             let password_imported_at = None;
             let user =
@@ -222,8 +219,8 @@ mod tests {
         }
         let agents = |role: u64, action| {
             let user = format!("user-{role}").parse().expect("a user name");
-            let token_issued_at = crate::timestamp::Timestamp::from_millis(1_000);
-            let author = crate::author::Author { user, token_issued_at, run_as: None, key_set_at: None };
+            let token_issued_at = crate::base::Timestamp::from_millis(1_000);
+            let author = crate::security::Author { user, token_issued_at, run_as: None, key_set_at: None };
             let permissions = security.permissions_of(&author).expect("a valid token");
             let may = |own| permissions.authorize(own, Resource::Nothing).is_ok();
             assert_eq!(may(Action::AgentImport), may(Action::ClusterSnapshot));

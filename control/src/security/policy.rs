@@ -2,8 +2,7 @@
 
 use minicbor::{Decode, Encode};
 
-use crate::ids::{LogIndex, PolicyId};
-use crate::text::{ObjectName, ShortText};
+use crate::base::{LogIndex, ObjectName, PolicyId, ShortText};
 
 /// A policy.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]

@@ -2,9 +2,8 @@
 
 use minicbor::{Decode, Encode};
 
-use crate::ids::{AgentId, PolicyId, RoleId, RuleId, UserId};
-use crate::outcome::ObjectId;
-use crate::text::{GroupName, NodeName};
+use crate::base::{AgentId, GroupName, NodeName, PolicyId, RoleId, RuleId, UserId};
+use crate::security::ObjectId;
 
 /// Resource of an action.
 #[derive(Clone, Copy, Debug)]

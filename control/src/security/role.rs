@@ -2,9 +2,7 @@
 
 use minicbor::{Decode, Encode};
 
-use crate::ids::{LogIndex, PolicyId, RoleId, RuleId};
-use crate::text::{ObjectName, RuleText};
-use crate::timestamp::Timestamp;
+use crate::base::{LogIndex, ObjectName, PolicyId, RoleId, RuleId, RuleText, Timestamp};
 
 /// A role.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]

@@ -2,10 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use super::resource::{FileKind, Pattern, ResourceKind, agent_called};
-use super::{Action, PolicyBody, Resource};
-use crate::ids::AgentId;
-use crate::outcome::Refusal;
+use crate::base::{Action, AgentId, Refusal};
+use crate::security::{FileKind, Pattern, PolicyBody, Resource, ResourceKind, agent_called};
 
 /// Position of a statement, and whether it allows. If several statements match a resource, the last one counts.
 type Said = (usize, bool);
@@ -87,7 +85,7 @@ impl Scope {
         if let Resource::Agent(id, groups) = resource {
             last = last.max(self.agents.get(&id).copied());
             if !self.members.is_empty() {
-                let of = |group: &crate::text::GroupName| self.members.get(group.as_str()).copied();
+                let of = |group: &crate::base::GroupName| self.members.get(group.as_str()).copied();
                 last = last.max(groups.iter().filter_map(of).max());
             }
             if !groups.is_empty() {
@@ -159,7 +157,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::text::{GroupName, ShortText};
+    use crate::base::{GroupName, ShortText};
 
     fn policy(effect: &str, resources: &[&str]) -> PolicyBody {
         let labels = |texts: &[&str]| texts.iter().map(|text| ShortText::truncated(text)).collect();

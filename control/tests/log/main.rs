@@ -4,6 +4,7 @@ mod agent;
 mod diff_replica;
 mod golden;
 mod histories;
+mod layers;
 mod message_orders;
 mod notifications;
 mod restart_evidence;

@@ -1,0 +1,234 @@
+//! The registered agents and their indexes. Every change goes through this module, so the indexes are always correct.
+
+use std::collections::BTreeSet;
+use std::ops::RangeBounds;
+use std::sync::Arc;
+
+use imbl::{OrdMap, OrdSet};
+
+use crate::agent::{Agent, BundleStats, Counters, Interner, LastRegistered, Status};
+use crate::base::{AgentId, AgentName, BeforeAfter, GroupName, NodeId, RegisteredAddress, Timestamp, versions};
+
+/// All registered agents, by id, name, address, group and session.
+#[derive(Clone, Debug, Default)]
+pub struct Agents {
+    by_id: OrdMap<AgentId, Arc<Agent>>,
+    by_name: OrdMap<AgentName, AgentId>,
+    /// Renamed agents, by the names in their own key files. Several agents may have the same one.
+    renamed: OrdSet<(AgentName, AgentId)>,
+    /// Agents with another address than `any`. Several agents may have the same network.
+    by_address: OrdSet<(RegisteredAddress, AgentId)>,
+    by_group: OrdMap<GroupName, OrdSet<AgentId>>,
+    by_session: OrdMap<NodeId, OrdSet<AgentId>>,
+    /// Agents that lost their node, in the order in which they are not expected any more.
+    expected: OrdSet<(Timestamp, AgentId)>,
+    /// Agents with a session without a connection, in the order of their newest requests.
+    polling: OrdSet<(Timestamp, AgentId)>,
+    counters: Counters,
+    bundle_stats: BundleStats,
+    newest: LastRegistered,
+    interner: Interner,
+}
+
+impl Agents {
+    /// Returns the number of agents.
+    pub fn len(&self) -> usize {
+        self.by_id.len()
+    }
+
+    /// Returns whether no agent is registered.
+    pub fn is_empty(&self) -> bool {
+        self.by_id.is_empty()
+    }
+
+    /// Returns the agent with this id.
+    pub fn get(&self, id: AgentId) -> Option<&Arc<Agent>> {
+        self.by_id.get(&id)
+    }
+
+    /// Returns all agents, in order of their ids.
+    pub fn iter(&self) -> impl Iterator<Item = &Arc<Agent>> {
+        self.by_id.values()
+    }
+
+    /// Returns the agents with an id above `id`, in order of their ids. Clients read pages with it.
+    pub fn after(&self, id: AgentId) -> impl Iterator<Item = &Arc<Agent>> {
+        self.by_id.range((std::ops::Bound::Excluded(id), std::ops::Bound::Unbounded)).map(|(_, agent)| agent)
+    }
+
+    /// Returns the agents with a name in `names`, in order of their names.
+    pub fn by_name(&self, names: impl RangeBounds<str>) -> impl DoubleEndedIterator<Item = &Arc<Agent>> {
+        self.by_name.range(names).filter_map(|(_, id)| self.by_id.get(id))
+    }
+
+    /// Returns the agent with this name.
+    pub fn named(&self, name: &AgentName) -> Option<&Arc<Agent>> {
+        self.by_name.get(name).and_then(|id| self.by_id.get(id))
+    }
+
+    /// Returns the renamed agents that have this name in their own key files, in order of their ids.
+    pub(crate) fn renamed_from(&self, name: &AgentName) -> impl Iterator<Item = &Arc<Agent>> {
+        let with_name = self.renamed.range((name.clone(), AgentId::MANAGER)..).take_while(move |(own, _)| own == name);
+        with_name.filter_map(|(_, id)| self.by_id.get(id))
+    }
+
+    /// Returns the agent that is registered with this address. For a network, it is the agent with the lowest id. It is
+    /// `None` for `any`.
+    pub fn at_address(&self, address: &RegisteredAddress) -> Option<&Arc<Agent>> {
+        let first = self.by_address.get_next(&(address.clone(), AgentId::MANAGER));
+        first.filter(|(found, _)| found == address).and_then(|(_, id)| self.by_id.get(id))
+    }
+
+    /// Returns the ids of a group's members, in order.
+    pub fn in_group(&self, group: &GroupName) -> impl Iterator<Item = AgentId> {
+        self.by_group.get(group).into_iter().flat_map(|ids| ids.iter().copied())
+    }
+
+    /// Returns the groups that have members, with the number of members.
+    pub fn group_lens(&self) -> impl Iterator<Item = (&GroupName, usize)> {
+        self.by_group.iter().map(|(group, ids)| (group, ids.len()))
+    }
+
+    /// Returns the number of members of a group.
+    pub fn group_len(&self, group: &GroupName) -> usize {
+        self.by_group.get(group).map_or(0, OrdSet::len)
+    }
+
+    /// Returns the ids of the agents with an open session on a node, in order.
+    pub fn with_session_on(&self, node: NodeId) -> impl Iterator<Item = AgentId> {
+        self.by_session.get(&node).into_iter().flat_map(|ids| ids.iter().copied())
+    }
+
+    /// Returns the number of agents with an open session on a node.
+    pub fn session_count(&self, node: NodeId) -> usize {
+        self.by_session.get(&node).map_or(0, OrdSet::len)
+    }
+
+    /// Returns the ids of the active agents, in order.
+    pub fn active(&self) -> impl Iterator<Item = AgentId> {
+        self.iter().filter(|agent| agent.status == Status::Active).map(|agent| agent.id)
+    }
+
+    /// Returns the next agent to disconnect, because it lost its node and connected to no other. Also returns when this
+    /// is due.
+    pub(crate) fn first_missing(&self) -> Option<(Timestamp, AgentId)> {
+        self.expected.get_min().copied()
+    }
+
+    /// Returns the agent with the oldest newest request, and the time of this request.
+    pub(crate) fn oldest_poll(&self) -> Option<(Timestamp, AgentId)> {
+        self.polling.get_min().copied()
+    }
+
+    /// Returns the agent that was registered last. The first call after its removal scans all agents.
+    pub fn newest(&self) -> Option<&Arc<Agent>> {
+        self.newest.of(self.iter()).and_then(|id| self.get(id))
+    }
+
+    /// Returns the agents that differ from those in `before`, in order of their ids.
+    pub fn versions_since<'a>(&'a self, before: &'a Self) -> impl Iterator<Item = BeforeAfter<&'a Arc<Agent>>> {
+        versions(&before.by_id, &self.by_id)
+    }
+
+    /// Returns the counts over all agents.
+    pub fn counters(&self) -> &Counters {
+        &self.counters
+    }
+
+    /// Returns the counts by group set and reported bundle checksum.
+    pub(crate) fn bundle_stats(&self) -> &BundleStats {
+        &self.bundle_stats
+    }
+
+    /// Removes the stored bundle checksums of groups whose files changed.
+    pub(crate) fn forget_checksums(&mut self, groups: &BTreeSet<GroupName>) {
+        self.bundle_stats.forget_checksums(groups);
+    }
+
+    pub(crate) fn insert(&mut self, mut agent: Agent) {
+        let before = self.by_id.get(&agent.id).cloned();
+        self.interner.share(&mut agent, before.as_deref());
+        self.reindex(before.as_deref(), Some(&agent));
+        self.by_id.insert(agent.id, Arc::new(agent));
+    }
+
+    /// Changes one agent and updates the indexes. Returns `false` if the agent is unknown.
+    pub(crate) fn update(&mut self, id: AgentId, change: impl FnOnce(&mut Agent)) -> bool {
+        let Some(before) = self.by_id.get(&id).cloned() else { return false };
+        let mut agent = Agent::clone(&before);
+        change(&mut agent);
+        self.interner.share(&mut agent, Some(&before));
+        self.reindex(Some(&before), Some(&agent));
+        self.by_id.insert(id, Arc::new(agent));
+        true
+    }
+
+    pub(crate) fn remove(&mut self, id: AgentId) -> Option<Arc<Agent>> {
+        let agent = self.by_id.remove(&id)?;
+        self.reindex(Some(&agent), None);
+        Some(agent)
+    }
+
+    fn reindex(&mut self, before: Option<&Agent>, after: Option<&Agent>) {
+        self.counters.replace(before, after);
+        self.bundle_stats.replace(before, after);
+        self.newest.replace(before, after);
+        let id = after.or(before).map(|agent| agent.id).expect("an update has an old or a new agent");
+        if before.map(|agent| &agent.name) != after.map(|agent| &agent.name) {
+            before.map(|agent| self.by_name.remove(&agent.name));
+            after.map(|agent| self.by_name.insert(agent.name.clone(), id));
+        }
+        let (left, joined) = (before.and_then(Agent::former_name), after.and_then(Agent::former_name));
+        if left != joined {
+            left.map(|name| self.renamed.remove(&(name.clone(), id)));
+            joined.map(|name| self.renamed.insert((name.clone(), id)));
+        }
+        if before.map(|agent| &agent.address) != after.map(|agent| &agent.address) {
+            before.map(|agent| self.by_address.remove(&(agent.address.clone(), id)));
+            after
+                .filter(|agent| !agent.address.is_any())
+                .map(|agent| self.by_address.insert((agent.address.clone(), id)));
+        }
+        if before.map(|agent| &*agent.groups) != after.map(|agent| &*agent.groups) {
+            before
+                .into_iter()
+                .flat_map(|agent| agent.groups.iter())
+                .for_each(|group| leave(&mut self.by_group, group, id));
+            after
+                .into_iter()
+                .flat_map(|agent| agent.groups.iter())
+                .for_each(|group| join(&mut self.by_group, group, id));
+        }
+        let (left, joined) = (before.and_then(Agent::session_node), after.and_then(Agent::session_node));
+        if left != joined {
+            left.iter().for_each(|node| leave(&mut self.by_session, node, id));
+            joined.iter().for_each(|node| join(&mut self.by_session, node, id));
+        }
+        let (was_expected, is_expected) = (before.and_then(Agent::return_by), after.and_then(Agent::return_by));
+        if was_expected != is_expected {
+            was_expected.iter().for_each(|until| _ = self.expected.remove(&(*until, id)));
+            is_expected.iter().for_each(|until| _ = self.expected.insert((*until, id)));
+        }
+        let (earlier, newest) = (before.and_then(Agent::polled_at), after.and_then(Agent::polled_at));
+        if earlier != newest {
+            earlier.iter().for_each(|at| _ = self.polling.remove(&(*at, id)));
+            newest.iter().for_each(|at| _ = self.polling.insert((*at, id)));
+        }
+    }
+}
+
+fn join<K: Ord + Clone>(index: &mut OrdMap<K, OrdSet<AgentId>>, key: &K, id: AgentId) {
+    match index.get_mut(key) {
+        Some(ids) => _ = ids.insert(id),
+        None => _ = index.insert(key.clone(), OrdSet::unit(id)),
+    }
+}
+
+fn leave<K: Ord + Clone>(index: &mut OrdMap<K, OrdSet<AgentId>>, key: &K, id: AgentId) {
+    if let Some(ids) = index.get_mut(key) {
+        ids.remove(&id);
+        if ids.is_empty() {
+            index.remove(key);
+        }
+    }
+}

@@ -1,0 +1,60 @@
+//! Assignment of agent ids. An id is assigned once.
+
+use crate::base::{AgentId, Refusal};
+use crate::control::Control;
+
+impl Control {
+    /// Checks whether a new agent can get this id.
+    pub(crate) fn can_be_given(&self, id: AgentId) -> Result<(), Refusal> {
+        if id == AgentId::MANAGER {
+            Err(Refusal::Manager)
+        } else if id > AgentId::LAST {
+            Err(Refusal::IdsExhausted)
+        } else if self.agents.get(id).is_some() {
+            Err(Refusal::IdTaken)
+        } else if id <= self.last_agent && !self.free_ids.contains(id) {
+            Err(Refusal::IdUsedUp)
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Returns whether an agent with this id was removed. An id that no agent of the cluster ever had was not.
+    pub fn was_removed(&self, id: AgentId) -> bool {
+        self.can_be_given(id) == Err(Refusal::IdUsedUp)
+    }
+
+    /// Returns whether an import from another manager may still register an agent with this id.
+    ///
+    /// An agent that nobody removed here may then be one of that manager. After the first complete import, no other is
+    /// expected, even if it contained no agents.
+    pub fn can_be_imported(&self, id: AgentId) -> bool {
+        self.imported_at.is_none() && self.can_be_given(id).is_ok()
+    }
+
+    /// Returns the id for the next agent that requests none. It is `None` if all ids are used.
+    ///
+    /// This is the id after the highest assigned one. If the last possible id is assigned, enrollment continues in the
+    /// highest free range below it. No free range contains the id of a removed agent.
+    pub(crate) fn next_id(&self) -> Option<AgentId> {
+        self.last_agent.next().or_else(|| self.free_ids.last_up_to(AgentId::LAST))
+    }
+
+    /// Assigns a free id. Lower ids that are free stay free, and the next agent gets an id above it.
+    pub(crate) fn give_id(&mut self, id: AgentId) {
+        if self.last_agent.next() == Some(id) {
+            self.last_agent = id;
+        } else {
+            self.advance_next_id(id);
+            self.free_ids.take(id);
+        }
+    }
+
+    /// Sets the highest assigned id. Lower ids that no agent had become free, and a registration can request them.
+    pub(crate) fn advance_next_id(&mut self, id: AgentId) {
+        if let Some(first) = self.last_agent.next().filter(|first| *first <= id) {
+            self.free_ids.add(first, id);
+            self.last_agent = id;
+        }
+    }
+}

@@ -1,0 +1,111 @@
+//! What an agent's enrollment has in addition to its registration: another name, and the permission to enroll again.
+
+use minicbor::{Decode, Encode};
+
+use crate::agent::{Agent, key_hash};
+use crate::base::{AgentName, ClientKey, LogIndex, RegisteredAddress, Shared, Timestamp};
+
+/// Additions to the registration of an agent. Most agents have none.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+pub struct EnrollmentState {
+    /// Name in the agent's own key file, if an operator renamed the agent. The agent also enrolls with this name.
+    #[n(0)]
+    pub own_name: Option<AgentName>,
+    /// Time until which the next enrollment with the agent's name continues this registration.
+    #[n(1)]
+    pub approved_until: Option<Timestamp>,
+    /// Key of the agent before it enrolled again. It is removed when the agent connects with the new key.
+    #[n(2)]
+    pub former_key: Option<FormerKey>,
+    /// Address or network for which the approval is valid. `None` is any address.
+    #[n(3)]
+    pub approved_from: Option<RegisteredAddress>,
+}
+
+/// A key that an agent may still have, because it has not used the new one yet.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct FormerKey {
+    /// Name in the key file with this key.
+    #[n(0)]
+    pub name: AgentName,
+    /// The key.
+    #[n(1)]
+    pub key: ClientKey,
+    /// Log index of the entry that replaced it.
+    #[n(2)]
+    pub replaced_in: LogIndex,
+    /// Time of that entry.
+    #[n(3)]
+    pub replaced_at: Timestamp,
+}
+
+impl Agent {
+    /// Returns the name in the agent's own key file. It differs from `name` if an operator renamed the agent.
+    pub fn own_name(&self) -> &AgentName {
+        self.former_name().unwrap_or(&self.name)
+    }
+
+    /// Returns the name in the agent's own key file, if it differs from `name`.
+    pub(crate) fn former_name(&self) -> Option<&AgentName> {
+        self.enrollment.as_deref().and_then(|state| state.own_name.as_ref())
+    }
+
+    /// Returns whether the agent enrolled again, and has not connected with its new key yet.
+    pub fn awaits_new_key(&self) -> bool {
+        self.former_key().is_some()
+    }
+
+    /// Returns the time until which an enrollment may continue this registration.
+    pub fn approved_until(&self) -> Option<Timestamp> {
+        self.enrollment.as_deref().and_then(|state| state.approved_until)
+    }
+
+    /// Returns the address or network from which an enrollment may continue this registration. `None` is any address.
+    pub fn approved_from(&self) -> Option<&RegisteredAddress> {
+        self.enrollment.as_deref().and_then(|state| state.approved_from.as_ref())
+    }
+
+    pub(crate) fn former_key(&self) -> Option<&FormerKey> {
+        self.enrollment.as_deref().and_then(|state| state.former_key.as_ref())
+    }
+
+    /// Returns the time of the registration, or of the last enrollment if the agent has not connected since.
+    pub(crate) fn key_given_at(&self) -> Timestamp {
+        self.former_key().map_or(self.registered_at, |former| former.replaced_at)
+    }
+
+    /// Returns whether this is the hash of the agent's current key.
+    pub(crate) fn has_key_hash(&self, hash: &str) -> bool {
+        hash == key_hash(&self.id.to_string(), self.own_name().as_str(), &self.key.to_string())
+    }
+
+    /// Returns whether this is the hash of a key that the agent had before it enrolled again.
+    pub(crate) fn had_key_hash(&self, hash: &str) -> bool {
+        let hash_of =
+            |former: &FormerKey| key_hash(&self.id.to_string(), former.name.as_str(), &former.key.to_string());
+        self.former_key().is_some_and(|former| hash == hash_of(former))
+    }
+
+    /// Returns whether a startup used a key that was replaced. `startup_at` is the log index that the node had applied
+    /// when the startup arrived.
+    pub(crate) fn used_former_key(&self, startup_at: Option<LogIndex>) -> bool {
+        self.former_key().is_some_and(|former| startup_at.unwrap_or_default() < former.replaced_in)
+    }
+
+    /// Records that the agent has connected with its new key. This also uses up an approval.
+    pub(crate) fn settle_new_key(&mut self) {
+        if self.awaits_new_key() {
+            self.change_enrollment(|state| {
+                (state.approved_until, state.approved_from, state.former_key) = (None, None, None);
+            });
+        }
+        self.settle_new_secret();
+    }
+
+    /// Changes the additions to the registration.
+    pub(crate) fn change_enrollment(&mut self, change: impl FnOnce(&mut EnrollmentState)) {
+        let mut state = self.enrollment.as_deref().cloned().unwrap_or_default();
+        change(&mut state);
+        self.enrollment = (state != EnrollmentState::default()).then(|| Shared::new(state));
+    }
+}

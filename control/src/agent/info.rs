@@ -1,0 +1,150 @@
+//! Information that an agent reports in its keepalives.
+
+use minicbor::{Decode, Encode};
+
+use crate::base::{Shared, ShortText};
+
+/// Version, operating system and checksums of one agent, as far as it reported them.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+pub struct AgentInfo {
+    /// `Wazuh vX.Y.Z`.
+    #[n(0)]
+    pub version: Option<ShortText>,
+    /// Operating system.
+    #[n(1)]
+    pub os: Shared<OperatingSystem>,
+    /// Checksum of the agent's configuration.
+    #[n(2)]
+    pub config_sum: Option<ShortText>,
+    /// Checksum of the group files that the agent has.
+    #[n(3)]
+    pub merged_sum: Option<ShortText>,
+    /// Address of the agent, as the agent sees it.
+    #[n(4)]
+    pub address: Option<ShortText>,
+    /// Labels, one per line.
+    #[n(5)]
+    pub labels: Option<ShortText>,
+    /// Output of `uname`. It is not part of `os`, because it contains the host name.
+    #[n(6)]
+    pub uname: Option<ShortText>,
+    /// Group files that the agent refused last. It needs
+    /// [`FeatureLevel::WAZUH_COMPATIBILITY`](crate::FeatureLevel::WAZUH_COMPATIBILITY).
+    #[n(7)]
+    pub refused_files: Option<Shared<RefusedFiles>>,
+}
+
+/// Group files whose configuration an agent refused. It stores the files and reports their checksum, but keeps its
+/// former settings (`docs/reference/agent-conf.md`).
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct RefusedFiles {
+    /// Checksum of the files.
+    #[n(0)]
+    pub sum: ShortText,
+    /// Part of the configuration that the agent refused, such as `localfile`.
+    #[n(1)]
+    pub part: ShortText,
+}
+
+/// Operating system of an agent. Fields that the agent did not report are `None`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
+pub struct OperatingSystem {
+    /// For example `Debian GNU/Linux`.
+    #[n(0)]
+    pub name: Option<ShortText>,
+    /// For example `12`.
+    #[n(1)]
+    pub version: Option<ShortText>,
+    /// First number of the version.
+    #[n(2)]
+    pub major: Option<ShortText>,
+    /// Second number of the version.
+    #[n(3)]
+    pub minor: Option<ShortText>,
+    /// For example `bookworm`.
+    #[n(4)]
+    pub codename: Option<ShortText>,
+    /// Build number, on Windows.
+    #[n(5)]
+    pub build: Option<ShortText>,
+    /// For example `debian` or `windows`.
+    #[n(6)]
+    pub platform: Option<ShortText>,
+    /// For example `x86_64`.
+    #[n(7)]
+    pub arch: Option<ShortText>,
+}
+
+impl OperatingSystem {
+    /// Returns the texts that the agent reported.
+    pub(crate) fn texts(&self) -> impl Iterator<Item = &ShortText> {
+        let Self { name, version, major, minor, codename, build, platform, arch } = self;
+        [name, version, major, minor, codename, build, platform, arch].into_iter().flatten()
+    }
+}
+
+impl AgentInfo {
+    /// Merges a newer report. Fields that it does not contain stay as they are.
+    ///
+    /// The operating system is replaced as a whole, because half of an old and half of a new one describe no real
+    /// system.
+    pub fn merge(&mut self, newer: &Self) {
+        if let Some(version) = &newer.version {
+            self.set_version(version);
+        }
+        take(&mut self.config_sum, &newer.config_sum);
+        take(&mut self.merged_sum, &newer.merged_sum);
+        take(&mut self.address, &newer.address);
+        take(&mut self.labels, &newer.labels);
+        take(&mut self.uname, &newer.uname);
+        take(&mut self.refused_files, &newer.refused_files);
+        if *newer.os != OperatingSystem::default() {
+            self.os = newer.os.clone();
+        }
+    }
+
+    /// Sets the version. Another version may accept the group files that the former one refused.
+    pub(crate) fn set_version(&mut self, version: &ShortText) {
+        if self.version.as_ref() != Some(version) {
+            self.version = Some(version.clone());
+            self.refused_files = None;
+        }
+    }
+
+    /// Returns whether anything is known about the operating system.
+    pub(crate) fn has_system(&self) -> bool {
+        self.uname.is_some() || *self.os != OperatingSystem::default()
+    }
+
+    /// Returns whether a part of a keepalive is known. The version does not count, because a startup has it too.
+    pub(crate) fn has_keepalive_content(&self) -> bool {
+        let others = [&self.merged_sum, &self.config_sum, &self.address, &self.labels];
+        self.has_system() || others.into_iter().any(Option::is_some)
+    }
+
+    /// Returns the group files that the agent has, if it refused them.
+    pub fn refused(&self) -> Option<&RefusedFiles> {
+        self.refused_files.as_deref().filter(|refused| self.merged_sum.as_ref() == Some(&refused.sum))
+    }
+
+    /// Returns the checksum of the group files that the agent uses, if it is known.
+    pub(crate) fn accepted_checksum(&self) -> &Option<ShortText> {
+        static NONE: Option<ShortText> = None;
+        if self.refused().is_some() { &NONE } else { &self.merged_sum }
+    }
+
+    /// Returns the number of bytes of all texts.
+    pub fn text_bytes(&self) -> usize {
+        let Self { version, os, config_sum, merged_sum, address, labels, uname, refused_files } = self;
+        let about_agent = [version, config_sum, merged_sum, address, labels, uname];
+        let refused = refused_files.iter().flat_map(|refused| [&refused.sum, &refused.part]);
+        let texts = about_agent.into_iter().flatten().chain(os.texts()).chain(refused);
+        texts.map(|text| text.as_str().len()).sum()
+    }
+}
+
+fn take<T: Clone>(known: &mut Option<T>, reported: &Option<T>) {
+    if reported.is_some() {
+        known.clone_from(reported);
+    }
+}

@@ -1,0 +1,191 @@
+//! The fields `change` and `target` of a record: a change in words, for operators.
+
+use std::fmt::Display;
+
+use super::ruleset;
+use crate::audit::apply::names::Names;
+use crate::audit::{AuditChange, AuditKind, AuditReport};
+use crate::base::{AgentId, AgentSet, PolicyId, Refusal, RoleId, RuleId, Selector, UserId, UserName};
+use crate::cluster::{DrainNode, MaintainNodes, MaintenanceStep, ReplaceSigningKey, ReplacementCause};
+use crate::command::{IssueCommand, RolloutAction, Upgrade};
+use crate::log::Change;
+use crate::ruleset::RulesetChange;
+use crate::security::{ObjectId, SecurityChange};
+
+/// Number of items of a list that the target names. For the others it contains only their number.
+const NAMED: usize = 16;
+
+/// Returns the name of a change and its target. Never alter these words: they are part of the state. `object.rs` finds
+/// objects in those of unchained records.
+pub(in crate::audit) fn described(change: &Change, names: Names<'_>) -> (&'static str, String) {
+    let target = match change {
+        Change::EnrollAgent(enroll) => enroll.name.to_string(),
+        Change::EnrollAgents(enroll) => listed(enroll.enrollments.iter().map(|enroll| &enroll.name)),
+        Change::ImportAgents(import) => listed(import.agents.iter().map(|agent| agent.id)),
+        Change::RemoveAgents(remove) => agents(&remove.agents),
+        Change::CreateGroup(name) => name.to_string(),
+        Change::RemoveGroups(remove) => some_or_all(remove.groups.as_deref()),
+        Change::AssignGroup(assign) => format!("{} to {}", agents(&assign.agents), assign.group),
+        Change::UnassignGroup(unassign) => format!("{} from {}", agents(&unassign.agents), unassign.group),
+        Change::LeaveGroups(leave) => format!("{} from {}", leave.agent, some_or_all(leave.groups.as_deref())),
+        Change::PutGroupFile(put) => format!("{}/{}", put.group, put.path),
+        Change::RemoveGroupFile(remove) => format!("{}/{}", remove.group, remove.path),
+        Change::IssueCommand(issue) => command_text(issue, &issue.selector),
+        Change::RollOut(roll_out) => command_text(&roll_out.order, &roll_out.order.selector),
+        Change::ControlRollout(steer) => {
+            let word = match steer.steering {
+                RolloutAction::Pause => "pause",
+                RolloutAction::Resume => "resume",
+                RolloutAction::Cancel => "cancel",
+            };
+            format!("{word} {}", steer.command)
+        }
+        Change::RevokeTokens(user) => user.to_string(),
+        Change::EndLogin(end) => end.user.to_string(),
+        Change::DrainNode(DrainNode { node, drains: true }) => format!("node {node}"),
+        Change::DrainNode(DrainNode { node, drains: false }) => format!("node {node}, not any more"),
+        Change::RenameAgent(rename) => format!("{} to {}", rename.agent, rename.name),
+        Change::ApproveEnrollment(approve) => agents(&approve.agents),
+        Change::Retention(change) => change.to_string(),
+        Change::EnrollmentToken(change) => change.to_string(),
+        Change::MaintainNodes(MaintainNodes { step: MaintenanceStep::Rebalance, .. }) => "rebalance".to_owned(),
+        Change::MaintainNodes(MaintainNodes { nodes, .. }) => format!("restart: node {}", listed(nodes)),
+        Change::Ruleset(RulesetChange::Propose(propose)) => ruleset::target(propose),
+        Change::StageImport(stage) => format!("part {}", stage.number),
+        Change::CommitImport(commit) => format!("{} parts", commit.parts),
+        Change::DiscardImport(_) => "all parts".to_owned(),
+        Change::ReplaceSigningKey(ReplaceSigningKey { cause: ReplacementCause::Revocation, .. }) => {
+            return security(&SecurityChange::RevokeAll, names);
+        }
+        Change::ReplaceSigningKey(_) => String::new(),
+        Change::UndoGroupChange(change) => format!("of entry {change}"),
+        Change::Audit(AuditChange::Keep(retention)) => return ("set_audit_retention", retention.to_string()),
+        Change::Security(change) => return security(change, names),
+        Change::Idempotent(idempotent) => return described(&idempotent.change, names),
+        Change::Authored(authored) => return described(&authored.change, names),
+        // Users cannot request these.
+        Change::Tick
+        | Change::InitializeCluster(_)
+        | Change::RenewLease(_)
+        | Change::ReleaseLease(_)
+        | Change::OpenSessions(_)
+        | Change::CloseSessions(_)
+        | Change::RecordLiveness(_)
+        | Change::MarkSent(_)
+        | Change::Receipts(_)
+        | Change::RaiseLevel(_)
+        | Change::BarNode(_)
+        | Change::Notify(_)
+        | Change::Audit(AuditChange::Report(_))
+        | Change::RecordPolls(_)
+        | Change::Ruleset(RulesetChange::Judge(_) | RulesetChange::Report(_))
+        | Change::EnrollHttpsAgent(_) => String::new(),
+    };
+    (change.name(), target)
+}
+
+fn security(change: &SecurityChange, names: Names<'_>) -> (&'static str, String) {
+    let user = |id: &UserId| names.word(ObjectId::User(*id));
+    let role = |id: &RoleId| names.word(ObjectId::Role(*id));
+    let policy = |id: &PolicyId| names.word(ObjectId::Policy(*id));
+    let rule = |id: &RuleId| names.word(ObjectId::Rule(*id));
+    match change {
+        SecurityChange::CreateUser(name, _) => ("create_user", name.to_string()),
+        SecurityChange::SetPassword(id, _) => ("set_password", user(id)),
+        SecurityChange::SetRunAs(id, may) => ("set_run_as", format!("{} {may}", user(id))),
+        SecurityChange::RemoveUsers(users) => ("remove_users", named_or_all(users.as_deref(), user)),
+        SecurityChange::Rehash(rehash) => ("rehash", rehash.user.to_string()),
+        SecurityChange::CreateRole(name) => ("create_role", name.to_string()),
+        SecurityChange::RenameRole(id, name) => ("rename_role", format!("{} to {name}", role(id))),
+        SecurityChange::RemoveRoles(roles) => ("remove_roles", named_or_all(roles.as_deref(), role)),
+        SecurityChange::CreatePolicy(name, _) => ("create_policy", name.to_string()),
+        SecurityChange::ChangePolicy(id, ..) => ("change_policy", policy(id)),
+        SecurityChange::RemovePolicies(policies) => ("remove_policies", named_or_all(policies.as_deref(), policy)),
+        SecurityChange::CreateRule(name, _) => ("create_rule", name.to_string()),
+        SecurityChange::ChangeRule(id, ..) => ("change_rule", rule(id)),
+        SecurityChange::RemoveRules(rules) => ("remove_rules", named_or_all(rules.as_deref(), rule)),
+        SecurityChange::LinkRoles(id, roles, _) => {
+            ("link_roles", format!("{} to {}", listed(roles.iter().map(role)), user(id)))
+        }
+        SecurityChange::UnlinkRoles(id, roles) => {
+            ("unlink_roles", format!("{} from {}", named_or_all(roles.as_deref(), role), user(id)))
+        }
+        SecurityChange::LinkPolicies(id, policies, _) => {
+            ("link_policies", format!("{} to {}", listed(policies.iter().map(policy)), role(id)))
+        }
+        SecurityChange::UnlinkPolicies(id, policies) => {
+            ("unlink_policies", format!("{} from {}", named_or_all(policies.as_deref(), policy), role(id)))
+        }
+        SecurityChange::LinkRules(id, rules) => {
+            ("link_rules", format!("{} to {}", listed(rules.iter().map(rule)), role(id)))
+        }
+        SecurityChange::UnlinkRules(id, rules) => {
+            ("unlink_rules", format!("{} from {}", named_or_all(rules.as_deref(), rule), role(id)))
+        }
+        SecurityChange::RevokeAll => ("revoke_all", String::new()),
+        SecurityChange::Configure(_) | SecurityChange::Reconfigure(_) => ("configure", String::new()),
+        SecurityChange::SetStrictPermissions(strict) => ("set_strict_permissions", strict.to_string()),
+        SecurityChange::Import(import) => {
+            ("import_security", listed(import.users.iter().map(|user| user.name.as_str())))
+        }
+    }
+}
+
+pub(super) fn command_text(issue: &IssueCommand, selector: &Selector) -> String {
+    let whom = match selector {
+        Selector::All => "all".to_owned(),
+        Selector::Agents(ids) | Selector::Among(ids) => listed(ids),
+        Selector::Group(group) => format!("group {group}"),
+        Selector::Groups(groups) => format!("groups {}", listed(groups)),
+        Selector::Node(node) => format!("node {node}"),
+        Selector::Nodes(nodes) => format!("nodes {}", listed(nodes)),
+    };
+    let what = match (issue.active_response.as_deref(), issue.upgrade.as_deref()) {
+        (Some(response), _) => format!(" {}", response.command),
+        (_, Some(Upgrade::Release(release))) => format!(" to {}", release.version),
+        (_, Some(Upgrade::File(file))) => {
+            let installer = file.installer.as_ref().map(|installer| format!(" with {installer}"));
+            format!(" by {}{}", file.name, installer.unwrap_or_default())
+        }
+        (None, None) => String::new(),
+    };
+    format!("{}{what}: {whom}", issue.kind.as_str())
+}
+
+fn agents(set: &AgentSet) -> String {
+    match set {
+        AgentSet::All => some_or_all::<AgentId>(None),
+        AgentSet::Only(ids) | AgentSet::Among(ids) => listed(ids),
+    }
+}
+
+fn some_or_all<T: Display>(things: Option<&[T]>) -> String {
+    named_or_all(things, T::to_string)
+}
+
+fn named_or_all<T>(things: Option<&[T]>, name: impl Fn(&T) -> String) -> String {
+    things.map_or_else(|| "all".to_owned(), |things| listed(things.iter().map(name)))
+}
+
+pub(super) fn listed<T: Display>(things: impl IntoIterator<Item = T, IntoIter: ExactSizeIterator>) -> String {
+    let things = things.into_iter();
+    let further = things.len().saturating_sub(NAMED);
+    let mut text = things.take(NAMED).map(|thing| thing.to_string()).collect::<Vec<_>>().join(" ");
+    if further > 0 {
+        text.push_str(&format!(" and {further} more"));
+    }
+    text
+}
+
+impl AuditReport {
+    /// Returns the report of a change with only the fields that every record has.
+    pub(in crate::audit) fn in_words(
+        user: &UserName,
+        change: &Change,
+        names: Names<'_>,
+        refusal: Option<Refusal>,
+    ) -> Self {
+        let (change, target) = described(change, names);
+        Self::new(AuditKind::Change, user.clone(), change, &target).with_refusal(refusal)
+    }
+}

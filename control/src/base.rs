@@ -1,0 +1,40 @@
+//! Identifiers, texts, time and refusals: the types that all subjects use.
+
+mod action;
+mod applied_at;
+mod before_after;
+mod enrollment_token_id;
+mod feature_level;
+mod idempotency_key;
+mod ids;
+mod refusal;
+mod selector;
+mod shared;
+mod staged_parts;
+mod text;
+mod timer;
+mod timestamp;
+mod version;
+
+pub use action::Action;
+pub(crate) use applied_at::AppliedAt;
+pub use before_after::BeforeAfter;
+pub(crate) use before_after::versions;
+pub use enrollment_token_id::{EnrollmentTokenId, NotAnEnrollmentTokenId};
+pub use feature_level::FeatureLevel;
+pub use idempotency_key::IdempotencyKey;
+pub use ids::{
+    AgentId, ChangeId, CommandId, Epoch, Generation, LogIndex, MessageCounter, NodeId, NotAnAgentId, PaddedAgentId,
+    PolicyId, RoleId, RuleId, UserId,
+};
+pub use refusal::{EnrollmentTokenRefusal, MigrationRefusal, QuotaRefusal, Refusal, RulesetRefusal, SecurityRefusal};
+pub use selector::{AgentSet, Selector};
+pub use shared::Shared;
+pub use staged_parts::CommitImport;
+pub use text::{
+    AgentName, AlertText, ClientKey, GroupName, InvalidText, NodeName, ObjectName, RegisteredAddress, ResponseName,
+    RuleText, ShortText, UserName,
+};
+pub(crate) use timer::{Timer, Timers};
+pub use timestamp::{Millis, Timestamp};
+pub use version::{AgentVersion, NotAVersion};

@@ -1,0 +1,78 @@
+//! Feature levels: what the log may contain while nodes run different versions.
+//!
+//! Every replica must apply an entry in the same way. The cluster therefore has a feature level, which never falls. The
+//! leader raises it when every member supports a higher one.
+//!
+//! To change the log format or the result of `apply` after a release:
+//!
+//! 1. Add a level above the newest one, and point [`FeatureLevel::NEWEST`] to it.
+//! 2. Return this level from [`Change::needs`](crate::Change::needs) for the new change. Do the same for a new field of an existing change,
+//!    because earlier versions ignore unknown fields.
+//! 3. In `apply`, use the new behaviour only if [`Control::feature_level`](crate::Control::feature_level) has reached
+//!    the level. Earlier entries keep the old behaviour.
+//! 4. Propose the change only from that level on. Earlier proposals are refused.
+
+use std::fmt;
+
+use minicbor::decode;
+use minicbor::decode::Decoder;
+use minicbor::{Decode, Encode};
+
+/// Version of the log's content. Each level includes the levels below it.
+///
+/// A program cannot create or decode a level above its newest one. A node therefore stops at the entry or snapshot that
+/// raises the cluster above it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Encode)]
+#[cbor(transparent)]
+pub struct FeatureLevel(#[n(0)] u32);
+
+impl FeatureLevel {
+    /// Level of a new cluster.
+    pub const FIRST: Self = Self(0);
+    /// The level can be raised.
+    pub const RAISES: Self = Self(1);
+    /// The signing key can be replaced, and node ids that never joined can be barred. Changes of users also require the
+    /// permissions of the changed user.
+    pub const SECURITY_HARDENING: Self = Self(2);
+    /// Groups, keys and commands follow the rules of Wazuh in more cases.
+    pub const WAZUH_COMPATIBILITY: Self = Self(3);
+    /// Lost agents are noticed early. Agents can be renamed and removed by a policy, and nodes restarted in turn.
+    /// Changes of groups can be undone. Agents can have sessions without a connection.
+    pub const FLEET_MAINTENANCE: Self = Self(4);
+    /// Rules, decoders and lists are replicated. Nodes report the faults of their interfaces to a Wazuh manager.
+    pub const MANAGER_HOSTS: Self = Self(5);
+    /// Users and agents get a share of each limited resource. Audit records have typed fields, and are chained and kept
+    /// by age.
+    pub const LIMITS_AND_AUDIT: Self = Self(6);
+    /// Newest level that this program supports.
+    pub const NEWEST: Self = Self::LIMITS_AND_AUDIT;
+
+    /// Returns the newest level that this program and one with the newest level `theirs` both support.
+    pub fn shared_with(theirs: u32) -> Self {
+        Self(theirs.min(Self::NEWEST.0))
+    }
+
+    /// Returns the level as a number, for display and for other programs.
+    pub const fn get(self) -> u32 {
+        self.0
+    }
+}
+
+impl fmt::Display for FeatureLevel {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.fmt(f)
+    }
+}
+
+impl<C> Decode<'_, C> for FeatureLevel {
+    fn decode(decoder: &mut Decoder<'_>, _: &mut C) -> Result<Self, decode::Error> {
+        let level = decoder.u32()?;
+        if level > Self::NEWEST.0 {
+            let newest = Self::NEWEST;
+            return Err(decode::Error::message(format!(
+                "feature level {level} is required, but this program supports only {newest}"
+            )));
+        }
+        Ok(Self(level))
+    }
+}

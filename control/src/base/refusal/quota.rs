@@ -1,0 +1,37 @@
+//! Refusals at the limits that keep one user from using up a resource of the cluster.
+
+use minicbor::{Decode, Encode};
+
+/// Limit that a change would exceed. `control/quota.rs` has the numbers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode, thiserror::Error)]
+#[cbor(index_only)]
+pub enum QuotaRefusal {
+    /// Groups of the cluster.
+    #[n(0)]
+    #[error("too many groups: the limit is 20000, and 1000000 for administrators; remove some first")]
+    Groups,
+    /// Groups that the author has created.
+    #[n(1)]
+    #[error("one user may create 5000 groups: remove some first, or ask an administrator")]
+    OwnGroups,
+    /// Files of one group.
+    #[n(2)]
+    #[error("a group may have 2500 files of 16 MiB: delete some first, or ask a user who may configure all groups")]
+    GroupFiles,
+    /// Files of all groups that the author may configure.
+    #[n(3)]
+    #[error("the groups that you may configure may have 7500 files of 48 MiB together: delete some first")]
+    OwnFiles,
+    /// Parts of the author's unfinished imports.
+    #[n(4)]
+    #[error("unfinished imports of one user may have 12000 parts of 160 MiB: commit them, or wait ten minutes")]
+    StagedParts,
+    /// Deliveries of the author's unfinished commands.
+    #[n(5)]
+    #[error("unfinished commands of one user may have 1000000 deliveries: wait for them, or cancel some")]
+    Deliveries,
+    /// Enrollment tokens that the author has created.
+    #[n(6)]
+    #[error("one user may have 250 enrollment tokens: wait until some of them have been over for a week")]
+    EnrollmentTokens,
+}

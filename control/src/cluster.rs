@@ -1,0 +1,13 @@
+//! Nodes with their leases, the feature level, and the signing key.
+
+mod apply;
+mod change;
+mod node;
+mod node_change;
+mod response_table;
+
+pub use change::{InitializeCluster, NewUser, ReplaceSigningKey, ReplacementCause};
+pub use node::{FormerNode, Node, NodeRestart, NodeSystem};
+pub use node_change::{DrainNode, MaintainNodes, MaintenanceStep, ReleaseLease, RenewLease};
+use response_table::ar_conf;
+pub use response_table::{AR_CONF, ResponseTable};

@@ -1,0 +1,21 @@
+//! Derives `ar.conf` from the active responses of all nodes.
+
+use crate::cluster::ar_conf;
+use crate::control::Control;
+use crate::group::FileContent;
+
+impl Control {
+    /// Returns the `ar.conf` of all agents.
+    pub fn ar_conf(&self) -> &FileContent {
+        &self.ar_conf
+    }
+
+    /// Updates `ar.conf` after a change of the nodes.
+    pub(crate) fn update_ar_conf(&mut self) {
+        let updated = ar_conf(self.nodes.values().filter_map(|node| node.responses.as_deref()));
+        if updated != self.ar_conf {
+            self.ar_conf = updated;
+            self.agents.forget_checksums(&self.groups.keys().cloned().collect());
+        }
+    }
+}

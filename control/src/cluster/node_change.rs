@@ -1,0 +1,89 @@
+//! Changes of the leases of nodes, and of their maintenance.
+
+use minicbor::{Decode, Encode};
+
+use crate::base::{Generation, Millis, NodeId, NodeName, Shared, ShortText};
+use crate::cluster::{NodeSystem, ResponseTable};
+
+/// See [`Change::RenewLease`](crate::Change::RenewLease).
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct RenewLease {
+    /// The node.
+    #[n(0)]
+    pub node: NodeId,
+    /// Name of the node.
+    #[n(1)]
+    pub name: NodeName,
+    /// Generation of the node. A new one ends the sessions of the generation before it.
+    #[n(2)]
+    pub generation: Generation,
+    /// Lifetime of the lease, from this entry on.
+    #[n(3)]
+    pub lease: Millis,
+    /// Address at which clients and agents reach the node.
+    #[n(4)]
+    pub address: ShortText,
+    /// Software version, `X.Y.Z`.
+    #[n(5)]
+    pub version: ShortText,
+    /// Operating system and hardware. `None` keeps what the node reported before.
+    #[n(6)]
+    pub system: Option<Shared<NodeSystem>>,
+    /// Active responses of the analysis daemon on the node's host. `None` keeps what the node reported before.
+    #[n(7)]
+    pub responses: Option<Shared<ResponseTable>>,
+}
+
+/// See [`Change::DrainNode`](crate::Change::DrainNode).
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct DrainNode {
+    /// The node.
+    #[n(0)]
+    pub node: NodeId,
+    /// Whether the node drains, or accepts agents again.
+    #[n(1)]
+    pub drains: bool,
+}
+
+/// See [`Change::MaintainNodes`](crate::Change::MaintainNodes).
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct MaintainNodes {
+    /// The nodes. Without effect for [`MaintenanceStep::Rebalance`], which concerns all nodes.
+    #[n(0)]
+    pub nodes: Vec<NodeId>,
+    /// Next step of their maintenance.
+    #[n(1)]
+    pub step: MaintenanceStep,
+}
+
+/// Step of the maintenance of nodes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[cbor(index_only)]
+pub enum MaintenanceStep {
+    /// A client orders restarts. The leader performs them one after the other.
+    #[n(0)]
+    OrderRestarts,
+    /// The leader begins the ordered restart of a node. It has no effect while another node restarts.
+    #[n(1)]
+    BeginRestart,
+    /// The leader cancels ordered restarts, because one of them has failed.
+    #[n(2)]
+    CancelRestarts,
+    /// A client orders that nodes with too many agents move some of them to other nodes.
+    #[n(3)]
+    Rebalance,
+    /// A node has moved the agents that it had to move, or the others cannot move.
+    #[n(4)]
+    EndRebalance,
+}
+
+/// See [`Change::ReleaseLease`](crate::Change::ReleaseLease).
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct ReleaseLease {
+    /// The node.
+    #[n(0)]
+    pub node: NodeId,
+    /// Generation of the node.
+    #[n(1)]
+    pub generation: Generation,
+}

@@ -1,0 +1,293 @@
+//! Issues commands. The agents are selected from the state at the log index of the command.
+
+mod delivery;
+mod evidence;
+mod fallback;
+mod rollout;
+mod task_offer;
+mod triggered_response;
+mod upgrade;
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use imbl::OrdMap;
+
+use crate::agent::apply::selection::{SelectedAgents, sorted};
+use crate::agent::{Agent, RefusedAgent, Status};
+use crate::base::{
+    Action, AgentId, AgentSet, AgentVersion, CommandId, FeatureLevel, GroupName, NodeName, Refusal, Selector, Shared,
+};
+use crate::command::{
+    ActiveResponse, Command, CommandHead, CommandKind, Delivery, IssueCommand, Issued, Offline, RollOut, Rollout,
+    RolloutPlan, RolloutState,
+};
+use crate::control::{ApplyContext, Control};
+use crate::log::Outcome;
+use crate::security::{Permissions, Resource};
+
+/// First version of agents that execute `force_reconnect`.
+const RECONNECTS_SINCE: AgentVersion = AgentVersion::new(4, 3, 0);
+
+impl Control {
+    pub(crate) fn issue_command(&mut self, issue: &IssueCommand, context: &mut ApplyContext) -> Outcome {
+        let outcome = self.issue(issue, None, context);
+        // An analysis daemon needs no list of the agents, and there may be many of these commands.
+        if issue.triggered.is_some() { outcome.summarized() } else { outcome }
+    }
+
+    /// Issues a command. Without a plan, all its deliveries are queued at once.
+    pub(crate) fn issue(
+        &mut self,
+        issue: &IssueCommand,
+        plan: Option<RolloutPlan>,
+        context: &mut ApplyContext,
+    ) -> Outcome {
+        let (targets, refused) = match self.targets_of(issue, plan.as_ref(), &context.permissions) {
+            Ok(split) => split,
+            Err(refusal) => return Outcome::Refused(refusal),
+        };
+        let capacity = if let Some(response) = &issue.triggered {
+            self.commands.free_capacity_for_response(response, targets.len())
+        } else {
+            let checked = self.commands.check_capacity(issue.issuer.as_ref(), plan.as_ref(), targets.len());
+            let checked = checked.and_then(|()| self.check_delivery_quota(targets.len(), &context.permissions));
+            checked.map(|()| self.commands.free_capacity(targets.len(), self.has_shares()))
+        };
+        if let Err(refusal) = capacity {
+            return Outcome::Refused(refusal);
+        }
+        let id = CommandId::new(context.index.get());
+        let (selector, listed) = issue.selector.without_ids();
+        let first_task = (issue.kind == CommandKind::Upgrade).then(|| self.commands.reserve_tasks(targets.len()));
+        let head = CommandHead {
+            id,
+            kind: issue.kind,
+            selector: Shared::new(selector),
+            issuer: issue.issuer.clone(),
+            issued_at: context.now,
+            send_before: plan.map_or(context.now.plus(issue.send_within), |plan| plan.deadline),
+            revision: context.index,
+            active_response: issue.active_response.clone(),
+            rollout: plan.map(Rollout::new),
+            course: RolloutState::default(),
+            listed,
+            upgrade: issue.upgrade.clone(),
+            first_task,
+            triggered: issue.triggered.clone(),
+        };
+        let is_direct = head.is_sent_directly();
+        let form = issue.triggered.as_ref().and_then(|response| response.form);
+        let at_once = plan.map_or(targets.len(), |plan| plan.first_turns(targets.len(), context.now));
+        context.events.reserve_exact(at_once); // first access to new memory dominates the cost here
+        let mut delivery = |agent: &AgentId| {
+            let delivery = if plan.is_some() {
+                Delivery::held(context.now, context.index)
+            } else if is_direct {
+                self.response_delivery(*agent, id, form, context)
+            } else {
+                let coalesced_into = self.enqueue(*agent, id, issue.kind, context);
+                Delivery::queued(context.now, context.index, coalesced_into)
+            };
+            (*agent, delivery)
+        };
+        let deliveries: OrdMap<AgentId, Delivery> = targets.iter().map(&mut delivery).collect();
+        self.commands.insert(Command::new(head, deliveries), context.now);
+        context.concerned.insert(id);
+        Outcome::Issued(Issued { command: id, targets, refused, first_task })
+    }
+
+    /// Returns the agents that the command would be for if its author issued it now. Also returns refusals for the
+    /// other agents that the request names. Both lists are in order of ids. The state does not change.
+    ///
+    /// # Errors If the command as a whole would be refused.
+    pub fn preview_targets(&self, roll_out: &RollOut, permissions: &Permissions) -> Result<SelectedAgents, Refusal> {
+        roll_out.plan.need_time(self.clock)?;
+        let selected = self.targets_of(&roll_out.order, Some(&roll_out.plan), permissions)?;
+        self.commands.check_capacity(roll_out.order.issuer.as_ref(), Some(&roll_out.plan), selected.0.len())?;
+        self.check_delivery_quota(selected.0.len(), permissions)?;
+        Ok(selected)
+    }
+
+    fn targets_of(
+        &self,
+        issue: &IssueCommand,
+        plan: Option<&RolloutPlan>,
+        permissions: &Permissions,
+    ) -> Result<SelectedAgents, Refusal> {
+        let offline = plan.map_or(Offline::Fail, |plan| plan.offline);
+        if let Some(response) = &issue.triggered {
+            return match (issue.kind, &issue.active_response, &issue.upgrade, plan) {
+                (CommandKind::ActiveResponse, Some(program), None, None) => {
+                    self.triggered_targets(&issue.selector, program, response)
+                }
+                _ => Err(Refusal::Incomplete),
+            };
+        }
+        match (issue.kind, &issue.active_response, &issue.upgrade) {
+            (CommandKind::ActiveResponse, Some(response), None) => {
+                self.responders(issue, offline, response, permissions)
+            }
+            (CommandKind::Upgrade, None, Some(upgrade)) => self.upgradable(issue, offline, upgrade, permissions),
+            (CommandKind::Restart | CommandKind::Reconnect, None, None) => self.targets(issue, offline, permissions),
+            _ => Err(Refusal::Incomplete),
+        }
+    }
+
+    /// Returns the agents that can receive an active response. If the request selects all agents, the others are listed
+    /// as refused. The manager is skipped (`docs/reference/wazuh-api.md`, section 2.15).
+    fn responders(
+        &self,
+        issue: &IssueCommand,
+        offline: Offline,
+        response: &ActiveResponse,
+        permissions: &Permissions,
+    ) -> Result<SelectedAgents, Refusal> {
+        let scope = permissions.scope(issue.kind.action());
+        let (candidates, mut refused) = match &issue.selector {
+            Selector::All if !scope.has_no_agent() => {
+                let (all, _) = self.select_agents(&AgentSet::All, scope.action(), permissions)?;
+                self.split(all, issue.kind, offline, Vec::new())
+            }
+            _ => self.targets(issue, offline, permissions)?,
+        };
+        refused.retain(|refused| refused.refusal != Refusal::Manager);
+        let mut targets = Vec::with_capacity(candidates.len());
+        let is_undefined = (!response.is_defined(&self.ar_conf)).then_some(Refusal::UnknownResponse);
+        let has_no_program = response.program(&self.ar_conf).err();
+        for agent in candidates {
+            let refusal = if self.gets_tasks(agent) {
+                has_no_program
+            } else {
+                is_undefined.or_else(|| (!self.has_known_version(agent)).then_some(Refusal::UnknownVersion))
+            };
+            match refusal {
+                None => targets.push(agent),
+                Some(refusal) => refused.push(RefusedAgent { agent, refusal }),
+            }
+        }
+        refused.sort_unstable_by_key(|refused| refused.agent);
+        Ok((targets, refused))
+    }
+
+    /// Checks whether the agent had no connection in its newest session. It then has the programs of Wazuh 5.x.
+    pub(crate) fn gets_tasks(&self, agent: AgentId) -> bool {
+        self.agents.get(agent).is_some_and(|agent| agent.polling.is_some())
+    }
+
+    fn has_known_version(&self, agent: AgentId) -> bool {
+        let version = self.agents.get(agent).and_then(|agent| agent.report.version.as_ref());
+        version.is_some_and(|version| version.as_str().parse::<AgentVersion>().is_ok())
+    }
+
+    /// Returns the agents of the command, and those of an explicit list that it cannot have. Both lists are in order of
+    /// ids.
+    ///
+    /// Permissions are checked before everything else. An author therefore learns nothing about groups, nodes and
+    /// agents without a permission for them.
+    pub(crate) fn targets(
+        &self,
+        issue: &IssueCommand,
+        offline: Offline,
+        permissions: &Permissions,
+    ) -> Result<SelectedAgents, Refusal> {
+        let scope = permissions.scope(issue.kind.action());
+        if scope.has_no_agent() {
+            return Err(Refusal::Denied(scope.action())); // the command is not stored
+        }
+        let (mut targets, refused) = match &issue.selector {
+            Selector::All => {
+                let is_target = |agent: &&Arc<Agent>| self.command_refusal(agent, issue.kind, offline).is_none();
+                let all = self.agents.iter().filter(is_target).map(|agent| agent.id);
+                let is_anyone = scope.has_all_agents();
+                return Ok((all.filter(|id| is_anyone || self.may(&scope, *id)).collect(), Vec::new()));
+            }
+            Selector::Among(ids) => (sorted(ids).into_iter().filter(|id| self.may(&scope, *id)).collect(), Vec::new()),
+            Selector::Group(name) => {
+                self.allowed_of(self.members_of(std::slice::from_ref(name), permissions)?, &scope)?
+            }
+            Selector::Groups(names) => self.allowed_of(self.members_of(names, permissions)?, &scope)?,
+            Selector::Node(name) => {
+                self.allowed_of(self.sessions_on(std::slice::from_ref(name), permissions)?, &scope)?
+            }
+            Selector::Nodes(names) => self.allowed_of(self.sessions_on(names, permissions)?, &scope)?,
+            Selector::Agents(ids) => {
+                let (allowed, refused) = self.allowed_of(sorted(ids), &scope)?;
+                return Ok(self.split(allowed, issue.kind, offline, refused));
+            }
+        };
+        let is_target = |agent: &Arc<Agent>| self.command_refusal(agent, issue.kind, offline).is_none();
+        targets.retain(|id| self.agents.get(*id).is_some_and(is_target));
+        Ok((targets, refused))
+    }
+
+    /// Returns the members of these groups that the author may read, without duplicates.
+    fn members_of(&self, groups: &[GroupName], permissions: &Permissions) -> Result<Vec<AgentId>, Refusal> {
+        let readable = permissions.scope(Action::AgentRead);
+        let mut members = Vec::new();
+        for name in each_once(groups) {
+            permissions.authorize(Action::GroupRead, Resource::Group(name))?;
+            self.group(name).ok_or(Refusal::UnknownGroup)?;
+            members.extend(self.agents.in_group(name).filter(|id| self.may(&readable, *id)));
+        }
+        Ok(if groups.len() > 1 { sorted(&members) } else { members })
+    }
+
+    /// Returns the agents with a session on one of these nodes, without duplicates. Disconnected agents have no node.
+    fn sessions_on(&self, nodes: &[NodeName], permissions: &Permissions) -> Result<Vec<AgentId>, Refusal> {
+        let mut agents = Vec::new();
+        for name in each_once(nodes) {
+            permissions.authorize(Action::ClusterRead, Resource::Node(name))?;
+            let node = self.node_named(name).ok_or(Refusal::UnknownNode)?;
+            agents.extend(self.agents.with_session_on(node.id));
+        }
+        Ok(if nodes.len() > 1 { sorted(&agents) } else { agents })
+    }
+
+    fn split(
+        &self,
+        ids: Vec<AgentId>,
+        kind: CommandKind,
+        offline: Offline,
+        mut refused: Vec<RefusedAgent>,
+    ) -> SelectedAgents {
+        let mut targets = Vec::new();
+        for agent in ids {
+            let refusal = match self.agents.get(agent) {
+                _ if agent == AgentId::MANAGER => Refusal::Manager,
+                None => Refusal::UnknownAgent,
+                Some(record) => match self.command_refusal(record, kind, offline) {
+                    Some(refusal) => refusal,
+                    None => {
+                        targets.push(agent);
+                        continue;
+                    }
+                },
+            };
+            refused.push(RefusedAgent { agent, refusal });
+        }
+        refused.sort_unstable_by_key(|refused| refused.agent);
+        (targets, refused)
+    }
+
+    /// Returns the reason why an agent cannot be the target of a command, if there is one.
+    ///
+    /// Agents before 4.3 do not know `force_reconnect` and do not reply to it. Their other commands would wait until the
+    /// time for evidence ends. An agent without a known version gets the command.
+    fn command_refusal(&self, agent: &Agent, kind: CommandKind, offline: Offline) -> Option<Refusal> {
+        if offline != Offline::Wait && agent.status != Status::Active {
+            return Some(Refusal::NotActive);
+        }
+        let is_checked = kind == CommandKind::Reconnect && self.level >= FeatureLevel::WAZUH_COMPATIBILITY;
+        let version = agent.report.version.as_ref().filter(|_| is_checked)?.as_str().parse::<AgentVersion>().ok()?;
+        (version < RECONNECTS_SINCE).then_some(Refusal::TooOldForCommand)
+    }
+}
+
+/// Returns the names in order, without duplicates, because the following steps have a cost per name.
+fn each_once<T: Ord>(names: &[T]) -> BTreeSet<&T> {
+    names.iter().collect()
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,204 @@
+//! Evidence for deliveries, from agents and their owners. A delivery counts as done only if the agent proved it.
+
+use crate::agent::apply::refused;
+use crate::agent::{Session, Status};
+use crate::base::{AgentId, Refusal, Timestamp};
+use crate::command::{
+    CommandKind, Delivery, DeliveryQueueItem, EffectWindow, Evidence, MessageFormat, Reason, Receipt, Receipts,
+    SendRecord, Stage,
+};
+use crate::control::{ApplyContext, Control};
+use crate::log::{Dispatch, Event, Outcome};
+
+impl Control {
+    pub(crate) fn receipts(&mut self, receipts: &Receipts, context: &mut ApplyContext) -> Outcome {
+        refused(receipts.receipts.iter().map(|receipt| (receipt.agent, self.receipt(receipt, context))))
+    }
+
+    fn receipt(&mut self, receipt: &Receipt, context: &mut ApplyContext) -> Result<(), Refusal> {
+        let agent = receipt.agent;
+        // Reports of the owner about its own writes count even after the session has ended.
+        if !matches!(receipt.evidence, Evidence::Unwritten | Evidence::Written) {
+            if self.agents.get(agent).is_some_and(|agent| agent.is_polling()) {
+                return self.task_receipt(receipt, context);
+            }
+            self.current(agent, receipt.epoch)?;
+        }
+        match receipt.evidence {
+            Evidence::Preparing | Evidence::Unprepared(_) => return self.prepared(receipt, context),
+            Evidence::Unwritten | Evidence::Written => {}
+            _ => self.heard(agent, context),
+        }
+        if let Some(command) = receipt.command.filter(|command| self.commands.is_sent_directly(*command)) {
+            return self.response_receipt(receipt, command, context);
+        }
+        let head = self.commands.head(agent).ok_or(Refusal::NothingUnderWay)?;
+        let sent = head.sent().ok_or(Refusal::NothingUnderWay)?;
+        let is_of_this_attempt = receipt.attempt.is_none_or(|attempt| attempt == head.attempts);
+        let named = receipt.command == Some(head.command) && is_of_this_attempt;
+        let gets_reply = head.form().is_some_and(MessageFormat::gets_reply);
+        let (restarts, upgrades) = (head.kind == CommandKind::Restart, head.kind == CommandKind::Upgrade);
+        let later = self.has_startup_after_send(agent);
+        let has_moved = receipt.epoch != sent.epoch;
+        match &receipt.evidence {
+            Evidence::Answered if named && gets_reply => self.acknowledge(agent, context),
+            Evidence::Refused(text) if named && upgrades => {
+                self.settle(agent, Stage::Failed, &Reason::CameToNothing(text.clone()), context);
+            }
+            Evidence::Refused(text) if named && gets_reply => self.retry(agent, text, context),
+            Evidence::Upgraded if upgrades && later => self.settle(agent, Stage::Confirmed, &Reason::Upgraded, context),
+            Evidence::NotUpgraded(text) if upgrades && (later || self.may_have_stopped_migration(agent)) => {
+                self.settle(agent, Stage::Failed, &Reason::CameToNothing(text.clone()), context);
+            }
+            // Only the owner of the send permit can report that it did not use it.
+            Evidence::Unwritten if named && receipt.epoch == sent.epoch => self.unwritten(agent, context),
+            Evidence::Written if named && receipt.epoch == sent.epoch && head.kind == CommandKind::ActiveResponse => {
+                self.settle(agent, Stage::Written, &Reason::NoAnswerExpected, context);
+            }
+            // Without this condition, the event may belong to an earlier start.
+            Evidence::Started if restarts && later && sent.spoke => {
+                self.settle(agent, Stage::Confirmed, &Reason::Started, context);
+            }
+            Evidence::State(state) if restarts && named && has_moved && sent.was_sent_to(state) => {
+                self.lives_on(agent, context);
+            }
+            Evidence::State(state) if restarts && named && later && sent.kept_alive && !state.has_sent_keepalive => {
+                self.settle(agent, Stage::Confirmed, &Reason::NewProcess, context);
+            }
+            Evidence::State(_) if restarts && named && has_moved && self.pursues_proofs() => {
+                self.change_sent(agent, |sent| sent.undecided_at = (!sent.may_take_effect()).then_some(context.index));
+            }
+            Evidence::State(_) if restarts && named && later => {}
+            _ => return Err(Refusal::NothingUnderWay),
+        }
+        Ok(())
+    }
+
+    /// Checks whether the agent's newest startup is known to be later than the send. A session may open long after its
+    /// startup arrived, so its epoch does not show which came first.
+    ///
+    /// The log index at the startup shows it, unless the node was behind. The agent's `ok` to a restart shows it too: the
+    /// agent was still on the connection of the send, and it has only one. So a startup with a higher number is later.
+    fn has_startup_after_send(&self, agent: AgentId) -> bool {
+        let (Some(record), Some(head)) = (self.agents.get(agent), self.commands.head(agent)) else { return false };
+        let Some(sent) = head.sent() else { return false };
+        let is_accepted = || {
+            let delivery = self.head_delivery(agent);
+            head.kind == CommandKind::Restart && delivery.is_some_and(|delivery| delivery.stage == Stage::Acknowledged)
+        };
+        let number = self.session(agent).and_then(|session| session.counter);
+        let has_higher_number = number.zip(sent.heard).is_some_and(|(number, heard)| number > heard);
+        record.startup_at >= sent.index || (self.pursues_proofs() && has_higher_number && is_accepted())
+    }
+
+    /// Returns the delivery of the command whose id the message at the head of the queue has.
+    pub(super) fn head_delivery(&self, agent: AgentId) -> Option<&Delivery> {
+        self.commands.get(self.commands.head(agent)?.command)?.deliveries.get(&agent)
+    }
+
+    /// Records that the agent accepted the command. An agent does this only after the ack of its startup. It may
+    /// execute the command from now on, so the effect window starts again.
+    fn acknowledge(&mut self, agent: AgentId, context: &mut ApplyContext) {
+        self.commands.change_head(agent, context.now, |head| {
+            if head.is_falling_back() {
+                head.fallback_reason = None;
+            }
+            if let Some(sent) = head.sent_mut() {
+                sent.spoke = true;
+                sent.watch = sent.watch.is_some().then(|| EffectWindow::since(context.now));
+            }
+        });
+        self.commands.update_head(agent, context.at(), |delivery| delivery.stage = Stage::Acknowledged);
+    }
+
+    /// Handles a new session: the next delivery can be sent, or the session proves an earlier one.
+    pub(crate) fn queue_meets_session(&mut self, agent: AgentId, is_startup: bool, context: &mut ApplyContext) {
+        if is_startup {
+            self.discard_process(agent);
+        }
+        let Some(head) = self.commands.head(agent) else { return };
+        match (head.sent(), head.kind) {
+            (None, _) => self.offer(agent, context),
+            (Some(_), _) if !is_startup => {}
+            (Some(_), CommandKind::ActiveResponse) => {}
+            (Some(_), CommandKind::Upgrade) => self.version_reported(agent, context),
+            (Some(_), CommandKind::Reconnect) => self.settle(agent, Stage::Confirmed, &Reason::Reconnected, context),
+            (Some(sent), CommandKind::Restart) if sent.shutdown_seen => {
+                self.settle(agent, Stage::Confirmed, &Reason::ShutdownThenStartup, context);
+            }
+            (Some(_), CommandKind::Restart) => context.events.extend(self.state_request(agent)),
+        }
+    }
+
+    /// Returns the event that makes the owner request the agent's process state, for the restart at the head of its
+    /// queue.
+    fn state_request(&self, agent: AgentId) -> Option<Event> {
+        let (head, session) = (self.commands.head(agent)?, self.session(agent)?);
+        let (command, kind, attempt) = (head.command, head.kind, head.attempts);
+        let (node, epoch, form) = (session.node, session.epoch, head.form().unwrap_or(kind.form()));
+        Some(Event::StateWanted(Dispatch { agent, node, epoch, command, kind, form, attempt }))
+    }
+
+    /// Discards what is known about the process that received the message, if the newest startup arrived before the
+    /// send. The agent had then already left the session of the send, and may have had another process.
+    fn discard_process(&mut self, agent: AgentId) {
+        let Some(startup_at) = self.agents.get(agent).map(|agent| agent.startup_at) else { return };
+        let is_later = self.has_startup_after_send(agent);
+        self.change_sent(agent, |sent| {
+            sent.late_startup = (!is_later).then_some(startup_at);
+            if sent.late_startup.is_some() {
+                (sent.kept_alive, sent.spoke) = (false, false);
+            }
+        });
+    }
+
+    /// Records that the agent announced its shutdown in the current session. It does not count if the startup of this
+    /// session arrived before the send, because the session may also have ended before it.
+    pub(crate) fn note_shutdown(&mut self, agent: AgentId) {
+        self.change_sent(agent, |sent| sent.shutdown_seen |= sent.late_startup.is_none());
+    }
+
+    /// Copies what the session shows about the agent's process to the send record. Evidence from later sessions is
+    /// checked against it. Called at the send and at the end of its session.
+    pub(crate) fn note_process(&mut self, agent: AgentId) {
+        let Some(agent) = self.agents.get(agent) else { return };
+        let Some(session) = agent.session.as_deref() else { return };
+        let (epoch, kept_alive, spoke) = (session.epoch, session.kept_alive, agent.status == Status::Active);
+        self.change_sent(agent.id, |sent| {
+            if sent.epoch == epoch {
+                sent.kept_alive |= kept_alive;
+                sent.spoke |= spoke;
+            }
+        });
+    }
+
+    /// Changes the record of the last send to an agent, if the result is open.
+    pub(super) fn change_sent(&mut self, agent: AgentId, change: impl FnOnce(&mut SendRecord)) {
+        self.commands.change_head(agent, self.clock, |head| head.sent_mut().map(change));
+    }
+
+    /// Handles a keepalive. It may show that an earlier message can no longer take effect.
+    pub(crate) fn watch_keepalive(&mut self, agent: AgentId, at: Timestamp, context: &mut ApplyContext) {
+        let may_have_taken_effect = self.may_still_take_effect(agent);
+        if self.commands.note_keepalive(agent, at) {
+            self.offer(agent, context);
+        }
+        // The reply shows whether the restart has to be sent again. Over UDP, a request or its reply can get lost.
+        let is_wanted = may_have_taken_effect || self.awaits_state(agent);
+        if is_wanted && !self.may_still_take_effect(agent) {
+            context.events.extend(self.state_request(agent));
+        }
+    }
+
+    /// Checks whether the agent may still execute a restart that was sent in an earlier session.
+    fn may_still_take_effect(&self, agent: AgentId) -> bool {
+        let sent = self.commands.head(agent).filter(|head| head.kind == CommandKind::Restart);
+        let sent = sent.and_then(DeliveryQueueItem::sent).filter(|sent| sent.heard.is_some());
+        let epoch = self.session(agent).map(|session| session.epoch);
+        sent.is_some_and(|sent| Some(sent.epoch) != epoch && sent.may_take_effect())
+    }
+
+    fn session(&self, agent: AgentId) -> Option<&Session> {
+        self.agents.get(agent).and_then(|agent| agent.session.as_deref())
+    }
+}

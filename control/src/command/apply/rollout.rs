@@ -1,0 +1,234 @@
+//! Rollouts: commands that are sent in steps. This module selects the next agents, and stops a command after failures.
+//!
+//! The next delivery is the held one with the lowest agent id whose agent is connected, or is not waited for. All
+//! decisions depend on the state at the end of an entry. A new leader, or a replica that received a snapshot, therefore
+//! continues in the same way.
+
+use std::sync::Arc;
+
+use crate::agent::{Agent, Status, StatusCode};
+use crate::base::{AgentId, CommandId, Refusal, Timestamp};
+use crate::command::{
+    Command, ControlRollout, Offline, Reason, RollOut, Rollout, RolloutAction, RolloutPlan, RolloutState, Stage,
+    StopCause,
+};
+use crate::control::{ApplyContext, Control};
+use crate::log::Outcome;
+
+/// Result of an agent's turn.
+enum Next {
+    /// The delivery is queued.
+    Release(AgentId),
+    /// The agent is offline and is not waited for, so the delivery fails.
+    Fail(AgentId),
+    /// The agent was removed.
+    Cancel(AgentId),
+}
+
+impl Control {
+    pub(crate) fn roll_out(&mut self, roll_out: &RollOut, context: &mut ApplyContext) -> Outcome {
+        if let Err(refusal) = roll_out.plan.need_time(context.now) {
+            return Outcome::Refused(refusal);
+        }
+        self.issue(&roll_out.order, Some(roll_out.plan), context)
+    }
+
+    /// Continues the commands that this entry affected.
+    pub(crate) fn advance_rollouts(&mut self, context: &mut ApplyContext) {
+        while let Some(command) = context.concerned.pop_first() {
+            while self.step(command, context) {}
+        }
+    }
+
+    /// Executes one step of a command. Returns `false` if there is nothing to do now.
+    fn step(&mut self, id: CommandId, context: &mut ApplyContext) -> bool {
+        let Some(command) = self.commands.get(id) else { return false };
+        if let Some(cause) = command.stop_cause(context.now) {
+            self.stop(id, cause, context);
+            return false;
+        }
+        let Some(rollout) = command.head.rollout.filter(|rollout| {
+            command.head.course == RolloutState::Running
+                && command.count(Stage::Held) > 0
+                && rollout.plan.not_before.is_none_or(|begin| begin <= context.now)
+                && rollout.has_capacity(command.in_flight())
+        }) else {
+            return false;
+        };
+        match self.next_turn(id, rollout.plan.offline) {
+            None => return false,
+            Some(Next::Release(agent)) => self.release(agent, id, context),
+            Some(Next::Fail(agent)) => self.fail_absent(agent, id, context),
+            Some(Next::Cancel(agent)) => self.end(agent, id, Stage::Cancelled, &Reason::AgentRemoved, context),
+        }
+        true
+    }
+
+    /// Returns the next delivery and what to do with it.
+    fn next_turn(&mut self, id: CommandId, offline: Offline) -> Option<Next> {
+        self.commands.next_turn(id, |agent| match self.agents.get(agent) {
+            None => Some(Next::Cancel(agent)),
+            Some(record) if record.is_connected() => Some(Next::Release(agent)),
+            Some(record) if waits_for(record, offline) => None,
+            Some(_) => Some(Next::Fail(agent)),
+        })
+    }
+
+    fn release(&mut self, agent: AgentId, id: CommandId, context: &mut ApplyContext) {
+        let Some(kind) = self.commands.get(id).map(|command| command.head.kind) else { return };
+        let coalesced_into = self.enqueue(agent, id, kind, context);
+        self.commands.update(agent, id, context.at(), |delivery| {
+            delivery.stage = Stage::Queued;
+            delivery.coalesced_into = coalesced_into;
+        });
+        self.commands.progress(id, |rollout| rollout.released += 1);
+    }
+
+    fn fail_absent(&mut self, agent: AgentId, id: CommandId, context: &mut ApplyContext) {
+        self.end(agent, id, Stage::Expired, &Reason::NotConnected, context);
+        self.commands.progress(id, |rollout| rollout.absent += 1);
+    }
+
+    /// Takes unsent deliveries of rollouts back from an agent that cannot receive them now, so that other agents can use
+    /// their place. The agent gets its next turn when it connects, or the delivery fails. If an earlier delivery to the
+    /// agent was sent and is still open, nothing changes: an agent that restarts disconnects and returns.
+    pub(crate) fn end_turns_of_absent(&mut self, agent: AgentId, context: &mut ApplyContext) {
+        if self.agents.get(agent).is_none_or(|agent| agent.is_connected()) {
+            return;
+        }
+        let Some(queue) = self.commands.queue(agent) else { return };
+        let Some(head) = queue.head().filter(|head| head.sent().is_none()) else { return };
+        let number = head.attempts();
+        let of_plans: Vec<_> = queue.commands().filter(|id| self.plan_of(*id).is_some()).collect();
+        if of_plans.is_empty() {
+            return;
+        }
+        let (commands, _) = self.commands.take_out(agent, &of_plans, context.at());
+        for id in commands {
+            // The next attempt needs a higher number than earlier ones, even if those were for another command.
+            self.commands.update(agent, id, context.at(), |delivery| delivery.attempts = delivery.attempts.max(number));
+            self.end_turn(agent, id, context);
+        }
+    }
+
+    fn end_turn(&mut self, agent: AgentId, id: CommandId, context: &mut ApplyContext) {
+        let Some(offline) = self.plan_of(id).map(|plan| plan.offline) else { return };
+        let is_awaited = self.agents.get(agent).is_some_and(|agent| waits_for(agent, offline));
+        let reason = self.commands.update(agent, id, context.at(), |delivery| delivery.reason.clone()).flatten();
+        match (is_awaited, reason) {
+            (false, Some(reason @ Reason::Refused(_))) => self.end(agent, id, Stage::Failed, &reason, context),
+            (false, _) => {
+                self.commands.progress(id, Rollout::take_back);
+                self.fail_absent(agent, id, context);
+            }
+            (true, _) => {
+                self.commands.progress(id, Rollout::take_back);
+                self.commands.update(agent, id, context.at(), |delivery| {
+                    delivery.stage = Stage::Held;
+                    delivery.reason = None;
+                    delivery.coalesced_into = None;
+                });
+                self.commands.wait_for(agent, id);
+                context.concerned.insert(id);
+            }
+        }
+    }
+
+    fn plan_of(&self, id: CommandId) -> Option<RolloutPlan> {
+        self.commands.get(id).and_then(|command| command.head.rollout).map(|rollout| rollout.plan)
+    }
+
+    /// Ends waiting for an agent that connected, or that will not connect.
+    pub(crate) fn end_waiting_for(&mut self, agent: AgentId, context: &mut ApplyContext) {
+        context.concerned.extend(self.commands.end_waiting_for(agent));
+    }
+
+    /// Finds the awaited agents. Snapshots do not contain them.
+    pub(crate) fn find_awaited(&mut self) {
+        self.commands.find_awaited(|agent, offline| {
+            let is_awaited = |agent: &Arc<Agent>| !agent.is_connected() && waits_for(agent, offline);
+            self.agents.get(agent).is_some_and(is_awaited)
+        });
+    }
+
+    pub(crate) fn steer_command(&mut self, steer: &ControlRollout, context: &mut ApplyContext) -> Outcome {
+        match self.steer(steer, context) {
+            Ok(()) => Outcome::Done,
+            Err(refusal) => Outcome::Refused(refusal),
+        }
+    }
+
+    fn steer(&mut self, steer: &ControlRollout, context: &mut ApplyContext) -> Result<(), Refusal> {
+        let id = steer.command;
+        let command = self.steerable(id, context)?;
+        let holds = command.count(Stage::Held) > 0;
+        match (steer.steering, command.head.course) {
+            (RolloutAction::Cancel, RolloutState::Stopped(StopCause::Cancelled)) => {}
+            (_, RolloutState::Stopped(_)) => return Err(Refusal::NothingWaits),
+            (RolloutAction::Cancel, _) if !command.is_finished() => self.stop(id, StopCause::Cancelled, context),
+            (RolloutAction::Pause, _) if holds => self.commands.set_state(id, RolloutState::Paused, context.index),
+            (RolloutAction::Resume, _) if holds => {
+                self.commands.set_state(id, RolloutState::Running, context.index);
+                context.concerned.insert(id);
+            }
+            _ => return Err(Refusal::NothingWaits),
+        }
+        Ok(())
+    }
+
+    /// Returns the command if the author may issue it for all agents with an open delivery. An author without the
+    /// permission for any of its agents does not learn that it exists.
+    fn steerable(&self, id: CommandId, context: &ApplyContext) -> Result<&Command, Refusal> {
+        let command = self.commands.get(id).ok_or(Refusal::UnknownCommand)?;
+        let scope = context.permissions.scope(command.head.kind.action());
+        if scope.has_all_agents() {
+            return Ok(command);
+        }
+        let (mut is_known, mut is_denied) = (false, false);
+        for (agent, delivery) in &command.deliveries {
+            let may = self.may(&scope, *agent);
+            is_known |= may;
+            is_denied |= !may && !delivery.stage.is_final() && self.agents.get(*agent).is_some();
+            if is_known && is_denied {
+                return Err(Refusal::Denied(scope.action()));
+            }
+        }
+        if is_known { Ok(command) } else { Err(Refusal::UnknownCommand) }
+    }
+
+    /// Stops a command: its unsent deliveries end.
+    pub(crate) fn stop(&mut self, id: CommandId, cause: StopCause, context: &mut ApplyContext) {
+        self.commands.set_state(id, RolloutState::Stopped(cause), context.index);
+        self.stop_sending(&[id], context);
+    }
+}
+
+/// Checks whether an offline agent gets its turn later. If the agent lost its node, it is expected on another one: the
+/// loss of a node fails no command. This ends when the agent is disconnected, because it connected to no other node.
+///
+/// Before [`FeatureLevel::FLEET_MAINTENANCE`](crate::FeatureLevel::FLEET_MAINTENANCE), agents were disconnected at
+/// once, and their history has no reason. Rollouts wait for them until the deadline.
+fn waits_for(agent: &Agent, offline: Offline) -> bool {
+    let stays_away =
+        || agent.history.last().is_some_and(|last| last.status == Status::Disconnected && last.reason.is_some());
+    offline == Offline::Wait || (agent.status_code == StatusCode::NodeLost && !stays_away())
+}
+
+impl Command {
+    /// Returns the reason to stop the command now, if there is one. Expired and finished commands are not stopped.
+    fn stop_cause(&self, now: Timestamp) -> Option<StopCause> {
+        let is_over = self.head.is_over(now) || self.is_finished();
+        let rollout = self.head.rollout.filter(|_| !is_over)?;
+        let failures = self.failures();
+        let threshold = rollout.plan.stop_after;
+        if threshold.is_some_and(|threshold| threshold.is_reached(failures, self.deliveries.len())) {
+            return Some(StopCause::Failures);
+        }
+        (rollout.is_with_canaries() && failures > rollout.absent).then_some(StopCause::Canary)
+    }
+}
+
+#[cfg(test)]
+mod offline_tests;
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,307 @@
+use crate::agent::{AgentInfo, OperatingSystem, RefusedAgent};
+use crate::base::{
+    AgentId, CommandId, Epoch, FeatureLevel, MigrationRefusal, Millis, Refusal, Selector, Shared, ShortText,
+};
+use crate::command::{
+    CommandKind, Evidence, IssueCommand, Issued, PackageFile, Reason, Release, RollOut, RolloutPlan, Stage, Upgrade,
+};
+use crate::log::{Change, Outcome};
+use crate::session::{CloseCause, LivenessUpdate, Poll, PollKind};
+use crate::snapshot::{Record, Restore};
+use crate::testing::Script;
+
+use super::INSTALL_WITHIN;
+
+fn release(version: &str, force: bool) -> Upgrade {
+    Upgrade::Release(Release { version: ShortText::truncated(version), force, kind: None })
+}
+
+fn upgrade_command(upgrade: Upgrade, selector: Selector) -> IssueCommand {
+    let issue = IssueCommand::new(CommandKind::Upgrade, selector, None, Millis::from_secs(3_600));
+    IssueCommand { upgrade: Some(Shared::new(upgrade)), ..issue }
+}
+
+fn report_version(script: &mut Script, agent: AgentId, epoch: Epoch, version: &str) {
+    let [platform, arch] = ["debian", "x86_64"].map(|text| Some(ShortText::truncated(text)));
+    let os = Shared::new(OperatingSystem { platform, arch, ..OperatingSystem::default() });
+    let report = Some(AgentInfo { version: Some(ShortText::truncated(version)), os, ..AgentInfo::default() });
+    script.record_liveness(LivenessUpdate { agent, epoch, keepalive_at: None, report }).expect("its session is open");
+}
+
+fn connected(script: &mut Script, version: &str) -> (AgentId, Epoch) {
+    let (agent, epoch) = script.connected(1);
+    report_version(script, agent, epoch, version);
+    (agent, epoch)
+}
+
+/// An agent with version 4.14.7 that is upgraded.
+struct Case {
+    script: Script,
+    agent: AgentId,
+    epoch: Epoch,
+    command: CommandId,
+}
+
+impl Case {
+    fn queued(upgrade: Upgrade) -> Self {
+        let mut script = Script::new();
+        script.node(1);
+        script.node(2);
+        let (agent, epoch) = connected(&mut script, "Wazuh v4.14.7");
+        let issued = script
+            .issue_command(upgrade_command(upgrade, Selector::All))
+            .expect("the command is not refused as a whole");
+        Self { script, agent, epoch, command: issued.command }
+    }
+
+    fn sent(upgrade: Upgrade) -> Self {
+        let mut case = Self::queued(upgrade);
+        case.script.send(case.agent, case.epoch, case.command).expect("it is queued for this session");
+        case
+    }
+
+    fn say(&mut self, evidence: Evidence) -> Result<(), Refusal> {
+        self.script.receipt(self.agent, self.epoch, Some(self.command), evidence)
+    }
+
+    fn come_back(&mut self, node: u64) {
+        self.epoch = self.script.connect(self.agent, node);
+    }
+
+    fn ends(&self) -> (Stage, Option<Reason>) {
+        let delivery = self.script.delivery(self.command, self.agent);
+        (delivery.stage, delivery.reason)
+    }
+}
+
+#[test]
+fn a_package_on_its_way_is_sent_again_by_the_next_owner_and_the_order_to_install_it_by_nobody() {
+    let mut case = Case::queued(release("v4.14.9", false));
+    case.say(Evidence::Preparing).expect("it is queued");
+    assert_eq!(case.ends(), (Stage::Queued, Some(Reason::PackageOnItsWay)));
+    case.come_back(2);
+    let offered = case.script.control.sendable(case.agent).expect("the next owner can start the transfer");
+    assert_eq!((offered.node.get(), offered.attempt), (2, 1));
+    case.script.send(case.agent, case.epoch, case.command).expect("it has the package now");
+    assert_eq!(case.say(Evidence::Preparing), Err(Refusal::NothingUnderWay), "the report is too late");
+    case.come_back(1);
+    assert_eq!((case.script.control.sendable(case.agent), case.ends().0), (None, Stage::Sent));
+}
+
+#[test]
+fn an_agent_that_has_no_connection_after_its_upgrade_proves_it_with_its_first_request() {
+    let custom = Upgrade::File(PackageFile { name: ShortText::truncated("custom.wpk"), installer: None });
+    for upgrade in [release("v5.0.0", false), custom] {
+        let mut case = Case::sent(upgrade);
+        let before = case.script.agent(case.agent);
+        assert!(case.script.control.is_installing(case.agent));
+        case.script.close(case.agent, case.epoch, CloseCause::Shutdown).expect("its session is open");
+        assert!(case.script.control.is_installing(case.agent), "its silence is expected");
+        case.script.pass(1_000);
+        let (at, read_at) = (case.script.control.clock(), case.script.control.index());
+        let report = Some(AgentInfo { version: Some(ShortText::truncated("Wazuh v5.0.0")), ..AgentInfo::default() });
+        let startup = Poll { agent: case.agent, kind: PollKind::Startup, at, read_at, report, started_at: None };
+        case.script.polled(startup).expect("it is new");
+        assert_eq!(case.ends(), (Stage::Confirmed, Some(Reason::Upgraded)));
+        assert!(!case.script.control.is_installing(case.agent));
+        let after = case.script.agent(case.agent);
+        assert_eq!((&after.key, &after.groups, &after.name), (&before.key, &before.groups, &before.name));
+    }
+}
+
+/// Returns a script at the level of agents without a connection, and an agent that has accepted this upgrade.
+fn accepted(upgrade: Upgrade) -> Case {
+    let mut case = Case::queued(upgrade);
+    case.script.apply(Change::RaiseLevel(FeatureLevel::FLEET_MAINTENANCE));
+    case.script.send(case.agent, case.epoch, case.command).expect("it is queued for this session");
+    case.say(Evidence::Answered).expect("the delivery was sent");
+    case
+}
+
+#[test]
+fn an_upgraded_agent_leaves_its_connection_also_if_its_startup_is_lost() {
+    let mut case = accepted(release("v5.0.0", false));
+    case.script.pass(1_000);
+    let (at, read_at) = (case.script.control.clock(), case.script.control.index());
+    let report = Some(AgentInfo { version: Some(ShortText::truncated("Wazuh v5.0.0")), ..AgentInfo::default() });
+    let notify = Poll { agent: case.agent, kind: PollKind::Notify, at, read_at, report, started_at: None };
+    case.script.polled(notify).expect("it is new");
+    assert_eq!(case.ends(), (Stage::Confirmed, Some(Reason::Upgraded)));
+    assert!(case.script.agent(case.agent).is_polling());
+}
+
+#[test]
+fn an_installer_that_stops_before_the_agent_does_reports_why() {
+    let text = || ShortText::truncated("the manager does not answer on port 1517");
+    let mut case = accepted(release("v5.0.0", false));
+    case.say(Evidence::NotUpgraded(text())).expect("the agent accepted the upgrade");
+    assert_eq!(case.ends(), (Stage::Failed, Some(Reason::CameToNothing(text()))));
+    let mut case = accepted(release("v4.14.9", false));
+    assert_eq!(
+        case.say(Evidence::NotUpgraded(text())),
+        Err(Refusal::NothingUnderWay),
+        "it is about an earlier upgrade"
+    );
+}
+
+#[test]
+fn a_failed_canary_stops_the_move_to_wazuh_5() {
+    let mut script = Script::new();
+    script.apply(Change::RaiseLevel(FeatureLevel::FLEET_MAINTENANCE));
+    script.node(1);
+    let agents: Vec<_> = (0..3).map(|_| connected(&mut script, "Wazuh v4.14.7")).collect();
+    let plan = RolloutPlan { canaries: 1, ..script.plan() };
+    let order = upgrade_command(release("v5.0.0", false), Selector::All);
+    let Outcome::Issued(Issued { command, .. }) = script.apply(Change::RollOut(RollOut { order, plan })) else {
+        panic!("the command is not refused as a whole")
+    };
+    let (canary, epoch) = agents[0];
+    script.send(canary, epoch, command).expect("it is the first one");
+    script.receipt(canary, epoch, Some(command), Evidence::Answered).expect("the delivery was sent");
+    let stages = |script: &Script| -> Vec<Stage> {
+        agents.iter().map(|(agent, _)| script.delivery(command, *agent).stage).collect()
+    };
+    assert_eq!(stages(&script), [Stage::Acknowledged, Stage::Held, Stage::Held]);
+    let failed = Evidence::NotUpgraded(ShortText::truncated("Upgrade failed"));
+    script.receipt(canary, epoch, Some(command), failed).expect("the agent accepted the upgrade");
+    assert_eq!(stages(&script), [Stage::Failed, Stage::Cancelled, Stage::Cancelled]);
+}
+
+#[test]
+fn an_agent_that_could_not_use_the_cluster_afterwards_is_not_upgraded_to_wazuh_5() {
+    let mut script = Script::new();
+    script.node(1);
+    let [(old, _), (new, _)] = ["Wazuh v4.13.1", "Wazuh v4.14.7"].map(|version| connected(&mut script, version));
+    let issue = upgrade_command(release("v5.0.0", true), Selector::Agents(vec![old, new]));
+    assert_eq!(Change::IssueCommand(issue.clone()).needs(), FeatureLevel::FLEET_MAINTENANCE);
+    script.apply(Change::RaiseLevel(FeatureLevel::FLEET_MAINTENANCE));
+    let issued = script.issue_command(issue).expect("a list of agents is not refused as a whole");
+    let refusal = Refusal::Migration(MigrationRefusal::Version);
+    assert_eq!((issued.targets, issued.refused), (vec![new], vec![RefusedAgent { agent: old, refusal }]));
+}
+
+#[test]
+fn nobody_waits_behind_an_upgrade_that_waits_for_its_package() {
+    let mut case = Case::queued(release("v4.14.9", false));
+    let restart = case.script.restart(case.agent);
+    let next = case.script.control.sendable(case.agent).expect("it is connected");
+    assert_eq!(next.command, restart);
+    let (agent, epoch) = (case.agent, case.epoch);
+    assert_eq!(case.script.send(agent, epoch, case.command), Err(Refusal::NotQueued));
+    case.script.send(agent, epoch, restart).expect("it is the head of the queue");
+    let reconnect = case.script.issue(CommandKind::Reconnect, Selector::All).expect("it is active").command;
+    case.come_back(1);
+    let (agent, epoch) = (case.agent, case.epoch);
+    case.script.receipt(agent, epoch, Some(restart), Evidence::Started).expect("the delivery was sent");
+    let next = |case: &Case| case.script.control.sendable(case.agent).map(|dispatch| dispatch.command);
+    assert_eq!(next(&case), Some(reconnect));
+    case.script.send(agent, epoch, reconnect).expect("it is the head of the queue");
+    case.come_back(1);
+    assert_eq!(next(&case), Some(case.command));
+}
+
+#[test]
+fn an_upgrade_is_proven_by_the_agents_word_or_by_the_version_it_reports_and_not_by_coming_back() {
+    for says_so in [true, false] {
+        let mut case = Case::sent(release("v4.14.9", false));
+        case.say(Evidence::Answered).expect("the delivery was sent");
+        assert_eq!(
+            case.say(Evidence::Upgraded),
+            Err(Refusal::NothingUnderWay),
+            "the report is about an earlier upgrade"
+        );
+        case.come_back(2);
+        assert_eq!(case.ends().0, Stage::Acknowledged);
+        if says_so {
+            case.say(Evidence::Upgraded).expect("the delivery was sent");
+        } else {
+            report_version(&mut case.script, case.agent, case.epoch, "Wazuh v4.14.9");
+        }
+        assert_eq!(case.ends(), (Stage::Confirmed, Some(Reason::Upgraded)));
+    }
+}
+
+#[test]
+fn who_had_the_version_before_proves_nothing_by_reporting_it() {
+    let mut case = Case::sent(release("v4.14.7", true));
+    case.come_back(1);
+    let (agent, epoch) = (case.agent, case.epoch);
+    report_version(&mut case.script, agent, epoch, "Wazuh v4.14.7");
+    assert_eq!(case.ends().0, Stage::Sent);
+    case.say(Evidence::Upgraded).expect("the delivery was sent");
+    assert_eq!(case.ends().0, Stage::Confirmed);
+}
+
+#[test]
+fn what_the_agent_or_its_owner_says_against_it_ends_it_with_the_reason() {
+    let text = || ShortText::truncated("no such file");
+    let failed = (Stage::Failed, Some(Reason::CameToNothing(text())));
+    let mut case = Case::queued(release("v4.14.9", false));
+    case.say(Evidence::Unprepared(text())).expect("it is queued");
+    assert_eq!(case.ends(), failed);
+    let mut case = Case::sent(release("v4.14.9", false));
+    case.say(Evidence::Refused(text())).expect("the delivery was sent");
+    assert_eq!(case.ends(), failed);
+    let mut case = Case::sent(release("v4.14.9", false));
+    case.come_back(1);
+    case.say(Evidence::NotUpgraded(text())).expect("the delivery was sent");
+    assert_eq!(case.ends(), failed);
+    assert!(case.script.control.delivery_queue(case.agent).is_none());
+}
+
+#[test]
+fn an_agent_has_time_to_install_and_whoever_waits_behind_it_waits_until_that_has_no_effect_any_more() {
+    let mut case = Case::sent(release("v4.14.9", false));
+    let restart = case.script.restart(case.agent);
+    case.script.keep_leases(INSTALL_WITHIN.get() - 10_000);
+    assert_eq!(case.ends().0, Stage::Sent);
+    let restart_again = case.script.restart(case.agent);
+    case.script.keep_leases(10_000);
+    assert_eq!(case.ends(), (Stage::Unproven, Some(Reason::NoEvidence)));
+    assert_eq!(case.script.delivery(restart, case.agent).stage, Stage::Expired);
+    assert_eq!(case.script.delivery(restart_again, case.agent).stage, Stage::Queued);
+    assert_eq!(case.script.control.sendable(case.agent), None, "the upgrade may still restart the agent");
+}
+
+#[test]
+fn each_agent_is_upgraded_or_refused_alone() {
+    let mut script = Script::new();
+    script.node(1);
+    let [(old, _), (new, _)] = ["Wazuh v4.14.7", "Wazuh v4.14.9"].map(|version| connected(&mut script, version));
+    let (silent, _) = script.connected(1);
+    let list = || Selector::Agents(vec![old, new, silent]);
+    let Issued { targets, refused, .. } = script
+        .issue_command(upgrade_command(release("v4.14.9", false), list()))
+        .expect("a list of agents is not refused as a whole");
+    assert_eq!(targets, [old]);
+    let refusals = [(new, Refusal::NotOlder), (silent, Refusal::UnknownVersion)];
+    assert_eq!(refused, refusals.map(|(agent, refusal)| RefusedAgent { agent, refusal }));
+    let file = Upgrade::File(PackageFile { name: ShortText::truncated("custom.wpk"), installer: None });
+    let issued = script
+        .issue_command(upgrade_command(file.clone(), list()))
+        .expect("a list of agents is not refused as a whole");
+    assert_eq!((issued.targets, issued.refused[0].refusal), (vec![new], Refusal::UnderUpgrade));
+    let issued = script.issue_command(upgrade_command(file, Selector::All)).expect("all");
+    assert_eq!((issued.targets.len(), issued.refused.len()), (0, 0), "the request named no agents");
+}
+
+#[test]
+fn tasks_are_numbered_through_all_commands_and_snapshots() {
+    let mut script = Script::new();
+    script.node(1);
+    let agents: Vec<AgentId> = (0..3).map(|_| connected(&mut script, "Wazuh v4.14.7").0).collect();
+    let upgrade = |script: &mut Script, agents: &[AgentId]| {
+        script
+            .issue_command(upgrade_command(release("v4.14.9", false), Selector::Agents(agents.to_vec())))
+            .expect("a list of agents is not refused as a whole")
+            .first_task
+    };
+    assert_eq!(upgrade(&mut script, &agents[..2]), Some(1));
+    let mut restore = Restore::new();
+    for record in script.control.records() {
+        restore.push(Record::from_bytes(&record.to_bytes()).expect("just encoded")).expect("in order");
+    }
+    script.control = restore.finish().expect("complete");
+    assert_eq!(upgrade(&mut script, &agents[2..]), Some(3));
+    assert_eq!(script.issue(CommandKind::Restart, Selector::All).expect("all").first_task, None);
+}

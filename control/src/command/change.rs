@@ -1,0 +1,204 @@
+//! Changes about commands, their deliveries, and the evidence for them.
+
+use minicbor::{Decode, Encode};
+
+use crate::base::{AgentId, CommandId, Epoch, MessageCounter, Millis, Selector, Shared, ShortText, UserName};
+use crate::command::{ActiveResponse, CommandKind, RolloutPlan, TriggeredResponse, Upgrade};
+
+/// See [`Change::IssueCommand`](crate::Change::IssueCommand).
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct IssueCommand {
+    /// Kind of the command.
+    #[n(0)]
+    pub kind: CommandKind,
+    /// Agents that the command is for.
+    #[n(1)]
+    pub selector: Selector,
+    /// User that requested the command, or the analysis daemon that wrote it. It is `None` if the cluster issues it.
+    #[n(2)]
+    pub issuer: Option<UserName>,
+    /// Time after which an unsent delivery expires.
+    #[n(3)]
+    pub send_within: Millis,
+    /// Program to run. Only an active response has one.
+    #[n(4)]
+    pub active_response: Option<Shared<ActiveResponse>>,
+    /// Package to install. Only an upgrade has one.
+    #[n(5)]
+    pub upgrade: Option<Shared<Upgrade>>,
+    /// Messages of an analysis daemon, if a rule triggered the active response. They replace its input.
+    #[n(6)]
+    pub triggered: Option<Shared<TriggeredResponse>>,
+}
+
+impl IssueCommand {
+    /// Returns a command without an active response or an upgrade.
+    pub fn new(kind: CommandKind, selector: Selector, issuer: Option<UserName>, send_within: Millis) -> Self {
+        Self { kind, selector, issuer, send_within, active_response: None, upgrade: None, triggered: None }
+    }
+}
+
+/// See [`Change::RollOut`](crate::Change::RollOut).
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct RollOut {
+    /// Command and its agents. The deadline of the plan replaces its `send_within`.
+    #[n(0)]
+    pub order: IssueCommand,
+    /// Steps of the rollout.
+    #[n(1)]
+    pub plan: RolloutPlan,
+}
+
+/// See [`Change::ControlRollout`](crate::Change::ControlRollout).
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct ControlRollout {
+    /// Id of the command.
+    #[n(0)]
+    pub command: CommandId,
+    /// Action to apply.
+    #[n(1)]
+    pub steering: RolloutAction,
+}
+
+/// Action on a command that was issued.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[cbor(index_only)]
+pub enum RolloutAction {
+    /// Releases no more deliveries.
+    #[n(0)]
+    Pause,
+    /// Releases deliveries again.
+    #[n(1)]
+    Resume,
+    /// Cancels all deliveries that were not sent.
+    #[n(2)]
+    Cancel,
+}
+
+/// See [`Change::MarkSent`](crate::Change::MarkSent).
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct MarkSent {
+    /// One item for each delivery that a node is about to send.
+    #[n(0)]
+    pub sends: Vec<Send>,
+}
+
+/// Request for the permit to send one delivery.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct Send {
+    /// Agent that receives it.
+    #[n(0)]
+    pub agent: AgentId,
+    /// Epoch of the session that it will use.
+    #[n(1)]
+    pub epoch: Epoch,
+    /// Id of the command.
+    #[n(2)]
+    pub command: CommandId,
+    /// Number of the attempt, counted from 1. It is `None` in entries of versions that had one message format for each
+    /// kind. Such attempts follow the rules of those versions.
+    #[n(3)]
+    pub attempt: Option<u32>,
+    /// Highest message number that the agent has sent in this session. It needs
+    /// [`FeatureLevel::WAZUH_COMPATIBILITY`](crate::FeatureLevel::WAZUH_COMPATIBILITY).
+    #[n(4)]
+    pub heard: Option<MessageCounter>,
+}
+
+/// See [`Change::Receipts`](crate::Change::Receipts).
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct Receipts {
+    /// Receipts in the order in which they arrived.
+    #[n(0)]
+    pub receipts: Vec<Receipt>,
+}
+
+/// Evidence for the current delivery to one agent.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct Receipt {
+    /// Agent that the evidence is about.
+    #[n(0)]
+    pub agent: AgentId,
+    /// Epoch of the session in which the evidence arrived. Reports of the owner about its own writes name the session
+    /// of the send permit.
+    #[n(1)]
+    pub epoch: Epoch,
+    /// Command that the evidence is about, if the evidence names one.
+    #[n(2)]
+    pub command: Option<CommandId>,
+    /// The evidence.
+    #[n(3)]
+    pub evidence: Evidence,
+    /// Number of the attempt that the evidence is about, if it names one. A late reply to one attempt proves nothing
+    /// about the next.
+    #[n(4)]
+    pub attempt: Option<u32>,
+}
+
+/// Evidence from an agent or its owner. A shutdown and a startup are separate changes.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub enum Evidence {
+    /// The agent replied `ok`: it accepted the command. This does not prove that it executed it.
+    #[n(0)]
+    Answered,
+    /// The agent replied `err` with this text: it did nothing.
+    #[n(1)]
+    Refused(#[n(0)] ShortText),
+    /// A new process of the agent reported "Agent started".
+    #[n(2)]
+    Started,
+    /// The agent replied to a request for its state.
+    #[n(3)]
+    State(#[n(0)] ProcessState),
+    /// The owner wrote nothing to the connection.
+    #[n(4)]
+    Unwritten,
+    /// The owner wrote the whole message to the connection.
+    #[n(5)]
+    Written,
+    /// The owner is sending the package of an upgrade to the agent.
+    #[n(6)]
+    Preparing,
+    /// The owner could not send the package of an upgrade, for this reason. Nothing was installed.
+    #[n(7)]
+    Unprepared(#[n(0)] ShortText),
+    /// The agent reported a successful upgrade.
+    #[n(8)]
+    Upgraded,
+    /// The agent reported a failed upgrade, with this reason.
+    #[n(9)]
+    NotUpgraded(#[n(0)] ShortText),
+}
+
+/// State of the agent's process, from `agent getstate`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct ProcessState {
+    /// Whether this process has sent a keepalive.
+    #[n(0)]
+    pub has_sent_keepalive: bool,
+    /// Message numbers of the process. They need
+    /// [`FeatureLevel::WAZUH_COMPATIBILITY`](crate::FeatureLevel::WAZUH_COMPATIBILITY).
+    #[n(1)]
+    pub numbers: Option<ProcessNumbers>,
+}
+
+/// Message numbers that show the age of an agent's process. An agent numbers its messages across processes, and each
+/// process counts its own messages.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct ProcessNumbers {
+    /// Upper limit for the number of the first message of this process.
+    #[n(0)]
+    pub first: MessageCounter,
+    /// Number of the reply that contained the state.
+    #[n(1)]
+    pub reply: MessageCounter,
+}
+
+impl ProcessNumbers {
+    /// Returns whether this process sent the message with this number.
+    ///
+    /// If the agent lost its counter, the result is `false` as long as the new counter has not passed `number`.
+    pub fn include(self, number: MessageCounter) -> bool {
+        self.first <= number && number < self.reply
+    }
+}

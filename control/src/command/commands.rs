@@ -1,0 +1,439 @@
+//! All commands, with their delivery queues and timers.
+//!
+//! Only this module changes them, so they are always consistent:
+//!
+//! - A delivery queue contains the deliveries of its agent that are queued or sent. It has a timer if its head is due
+//!   later.
+//! - An agent is awaited if a rollout skipped its held delivery. The delivery gets its turn when the agent connects.
+//! - Each [`CommandStats`] matches the stored commands of its kind.
+//! - An open delivery of a triggered response is in `responses`, and not in a queue.
+//!
+//! The `apply` modules decide what happens to a delivery, because this depends on the agent.
+
+mod triggered_responses;
+
+use std::sync::Arc;
+
+use imbl::{OrdMap, OrdSet};
+
+use crate::base::{
+    AgentId, AppliedAt, BeforeAfter, CommandId, LogIndex, Refusal, Timer, Timers, Timestamp, UserName, versions,
+};
+use crate::command::{
+    Added, Command, CommandHead, CommandKind, CommandStats, Delivery, DeliveryQueue, DeliveryQueueItem, EffectWindow,
+    HeadLoss, Offline, Rollout, RolloutPlan, RolloutState, Stage, TakenOut,
+};
+
+/// Number of deliveries above which the oldest finished commands are removed.
+pub(crate) const REMEMBERED_DELIVERIES: usize = 500_000;
+
+/// Largest number of commands, however few deliveries they have. The oldest finished commands are removed first.
+const REMEMBERED_COMMANDS: usize = 10_000;
+
+/// Largest number of deliveries of unfinished commands. A command that would exceed it is refused.
+pub(crate) const DELIVERIES_LIMIT: usize = 2_000_000;
+
+/// Largest number of unfinished rollouts. They may wait for weeks; other commands end in minutes.
+pub(crate) const ROLLOUTS_LIMIT: usize = 1_000;
+
+/// Largest number of unfinished rollouts of one issuer.
+pub(crate) const ROLLOUTS_OF_ONE: usize = 100;
+
+/// All commands that are stored, by id, and the open deliveries by agent.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Commands {
+    by_id: OrdMap<CommandId, Arc<Command>>,
+    /// Delivery queues by agent. Idle queues are removed.
+    queues: OrdMap<AgentId, DeliveryQueue>,
+    /// Highest task number that was used.
+    last_task: u64,
+    /// Derived from the commands without a triggered response.
+    stats: CommandStats,
+    /// Derived from the triggered responses.
+    response_stats: CommandStats,
+    /// Open deliveries of triggered responses that do not wait in queues. Derived from the commands.
+    responses: OrdSet<(AgentId, CommandId)>,
+    /// Derived from the commands and queues.
+    timers: Timers,
+    /// Agents that were offline at their turn in a rollout. Derived, like the position of the rollout in its command.
+    awaited: OrdSet<(AgentId, CommandId)>,
+}
+
+/// Commands.
+impl Commands {
+    /// Returns an empty state in which all task numbers up to `last_task` are used.
+    pub(crate) fn after_task(last_task: u64) -> Self {
+        Self { last_task, ..Self::default() }
+    }
+
+    pub(crate) fn get(&self, id: CommandId) -> Option<&Arc<Command>> {
+        self.by_id.get(&id)
+    }
+
+    /// Returns all commands, in order of their ids.
+    pub(crate) fn iter(&self) -> impl DoubleEndedIterator<Item = &Arc<Command>> {
+        self.by_id.values()
+    }
+
+    /// Returns the commands that differ from those in `before`, in order of their ids.
+    pub(crate) fn versions_since<'a>(
+        &'a self,
+        before: &'a Self,
+    ) -> impl Iterator<Item = BeforeAfter<&'a Arc<Command>>> {
+        versions(&before.by_id, &self.by_id)
+    }
+
+    /// Checks whether the limits allow another command. Only unfinished commands count, because finished ones can be
+    /// removed.
+    pub(crate) fn check_capacity(
+        &self,
+        issuer: Option<&UserName>,
+        plan: Option<&RolloutPlan>,
+        deliveries: usize,
+    ) -> Result<(), Refusal> {
+        if self.stats.unsettled() + deliveries > DELIVERIES_LIMIT {
+            return Err(Refusal::TooManyDeliveries);
+        }
+        let (all, own) = self.stats.rollouts(issuer);
+        match plan {
+            Some(_) if all >= ROLLOUTS_LIMIT || own >= ROLLOUTS_OF_ONE => Err(Refusal::TooManyRollouts),
+            _ => Ok(()),
+        }
+    }
+
+    /// Returns the number of deliveries of the unfinished commands of an issuer.
+    pub(crate) fn unsettled_of(&self, issuer: Option<&UserName>) -> usize {
+        self.stats.unsettled_of(issuer)
+    }
+
+    /// Removes the oldest finished commands until a new command with `coming` deliveries fits into the limits. With
+    /// shares, they are those of the issuer that has most, so a busy user displaces only its own.
+    pub(crate) fn free_capacity(&mut self, coming: usize, has_shares: bool) {
+        while self.stats.deliveries() + coming > REMEMBERED_DELIVERIES || self.stats.commands() >= REMEMBERED_COMMANDS {
+            let oldest = if !has_shares {
+                self.stats.oldest_finished()
+            } else if self.stats.commands() >= REMEMBERED_COMMANDS {
+                self.stats.oldest_of_most_commands()
+            } else {
+                self.stats.oldest_of_most_deliveries()
+            };
+            if !self.remove_finished(oldest) {
+                break;
+            }
+        }
+    }
+
+    /// Removes a finished command. Returns `false` if there is none.
+    fn remove_finished(&mut self, id: Option<CommandId>) -> bool {
+        let Some(command) = id.and_then(|id| self.by_id.remove(&id)) else { return false };
+        self.stats_of(&command.head).remove(&command);
+        self.timers.clear(command.head.send_before, Timer::SendBefore(command.head.id));
+        if let Some(begin) = command.head.rollout.and_then(|rollout| rollout.plan.not_before) {
+            self.timers.clear(begin, Timer::Begin(command.head.id));
+        }
+        true
+    }
+
+    fn stats_of(&mut self, head: &CommandHead) -> &mut CommandStats {
+        if head.triggered.is_some() { &mut self.response_stats } else { &mut self.stats }
+    }
+
+    /// Reserves `count` task numbers, and returns the first one.
+    pub(crate) fn reserve_tasks(&mut self, count: usize) -> u64 {
+        let first = self.last_task + 1;
+        self.last_task += count as u64;
+        first
+    }
+
+    /// Returns the highest task number that was used.
+    pub(crate) fn last_task(&self) -> u64 {
+        self.last_task
+    }
+
+    /// Adds a command, and sets its timers unless their time has passed.
+    pub(crate) fn insert(&mut self, command: Command, now: Timestamp) {
+        let head = &command.head;
+        if head.send_before >= now {
+            self.timers.set(head.send_before, Timer::SendBefore(head.id));
+        }
+        if let Some(begin) = head.rollout.and_then(|rollout| rollout.plan.not_before).filter(|begin| *begin > now) {
+            self.timers.set(begin, Timer::Begin(head.id));
+        }
+        if head.is_sent_directly() {
+            let open = command.deliveries.iter().filter(|(_, delivery)| !delivery.stage.is_final());
+            self.responses.extend(open.map(|(agent, _)| (*agent, head.id)));
+        }
+        self.stats_of(&command.head).add(&command);
+        self.by_id.insert(command.head.id, Arc::new(command));
+    }
+
+    /// Changes one delivery. Returns `None` if it does not exist.
+    pub(crate) fn update<R>(
+        &mut self,
+        agent: AgentId,
+        command: CommandId,
+        at: AppliedAt,
+        change: impl FnOnce(&mut Delivery) -> R,
+    ) -> Option<R> {
+        let command = self.by_id.get_mut(&command)?;
+        let (result, stage) = Arc::make_mut(command).update(agent, at.index, |delivery| {
+            let before = delivery.stage;
+            let result = change(delivery);
+            if delivery.stage != before {
+                delivery.since = at.now;
+            }
+            (result, delivery.stage)
+        })?;
+        if command.head.triggered.is_some() {
+            self.response_stats.update(command);
+            if stage.is_final() {
+                self.responses.remove(&(agent, command.head.id));
+            }
+        } else {
+            self.stats.update(command);
+        }
+        Some(result)
+    }
+
+    pub(crate) fn set_state(&mut self, id: CommandId, state: RolloutState, revision: LogIndex) {
+        if let Some(command) = self.by_id.get_mut(&id).filter(|command| command.head.course != state) {
+            let head = &mut Arc::make_mut(command).head;
+            head.course = state;
+            head.revision = revision;
+        }
+    }
+
+    /// Changes the progress of a command, if it is a rollout.
+    pub(crate) fn progress(&mut self, id: CommandId, change: impl FnOnce(&mut Rollout)) {
+        if let Some(command) = self.by_id.get_mut(&id) {
+            Arc::make_mut(command).head.rollout.as_mut().map(change);
+        }
+    }
+}
+
+/// Delivery queues.
+impl Commands {
+    pub(crate) fn queue(&self, agent: AgentId) -> Option<&DeliveryQueue> {
+        self.queues.get(&agent)
+    }
+
+    /// Returns all queues, in order of their agents.
+    pub(crate) fn queues(&self) -> impl Iterator<Item = (AgentId, &DeliveryQueue)> {
+        self.queues.iter().map(|(agent, queue)| (*agent, queue))
+    }
+
+    /// Returns the first item of the agent's queue. Only this item is sent.
+    pub(crate) fn head(&self, agent: AgentId) -> Option<&DeliveryQueueItem> {
+        self.queue(agent).and_then(DeliveryQueue::head)
+    }
+
+    /// Adds a queue from a snapshot.
+    pub(crate) fn restore_queue(&mut self, agent: AgentId, queue: DeliveryQueue, now: Timestamp) {
+        if let Some(due) = queue.head().map(DeliveryQueueItem::due).filter(|due| *due > now) {
+            self.timers.set(due, Timer::DeliveryQueue(agent));
+        }
+        self.queues.insert(agent, queue);
+    }
+
+    /// Adds a command to the queue of an agent. See [`DeliveryQueue::add`] for `coalesces`.
+    pub(crate) fn enqueue(
+        &mut self,
+        agent: AgentId,
+        command: CommandId,
+        kind: CommandKind,
+        coalesces: bool,
+        now: Timestamp,
+    ) -> Added {
+        let earlier = self.by_id.get(&command).and_then(|command| command.deliveries.get(&agent));
+        let attempts = earlier.map_or(0, |delivery| delivery.attempts); // above 0 after a lost turn
+        let added = self.queues.entry(agent).or_default().add(command, kind, attempts, coalesces, now);
+        if let Some(due) = added.displaced {
+            self.timers.clear(due, Timer::DeliveryQueue(agent));
+        }
+        added
+    }
+
+    /// Changes the head of a queue, and updates its timer. Returns `None` if the queue has no head.
+    pub(crate) fn change_head<R>(
+        &mut self,
+        agent: AgentId,
+        now: Timestamp,
+        change: impl FnOnce(&mut DeliveryQueueItem) -> R,
+    ) -> Option<R> {
+        let head = self.queues.get_mut(&agent).and_then(DeliveryQueue::head_mut)?;
+        let before = head.due();
+        let result = change(head);
+        let due = head.due();
+        if due != before {
+            self.timers.clear(before, Timer::DeliveryQueue(agent));
+            if due > now {
+                self.timers.set(due, Timer::DeliveryQueue(agent));
+            }
+        }
+        Some(result)
+    }
+
+    /// Changes the deliveries of all commands that share the head of a queue.
+    pub(crate) fn update_head(&mut self, agent: AgentId, at: AppliedAt, change: impl Fn(&mut Delivery)) {
+        let Some(head) = self.head(agent) else { return };
+        let commands: Vec<_> = head.commands().collect();
+        for command in commands {
+            self.update(agent, command, at, &change);
+        }
+    }
+
+    /// Removes the head of a queue, which ends in `stage`. The caller ends its deliveries.
+    ///
+    /// If the agent may still restart because of it, the next restart waits: see [`DeliveryQueue::unresolved`].
+    pub(crate) fn remove_head(&mut self, agent: AgentId, stage: Stage, now: Timestamp) -> Option<DeliveryQueueItem> {
+        let may_have_restarted = matches!(stage, Stage::Written | Stage::Unproven) && self.restarts_by_itself(agent);
+        let queue = self.queues.get_mut(&agent)?;
+        let head = queue.remove_head()?;
+        if may_have_restarted {
+            queue.unresolved = Some(EffectWindow::since(now));
+        } else if stage == Stage::Unproven {
+            let watch = head.sent().and_then(|sent| sent.watch.as_ref()).filter(|watch| !watch.is_over());
+            queue.unresolved = watch.cloned().or(queue.unresolved.take());
+        }
+        self.remove_if_idle(agent);
+        self.timers.clear(head.due(), Timer::DeliveryQueue(agent));
+        Some(head)
+    }
+
+    /// Checks whether the head of a queue may restart the agent although it is not a restart. No message shows when
+    /// this happens.
+    fn restarts_by_itself(&self, agent: AgentId) -> bool {
+        let Some(head) = self.head(agent) else { return false };
+        match head.kind {
+            CommandKind::Restart | CommandKind::Reconnect => return false,
+            CommandKind::Upgrade => return true,
+            CommandKind::ActiveResponse => {}
+        }
+        let mut responses = head.commands().filter_map(|id| self.get(id)?.head.active_response.as_ref());
+        responses.any(|response| response.may_restart_agent())
+    }
+
+    /// Removes commands from the queue of an agent. Returns those that were in it, and whether the queue has a new head
+    /// or its head lost commands.
+    pub(crate) fn take_out(&mut self, agent: AgentId, commands: &[CommandId], at: AppliedAt) -> (Vec<CommandId>, bool) {
+        let Some(queue) = self.queues.get_mut(&agent) else { return (Vec::new(), false) };
+        let TakenOut { commands, carriers, of_head } = queue.take_out(commands);
+        let has_new_head = of_head.is_some() && queue.head().is_some();
+        if let Some(HeadLoss::All(due)) = of_head {
+            self.timers.clear(due, Timer::DeliveryQueue(agent));
+        }
+        self.remove_if_idle(agent);
+        for (command, carrier) in carriers {
+            self.update(agent, command, at, |delivery| delivery.coalesced_into = carrier);
+        }
+        (commands, has_new_head)
+    }
+
+    /// Removes the queue of an agent. The caller ends its deliveries.
+    pub(crate) fn remove_queue(&mut self, agent: AgentId) -> Option<DeliveryQueue> {
+        let queue = self.queues.remove(&agent)?;
+        if let Some(head) = queue.head() {
+            self.timers.clear(head.due(), Timer::DeliveryQueue(agent));
+        }
+        Some(queue)
+    }
+
+    /// Records a keepalive of the agent. Returns whether the next restart no longer has to wait for an earlier command.
+    pub(crate) fn note_keepalive(&mut self, agent: AgentId, at: Timestamp) -> bool {
+        if !self.queues.contains_key(&agent) {
+            return false; // avoids `get_mut`, which copies parts of a shared map
+        }
+        let Some(queue) = self.queues.get_mut(&agent) else { return false };
+        if let Some(watch) = queue.watch_mut() {
+            watch.keepalive(at);
+        }
+        let is_resolved = queue.unresolved.as_ref().is_some_and(EffectWindow::is_over);
+        if is_resolved {
+            queue.unresolved = None;
+            self.remove_if_idle(agent);
+        }
+        is_resolved
+    }
+
+    fn remove_if_idle(&mut self, agent: AgentId) {
+        if self.queue(agent).is_some_and(DeliveryQueue::is_idle) {
+            self.queues.remove(&agent);
+        }
+    }
+}
+
+/// Agents that rollouts wait for.
+impl Commands {
+    /// Calls `turn_of` for the held deliveries of a command, in order of their turns, and returns its first result. If
+    /// there is none for an agent, the agent is awaited.
+    pub(crate) fn next_turn<T>(&mut self, id: CommandId, turn_of: impl Fn(AgentId) -> Option<T>) -> Option<T> {
+        let command = Arc::make_mut(self.by_id.get_mut(&id)?);
+        while let Some(agent) = command.take_next_held() {
+            let turn = turn_of(agent);
+            if turn.is_some() {
+                return turn;
+            }
+            self.awaited.insert((agent, id));
+        }
+        None
+    }
+
+    pub(crate) fn wait_for(&mut self, agent: AgentId, command: CommandId) {
+        self.awaited.insert((agent, command));
+    }
+
+    pub(crate) fn stop_waiting_for(&mut self, agent: AgentId, command: CommandId) {
+        self.awaited.remove(&(agent, command));
+    }
+
+    /// Gives the agent its turn in all rollouts that wait for it. Returns their commands.
+    pub(crate) fn end_waiting_for(&mut self, agent: AgentId) -> Vec<CommandId> {
+        let all = (agent, CommandId::new(0))..=(agent, CommandId::new(u64::MAX));
+        let mut waiting: Vec<_> = self.awaited.range(all).map(|(_, id)| *id).collect();
+        waiting.retain(|id| {
+            self.awaited.remove(&(agent, *id));
+            let command = self.by_id.get_mut(id);
+            command.map(|command| Arc::make_mut(command).agent_came(agent)).is_some()
+        });
+        waiting
+    }
+
+    /// Finds the awaited agents after a restore. Snapshots do not contain them.
+    pub(crate) fn find_awaited(&mut self, is_awaited: impl Fn(AgentId, Offline) -> bool) {
+        for command in self.by_id.values() {
+            let Some(offline) = command.head.rollout.map(|rollout| rollout.plan.offline) else { continue };
+            let held = command.deliveries.iter().filter(|(_, delivery)| delivery.stage == Stage::Held);
+            let away = held.map(|(agent, _)| *agent).filter(|agent| is_awaited(*agent, offline));
+            self.awaited.extend(away.map(|agent| (agent, command.head.id)));
+        }
+    }
+}
+
+/// Timers.
+impl Commands {
+    /// Returns the next timer, and when it is due.
+    pub(crate) fn first_timer(&self) -> Option<(Timestamp, Timer)> {
+        self.timers.first()
+    }
+
+    /// Removes the next timer if it is due at `now`, and returns it.
+    pub(crate) fn take_due(&mut self, now: Timestamp) -> Option<Timer> {
+        self.timers.take_due(now)
+    }
+}
+
+#[cfg(test)]
+impl Commands {
+    pub(crate) fn stats(&self) -> &CommandStats {
+        &self.stats
+    }
+
+    /// Counts deliveries that do not exist.
+    pub(crate) fn pretend(&mut self, deliveries: usize) {
+        self.stats.pretend(deliveries);
+    }
+
+    pub(crate) fn has_awaited(&self) -> bool {
+        !self.awaited.is_empty()
+    }
+}

@@ -1,0 +1,12 @@
+//! Registration, re-enrollment, renaming and removal of agents.
+
+mod apply;
+mod change;
+mod https_change;
+mod outcome;
+mod token;
+
+pub use change::{ApproveEnrollment, EnrollAgent, EnrollAgents, Force, RemoveAgents, RenameAgent};
+pub use https_change::{EnrollHttpsAgent, EnrollmentCredential};
+pub use outcome::{Enrolled, EnrollmentAnswer};
+pub use token::{EnrollmentToken, EnrollmentTokenChange, EnrollmentTokenSecret, NewEnrollmentToken, TokenAuthor};

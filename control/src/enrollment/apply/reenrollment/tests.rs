@@ -1,0 +1,263 @@
+//! Tests of enrollments that continue a registration.
+
+use super::*;
+use crate::agent::{PerAgent, RETURN_WITHIN, key_hash};
+use crate::base::{AgentSet, FeatureLevel, ShortText};
+use crate::enrollment::{EnrollAgents, EnrollmentAnswer, Force, RenameAgent};
+use crate::log::Change;
+use crate::session::{CloseCause, SessionAnswer};
+use crate::testing::{Script, enrollment};
+
+const PEER: &str = "10.0.0.5";
+
+const HOUR: u64 = 3_600_000;
+
+/// Returns the request of a gateway for an agent at this address. Requests with the same number have the same key.
+fn request(name: &str, peer: &str, number: u8) -> EnrollAgent {
+    EnrollAgent {
+        key: format!("{number:02x}").repeat(32).parse().expect("a key"),
+        registered_from: Some(ShortText::truncated(peer)),
+        force: Force::enrollment_default(),
+        ..enrollment(name)
+    }
+}
+
+/// Adds the hash of the agent's present key to a request.
+fn with_key_of(agent: &Agent, request: EnrollAgent) -> EnrollAgent {
+    let hash = key_hash(&agent.id.to_string(), agent.own_name().as_str(), &agent.key.to_string());
+    EnrollAgent { key_hash: Some(ShortText::truncated(&hash)), keeps_registration: Some(true), ..request }
+}
+
+fn enroll(script: &mut Script, request: EnrollAgent) -> EnrollmentAnswer {
+    match script.apply(Change::EnrollAgents(EnrollAgents { enrollments: vec![request] })) {
+        Outcome::Enrollments(mut results) => results.remove(0),
+        other => panic!("{other:?}"),
+    }
+}
+
+fn approve(script: &mut Script, agent: AgentId, valid_for: u64) {
+    let (agents, valid_for) = (AgentSet::Only(vec![agent]), Millis::new(valid_for));
+    let outcome = script.apply(Change::ApproveEnrollment(ApproveEnrollment { agents, valid_for, from: None }));
+    assert_eq!(outcome, Outcome::Agents(PerAgent { done: vec![agent], ..PerAgent::default() }));
+}
+
+fn continued(agent: AgentId) -> EnrollmentAnswer {
+    EnrollmentAnswer::Continued(Enrolled { agent, replaced: Vec::new() })
+}
+
+fn taken(agent: AgentId) -> EnrollmentAnswer {
+    EnrollmentAnswer::Refused(Refusal::DuplicateName(agent))
+}
+
+/// Returns a script with the disconnected agent `agent-1`.
+fn disconnected() -> (Script, AgentId) {
+    let mut script = Script::new();
+    script.lease = Millis::from_secs(365 * 86_400);
+    script.node(1);
+    let (agent, epoch) = script.connected(1);
+    script.close(agent, epoch, CloseCause::Shutdown).expect("the session is open");
+    (script, agent)
+}
+
+#[test]
+fn an_agent_that_proves_its_key_keeps_its_id_its_groups_and_its_history() {
+    let mut script = Script::new();
+    script.node(1);
+    let (agent, epoch) = script.connected(1);
+    let proven = with_key_of(&script.agent(agent), request("agent-1", PEER, 1));
+    assert_eq!(enroll(&mut script, proven.clone()), taken(agent), "its key is in use");
+    script.close(agent, epoch, CloseCause::Shutdown).expect("the session is open");
+    let unasked = EnrollAgent { keeps_registration: None, ..proven.clone() };
+    assert_eq!(enroll(&mut script, unasked), taken(agent), "the agent has the right key");
+
+    let before = script.agent(agent);
+    assert_eq!(enroll(&mut script, proven.clone()), continued(agent));
+    assert!(script.events.contains(&Event::KeyReplaced { agent }));
+    let after = script.agent(agent);
+    assert_eq!(after.key, proven.key);
+    assert_eq!(
+        (&after.groups, &after.history, after.registered_at),
+        (&before.groups, &before.history, before.registered_at)
+    );
+}
+
+#[test]
+fn an_agent_that_did_not_get_its_new_key_proves_the_former_one_again() {
+    let (mut script, agent) = disconnected();
+    let original = script.agent(agent);
+    for number in 1..4 {
+        let again = with_key_of(&original, request("agent-1", PEER, number));
+        assert_eq!(enroll(&mut script, again), continued(agent), "request {number}");
+    }
+    script.connect(agent, 1);
+    assert_eq!(script.agent(agent).enrollment, None, "the agent has its new key");
+    let epoch = script.agent(agent).epoch;
+    script.close(agent, epoch, CloseCause::Shutdown).expect("the session is open");
+    let late = with_key_of(&original, request("agent-1", PEER, 4));
+    assert_eq!(enroll(&mut script, late), taken(agent), "the former key proves nothing any more");
+}
+
+#[test]
+fn a_startup_with_the_replaced_key_opens_no_session() {
+    let (mut script, agent) = disconnected();
+    let seen = script.control.index();
+    let again = with_key_of(&script.agent(agent), request("agent-1", PEER, 1));
+    assert_eq!(enroll(&mut script, again), continued(agent));
+    let Change::OpenSessions(mut open) = script.open_under(agent, 1, 1) else { panic!("a session") };
+    open.sessions[0].startup_at = Some(seen);
+    let refused = Outcome::Sessions(vec![SessionAnswer::Refused(Refusal::StaleEpoch)]);
+    assert_eq!(script.apply(Change::OpenSessions(open)), refused);
+    assert!(matches!(script.open(agent, 1), SessionAnswer::Opened(_)));
+}
+
+#[test]
+fn an_approved_agent_continues_its_registration_and_is_a_new_one_after_that_time() {
+    let (mut script, agent) = disconnected();
+    script.pass(2 * HOUR);
+    let mut unapproved = script.clone();
+    approve(&mut script, agent, HOUR);
+    let mut late = script.clone();
+    assert_eq!(enroll(&mut script, request("agent-1", PEER, 1)), continued(agent));
+
+    late.pass(HOUR);
+    let replaced = |agent| EnrollmentAnswer::Enrolled(Enrolled { agent: AgentId::new(2), replaced: vec![agent] });
+    assert_eq!(enroll(&mut late, request("agent-1", PEER, 1)), replaced(agent));
+    approve(&mut unapproved, agent, HOUR);
+    approve(&mut unapproved, agent, 0);
+    assert_eq!(enroll(&mut unapproved, request("agent-1", PEER, 1)), replaced(agent), "the approval was withdrawn");
+}
+
+#[test]
+fn an_approval_is_used_by_one_machine_until_it_connects() {
+    let (mut script, agent) = disconnected();
+    script.pass(2 * HOUR);
+    approve(&mut script, agent, HOUR);
+    assert_eq!(enroll(&mut script, request("agent-1", PEER, 1)), continued(agent));
+    assert_eq!(enroll(&mut script, request("agent-1", "10.0.0.6", 2)), taken(agent), "another machine");
+    assert_eq!(enroll(&mut script, request("agent-1", PEER, 3)), continued(agent), "the response was lost");
+    let epoch = script.connect(agent, 1);
+    script.close(agent, epoch, CloseCause::Shutdown).expect("the session is open");
+    assert_eq!(enroll(&mut script, request("agent-1", PEER, 4)), taken(agent), "the approval is used up");
+}
+
+#[test]
+fn an_approval_for_a_network_reserves_the_registration_and_its_use_is_recorded() {
+    let (mut script, agent) = disconnected();
+    script.pass(2 * HOUR);
+    let (agents, valid_for) = (AgentSet::Only(vec![agent]), Millis::new(HOUR));
+    let from = Some("10.0.0.0/24".parse().expect("a network"));
+    script.apply(Change::ApproveEnrollment(ApproveEnrollment { agents, valid_for, from }));
+    let mut late = script.clone();
+    let elsewhere = || request("agent-1", "10.0.1.5", 1);
+    assert_eq!(enroll(&mut script, elsewhere()), taken(agent), "it does not replace the agent either");
+    for number in 2..4 {
+        assert_eq!(enroll(&mut script, request("agent-1", PEER, number)), continued(agent), "request {number}");
+    }
+    let records = script.control.audit_log();
+    let [record] = records[..] else { panic!("one record for one machine: {records:?}") };
+    let summary = [record.user.as_str(), record.change.as_str(), record.target.as_str()];
+    assert_eq!(summary, ["enrollment@agent-1", "reenroll_agent", "001 from 10.0.0.5"]);
+
+    late.pass(HOUR);
+    let replaced = Enrolled { agent: AgentId::new(2), replaced: vec![agent] };
+    assert_eq!(enroll(&mut late, elsewhere()), EnrollmentAnswer::Enrolled(replaced), "the approval has ended");
+}
+
+#[test]
+fn an_approval_takes_nothing_from_an_agent_that_is_alive() {
+    let mut script = Script::new();
+    script.node(1);
+    let (agent, epoch) = script.connected(1);
+    approve(&mut script, agent, HOUR);
+    assert_eq!(enroll(&mut script, request("agent-1", PEER, 1)), taken(agent));
+    script.keep_leases(IN_USE_FOR.get());
+    assert_eq!(enroll(&mut script, request("agent-1", PEER, 1)), continued(agent));
+    let (node, cause) = (crate::testing::node(1), EndCause::AgentRemoved);
+    assert!(script.events.contains(&Event::SessionEnded { agent, node, epoch, cause }));
+    assert_eq!(script.keepalive(agent, epoch), Err(Refusal::StaleEpoch));
+}
+
+#[test]
+fn an_approval_takes_nothing_from_an_agent_that_is_on_its_way_to_another_node() {
+    let mut script = Script::new();
+    script.apply(Change::RaiseLevel(FeatureLevel::FLEET_MAINTENANCE));
+    script.node(1);
+    let (agent, _) = script.connected(1);
+    approve(&mut script, agent, HOUR);
+    script.restart_node(1);
+    script.keep_leases(RETURN_WITHIN.get() - 1);
+    assert_eq!(enroll(&mut script, request("agent-1", PEER, 1)), taken(agent));
+    script.keep_leases(1);
+    assert_eq!(enroll(&mut script, request("agent-1", PEER, 1)), continued(agent), "it did not return");
+}
+
+#[test]
+fn an_author_approves_the_agents_that_it_may_remove() {
+    let mut script = Script::initialized();
+    let [agent, other] = [script.enroll(), script.enroll()];
+    script.user_with("remover", &[("allow", &["agent:delete"], &["agent:id:*"])]);
+    script
+        .user_with("ops", &[("allow", &["agent:create"], &["*:*:*"]), ("allow", &["agent:delete"], &["agent:id:001"])]);
+    let change = || {
+        let (agents, valid_for) = (AgentSet::Only(vec![agent, other]), Millis::new(HOUR));
+        Change::ApproveEnrollment(ApproveEnrollment { agents, valid_for, from: None })
+    };
+    assert_eq!(script.apply_by("remover", change()), Outcome::Refused(Refusal::Denied(Action::AgentCreate)));
+    let Outcome::Agents(result) = script.apply_by("ops", change()) else { panic!("a result for each agent") };
+    assert_eq!((result.done, result.refused[0].agent), (vec![agent], other));
+}
+
+#[test]
+fn the_former_name_of_a_renamed_agent_is_free_while_the_agent_is_away() {
+    let mut script = Script::new();
+    script.lease = Millis::from_secs(365 * 86_400);
+    script.node(1);
+    let (agent, epoch) = script.connected(1);
+    let name = "shop".parse().expect("an agent name");
+    assert_eq!(script.apply(Change::RenameAgent(RenameAgent { agent, name })), Outcome::Done);
+    assert_eq!(enroll(&mut script, request("agent-1", PEER, 1)), taken(agent), "the machine is connected");
+    script.close(agent, epoch, CloseCause::Shutdown).expect("the session is open");
+
+    let proven = with_key_of(&script.agent(agent), request("agent-1", PEER, 1));
+    let unasked = EnrollAgent { keeps_registration: None, ..proven.clone() };
+    assert_eq!(enroll(&mut script, unasked), taken(agent), "the agent is not registered twice");
+    let mut other = script.clone();
+    assert_eq!(enroll(&mut script, proven), continued(agent));
+    let record = script.agent(agent);
+    assert_eq!((record.name.as_str(), record.own_name().as_str()), ("shop", "agent-1"));
+
+    let new = EnrollmentAnswer::Enrolled(Enrolled { agent: AgentId::new(2), replaced: Vec::new() });
+    assert_eq!(enroll(&mut other, request("agent-1", PEER, 1)), new, "another machine gets the name");
+    assert_eq!(other.agent(agent).name.as_str(), "shop");
+}
+
+#[test]
+fn an_agent_that_never_connected_gets_the_groups_that_it_asks_for_only_if_it_has_none() {
+    let mut script = Script::new();
+    let [web, db] = ["web", "db"].map(|name| name.parse::<GroupName>().expect("a group name"));
+    script.apply(Change::CreateGroup(web.clone()));
+    script.apply(Change::CreateGroup(db.clone()));
+    let prepared = EnrollAgent { groups: vec![web.clone()], ..enrollment("prepared") };
+    for (change, groups) in [(prepared, &web), (enrollment("plain"), &db)] {
+        let name = change.name.clone();
+        let Outcome::Enrolled(enrolled) = script.apply(Change::EnrollAgent(change)) else { panic!("refused") };
+        approve(&mut script, enrolled.agent, HOUR);
+        let with_groups = EnrollAgent { groups: vec![db.clone(), db.clone()], ..request(name.as_str(), PEER, 1) };
+        assert_eq!(enroll(&mut script, with_groups), continued(enrolled.agent));
+        assert!(script.agent(enrolled.agent).groups.iter().eq([groups]), "{name}");
+    }
+}
+
+#[test]
+fn an_address_in_use_is_not_taken_from_another_agent() {
+    let (mut script, agent) = disconnected();
+    let at = |name: &str| EnrollAgent { address: PEER.parse().expect("an address"), ..request(name, PEER, 1) };
+    let Outcome::Enrolled(other) = script.apply(Change::EnrollAgent(at("other"))) else { panic!("refused") };
+    approve(&mut script, agent, 3 * HOUR);
+    let refused = EnrollmentAnswer::Refused(Refusal::DuplicateAddress(other.agent));
+    let from_elsewhere = EnrollAgent { registered_from: Some(ShortText::truncated("10.0.0.6")), ..at("agent-1") };
+    assert_eq!(enroll(&mut script, from_elsewhere.clone()), refused);
+    script.pass(HOUR);
+    let replaced = EnrollmentAnswer::Continued(Enrolled { agent, replaced: vec![other.agent] });
+    assert_eq!(enroll(&mut script, from_elsewhere), replaced);
+}

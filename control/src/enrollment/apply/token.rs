@@ -1,0 +1,212 @@
+//! Creates, revokes and counts enrollment tokens (`docs/internals/agent-protocol-5.md`, section 2.5).
+
+use std::collections::BTreeSet;
+
+use crate::base::{Action, EnrollmentTokenId, EnrollmentTokenRefusal, Millis, Refusal, Timestamp};
+use crate::control::{ApplyContext, Control};
+use crate::enrollment::{EnrollmentToken, EnrollmentTokenChange, NewEnrollmentToken, TokenAuthor};
+use crate::log::Outcome;
+use crate::security::Resource;
+
+/// Largest number of tokens.
+const MAX_TOKENS: usize = 1_000;
+
+/// Time for which a token stays after its end, so that agents and operators learn the reason for a refusal.
+const KEPT_FOR: Millis = Millis::from_secs(7 * 86_400);
+
+impl Control {
+    pub(crate) fn change_enrollment_token(
+        &mut self,
+        change: &EnrollmentTokenChange,
+        context: &ApplyContext,
+    ) -> Outcome {
+        let changed = match change {
+            EnrollmentTokenChange::Create(new) => self.create_enrollment_token(new, context),
+            EnrollmentTokenChange::Revoke(id) => self.revoke_enrollment_token(*id, context.now).map_err(Refusal::from),
+        };
+        changed.into()
+    }
+
+    fn create_enrollment_token(&mut self, new: &NewEnrollmentToken, context: &ApplyContext) -> Result<(), Refusal> {
+        let is_over = |token: &&EnrollmentToken| context.now.since(token.ends_at()) >= KEPT_FOR;
+        let over: Vec<_> = self.enrollment_tokens.values().filter(is_over).map(|token| token.id).collect();
+        for id in &over {
+            self.enrollment_tokens.remove(id);
+        }
+        if self.enrollment_tokens.len() >= MAX_TOKENS {
+            return Err(EnrollmentTokenRefusal::TooMany.into());
+        }
+        self.check_token_quota(&context.permissions)?;
+        let user = context.permissions.user().filter(|_| self.has_shares());
+        let token = EnrollmentToken {
+            id: new.id,
+            secret: new.secret,
+            created_in: context.index,
+            created_at: context.now,
+            expires_at: context.now.plus(new.valid_for),
+            max_uses: new.max_uses,
+            uses: 0,
+            revoked_at: None,
+            author: user.map(|user| TokenAuthor { user: user.clone(), run_as: context.run_as.clone() }),
+        };
+        self.enrollment_tokens.insert(new.id, token);
+        Ok(())
+    }
+
+    fn revoke_enrollment_token(&mut self, id: EnrollmentTokenId, now: Timestamp) -> Result<(), EnrollmentTokenRefusal> {
+        let token = self.enrollment_tokens.get_mut(&id).ok_or(EnrollmentTokenRefusal::Unknown)?;
+        token.revoked_at.get_or_insert(now);
+        Ok(())
+    }
+
+    /// Revokes the tokens whose author was removed, or may not register agents any more. Every change of users or
+    /// permissions calls it. A token stays revoked if the author gets the permission again.
+    ///
+    /// A new password and a revocation of API tokens do not count. They are routine, and installers depend on the token.
+    pub(crate) fn revoke_orphaned_tokens(&mut self, now: Timestamp) {
+        let valid = || self.enrollment_tokens.values().filter(|token| now < token.ends_at());
+        let mut gone: BTreeSet<&TokenAuthor> = valid().filter_map(|token| token.author.as_ref()).collect();
+        gone.retain(|author| {
+            let permissions = self.security.permissions_with(&author.user, author.run_as.as_deref());
+            permissions.and_then(|permissions| permissions.authorize(Action::AgentCreate, Resource::Nothing)).is_err()
+        });
+        let orphaned = valid().filter(|token| token.author.as_ref().is_some_and(|author| gone.contains(author)));
+        for id in orphaned.map(|token| token.id).collect::<Vec<_>>() {
+            self.enrollment_tokens[&id].revoked_at = Some(now);
+        }
+    }
+
+    /// Checks whether an agent may enroll with this token. A repeated request is no further use of it.
+    pub(super) fn check_enrollment_token(
+        &self,
+        id: EnrollmentTokenId,
+        is_repeated: bool,
+        now: Timestamp,
+    ) -> Result<(), EnrollmentTokenRefusal> {
+        match self.enrollment_token(id).ok_or(EnrollmentTokenRefusal::Unknown)?.check(now) {
+            Err(EnrollmentTokenRefusal::UsedUp) if is_repeated => Ok(()),
+            result => result,
+        }
+    }
+
+    /// Counts an agent that enrolled with this token.
+    pub(super) fn count_enrollment(&mut self, id: EnrollmentTokenId) {
+        if let Some(token) = self.enrollment_tokens.get_mut(&id) {
+            token.uses += 1;
+        }
+    }
+}
+
+impl From<EnrollmentTokenRefusal> for Refusal {
+    fn from(refusal: EnrollmentTokenRefusal) -> Self {
+        Self::EnrollmentToken(refusal)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::base::FeatureLevel;
+    use crate::enrollment::EnrollmentTokenSecret;
+    use crate::log::Change;
+    use crate::security::{Author, SecurityChange};
+    use crate::testing::Script;
+
+    const DAY: u64 = 86_400_000;
+
+    fn script() -> Script {
+        let mut script = Script::initialized();
+        script.apply(Change::RaiseLevel(FeatureLevel::FLEET_MAINTENANCE));
+        script
+    }
+
+    fn id(number: u16) -> EnrollmentTokenId {
+        let mut bytes = [0; 16];
+        bytes[..2].copy_from_slice(&number.to_be_bytes());
+        EnrollmentTokenId::new(bytes)
+    }
+
+    fn create(number: u16, days: u64) -> Change {
+        let (secret, valid_for) = (EnrollmentTokenSecret::new([1; 16]), Millis::new(days * DAY));
+        let new = NewEnrollmentToken { id: id(number), secret, valid_for, max_uses: None };
+        Change::EnrollmentToken(EnrollmentTokenChange::Create(new))
+    }
+
+    fn revoke(number: u16) -> Change {
+        Change::EnrollmentToken(EnrollmentTokenChange::Revoke(id(number)))
+    }
+
+    fn refused(refusal: EnrollmentTokenRefusal) -> Outcome {
+        Outcome::Refused(Refusal::EnrollmentToken(refusal))
+    }
+
+    #[test]
+    fn a_revoked_token_stays_for_a_week() {
+        let mut script = script();
+        assert_eq!(script.apply(create(1, 30)), Outcome::Done);
+        assert_eq!(script.apply(revoke(1)), Outcome::Done);
+        for (days, next, expected) in [(6, 2, Some(Err(EnrollmentTokenRefusal::Revoked))), (1, 3, None)] {
+            script.pass(days * DAY);
+            script.apply(create(next, 30));
+            let token = script.control.enrollment_token(id(1));
+            assert_eq!(token.map(|token| token.check(script.control.clock())), expected, "after {days} more days");
+        }
+    }
+
+    #[test]
+    fn only_who_may_register_agents_changes_tokens() {
+        let mut script = script();
+        script.user_with("reader", &[("allow", &["agent:read"], &["agent:id:*"])]);
+        let denied = Outcome::Refused(Refusal::Denied(Action::AgentCreate));
+        assert_eq!(script.apply_by("reader", create(1, 1)), denied);
+        assert_eq!(script.apply_by("wazuh", create(1, 1)), Outcome::Done);
+        assert_eq!(script.apply_by("reader", revoke(1)), denied);
+        assert_eq!(script.apply_by("wazuh", revoke(2)), refused(EnrollmentTokenRefusal::Unknown));
+        assert_eq!(script.apply_by("wazuh", revoke(1)), Outcome::Done);
+        let targets: Vec<_> = script.control.audit_log().iter().map(|record| record.target.to_string()).collect();
+        assert_eq!(targets[0], "AAEAAAAAAAAAAAAAAAAAAA: revoked");
+        assert!(
+            targets.contains(&"AAEAAAAAAAAAAAAAAAAAAA: valid for 1d, any number of uses".to_owned()),
+            "{targets:?}"
+        );
+    }
+
+    #[test]
+    fn the_number_of_tokens_has_a_limit() {
+        let mut script = script();
+        for number in 0..1_000 {
+            assert_eq!(script.apply(create(number, 1)), Outcome::Done);
+        }
+        assert_eq!(script.apply(create(1_000, 1)), refused(EnrollmentTokenRefusal::TooMany));
+        script.pass(8 * DAY);
+        assert_eq!(script.apply(create(1_000, 1)), Outcome::Done);
+        assert_eq!(script.control.enrollment_tokens().count(), 1);
+    }
+
+    fn state(script: &Script, number: u16) -> Result<(), EnrollmentTokenRefusal> {
+        script.control.check_enrollment_token(id(number), false, script.control.clock())
+    }
+
+    #[test]
+    fn a_token_ends_with_the_permission_of_its_author() {
+        let mut script = script();
+        script.apply(Change::RaiseLevel(FeatureLevel::LIMITS_AND_AUDIT));
+        let users = ["removed", "demoted", "stays"];
+        let ids = users.map(|user| script.user_with(user, &[("allow", &["agent:create", user], &["*:*:*"])]));
+        for (number, user) in (0..).zip(users) {
+            assert_eq!(script.apply_by(user, create(number, 30)), Outcome::Done);
+        }
+        let roles = script.control.security().user_with_id(ids[1]).expect("a user").access.roles.clone();
+        let person = Author { run_as: Some(roles.clone()), ..script.author("wazuh") };
+        assert_eq!(script.apply(create(3, 30).with_author(person)), Outcome::Done);
+
+        let revoked = Err(EnrollmentTokenRefusal::Revoked);
+        script.secure(SecurityChange::RemoveUsers(Some(vec![ids[0]]))).expect("a user");
+        script.secure(SecurityChange::UnlinkRoles(ids[1], None)).expect("a role");
+        script.secure(SecurityChange::LinkRoles(ids[1], roles.clone(), None)).expect("a role");
+        script.secure(SecurityChange::SetPassword(ids[2], "$argon2id$".parse().expect("a text"))).expect("a user");
+        assert_eq!([0, 1, 2, 3].map(|number| state(&script, number)), [revoked, revoked, Ok(()), Ok(())]);
+        script.secure(SecurityChange::UnlinkPolicies(roles[0], None)).expect("a policy");
+        assert_eq!([2, 3].map(|number| state(&script, number)), [Ok(()), revoked], "the role of the run_as login");
+    }
+}

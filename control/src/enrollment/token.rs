@@ -1,0 +1,161 @@
+//! Tokens with which new agents of Wazuh 5.x enroll (`docs/internals/agent-protocol-5.md`, section 2.5).
+
+use std::fmt;
+
+use minicbor::{Decode, Encode};
+
+use crate::base::{EnrollmentTokenId, EnrollmentTokenRefusal, LogIndex, Millis, RoleId, Timestamp, UserName};
+
+/// Secret part of an enrollment token. Its debug output is `[secret]`.
+#[derive(Clone, Copy, PartialEq, Eq, Encode, Decode)]
+#[cbor(transparent)]
+pub struct EnrollmentTokenSecret(#[cbor(n(0), with = "minicbor::bytes")] [u8; 16]);
+
+/// An enrollment token.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct EnrollmentToken {
+    /// Public part.
+    #[n(0)]
+    pub id: EnrollmentTokenId,
+    /// Secret part. Agents sign their requests with it.
+    #[n(1)]
+    pub secret: EnrollmentTokenSecret,
+    /// Log index of the entry that created the token.
+    #[n(2)]
+    pub created_in: LogIndex,
+    /// Time of that entry.
+    #[n(3)]
+    pub created_at: Timestamp,
+    /// Time from which the token is not valid any more.
+    #[n(4)]
+    pub expires_at: Timestamp,
+    /// Number of agents that may enroll with the token. `None` means no limit.
+    #[n(5)]
+    pub max_uses: Option<u32>,
+    /// Number of agents that enrolled with the token.
+    #[n(6)]
+    pub uses: u32,
+    /// Time when an operator revoked the token, or when its author lost the permission for it.
+    #[n(7)]
+    pub revoked_at: Option<Timestamp>,
+    /// Creator of the token. Tokens from before [`LIMITS_AND_AUDIT`](crate::FeatureLevel::LIMITS_AND_AUDIT) have none.
+    #[n(8)]
+    pub author: Option<TokenAuthor>,
+}
+
+/// Creator of an enrollment token. The token ends when its creator may not register agents any more.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
+pub struct TokenAuthor {
+    /// Name of the user.
+    #[n(0)]
+    pub user: UserName,
+    /// Roles of a `run_as` login. It is `None` if the user's own roles apply.
+    #[n(1)]
+    pub run_as: Option<Vec<RoleId>>,
+}
+
+/// Values of a new enrollment token.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct NewEnrollmentToken {
+    /// Public part, which no other token has.
+    #[n(0)]
+    pub id: EnrollmentTokenId,
+    /// Secret part.
+    #[n(1)]
+    pub secret: EnrollmentTokenSecret,
+    /// Time for which the token is valid.
+    #[n(2)]
+    pub valid_for: Millis,
+    /// Number of agents that may enroll with the token. `None` means no limit.
+    #[n(3)]
+    pub max_uses: Option<u32>,
+}
+
+/// See [`Change::EnrollmentToken`](crate::Change::EnrollmentToken).
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub enum EnrollmentTokenChange {
+    /// Creates a token.
+    #[n(0)]
+    Create(#[n(0)] NewEnrollmentToken),
+    /// Revokes the token with this id. Its agents stay registered.
+    #[n(1)]
+    Revoke(#[n(0)] EnrollmentTokenId),
+}
+
+impl EnrollmentTokenSecret {
+    /// Wraps 16 random bytes.
+    pub const fn new(bytes: [u8; 16]) -> Self {
+        Self(bytes)
+    }
+
+    /// Returns the bytes.
+    pub const fn as_bytes(&self) -> &[u8; 16] {
+        &self.0
+    }
+}
+
+impl fmt::Debug for EnrollmentTokenSecret {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("[secret]")
+    }
+}
+
+impl EnrollmentToken {
+    /// Checks whether a new agent may enroll with the token.
+    ///
+    /// # Errors
+    /// The reason why it may not.
+    pub fn check(&self, now: Timestamp) -> Result<(), EnrollmentTokenRefusal> {
+        if self.expires_at <= now {
+            Err(EnrollmentTokenRefusal::Expired)
+        } else if self.revoked_at.is_some() {
+            Err(EnrollmentTokenRefusal::Revoked)
+        } else if self.max_uses.is_some_and(|max_uses| self.uses >= max_uses) {
+            Err(EnrollmentTokenRefusal::UsedUp)
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Returns the time from which the token is not valid, whatever its uses.
+    pub(crate) fn ends_at(&self) -> Timestamp {
+        self.revoked_at.map_or(self.expires_at, |revoked_at| revoked_at.min(self.expires_at))
+    }
+}
+
+/// Writes the change for the audit log. Never alter these words: they are part of the state.
+impl fmt::Display for EnrollmentTokenChange {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Create(NewEnrollmentToken { id, valid_for, max_uses, .. }) => {
+                write!(f, "{id}: valid for {}, ", valid_for.to_short_text())?;
+                match max_uses {
+                    Some(max_uses) => write!(f, "{max_uses} uses"),
+                    None => f.write_str("any number of uses"),
+                }
+            }
+            Self::Revoke(id) => write!(f, "{id}: revoked"),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::base::NotAnEnrollmentTokenId;
+
+    #[test]
+    fn an_id_reads_as_it_was_written() {
+        let id = EnrollmentTokenId::new([0xfb; 16]);
+        assert_eq!(id.to_string(), "-_v7-_v7-_v7-_v7-_v7-w");
+        assert_eq!(id.to_string().parse(), Ok(id));
+        for bad in ["", "-_v7-_v7-_v7-_v7-_v7-x", "-_v7-_v7-_v7-_v7-_v7", "+/v7+/v7+/v7+/v7+/v7+w"] {
+            assert_eq!(bad.parse::<EnrollmentTokenId>(), Err(NotAnEnrollmentTokenId), "{bad}");
+        }
+    }
+
+    #[test]
+    fn a_secret_is_not_shown() {
+        assert_eq!(format!("{:?}", EnrollmentTokenSecret::new([7; 16])), "[secret]");
+    }
+}

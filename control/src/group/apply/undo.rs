@@ -1,0 +1,260 @@
+//! Undo of the last change of a group file, or of the groups of agents.
+//!
+//! An undo stores the version that it replaces, so it can be undone in the same way.
+
+use std::sync::Arc;
+
+use crate::agent::apply::selection::each_agent;
+use crate::agent::{Agent, Status};
+use crate::base::{Action, AgentId, AgentSet, FeatureLevel, GroupName, LogIndex, Refusal, Shared};
+use crate::control::{ApplyContext, Control};
+use crate::group::{FilePath, FormerContent, FormerGroups, GroupFile, GroupFiles, PutGroupFile, RemoveGroupFile};
+use crate::log::Outcome;
+use crate::security::{Resource, Scope};
+
+impl Control {
+    /// Restores all files, or the groups of all agents, whose last change is this log entry. Leaves out objects that the
+    /// author may not change.
+    pub(crate) fn undo_group_change(&mut self, change: LogIndex, context: &ApplyContext) -> Outcome {
+        match self.former_files(change, &context.permissions.scope(Action::GroupUpdateConfig)) {
+            Ok(files) if files.is_empty() => {}
+            Ok(files) => return self.restore_files(&files, context),
+            Err(refusal) => return Outcome::Refused(refusal),
+        }
+        let is_changed =
+            |agent: &&Arc<Agent>| agent.former_groups.as_ref().is_some_and(|former| former.changed_by == change);
+        let agents = AgentSet::Among(self.agents.iter().filter(is_changed).map(|agent| agent.id).collect());
+        let selected = match self.select_agents(&agents, Action::AgentModifyGroup, &context.permissions) {
+            Ok((agents, _)) if agents.is_empty() => return Outcome::Refused(Refusal::NothingToUndo),
+            Ok(selected) => selected,
+            Err(refusal) => return Outcome::Refused(refusal),
+        };
+        let assignable = context.permissions.scope(Action::GroupModifyAssignments);
+        Outcome::Agents(each_agent(selected, |agent| self.restore_groups(agent, &assignable, context)))
+    }
+
+    /// Returns the changes that restore the files whose last change is this log entry.
+    ///
+    /// # Errors
+    /// If the former content of one of them is not stored.
+    fn former_files(&self, change: LogIndex, writable: &Scope) -> Result<Vec<PutGroupFile>, Refusal> {
+        let changed = self.files.iter().filter(|(_, file)| file.revision == change);
+        let writable = changed.filter(|(group, _)| writable.allows(Resource::Group(group)));
+        let replaced = writable.filter_map(|(group, file)| Some((group, file, file.former.as_ref()?)));
+        let restored = replaced.map(|(group, file, former)| {
+            let content = former.content.clone().ok_or(Refusal::FormerNotStored)?;
+            Ok(PutGroupFile { group: group.clone(), path: file.path.clone(), content, keep: false })
+        });
+        restored.collect()
+    }
+
+    /// Writes all files or none.
+    fn restore_files(&mut self, files: &[PutGroupFile], context: &ApplyContext) -> Outcome {
+        let mut next = self.clone(); // shares all unchanged data
+        for file in files {
+            if let Outcome::Refused(refusal) = next.put_group_file(file, context) {
+                return Outcome::Refused(refusal);
+            }
+        }
+        *self = next;
+        Outcome::Done
+    }
+
+    /// Restores the groups of an agent, except those that were removed.
+    fn restore_groups(&mut self, id: AgentId, assignable: &Scope, context: &ApplyContext) -> Result<(), Refusal> {
+        let agent = self.agents.get(id).ok_or(Refusal::UnknownAgent)?;
+        let former = agent.former_groups.as_ref().ok_or(Refusal::NothingToUndo)?;
+        let mut groups: Vec<GroupName> =
+            former.groups.iter().filter(|group| self.groups.contains_key(*group)).cloned().collect();
+        let needs_group = agent.status != Status::NeverConnected || !former.groups.is_empty();
+        if groups.is_empty() && needs_group {
+            groups.push(GroupName::default_group());
+        }
+        let is_moved = |group: &&GroupName| agent.groups.contains(*group) != groups.contains(*group);
+        let mut moved = agent.groups.iter().chain(&groups).filter(is_moved);
+        if !moved.all(|group| assignable.allows(Resource::Group(group))) {
+            return Err(Refusal::GroupsProtected);
+        }
+        let level = self.level;
+        self.agents.update(id, |agent| {
+            remember_groups(agent, level, context);
+            agent.groups = Shared::new(groups);
+            agent.revision = context.index;
+        });
+        Ok(())
+    }
+
+    /// Returns the present content of a file, to store it when the file is changed. It is `None` for a new file.
+    pub(super) fn former_content(
+        &self,
+        group: &GroupName,
+        path: &FilePath,
+        context: &ApplyContext,
+    ) -> Option<Shared<FormerContent>> {
+        let file = self.files.get(group, path).filter(|_| self.level >= FeatureLevel::FLEET_MAINTENANCE)?;
+        let bytes = self.files.former_bytes() - file.former_len() + file.content.len();
+        let fits = bytes <= GroupFiles::FORMER_BYTES_LIMIT && self.may_keep_former(group, file, &context.permissions);
+        let content = fits.then(|| file.content.clone());
+        Some(Shared::new(FormerContent { content, replaced_at: context.now }))
+    }
+
+    /// Stores the content of a removed `agent.conf` with the empty one that has replaced it.
+    pub(super) fn keep_removed_content(&mut self, remove: &RemoveGroupFile, former: Option<Shared<FormerContent>>) {
+        let new = self.files.get(&remove.group, &remove.path).cloned();
+        if let (Some(file), Some(former)) = (new, former)
+            && former.content.as_ref() != Some(&file.content)
+        {
+            self.files.insert(&remove.group, GroupFile { former: Some(former), ..file });
+        }
+    }
+}
+
+/// Stores the groups of an agent before a change. Several changes by one log entry count as one.
+pub(super) fn remember_groups(agent: &mut Agent, level: FeatureLevel, context: &ApplyContext) {
+    let is_stored = agent.former_groups.as_ref().is_some_and(|former| former.changed_by == context.index);
+    if level >= FeatureLevel::FLEET_MAINTENANCE && !is_stored {
+        let (changed_by, changed_at, groups) = (context.index, context.now, agent.groups.clone());
+        agent.former_groups = Some(Shared::new(FormerGroups { changed_by, changed_at, groups }));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::agent::{PerAgent, RefusedAgent};
+    use crate::group::{AssignGroup, EMPTY_AGENT_CONF, FileContent, LeaveGroups, RemoveGroups, UnassignGroup};
+    use crate::log::Change;
+    use crate::testing::Script;
+
+    const NOTHING: Outcome = Outcome::Refused(Refusal::NothingToUndo);
+
+    fn name(text: &str) -> GroupName {
+        text.parse().expect("a group name")
+    }
+
+    /// Returns a cluster with the groups `web` and `db`.
+    fn raised() -> Script {
+        let mut script = Script::initialized();
+        script.apply(Change::RaiseLevel(FeatureLevel::FLEET_MAINTENANCE));
+        ["web", "db"].into_iter().for_each(|group| _ = script.apply(Change::CreateGroup(name(group))));
+        script
+    }
+
+    /// Applies a change and returns its log index.
+    fn change(script: &mut Script, change: Change) -> LogIndex {
+        let outcome = script.apply(change);
+        assert!(!matches!(outcome, Outcome::Refused(_)), "{outcome:?}");
+        script.control.index()
+    }
+
+    fn put(content: &str) -> Change {
+        let content = FileContent::new(content.as_bytes());
+        Change::PutGroupFile(PutGroupFile { group: name("web"), path: FilePath::agent_conf(), content, keep: false })
+    }
+
+    fn assign(agents: &[AgentId], group: &str, replace: bool) -> Change {
+        Change::AssignGroup(AssignGroup { agents: AgentSet::Only(agents.to_vec()), group: name(group), replace })
+    }
+
+    fn done(agents: &[AgentId]) -> Outcome {
+        Outcome::Agents(PerAgent { done: agents.to_vec(), ..PerAgent::default() })
+    }
+
+    fn conf(script: &Script) -> String {
+        let file = script.control.files().get(&name("web"), &FilePath::agent_conf()).expect("each group has one");
+        String::from_utf8(file.content.to_vec()).expect("text")
+    }
+
+    fn groups(script: &Script, agent: AgentId) -> Vec<String> {
+        script.agent(agent).groups.iter().map(GroupName::to_string).collect()
+    }
+
+    #[test]
+    fn the_last_change_of_a_file_is_undone_and_so_is_the_undo() {
+        let mut script = raised();
+        let first = change(&mut script, put("<agent_config/>"));
+        let second = change(&mut script, put("<agent_config> </agent_config>"));
+        assert_eq!(script.apply(Change::UndoGroupChange(first)), NOTHING, "another change followed");
+        let undo = change(&mut script, Change::UndoGroupChange(second));
+        assert_eq!(conf(&script), "<agent_config/>");
+        change(&mut script, Change::UndoGroupChange(undo));
+        assert_eq!(conf(&script), "<agent_config> </agent_config>");
+        let remove = RemoveGroupFile { group: name("web"), path: FilePath::agent_conf() };
+        let removal = change(&mut script, Change::RemoveGroupFile(remove));
+        assert_eq!(conf(&script), EMPTY_AGENT_CONF);
+        change(&mut script, Change::UndoGroupChange(removal));
+        assert_eq!(conf(&script), "<agent_config> </agent_config>");
+    }
+
+    #[test]
+    fn agents_get_back_the_groups_that_they_had_in_the_same_order() {
+        let mut script = raised();
+        let [one, two] = [script.enroll(), script.enroll()];
+        change(&mut script, assign(&[one], "web", false));
+        change(&mut script, assign(&[one, two], "db", false));
+        let replaced = change(&mut script, assign(&[one, two], "web", true));
+        assert_eq!(script.apply(Change::UndoGroupChange(replaced)), done(&[one, two]));
+        assert_eq!([one, two].map(|agent| groups(&script, agent)), [vec!["web", "db"], vec!["db"]]);
+        let unassign = UnassignGroup { agents: AgentSet::Only(vec![one, two]), group: name("db") };
+        let left = change(&mut script, Change::UnassignGroup(unassign));
+        change(&mut script, assign(&[two], "web", false));
+        assert_eq!(script.apply(Change::UndoGroupChange(left)), done(&[one]), "agent two has changed since");
+        assert_eq!([one, two].map(|agent| groups(&script, agent)), [vec!["web", "db"], vec!["default", "web"]]);
+        let left = change(&mut script, Change::LeaveGroups(LeaveGroups { agent: one, groups: None }));
+        change(&mut script, Change::RemoveGroups(RemoveGroups { groups: Some(vec![name("web")]) }));
+        assert_eq!(script.apply(Change::UndoGroupChange(left)), done(&[one]));
+        assert_eq!(groups(&script, one), ["db"], "the other group does not exist any more");
+    }
+
+    #[test]
+    fn an_author_undoes_only_what_it_may_change() {
+        let mut script = raised();
+        let [mine, other] = [script.enroll(), script.enroll()];
+        let file = change(&mut script, put("<agent_config/>"));
+        let assigned = change(&mut script, assign(&[mine, other], "web", false));
+        let replaced = change(&mut script, assign(&[mine], "db", true));
+        let said: &[(&str, &[&str], &[&str])] = &[
+            ("allow", &["agent:modify_group"], &["agent:id:001"]),
+            ("allow", &["group:modify_assignments"], &["group:id:db"]),
+        ];
+        script.user_with("ops", said);
+        assert_eq!(script.apply_by("ops", Change::UndoGroupChange(file)), NOTHING);
+        assert_eq!(script.apply_by("ops", Change::UndoGroupChange(assigned)), NOTHING);
+        let refused = vec![RefusedAgent { agent: mine, refusal: Refusal::GroupsProtected }];
+        let protected = Outcome::Agents(PerAgent { refused, ..PerAgent::default() });
+        assert_eq!(script.apply_by("ops", Change::UndoGroupChange(replaced)), protected);
+        assert_eq!(script.apply_by("wazuh", Change::UndoGroupChange(replaced)), done(&[mine]));
+    }
+
+    #[test]
+    fn before_all_nodes_know_of_it_nothing_is_stored() {
+        let mut script = Script::new();
+        let agent = script.enroll();
+        ["web", "db"].into_iter().for_each(|group| _ = script.apply(Change::CreateGroup(name(group))));
+        change(&mut script, put("<agent_config/>"));
+        change(&mut script, put("<agent_config> </agent_config>"));
+        change(&mut script, assign(&[agent], "web", false));
+        assert_eq!((script.control.files().former_bytes(), &script.agent(agent).former_groups), (0, &None));
+    }
+
+    #[test]
+    fn former_contents_take_a_limited_space() {
+        let mut script = raised();
+        let write = |script: &mut Script, path: &str, size: usize| {
+            let (group, path) = (name("web"), path.parse().expect("a path"));
+            let content = FileContent::new(vec![b'x'; size]);
+            change(script, Change::PutGroupFile(PutGroupFile { group, path, content, keep: false }))
+        };
+        for path in ["a", "b"] {
+            write(&mut script, path, GroupFiles::FILE_BYTES_LIMIT);
+        }
+        let [first, second] = ["a", "b"].map(|path| write(&mut script, path, 1));
+        assert_eq!(script.control.files().former_bytes(), GroupFiles::FILE_BYTES_LIMIT);
+        let not_stored = Outcome::Refused(Refusal::FormerNotStored);
+        assert_eq!(script.apply(Change::UndoGroupChange(second)), not_stored, "the cause is known");
+        assert_eq!(script.apply(Change::UndoGroupChange(first)), Outcome::Done);
+        assert_eq!(script.control.files().former_bytes(), 1);
+        change(&mut script, Change::RemoveGroups(RemoveGroups { groups: Some(vec![name("web")]) }));
+        assert_eq!(script.control.files().former_bytes(), 0);
+    }
+}

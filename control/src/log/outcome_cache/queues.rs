@@ -1,0 +1,78 @@
+//! Order in which stored outcomes are removed.
+
+use imbl::{OrdMap, OrdSet, Vector};
+
+use crate::base::{ChangeId, Timestamp, UserId};
+
+/// User for whose share an outcome counts. `None` stands for the nodes, and for feature levels without shares.
+pub(super) type Holder = Option<UserId>;
+
+/// One outcome in a queue.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Item {
+    pub(super) id: ChangeId,
+    pub(super) at: Timestamp,
+    /// Amount that counts for the limits.
+    pub(super) size: usize,
+}
+
+/// One queue of outcomes for each holder, in the order in which they were added.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Queues {
+    /// Queues that are not empty, with their sizes.
+    by_holder: OrdMap<Holder, (Vector<Item>, usize)>,
+    /// Time of the first item of each queue.
+    fronts: OrdSet<(Timestamp, Holder)>,
+    size: usize,
+}
+
+impl Queues {
+    /// Returns the size of all queues.
+    pub(super) fn size(&self) -> usize {
+        self.size
+    }
+
+    /// Returns the size of one queue.
+    pub(super) fn size_of(&self, holder: Holder) -> usize {
+        self.by_holder.get(&holder).map_or(0, |(_, size)| *size)
+    }
+
+    /// Returns the holder of the largest queue.
+    pub(super) fn largest(&self) -> Option<Holder> {
+        self.by_holder.iter().max_by_key(|(_, (_, size))| *size).map(|(holder, _)| *holder)
+    }
+
+    /// Returns the time and the holder of the oldest item that is first in its queue.
+    pub(super) fn oldest(&self) -> Option<(Timestamp, Holder)> {
+        self.fronts.get_min().copied()
+    }
+
+    pub(super) fn push(&mut self, holder: Holder, item: Item) {
+        let (items, size) = self.by_holder.entry(holder).or_default();
+        if items.is_empty() {
+            self.fronts.insert((item.at, holder));
+        }
+        items.push_back(item);
+        *size += item.size;
+        self.size += item.size;
+    }
+
+    /// Removes the first item of a queue.
+    pub(super) fn pop(&mut self, holder: Holder) -> Option<Item> {
+        let (items, size) = self.by_holder.get_mut(&holder)?;
+        let item = items.pop_front()?;
+        *size -= item.size;
+        self.size -= item.size;
+        self.fronts.remove(&(item.at, holder));
+        match items.front() {
+            Some(next) => _ = self.fronts.insert((next.at, holder)),
+            None => _ = self.by_holder.remove(&holder),
+        }
+        Some(item)
+    }
+
+    /// Returns the ids, one queue after the other.
+    pub(super) fn ids(&self) -> impl Iterator<Item = &ChangeId> {
+        self.by_holder.values().flat_map(|(items, _)| items).map(|item| &item.id)
+    }
+}

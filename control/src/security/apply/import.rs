@@ -1,0 +1,243 @@
+//! Import of users, roles, policies and rules.
+
+use std::collections::BTreeSet;
+
+use super::OBJECTS_LIMIT;
+use crate::base::{LogIndex, PolicyId, Refusal, RoleId, RuleId, SecurityRefusal, Shared, Timestamp};
+use crate::control::ApplyContext;
+use crate::security::{
+    ImportSecurity, ImportedPolicy, ImportedRole, ImportedRule, ImportedUser, ObjectId, PerObject, Policy,
+    RefusedObject, Role, Rule, Security, SecurityObject, User, UserAccess,
+};
+
+/// Result for one object: `None` if it exists already.
+type Taken = Result<Option<SecurityObject>, Refusal>;
+
+impl Security {
+    pub(crate) fn import(&mut self, import: &ImportSecurity, context: &ApplyContext) -> PerObject {
+        let (next, result) = self.imported(import, context.now, context.index);
+        if !result.refused.is_empty() && !import.skip_conflicts {
+            return PerObject { refused: result.refused, ..PerObject::default() };
+        }
+        let denied = result.done.iter().filter_map(|object| {
+            let refusal = next.authorize_object(object.id(), context).err()?;
+            Some(RefusedObject { object: object.id(), refusal })
+        });
+        let denied: Vec<_> = denied.collect();
+        if !denied.is_empty() {
+            return PerObject { refused: denied, ..PerObject::default() };
+        }
+        *self = next;
+        result
+    }
+
+    /// Returns the state after an import, and the results for its objects. The caller decides whether it accepts a
+    /// partial import.
+    pub fn imported(&self, import: &ImportSecurity, now: Timestamp, index: LogIndex) -> (Self, PerObject) {
+        let mut taking =
+            Taking { next: self.clone(), before: self, refused: BTreeSet::new(), has_new_rules: false, now, index };
+        let mut result = PerObject::default();
+        let mut add_result = |taking: &mut Taking<'_>, object, taken: Taken| match taken {
+            Ok(done) => {
+                result.count += u32::from(done.is_some());
+                result.done.extend(done);
+            }
+            Err(refusal) => {
+                taking.refused.insert(object);
+                result.refused.push(RefusedObject { object, refusal });
+            }
+        };
+        // In this order, each object follows the objects that it is linked to.
+        for policy in &import.policies {
+            let taken = taking.policy(policy);
+            add_result(&mut taking, ObjectId::Policy(policy.id), taken);
+        }
+        for rule in &import.rules {
+            let taken = taking.rule(rule);
+            add_result(&mut taking, ObjectId::Rule(rule.id), taken);
+        }
+        for role in &import.roles {
+            let taken = taking.role(role);
+            add_result(&mut taking, ObjectId::Role(role.id), taken);
+        }
+        if taking.has_new_rules {
+            taking.next.end_run_as_tokens(now);
+        }
+        for user in &import.users {
+            let taken = taking.user(user, import.reserved_passwords);
+            add_result(&mut taking, ObjectId::User(user.id), taken);
+        }
+        (taking.next, result)
+    }
+}
+
+/// An import in progress.
+struct Taking<'a> {
+    next: Security,
+    /// State before the import, with the ids that are used.
+    before: &'a Security,
+    /// Rejected objects. The cluster may have an object with the same id, but links of the import do not refer to it.
+    refused: BTreeSet<ObjectId>,
+    /// Whether a role got new rules. A `run_as` login may then have other roles than before.
+    has_new_rules: bool,
+    now: Timestamp,
+    index: LogIndex,
+}
+
+impl Taking<'_> {
+    fn policy(&mut self, policy: &ImportedPolicy) -> Taken {
+        let ImportedPolicy { id, name, body } = policy;
+        if let Some(known) = self.next.policies.get(id) {
+            return same(known.name == *name, known.body == *body);
+        }
+        let head = &self.before.head;
+        fits(id.is_reserved(), *id <= head.last_policy, self.next.policies.len())?;
+        if self.next.policies.values().any(|other| other.name == *name || other.body == *body) {
+            return Err(SecurityRefusal::PolicyExists.into());
+        }
+        let policy = Policy { id: *id, name: name.clone(), body: body.clone(), revision: self.index };
+        let object = self.next.policy_object(&policy);
+        self.next.policies.insert(*id, Shared::new(policy));
+        self.next.head.last_policy = self.next.head.last_policy.max(*id);
+        Ok(Some(object))
+    }
+
+    fn rule(&mut self, rule: &ImportedRule) -> Taken {
+        let ImportedRule { id, name, body } = rule;
+        if let Some(known) = self.next.rules.get(id) {
+            return same(known.name == *name, known.body == *body);
+        }
+        fits(id.is_reserved(), *id <= self.before.head.last_rule, self.next.rules.len())?;
+        if self.next.rules.values().any(|other| other.name == *name || other.body == *body) {
+            return Err(SecurityRefusal::RuleExists.into());
+        }
+        let rule = Rule { id: *id, name: name.clone(), body: body.clone(), revision: self.index };
+        let object = self.next.rule_object(&rule);
+        self.next.rules.insert(*id, rule);
+        self.next.head.last_rule = self.next.head.last_rule.max(*id);
+        Ok(Some(object))
+    }
+
+    fn role(&mut self, role: &ImportedRole) -> Taken {
+        let ImportedRole { id, name, policies, rules } = role;
+        let mut rules = rules.clone();
+        rules.sort_unstable();
+        rules.dedup();
+        let has_policy = |id: &PolicyId| self.has(ObjectId::Policy(*id), self.next.policies.contains_key(id));
+        let has_rule = |id: &RuleId| self.has(ObjectId::Rule(*id), self.next.rules.contains_key(id));
+        let is_whole = policies.iter().all(has_policy) && rules.iter().all(has_rule);
+        if let Some(known) = self.next.roles.get(id) {
+            if id.is_reserved() {
+                let more = rules.into_iter().filter(|rule| !known.rules.contains(rule)).collect();
+                return self.reserved_role(*id, known.name == *name, is_whole, more);
+            }
+            let is_there = same(known.name == *name, known.policies == *policies && known.rules == rules)?;
+            // The ids are the same, but the objects are not.
+            return if is_whole { Ok(is_there) } else { Err(SecurityRefusal::DanglingLink.into()) };
+        }
+        fits(id.is_reserved(), *id <= self.before.head.last_role, self.next.roles.len())?;
+        if self.next.roles.values().any(|other| other.name == *name) {
+            return Err(SecurityRefusal::RoleExists.into());
+        }
+        if !is_whole {
+            return Err(SecurityRefusal::DanglingLink.into());
+        }
+        self.has_new_rules |= !rules.is_empty();
+        let (name, policies) = (name.clone(), policies.clone());
+        let role = Role { id: *id, name, policies, rules, revoked_at: None, revision: self.index };
+        let object = self.next.role_object(&role);
+        self.next.roles.insert(*id, role);
+        self.next.head.last_role = self.next.head.last_role.max(*id);
+        Ok(Some(object))
+    }
+
+    /// Adds the rules of the import to a reserved role. Everything else stays as it is.
+    fn reserved_role(&mut self, id: RoleId, has_name: bool, is_whole: bool, more: Vec<RuleId>) -> Taken {
+        if !has_name {
+            return Err(SecurityRefusal::Differs.into());
+        }
+        if !is_whole {
+            return Err(SecurityRefusal::DanglingLink.into());
+        }
+        if more.is_empty() {
+            return Ok(None);
+        }
+        self.has_new_rules = true;
+        let role = self.next.roles.get_mut(&id).ok_or(SecurityRefusal::UnknownRole)?;
+        role.rules.extend(more);
+        role.rules.sort_unstable();
+        role.revision = self.index;
+        Ok(Some(self.next.role_object(&self.next.roles[&id])))
+    }
+
+    fn user(&mut self, user: &ImportedUser, reserved_passwords: bool) -> Taken {
+        let ImportedUser { id, name, password_hash, access } = user;
+        let has_role = |id: &RoleId| self.has(ObjectId::Role(*id), self.next.roles.contains_key(id));
+        let is_whole = access.roles.iter().all(has_role);
+        let with_id = self.next.user_with_id(*id);
+        if let Some(known) = with_id.filter(|known| known.name == *name) {
+            if !id.is_reserved() {
+                // The password may have been changed or rehashed since, so it stays.
+                let is_there = same(true, known.access == *access)?;
+                return if is_whole { Ok(is_there) } else { Err(SecurityRefusal::DanglingLink.into()) };
+            }
+            if !reserved_passwords || known.password_imported_at.is_some() || known.password_hash == *password_hash {
+                return Ok(None);
+            }
+            let until = self.next.reach(self.now, |user| user.id == *id);
+            let user = self.next.users.get_mut(name).ok_or(Refusal::UnknownUser)?;
+            user.password_hash = password_hash.clone();
+            (user.revoked_at, user.revision) = (Some(until), self.index);
+            user.password_imported_at = Some(self.now);
+            return Ok(Some(self.next.user_object(&self.next.users[name])));
+        }
+        if with_id.is_some() {
+            return Err(SecurityRefusal::IdTaken.into());
+        }
+        if self.next.users.contains_key(name) {
+            return Err(Refusal::UserExists);
+        }
+        // Reserved users cannot be removed, so an unused reserved id was never assigned.
+        let is_used_up = *id <= self.before.head.last_user && !id.is_reserved();
+        fits(false, is_used_up, self.next.users.len())?;
+        if !is_whole {
+            return Err(SecurityRefusal::DanglingLink.into());
+        }
+        let user = User {
+            id: *id,
+            name: name.clone(),
+            password_hash: password_hash.clone(),
+            // As for a new user: tokens of an earlier user with this name stay revoked.
+            revoked_at: Some(self.next.head.removed_until.unwrap_or_default().max(self.now)),
+            revision: self.index,
+            access: UserAccess::clone(access),
+            password_imported_at: None,
+        };
+        let object = self.next.user_object(&user);
+        self.next.users.insert(name.clone(), user);
+        self.next.head.last_user = self.next.head.last_user.max(*id);
+        Ok(Some(object))
+    }
+
+    fn has(&self, object: ObjectId, is_there: bool) -> bool {
+        is_there && !self.refused.contains(&object)
+    }
+}
+
+fn same(has_name: bool, is_like: bool) -> Taken {
+    match (has_name, is_like) {
+        (true, true) => Ok(None),
+        (true, false) => Err(SecurityRefusal::Differs.into()),
+        (false, _) => Err(SecurityRefusal::IdTaken.into()),
+    }
+}
+
+fn fits(is_reserved: bool, is_used_up: bool, count: usize) -> Result<(), Refusal> {
+    if is_reserved {
+        return Err(SecurityRefusal::Reserved.into());
+    }
+    if is_used_up {
+        return Err(SecurityRefusal::IdTaken.into());
+    }
+    if count >= OBJECTS_LIMIT { Err(SecurityRefusal::TooMany.into()) } else { Ok(()) }
+}

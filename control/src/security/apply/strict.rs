@@ -1,0 +1,119 @@
+//! Strict permissions: callers can change only objects that have no more permissions than they do.
+//!
+//! Without them, the permission to change users is enough to become an administrator: by a new password, an additional
+//! role, a policy or a rule. If permissions are not strict, all functions here return without a check.
+
+use crate::base::{FeatureLevel, PolicyId, Refusal, RoleId, RuleId, SecurityRefusal};
+use crate::control::ApplyContext;
+use crate::security::{Mode, ObjectId, PolicyBody, PolicyCoverage, Role, Security, User};
+
+impl Security {
+    /// Turns on strict permissions in new clusters. A cluster that an earlier version ran is above the first level
+    /// already. Its clients may depend on the present permissions, so an administrator decides.
+    pub(crate) fn raise_level(&mut self, from: FeatureLevel, to: FeatureLevel) {
+        if from == FeatureLevel::FIRST && to >= FeatureLevel::SECURITY_HARDENING {
+            self.head.strict_permissions = Some(true);
+        }
+    }
+
+    /// Checks that the caller has all permissions that a user has, or can get by a `run_as` login. Callers may change
+    /// their own user.
+    pub(super) fn authorize_user(&self, user: &User, context: &ApplyContext) -> Result<(), Refusal> {
+        let is_caller = context.run_as.is_none() && context.permissions.user() == Some(&user.name);
+        if is_caller {
+            return Ok(());
+        }
+        self.authorize_access(&user.access.roles, user.access.allow_run_as, context)
+    }
+
+    /// Checks that the caller has all permissions of a user with these roles. A user with `run_as` provides the context
+    /// that the rules compare, so it can get any role that has a rule.
+    pub(super) fn authorize_access(
+        &self,
+        roles: &[RoleId],
+        run_as: bool,
+        context: &ApplyContext,
+    ) -> Result<(), Refusal> {
+        if !self.has_strict_permissions() {
+            return Ok(());
+        }
+        let has_rule = |role: &&Role| role.rules.iter().any(|rule| !rule.is_reserved());
+        let by_rules = self.roles.values().filter(|_| run_as).filter(has_rule).map(|role| role.id);
+        let mut sets = std::iter::once(roles.to_vec()).chain(by_rules.map(|role| vec![role]));
+        let is_contained = |roles: Vec<RoleId>| {
+            let policies = self.policies_of(&roles).map(|policy| &policy.body);
+            context.permissions.contain(&PolicyCoverage::new(self.head.mode, policies), &context.budget)
+        };
+        contained(sets.all(is_contained))
+    }
+
+    /// Checks that the caller has all permissions that the policies of a role allow or deny. The denied ones count too:
+    /// a user that loses the role may gain them.
+    pub(super) fn authorize_role(&self, id: RoleId, context: &ApplyContext) -> Result<(), Refusal> {
+        // Administrators have permissions that no policy of their role mentions.
+        self.authorize_access(&[id], false, context)?;
+        let policies = self.role(id).map_or(&[][..], |role| &role.policies);
+        self.authorize_policies(policies, context)
+    }
+
+    /// Checks the roles that a rule assigns, in the same way.
+    pub(super) fn authorize_rule(&self, id: RuleId, context: &ApplyContext) -> Result<(), Refusal> {
+        self.roles_where(|role| role.rules.contains(&id))
+            .into_iter()
+            .try_for_each(|role| self.authorize_role(role, context))
+    }
+
+    /// Checks a role with these policies, in the same way.
+    pub(super) fn authorize_policies(&self, ids: &[PolicyId], context: &ApplyContext) -> Result<(), Refusal> {
+        let bodies = || ids.iter().filter_map(|id| self.policy(*id)).map(|policy| &policy.body);
+        self.authorize_mentioned(bodies(), context)?;
+        // In black mode, a role without policies has permissions too.
+        let is_fine = !self.has_strict_permissions()
+            || self.head.mode == Mode::White
+            || context.permissions.contain(&PolicyCoverage::new(Mode::Black, bodies()), &context.budget);
+        contained(is_fine)
+    }
+
+    /// Checks that the caller has all permissions that these policies mention.
+    pub(super) fn authorize_mentioned<'a>(
+        &self,
+        policies: impl Iterator<Item = &'a PolicyBody>,
+        context: &ApplyContext,
+    ) -> Result<(), Refusal> {
+        contained(
+            !self.has_strict_permissions()
+                || context.permissions.contain(&PolicyCoverage::mentioned(policies), &context.budget),
+        )
+    }
+
+    /// Checks that the caller has all permissions of an object.
+    pub(super) fn authorize_object(&self, id: ObjectId, context: &ApplyContext) -> Result<(), Refusal> {
+        match id {
+            ObjectId::User(id) => self.user_with_id(id).map_or(Ok(()), |user| self.authorize_user(user, context)),
+            ObjectId::Role(id) => self.authorize_role(id, context),
+            ObjectId::Policy(id) => self.authorize_policies(&[id], context),
+            ObjectId::Rule(id) => self.authorize_rule(id, context),
+        }
+    }
+
+    /// Checks a change of the mode: in black mode, all users have the permissions that no policy denies.
+    pub(super) fn authorize_mode(&self, mode: Mode, context: &ApplyContext) -> Result<(), Refusal> {
+        let is_same = !self.has_strict_permissions() || mode == self.head.mode;
+        contained(
+            is_same || context.permissions.contain(&PolicyCoverage::new(mode, std::iter::empty()), &context.budget),
+        )
+    }
+
+    /// Turns strict permissions on or off. Only administrators may turn them off, because that gives permissions to
+    /// other users.
+    pub(super) fn set_strict_permissions(&mut self, strict: bool, context: &ApplyContext) -> Result<(), Refusal> {
+        let is_fine = strict || !self.has_strict_permissions() || context.permissions.is_administrator();
+        contained(is_fine)?;
+        self.head.strict_permissions = strict.then_some(true);
+        Ok(())
+    }
+}
+
+fn contained(is_contained: bool) -> Result<(), Refusal> {
+    if is_contained { Ok(()) } else { Err(SecurityRefusal::MorePermissions.into()) }
+}

@@ -1,0 +1,189 @@
+//! Permissions of a caller.
+
+use std::collections::BTreeMap;
+
+use crate::base::{Action, Refusal, Shared, UserName};
+use crate::security::{Mode, Policy, PolicyCoverage, Resource, Scope, User, WorkBudget};
+
+/// Permissions of a caller: its policies in order, and the default for everything that they do not mention.
+#[derive(Clone, Debug, Default)]
+pub struct Permissions(Option<Caller>);
+
+#[derive(Clone, Debug)]
+struct Caller {
+    user: UserName,
+    speaks_as_reserved: bool,
+    is_administrator: bool,
+    mode: Mode,
+    policies: Vec<Shared<Policy>>,
+}
+
+impl Permissions {
+    /// Returns the permissions of the cluster itself. Changes without a user need no permission. This is the default.
+    pub(crate) const fn of_the_cluster() -> Self {
+        Self(None)
+    }
+
+    /// Returns the permissions of a user, or those of a `run_as` login through this user.
+    pub(crate) fn new(user: &User, run_as: bool, mode: Mode, policies: Vec<Shared<Policy>>) -> Self {
+        let speaks_as_reserved = user.id.is_reserved() && !run_as;
+        let is_administrator = false;
+        Self(Some(Caller { user: user.name.clone(), speaks_as_reserved, is_administrator, mode, policies }))
+    }
+
+    /// Marks the caller as an administrator without restrictions by later roles.
+    pub(crate) fn of_administrator(mut self) -> Self {
+        self.0.iter_mut().for_each(|caller| caller.is_administrator = true);
+        self
+    }
+
+    /// Returns the user, or `None` for the cluster itself.
+    pub fn user(&self) -> Option<&UserName> {
+        self.0.as_ref().map(|caller| &caller.user)
+    }
+
+    /// Returns whether the caller is a reserved user or the cluster itself. A `run_as` login through a reserved user is
+    /// neither.
+    pub(crate) fn is_reserved(&self) -> bool {
+        self.0.as_ref().is_none_or(|caller| caller.speaks_as_reserved)
+    }
+
+    /// Returns whether the caller is the cluster itself, or an administrator without restrictions by later roles.
+    pub fn is_administrator(&self) -> bool {
+        self.0.as_ref().is_none_or(|caller| caller.is_administrator)
+    }
+
+    /// Returns whether the caller has no permission at all, like a user without roles. Returns `false` in doubt.
+    pub fn allows_nothing(&self) -> bool {
+        self.0.as_ref().is_some_and(|caller| caller.mode == Mode::White)
+            && !self.policies().any(|policy| policy.body.allows())
+    }
+
+    /// Returns whether the caller has all these permissions. Administrators have all permissions, including unknown
+    /// ones.
+    pub(crate) fn contain(&self, permissions: &PolicyCoverage<'_>, budget: &WorkBudget) -> bool {
+        self.0.as_ref().is_none_or(|caller| {
+            let policies = caller.policies.iter().map(|policy| &policy.body);
+            caller.is_administrator || PolicyCoverage::new(caller.mode, policies).contain(permissions, budget)
+        })
+    }
+
+    /// Returns the resources on which the caller may perform the action.
+    pub fn scope(&self, action: Action) -> Scope {
+        let Some(caller) = &self.0 else { return Scope::everything(action) };
+        let base = caller.mode == Mode::Black && !action.is_own();
+        let mentions =
+            |policy: &&Shared<Policy>| policy.body.actions.iter().any(|word| word.as_str() == action.as_str());
+        let policies = caller.policies.iter().filter(mentions);
+        Scope::new(action, base, policies.map(|policy| &policy.body))
+    }
+
+    /// Checks that the caller may perform an action on a resource.
+    ///
+    /// # Errors
+    ///
+    /// If the permission is missing.
+    pub fn authorize(&self, action: Action, resource: Resource<'_>) -> Result<(), Refusal> {
+        self.scope(action).authorize(resource)
+    }
+
+    /// Returns all actions and resources that the policies mention, and whether they are allowed. The last statement
+    /// about a resource counts. A statement about all resources of a kind replaces all earlier statements about that
+    /// kind.
+    pub fn spoken_of(&self) -> BTreeMap<&str, BTreeMap<&str, bool>> {
+        let mut actions: BTreeMap<&str, BTreeMap<&str, bool>> = BTreeMap::new();
+        for policy in self.policies() {
+            for action in &policy.body.actions {
+                let said = actions.entry(action.as_str()).or_default();
+                for resource in &policy.body.resources {
+                    say(said, resource.as_str(), policy.body.allows());
+                }
+            }
+        }
+        actions
+    }
+
+    /// Returns the number of pairs of an action and a resource in the policies, including those that later policies
+    /// replace.
+    pub fn spoken_pairs(&self) -> usize {
+        self.policies().fold(0, |sum, policy| sum.saturating_add(policy.body.pairs()))
+    }
+
+    fn policies(&self) -> impl Iterator<Item = &Shared<Policy>> {
+        self.0.iter().flat_map(|caller| &caller.policies)
+    }
+}
+
+fn say<'a>(said: &mut BTreeMap<&'a str, bool>, resource: &'a str, allows: bool) {
+    if let Some(kind) = resource.strip_suffix('*').filter(|kind| kind.ends_with(':')) {
+        forget(said, kind);
+        if kind == "agent:id:" {
+            forget(said, "agent:group:");
+        }
+    }
+    said.insert(resource, allows);
+}
+
+/// Removes the statements that start with this text. Each statement is removed once at most, so the total cost is
+/// linear.
+fn forget<'a>(said: &mut BTreeMap<&'a str, bool>, prefix: &'a str) {
+    while let Some((earlier, _)) = said.range(prefix..).next()
+        && earlier.starts_with(prefix)
+    {
+        let earlier = *earlier;
+        said.remove(earlier);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::base::{LogIndex, PolicyId, ShortText, UserId};
+    use crate::security::{PolicyBody, UserAccess};
+
+    /// Returns the permissions of a user with these policies. Each has an effect and resources, and its action is
+    /// `agent:read`.
+    fn permissions(said: &[(&str, Vec<String>)]) -> Permissions {
+        let (name, revision) = ("one".parse().expect("a name"), LogIndex::default());
+        let policy = |(effect, resources): &(&str, Vec<String>)| {
+            let resources = resources.iter().map(|text| ShortText::truncated(text)).collect();
+            let (actions, effect) = (vec![ShortText::truncated("agent:read")], ShortText::truncated(effect));
+            let body = PolicyBody { actions, resources, effect };
+            Shared::new(Policy { id: PolicyId::new(100), name: Clone::clone(&name), body, revision })
+        };
+        let user = User {
+            id: UserId::new(100),
+            name: "user".parse().expect("a user name"),
+            password_hash: ShortText::truncated(""),
+            revoked_at: None,
+            revision,
+            access: UserAccess { roles: vec![], allow_run_as: false },
+            password_imported_at: None,
+        };
+        Permissions::new(&user, false, Mode::White, said.iter().map(policy).collect())
+    }
+
+    #[test]
+    fn the_last_that_is_said_of_a_resource_counts_and_what_is_said_of_all_stands_alone() {
+        let texts = |texts: &[&str]| texts.iter().map(|text| (*text).to_owned()).collect();
+        let before = texts(&["agent:id:001", "agent:group:web", "agent:idx:1", "node:id:one"]);
+        let said = permissions(&[("allow", before), ("deny", texts(&["agent:id:*", "agent:id:002", "agent:group:*"]))]);
+        let expected = [
+            ("agent:group:*", false),
+            ("agent:id:*", false),
+            ("agent:id:002", false),
+            ("agent:idx:1", true),
+            ("node:id:one", true),
+        ];
+        assert_eq!(said.spoken_of()["agent:read"], BTreeMap::from(expected));
+        assert_eq!(said.spoken_pairs(), 7);
+    }
+
+    #[test]
+    fn all_resources_are_spoken_of() {
+        let name = |number: u32| format!("agent:id:{number:0>900}");
+        let said = (0..20).map(|policy| ("allow", (0..1_024).map(|n| name(policy * 1_024 + n)).collect()));
+        let permissions = permissions(&said.collect::<Vec<_>>());
+        assert_eq!(permissions.spoken_of()["agent:read"].len(), 20 * 1_024);
+    }
+}

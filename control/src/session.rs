@@ -1,0 +1,12 @@
+//! Sessions of agents: changes and transitions. [`Session`](crate::Session) itself is a field of the agent.
+
+mod apply;
+mod change;
+mod outcome;
+mod poll;
+
+pub use change::{
+    CloseCause, CloseSession, CloseSessions, LivenessUpdate, OpenSession, OpenSessions, RecordLiveness, RefusedStartup,
+};
+pub use outcome::SessionAnswer;
+pub use poll::{Poll, PollKind, RecordPolls};

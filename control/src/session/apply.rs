@@ -1,0 +1,256 @@
+//! Sessions of agents. Only the owner of the current session can update an agent.
+
+mod polling;
+
+use crate::agent::apply::refused;
+use crate::agent::{Agent, AgentInfo, KeyConflict, Session, Status, StatusCode};
+use crate::base::{AgentId, Epoch, FeatureLevel, Generation, GroupName, NodeId, Refusal, Shared};
+use crate::control::{ApplyContext, Control};
+use crate::log::{EndCause, Event, Outcome};
+use crate::session::{
+    CloseCause, CloseSession, CloseSessions, LivenessUpdate, OpenSession, OpenSessions, RecordLiveness, RefusedStartup,
+    SessionAnswer,
+};
+
+impl Control {
+    pub(crate) fn open_sessions(&mut self, open: &OpenSessions, context: &mut ApplyContext) -> Outcome {
+        match self.leased(open.node, open.generation) {
+            Err(refusal) => Outcome::Refused(refusal),
+            Ok(()) => {
+                let one = |session| match self.open_session(open, session, context) {
+                    Ok(epoch) => SessionAnswer::Opened(epoch),
+                    Err(refusal) => SessionAnswer::Refused(refusal),
+                };
+                Outcome::Sessions(open.sessions.iter().map(one).collect())
+            }
+        }
+    }
+
+    fn leased(&self, node: NodeId, generation: Generation) -> Result<(), Refusal> {
+        match self.nodes.get(&node) {
+            None => Err(Refusal::NoLease),
+            Some(node) if node.generation != generation => Err(Refusal::StaleGeneration),
+            Some(node) if node.lease_until.is_none() => Err(Refusal::NoLease),
+            Some(_) => Ok(()),
+        }
+    }
+
+    fn open_session(
+        &mut self,
+        open: &OpenSessions,
+        new: &OpenSession,
+        context: &mut ApplyContext,
+    ) -> Result<Epoch, Refusal> {
+        if self.nodes.get(&open.node).is_some_and(|node| node.draining_since.is_some()) {
+            return Err(Refusal::NodeDrains);
+        }
+        let agent = self.agents.get(new.agent).ok_or(Refusal::UnknownAgent)?;
+        let lost = agent.session.is_none() && agent.status_code == StatusCode::NodeLost;
+        if new.resume.is_some_and(|epoch| epoch != agent.epoch || !lost) {
+            return Err(Refusal::StaleEpoch);
+        }
+        if self.is_outdated(agent, new) || agent.used_former_key(new.startup_at) {
+            return Err(Refusal::StaleEpoch);
+        }
+        let epoch = agent.epoch.next();
+        if let Some(old) = agent.session.clone() {
+            self.note_process(new.agent);
+            let (node, epoch) = (old.node, old.epoch);
+            context.events.push(Event::SessionEnded { agent: new.agent, node, epoch, cause: EndCause::Superseded });
+        }
+        let session = Session {
+            epoch,
+            node: open.node,
+            opened_at: context.now,
+            peer: new.peer.clone(),
+            kept_alive: false,
+            counter: new.counter.filter(|_| self.level >= FeatureLevel::WAZUH_COMPATIBILITY),
+        };
+        self.agents.update(new.agent, |agent| {
+            agent.epoch = epoch;
+            agent.session = Some(Shared::new(session));
+            agent.polling = None;
+            agent.owner = Some(open.node);
+            agent.revision = context.index;
+            if new.resume.is_none() {
+                agent.last_keepalive = Some(context.now);
+                agent.startup_at = new.startup_at.unwrap_or_default();
+            }
+            agent.counter = agent.counter.max(new.counter);
+            agent.settle_new_key();
+            if let Some(version) = &new.version {
+                agent.report.make_mut().set_version(version);
+            }
+            if agent.groups.is_empty() {
+                agent.groups.make_mut().push(GroupName::default_group());
+            }
+            let status = if new.spoke { Status::Active } else { Status::Pending };
+            agent.transition(context.index, context.now, status, StatusCode::None);
+        });
+        context.events.push(Event::SessionOpened { agent: new.agent, node: open.node, epoch });
+        self.queue_meets_session(new.agent, new.resume.is_none(), context);
+        self.responses_meet_session(new.agent, context);
+        self.end_waiting_for(new.agent, context);
+        Ok(epoch)
+    }
+
+    /// Returns whether a startup is older than the agent's newest session: a later startup had a higher message number,
+    /// and the node had not applied the opening of that session when this startup arrived.
+    ///
+    /// A node that was paused reads such startups when it resumes, before it knows that the agent has left. A node that
+    /// knows the newest session checks the number itself: if it is too low, the agent has to prove its key first.
+    ///
+    /// Requests without a connection have no message numbers. If the agent sends them now, a startup that the node
+    /// received before it knew of them is older. If it is not, the agent repeats it.
+    fn is_outdated(&self, agent: &Agent, new: &OpenSession) -> bool {
+        let has_lower_number = new.counter.is_some() && new.counter < agent.counter;
+        self.level >= FeatureLevel::WAZUH_COMPATIBILITY
+            && new.resume.is_none()
+            && (has_lower_number || agent.is_polling())
+            && new.startup_at.unwrap_or_default() < agent.newest_opening()
+    }
+
+    pub(crate) fn close_sessions(&mut self, close: &CloseSessions, context: &mut ApplyContext) -> Outcome {
+        refused(close.closes.iter().map(|close| (close.agent, self.close_session(close, context))))
+    }
+
+    fn close_session(&mut self, close: &CloseSession, context: &mut ApplyContext) -> Result<(), Refusal> {
+        self.current(close.agent, close.epoch)?;
+        match close.cause {
+            CloseCause::Shutdown => {
+                self.note_shutdown(close.agent);
+                self.end_session(close.agent, StatusCode::Shutdown, EndCause::Shutdown, context);
+            }
+            CloseCause::Silent => self.end_session(close.agent, StatusCode::Silent, EndCause::Silent, context),
+            CloseCause::ConnectionLost => {
+                self.end_session(close.agent, StatusCode::ConnectionLost, EndCause::ConnectionLost, context);
+            }
+        }
+        Ok(())
+    }
+
+    /// Ends the open session of an agent, if it has one.
+    ///
+    /// An agent that lost its node did not disconnect. It is on its way to another node, and it stays pending until it
+    /// is there. If it does not come in time, [`Control::disconnect_missing`] disconnects it.
+    pub(crate) fn end_session(&mut self, id: AgentId, code: StatusCode, cause: EndCause, context: &mut ApplyContext) {
+        let Some(agent) = self.agents.get(id).filter(|agent| agent.is_connected()) else { return };
+        let session = agent.session.clone();
+        self.note_process(id);
+        let has_reasons = self.level >= FeatureLevel::FLEET_MAINTENANCE;
+        self.agents.update(id, |agent| {
+            agent.session = None;
+            if let Some(polling) = &mut agent.polling {
+                polling.make_mut().open_since = None;
+            }
+            agent.revision = context.index;
+            match code {
+                _ if !has_reasons => agent.transition(context.index, context.now, Status::Disconnected, code),
+                StatusCode::NodeLost => agent.transition_because(context.index, context.now, Status::Pending, code),
+                _ => agent.transition_because(context.index, context.now, Status::Disconnected, code),
+            }
+        });
+        if let Some(session) = session {
+            context.events.push(Event::SessionEnded { agent: id, node: session.node, epoch: session.epoch, cause });
+        } else if matches!(cause, EndCause::Shutdown | EndCause::Silent) {
+            self.report_gone(id, cause == EndCause::Shutdown, context);
+        }
+        self.end_turns_of_absent(id, context);
+    }
+
+    /// Selects the node that reports a disconnected agent without an owner. A node with a manager or with agents has an
+    /// analysis daemon, and the node with the latest lease is the most likely to run.
+    fn report_gone(&self, agent: AgentId, has_stopped: bool, context: &mut ApplyContext) {
+        let running = self.nodes.values().filter(|node| node.lease_until.is_some());
+        let has_daemon = |node| self.ruleset.host(node).is_some() || self.agents.session_count(node) > 0;
+        let reporter = running.max_by_key(|node| (has_daemon(node.id), node.lease_until));
+        context.events.extend(reporter.map(|node| Event::AgentGone { agent, reporter: node.id, has_stopped }));
+    }
+
+    /// Disconnects an agent that lost its node and connected to no other one.
+    pub(crate) fn disconnect_missing(&mut self, id: AgentId, context: &mut ApplyContext) {
+        self.agents.update(id, |agent| {
+            let code = agent.status_code; // a node may have refused its startup since
+            agent.revision = context.index;
+            agent.transition_because(context.index, context.now, Status::Disconnected, code);
+        });
+        self.report_gone(id, false, context);
+        self.end_waiting_for(id, context); // it is not expected any more
+    }
+
+    pub(crate) fn record_liveness(&mut self, record: &RecordLiveness, context: &mut ApplyContext) -> Outcome {
+        for startup in record.refused.iter().flatten() {
+            self.refused_startup(startup, context);
+        }
+        refused(record.sightings.iter().map(|liveness| (liveness.agent, self.update_liveness(liveness, context))))
+    }
+
+    /// Records the reason of a refused startup, unless the agent has a session. A refused startup has no epoch, so it
+    /// must not affect a session. If another machine uses the agent's key, this is recorded in any case.
+    fn refused_startup(&mut self, startup: &RefusedStartup, context: &mut ApplyContext) {
+        if let Some(rival) = &startup.rival {
+            self.agents.update(startup.agent, |agent| {
+                let conflict = KeyConflict::after(agent.key_conflict.as_deref(), rival.clone(), context.now);
+                agent.key_conflict = Some(Shared::new(conflict));
+                agent.revision = context.index;
+            });
+            return;
+        }
+        let is_reason = matches!(startup.code, StatusCode::TooNew | StatusCode::NoVersion);
+        let is_new = |agent: &Agent| !agent.is_connected() && agent.status_code != startup.code;
+        if is_reason && self.agents.get(startup.agent).is_some_and(|agent| is_new(agent)) {
+            self.agents.update(startup.agent, |agent| {
+                agent.status_code = startup.code;
+                agent.revision = context.index;
+            });
+            self.end_waiting_for(startup.agent, context); // no node accepts it
+        }
+    }
+
+    fn update_liveness(&mut self, liveness: &LivenessUpdate, context: &mut ApplyContext) -> Result<(), Refusal> {
+        self.current(liveness.agent, liveness.epoch)?;
+        // The timestamp comes from the owner's clock. If that clock is fast, the agent must not count as alive for
+        // longer.
+        let keepalive_at = liveness.keepalive_at.map(|at| at.min(context.now));
+        let level = self.level;
+        self.agents.update(liveness.agent, |agent| {
+            let status = agent.status_at(level);
+            if keepalive_at.is_some() {
+                agent.last_keepalive = agent.last_keepalive.max(keepalive_at);
+                mark_kept_alive(agent);
+            }
+            let news = liveness.report.as_ref().is_some_and(|report| learn(agent, report));
+            let is_settled = agent.key_conflict.as_ref().is_some_and(|conflict| !conflict.is_current(context.now));
+            if is_settled {
+                agent.key_conflict = None;
+            }
+            if news || is_settled || agent.status_at(level) != status {
+                agent.revision = context.index;
+            }
+        });
+        self.heard(liveness.agent, context);
+        if liveness.report.is_some() {
+            self.version_reported(liveness.agent, context);
+        }
+        if let Some(at) = keepalive_at {
+            self.watch_keepalive(liveness.agent, at, context);
+        }
+        Ok(())
+    }
+}
+
+fn mark_kept_alive(agent: &mut Agent) {
+    if let Some(session) = agent.session.as_mut().filter(|session| !session.kept_alive) {
+        session.make_mut().kept_alive = true;
+    }
+}
+
+/// Merges a report. Returns whether it changed anything.
+pub(crate) fn learn(agent: &mut Agent, report: &AgentInfo) -> bool {
+    let before = agent.report.clone();
+    agent.report.make_mut().merge(report);
+    *before != *agent.report
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,366 @@
+//! The state as a sequence of records, for snapshots and for comparisons between replicas.
+
+use std::sync::Arc;
+
+use imbl::OrdMap;
+use minicbor::{Decode, Encode};
+
+use crate::agent::Agent;
+use crate::audit::{AuditPart, AuditRecord};
+use crate::base::{AgentId, CommandId, FeatureLevel, GroupName, LogIndex, Shared, Timer, Timestamp};
+use crate::cluster::{FormerNode, Node};
+use crate::command::{Command, CommandHead, Commands, Delivery, DeliveryQueue};
+use crate::control::Control;
+use crate::enrollment::EnrollmentToken;
+use crate::group::{Group, GroupFile};
+use crate::import::StagedPart;
+use crate::log::CachedOutcome;
+use crate::notification::NotificationRecord;
+use crate::retention::RetentionRecord;
+use crate::ruleset::RulesetRecord;
+use crate::security::{EndedLogin, Policy, Role, Rule, Security, SecurityHead, SigningKey, User};
+
+/// One part of the state.
+///
+/// The records of a state have a fixed order, so equal states have equal bytes. Derived data (indexes, counters,
+/// timers) is not in them.
+#[derive(Clone, Debug, Encode, Decode)]
+pub enum Record {
+    /// Single values of the state. Always the first record.
+    #[n(0)]
+    Head(#[n(0)] Head),
+    /// A user.
+    #[n(1)]
+    User(#[n(0)] User),
+    /// A node.
+    #[n(2)]
+    Node(#[n(0)] Node),
+    /// A group.
+    #[n(3)]
+    Group(#[n(0)] Group),
+    /// An agent.
+    #[n(4)]
+    Agent(#[n(0)] Shared<Agent>),
+    /// A command. Its deliveries follow it.
+    #[n(5)]
+    Command(#[n(0)] CommandHead),
+    /// A delivery of the preceding command.
+    #[n(6)]
+    Delivery(#[n(0)] DeliveryRecord),
+    /// The open deliveries of one agent.
+    #[n(7)]
+    DeliveryQueue(#[n(0)] LaneRecord),
+    /// A cached outcome.
+    #[n(8)]
+    CachedOutcome(#[n(0)] Shared<CachedOutcome>),
+    /// Ids below the highest one that were never assigned.
+    #[n(9)]
+    FreeIds(#[n(0)] FreeIdsRecord),
+    /// A group file.
+    #[n(10)]
+    GroupFile(#[n(0)] GroupFileRecord),
+    /// Security settings. Roles, policies and rules follow. Missing in snapshots from before there were roles.
+    #[n(11)]
+    Security(#[n(0)] SecurityHead),
+    /// A role.
+    #[n(12)]
+    Role(#[n(0)] Role),
+    /// A policy.
+    #[n(13)]
+    Policy(#[n(0)] Shared<Policy>),
+    /// A rule.
+    #[n(14)]
+    Rule(#[n(0)] Rule),
+    /// A cached outcome of a change with an idempotency key.
+    #[n(15)]
+    Key(#[n(0)] Shared<CachedOutcome>),
+    /// An audit record.
+    #[n(16)]
+    AuditRecord(#[n(0)] Shared<AuditRecord>),
+    /// A removed node.
+    #[n(17)]
+    FormerNode(#[n(0)] FormerNode),
+    /// A part of an import that is not committed yet.
+    #[n(18)]
+    StagedPart(#[n(0)] StagedPart),
+    /// The feature level. It is the second record, before all records that require it. Missing at the first level.
+    #[n(19)]
+    Level(#[n(0)] FeatureLevel),
+    /// The retention policies. Missing if there are none.
+    #[n(20)]
+    Retention(#[n(0)] RetentionRecord),
+    /// A notification, or what is known about reported conditions.
+    #[n(21)]
+    Notification(#[n(0)] NotificationRecord),
+    /// An enrollment token.
+    #[n(22)]
+    EnrollmentToken(#[n(0)] EnrollmentToken),
+    /// A part of the ruleset.
+    #[n(23)]
+    Ruleset(#[n(0)] RulesetRecord),
+    /// A login that its user has ended.
+    #[n(27)]
+    EndedLogin(#[n(0)] EndedLogin),
+    /// A part of the audit log other than a record.
+    #[n(28)]
+    Audit(#[n(0)] AuditPart),
+}
+
+/// See [`Record::Head`].
+#[derive(Clone, Debug, Encode, Decode)]
+pub struct Head {
+    #[n(0)]
+    index: LogIndex,
+    #[n(1)]
+    clock: Timestamp,
+    #[n(2)]
+    last_agent: AgentId,
+    #[n(3)]
+    signing_key: Option<Shared<SigningKey>>,
+    #[cbor(n(4), default)]
+    last_task: u64,
+    #[n(5)]
+    key_set_at: Option<LogIndex>,
+    #[n(6)]
+    key_exposed_at: Option<LogIndex>,
+    #[n(7)]
+    imported_at: Option<LogIndex>,
+}
+
+/// See [`Record::Delivery`].
+#[derive(Clone, Debug, Encode, Decode)]
+pub struct DeliveryRecord {
+    #[n(0)]
+    command: CommandId,
+    #[n(1)]
+    agent: AgentId,
+    #[n(2)]
+    delivery: Delivery,
+}
+
+/// See [`Record::DeliveryQueue`].
+#[derive(Clone, Debug, Encode, Decode)]
+pub struct LaneRecord {
+    #[n(0)]
+    agent: AgentId,
+    #[n(1)]
+    lane: DeliveryQueue,
+}
+
+/// See [`Record::FreeIds`].
+#[derive(Clone, Copy, Debug, Encode, Decode)]
+pub struct FreeIdsRecord {
+    #[n(0)]
+    first: AgentId,
+    #[n(1)]
+    last: AgentId,
+}
+
+/// See [`Record::GroupFile`].
+#[derive(Clone, Debug, Encode, Decode)]
+pub struct GroupFileRecord {
+    #[n(0)]
+    group: GroupName,
+    #[n(1)]
+    file: GroupFile,
+}
+
+impl Record {
+    /// Encodes the record.
+    pub fn to_bytes(&self) -> Vec<u8> {
+        minicbor::to_vec(self).expect("encoding into memory cannot fail")
+    }
+
+    /// Decodes a record that [`Record::to_bytes`] of this or an earlier version encoded.
+    ///
+    /// # Errors
+    ///
+    /// If the bytes are damaged, or this version does not know the record.
+    pub fn from_bytes(bytes: &[u8]) -> Result<Self, minicbor::decode::Error> {
+        minicbor::decode(bytes)
+    }
+}
+
+impl Control {
+    /// Returns the whole state as records.
+    pub fn records(&self) -> impl Iterator<Item = Record> {
+        let head = Record::Head(Head {
+            index: self.index,
+            clock: self.clock,
+            last_agent: self.last_agent,
+            signing_key: self.signing_key.clone(),
+            last_task: self.commands.last_task(),
+            key_set_at: self.key_set_at,
+            key_exposed_at: self.key_exposed_at,
+            imported_at: self.imported_at,
+        });
+        let level = (self.level > FeatureLevel::FIRST).then_some(Record::Level(self.level));
+        std::iter::once(head)
+            .chain(level)
+            .chain(std::iter::once(Record::Security(self.security.head.clone())))
+            .chain(self.security.policies.values().cloned().map(Record::Policy))
+            .chain(self.security.rules.values().cloned().map(Record::Rule))
+            .chain(self.security.roles.values().cloned().map(Record::Role))
+            .chain(self.security.users.values().cloned().map(Record::User))
+            .chain(self.ended_logins.records().map(Record::EndedLogin))
+            .chain(self.nodes.values().cloned().map(Record::Node))
+            .chain(self.groups.values().cloned().map(Record::Group))
+            .chain(self.files.iter().map(|(group, file)| file_record(group, file)))
+            .chain(self.agents.iter().map(|agent| Record::Agent(Arc::clone(agent).into())))
+            .chain(self.commands.iter().flat_map(|command| command_records(command)))
+            .chain(
+                self.commands
+                    .queues()
+                    .map(|(agent, lane)| Record::DeliveryQueue(LaneRecord { agent, lane: lane.clone() })),
+            )
+            .chain(self.outcomes.iter().cloned().map(Record::CachedOutcome))
+            .chain(self.idempotency_keys.iter().cloned().map(Record::Key))
+            .chain(self.audit.iter().cloned().map(Record::AuditRecord))
+            .chain(self.audit.parts().map(Record::Audit))
+            .chain(self.free_ids.ranges().map(|(first, last)| Record::FreeIds(FreeIdsRecord { first, last })))
+            .chain(self.former_nodes.values().copied().map(Record::FormerNode))
+            .chain(self.staging.iter().cloned().map(Record::StagedPart))
+            .chain(self.retention.record().map(Record::Retention))
+            .chain(self.notifications.records().map(Record::Notification))
+            .chain(self.enrollment_tokens.values().cloned().map(Record::EnrollmentToken))
+            .chain(self.ruleset.records().map(Record::Ruleset))
+    }
+}
+
+fn file_record(group: &GroupName, file: &GroupFile) -> Record {
+    Record::GroupFile(GroupFileRecord { group: group.clone(), file: file.clone() })
+}
+
+fn command_records(command: &Command) -> impl Iterator<Item = Record> {
+    let id = command.head.id;
+    let deliveries = command.deliveries.iter().map(move |(agent, delivery)| {
+        Record::Delivery(DeliveryRecord { command: id, agent: *agent, delivery: delivery.clone() })
+    });
+    std::iter::once(Record::Command(command.head.clone())).chain(deliveries)
+}
+
+/// Reason why a state cannot be restored from its records.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum RestoreError {
+    /// The head is missing, repeated or not the first record.
+    #[error("the first record, and no other, must be the head")]
+    Head,
+    /// A delivery does not follow its command.
+    #[error("a delivery of command {0} does not follow that command")]
+    Delivery(CommandId),
+}
+
+/// Restores the state from its records.
+#[derive(Debug, Default)]
+pub struct Restore {
+    control: Option<Control>,
+    open: Option<(CommandHead, Vec<(AgentId, Delivery)>)>,
+}
+
+impl Restore {
+    /// Returns an empty value.
+    pub fn new() -> Self {
+        Self::default()
+    }
+
+    /// Adds the next record.
+    ///
+    /// # Errors
+    ///
+    /// If the record is not allowed at this position.
+    pub fn push(&mut self, record: Record) -> Result<(), RestoreError> {
+        if let Record::Head(head) = record {
+            if self.control.is_some() {
+                return Err(RestoreError::Head);
+            }
+            let Head { index, clock, last_agent, signing_key, last_task, key_set_at, key_exposed_at, imported_at } =
+                head;
+            self.control = Some(Control {
+                index,
+                clock,
+                last_agent,
+                signing_key,
+                key_set_at,
+                key_exposed_at,
+                imported_at,
+                commands: Commands::after_task(last_task),
+                groups: OrdMap::new(),
+                ..Control::default()
+            });
+            return Ok(());
+        }
+        if let Record::Delivery(record) = record {
+            return match &mut self.open {
+                Some((head, deliveries)) if head.id == record.command => {
+                    deliveries.push((record.agent, record.delivery));
+                    Ok(())
+                }
+                _ => Err(RestoreError::Delivery(record.command)),
+            };
+        }
+        self.close_command();
+        let control = self.control.as_mut().ok_or(RestoreError::Head)?;
+        match record {
+            Record::Head(_) | Record::Delivery(_) => {} // handled above
+            Record::Level(level) => control.level = level,
+            Record::Security(head) => control.security = Security::empty(head),
+            Record::Policy(policy) => _ = control.security.policies.insert(policy.id, policy),
+            Record::Rule(rule) => _ = control.security.rules.insert(rule.id, rule),
+            Record::Role(role) => _ = control.security.roles.insert(role.id, role),
+            Record::User(user) => _ = control.security.users.insert(user.name.clone(), user),
+            Record::EndedLogin(ended) => control.ended_logins.insert(ended),
+            Record::Node(node) => {
+                if let Some(due) = node.lease_until {
+                    control.timers.set(due, Timer::Lease(node.id));
+                }
+                control.nodes.insert(node.id, node);
+            }
+            Record::Group(group) => _ = control.groups.insert(group.name.clone(), group),
+            Record::GroupFile(GroupFileRecord { group, file }) => control.files.insert(&group, file),
+            Record::Agent(agent) => control.agents.insert(Agent::clone(&agent)),
+            Record::Command(head) => self.open = Some((head, Vec::new())),
+            Record::DeliveryQueue(LaneRecord { agent, lane }) => {
+                control.commands.restore_queue(agent, lane, control.clock);
+            }
+            Record::CachedOutcome(outcome) => control.outcomes.restore(outcome),
+            Record::Key(outcome) => control.idempotency_keys.restore(outcome),
+            Record::AuditRecord(record) => control.audit.restore(record),
+            Record::Audit(part) => control.audit.restore_part(part),
+            Record::FreeIds(FreeIdsRecord { first, last }) => control.free_ids.add(first, last),
+            Record::FormerNode(former) => _ = control.former_nodes.insert(former.id, former),
+            Record::StagedPart(part) => control.staging.stage(part, &mut control.timers),
+            Record::Retention(record) => {
+                control.retention = record.into();
+                if let Some(due) = control.retention.next_check() {
+                    control.timers.set(due, Timer::Retention);
+                }
+            }
+            Record::Notification(record) => control.notifications.restore(record),
+            Record::EnrollmentToken(token) => _ = control.enrollment_tokens.insert(token.id, token),
+            Record::Ruleset(record) => control.restore_ruleset(record),
+        }
+        Ok(())
+    }
+
+    fn close_command(&mut self) {
+        if let (Some((head, deliveries)), Some(control)) = (self.open.take(), &mut self.control) {
+            control.commands.insert(Command::new(head, deliveries.into_iter().collect()), control.clock);
+        }
+    }
+
+    /// Returns the state after the last record.
+    ///
+    /// # Errors
+    ///
+    /// If there was no record.
+    pub fn finish(mut self) -> Result<Control, RestoreError> {
+        self.close_command();
+        let mut control = self.control.ok_or(RestoreError::Head)?;
+        control.find_awaited();
+        control.update_ar_conf();
+        Ok(control)
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,97 @@
+//! Tests of snapshots.
+
+use super::*;
+use crate::base::Selector;
+use crate::command::CommandKind;
+use crate::security::UserAccess;
+use crate::testing::Script;
+
+fn bytes(control: &Control) -> Vec<Vec<u8>> {
+    control.records().map(|record| record.to_bytes()).collect()
+}
+
+fn restored(control: &Control) -> Control {
+    let mut restore = Restore::new();
+    for bytes in bytes(control) {
+        restore.push(Record::from_bytes(&bytes).expect("just encoded")).expect("in order");
+    }
+    restore.finish().expect("complete")
+}
+
+#[test]
+fn a_restored_state_goes_on_like_the_one_it_was_taken_from() {
+    let mut script = Script::new();
+    script.node(1);
+    script.connected(1);
+    script.issue(CommandKind::Restart, Selector::All).expect("an agent is active");
+    let former = FormerNode { id: crate::testing::node(9), disk: Some([9; 16]) };
+    script.control.retire_nodes(script.control.index().next(), [former]);
+    let mut other = script.clone();
+    other.control = restored(&script.control);
+    assert_eq!(bytes(&other.control), bytes(&script.control));
+    assert_eq!(other.control.next_due(), script.control.next_due());
+    assert_eq!(other.control.commands.stats(), script.control.commands.stats());
+    assert!(other.control.is_former(former.id));
+    for script in [&mut script, &mut other] {
+        script.pass(3_600_000);
+    }
+    assert_eq!(bytes(&other.control), bytes(&script.control));
+    assert_eq!(other.control.agents().counters(), script.control.agents().counters());
+    assert_eq!(other.control.commands.stats(), script.control.commands.stats());
+}
+
+#[test]
+fn a_snapshot_from_before_there_were_roles_makes_its_users_administrators() {
+    let script = Script::initialized();
+    let mut restore = Restore::new();
+    let mut users = 0;
+    for record in script.control.records() {
+        let record = match record {
+            Record::Security(_) | Record::Policy(_) | Record::Role(_) | Record::Rule(_) => continue,
+            Record::User(user) => {
+                // The format of that time: an array with the first five fields.
+                users += 1;
+                let bytes =
+                    Record::User(User { access: UserAccess { roles: vec![], allow_run_as: false }, ..user }).to_bytes();
+                let access = [0x82, 0x80, 0xf4];
+                let fields = bytes.strip_suffix(&access).expect("the access is the last field");
+                let mut before = fields.to_vec();
+                assert_eq!(before[3], 0x86);
+                before[3] = 0x85;
+                Record::from_bytes(&before).expect("the old format still decodes")
+            }
+            other => other,
+        };
+        restore.push(record).expect("in order");
+    }
+    assert_eq!((users, bytes(&restore.finish().expect("complete"))), (1, bytes(&script.control)));
+}
+
+#[test]
+fn records_of_before_the_security_hardening_are_read_and_written_as_they_were() {
+    let former = FormerNode { id: crate::testing::node(9), disk: Some([7; 16]) };
+    let bytes = [&[0x82, 0x11, 0x81, 0x82, 0x09, 0x50][..], &[7; 16]].concat();
+    assert_eq!(Record::FormerNode(former).to_bytes(), bytes);
+    assert!(matches!(Record::from_bytes(&bytes), Ok(Record::FormerNode(read)) if read == former));
+    let barred = FormerNode { disk: None, ..former };
+    let read = Record::from_bytes(&Record::FormerNode(barred).to_bytes());
+    assert!(matches!(read, Ok(Record::FormerNode(read)) if read == barred));
+    let head = Script::initialized().control.records().next().expect("the head").to_bytes();
+    assert_eq!(head[..4], [0x82, 0x00, 0x81, 0x85], "five fields while the first signing key is in use");
+}
+
+#[test]
+fn records_out_of_order_are_refused() {
+    let mut script = Script::new();
+    script.node(1);
+    script.connected(1);
+    script.issue(CommandKind::Restart, Selector::All).expect("an agent is active");
+    let records: Vec<_> = script.control.records().collect();
+    let delivery = records.iter().find(|record| matches!(record, Record::Delivery(_))).expect("a delivery exists");
+    let mut restore = Restore::new();
+    assert_eq!(restore.push(records[1].clone()), Err(RestoreError::Head));
+    restore.push(records[0].clone()).expect("the head is first");
+    assert_eq!(restore.push(records[0].clone()), Err(RestoreError::Head));
+    assert!(matches!(restore.push(delivery.clone()), Err(RestoreError::Delivery(_))));
+    assert_eq!(Restore::new().finish().map(|_| ()), Err(RestoreError::Head));
+}
