@@ -275,7 +275,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_package_is_found_as_in_a_repository_or_by_its_name() {
+    async fn package_is_found_by_repository_path_or_file_name() {
         let directory = tempfile::tempdir().unwrap();
         let name = "wazuh_agent_v4.14.9_linux_amd64.deb.wpk";
         let get = async || packages(directory.path()).get(&release(), &report("x86_64")).await;
@@ -295,7 +295,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_package_for_macos_is_found_in_each_place_and_has_one_name() {
+    async fn macos_package_has_one_name_for_all_paths() {
         let directory = tempfile::tempdir().unwrap();
         let [platform, arch] = ["darwin", "arm64"].map(|text| Some(ShortText::truncated(text)));
         let os = Shared::new(OperatingSystem { platform, arch, ..Default::default() });
@@ -306,7 +306,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_package_is_read_once_for_all_that_ask_for_it() {
+    async fn package_is_read_once_for_all_agents() {
         let directory = tempfile::tempdir().unwrap();
         let file = directory.path().join("a.wpk");
         let upgrade = Upgrade::File(PackageFile { name: ShortText::truncated("a.wpk"), installer: None });
@@ -319,7 +319,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_package_stays_in_memory_while_agents_need_it_and_a_missing_one_is_searched_again() {
+    async fn package_is_cached_while_used_and_misses_expire() {
         let directory = tempfile::tempdir().unwrap();
         let upgrade = Upgrade::File(PackageFile { name: ShortText::truncated("a.wpk"), installer: None });
         let packages = packages(directory.path());
@@ -342,7 +342,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn nothing_outside_of_the_directory_is_sent_whatever_names_say() {
+    async fn package_path_cannot_leave_the_directory() {
         let directory = tempfile::tempdir().unwrap();
         let inner = directory.path().join("packages");
         std::fs::create_dir(&inner).unwrap();

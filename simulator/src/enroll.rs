@@ -8,7 +8,7 @@ use std::io;
 use std::time::Duration;
 
 use futures_util::{Stream, StreamExt, stream};
-use muster_wazuh::v4::enrollment::{Answer, RequestLine};
+use muster_wazuh::v4::enrollment::{EnrollmentResponse, RequestLine};
 use muster_wazuh::v4::{ClientKeyLine, InvalidKeyLine};
 use muster_wazuh::v5::EnrollmentToken;
 use rustls::pki_types::ServerName;
@@ -246,14 +246,18 @@ impl Enroller {
         let answer = tokio::time::timeout(self.attempt_timeout, self.ask(&line, server));
         match answer.await.map_err(|elapsed| failed(elapsed.into()))?.map_err(failed)? {
             Some(answer) => match answer? {
-                Answer::Enrolled(identity) => Ok(identity),
-                Answer::Refused(reason) => Err(EnrollError::Refused { reason }),
+                EnrollmentResponse::Enrolled(identity) => Ok(identity),
+                EnrollmentResponse::Refused(reason) => Err(EnrollError::Refused { reason }),
             },
             None => Err(EnrollError::NoAnswer { server: server.clone() }),
         }
     }
 
-    async fn ask(&self, line: &RequestLine<'_>, server: &str) -> io::Result<Option<Result<Answer, InvalidKeyLine>>> {
+    async fn ask(
+        &self,
+        line: &RequestLine<'_>,
+        server: &str,
+    ) -> io::Result<Option<Result<EnrollmentResponse, InvalidKeyLine>>> {
         let socket = TcpStream::connect(server).await?;
         // Without TCP_NODELAY, the request would wait up to 40 ms for the ack of the handshake.
         socket.set_nodelay(true)?;
@@ -273,7 +277,7 @@ impl Enroller {
                 return Ok(None);
             }
             // Like real agents, parse the result of each read, and skip anything that is not a response.
-            if let Some(answer) = Answer::parse(&record[..length]).transpose() {
+            if let Some(answer) = EnrollmentResponse::parse(&record[..length]).transpose() {
                 return Ok(Some(answer));
             }
         }

@@ -163,7 +163,7 @@ impl Peer {
         self.send(&request).await;
         let payload = self.receive().await.expect("an answer");
         match FromAgent::decode(&payload) {
-            FromAgent::Answer { number, body } if matches!(request, ToAgent::Request { number: asked, .. } if asked == number) => {
+            FromAgent::Reply { number, body } if matches!(request, ToAgent::Request { number: asked, .. } if asked == number) => {
                 body.to_vec()
             }
             other => panic!("{other:?}"),

@@ -41,15 +41,15 @@ mod vectors;
 
 pub use muster_control::{AddressPattern, AgentVersion, InvalidAddress, NotAVersion, wire_address};
 
-pub use agent_query::{AgentQuery, AgentQueryReply, InvalidQuestion};
+pub use agent_query::{AgentQuery, AgentQueryReply, InvalidQuery};
 pub use agent_state::AgentState;
-pub use analysis_reply::{AnalysisMessage, NoAnswer, Recipient};
+pub use analysis_reply::{AnalysisMessage, InvalidAnalysisMessage, Recipient};
 pub use cipher::Cipher;
 pub use client_key_line::{ClientKeyLine, InvalidKeyLine};
 pub use counter::{Numbering, SenderCounter, SequenceNumber};
 pub use error::CodecError;
 pub use event::{Event, EventSource};
-pub use execd::ExecdOrder;
+pub use execd::ExecdCommand;
 pub use file_push::FilePush;
 pub use from_agent::{FromAgent, Startup};
 pub use inner::MAX_PAYLOAD;
@@ -60,4 +60,4 @@ pub use operating_system::OperatingSystem;
 pub use request_number::{InvalidRequestNumber, RequestNumber};
 pub use secure_channel::{Opened, SecureChannel};
 pub use to_agent::{Component, ToAgent};
-pub use upgrade::{UpgradeStep, step_answer, upgrade_result};
+pub use upgrade::{UpgradeStep, step_reply, upgrade_result};

@@ -137,7 +137,7 @@ impl Connection {
     }
 
     /// Returns the position from which the events fill the send buffer of one socket. What a datagram needs there depends on
-    /// the kernel, so this writes them to a pair of sockets that nobody reads.
+    /// the kernel, so this writes them to a pair of sockets without a reader.
     fn first_in_send_buffer(&self, width: Width) -> io::Result<Option<usize>> {
         let (sender, _receiver) = UnixDatagram::pair()?;
         sender.set_nonblocking(true)?;

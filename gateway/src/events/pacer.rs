@@ -26,7 +26,7 @@ const LOG_QUEUES: [&str; 5] = ["others", "eventchannel", "processed", "alerts", 
 const WINDOW: u64 = 1024;
 
 /// Space of a daemon without statistics, until the next request.
-const UNPACED: Space = Space { wanted: WINDOW, safe: WINDOW };
+const UNPACED: Space = Space { target: WINDOW, safe: WINDOW };
 
 /// Size of a queue for which the daemon reports 0. It does so while it writes no state file.
 const DEFAULT_SIZE: u64 = 16_384;
@@ -63,7 +63,7 @@ pub(super) struct Pacer {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Space {
     /// Without exceeding the wanted usage of a queue.
-    wanted: u64,
+    target: u64,
     /// Without filling more than three quarters of a queue.
     safe: u64,
 }
@@ -129,13 +129,13 @@ impl Pacer {
 
     /// Returns whether an event may be sent now. Before it returns `false`, it waits for a short time.
     pub(super) fn allows(&mut self, now: Instant) -> bool {
-        if self.space.wanted == 0 || now.saturating_duration_since(self.measured_at) > REPLY_LIFETIME {
+        if self.space.target == 0 || now.saturating_duration_since(self.measured_at) > REPLY_LIFETIME {
             self.measure();
         }
-        if self.space.wanted == 0 {
+        if self.space.target == 0 {
             std::thread::sleep(FULL_DELAY);
         }
-        self.space.wanted > 0
+        self.space.target > 0
     }
 
     /// Counts a sent event.
@@ -148,7 +148,7 @@ impl Pacer {
 
     /// Asks the daemon for the usage of its queues.
     pub(super) fn measure(&mut self) {
-        let spare = Space { wanted: self.space.safe.min(WINDOW), ..self.space };
+        let spare = Space { target: self.space.safe.min(WINDOW), ..self.space };
         self.space = match self.request_space() {
             Ok(Some(space)) => {
                 (self.replied_at, self.is_silent) = (Some(Instant::now()), false);
@@ -213,14 +213,14 @@ impl Space {
         let Reply { data: Data { metrics: Statistics { queues } } } = serde_json::from_slice(reply).ok()?;
         let spaces = queues.iter().map(|(name, Queue { size, usage })| {
             let size = if *size == 0 { DEFAULT_SIZE } else { *size };
-            let wanted = if LOG_QUEUES.contains(&name.as_str()) { WINDOW.min(size / 2) } else { size / 2 };
-            Self { wanted, safe: size / 4 * 3 }.without((size as f64 * usage) as u64)
+            let target = if LOG_QUEUES.contains(&name.as_str()) { WINDOW.min(size / 2) } else { size / 2 };
+            Self { target, safe: size / 4 * 3 }.without((size as f64 * usage) as u64)
         });
-        spaces.reduce(|a, b| Self { wanted: a.wanted.min(b.wanted), safe: a.safe.min(b.safe) })
+        spaces.reduce(|a, b| Self { target: a.target.min(b.target), safe: a.safe.min(b.safe) })
     }
 
     fn without(self, events: u64) -> Self {
-        Self { wanted: self.wanted.saturating_sub(events), safe: self.safe.saturating_sub(events) }
+        Self { target: self.target.saturating_sub(events), safe: self.safe.saturating_sub(events) }
     }
 }
 
@@ -230,7 +230,7 @@ mod tests {
 
     fn space(queues: &str) -> Option<(u64, u64)> {
         let reply = format!(r#"{{"error":0,"message":"ok","data":{{"metrics":{{"queues":{{{queues}}}}}}}}}"#);
-        Space::parse(reply.as_bytes()).map(|space| (space.wanted, space.safe))
+        Space::parse(reply.as_bytes()).map(|space| (space.target, space.safe))
     }
 
     #[test]

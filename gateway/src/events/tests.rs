@@ -113,7 +113,7 @@ impl Site {
 }
 
 #[tokio::test]
-async fn an_event_names_its_agent_and_keeps_its_place() {
+async fn events_name_their_agent_and_keep_their_order() {
     let site = Site::with_backlog(1 << 20);
     let analysis = analysis(&site.path());
     site.offer("/var/log/a:first");
@@ -220,7 +220,7 @@ async fn events_of_a_failed_start_are_sent_again() {
 
 /// Like the real daemon, this one reads all events at once, and its queue discards what does not fit.
 #[tokio::test]
-async fn daemon_gets_no_more_than_its_queue_takes() {
+async fn daemon_gets_no_more_than_its_queue_capacity() {
     const QUEUE: usize = 256;
     const EVENTS: usize = 2_000;
     let site = Site::with_spool();
@@ -252,7 +252,7 @@ async fn daemon_gets_no_more_than_its_queue_takes() {
 }
 
 #[tokio::test]
-async fn an_analysis_side_that_starts_anew_is_found_again() {
+async fn forwarder_reconnects_to_a_restarted_daemon() {
     let site = Site::with_backlog(1 << 20);
     let first = analysis(&site.path());
     site.offer("a:before");
@@ -266,7 +266,7 @@ async fn an_analysis_side_that_starts_anew_is_found_again() {
 }
 
 #[tokio::test]
-async fn who_does_not_read_holds_up_nobody_and_not_the_end() {
+async fn blocked_daemon_delays_neither_agents_nor_shutdown() {
     let site = Site::with_backlog(1_000);
     let _analysis = analysis(&site.path());
     site.offer_all(0..1);
@@ -282,7 +282,7 @@ async fn who_does_not_read_holds_up_nobody_and_not_the_end() {
 }
 
 #[tokio::test]
-async fn no_sink_takes_nothing() {
+async fn events_without_a_socket_are_dropped_and_counted() {
     let metrics = Metrics::default();
     let events = EventForwarder::with_metrics(&config(None, 1), metrics.clone()).unwrap();
     events.offer(&EventSource::new("001", "web-01", "any"), &Event { queue: b'1', text: b"a:b" });
@@ -291,7 +291,7 @@ async fn no_sink_takes_nothing() {
 }
 
 #[tokio::test]
-async fn events_of_agents_of_other_gateways_are_forwarded_too() {
+async fn batch_of_events_is_forwarded_or_refused_as_a_whole() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("queue");
     let analysis = analysis(&path);

@@ -23,12 +23,12 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// Duration of a write that shows that the buffer of the socket was full.
 const BLOCKED: Duration = Duration::from_millis(1);
 
-/// What the thread and its owner tell each other.
+/// State that the thread and its owner share.
 #[derive(Debug, Default)]
 pub(super) struct WriterState {
     /// Reason why the socket cannot be reached.
     socket_error: Mutex<Option<String>>,
-    /// Set when the node stops. The thread ends at this time, or when it has nothing to send or nobody to send it to.
+    /// Set when the node stops. The thread ends at this time, or when it has nothing to send or no receiver.
     pub(super) end_by: OnceLock<Instant>,
 }
 

@@ -99,7 +99,7 @@ mod tests {
     }
 
     #[test]
-    fn an_enrollment_that_registered_nothing_can_be_used_again() {
+    fn failed_enrollment_does_not_count_for_the_limit() {
         let (limit, now) = (AddressLimit::new(2, WINDOW), Instant::now());
         assert_eq!(granted(&limit, address("10.0.0.1"), now), 2);
         limit.give_back(address("10.0.0.1"));

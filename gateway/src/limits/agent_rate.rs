@@ -93,7 +93,7 @@ mod tests {
     }
 
     #[test]
-    fn a_check_predicts_the_result_and_takes_nothing() {
+    fn check_predicts_the_result_without_consuming() {
         let (rate, now, command) = (AgentRate::default(), Instant::now(), Some(CommandId::new(1)));
         for update in 0..300 {
             let is_granted = update < AgentRate::BURST + AgentRate::PER_COMMAND;
@@ -122,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn the_table_forgets_quiet_agents_only() {
+    fn only_idle_agents_are_evicted_from_the_table() {
         let (rate, begin) = (AgentRate::default(), Instant::now());
         granted(&rate, AGENT, None, begin);
         for round in 0..10 {

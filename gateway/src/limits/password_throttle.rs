@@ -16,12 +16,12 @@ const MAX_PEERS: usize = 10_000;
 pub(crate) struct PasswordThrottle {
     limit: u32,
     window: Duration,
-    by_peer: Mutex<HashMap<IpAddr, Wrong>>,
+    by_peer: Mutex<HashMap<IpAddr, Failures>>,
 }
 
 /// Wrong passwords of one client network in the current time window.
 #[derive(Debug)]
-struct Wrong {
+struct Failures {
     count: u32,
     since: Instant,
 }
@@ -35,8 +35,8 @@ impl PasswordThrottle {
     /// Returns whether requests from this address must be refused now.
     pub(crate) fn are_too_many(&self, peer: IpAddr, now: Instant) -> bool {
         let by_peer = self.by_peer.lock().unwrap_or_else(PoisonError::into_inner);
-        let wrong = by_peer.get(&client_network(peer)).filter(|wrong| self.counts(wrong, now));
-        self.limit > 0 && wrong.is_some_and(|wrong| wrong.count >= self.limit)
+        let failures = by_peer.get(&client_network(peer)).filter(|failures| self.counts(failures, now));
+        self.limit > 0 && failures.is_some_and(|failures| failures.count >= self.limit)
     }
 
     /// Counts a wrong password from this address.
@@ -47,22 +47,22 @@ impl PasswordThrottle {
         let mut by_peer = self.by_peer.lock().unwrap_or_else(PoisonError::into_inner);
         let peer = client_network(peer);
         if by_peer.len() >= MAX_PEERS && !by_peer.contains_key(&peer) {
-            by_peer.retain(|_, wrong| self.counts(wrong, now));
+            by_peer.retain(|_, failures| self.counts(failures, now));
             if by_peer.len() >= MAX_PEERS
-                && let Some(oldest) = by_peer.iter().min_by_key(|(_, wrong)| wrong.since).map(|(peer, _)| *peer)
+                && let Some(oldest) = by_peer.iter().min_by_key(|(_, failures)| failures.since).map(|(peer, _)| *peer)
             {
                 by_peer.remove(&oldest);
             }
         }
-        let wrong = by_peer.entry(peer).or_insert(Wrong { count: 0, since: now });
-        if !self.counts(wrong, now) {
-            *wrong = Wrong { count: 0, since: now };
+        let failures = by_peer.entry(peer).or_insert(Failures { count: 0, since: now });
+        if !self.counts(failures, now) {
+            *failures = Failures { count: 0, since: now };
         }
-        wrong.count = wrong.count.saturating_add(1);
+        failures.count = failures.count.saturating_add(1);
     }
 
-    fn counts(&self, wrong: &Wrong, now: Instant) -> bool {
-        now.saturating_duration_since(wrong.since) < self.window
+    fn counts(&self, failures: &Failures, now: Instant) -> bool {
+        now.saturating_duration_since(failures.since) < self.window
     }
 }
 
@@ -77,7 +77,7 @@ mod tests {
     }
 
     #[test]
-    fn who_guesses_too_often_is_not_heard_until_the_span_is_over() {
+    fn wrong_passwords_block_an_address_until_the_window_ends() {
         let (guesses, begin) = (PasswordThrottle::new(3, WINDOW), Instant::now());
         let (one, other) = (peer("10.0.0.1"), peer("10.0.0.2"));
         for second in 0..3 {
@@ -92,14 +92,14 @@ mod tests {
     }
 
     #[test]
-    fn without_a_limit_any_number_is_taken() {
+    fn zero_allows_any_number_of_wrong_passwords() {
         let (guesses, now) = (PasswordThrottle::new(0, WINDOW), Instant::now());
         (0..1_000).for_each(|_| guesses.add(peer("10.0.0.1"), now));
         assert!(!guesses.are_too_many(peer("10.0.0.1"), now));
     }
 
     #[test]
-    fn what_is_remembered_of_guesses_is_bounded_and_the_newest_are_kept() {
+    fn table_of_failures_is_bounded_and_keeps_the_newest() {
         let (guesses, begin) = (PasswordThrottle::new(1, WINDOW), Instant::now());
         let guesser = |number: u32| IpAddr::from((0x0a00_0000 + number).to_be_bytes());
         let last = MAX_PEERS as u32 + 10;

@@ -74,7 +74,7 @@ mod tests {
     }
 
     #[test]
-    fn each_agent_is_logged_once_per_interval_and_the_next_message_counts_the_others() {
+    fn refusal_is_logged_once_per_agent_and_interval() {
         let (throttle, began) = (RefusalThrottle::default(), Instant::now());
         let pass = |seconds, agent| {
             throttle.pass_at(began + Duration::from_secs(seconds), AGENT_INTERVAL, "unknown agent", agent)

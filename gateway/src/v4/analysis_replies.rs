@@ -20,7 +20,7 @@ use tokio_util::sync::CancellationToken;
 
 use self::manager_socket::ManagerSocket;
 pub use self::manager_socket::{SocketKind, SocketStatus};
-use muster_wazuh::v4::{AnalysisMessage, MAX_PAYLOAD, NoAnswer, Recipient};
+use muster_wazuh::v4::{AnalysisMessage, InvalidAnalysisMessage, MAX_PAYLOAD, Recipient};
 
 use self::triggered_responses::{Response, ResponseQueue};
 use crate::v4::config::GatewayConfig;
@@ -102,7 +102,7 @@ impl Dispatcher {
         let mut buffer = vec![0; MAX_DATAGRAM + 1];
         while let Some(length) = stop.run_until_cancelled(socket.recv(&mut buffer)).await {
             let message = match socket.kind() {
-                _ if length > MAX_DATAGRAM => Err(NoAnswer::TooLong), // it has been truncated
+                _ if length > MAX_DATAGRAM => Err(InvalidAnalysisMessage::TooLong), // it has been truncated
                 SocketKind::Responses => AnalysisMessage::parse(&buffer[..length]),
                 SocketKind::Assessments => AnalysisMessage::parse_assessment(&buffer[..length]),
             };
@@ -159,12 +159,12 @@ fn response(message: &AnalysisMessage<'_>, longest: usize, level: FeatureLevel) 
     Ok(Response { agent, program, format, payload })
 }
 
-impl From<NoAnswer> for ReplyDropReason {
-    fn from(error: NoAnswer) -> Self {
+impl From<InvalidAnalysisMessage> for ReplyDropReason {
+    fn from(error: InvalidAnalysisMessage) -> Self {
         match error {
-            NoAnswer::OtherForm => Self::NotUnderstood,
-            NoAnswer::Reserved => Self::Reserved,
-            NoAnswer::TooLong => Self::TooLong,
+            InvalidAnalysisMessage::UnknownFormat => Self::NotUnderstood,
+            InvalidAnalysisMessage::Reserved => Self::Reserved,
+            InvalidAnalysisMessage::TooLong => Self::TooLong,
         }
     }
 }
@@ -174,14 +174,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_a_rule_triggered_is_dropped_by_cause_until_all_nodes_support_it() {
-        let (newest, former) = (FeatureLevel::WAZUH_COMPATIBILITY, FeatureLevel::SECURITY_HARDENING);
+    fn triggered_response_is_dropped_below_its_feature_level() {
+        let (newest, previous) = (FeatureLevel::WAZUH_COMPATIBILITY, FeatureLevel::SECURITY_HARDENING);
         let cause = |text: &str, longest, level| {
             response(&AnalysisMessage::parse(text.as_bytes()).unwrap(), longest, level).err()
         };
         let text = "(local_source) [] NRN 001 firewall-drop0 - 10.0.0.9";
         assert_eq!(cause(text, 100, newest), None);
-        assert_eq!(cause(text, 100, former), Some(ReplyDropReason::Upgrading));
+        assert_eq!(cause(text, 100, previous), Some(ReplyDropReason::Upgrading));
         assert_eq!(cause(text, 10, newest), Some(ReplyDropReason::TooLong));
         let beyond = "(local_source) [] NRN 99999999999 firewall-drop0";
         assert_eq!(cause(beyond, 100, newest), Some(ReplyDropReason::UnknownAgent));

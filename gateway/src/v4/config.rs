@@ -48,7 +48,7 @@ pub struct GatewayConfig {
 /// Keeps the socket for active responses open between two processes of a node. The analysis daemon loses its next
 /// response if the socket that it is connected to was closed.
 pub trait SocketStore: std::fmt::Debug + Send + Sync {
-    /// Returns the socket of the former process, and the inode of its file.
+    /// Returns the socket of the previous process, and the inode of its file.
     fn take(&self) -> Option<(UnixDatagram, u64)>;
 
     /// Keeps a socket for the next process, in place of an earlier one.
@@ -80,7 +80,7 @@ pub struct EnrollmentConfig {
     pub use_source_ip: bool,
     /// Conditions under which an enrollment replaces a registered agent with the same name or address.
     pub force: Force,
-    /// Whether an agent that enrolls again and proves its former key keeps its id, its groups and its history. Default:
+    /// Whether an agent that enrolls again and proves its previous key keeps its id, its groups and its history. Default:
     /// no, as in Wazuh.
     pub reenroll_with_key: bool,
     /// Largest number of open requests. Further connections are closed. Default: 999.
@@ -109,11 +109,11 @@ pub struct ChannelConfig {
     /// 200,000.
     pub max_connections: usize,
     /// Largest number of unauthenticated connections. Default: 16,384.
-    pub max_strangers: usize,
+    pub max_unauthenticated: usize,
     /// Memory that all unauthenticated connections share, in bytes. In addition, each one has 4 KiB, and 4 KiB for
     /// messages that follow an unverified startup. A connection that needs more than the free part is closed. Default:
     /// 16 MiB.
-    pub strangers_backlog: usize,
+    pub unauthenticated_backlog: usize,
     /// Timeout for the first valid startup on a connection. Default: 10 s.
     pub startup_within: Duration,
     /// Time that a started write may make no progress. An agent that gets half a frame does not continue. Default: 10
@@ -249,8 +249,8 @@ impl GatewayConfig {
                 tcp: true,
                 udp: true,
                 max_connections: 200_000,
-                max_strangers: 16_384,
-                strangers_backlog: 16 << 20,
+                max_unauthenticated: 16_384,
+                unauthenticated_backlog: 16 << 20,
                 startup_within: Duration::from_secs(10),
                 write_within: Duration::from_secs(10),
                 write_backlog: 128 * 1024,

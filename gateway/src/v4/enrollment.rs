@@ -82,15 +82,15 @@ impl Enrollment {
 
     fn serve(self: &Arc<Self>, stream: TcpStream, peer: SocketAddr, permit: OwnedSemaphorePermit) {
         let peer = peer.ip().to_canonical();
-        let place = match self.admit(peer) {
+        let peer_permit = match self.admit(peer) {
             // The limits of a balancer's own address do not count for the agents behind it.
             Err(result) if !self.balancers.is_known(peer) => return self.record(peer, result),
-            place => place,
+            peer_permit => peer_permit,
         };
         let server = self.clone();
         self.tasks.spawn(async move {
             server.metrics.enrolling.inc();
-            let (client, result) = server.exchange(stream, peer, place).await;
+            let (client, result) = server.exchange(stream, peer, peer_permit).await;
             server.record(client, result);
             drop(permit); // before the metric shows that it is free
             server.metrics.enrolling.dec();
@@ -105,27 +105,27 @@ impl Enrollment {
         self.peers.admit(address).ok_or(EnrollmentResult::TooMany)
     }
 
-    /// Serves one connection. Returns the address of its client, and the result. `place` is that of the peer.
+    /// Serves one connection. Returns the address of its client, and the result. `peer_permit` is that of the peer.
     async fn exchange(
         &self,
         mut stream: TcpStream,
         peer: IpAddr,
-        place: Result<PeerPermit, EnrollmentResult>,
+        peer_permit: Result<PeerPermit, EnrollmentResult>,
     ) -> (IpAddr, EnrollmentResult) {
         let config = &self.config.enrollment;
         let handshake_by = Instant::now() + config.request_within;
         let reported = timeout_at(handshake_by, self.balancers.reported_client(&mut stream, peer));
-        let (client, place) = match self.stop.run_until_cancelled(reported).await {
-            Some(Ok(Ok(None))) => (peer, place),
+        let (client, peer_permit) = match self.stop.run_until_cancelled(reported).await {
+            Some(Ok(Ok(None))) => (peer, peer_permit),
             Some(Ok(Ok(Some(client)))) => {
-                drop(place);
+                drop(peer_permit);
                 (client.ip(), self.admit(client.ip()))
             }
             Some(_) => (peer, Err(EnrollmentResult::NoHandshake)),
             None => (peer, Err(EnrollmentResult::Stopping)),
         };
-        let _place = match place {
-            Ok(place) => place,
+        let _peer_permit = match peer_permit {
+            Ok(peer_permit) => peer_permit,
             Err(result) => return (client, result),
         };
         let handlers = (&self.registrar, &self.refusal_log);

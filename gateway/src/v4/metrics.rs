@@ -158,7 +158,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_metric_has_a_name_of_its_own() {
+    fn metric_names_are_unique() {
         let mut registry = Registry::default();
         let metrics = Metrics::register(&mut registry);
         metrics.closed("peer");

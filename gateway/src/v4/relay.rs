@@ -45,7 +45,7 @@ pub enum RelayError {
     Moved,
     /// The agent is connected, but no reply arrived before the deadline.
     #[error("no reply from the agent before the deadline")]
-    NoAnswer,
+    NoReply,
     /// The component of the agent does not know the requested section.
     #[error("the agent does not support this query: {}", .0.as_str())]
     NotKnown(ShortText),
@@ -57,7 +57,7 @@ pub enum RelayError {
     NodeUnreachable(NodeId),
     /// The node that has the connection replied, but the reply cannot be decoded or is too large.
     #[error("the reply from node {0}, which has the agent's connection, is unreadable or too large")]
-    NotCarried(NodeId),
+    UnreadableReply(NodeId),
     /// The limit for queries in flight is reached.
     #[error("too many agent queries in flight")]
     Busy,
@@ -92,7 +92,7 @@ impl Relay {
     /// # Cancel safety
     ///
     /// Dropping the future abandons the query. The agent may have received it.
-    pub async fn ask(&self, agent: AgentId, query: &AgentQuery, deadline: Instant) -> Result<Vec<u8>, RelayError> {
+    pub async fn query(&self, agent: AgentId, query: &AgentQuery, deadline: Instant) -> Result<Vec<u8>, RelayError> {
         let deadline = deadline.min(Instant::now() + MAX_TIMEOUT);
         let bytes = Bytes::from(wire::encode_query(agent, query));
         let mut is_moving = false;
@@ -106,9 +106,9 @@ impl Relay {
                 Reply::NotHere => is_moving = true,
                 Reply::Moved => return Err(RelayError::Moved),
                 Reply::NotActive => return Err(RelayError::NotActive),
-                Reply::NoAnswer => return Err(RelayError::NoAnswer),
+                Reply::NoReply => return Err(RelayError::NoReply),
                 Reply::Busy => return Err(RelayError::Busy),
-                Reply::NotUnderstood => return Err(RelayError::NotCarried(owner)),
+                Reply::NotUnderstood => return Err(RelayError::UnreadableReply(owner)),
             }
             if Instant::now() + MIN_LOOKUP_TIME >= deadline {
                 return Err(RelayError::Moved);
@@ -133,7 +133,7 @@ impl Relay {
         let reply = self.node_rpc.request(node, request, deadline).await.map_err(|why| relay_error(why, node))?;
         Reply::decode(&reply).map_err(|error| {
             tracing::warn!(peer = %node, %error, "reply to an agent query does not decode");
-            RelayError::NotCarried(node)
+            RelayError::UnreadableReply(node)
         })
     }
 }
@@ -141,10 +141,10 @@ impl Relay {
 /// Maps the error of a node RPC to the error of a query.
 fn relay_error(why: NodeRpcError, node: NodeId) -> RelayError {
     match why {
-        NodeRpcError::NoReply => RelayError::NoAnswer,
+        NodeRpcError::NoReply => RelayError::NoReply,
         NodeRpcError::Busy => RelayError::Busy,
         NodeRpcError::Stopped => RelayError::Stopping,
-        NodeRpcError::TooLarge => RelayError::NotCarried(node),
+        NodeRpcError::TooLarge => RelayError::UnreadableReply(node),
         NodeRpcError::Unreachable | NodeRpcError::NotAMember | NodeRpcError::NoHandler => {
             RelayError::NodeUnreachable(node)
         }
@@ -165,11 +165,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_node_that_is_not_there_counts_as_unreachable() {
+    fn only_connection_errors_count_as_unreachable() {
         let node = NodeId::new(2);
         for why in [NodeRpcError::Unreachable, NodeRpcError::NotAMember, NodeRpcError::NoHandler] {
             assert_eq!(relay_error(why, node), RelayError::NodeUnreachable(node));
         }
-        assert_eq!(relay_error(NodeRpcError::TooLarge, node), RelayError::NotCarried(node));
+        assert_eq!(relay_error(NodeRpcError::TooLarge, node), RelayError::UnreadableReply(node));
     }
 }

@@ -27,7 +27,7 @@ pub(crate) use agent_request::AgentRequestError;
 pub(crate) use agent_request::QueryNumber;
 pub(crate) use driver::SessionManagerTask;
 pub(crate) use input::SessionMessage;
-pub(crate) use input::{Beginning, Connected, Input};
+pub(crate) use input::{Connected, FirstMessage, Input};
 pub(crate) use last_seen::LastSeen;
 #[cfg(test)]
 pub(crate) use last_seen::LastSeenClock;

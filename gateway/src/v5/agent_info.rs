@@ -20,7 +20,7 @@ pub(crate) fn of_notify(report: &Report) -> AgentInfo {
 }
 
 /// Returns a report without the parts that the state already has. `None` if nothing is new.
-pub(crate) fn news(known: &AgentInfo, report: AgentInfo) -> Option<AgentInfo> {
+pub(crate) fn if_changed(known: &AgentInfo, report: AgentInfo) -> Option<AgentInfo> {
     let mut merged = known.clone();
     merged.merge(&report);
     (merged != *known).then_some(report)
@@ -59,7 +59,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_report_reads_like_that_of_a_4_x_agent() {
+    fn agent_info_has_the_format_of_4_x_agents() {
         let body = br#"{"type":"notify","agent":{"version":"v5.0.1"},"host":{"hostname":"web-01",
             "architecture":"x86_64","ip":"10.0.0.5",
             "os":{"name":"Ubuntu","version":"22.04.3 LTS","platform":"ubuntu","type":"linux"}}}"#;
@@ -73,11 +73,11 @@ mod tests {
     }
 
     #[test]
-    fn only_what_changes_the_state_is_new() {
+    fn unchanged_agent_info_is_not_reported() {
         let known = of_startup(AgentVersion::new(5, 0, 0));
-        assert_eq!(news(&known, known.clone()), None);
-        assert_eq!(news(&known, of_notify(&Report::default())), None, "an empty report removes nothing");
+        assert_eq!(if_changed(&known, known.clone()), None);
+        assert_eq!(if_changed(&known, of_notify(&Report::default())), None, "an empty report removes nothing");
         let newer = of_startup(AgentVersion::new(5, 0, 1));
-        assert_eq!(news(&known, newer.clone()), Some(newer));
+        assert_eq!(if_changed(&known, newer.clone()), Some(newer));
     }
 }

@@ -155,7 +155,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_operator_learns_why_an_agent_stays_away() {
+    fn authentication_failure_is_explained_in_the_log() {
         for (mismatch, error, expected) in [
             (Mismatch::Unknown, AuthError::UnknownAgent, Some("enroll")),
             (Mismatch::Address, AuthError::InvalidSignature, Some("balancer")),

@@ -87,7 +87,7 @@ pub struct EnrollmentRules {
     pub use_source_ip: bool,
     /// Conditions under which an enrollment replaces a registered agent with the same name or address.
     pub force: Force,
-    /// Whether an agent that proves its former key keeps its id, its groups and its history. Default: no.
+    /// Whether an agent that proves its previous key keeps its id, its groups and its history. Default: no.
     pub reenroll_with_key: bool,
 }
 

@@ -22,7 +22,7 @@ pub(crate) struct DownloadSlots {
 enum Slot {
     /// The agent gets its task since this time.
     Reserved(Instant),
-    /// The agent has this number of downloads. If it repeats one, the connection of the former can still be open.
+    /// The agent has this number of downloads. If it repeats one, the connection of the earlier one can still be open.
     Used(usize),
 }
 
@@ -105,10 +105,10 @@ mod tests {
     }
 
     #[test]
-    fn a_repeated_download_keeps_the_slot_when_the_former_one_ends() {
+    fn repeated_download_keeps_the_slot_after_the_first_ends() {
         let (slots, agent) = (DownloadSlots::new(1), AgentId::new(1));
-        let [former, repeated] = [0, 1].map(|_| slots.download(agent, Bytes::from_static(b"package")));
-        drop(former);
+        let [previous, repeated] = [0, 1].map(|_| slots.download(agent, Bytes::from_static(b"package")));
+        drop(previous);
         assert!(!slots.reserve(AgentId::new(2)));
         drop(repeated);
         assert!(slots.reserve(AgentId::new(2)));

@@ -154,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn agents_could_not_use_another_address() {
+    fn unusable_address_is_refused() {
         let (tls, _) = identity(&["muster.example.com"]);
         let lines = EnrollmentLines::new(&tls, DEFAULT_PREFIX).unwrap().unwrap();
         for (address, expected) in [

@@ -76,7 +76,7 @@ impl Events {
         let _decoding = self.decoding.take(caller.agent.id, 1).map_err(exceeded)?;
         let batch = request_body::encoding(headers).and_then(|encoding| encoding.decode(body, MAX_EVENTS));
         if !has_receiver {
-            // The agent would only repeat what nobody needs.
+            // The agent would only repeat what no receiver needs.
             let batch = batch.unwrap_or_default();
             match parse_events(&batch, caller.agent.id) {
                 Ok(events) => self.read_reports(&events, caller),

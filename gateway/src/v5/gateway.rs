@@ -1,4 +1,4 @@
-//! Starts and stops the listener for agents of Wazuh 5.x.
+//! Starts and stops the listener for Wazuh 5.x agents.
 
 use std::io;
 use std::net::SocketAddr;
@@ -48,7 +48,7 @@ pub enum StartError {
     Spool(#[source] io::Error),
 }
 
-/// The listener of one node for agents of Wazuh 5.x.
+/// The listener of one node for Wazuh 5.x agents.
 ///
 /// Any node answers any request, so no node owns these agents.
 pub struct HttpsGateway {

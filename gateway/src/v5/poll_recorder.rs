@@ -36,14 +36,14 @@ type Polls = BTreeMap<(AgentId, PollKind), Poll>;
 pub(crate) struct PollRecorder {
     replica: Replica,
     pending: Mutex<Pending>,
-    has_news: Notify,
+    has_urgent: Notify,
 }
 
 /// Requests that were not reported yet.
 #[derive(Debug, Default)]
 struct Pending {
     /// Requests that change the status or the information of their agents. They are reported at once.
-    news: Polls,
+    urgent: Polls,
     /// Such requests of agents above their limit.
     held: BTreeMap<AgentId, Polls>,
     rate: AgentRate,
@@ -54,15 +54,15 @@ struct Pending {
 impl PollRecorder {
     /// Creates an instance that proposes to `replica`.
     pub(crate) fn new(replica: Replica) -> Self {
-        Self { replica, pending: Mutex::default(), has_news: Notify::new() }
+        Self { replica, pending: Mutex::default(), has_urgent: Notify::new() }
     }
 
     /// Adds a request that was received now.
     pub(crate) fn add(&self, caller: &Caller, kind: PollKind, report: Option<AgentInfo>) {
-        // A report that equals the state is news too if it replaces one that waits.
+        // A report that equals the state is urgent too if it replaces one that waits.
         let is_waiting = self.pending().is_waiting(caller.agent.id);
         let report =
-            if is_waiting { report } else { report.and_then(|new| agent_info::news(&caller.agent.report, new)) };
+            if is_waiting { report } else { report.and_then(|new| agent_info::if_changed(&caller.agent.report, new)) };
         self.put(caller, kind, report, None);
     }
 
@@ -80,11 +80,11 @@ impl PollRecorder {
         let poll = Poll { agent, kind, at, read_at, report, started_at };
         let head = caller.view.control.delivery_queue(agent).and_then(|queue| queue.head());
         if self.pending().add(poll, &caller.agent, ends_offer, head.map(|head| head.command)) {
-            self.has_news.notify_one();
+            self.has_urgent.notify_one();
         }
     }
 
-    /// Reports news at once, and all other requests once in each `period`. After `stop`, it reports everything once more
+    /// Reports urgent requests at once, and all other requests once in each `period`. After `stop`, it reports everything once more
     /// and returns.
     pub(crate) async fn run(&self, period: Duration, stop: CancellationToken) {
         let mut period = interval(period);
@@ -101,13 +101,13 @@ impl PollRecorder {
                     self.pending().release(|rate, agent| rate.take(agent, None, Instant::now()));
                     false
                 }
-                () = self.has_news.notified() => false,
+                () = self.has_urgent.notified() => false,
             };
             if !self.report(with_all).await {
                 tokio::select! {
                     biased;
                     () = stop.cancelled() => break,
-                    () = sleep(RETRY_DELAY) => self.has_news.notify_one(),
+                    () = sleep(RETRY_DELAY) => self.has_urgent.notify_one(),
                 }
             }
         }
@@ -122,7 +122,7 @@ impl PollRecorder {
             return true; // the requests stay pending until all nodes can read the change
         }
         let mut polls = self.pending().take(with_all, &control);
-        drop(control); // it would keep the former state in memory
+        drop(control); // it would keep the previous state in memory
         while !polls.is_empty() {
             let rest = polls.split_off(batch_len(&polls));
             let change = Change::RecordPolls(RecordPolls { polls: polls.clone() });
@@ -130,7 +130,7 @@ impl PollRecorder {
             if let Err(error) = self.replica.propose(change).await {
                 tracing::debug!(%error, "requests of agents were not recorded");
                 let mut pending = self.pending();
-                polls.into_iter().chain(rest).for_each(|poll| put(&mut pending.news, poll));
+                polls.into_iter().chain(rest).for_each(|poll| put(&mut pending.urgent, poll));
                 return false;
             }
             polls = rest;
@@ -145,7 +145,7 @@ impl PollRecorder {
 
 impl Pending {
     /// Adds a request of an agent with this record. `ends_offer` tells whether a command ends with it, and `command` is
-    /// the open command of the agent. Returns whether the request is news.
+    /// the open command of the agent. Returns whether the request is urgent.
     fn add(&mut self, poll: Poll, record: &Agent, ends_offer: bool, command: Option<CommandId>) -> bool {
         let is_expected = poll.kind == PollKind::Notify && record.is_polling() && record.status == Status::Active;
         if is_expected && poll.report.is_none() && !ends_offer {
@@ -157,7 +157,7 @@ impl Pending {
         let can_be_evidence = !is_expected || ends_offer || has_new_version;
         if self.rate.take(poll.agent, command.filter(|_| can_be_evidence), Instant::now()) {
             let earlier = self.held.remove(&poll.agent).unwrap_or_default();
-            earlier.into_values().chain([poll]).for_each(|poll| put(&mut self.news, poll));
+            earlier.into_values().chain([poll]).for_each(|poll| put(&mut self.urgent, poll));
         } else {
             put(self.held.entry(poll.agent).or_default(), poll);
         }
@@ -166,19 +166,19 @@ impl Pending {
 
     /// Returns whether information of an agent may wait for the log.
     fn is_waiting(&self, agent: AgentId) -> bool {
-        self.held.contains_key(&agent) || self.news.contains_key(&(agent, PollKind::Notify))
+        self.held.contains_key(&agent) || self.urgent.contains_key(&(agent, PollKind::Notify))
     }
 
-    /// Adds the held requests of the agents for which `is_due` returns `true` to the news.
+    /// Adds the held requests of the agents for which `is_due` returns `true` to the urgent ones.
     fn release(&mut self, is_due: impl Fn(&AgentRate, AgentId) -> bool) {
-        let Self { news, held, rate, .. } = self;
+        let Self { urgent, held, rate, .. } = self;
         let due = held.extract_if(.., |agent, _| is_due(rate, *agent));
-        due.flat_map(|(_, polls)| polls.into_values()).for_each(|poll| put(news, poll));
+        due.flat_map(|(_, polls)| polls.into_values()).for_each(|poll| put(urgent, poll));
     }
 
     /// Removes the pending requests and returns them. Leaves out those that are older than what the log knows.
     fn take(&mut self, with_all: bool, control: &Control) -> Vec<Poll> {
-        let mut polls: Vec<Poll> = std::mem::take(&mut self.news).into_values().collect();
+        let mut polls: Vec<Poll> = std::mem::take(&mut self.urgent).into_values().collect();
         if with_all {
             let alive = std::mem::take(&mut self.alive).into_values();
             let is_newest = |poll: &Poll| {
@@ -240,7 +240,7 @@ mod tests {
     }
 
     #[test]
-    fn a_change_stays_below_every_limit_whatever_agents_report() {
+    fn poll_batch_stays_below_all_size_limits() {
         let long = || Some(ShortText::truncated(&"x".repeat(2_000)));
         let os = OperatingSystem { name: long(), version: long(), platform: long(), ..OperatingSystem::default() };
         let long = AgentInfo { os: Shared::new(os), address: long(), ..AgentInfo::default() };
@@ -298,22 +298,22 @@ mod tests {
         };
         let mut pending = Pending::default();
         for (at, started_at) in [(1, 5), (2, 6), (3, 6), (4, 4)] {
-            put(&mut pending.news, start(at, started_at));
+            put(&mut pending.urgent, start(at, started_at));
         }
         assert_eq!(pending.take(false, &Control::default()), [start(2, 6)]);
     }
 
     #[test]
-    fn requests_that_wait_become_one_with_all_information() {
+    fn pending_polls_are_coalesced_without_loss() {
         let version = agent_info::of_startup(AgentVersion::new(5, 0, 0));
         let files = AgentInfo { merged_sum: Some(ShortText::truncated("00ff")), ..AgentInfo::default() };
         let both = AgentInfo { merged_sum: files.merged_sum.clone(), ..version.clone() };
         let mut pending = Pending::default();
         for (at, report) in [(3, Some(files)), (1, Some(version)), (2, None)] {
-            put(&mut pending.news, poll(1, PollKind::Notify, at, report));
+            put(&mut pending.urgent, poll(1, PollKind::Notify, at, report));
         }
-        put(&mut pending.news, poll(1, PollKind::Shutdown, 5, None));
-        put(&mut pending.news, poll(2, PollKind::Notify, 4, None));
+        put(&mut pending.urgent, poll(1, PollKind::Shutdown, 5, None));
+        put(&mut pending.urgent, poll(2, PollKind::Notify, 4, None));
         let expected = [
             poll(1, PollKind::Notify, 3, Some(both)),
             poll(2, PollKind::Notify, 4, None),

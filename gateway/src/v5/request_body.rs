@@ -129,7 +129,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_body_without_progress_is_given_up() {
+    async fn stalled_body_times_out() {
         let began = Instant::now();
         assert_eq!(read(Stalled, 100).await, Err(RequestError::Unavailable));
         assert_eq!(discard(Stalled).await, Err(RequestError::Unavailable));

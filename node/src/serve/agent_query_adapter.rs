@@ -16,7 +16,7 @@ impl AgentQueryClient for Questions {
             let question = AgentQuery::read(component, section)
                 .map_err(|invalid| AgentQueryError::Component(invalid.to_string()))?;
             let question = if is_next_page { question.next_page() } else { question };
-            self.0.ask(agent, &question, deadline).await.map_err(no_answer)
+            self.0.query(agent, &question, deadline).await.map_err(no_answer)
         })
     }
 }
@@ -27,11 +27,11 @@ fn no_answer(error: RelayError) -> AgentQueryError {
         RelayError::UnknownAgent => AgentQueryError::UnknownAgent,
         RelayError::NotActive => AgentQueryError::NotActive,
         RelayError::Moved => AgentQueryError::Moving,
-        RelayError::NoAnswer => AgentQueryError::NotInTime,
+        RelayError::NoReply => AgentQueryError::NotInTime,
         RelayError::NotKnown(words) => AgentQueryError::NotKnown(text(words)),
         RelayError::Component(words) => AgentQueryError::Component(text(words)),
         RelayError::NodeUnreachable(node) => AgentQueryError::NodeUnreachable(node),
-        RelayError::NotCarried(node) => AgentQueryError::NotCarried(node),
+        RelayError::UnreadableReply(node) => AgentQueryError::NotCarried(node),
         RelayError::Busy => AgentQueryError::Busy,
         RelayError::NoQuorum => AgentQueryError::NoQuorum,
         RelayError::Stopping => AgentQueryError::Stopping,

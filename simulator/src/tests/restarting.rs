@@ -60,14 +60,14 @@ async fn a_restart_is_carried_out_although_the_manager_is_gone() {
 async fn only_a_new_process_has_sent_no_keepalive() {
     let (agent, manager) = agent_and_manager().await;
     let mut peer = manager.new_process().await;
-    let state = AgentState::from_answer(&peer.ask(ToAgent::state_query(number("q1"))).await).unwrap();
+    let state = AgentState::from_reply(&peer.ask(ToAgent::state_query(number("q1"))).await).unwrap();
     assert_eq!((state.msg_sent, state.has_sent_keepalive()), (2, false));
-    let state = AgentState::from_answer(&peer.ask(ToAgent::state_query(number("q2"))).await).unwrap();
+    let state = AgentState::from_reply(&peer.ask(ToAgent::state_query(number("q2"))).await).unwrap();
     assert_eq!(state.msg_sent, 3);
     peer.ask(ToAgent::restart(number("a1"))).await;
     peer.expect_shutdown().await;
     let mut peer = manager.new_process().await;
-    let state = AgentState::from_answer(&peer.ask(ToAgent::state_query(number("q3"))).await).unwrap();
+    let state = AgentState::from_reply(&peer.ask(ToAgent::state_query(number("q3"))).await).unwrap();
     assert_eq!(state.msg_sent, 2);
     drop(agent);
 }
@@ -125,7 +125,7 @@ async fn a_lost_started_event_leaves_a_gap_in_the_counter() {
     peer.expect_shutdown().await;
     let mut peer = manager.session().await;
     let startup = peer.numbering.unwrap();
-    let state = AgentState::from_answer(&peer.ask(ToAgent::state_query(number("q1"))).await).unwrap();
+    let state = AgentState::from_reply(&peer.ask(ToAgent::state_query(number("q1"))).await).unwrap();
     assert_eq!((state.msg_sent, state.has_sent_keepalive()), (2, false));
     let place = |numbering: Numbering| numbering.global * 9_997 + u64::from(numbering.local);
     assert_eq!(place(peer.numbering.unwrap()), place(startup) + 2);

@@ -96,7 +96,7 @@ pub fn enrollment(line: &[u8]) {
         let request = match EnrollmentRequest::parse(line, peer, &rules) {
             Ok(request) => request,
             Err(rejection) => {
-                let answer = rejection.answer();
+                let answer = rejection.response();
                 assert!(
                     answer.starts_with(b"ERROR: ") && answer.len() < MAX_RESPONSE,
                     "invalid error response of {} bytes",

@@ -58,11 +58,11 @@ impl<'a> Cursor<'a> {
         }
     }
 
-    /// Returns the next byte that is no blank, and moves behind it.
-    pub(crate) fn after_blanks(&mut self) -> Option<u8> {
+    /// Returns the next byte that is no space, and moves behind it.
+    pub(crate) fn after_spaces(&mut self) -> Option<u8> {
         loop {
             match self.raw() {
-                Some(byte) if is_blank(byte) => {}
+                Some(byte) if is_space(byte) => {}
                 other => return other,
             }
         }
@@ -86,7 +86,7 @@ impl<'a> Cursor<'a> {
     }
 }
 
-/// Returns whether agents read this byte as a blank.
-pub(crate) fn is_blank(byte: u8) -> bool {
+/// Returns whether agents read this byte as a space.
+pub(crate) fn is_space(byte: u8) -> bool {
     matches!(byte, b' ' | b'\t' | b'\n' | b'\r' | 0x0b | 0x0c)
 }

@@ -15,7 +15,7 @@ pub struct Element {
     pub attributes: Vec<(String, String)>,
     /// Elements in this one.
     pub children: Vec<Element>,
-    /// Text after the last child, or the whole text of an element without children. Blanks are kept.
+    /// Text after the last child, or the whole text of an element without children. Spaces are kept.
     pub text: String,
 }
 

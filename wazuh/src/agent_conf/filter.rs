@@ -82,7 +82,7 @@ mod tests {
     use super::matches;
 
     #[test]
-    fn patterns_are_parts_of_the_text() {
+    fn filter_patterns_match_substrings() {
         for (pattern, expected) in [
             ("web", true),
             ("^WEB", true),

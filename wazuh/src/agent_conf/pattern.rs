@@ -192,7 +192,7 @@ fn find(bytes: &[u8], part: &[u8]) -> Option<usize> {
 mod tests {
     use super::check;
 
-    /// Patterns with the result of PCRE2 10.42: one a line, `+` or `-`, a blank, the pattern.
+    /// Patterns with the result of PCRE2 10.42: one a line, `+` or `-`, a space, the pattern.
     const PATTERNS: &str = include_str!("pattern/patterns.txt");
 
     #[test]

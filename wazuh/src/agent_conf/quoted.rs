@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use crate::agent_conf::invisible::is_foreign_blank;
+use crate::agent_conf::invisible::is_unicode_space;
 
 /// Longest part of a text that a message repeats, in characters.
 const SHOWN: usize = 60;
@@ -15,11 +15,11 @@ pub(crate) fn quoted(text: &str) -> Quoted<'_> {
     Quoted(text)
 }
 
-/// Shortens a text of the file for a message, and escapes control characters and blanks that are not ASCII.
+/// Shortens a text of the file for a message, and escapes control characters and spaces that are not ASCII.
 pub(crate) fn short(text: &str) -> String {
     let mut short = String::new();
     for character in text.chars().take(SHOWN) {
-        if character.is_control() || is_foreign_blank(character) {
+        if character.is_control() || is_unicode_space(character) {
             short.extend(character.escape_default())
         } else {
             short.push(character)

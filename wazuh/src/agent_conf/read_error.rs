@@ -1,6 +1,6 @@
 //! The reasons for which the agents' parser refuses a file.
 
-use crate::agent_conf::invisible::blank_name;
+use crate::agent_conf::invisible::space_name;
 use crate::agent_conf::limits::{MAX_ATTRIBUTES, MAX_ELEMENTS, MAX_LEVELS, MAX_SIZE, MAX_TEXT};
 
 /// Error of a file that agents cannot parse. None of its settings would apply.
@@ -40,9 +40,9 @@ pub enum Cause {
     /// The file is in UTF-16, as `>` of Windows PowerShell writes it.
     #[error("the file is in UTF-16, which agents cannot read: save it in UTF-8")]
     Utf16,
-    /// A tag contains a blank that is not ASCII, as text from a web page often does.
-    #[error("a tag contains {}, which agents read as a letter: replace it with a normal blank", blank_name(*.0))]
-    ForeignBlank(char),
+    /// A tag contains a space that is not ASCII, as text from a web page often does.
+    #[error("a tag contains {}, which agents read as a letter: replace it with a normal blank", space_name(*.0))]
+    UnicodeSpace(char),
     /// A comment does not end.
     #[error("the comment does not end: add '-->'")]
     UnclosedComment,
@@ -52,9 +52,9 @@ pub enum Cause {
     /// An XML declaration or a processing instruction.
     #[error("agents do not support XML declarations and processing instructions: remove '<{0}'")]
     Declaration(String),
-    /// A `<` with a blank after it.
+    /// A `<` with a space after it.
     #[error("'<' begins an element: write '\\<', of which agents keep the backslash, or a text without '<'")]
-    BlankAfterLessThan,
+    SpaceAfterLessThan,
     /// An end tag without an open element.
     #[error("the end tag '</{0}>' closes no element: remove it")]
     UnexpectedEndTag(String),
@@ -83,9 +83,9 @@ pub enum Cause {
     /// An attribute without a value.
     #[error("the attribute '{0}' has no value: write {0}=\"...\"")]
     AttributeWithoutValue(String),
-    /// A blank between the name of an attribute and the `=`.
+    /// A space between the name of an attribute and the `=`.
     #[error("the attribute '{0}' has a blank before the '=': write {0}=\"...\"")]
-    BlankBeforeEquals(String),
+    SpaceBeforeEquals(String),
     /// An attribute value without quotes.
     #[error("the value of the attribute '{0}' has no quotes: write {0}=\"...\"")]
     AttributeWithoutQuotes(String),
@@ -95,9 +95,9 @@ pub enum Cause {
     /// Both kinds of quotes in an attribute value, which agents cannot read.
     #[error("the value of the attribute '{0}' contains both kinds of quotes: use only one of them")]
     BothQuotesInAttribute(String),
-    /// Something else than a blank after an attribute value.
+    /// Something else than a space after an attribute value.
     #[error("a blank is missing after the value of the attribute '{0}'")]
-    NoBlankAfterAttribute(String),
+    NoSpaceAfterAttribute(String),
     /// An attribute that an element has twice.
     #[error("the attribute '{0}' occurs twice: remove one of them")]
     AttributeTwice(String),

@@ -1,8 +1,8 @@
 //! The agents' parser. Its language is neither a part of XML nor does it contain XML: see `docs/reference/agent-conf.md`.
 
-use crate::agent_conf::cursor::{Cursor, SkippedMarkup, is_blank};
+use crate::agent_conf::cursor::{Cursor, SkippedMarkup, is_space};
 use crate::agent_conf::element::Element;
-use crate::agent_conf::invisible::{foreign_blank_in_tag, is_utf_16};
+use crate::agent_conf::invisible::{is_utf_16, unicode_space_in_tag};
 use crate::agent_conf::limits::{MAX_ATTRIBUTES, MAX_ELEMENTS, MAX_LEVELS, MAX_SIZE, MAX_TEXT};
 use crate::agent_conf::quoted::short;
 use crate::agent_conf::read_error::{Cause, ReadError};
@@ -30,8 +30,8 @@ struct Reader<'a> {
     open: Vec<Open>,
     roots: Vec<Element>,
     elements: usize,
-    /// First tag with a blank that is not ASCII. It causes errors in other places, whose messages would not help.
-    foreign_blank: Option<ReadError>,
+    /// First tag with a space that is not ASCII. It causes errors in other places, whose messages would not help.
+    unicode_space: Option<ReadError>,
 }
 
 /// Parses a file as agents do. The time is linear in its size.
@@ -45,14 +45,14 @@ pub(crate) fn read(bytes: &[u8]) -> Result<Document, ReadError> {
         open: Vec::new(),
         roots: Vec::new(),
         elements: 0,
-        foreign_blank: None,
+        unicode_space: None,
     };
     if bytes.len() > MAX_SIZE {
         return reader.error(Cause::FileTooLarge);
     }
     if let Err(error) = reader.read() {
         let encoding = is_utf_16(bytes).then_some(ReadError { line: 1, cause: Cause::Utf16 });
-        return Err(encoding.or(reader.foreign_blank).unwrap_or(error));
+        return Err(encoding.or(reader.unicode_space).unwrap_or(error));
     }
     Ok(Document { roots: reader.roots, skipped: reader.input.skipped })
 }
@@ -73,7 +73,7 @@ impl Reader<'_> {
             if byte == b'<' && !escaped {
                 let (line, start) = (self.input.line, self.input.position());
                 let read = self.tag();
-                self.note_foreign_blank(line, start);
+                self.note_unicode_space(line, start);
                 read?;
                 continue;
             }
@@ -91,12 +91,12 @@ impl Reader<'_> {
     }
 
     /// Checks the tag that begins at `start`, as far as it was read.
-    fn note_foreign_blank(&mut self, line: usize, start: usize) {
-        if self.foreign_blank.is_none() {
-            // The parser can stop at the first byte of the blank, which has up to three.
+    fn note_unicode_space(&mut self, line: usize, start: usize) {
+        if self.unicode_space.is_none() {
+            // The parser can stop at the first byte of the space, which has up to three.
             let end = self.bytes.len().min(self.input.position() + 2);
-            self.foreign_blank = foreign_blank_in_tag(&self.bytes[start..end])
-                .map(|(blank, lines)| ReadError { line: line + lines, cause: Cause::ForeignBlank(blank) });
+            self.unicode_space = unicode_space_in_tag(&self.bytes[start..end])
+                .map(|(space, lines)| ReadError { line: line + lines, cause: Cause::UnicodeSpace(space) });
         }
     }
 
@@ -112,8 +112,8 @@ impl Reader<'_> {
             match self.input.next()? {
                 None => return Err(ReadError { line, cause: Cause::UnclosedTag }),
                 Some(b'/') if name.is_empty() => return self.end_tag(line),
-                Some(byte) if is_blank(byte) && name.is_empty() => return self.error(Cause::BlankAfterLessThan),
-                Some(byte) if is_blank(byte) || byte == b'>' => break byte,
+                Some(byte) if is_space(byte) && name.is_empty() => return self.error(Cause::SpaceAfterLessThan),
+                Some(byte) if is_space(byte) || byte == b'>' => break byte,
                 Some(byte) => name.push(byte),
             }
         };
@@ -157,11 +157,11 @@ impl Reader<'_> {
         let mut names = Vec::<Vec<u8>>::new();
         let mut visible = true;
         loop {
-            // A blank after the last allowed attribute counts as one more.
+            // A space after the last allowed attribute counts as one more.
             if names.len() == MAX_ATTRIBUTES {
                 return self.error(Cause::TooManyAttributes(short(&element.name)));
             }
-            let first = self.input.after_blanks();
+            let first = self.input.after_spaces();
             if let Some(closed) = self.end_of_tag(first)? {
                 return Ok(closed);
             }
@@ -178,10 +178,10 @@ impl Reader<'_> {
             }
             names.push(name);
             match self.input.raw() {
-                Some(byte) if is_blank(byte) => {}
+                Some(byte) if is_space(byte) => {}
                 next => match self.end_of_tag(next)? {
                     Some(closed) => return Ok(closed),
-                    None => return self.error(Cause::NoBlankAfterAttribute(short(&text))),
+                    None => return self.error(Cause::NoSpaceAfterAttribute(short(&text))),
                 },
             }
         }
@@ -208,12 +208,12 @@ impl Reader<'_> {
             match next {
                 Some(b'=') if name.len() > MAX_TEXT => return Err(Cause::NameTooLong),
                 Some(b'=') => return Ok(name),
-                Some(byte) if !is_blank(byte) => name.push(byte),
+                Some(byte) if !is_space(byte) => name.push(byte),
                 end => {
-                    // The name of an attribute without value continues up to the next blank. Show only its own part.
+                    // The name of an attribute without value continues up to the next space. Show only its own part.
                     let own = name.split(|byte| matches!(byte, b'>' | b'/')).next().unwrap_or_default();
-                    let equals = end.is_some() && own == name && self.input.after_blanks() == Some(b'=');
-                    let cause = if equals { Cause::BlankBeforeEquals } else { Cause::AttributeWithoutValue };
+                    let equals = end.is_some() && own == name && self.input.after_spaces() == Some(b'=');
+                    let cause = if equals { Cause::SpaceBeforeEquals } else { Cause::AttributeWithoutValue };
                     return Err(cause(short(&decode(own))));
                 }
             }
@@ -222,7 +222,7 @@ impl Reader<'_> {
     }
 
     fn attribute_value(&mut self, name: &str) -> Result<Vec<u8>, Cause> {
-        let quote = match self.input.after_blanks() {
+        let quote = match self.input.after_spaces() {
             Some(quote @ (b'"' | b'\'')) => quote,
             _ => return Err(Cause::AttributeWithoutQuotes(short(name))),
         };

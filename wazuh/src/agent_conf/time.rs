@@ -47,7 +47,7 @@ pub(crate) fn is_day(value: &str) -> bool {
     DAYS.iter().any(|day| day.eq_ignore_ascii_case(value) || day[..3].eq_ignore_ascii_case(value))
 }
 
-/// Returns whether the value is a list of days, with commas or blanks between them.
+/// Returns whether the value is a list of days, with commas or spaces between them.
 pub(crate) fn is_day_list(value: &str) -> bool {
     let mut days = value.split([',', ' ']).filter(|day| !day.is_empty()).peekable();
     let group = |day: &str| ["weekdays", "weekends"].iter().any(|group| group.eq_ignore_ascii_case(day));
@@ -96,7 +96,7 @@ mod tests {
     }
 
     #[test]
-    fn days_and_times_have_english_forms() {
+    fn weekdays_and_times_use_english_formats() {
         check(is_day, &["monday", "MON", "Sat"], &["montag", "mo", "", "!monday"]);
         check(is_day_list, &["monday, Tue", "weekdays", "sat sun"], &["!monday", "", ",", "monday;tuesday"]);
         check(is_time, &["21:00", "9:5"], &["9pm", "24:00", "21", "9:60", "", ":", "123:00"]);

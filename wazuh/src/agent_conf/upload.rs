@@ -15,8 +15,8 @@ pub struct Upload {
 
 /// Converts the body of an upload to the text for the agents.
 ///
-/// Clients of the Wazuh API send XML. Agents decode no `&amp;`, and accept no blank before `=` and in end tags.
-/// Therefore this function decodes `&amp;`, `&quot;`, `&apos;` and numeric references, and moves such blanks. It keeps
+/// Clients of the Wazuh API send XML. Agents decode no `&amp;`, and accept no space before `=` and in end tags.
+/// Therefore this function decodes `&amp;`, `&quot;`, `&apos;` and numeric references, and moves such spaces. It keeps
 /// `&lt;`, `&gt;`, `\<` and `\>`, as a Wazuh manager does. A body that is not well-formed, for example with `a && b`,
 /// stays as it is: it was written for agents.
 ///

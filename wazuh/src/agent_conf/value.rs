@@ -1,4 +1,4 @@
-//! Kinds of values, as agents accept them. Agents remove no blanks, and case counts.
+//! Kinds of values, as agents accept them. Agents remove no spaces, and case counts.
 
 use std::fmt;
 
@@ -112,7 +112,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn agents_remove_no_blanks_and_case_counts() {
+    fn values_are_case_sensitive_and_not_trimmed() {
         for wrong in ["Yes", "true", "1", " yes", ""] {
             assert!(!BOOL.accepts(wrong), "{wrong}");
         }
@@ -122,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn numbers_and_sizes_have_one_form() {
+    fn numbers_and_sizes_have_a_strict_syntax() {
         for (kind, right, wrong) in [
             (&DIGITS, &["", "0", "043200"][..], &["-1", "1h", " 1", "1.5"][..]),
             (&POSITIVE, &["1", "99999999999"], &["0", "-1", "", "1s", "+1", "99999999999999999999"]),

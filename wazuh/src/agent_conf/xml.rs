@@ -78,12 +78,12 @@ impl<'a> Converter<'a> {
         Ok(())
     }
 
-    /// Moves behind the next blanks and returns them.
-    fn blanks(&mut self) -> &'a str {
+    /// Moves behind the next spaces and returns them.
+    fn spaces(&mut self) -> &'a str {
         let after = self.rest.trim_start_matches([' ', '\t', '\r', '\n']);
-        let blanks = &self.rest[..self.rest.len() - after.len()];
+        let spaces = &self.rest[..self.rest.len() - after.len()];
         self.rest = after;
-        blanks
+        spaces
     }
 
     /// Copies a name and returns it.
@@ -99,9 +99,9 @@ impl<'a> Converter<'a> {
     fn end_tag(&mut self) -> Result<(), Failure> {
         self.expect("</")?;
         let name = self.name()?;
-        let blanks = self.blanks();
+        let spaces = self.spaces();
         self.expect(">")?;
-        self.output.push_str(blanks);
+        self.output.push_str(spaces);
         if self.open.pop() == Some(name) { Ok(()) } else { Err(Failure::NotXml) }
     }
 
@@ -110,8 +110,8 @@ impl<'a> Converter<'a> {
         let name = self.name()?;
         let mut attributes = HashSet::new();
         loop {
-            let blanks = self.blanks();
-            self.output.push_str(blanks);
+            let spaces = self.spaces();
+            self.output.push_str(spaces);
             if self.rest.starts_with("/>") {
                 return self.expect("/>");
             }
@@ -119,7 +119,7 @@ impl<'a> Converter<'a> {
                 self.open.push(name);
                 return self.expect(">");
             }
-            if blanks.is_empty() || !attributes.insert(self.attribute()?) {
+            if spaces.is_empty() || !attributes.insert(self.attribute()?) {
                 return Err(Failure::NotXml);
             }
         }
@@ -128,11 +128,11 @@ impl<'a> Converter<'a> {
     /// Converts an attribute and returns its name.
     fn attribute(&mut self) -> Result<&'a str, Failure> {
         let name = self.name()?;
-        let blanks = self.blanks();
+        let spaces = self.spaces();
         self.expect("=")?;
-        self.output.push_str(blanks);
-        let blanks = self.blanks();
-        self.output.push_str(blanks);
+        self.output.push_str(spaces);
+        let spaces = self.spaces();
+        self.output.push_str(spaces);
         let quote = self.rest.chars().next().filter(|quote| matches!(quote, '"' | '\'')).ok_or(Failure::NotXml)?;
         self.rest = &self.rest[1..];
         let start = self.output.len();

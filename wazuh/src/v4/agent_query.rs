@@ -23,7 +23,7 @@ pub struct AgentQuery {
 
 /// Error for an unknown component or an invalid section.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum InvalidQuestion {
+pub enum InvalidQuery {
     /// The component does not exist.
     #[error("unknown agent component")]
     Component,
@@ -37,12 +37,12 @@ impl AgentQuery {
     ///
     /// # Errors
     /// If the section is not a single plain word.
-    pub fn config(component: Component, section: &str) -> Result<Self, InvalidQuestion> {
+    pub fn config(component: Component, section: &str) -> Result<Self, InvalidQuery> {
         let is_plain = |byte: u8| byte.is_ascii_lowercase() || b"-_".contains(&byte);
         if (1..=SECTION_MAX).contains(&section.len()) && section.bytes().all(is_plain) {
             Ok(Self { component, section: Some(section.into()), is_next_page: false })
         } else {
-            Err(InvalidQuestion::Section)
+            Err(InvalidQuery::Section)
         }
     }
 
@@ -66,7 +66,7 @@ impl AgentQuery {
     ///
     /// # Errors
     /// If the component is unknown or the section is invalid.
-    pub fn read(component: &str, section: Option<&str>) -> Result<Self, InvalidQuestion> {
+    pub fn read(component: &str, section: Option<&str>) -> Result<Self, InvalidQuery> {
         let component = component.parse()?;
         section.map_or_else(|| Ok(Self::state(component)), |section| Self::config(component, section))
     }
@@ -93,10 +93,10 @@ impl AgentQuery {
 }
 
 impl FromStr for Component {
-    type Err = InvalidQuestion;
+    type Err = InvalidQuery;
 
     fn from_str(word: &str) -> Result<Self, Self::Err> {
-        Self::ALL.into_iter().find(|component| component.as_str() == word).ok_or(InvalidQuestion::Component)
+        Self::ALL.into_iter().find(|component| component.as_str() == word).ok_or(InvalidQuery::Component)
     }
 }
 
@@ -136,7 +136,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_question_is_a_request_with_a_word_behind_its_component() {
+    fn query_is_a_request_with_component_and_command() {
         let number = RequestNumber::new("q1-0000000a").unwrap();
         for (query, payload) in [
             (AgentQuery::config(Component::Agent, "client").unwrap(), "#!-req q1-0000000a agent getconfig client"),
@@ -156,12 +156,12 @@ mod tests {
     }
 
     #[test]
-    fn trap_4_6_a_component_is_never_passed_on_unchecked() {
+    fn trap_4_6_unknown_component_is_rejected() {
         for component in ["../sockets/com", "com restart", "Agent", "", "execd", "analysis", "agent\n"] {
-            assert_eq!(AgentQuery::read(component, Some("client")), Err(InvalidQuestion::Component), "{component:?}");
+            assert_eq!(AgentQuery::read(component, Some("client")), Err(InvalidQuery::Component), "{component:?}");
         }
         for section in ["", "client x", "../x", "a\n", "CLIENT", "ä", &"x".repeat(33)] {
-            assert_eq!(AgentQuery::read("agent", Some(section)), Err(InvalidQuestion::Section), "{section:?}");
+            assert_eq!(AgentQuery::read("agent", Some(section)), Err(InvalidQuery::Section), "{section:?}");
         }
         for component in Component::ALL {
             assert_eq!(AgentQuery::read(component.as_str(), None), Ok(AgentQuery::state(component)));
@@ -169,7 +169,7 @@ mod tests {
     }
 
     #[test]
-    fn answers_of_real_agents_are_told_apart() {
+    fn replies_of_real_agents_are_classified() {
         let given = |body: &'static [u8]| AgentQueryReply::Given(body);
         for (body, expected) in [
             (&b"ok {\"labels\":[]}"[..], given(b"{\"labels\":[]}")),

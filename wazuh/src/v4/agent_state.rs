@@ -36,13 +36,13 @@ struct Reply {
 
 impl AgentState {
     /// Parses the body of a reply. Returns `None` for an error or another message.
-    pub fn from_answer(body: &[u8]) -> Option<Self> {
+    pub fn from_reply(body: &[u8]) -> Option<Self> {
         let reply: Reply = serde_json::from_slice(body).ok()?;
         (reply.error == 0).then_some(reply.data)
     }
 
     /// Returns the body of a reply, in the format of an agent.
-    pub fn to_answer(&self) -> Vec<u8> {
+    pub fn to_reply(&self) -> Vec<u8> {
         serde_json::to_vec(&Reply { error: 0, data: self.clone() }).expect("numbers and strings are always valid JSON")
     }
 
@@ -60,16 +60,16 @@ mod tests {
     const REAL: &[u8] = br#"{"error":0,"data":{"status":"connected","last_keepalive":"2026-11-22 08:29:34","last_ack":"2026-11-22 08:29:35","msg_count":0,"msg_sent":5,"msg_buffer":0,"buffer_enabled":true}}"#;
 
     #[test]
-    fn the_answer_of_a_real_agent_reads_and_comes_back() {
-        let state = AgentState::from_answer(REAL).unwrap();
+    fn state_of_a_real_agent_round_trips() {
+        let state = AgentState::from_reply(REAL).unwrap();
         assert_eq!((state.msg_sent, state.has_sent_keepalive()), (5, true));
-        assert_eq!(state.to_answer(), REAL);
+        assert_eq!(state.to_reply(), REAL);
     }
 
     #[test]
-    fn errors_and_other_answers_are_no_state() {
+    fn errors_and_other_replies_are_not_a_state() {
         for body in [&br#"{"error":1,"data":{},"message":"Statistics unavailable"}"#[..], b"err x", b"ok {}", b""] {
-            assert_eq!(AgentState::from_answer(body), None);
+            assert_eq!(AgentState::from_reply(body), None);
         }
     }
 }

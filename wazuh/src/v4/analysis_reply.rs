@@ -42,10 +42,10 @@ pub enum Recipient<'a> {
 
 /// Reason why a datagram of the analysis daemon is not a valid message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum NoAnswer {
+pub enum InvalidAnalysisMessage {
     /// The datagram has another format.
     #[error("datagram must have the format '(SOURCE) [ADDRESS] FLAGS ID TEXT' or 'ID:sca-dump:POLICY:FIRST'")]
-    OtherForm,
+    UnknownFormat,
     /// Only the manager may send this message.
     #[error("message is reserved for the manager")]
     Reserved,
@@ -59,14 +59,16 @@ impl<'a> AnalysisMessage<'a> {
     ///
     /// # Errors
     /// If the datagram has another format, if it names no recipient, or if agents may not receive it.
-    pub fn parse(datagram: &'a [u8]) -> Result<Self, NoAnswer> {
+    pub fn parse(datagram: &'a [u8]) -> Result<Self, InvalidAnalysisMessage> {
         let rest = split(datagram, b')').and_then(|(_, rest)| split(rest, b']'));
-        let Some((_, [b' ', all, cause, one, b' ', rest @ ..])) = rest else { return Err(NoAnswer::OtherForm) };
-        let (agent, text) = split(rest, b' ').ok_or(NoAnswer::OtherForm)?;
+        let Some((_, [b' ', all, cause, one, b' ', rest @ ..])) = rest else {
+            return Err(InvalidAnalysisMessage::UnknownFormat);
+        };
+        let (agent, text) = split(rest, b' ').ok_or(InvalidAnalysisMessage::UnknownFormat)?;
         let recipient = match (all, cause, one) {
             (b'A', _, _) => Recipient::All,
             (_, b'R', _) | (_, _, b'S') => one_agent(agent)?,
-            _ => return Err(NoAnswer::OtherForm),
+            _ => return Err(InvalidAnalysisMessage::UnknownFormat),
         };
         Self::new(recipient, *cause != b'!', text)
     }
@@ -75,21 +77,21 @@ impl<'a> AnalysisMessage<'a> {
     ///
     /// # Errors
     /// If the datagram has another format.
-    pub fn parse_assessment(datagram: &'a [u8]) -> Result<Self, NoAnswer> {
+    pub fn parse_assessment(datagram: &'a [u8]) -> Result<Self, InvalidAnalysisMessage> {
         let parts = split(datagram, b':').filter(|(_, text)| text.starts_with(ASSESSMENT));
-        let (agent, text) = parts.ok_or(NoAnswer::OtherForm)?;
+        let (agent, text) = parts.ok_or(InvalidAnalysisMessage::UnknownFormat)?;
         Self::new(one_agent(agent)?, false, text)
     }
 
-    fn new(recipient: Recipient<'a>, is_response: bool, text: &'a [u8]) -> Result<Self, NoAnswer> {
+    fn new(recipient: Recipient<'a>, is_response: bool, text: &'a [u8]) -> Result<Self, InvalidAnalysisMessage> {
         let message = Self { recipient, is_response, text: text.strip_suffix(b"\0").unwrap_or(text) };
         // Agents read the text up to the first NUL byte.
         if message.text.iter().all(u8::is_ascii_whitespace) || message.text.contains(&0) {
-            Err(NoAnswer::OtherForm)
+            Err(InvalidAnalysisMessage::UnknownFormat)
         } else if !is_response && OURS.iter().any(|ours| text.starts_with(ours)) {
-            Err(NoAnswer::Reserved)
+            Err(InvalidAnalysisMessage::Reserved)
         } else if CONTROL.len() + message.prefix().len() + message.text.len() > MAX_PAYLOAD {
-            Err(NoAnswer::TooLong)
+            Err(InvalidAnalysisMessage::TooLong)
         } else {
             Ok(message)
         }
@@ -120,9 +122,9 @@ fn split(bytes: &[u8], separator: u8) -> Option<(&[u8], &[u8])> {
     Some((&bytes[..at], &bytes[at + 1..]))
 }
 
-fn one_agent(id: &[u8]) -> Result<Recipient<'_>, NoAnswer> {
+fn one_agent(id: &[u8]) -> Result<Recipient<'_>, InvalidAnalysisMessage> {
     let id = str::from_utf8(id).ok().filter(|id| !id.is_empty() && id.bytes().all(|byte| byte.is_ascii_digit()));
-    id.map(Recipient::Agent).ok_or(NoAnswer::OtherForm)
+    id.map(Recipient::Agent).ok_or(InvalidAnalysisMessage::UnknownFormat)
 }
 
 #[cfg(test)]
@@ -132,7 +134,7 @@ mod tests {
     use super::*;
     use crate::v4::ToAgent;
 
-    fn parse(datagram: &str) -> Result<AnalysisMessage<'_>, NoAnswer> {
+    fn parse(datagram: &str) -> Result<AnalysisMessage<'_>, InvalidAnalysisMessage> {
         AnalysisMessage::parse(datagram.as_bytes())
     }
 
@@ -186,15 +188,19 @@ mod tests {
             "(msg_to_agent) NRN 001 x",
             "[] NRN 001 x",
         ] {
-            assert_eq!(parse(other), Err(NoAnswer::OtherForm), "{other:?}");
+            assert_eq!(parse(other), Err(InvalidAnalysisMessage::UnknownFormat), "{other:?}");
         }
         for other in ["", "001", ":sca-dump:t:1", "x:sca-dump:t:1", "001:req 1 com restart"] {
-            assert_eq!(AnalysisMessage::parse_assessment(other.as_bytes()), Err(NoAnswer::OtherForm), "{other:?}");
+            assert_eq!(
+                AnalysisMessage::parse_assessment(other.as_bytes()),
+                Err(InvalidAnalysisMessage::UnknownFormat),
+                "{other:?}"
+            );
         }
     }
 
     #[test]
-    fn trap_4_9_nothing_that_commands_an_agent_gets_past_the_log() {
+    fn trap_4_9_analysis_reply_cannot_carry_a_command() {
         for text in [
             "agent ack ",
             "req 1 com restart",
@@ -203,7 +209,11 @@ mod tests {
             "close file ",
             "err {\"message\":\"x\"}",
         ] {
-            assert_eq!(parse(&format!("(msg_to_agent) [] N!S 001 {text}")), Err(NoAnswer::Reserved), "{text:?}");
+            assert_eq!(
+                parse(&format!("(msg_to_agent) [] N!S 001 {text}")),
+                Err(InvalidAnalysisMessage::Reserved),
+                "{text:?}"
+            );
         }
         for text in ["force_reconnect", "force_reconnect dbsync"] {
             assert_eq!(parse(&format!("(msg_to_agent) [] N!S 001 {text}")).unwrap().reply_to(), None, "{text:?}");
@@ -217,13 +227,13 @@ mod tests {
                 parse(&format!("(x) [] {flags} 001 {}", "x".repeat(bytes))).map(|message| message.to_payload().len())
             };
             assert_eq!(length(MAX_PAYLOAD - prefix.len()), Ok(MAX_PAYLOAD));
-            assert_eq!(length(MAX_PAYLOAD - prefix.len() + 1), Err(NoAnswer::TooLong));
+            assert_eq!(length(MAX_PAYLOAD - prefix.len() + 1), Err(InvalidAnalysisMessage::TooLong));
         }
     }
 
     proptest! {
         #[test]
-        fn no_text_becomes_a_message_of_the_manager(
+        fn analysis_reply_cannot_become_a_control_message(
             flags in "[AN][R!N][SN]",
             text in prop_oneof![".{0,40}", "(agent|req|up|execd|err|close|force_reconnect)( dbsync)?[ _a-z0-9]{0,20}"],
         ) {

@@ -111,14 +111,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_secret_is_the_vectors() {
+    fn derived_secret_matches_the_vector() {
         let key = "6f1c2b7a9d3e4f508172635445362718a9b8c7d6e5f4031221304f5e6d7c8b9a";
         let ciphers = Ciphers::derive("001", "web-01", key);
         assert_eq!(ciphers.secret(), b"63211dfe7541006e88837417b754edbc725a2967a61c602");
     }
 
     #[test]
-    fn each_method_undoes_itself_and_not_the_other() {
+    fn each_cipher_decrypts_only_its_own_output() {
         let ciphers = Ciphers::derive("001", "web-01", "key");
         for method in [Cipher::Aes, Cipher::Blowfish] {
             let mut buffer = vec![7; method.encrypted_len(24)];

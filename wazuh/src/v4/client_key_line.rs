@@ -63,7 +63,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_line_reads_as_it_was_written() {
+    fn key_line_round_trips() {
         for line in ["001 web-01 any 6f1c", "1024 lab 192.168.10.0/24 aaaa", "7 x1 10.0.0.5 k.k"] {
             assert_eq!(line.parse::<ClientKeyLine>().map(|line| line.to_string()).as_deref(), Ok(line));
         }

@@ -94,7 +94,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bomb_is_refused_at_64_kib() {
+    fn decompression_bomb_is_refused_at_64_kib() {
         let mut out = Vec::new();
         let fits = deflated(&vec![b'x'; MAX_INFLATED]);
         assert_eq!(Inflater::new().inflate(&fits, &mut out).map(<[u8]>::len), Ok(MAX_INFLATED));
@@ -132,7 +132,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn what_goes_in_comes_out_of_reused_engines(
+        fn reused_compressor_round_trips(
             texts in proptest::collection::vec(proptest::collection::vec(any::<u8>(), 0..4000), 1..4),
         ) {
             let (mut deflater, mut inflater) = (Deflater::default(), Inflater::new());

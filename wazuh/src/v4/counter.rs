@@ -31,7 +31,7 @@ pub struct SequenceNumber(u64);
 
 impl Numbering {
     /// Returns the sequence number of the message.
-    pub fn place(self) -> SequenceNumber {
+    pub fn sequence(self) -> SequenceNumber {
         SequenceNumber(self.global * GLOBAL_FACTOR + u64::from(self.local))
     }
 }
@@ -108,7 +108,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn local_counts_to_9997_and_then_global_takes_over() {
+    fn local_counter_carries_into_global_after_9997() {
         let counter = SenderCounter::starting_at(1_700_000_000);
         let all: Vec<(u64, u16)> = (0..20_000).map(|_| counter.next()).map(|n| (n.global, n.local)).collect();
         assert_eq!(all[0], (1_700_000_000, 1));
@@ -118,18 +118,18 @@ mod tests {
     }
 
     #[test]
-    fn distances_between_numbers_are_those_of_a_sender() {
+    fn distance_counts_the_messages_between_two_numbers() {
         let counter = SenderCounter::starting_at(0);
-        let first = counter.next().place();
+        let first = counter.next().sequence();
         for messages in 1..30_000 {
-            let later = counter.next().place();
+            let later = counter.next().sequence();
             assert_eq!(later.before(messages), Some(first));
             assert_eq!(later.before(messages + 2), None);
         }
     }
 
     #[test]
-    fn a_sender_that_started_earlier_catches_up_with_one_that_started_later() {
+    fn earlier_sender_catches_up_with_a_later_one() {
         let at = |millis: u64| Duration::from_millis(1_700_000_000_000 + millis);
         let (earlier, later) = (SenderCounter::at_time(at(0)), SenderCounter::at_time(at(90_000)));
         let before = (0..50).map(|_| later.next()).last().unwrap();

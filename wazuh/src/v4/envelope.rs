@@ -88,7 +88,7 @@ mod tests {
     }
 
     #[test]
-    fn a_probe_is_known_by_its_beginning() {
+    fn probe_is_recognized_by_its_prefix() {
         assert_eq!(Envelope::parse(b"#ping"), Ok(Envelope::Ping));
         assert_eq!(Envelope::parse(b"#ping\n"), Ok(Envelope::Ping));
     }

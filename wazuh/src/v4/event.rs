@@ -123,14 +123,14 @@ mod tests {
     }
 
     #[test]
-    fn agent_started_is_known_in_old_and_new_locations() {
+    fn agent_started_is_recognized_in_old_and_new_locations() {
         assert!(is_started("1:wazuh-agent:ossec: Agent started: 'web-01->any'."));
         assert!(is_started("1:ossec:ossec: Agent started: 'web-01->any'."));
         assert!(is_started(&String::from_utf8(Event::started_payload("web-01", "any")).unwrap()));
     }
 
     #[test]
-    fn a_refused_configuration_is_told_by_the_agent_itself() {
+    fn only_the_agent_itself_reports_a_refused_configuration() {
         let refused = |payload: &'static str| Event::parse(payload.as_bytes()).and_then(|event| event.refused_files());
         assert_eq!(refused("1:wazuh-agent:wazuh: Invalid remote configuration: 'syscheck'. "), Some(&b"syscheck"[..]));
         for other in [
@@ -155,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn a_datagram_is_cut_at_what_the_socket_takes() {
+    fn datagram_is_truncated_to_the_socket_limit() {
         let text = vec![b'x'; 65_530];
         let event = Event { queue: b'1', text: &text };
         assert_eq!(
@@ -165,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cut_datagram_does_not_hold_the_whole_event() {
+    fn truncated_datagram_releases_the_excess_memory() {
         let event = Event { queue: b'1', text: &vec![b'x'; 4 << 20] };
         let datagram = event.to_datagram(&EventSource::new("001", "web-01", "any")).unwrap();
         assert_eq!(datagram.capacity(), MAX_DATAGRAM);

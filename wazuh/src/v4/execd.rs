@@ -3,11 +3,11 @@
 use serde_json::json;
 
 /// Default words of a command in the text format: user, address, alert and rule.
-const PLACES: [&str; 4] = ["-", "null", "(from_the_server)", "(no_rule_id)"];
+const PLACEHOLDERS: [&str; 4] = ["-", "null", "(from_the_server)", "(no_rule_id)"];
 
 /// A program to run on the agent, with its input.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct ExecdOrder<'a> {
+pub struct ExecdCommand<'a> {
     /// Name in the agent's command table, or `!` and a file name.
     pub command: &'a str,
     /// Arguments, in order.
@@ -16,7 +16,7 @@ pub struct ExecdOrder<'a> {
     pub alert: Option<&'a str>,
 }
 
-impl ExecdOrder<'_> {
+impl ExecdCommand<'_> {
     /// Returns the format for agents of version 4.2.0 or later: one JSON object.
     pub fn json(&self) -> Vec<u8> {
         let (command, arguments) = (json!(self.command), json!(self.arguments));
@@ -30,7 +30,7 @@ impl ExecdOrder<'_> {
     /// further arguments follow them. The format has no place for an alert. It has no quotes either, so an argument
     /// with a space becomes two words.
     pub fn text(&self) -> Vec<u8> {
-        let rest = PLACES.iter().skip(self.arguments.len());
+        let rest = PLACEHOLDERS.iter().skip(self.arguments.len());
         let words: Vec<&str> = std::iter::once(&self.command).chain(self.arguments).chain(rest).copied().collect();
         words.join(" ").into_bytes()
     }
@@ -41,21 +41,21 @@ mod tests {
     use super::*;
     use crate::v4::ToAgent;
 
-    const PLAIN: ExecdOrder<'_> = ExecdOrder { command: "restart-wazuh0", arguments: &[], alert: None };
+    const PLAIN: ExecdCommand<'_> = ExecdCommand { command: "restart-wazuh0", arguments: &[], alert: None };
 
     #[test]
-    fn without_arguments_the_forms_are_those_of_a_restart() {
+    fn command_without_arguments_has_the_format_of_a_restart() {
         let ToAgent::Execd(restart) = ToAgent::EXECD_RESTART else { panic!("a command for execd") };
         let mut objects = serde_json::Deserializer::from_slice(restart).into_iter::<serde_json::Value>();
         let reference = objects.next().unwrap().unwrap();
         assert_eq!(serde_json::from_slice::<serde_json::Value>(&PLAIN.json()).unwrap(), reference);
-        let old = ExecdOrder { command: "restart-ossec0", ..PLAIN };
+        let old = ExecdCommand { command: "restart-ossec0", ..PLAIN };
         assert_eq!(ToAgent::Execd(&old.text()), ToAgent::EXECD_RESTART_OLD);
     }
 
     #[test]
-    fn arguments_and_alert_are_handed_on_and_quoted() {
-        let order = ExecdOrder {
+    fn arguments_and_alert_are_included_and_quoted() {
+        let order = ExecdCommand {
             command: r"!a\b",
             arguments: &["-", "a \"b\""],
             alert: Some(r#"{"data":{"srcip":"10.0.0.9"}}"#),
@@ -67,8 +67,9 @@ mod tests {
     }
 
     #[test]
-    fn words_take_the_places_behind_the_name() {
-        let order = |arguments| String::from_utf8(ExecdOrder { command: "!x", arguments, alert: None }.text()).unwrap();
+    fn text_format_puts_arguments_after_the_name() {
+        let order =
+            |arguments| String::from_utf8(ExecdCommand { command: "!x", arguments, alert: None }.text()).unwrap();
         assert_eq!(order(&["-", "10.0.0.9"]), "!x - 10.0.0.9 (from_the_server) (no_rule_id)");
         assert_eq!(order(&["a", "b", "c", "d", "e"]), "!x a b c d e");
     }

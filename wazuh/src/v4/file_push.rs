@@ -95,7 +95,7 @@ mod tests {
     }
 
     #[test]
-    fn a_chunk_that_would_be_taken_for_control_begins_one_byte_earlier() {
+    fn chunk_never_starts_like_a_control_message() {
         let bytes = [&[b'x'; 900][..], b"#!-agent ack ", &[b'y'; 2000]].concat();
         let lengths: Vec<_> = content(vec![bytes]).iter().map(Vec::len).collect();
         assert_eq!(lengths, [899, 900, 900, 214]);
@@ -114,7 +114,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn chunks_are_short_are_no_control_and_give_the_file_again(
+        fn chunks_are_short_data_messages_that_rebuild_the_file(
             pieces in proptest::collection::vec(
                 prop_oneof![
                     proptest::collection::vec(proptest::sample::select(b"#!-x".to_vec()), 0..1500),

@@ -90,7 +90,7 @@ mod tests {
     }
 
     #[test]
-    fn trap_4_zero_length_is_a_close_and_a_lying_length_an_error() {
+    fn trap_4_zero_length_closes_and_excess_length_fails() {
         assert_eq!(take(&mut BytesMut::from(&[0, 0, 0, 0][..])), Err(FrameError::Close));
         for length in [65_537, u32::MAX] {
             let mut buffer = BytesMut::from(&length.to_le_bytes()[..]);
@@ -101,7 +101,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn frames_survive_any_cutting_of_the_stream(
+        fn frames_survive_any_segmentation_of_the_stream(
             envelopes in proptest::collection::vec(proptest::collection::vec(any::<u8>(), 1..300), 0..8),
             cut in 1usize..97,
         ) {

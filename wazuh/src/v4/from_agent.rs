@@ -27,7 +27,7 @@ pub enum FromAgent<'a> {
     Shutdown,
     /// Reply to a request. It is matched by number and agent, because it may arrive on a later connection, even before
     /// the ack.
-    Answer {
+    Reply {
         /// Number of the request.
         number: RequestNumber<'a>,
         /// `ok ...`, `err ...` or JSON.
@@ -64,7 +64,7 @@ impl<'a> FromAgent<'a> {
         if let Some(rest) = payload.strip_prefix(REQUEST) {
             return match split_number(rest) {
                 Some((number, REQUEST_ACK)) => Self::RequestAck(number),
-                Some((number, body)) => Self::Answer { number, body },
+                Some((number, body)) => Self::Reply { number, body },
                 None => Self::Other(payload),
             };
         }
@@ -80,7 +80,7 @@ impl<'a> FromAgent<'a> {
             Self::Startup(startup) => startup.encode(),
             Self::Keepalive(body) => [CONTROL, body].concat(),
             Self::Shutdown => SHUTDOWN.to_vec(),
-            Self::Answer { number, body } => numbered(*number, body),
+            Self::Reply { number, body } => numbered(*number, body),
             Self::RequestAck(number) => numbered(*number, REQUEST_ACK),
             Self::Event(event) => event.encode(),
             Self::Other(payload) => payload.to_vec(),
@@ -134,7 +134,7 @@ mod tests {
     use proptest::prelude::*;
 
     #[test]
-    fn a_startup_tells_a_version_nothing_or_nonsense() {
+    fn startup_version_is_valid_missing_or_unreadable() {
         let startup = |payload: &'static [u8]| match FromAgent::decode(payload) {
             FromAgent::Startup(startup) => startup,
             other => panic!("{other:?}"),
@@ -154,15 +154,15 @@ mod tests {
     }
 
     #[test]
-    fn control_text_of_no_other_form_is_a_keepalive() {
+    fn unknown_control_text_is_a_keepalive() {
         assert_eq!(FromAgent::decode(b"#!-Linux |x\n"), FromAgent::Keepalive(b"Linux |x\n"));
         assert_eq!(FromAgent::decode(b"#!-agent startup"), FromAgent::Keepalive(b"agent startup"));
     }
 
     #[test]
-    fn answers_and_acks_carry_the_number_of_their_request() {
+    fn replies_and_acks_carry_their_request_number() {
         let number = RequestNumber::new("5f3a9c01").unwrap();
-        assert_eq!(FromAgent::decode(b"#!-req 5f3a9c01 ok "), FromAgent::Answer { number, body: b"ok " });
+        assert_eq!(FromAgent::decode(b"#!-req 5f3a9c01 ok "), FromAgent::Reply { number, body: b"ok " });
         assert_eq!(FromAgent::decode(b"#!-req 5f3a9c01 ack"), FromAgent::RequestAck(number));
         for odd in [&b"#!-req "[..], b"#!-req x", b"#!-req  ok", b"hello", b""] {
             assert_eq!(FromAgent::decode(odd), FromAgent::Other(odd));
@@ -171,7 +171,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn arbitrary_payloads_decode_and_come_back(
+        fn arbitrary_payloads_round_trip(
             prefix in proptest::sample::select(vec!["", "#!-", "#!-req ", "#!-agent shutdown ", "1:"]),
             bytes in proptest::collection::vec(any::<u8>(), 0..80),
         ) {

@@ -59,7 +59,7 @@ mod tests {
     use proptest::prelude::*;
 
     #[test]
-    fn an_inner_text_is_as_in_the_walk_through() {
+    fn inner_text_matches_the_documented_example() {
         let mut inner = Vec::new();
         compose(Numbering { global: 0, local: 1, noise: 27001 }, b"#!-agent ack ", &mut inner);
         assert_eq!(inner, b"3149e93dd292560f60dff48168267b3d270010000000000:0001:#!-agent ack ");
@@ -67,7 +67,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn what_was_composed_splits(
+        fn inner_text_round_trips(
             global in 0u64..=9_999_999_999, local in 0u16..=9_999, noise in any::<u16>(),
             payload in proptest::collection::vec(any::<u8>(), 0..200),
         ) {

@@ -148,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn a_keepalive_may_tell_nothing() {
+    fn keepalive_may_have_no_agent_info() {
         assert_eq!(Keepalive::parse(b"\n"), Ok(Keepalive::default()));
         let keepalive = Keepalive::parse(b"Linux - something else\n").unwrap();
         assert_eq!(keepalive.version, None);
@@ -213,7 +213,7 @@ mod tests {
     }
 
     #[test]
-    fn other_lines_do_not_become_the_system() {
+    fn operating_system_is_read_only_from_the_first_line() {
         let keepalive = Keepalive::parse(b"Linux - Wazuh v4.9.0\n\"note\":one\ntwo - three\n").unwrap();
         assert_eq!([keepalive.os.uname, keepalive.version], ["Linux", "Wazuh v4.9.0"].map(filled));
         let keepalive = Keepalive::parse(b"x merged.mg\nab12 ar.conf\n#\"_agent_ip\":\n").unwrap();

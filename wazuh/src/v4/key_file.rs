@@ -18,7 +18,7 @@ pub struct KeyFile {
     pub agents: Vec<ClientKeyLine>,
     /// Ids of removed agents. They must not be assigned again.
     pub removed: BTreeSet<AgentId>,
-    /// Numbers of the lines that contain an agent after a leading blank. Managers ignore such lines.
+    /// Numbers of the lines that contain an agent after a leading space. Managers ignore such lines.
     pub indented: Vec<usize>,
 }
 
@@ -79,7 +79,7 @@ enum Line {
 }
 
 impl KeyFile {
-    /// Parses the bytes of a file. Carriage returns and blanks at the end of a line do not count.
+    /// Parses the bytes of a file. Carriage returns and spaces at the end of a line do not count.
     ///
     /// # Errors
     /// All faulty lines, in order. A file with a faulty line is rejected completely, because an agent that is missing
@@ -204,7 +204,7 @@ mod tests {
     }
 
     #[test]
-    fn line_ends_and_blanks_do_not_change_the_content() {
+    fn line_ends_and_spaces_do_not_change_the_content() {
         let text = "# a comment\n001 web-01 any k1\n\n   \n005 db-01 10.0.0.5 k5\n006 !old-01 any k6\n";
         let clean = KeyFile::parse(text.as_bytes()).unwrap();
         let spaced = text.replace(" any ", "  any\t").replace('\n', " \t\r\n");
@@ -214,7 +214,7 @@ mod tests {
     }
 
     #[test]
-    fn an_agent_behind_a_blank_is_ignored_as_by_a_manager_and_its_line_is_known() {
+    fn indented_agent_line_is_skipped_and_reported() {
         let file = KeyFile::parse(b" 001 web-01 any k1\n\t002 web-02 any k2\n  a comment of four words\n").unwrap();
         assert_eq!((file.agents.len(), file.indented), (0, vec![1, 2]));
     }
@@ -239,13 +239,13 @@ mod tests {
     }
 
     #[test]
-    fn an_id_that_was_given_again_belongs_to_its_new_holder() {
+    fn reused_id_belongs_to_the_new_agent() {
         let file = KeyFile::parse(b"004 !old any k1\n004 new any k2\n").unwrap();
         assert_eq!((file.agents.len(), file.removed.len()), (1, 0));
     }
 
     #[test]
-    fn every_broken_line_is_told_with_its_number_and_without_its_key() {
+    fn invalid_line_is_reported_by_number_without_its_key() {
         let text = b"001 web-01 any\n\
             002 web-02 any k2 k2\n\
             003 web-03 any k3 more\n\
@@ -274,7 +274,7 @@ mod tests {
     }
 
     #[test]
-    fn what_two_lines_have_in_common_is_told_with_both_numbers() {
+    fn duplicate_is_reported_with_both_line_numbers() {
         let text = b"001 web-01 10.0.0.1 k1\n001 web-02 any k2\n003 web-01 any k3\n004 web-04 10.0.0.1/32 k4\n";
         let expected = [
             "line 2: line 1 has the same id",
@@ -314,7 +314,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_file_reads_as_it_was_written(file in key_file()) {
+        fn key_file_round_trips(file in key_file()) {
             prop_assert_eq!(KeyFile::parse(file.to_string().as_bytes()), Ok(file));
         }
 

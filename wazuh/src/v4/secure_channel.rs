@@ -108,11 +108,11 @@ impl SecureChannel {
         })
     }
 
-    /// Encrypts a message in a single allocation of the exact size. The result starts with `room` empty bytes, the id
+    /// Encrypts a message in a single allocation of the exact size. The result starts with `header_bytes` empty bytes, the id
     /// and the cipher.
     fn compose(
         &self,
-        room: usize,
+        header_bytes: usize,
         id: &str,
         method: Cipher,
         numbering: Numbering,
@@ -124,18 +124,18 @@ impl SecureChannel {
         SCRATCH.with_borrow_mut(|Scratch { deflater, plain, inner, .. }| {
             inner::compose(numbering, payload, inner);
             deflater.deflate(inner, plain);
-            Ok(self.encrypt_stream(room, id, method, plain))
+            Ok(self.encrypt_stream(header_bytes, id, method, plain))
         })
     }
 
     /// Pads and encrypts a complete zlib stream, and adds the prefix.
-    pub(super) fn encrypt_stream(&self, room: usize, id: &str, method: Cipher, stream: &[u8]) -> Vec<u8> {
+    pub(super) fn encrypt_stream(&self, header_bytes: usize, id: &str, method: Cipher, stream: &[u8]) -> Vec<u8> {
         let bangs = BANG_BLOCK - stream.len() % BANG_BLOCK;
         let plain_bytes = bangs + stream.len();
         let id_bytes = if id.is_empty() { 0 } else { id.len() + 2 };
-        let start = room + id_bytes + method.token().len();
+        let start = header_bytes + id_bytes + method.token().len();
         let mut out = Vec::with_capacity(start + method.encrypted_len(plain_bytes));
-        out.resize(room, 0);
+        out.resize(header_bytes, 0);
         if !id.is_empty() {
             out.push(b'!');
             out.extend_from_slice(id.as_bytes());
@@ -210,7 +210,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bomb_inside_the_channel_is_refused() {
+    fn sealed_decompression_bomb_is_refused() {
         let mut bomb = Vec::new();
         Deflater::default().deflate(&vec![b'x'; 1_000_000], &mut bomb);
         let envelope = channel().encrypt_stream(0, "", Cipher::Aes, &bomb);
@@ -218,7 +218,7 @@ mod tests {
     }
 
     #[test]
-    fn trap_2_name_and_id_have_no_part_in_the_key_of_aes_and_have_in_that_of_blowfish() {
+    fn trap_2_name_and_id_affect_only_the_blowfish_key() {
         let namesake = SecureChannel::for_key("002", "other", "6f1c2b7a9d3e4f508172635445362718");
         let opens = |method| open(&namesake, &channel().seal(method, NUMBERING, b"x").unwrap()).is_ok();
         assert_eq!((opens(Cipher::Aes), opens(Cipher::Blowfish)), (true, false));
@@ -235,7 +235,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn what_is_sealed_opens(
+        fn sealed_message_round_trips(
             payload in proptest::collection::vec(any::<u8>(), 0..2_000),
             local in 0u16..=9_999,
             noise in any::<u16>(),

@@ -202,13 +202,13 @@ mod tests {
     use proptest::prelude::*;
 
     #[test]
-    fn trap_6_an_ack_without_its_trailing_space_is_none() {
+    fn trap_6_ack_needs_its_trailing_space() {
         assert_eq!(ToAgent::decode(b"#!-agent ack "), ToAgent::Ack);
         assert_eq!(ToAgent::decode(b"#!-agent ack"), ToAgent::Other(b"#!-agent ack"));
     }
 
     #[test]
-    fn every_message_reads_as_it_was_written() {
+    fn every_message_round_trips() {
         let number = RequestNumber::new("5f3a9c01").unwrap();
         for message in [
             ToAgent::Ack,

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use muster_control::{MessageFormat, ResponseName};
 use serde::Deserialize;
 
-use super::analysis_reply::{AnalysisMessage, NoAnswer};
+use super::analysis_reply::{AnalysisMessage, InvalidAnalysisMessage};
 
 /// Name of an active response whose own name the API cannot show.
 const UNNAMED: &str = "unnamed";
@@ -16,13 +16,13 @@ impl AnalysisMessage<'_> {
     ///
     /// # Errors
     /// If an active response in JSON names no program.
-    pub fn program(&self) -> Result<(ResponseName, Option<MessageFormat>), NoAnswer> {
+    pub fn program(&self) -> Result<(ResponseName, Option<MessageFormat>), InvalidAnalysisMessage> {
         if self.is_response { program_of(self.text) } else { Ok((named(first_word(self.text)), None)) }
     }
 }
 
 /// Returns the name of the program in a message for the agent's active response, and the format of the message.
-fn program_of(text: &[u8]) -> Result<(ResponseName, Option<MessageFormat>), NoAnswer> {
+fn program_of(text: &[u8]) -> Result<(ResponseName, Option<MessageFormat>), InvalidAnalysisMessage> {
     #[derive(Deserialize)]
     struct Body<'a> {
         #[serde(borrow)]
@@ -33,7 +33,7 @@ fn program_of(text: &[u8]) -> Result<(ResponseName, Option<MessageFormat>), NoAn
     }
     // Agents ignore what follows the object.
     let body = serde_json::Deserializer::from_slice(text).into_iter::<Body<'_>>().next();
-    let body = body.and_then(Result::ok).ok_or(NoAnswer::OtherForm)?;
+    let body = body.and_then(Result::ok).ok_or(InvalidAnalysisMessage::UnknownFormat)?;
     Ok((named(&body.command), Some(MessageFormat::ExecdJson)))
 }
 
@@ -57,7 +57,7 @@ mod tests {
 
     const JSON: &str = r#"{"version":1,"origin":{"name":"node01","module":"wazuh-analysisd"},"command":"firewall-drop600","parameters":{"extra_args":[],"alert":{"data":{"srcip":"10.0.0.9"}}}}"#;
 
-    fn program(flags: &str, text: &str) -> Result<(String, Option<MessageFormat>), NoAnswer> {
+    fn program(flags: &str, text: &str) -> Result<(String, Option<MessageFormat>), InvalidAnalysisMessage> {
         let datagram = format!("(local_source) [] {flags} 001 {text}");
         let (program, format) = AnalysisMessage::parse(datagram.as_bytes())?.program()?;
         Ok((program.to_string(), format))
@@ -77,7 +77,7 @@ mod tests {
     #[test]
     fn json_without_a_program_is_refused() {
         for text in [r#"{"version":1,"command":"#, r#"{"version":1}"#, r#"{"command":7}"#] {
-            assert_eq!(program("NRN", text), Err(NoAnswer::OtherForm), "{text}");
+            assert_eq!(program("NRN", text), Err(InvalidAnalysisMessage::UnknownFormat), "{text}");
         }
     }
 

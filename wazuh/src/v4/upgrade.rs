@@ -20,7 +20,7 @@ const JSON_SINCE: AgentVersion = AgentVersion::new(4, 1, 0);
 /// Prefix of the event with the result of an upgrade.
 const RESULT: &[u8] = b"upgrade_module:";
 
-/// One step of an upgrade. Each step is a request with a reply: see [`step_answer`].
+/// One step of an upgrade. Each step is a request with a reply: see [`step_reply`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum UpgradeStep<'a> {
     /// Creates a file, or empties an existing one with this name.
@@ -30,7 +30,7 @@ pub enum UpgradeStep<'a> {
     /// Closes the file.
     Close(&'a str),
     /// Requests the SHA-1 of the file.
-    Sum(&'a str),
+    Checksum(&'a str),
     /// Installs the file with a program that it contains. The agent restarts.
     Install(&'a str, &'a str),
     /// Acknowledges the result that [`upgrade_result`] reads. Without it, the agent repeats the result.
@@ -56,7 +56,7 @@ impl UpgradeStep<'_> {
             Self::Open(file) => format!("open wb {file}").into_bytes(),
             Self::Write(file, content) => [format!("write {} {file} ", content.len()).as_bytes(), content].concat(),
             Self::Close(file) => format!("close {file}").into_bytes(),
-            Self::Sum(file) => format!("sha1 {file}").into_bytes(),
+            Self::Checksum(file) => format!("sha1 {file}").into_bytes(),
             Self::Install(file, installer) => format!("upgrade {file} {installer}").into_bytes(),
             Self::Forget => b"upgrade_result".to_vec(),
         }
@@ -70,7 +70,7 @@ impl UpgradeStep<'_> {
                 ("write", json!({ "buffer": STANDARD.encode(content), "length": length, "file": file }))
             }
             Self::Close(file) => ("close", json!({ "file": file })),
-            Self::Sum(file) => ("sha1", json!({ "file": file })),
+            Self::Checksum(file) => ("sha1", json!({ "file": file })),
             Self::Install(file, installer) => ("upgrade", json!({ "file": file, "installer": installer })),
             Self::Forget => ("clear_upgrade_result", json!({})),
         }
@@ -81,7 +81,7 @@ impl UpgradeStep<'_> {
 ///
 /// # Errors
 /// The reason that the agent reports.
-pub fn step_answer(body: &[u8]) -> Result<String, String> {
+pub fn step_reply(body: &[u8]) -> Result<String, String> {
     #[derive(Deserialize)]
     struct Reply {
         error: i64,
@@ -128,14 +128,14 @@ mod tests {
     const OLD: AgentVersion = AgentVersion::new(3, 13, 6);
 
     #[test]
-    fn each_step_is_in_the_words_of_the_agents_version() {
-        let said = |step: UpgradeStep<'_>, version| String::from_utf8(step.request(version)).unwrap();
-        assert_eq!(said(UpgradeStep::Open("a.wpk"), OLD), "com open wb a.wpk");
-        assert_eq!(said(UpgradeStep::Write("a.wpk", b"xyz"), OLD), "com write 3 a.wpk xyz");
-        assert_eq!(said(UpgradeStep::Install("a.wpk", "upgrade.sh"), OLD), "com upgrade a.wpk upgrade.sh");
+    fn upgrade_step_format_depends_on_the_agent_version() {
+        let text = |step: UpgradeStep<'_>, version| String::from_utf8(step.request(version)).unwrap();
+        assert_eq!(text(UpgradeStep::Open("a.wpk"), OLD), "com open wb a.wpk");
+        assert_eq!(text(UpgradeStep::Write("a.wpk", b"xyz"), OLD), "com write 3 a.wpk xyz");
+        assert_eq!(text(UpgradeStep::Install("a.wpk", "upgrade.sh"), OLD), "com upgrade a.wpk upgrade.sh");
         let json = |step| {
-            let said = said(step, NEW);
-            serde_json::from_str::<Value>(said.strip_prefix("upgrade ").unwrap()).unwrap()
+            let text = text(step, NEW);
+            serde_json::from_str::<Value>(text.strip_prefix("upgrade ").unwrap()).unwrap()
         };
         let parameters = json!({ "buffer": "eHl6", "length": 3, "file": "a.wpk" });
         assert_eq!(json(UpgradeStep::Write("a.wpk", b"xyz")), json!({ "command": "write", "parameters": parameters }));
@@ -143,7 +143,7 @@ mod tests {
     }
 
     #[test]
-    fn answers_of_both_kinds_say_yes_with_a_word_or_no_with_a_reason() {
+    fn text_and_json_step_replies_are_parsed() {
         for (body, expected) in [
             (&br#"{"error":0,"message":"ok","data":[]}"#[..], Ok("ok")),
             (br#"{"error":2,"message":"Command not found","data":[]}"#, Err("Command not found")),
@@ -152,12 +152,12 @@ mod tests {
             (b"err Connection refused", Err("Connection refused")),
             (b"", Err("")),
         ] {
-            assert_eq!(step_answer(body), expected.map(str::to_owned).map_err(str::to_owned));
+            assert_eq!(step_reply(body), expected.map(str::to_owned).map_err(str::to_owned));
         }
     }
 
     #[test]
-    fn an_agent_tells_by_an_event_how_it_went() {
+    fn upgrade_result_is_read_from_an_event() {
         let read = |queue, status: &str| {
             let body = json!({ "command": "upgrade_update_status", "parameters": {
                 "error": 0, "message": "why", "status": status } });

@@ -1,8 +1,8 @@
 //! Tests of the codec with the test vectors, byte for byte (`docs/internals/agent-protocol.md`, section 8).
 
 mod channel;
-mod enrolling;
-mod replacing;
+mod enrollment;
+mod replacement;
 mod texts;
 
 use serde_json::Value;

@@ -116,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn trap_5_a_small_body_that_becomes_large_is_refused_at_the_limit() {
+    fn trap_5_decompression_bomb_is_refused_at_the_limit() {
         assert_eq!(decoded(&bomb(2), 256 << 10).map(|body| body.len()), Ok(256 << 10));
         assert_eq!(decoded(&bomb(2), (256 << 10) - 1), Err(RequestError::TooLarge));
         // 128 GiB, if the decoder did not stop.
@@ -140,7 +140,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn bodies_read_as_they_were_written(body in proptest::collection::vec(0_u8..4, 0..5000)) {
+        fn compressed_bodies_round_trip(body in proptest::collection::vec(0_u8..4, 0..5000)) {
             prop_assert_eq!(decoded(&compress(&body), 5000), Ok(body));
         }
 

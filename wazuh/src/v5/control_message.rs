@@ -197,7 +197,7 @@ mod tests {
     }
 
     #[test]
-    fn a_notify_message_counts_whatever_it_tells_of_the_machine() {
+    fn notify_is_accepted_with_any_host_information() {
         for body in [
             r#"{"type":"notify"}"#,
             r#"{"type":"notify","agent":7,"host":[]}"#,

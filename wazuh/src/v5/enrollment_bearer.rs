@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn a_key_is_not_shown() {
+    fn debug_output_hides_the_key() {
         assert_eq!(format!("{:?}", EnrollmentKey::of_password("hunter2")), "[secret]");
     }
 }

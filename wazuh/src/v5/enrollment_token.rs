@@ -101,7 +101,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_token_with_a_certificate_reads_as_it_was_written() {
+    fn token_with_a_certificate_round_trips() {
         let token = EnrollmentToken {
             address: "muster.example.com".to_owned(),
             authority: Authority::Certificate("-----BEGIN CERTIFICATE-----\n".to_owned()),
@@ -129,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn the_secret_is_not_shown() {
+    fn debug_output_hides_the_secret() {
         let authority = Authority::Pin([0; 32]);
         let credential = Some((EnrollmentTokenId::new([1; 16]), EnrollmentTokenSecret::new([0xab; 16])));
         let token = EnrollmentToken { address: "a".to_owned(), authority, credential };

@@ -227,7 +227,7 @@ mod tests {
     }
 
     #[test]
-    fn trap_9_lines_without_an_event_do_not_cost_the_others() {
+    fn trap_9_invalid_lines_do_not_drop_other_events() {
         let event = (b'1', "a".to_owned(), "b".to_owned());
         for lines in ["E 1:a:b\n\n\n", "x\nE 1:a:b\n", "E 1\nE 1:a\nE 1:a:b", " \n\nE 1:a:b\n"] {
             assert_eq!(parse(lines), Some(vec![event.clone()]), "{lines:?}");
@@ -235,7 +235,7 @@ mod tests {
     }
 
     #[test]
-    fn only_the_first_line_and_events_are_passed_on() {
+    fn only_the_header_line_and_events_are_forwarded() {
         let kept = |lines: &str| String::from_utf8(without_other_lines(format!("{HEAD}{lines}").as_bytes())).unwrap();
         let events = "E 1:a:one\n H {}\nE 1:a:two\n";
         assert_eq!(kept(events), format!("{HEAD}{events}"));
@@ -313,7 +313,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn events_read_as_they_were_written(
+        fn events_round_trip(
             messages in proptest::collection::vec("[ a:\n]{0,12}", 0..6),
         ) {
             let body: String = messages.iter().map(|text| format!("E 1:log:{}\n", text.replace('\n', "\n "))).collect();

@@ -137,7 +137,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn trap_16_a_command_has_one_id_and_another_command_another() {
+    fn trap_16_task_id_is_stable_and_unique_per_command() {
         assert_eq!(TaskId::of("restart 1 of 001"), TaskId::of("restart 1 of 001"));
         assert_ne!(TaskId::of("restart 1 of 001"), TaskId::of("restart 2 of 001"));
         let lengths: Vec<_> = TaskId::of("").to_string().split('-').map(str::len).collect();

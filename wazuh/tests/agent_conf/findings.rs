@@ -23,7 +23,7 @@ fn expect_options(severity: Option<Severity>, start: &str, options: &[&str], end
 const SYSLOG: &str = "<localfile><log_format>syslog</log_format><location>/a</location>";
 
 #[test]
-fn sources_of_logs() {
+fn localfile_options_are_checked() {
     expect(
         None,
         &[
@@ -96,7 +96,7 @@ fn sources_of_logs() {
 }
 
 #[test]
-fn file_integrity() {
+fn syscheck_options_are_checked() {
     expect_options(
         None,
         "<syscheck>",
@@ -176,7 +176,7 @@ fn some_options_concern_only_windows() {
 }
 
 #[test]
-fn modules_and_other_sections() {
+fn modules_and_other_sections_are_checked() {
     expect(
         None,
         &[
@@ -310,7 +310,7 @@ fn utf_16_is_named() {
 }
 
 #[test]
-fn marks_and_white_space_are_an_empty_file() {
+fn byte_order_mark_and_white_space_are_an_empty_file() {
     for empty in [&b""[..], b" \t\r\n", b"\xef\xbb\xbf", b"\xef\xbb\xbf\r\n", b"\xff\xfe", b"\xff\xfe\r\0\n\0", b"\0\0"]
     {
         assert!(is_empty_file(empty), "{empty:?}");

@@ -2,5 +2,5 @@
 
 mod docs;
 mod findings;
-mod hostile;
+mod invalid_input;
 mod vectors;

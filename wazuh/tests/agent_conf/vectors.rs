@@ -100,7 +100,7 @@ fn all_vectors_have_the_result_of_wazuh() {
 }
 
 #[test]
-fn files_that_users_have_give_the_usual_form() {
+fn typical_files_convert_to_the_json_of_wazuh() {
     for name in ["usual", "eventchannel"] {
         let body = String::from_utf8(read(&format!("cases/{name}.conf"))).expect("UTF-8");
         let upload = from_upload(&body).expect("no mixed quotes");

@@ -55,7 +55,7 @@ pub(super) struct ManagerSocket {
     path: PathBuf,
     current: Option<SocketFile>,
     /// The socket before the current one. The analysis daemon stays connected to it.
-    former: Option<SocketFile>,
+    previous: Option<SocketFile>,
     store: Option<Arc<dyn SocketStore>>,
     result: watch::Sender<Result<(), String>>,
     next_check: Instant,
@@ -94,7 +94,7 @@ impl ManagerSocket {
         let kept = store.as_ref().and_then(|store| store.take());
         let current = kept.and_then(|(socket, inode)| SocketFile::adopt(socket, inode).ok());
         let result = watch::Sender::new(Ok(()));
-        Self { kind, path, current, former: None, store, result, next_check: Instant::now() + CHECK_INTERVAL }
+        Self { kind, path, current, previous: None, store, result, next_check: Instant::now() + CHECK_INTERVAL }
     }
 
     pub(super) fn kind(&self) -> SocketKind {
@@ -118,7 +118,7 @@ impl ManagerSocket {
             }
             let readable = tokio::select! {
                 socket = readable(self.current.as_ref()) => socket,
-                socket = readable(self.former.as_ref()) => socket,
+                socket = readable(self.previous.as_ref()) => socket,
                 () = sleep_until(self.next_check) => continue,
             };
             match readable.and_then(|socket| socket.try_recv(buffer)) {
@@ -145,7 +145,7 @@ impl ManagerSocket {
         if let Some(store) = &self.store {
             store.keep(file.socket.as_fd(), file.inode);
         }
-        self.former = self.current.replace(file);
+        self.previous = self.current.replace(file);
         Ok(())
     }
 
@@ -194,7 +194,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn taken_socket_is_reported_and_taken_back() {
+    async fn socket_in_use_is_reported_and_bound_once_free() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("ar");
         let mut socket = ManagerSocket::new(SocketKind::Responses, path.clone(), None);

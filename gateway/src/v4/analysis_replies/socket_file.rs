@@ -28,7 +28,7 @@ impl SocketFile {
     /// If another file has this path, or if this process may not create the socket.
     pub(super) fn bind(path: &Path) -> io::Result<Self> {
         let socket = match UnixDatagram::bind(path) {
-            Err(error) if error.kind() == ErrorKind::AddrInUse && is_left_behind(path) => {
+            Err(error) if error.kind() == ErrorKind::AddrInUse && is_stale_socket(path) => {
                 fs::remove_file(path)?;
                 UnixDatagram::bind(path)?
             }
@@ -58,7 +58,7 @@ impl SocketFile {
 }
 
 /// Returns whether the file is a socket on which no process listens.
-fn is_left_behind(path: &Path) -> bool {
+fn is_stale_socket(path: &Path) -> bool {
     let is_socket = fs::symlink_metadata(path).is_ok_and(|found| found.file_type().is_socket());
     let connected = || StdUnixDatagram::unbound().and_then(|socket| socket.connect(path));
     is_socket && connected().is_err_and(|error| error.kind() == ErrorKind::ConnectionRefused)
@@ -81,7 +81,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_somebody_else_reads_or_has_put_there_is_left_alone() {
+    async fn socket_in_use_and_other_files_are_not_replaced() {
         let directory = tempfile::tempdir().unwrap();
         let (path, file) = (directory.path().join("ar"), directory.path().join("file"));
         let _read = StdUnixDatagram::bind(&path).unwrap();

@@ -232,10 +232,10 @@ fn batches(waiting: impl IntoIterator<Item = Waiting>, most_bytes: usize) -> Vec
     for Waiting { response: Response { agent, program, format, payload }, since, reserved } in waiting {
         let (bytes, key) = (payload.len(), (program.clone(), format));
         let message = TriggeredMessage { agent, payload };
-        let place = agent.and_then(|_| open.get(&key).copied());
-        let place = place.filter(|place| batches.get(*place).is_some_and(|(_, size)| size + bytes <= most_bytes));
-        if let (Some(place), Some(agent)) = (place, agent) {
-            let (batch, size) = &mut batches[place];
+        let index = agent.and_then(|_| open.get(&key).copied());
+        let index = index.filter(|index| batches.get(*index).is_some_and(|(_, size)| size + bytes <= most_bytes));
+        if let (Some(index), Some(agent)) = (index, agent) {
+            let (batch, size) = &mut batches[index];
             *size += bytes;
             batch.response.messages.push(message);
             batch.reserved.push(reserved);
@@ -283,7 +283,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn responses_with_one_program_become_one_command_and_one_for_all_agents_stays_alone() {
+    async fn responses_are_batched_by_program_except_broadcasts() {
         let responses = [
             waiting(Some(1), "drop0", 1),
             waiting(Some(2), "deny0", 1),
@@ -297,7 +297,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_command_is_not_larger_than_a_connection_accepts_unless_one_message_is() {
+    async fn batched_command_fits_the_write_backlog() {
         let sizes = [COMMAND_BYTES / 2, COMMAND_BYTES / 2, 1, COMMAND_BYTES + 1, 1];
         let counts = batched(sizes.map(|bytes| waiting(Some(1), "drop0", bytes))).into_iter().map(|batch| batch.2);
         assert_eq!(counts.collect::<Vec<_>>(), [2, 1, 1, 1]);

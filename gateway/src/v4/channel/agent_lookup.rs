@@ -66,7 +66,7 @@ mod tests {
     }
 
     #[test]
-    fn an_agent_may_come_only_from_where_it_is_registered() {
+    fn agent_is_accepted_only_from_its_registered_address() {
         let control = enrolled(&["10.0.0.0/8", "10.1.0.1"]);
         assert_eq!(found(&control, Some("001"), "10.9.9.9"), Ok(1));
         assert_eq!(found(&control, Some("001"), "11.0.0.1"), Err(CloseReason::ForeignAddress));
@@ -74,7 +74,7 @@ mod tests {
     }
 
     #[test]
-    fn an_agent_of_one_address_is_known_by_it() {
+    fn agent_without_id_is_identified_by_address() {
         let control = enrolled(&["10.1.0.1"]);
         assert_eq!(found(&control, None, "::ffff:10.1.0.1"), Ok(1));
         assert_eq!(found(&control, None, "10.1.0.2"), Err(CloseReason::UnknownAgent));

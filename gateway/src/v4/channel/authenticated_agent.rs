@@ -82,7 +82,7 @@ const SHORT: &str = "messages of this node are shorter than the size limit";
 pub(super) async fn find(channel: &Channel, id: Option<&str>, peer: IpAddr) -> Result<Arc<Agent>, CloseReason> {
     match identify(&channel.replica.view().control, id, peer) {
         // Another node may have enrolled the agent a moment ago.
-        Err(CloseReason::UnknownAgent) => find_afresh(channel, id, peer).await,
+        Err(CloseReason::UnknownAgent) => find_linearizable(channel, id, peer).await,
         found => found.cloned(),
     }
 }
@@ -91,8 +91,12 @@ pub(super) async fn find(channel: &Channel, id: Option<&str>, peer: IpAddr) -> R
 ///
 /// # Errors
 /// The same as for [`find`].
-pub(super) async fn find_afresh(channel: &Channel, id: Option<&str>, peer: IpAddr) -> Result<Arc<Agent>, CloseReason> {
+pub(super) async fn find_linearizable(
+    channel: &Channel,
+    id: Option<&str>,
+    peer: IpAddr,
+) -> Result<Arc<Agent>, CloseReason> {
     let fresh = timeout(channel.config.channel.identify_within, channel.freshness.view()).await;
-    let Ok(Ok(view)) = fresh else { return Err(CloseReason::CannotTell) };
+    let Ok(Ok(view)) = fresh else { return Err(CloseReason::LookupFailed) };
     identify(&view.control, id, peer).cloned()
 }

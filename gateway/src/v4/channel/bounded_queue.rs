@@ -8,9 +8,9 @@ use std::sync::{Arc, Mutex, MutexGuard};
 
 use tokio::sync::Notify;
 
-/// Creates a queue for at most `places` messages.
-pub(crate) fn mailbox<T>(places: usize) -> (Sender<T>, Receiver<T>) {
-    let state = Mutex::new(State { waiting: VecDeque::new(), places });
+/// Creates a queue for at most `capacity` messages.
+pub(crate) fn mailbox<T>(capacity: usize) -> (Sender<T>, Receiver<T>) {
+    let state = Mutex::new(State { waiting: VecDeque::new(), capacity });
     let shared = Arc::new(Shared { state, arrived: Notify::new() });
     (Sender(shared.clone()), Receiver(shared))
 }
@@ -29,7 +29,7 @@ struct Shared<T> {
 struct State<T> {
     waiting: VecDeque<T>,
     /// Largest number of waiting messages. Zero after the queue is closed.
-    places: usize,
+    capacity: usize,
 }
 
 impl<T> Sender<T> {
@@ -47,7 +47,7 @@ impl<T> Sender<T> {
     /// Also if `fits` returns `false`.
     pub(crate) fn try_send_if(&self, message: T, fits: impl FnOnce(&VecDeque<T>) -> bool) -> Result<(), T> {
         let mut state = self.0.lock();
-        if state.waiting.len() >= state.places || !fits(&state.waiting) {
+        if state.waiting.len() >= state.capacity || !fits(&state.waiting) {
             return Err(message);
         }
         state.waiting.push_back(message);
@@ -74,7 +74,7 @@ impl<T> Receiver<T> {
     /// Closes the queue and returns the waiting messages. Later calls of `try_send` fail, so no message is lost.
     pub(crate) fn close(&self) -> VecDeque<T> {
         let mut state = self.0.lock();
-        state.places = 0;
+        state.capacity = 0;
         std::mem::take(&mut state.waiting)
     }
 }
@@ -110,7 +110,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn messages_come_in_order_and_those_for_which_there_is_no_place_come_back() {
+    async fn queue_keeps_order_and_rejects_above_capacity() {
         let (sender, receiver) = mailbox(2);
         assert_eq!([1, 2, 3].map(|message| sender.try_send(message)), [Ok(()), Ok(()), Err(3)]);
         assert_eq!((receiver.recv().await, sender.try_send(4)), (1, Ok(())));
@@ -118,7 +118,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_was_handed_over_is_taken_or_among_what_is_left() {
+    async fn accepted_message_is_received_or_returned_on_close() {
         let (sender, receiver) = mailbox(2);
         assert_eq!([1, 2].map(|message| sender.try_send(message)), [Ok(()), Ok(())]);
         assert_eq!(receiver.recv().await, 1);
@@ -127,14 +127,14 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_taken_for_a_task_that_is_gone() {
+    fn send_fails_after_the_receiver_is_dropped() {
         let (sender, receiver) = mailbox(2);
         drop(receiver);
         assert_eq!(sender.try_send(1), Err(1));
     }
 
     #[tokio::test]
-    async fn who_waits_is_woken_also_if_it_turned_to_something_else_meanwhile() {
+    async fn receiver_is_woken_after_a_cancelled_receive() {
         let (sender, receiver) = mailbox(2);
         assert!(timeout(Duration::ZERO, receiver.recv()).await.is_err());
         let waiting = tokio::spawn(async move { receiver.recv().await });

@@ -15,7 +15,7 @@ use crate::port::is_draining;
 /// A message that the agent's key decrypted.
 pub(super) struct Message {
     /// Sequence number of the message.
-    pub(super) place: SequenceNumber,
+    pub(super) sequence: SequenceNumber,
     /// Log index that this node had applied when the message arrived.
     pub(super) at: LogIndex,
     pub(super) payload: Vec<u8>,
@@ -40,7 +40,7 @@ impl Challenge {
 
     /// Returns whether a message is the reply to this challenge.
     pub(super) fn is_met_by(&self, message: &FromAgent<'_>) -> bool {
-        let (FromAgent::Answer { number, .. } | FromAgent::RequestAck(number)) = message else { return false };
+        let (FromAgent::Reply { number, .. } | FromAgent::RequestAck(number)) = message else { return false };
         number.as_str() == self.number
     }
 }
@@ -48,8 +48,8 @@ impl Challenge {
 impl Channel {
     /// Returns whether a startup may be a replay, according to the state of this node. A startup that is refused anyway
     /// needs no challenge.
-    pub(super) fn may_be_replay(&self, agent: AgentId, startup: &Startup<'_>, place: SequenceNumber) -> bool {
-        self.config.channel.verify_msg_id && self.newest(agent) >= Some(place.get()) && self.would_take(startup)
+    pub(super) fn may_be_replay(&self, agent: AgentId, startup: &Startup<'_>, sequence: SequenceNumber) -> bool {
+        self.config.channel.verify_msg_id && self.newest(agent) >= Some(sequence.get()) && self.would_take(startup)
     }
 
     /// Returns whether a startup is accepted: its version is allowed, and this node is not draining.

@@ -33,7 +33,7 @@ pub(crate) enum CloseReason {
     /// The agent is registered with another address.
     ForeignAddress,
     /// There is no quorum to look up an unknown id.
-    CannotTell,
+    LookupFailed,
     /// The connection contains messages of two agents.
     OtherAgent,
     /// Another machine uses the agent's key.
@@ -68,7 +68,7 @@ impl CloseReason {
             Self::Invalid(error) => error.label(),
             Self::UnknownAgent => "unknown_agent",
             Self::ForeignAddress => "foreign_address",
-            Self::CannotTell => "cannot_tell",
+            Self::LookupFailed => "cannot_tell",
             Self::OtherAgent => "other_agent",
             Self::InUse => "in_use",
             Self::TooFrequent => "too_frequent",

@@ -43,7 +43,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_delay_of_a_refused_machine_doubles_until_it_stays_away() {
+    fn refusal_delay_doubles_and_resets_when_idle() {
         let (delays, agent, mut now) = (ConflictDelays::default(), AgentId::new(1), Instant::now());
         let mut next = |after: u64| {
             now += Duration::from_secs(after);

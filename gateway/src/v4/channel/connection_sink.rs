@@ -30,7 +30,7 @@ pub(crate) struct ConnectionSink {
 }
 
 /// Receivers of the queues that the session manager fills.
-pub(crate) struct Handed {
+pub(crate) struct SinkReceivers {
     /// Messages that are sent in order.
     pub(crate) commands: Receiver<ConnectionCommand>,
     /// Messages that are sent when no other message waits.
@@ -40,10 +40,10 @@ pub(crate) struct Handed {
 impl ConnectionSink {
     /// Creates the sink of a connection. The connection reads from the receivers and closes when the token is
     /// cancelled.
-    pub(crate) fn new(hang_up: CancellationToken) -> (Self, Handed) {
+    pub(crate) fn new(hang_up: CancellationToken) -> (Self, SinkReceivers) {
         let (commands, taken_commands) = mailbox(COMMAND_BACKLOG);
         let (offers, taken_offers) = mailbox(OFFER_BYTES / BestEffortMessage::LEAST_SIZE);
-        (Self { commands, offers, hang_up }, Handed { commands: taken_commands, offers: taken_offers })
+        (Self { commands, offers, hang_up }, SinkReceivers { commands: taken_commands, offers: taken_offers })
     }
 }
 
@@ -72,7 +72,7 @@ impl Sink for ConnectionSink {
 /// Closes the queue. Returns the permits of the deliveries that the connection has not taken from it.
 pub(super) fn give_back(commands: &Receiver<ConnectionCommand>) -> impl Iterator<Item = SendPermit> {
     commands.close().into_iter().filter_map(|command| match command {
-        ConnectionCommand::Send(outgoing) => outgoing.ticket,
+        ConnectionCommand::Send(outgoing) => outgoing.permit,
         ConnectionCommand::Push(_) => None,
     })
 }
@@ -92,11 +92,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_delivery_that_is_handed_over_while_the_connection_ends_is_given_back_or_not_taken() {
+    fn delivery_during_close_is_returned_or_rejected() {
         let (sink, handed) = ConnectionSink::new(CancellationToken::new());
         let [first, late] = [1, 2].map(|command| {
             let permit = SendPermit { command: CommandId::new(command), epoch: Epoch::new(1), attempt: 1 };
-            (permit, OutgoingMessage { ticket: Some(permit), ..OutgoingMessage::default() })
+            (permit, OutgoingMessage { permit: Some(permit), ..OutgoingMessage::default() })
         });
         assert_eq!(sink.send(first.1), Ok(()));
         assert_eq!(give_back(&handed.commands).collect::<Vec<_>>(), [first.0]);

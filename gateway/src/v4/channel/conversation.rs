@@ -15,7 +15,7 @@ use super::key_owners::KeyClaim;
 use super::message_mapping::{agent_info, map_reply, product_version};
 use super::{Channel, since_epoch};
 use crate::port::is_draining;
-use crate::v4::session::{Beginning, Connected, ConnectionId, Input, LastSeen, QueryNumber, SessionMessage, Sink};
+use crate::v4::session::{Connected, ConnectionId, FirstMessage, Input, LastSeen, QueryNumber, SessionMessage, Sink};
 
 /// Largest number of replies that are stored before the startup. They belong to requests on the previous connection.
 const HELD_LIMIT: usize = 16;
@@ -41,7 +41,7 @@ pub(super) struct MessageContext {
     /// Address of the sender.
     pub(super) peer: SocketAddr,
     /// Sequence number of the message.
-    pub(super) place: SequenceNumber,
+    pub(super) sequence: SequenceNumber,
     /// Log index that this node had applied when the message arrived. The agent cannot have received later messages
     /// before it sent this one.
     pub(super) at: LogIndex,
@@ -103,13 +103,13 @@ impl Conversation {
                     reaction.reply = self.connection.is_some().then(|| ToAgent::Ack.encode());
                     ("keepalive", session_message)
                 }
-                None => ("other", SessionMessage::Spoke),
+                None => ("other", SessionMessage::Active),
             },
             FromAgent::Shutdown => {
                 self.report_stop(channel);
                 ("shutdown", SessionMessage::Shutdown)
             }
-            FromAgent::Answer { number, body } => ("answer", self.map_reply(channel, number, body, via)),
+            FromAgent::Reply { number, body } => ("answer", self.map_reply(channel, number, body, via)),
             FromAgent::Event(event) => {
                 if self.connection.is_some() {
                     channel.events.offer(self.sender.source(&channel.replica, via.at), &event);
@@ -121,17 +121,17 @@ impl Conversation {
                     None if event.is_agent_started() => ("started", SessionMessage::Started),
                     None => (
                         "event",
-                        event.refused_files().map_or(SessionMessage::Spoke, |part| {
+                        event.refused_files().map_or(SessionMessage::Active, |part| {
                             SessionMessage::FilesRefused(ShortText::truncated(&String::from_utf8_lossy(part)))
                         }),
                     ),
                 }
             }
             FromAgent::RequestAck(number) => ("other", self.taken(channel, number)),
-            FromAgent::Other(_) => ("other", SessionMessage::Spoke),
+            FromAgent::Other(_) => ("other", SessionMessage::Active),
         };
         channel.metrics.message(kind);
-        reaction.inputs.extend(self.input(channel, session_message, via.place));
+        reaction.inputs.extend(self.input(channel, session_message, via.sequence));
         reaction
     }
 
@@ -163,8 +163,8 @@ impl Conversation {
         if !channel.update_limits.has_startups_left(self.sender.agent, &view.control) {
             return MessageActions { close_reason: Some(CloseReason::TooFrequent), ..MessageActions::default() };
         }
-        let counter = Some(MessageCounter::new(via.place.get()));
-        let began = Beginning::Startup { version, at: via.at, counter };
+        let counter = Some(MessageCounter::new(via.sequence.get()));
+        let began = FirstMessage::Startup { version, at: via.at, counter };
         if let Err(close_reason) = self.open(channel, via, connect) {
             let inputs = channel.conflict_report(self.sender.agent, via.peer).into_iter().collect();
             return MessageActions { reply: None, inputs, close_reason: Some(close_reason) };
@@ -179,12 +179,12 @@ impl Conversation {
     /// without end.
     fn refuse(&self, channel: &Channel, code: StatusCode, refusal: &ToAgent<'_>) -> MessageActions {
         let (agent, view) = (self.sender.agent, channel.replica.view());
-        let is_news = |agent: &Agent| agent.session.is_none() && agent.status_code != code;
-        let is_news = view.control.agents().get(agent).is_some_and(|agent| is_news(agent));
-        let is_news = is_news && channel.update_limits.allows_startup(agent, &view.control);
+        let is_change = |agent: &Agent| agent.session.is_none() && agent.status_code != code;
+        let is_change = view.control.agents().get(agent).is_some_and(|agent| is_change(agent));
+        let is_change = is_change && channel.update_limits.allows_startup(agent, &view.control);
         MessageActions {
             reply: Some(refusal.encode()),
-            inputs: is_news
+            inputs: is_change
                 .then_some(Input::Refused(RefusedStartup { agent, code, rival: None }))
                 .into_iter()
                 .collect(),
@@ -202,7 +202,7 @@ impl Conversation {
         connect: impl FnOnce(ConnectionId) -> Arc<dyn Sink>,
     ) -> Result<Vec<Input>, CloseReason> {
         self.open(channel, via, connect)?;
-        Ok(self.connected(channel, Beginning::Resumed(ended), via))
+        Ok(self.connected(channel, FirstMessage::Resumed(ended), via))
     }
 
     /// Claims the agent's key for the current TCP connection. If there is none, it creates a new connection id.
@@ -212,16 +212,16 @@ impl Conversation {
         via: &MessageContext,
         connect: impl FnOnce(ConnectionId) -> Arc<dyn Sink>,
     ) -> Result<(), CloseReason> {
-        let (agent, peer, place) = (self.sender.agent, via.peer, via.place);
+        let (agent, peer, sequence) = (self.sender.agent, via.peer, via.sequence);
         let current = self.connection.as_ref().filter(|_| via.is_connection);
         let (connection, last_seen) = match current {
             Some(connection) => (connection.id, connection.last_seen.clone()),
             None => (channel.manager.new_connection_id(), channel.manager.last_seen_clock().start()),
         };
         let is_new = current.is_none();
-        let key_claim = KeyClaim { agent, connection, peer, place, last_seen: last_seen.clone() };
+        let key_claim = KeyClaim { agent, connection, peer, sequence, last_seen: last_seen.clone() };
         channel.claim(&channel.replica.view().control, key_claim)?;
-        last_seen.record(place);
+        last_seen.record(sequence);
         if is_new {
             self.connection =
                 Some(OpenConnection { id: connection, last_seen, sink: connect(connection), spoke: false });
@@ -229,7 +229,7 @@ impl Conversation {
         Ok(())
     }
 
-    fn connected(&mut self, channel: &Channel, began: Beginning, via: &MessageContext) -> Vec<Input> {
+    fn connected(&mut self, channel: &Channel, began: FirstMessage, via: &MessageContext) -> Vec<Input> {
         // The agent's previous node may have started later than this node, so its counter may be higher.
         channel.counter.catch_up(since_epoch(&channel.replica));
         self.sender.keepalive = None;
@@ -245,7 +245,7 @@ impl Conversation {
         };
         let mut inputs = vec![Input::Connected(connected)];
         for message in std::mem::take(&mut self.held) {
-            inputs.extend(self.input(channel, message, via.place));
+            inputs.extend(self.input(channel, message, via.sequence));
         }
         inputs
     }
@@ -256,13 +256,13 @@ impl Conversation {
         let mut hasher = DefaultHasher::new();
         body[..end].hash(&mut hasher);
         let hash = Some(hasher.finish());
-        let mut news = None;
+        let mut changed_info = None;
         if self.sender.keepalive != hash {
             self.sender.keepalive = hash;
             let keepalive = Keepalive::parse(body).ok()?;
-            news = Some(Box::new(agent_info(&keepalive)));
+            changed_info = Some(Box::new(agent_info(&keepalive)));
         }
-        Some(SessionMessage::Keepalive { at: channel.replica.now(), report: news })
+        Some(SessionMessage::Keepalive { at: channel.replica.now(), report: changed_info })
     }
 
     /// Maps a reply to its request. A reply to an agent request counts only while the request is pending.
@@ -277,8 +277,8 @@ impl Conversation {
             Ok(number) if channel.manager.expected().take(self.sender.agent, number) => {
                 SessionMessage::Reply(number, body.to_vec())
             }
-            Ok(_) => SessionMessage::Spoke,
-            Err(_) => map_reply(number, body, via.place),
+            Ok(_) => SessionMessage::Active,
+            Err(_) => map_reply(number, body, via.sequence),
         }
     }
 
@@ -286,10 +286,10 @@ impl Conversation {
     fn taken(&self, channel: &Channel, number: RequestNumber<'_>) -> SessionMessage {
         let number = number.as_str().parse().ok();
         let number = number.filter(|number| channel.manager.expected().has(self.sender.agent, *number));
-        number.map_or(SessionMessage::Spoke, SessionMessage::Taken)
+        number.map_or(SessionMessage::Active, SessionMessage::RequestAcked)
     }
 
-    fn input(&mut self, channel: &Channel, message: SessionMessage, place: SequenceNumber) -> Option<Input> {
+    fn input(&mut self, channel: &Channel, message: SessionMessage, sequence: SequenceNumber) -> Option<Input> {
         let Some(connection) = self.connection.as_mut() else {
             let is_reply = matches!(
                 message,
@@ -303,10 +303,10 @@ impl Conversation {
             }
             return None;
         };
-        connection.last_seen.record(place);
+        connection.last_seen.record(sequence);
         let is_allowed = channel.update_limits.allows_message(self.sender.agent, &message, &channel.replica);
-        let message = if is_allowed { message } else { SessionMessage::Spoke };
-        if message == SessionMessage::Spoke && connection.spoke {
+        let message = if is_allowed { message } else { SessionMessage::Active };
+        if message == SessionMessage::Active && connection.spoke {
             return None;
         }
         connection.spoke = true;

@@ -115,7 +115,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_peer_that_is_not_heard_is_probed() {
+    async fn idle_connection_gets_tcp_keepalive_probes() {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let stream = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
         probe(&stream).unwrap();

@@ -27,14 +27,14 @@ impl Channel {
     pub(super) fn claim(&self, control: &Control, key_claim: KeyClaim) -> Result<(), CloseReason> {
         let (agent, peer) = (key_claim.agent, key_claim.peer);
         let record = control.agents().get(agent);
-        let verdict = match record.is_some_and(|record| self.is_elsewhere(control, record, peer, key_claim.place)) {
+        let decision = match record.is_some_and(|record| self.is_elsewhere(control, record, peer, key_claim.sequence)) {
             true => ClaimResult::InUse(None),
             false => {
                 let conflict = record.and_then(|record| known_conflict(control, record));
                 self.key_owners.claim(key_claim, conflict, Instant::now())
             }
         };
-        self.check_claim(agent, peer, verdict)
+        self.check_claim(agent, peer, decision)
     }
 
     /// Records a new address of an agent that sent no startup.
@@ -43,14 +43,20 @@ impl Channel {
     }
 
     /// Returns the owner of a key that two machines use, if it keeps the key against a startup.
-    pub(super) fn key_keeper(&self, agent: AgentId, peer: SocketAddr, place: SequenceNumber) -> Option<ClaimResult> {
+    pub(super) fn protected_owner(
+        &self,
+        agent: AgentId,
+        peer: SocketAddr,
+        sequence: SequenceNumber,
+    ) -> Option<ClaimResult> {
         let control = self.replica.view().control;
         let record = control.agents().get(agent)?;
-        if self.is_elsewhere(&control, record, peer, place) {
+        if self.is_elsewhere(&control, record, peer, sequence) {
             return Some(ClaimResult::InUse(None));
         }
-        let keeper = self.key_owners.keeper(agent, (peer, place), known_conflict(&control, record), Instant::now());
-        keeper.map(|owner| ClaimResult::InUse(Some(owner)))
+        let protected_owner =
+            self.key_owners.protected_owner(agent, (peer, sequence), known_conflict(&control, record), Instant::now());
+        protected_owner.map(|owner| ClaimResult::InUse(Some(owner)))
     }
 
     /// Delays a machine whose startup found the key in use. It returns `Ok` if the owner leaves at once.
@@ -61,10 +67,10 @@ impl Channel {
         &self,
         agent: AgentId,
         peer: SocketAddr,
-        place: SequenceNumber,
+        sequence: SequenceNumber,
     ) -> Result<(), CloseReason> {
         let until = Instant::now() + RELEASE_TIME;
-        while let Some(keeper) = self.key_keeper(agent, peer, place) {
+        while let Some(protected_owner) = self.protected_owner(agent, peer, sequence) {
             if Instant::now() < until {
                 sleep(RELEASE_CHECK).await;
                 continue;
@@ -72,7 +78,7 @@ impl Channel {
             if let Some(report) = self.conflict_report(agent, peer) {
                 self.manager.send(report).await;
             }
-            let refused = self.check_claim(agent, peer, keeper);
+            let refused = self.check_claim(agent, peer, protected_owner);
             sleep(self.conflict_delays.next(agent, Instant::now())).await;
             return refused;
         }
@@ -83,21 +89,21 @@ impl Channel {
     pub(super) fn conflict_report(&self, agent: AgentId, peer: SocketAddr) -> Option<Input> {
         let control = self.replica.view().control;
         let known = control.agents().get(agent)?.key_conflict.as_ref();
-        let is_news = known.is_none_or(|known| control.clock().since(known.last_at) >= REPORT_INTERVAL);
+        let is_change = known.is_none_or(|known| control.clock().since(known.last_at) >= REPORT_INTERVAL);
         let rival = Some(ShortText::truncated(&peer.to_string()));
-        is_news.then_some(Input::Refused(RefusedStartup { agent, code: StatusCode::None, rival }))
+        is_change.then_some(Input::Refused(RefusedStartup { agent, code: StatusCode::None, rival }))
     }
 
-    fn is_elsewhere(&self, control: &Control, agent: &Agent, peer: SocketAddr, place: SequenceNumber) -> bool {
+    fn is_elsewhere(&self, control: &Control, agent: &Agent, peer: SocketAddr, sequence: SequenceNumber) -> bool {
         let mut overtake_time = self.config.channel.connection_overtake_time;
         if !overtake_time.is_zero() {
             overtake_time += self.config.sessions.seen_interval; // the log contains a keepalive only after this interval
         }
-        is_kept_elsewhere(agent, self.replica.node_id(), (peer.ip(), place), overtake_time, control.clock())
+        is_kept_elsewhere(agent, self.replica.node_id(), (peer.ip(), sequence), overtake_time, control.clock())
     }
 
-    fn check_claim(&self, agent: AgentId, peer: SocketAddr, verdict: ClaimResult) -> Result<(), CloseReason> {
-        let ClaimResult::InUse(owner) = verdict else { return Ok(()) };
+    fn check_claim(&self, agent: AgentId, peer: SocketAddr, decision: ClaimResult) -> Result<(), CloseReason> {
+        let ClaimResult::InUse(owner) = decision else { return Ok(()) };
         self.metrics.key_conflicts.inc();
         if let Some(suppressed) = self.conflict_log.pass(Instant::now()) {
             let owner = owner.map_or_else(|| "another node".to_owned(), |owner| owner.to_string());

@@ -44,10 +44,10 @@ struct Owner {
     is_here: bool,
     peer: SocketAddr,
     /// Previous address, if the owner has moved.
-    former: Option<SocketAddr>,
+    previous: Option<SocketAddr>,
     last_seen: Arc<LastSeen>,
     takeovers: TakeoverHistory,
-    /// Highest message number of the former owners and of refused startups.
+    /// Highest message number of the previous owners and of refused startups.
     highest: u64,
     /// Time of a takeover from an active owner that looked like a reconnect.
     reconnected_at: Option<Instant>,
@@ -58,7 +58,7 @@ pub(super) struct KeyClaim {
     pub(super) agent: AgentId,
     pub(super) connection: ConnectionId,
     pub(super) peer: SocketAddr,
-    pub(super) place: SequenceNumber,
+    pub(super) sequence: SequenceNumber,
     pub(super) last_seen: Arc<LastSeen>,
 }
 
@@ -81,17 +81,17 @@ impl KeyOwners {
     /// message number of all startups in the log.
     pub(super) fn claim(&self, key_claim: KeyClaim, conflict: Option<u64>, now: Instant) -> ClaimResult {
         let mut by_agent = self.by_agent.lock().unwrap_or_else(PoisonError::into_inner);
-        let KeyClaim { agent, connection, peer, place, last_seen } = key_claim;
+        let KeyClaim { agent, connection, peer, sequence, last_seen } = key_claim;
         let (mut takeovers, mut highest, mut reconnected_at) = (TakeoverHistory::default(), 0, None);
         if let Some(owner) = by_agent.get_mut(&agent) {
             owner.highest = owner.highest.max(conflict.unwrap_or_default());
-            let is_other_machine = owner.is_other_machine(peer, place);
+            let is_other_machine = owner.is_other_machine(peer, sequence);
             if owner.is_active_against(connection, now) {
                 if !is_other_machine {
                     reconnected_at = Some(now);
                 } else {
-                    // If the former owner returns with its lower numbers, the takeover before was no reconnect.
-                    let earlier = owner.reconnected_at.take().filter(|_| place.get() < owner.last_seen.newest());
+                    // If the previous owner returns with its lower numbers, the takeover before was no reconnect.
+                    let earlier = owner.reconnected_at.take().filter(|_| sequence.get() < owner.last_seen.newest());
                     earlier.into_iter().for_each(|at| owner.takeovers.add(at));
                     owner.takeovers.add(now);
                 }
@@ -100,24 +100,24 @@ impl KeyOwners {
                 && is_other_machine
                 && owner.keeps_key(self.overtake_time, conflict.is_some(), now)
             {
-                owner.highest = owner.highest.max(place.get());
+                owner.highest = owner.highest.max(sequence.get());
                 return ClaimResult::InUse(Some(owner.peer));
             }
             takeovers = std::mem::take(&mut owner.takeovers);
             highest = owner.highest.max(owner.last_seen.newest());
         }
         let owner =
-            Owner { connection, is_here: true, peer, former: None, last_seen, takeovers, highest, reconnected_at };
+            Owner { connection, is_here: true, peer, previous: None, last_seen, takeovers, highest, reconnected_at };
         by_agent.insert(agent, owner);
         ClaimResult::Granted
     }
 
     /// Returns the address of the owner if it keeps the key against a startup, because of a conflict. The conflict
     /// lasts longer with each refused startup. `conflict` is the same as for [`KeyOwners::claim`].
-    pub(super) fn keeper(
+    pub(super) fn protected_owner(
         &self,
         agent: AgentId,
-        (peer, place): (SocketAddr, SequenceNumber),
+        (peer, sequence): (SocketAddr, SequenceNumber),
         conflict: Option<u64>,
         now: Instant,
     ) -> Option<SocketAddr> {
@@ -125,10 +125,10 @@ impl KeyOwners {
         let is_kept = |owner: &&mut Owner| owner.keeps_key(self.overtake_time, conflict.is_some(), now);
         let owner = by_agent.get_mut(&agent).filter(is_kept)?;
         owner.highest = owner.highest.max(conflict.unwrap_or_default());
-        if !owner.is_other_machine(peer, place) {
+        if !owner.is_other_machine(peer, sequence) {
             return None;
         }
-        owner.highest = owner.highest.max(place.get());
+        owner.highest = owner.highest.max(sequence.get());
         owner.takeovers.add(now);
         Some(owner.peer)
     }
@@ -146,13 +146,13 @@ impl KeyOwners {
             return ClaimResult::Granted;
         };
         // A single machine with a changing address does not return to an earlier address.
-        if owner.former == Some(peer) {
+        if owner.previous == Some(peer) {
             owner.takeovers.add(now);
         }
         if owner.keeps_key(self.overtake_time, false, now) {
             return ClaimResult::InUse(Some(owner.peer));
         }
-        owner.former = Some(owner.peer);
+        owner.previous = Some(owner.peer);
         owner.peer = peer;
         ClaimResult::Granted
     }
@@ -175,8 +175,8 @@ impl Owner {
 
     /// Returns whether the claim comes from another machine. A single machine has one address at a time, and its
     /// counters only grow.
-    fn is_other_machine(&self, peer: SocketAddr, place: SequenceNumber) -> bool {
-        self.peer.ip() != peer.ip() || has_other_numbers(self.last_seen.newest(), self.highest, place)
+    fn is_other_machine(&self, peer: SocketAddr, sequence: SequenceNumber) -> bool {
+        self.peer.ip() != peer.ip() || has_other_numbers(self.last_seen.newest(), self.highest, sequence)
     }
 
     fn keeps_key(&self, overtake_time: Duration, is_known: bool, now: Instant) -> bool {
@@ -188,8 +188,8 @@ impl Owner {
 /// Returns whether a startup comes from another machine than the owner, because it continues other message numbers.
 /// `newest` is the last number of the owner, and `highest` the highest number of all machines. If the owner has low
 /// numbers, a startup from the highest one on continues the numbers of the other machine.
-fn has_other_numbers(newest: u64, highest: u64, place: SequenceNumber) -> bool {
-    place.get() < newest || (newest < highest && highest <= place.get())
+fn has_other_numbers(newest: u64, highest: u64, sequence: SequenceNumber) -> bool {
+    sequence.get() < newest || (newest < highest && highest <= sequence.get())
 }
 
 /// Returns whether a machine on another node keeps a contested key against a startup of another machine.
@@ -200,7 +200,7 @@ fn has_other_numbers(newest: u64, highest: u64, place: SequenceNumber) -> bool {
 pub(super) fn is_kept_elsewhere(
     agent: &Agent,
     here: NodeId,
-    (peer, place): (IpAddr, SequenceNumber),
+    (peer, sequence): (IpAddr, SequenceNumber),
     overtake_time: Duration,
     now: Timestamp,
 ) -> bool {
@@ -210,7 +210,7 @@ pub(super) fn is_kept_elsewhere(
         return false;
     }
     let highest = agent.counter.map_or(0, MessageCounter::get);
-    let other_numbers = session.counter.is_some_and(|own| has_other_numbers(own.get(), highest, place));
+    let other_numbers = session.counter.is_some_and(|own| has_other_numbers(own.get(), highest, sequence));
     let other_address = session.peer.as_str().parse().is_ok_and(|owner: SocketAddr| owner.ip() != peer);
     if !other_numbers && !other_address {
         return false;

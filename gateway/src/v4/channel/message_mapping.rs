@@ -1,7 +1,7 @@
 //! Maps protocol messages to session messages.
 
 use muster_control::{AgentInfo, MessageCounter, ProcessNumbers, ProcessState, Shared, ShortText};
-use muster_wazuh::v4::{AgentState, Keepalive, RequestNumber, SequenceNumber, step_answer};
+use muster_wazuh::v4::{AgentState, Keepalive, RequestNumber, SequenceNumber, step_reply};
 
 use crate::v4::session::{Purpose, RequestTag, SessionMessage};
 
@@ -40,20 +40,20 @@ pub(crate) fn product_version(version: &str) -> ShortText {
 }
 
 /// Maps a reply to the command that its request number names. A reply with a foreign number only shows that the agent
-/// is active. `place` is the message number of the reply.
-pub(super) fn map_reply(number: RequestNumber<'_>, body: &[u8], place: SequenceNumber) -> SessionMessage {
-    let Ok(RequestTag { purpose, command, .. }) = number.as_str().parse() else { return SessionMessage::Spoke };
+/// is active. `sequence` is the message number of the reply.
+pub(super) fn map_reply(number: RequestNumber<'_>, body: &[u8], sequence: SequenceNumber) -> SessionMessage {
+    let Ok(RequestTag { purpose, command, .. }) = number.as_str().parse() else { return SessionMessage::Active };
     match purpose {
-        Purpose::RequestState => AgentState::from_answer(body)
-            .map_or(SessionMessage::Spoke, |state| SessionMessage::State(command, process_state(&state, place))),
+        Purpose::RequestState => AgentState::from_reply(body)
+            .map_or(SessionMessage::Active, |state| SessionMessage::State(command, process_state(&state, sequence))),
         // Newer agents reply to an install request in JSON. Older agents reply in plain text, as they do to a restart.
         Purpose::Deliver { attempt } if [&b"ok"[..], b"err", b"{\""].iter().any(|begin| body.starts_with(begin)) => {
-            match step_answer(body) {
+            match step_reply(body) {
                 Ok(_) => SessionMessage::Answered(command, attempt),
                 Err(text) => SessionMessage::Refused(command, attempt, ShortText::truncated(&text)),
             }
         }
-        Purpose::Deliver { .. } | Purpose::Probe => SessionMessage::Spoke,
+        Purpose::Deliver { .. } | Purpose::Probe => SessionMessage::Active,
     }
 }
 
@@ -61,9 +61,9 @@ pub(super) fn map_reply(number: RequestNumber<'_>, body: &[u8], place: SequenceN
 ///
 /// The process sent at least `msg_sent` messages before this reply. It does not count all of them, so it may have begun
 /// earlier, but not later. A message that it repeats over UDP has a new number.
-fn process_state(state: &AgentState, place: SequenceNumber) -> ProcessState {
-    let first = place.before(state.msg_sent).map(|first| MessageCounter::new(first.get()));
-    let numbers = first.map(|first| ProcessNumbers { first, reply: MessageCounter::new(place.get()) });
+fn process_state(state: &AgentState, sequence: SequenceNumber) -> ProcessState {
+    let first = sequence.before(state.msg_sent).map(|first| MessageCounter::new(first.get()));
+    let numbers = first.map(|first| ProcessNumbers { first, reply: MessageCounter::new(sequence.get()) });
     ProcessState { has_sent_keepalive: state.has_sent_keepalive(), numbers }
 }
 
@@ -75,7 +75,7 @@ mod tests {
     use super::*;
 
     fn message(local: u16) -> SequenceNumber {
-        Numbering { global: 0, local, noise: 0 }.place()
+        Numbering { global: 0, local, noise: 0 }.sequence()
     }
 
     fn mapped(tag: RequestTag, body: &[u8]) -> SessionMessage {
@@ -95,47 +95,47 @@ mod tests {
     }
 
     #[test]
-    fn answers_find_their_sending_by_the_number_alone() {
+    fn reply_is_matched_to_its_attempt_by_number() {
         let command = CommandId::new(0x1f);
         let deliver = RequestTag::new(Purpose::Deliver { attempt: 2 }, command);
         assert_eq!(mapped(deliver, b"ok "), SessionMessage::Answered(command, 2));
         let refused = SessionMessage::Refused(command, 2, ShortText::truncated("Connection refused"));
         assert_eq!(mapped(deliver, b"err Connection refused"), refused);
         assert_eq!(mapped(deliver, br#"{"error":0,"message":"ok","data":[]}"#), SessionMessage::Answered(command, 2));
-        assert_eq!(mapped(deliver, b"{}"), SessionMessage::Spoke);
+        assert_eq!(mapped(deliver, b"{}"), SessionMessage::Active);
         let foreign = map_reply(RequestNumber::new("5f3a9c01").unwrap(), b"ok ", message(1));
-        assert_eq!(foreign, SessionMessage::Spoke);
+        assert_eq!(foreign, SessionMessage::Active);
     }
 
     #[test]
-    fn a_state_tells_whether_the_process_is_new() {
+    fn agent_state_shows_whether_the_process_is_new() {
         let command = CommandId::new(7);
         let request = RequestTag::new(Purpose::RequestState, command);
         for (last_keepalive, has_sent_keepalive) in [("", false), ("2026-11-22 08:15:55", true)] {
             let state = AgentState { last_keepalive: last_keepalive.into(), ..AgentState::default() };
-            let SessionMessage::State(requested, reported) = mapped(request, &state.to_answer()) else {
+            let SessionMessage::State(requested, reported) = mapped(request, &state.to_reply()) else {
                 panic!("no state")
             };
             assert_eq!((requested, reported.has_sent_keepalive), (command, has_sent_keepalive));
         }
-        assert_eq!(mapped(request, b"err Too many requests"), SessionMessage::Spoke);
-        let before_the_send = mapped(RequestTag::new(Purpose::Probe, command), &AgentState::default().to_answer());
-        assert_eq!(before_the_send, SessionMessage::Spoke);
+        assert_eq!(mapped(request, b"err Too many requests"), SessionMessage::Active);
+        let before_the_send = mapped(RequestTag::new(Purpose::Probe, command), &AgentState::default().to_reply());
+        assert_eq!(before_the_send, SessionMessage::Active);
     }
 
     /// The numbers are those of a real agent: its process began with message 190 (`docs/internals/agent-protocol.md`, section 8).
     #[test]
-    fn a_state_tells_when_the_process_began() {
+    fn agent_state_has_the_start_time_of_the_process() {
         let state = |msg_sent| AgentState { msg_sent, ..AgentState::default() };
-        let began = |sent, place| process_state(&state(sent), place).numbers.map(|numbers| numbers.first.get());
+        let began = |sent, sequence| process_state(&state(sent), sequence).numbers.map(|numbers| numbers.first.get());
         assert_eq!(began(5, message(195)), Some(190));
         assert_eq!(began(200, message(195)), None, "the agent lost its counter");
-        let wrapped = Numbering { global: 1, local: 17, noise: 0 }.place();
+        let wrapped = Numbering { global: 1, local: 17, noise: 0 }.sequence();
         assert_eq!(began(47, wrapped), Some(9_967), "agents skip three numbers after 9997");
     }
 
     #[test]
-    fn trap_16_versions_carry_the_product_in_front() {
+    fn trap_16_version_has_the_product_name_as_prefix() {
         for text in ["v4.14.9", "4.14.9"] {
             assert_eq!(product_version(text).as_str(), "Wazuh v4.14.9");
         }

@@ -42,7 +42,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_agent_that_reads_a_few_bytes_now_and_then_is_too_slow() {
+    fn push_below_the_minimum_rate_is_too_slow() {
         let start = Instant::now();
         let at = |seconds| start + Duration::from_secs(seconds);
         let mut pace = PushRateCheck::new(Duration::from_secs(10), start, 1_000);

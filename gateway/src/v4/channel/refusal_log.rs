@@ -33,7 +33,7 @@ fn reason(close_reason: CloseReason) -> Option<&'static str> {
         CloseReason::VersionRefused => "the agent's version is newer than allowed, or unreadable",
         CloseReason::TooFrequent => "too many startups: check the agent and its key",
         CloseReason::Repeated => "the startup may be a replay, and its sender did not prove its key",
-        CloseReason::CannotTell => "no quorum to look up an unknown agent",
+        CloseReason::LookupFailed => "no quorum to look up an unknown agent",
         CloseReason::TooMany | CloseReason::NoCapacity => "too many connections without a valid startup",
         CloseReason::ByPeer
         | CloseReason::Broken

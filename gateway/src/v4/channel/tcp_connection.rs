@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
 
 use super::Channel;
-use super::authenticated_agent::{AuthenticatedAgent, find, find_afresh};
+use super::authenticated_agent::{AuthenticatedAgent, find, find_linearizable};
 use super::bounded_queue::Receiver;
 use super::challenge::Message;
 use super::close_reason::CloseReason;
@@ -290,14 +290,14 @@ impl Connection {
                 let Some(conversation) = &mut self.conversation else { return Ok(()) };
                 let opened = conversation.sender.keys.open(&sealed)?;
                 conversation.sender.method = opened.method;
-                let (agent, place) = (conversation.agent(), opened.numbering.place());
-                let message = Message { place, at, payload: opened.payload };
+                let (agent, sequence) = (conversation.agent(), opened.numbering.sequence());
+                let message = Message { sequence, at, payload: opened.payload };
                 if self.commands.is_some() {
                     self.handle(&message).await
                 } else {
                     let is_startup = matches!(FromAgent::decode(&message.payload), FromAgent::Startup(_));
-                    if is_startup && self.channel.key_keeper(agent, self.peer, message.place).is_some() {
-                        Box::pin(self.await_key(agent, message.place)).await?;
+                    if is_startup && self.channel.protected_owner(agent, self.peer, message.sequence).is_some() {
+                        Box::pin(self.await_key(agent, message.sequence)).await?;
                     }
                     self.handle_before_startup(agent, message).await
                 }
@@ -306,12 +306,12 @@ impl Connection {
     }
 
     /// Waits while another machine keeps the agent's key. The agent gets no ack in this time.
-    async fn await_key(&self, agent: AgentId, place: SequenceNumber) -> Result<(), CloseReason> {
+    async fn await_key(&self, agent: AgentId, sequence: SequenceNumber) -> Result<(), CloseReason> {
         tokio::select! {
             biased;
             () = self.hang_up.cancelled() => Err(self.cancel_reason()),
             () = displaced(self.pre_auth.as_ref()) => Err(CloseReason::TooMany),
-            result = self.channel.delay_refused(agent, self.peer, place) => result,
+            result = self.channel.delay_refused(agent, self.peer, sequence) => result,
         }
     }
 
@@ -331,7 +331,7 @@ impl Connection {
                 self.unverified = Some(unverified);
                 Ok(())
             }
-            (None, FromAgent::Startup(startup)) if self.channel.may_be_replay(agent, startup, message.place) => {
+            (None, FromAgent::Startup(startup)) if self.channel.may_be_replay(agent, startup, message.sequence) => {
                 let unverified = UnverifiedStartup::new(message);
                 self.push(&ToAgent::Ack.encode(), None);
                 self.push(&unverified.challenge.request().encode(), None);
@@ -369,7 +369,7 @@ impl Connection {
             self.pre_auth = None;
             Arc::new(sink) as _
         };
-        let via = MessageContext { peer: self.peer, place: message.place, at: message.at, is_connection: true };
+        let via = MessageContext { peer: self.peer, sequence: message.sequence, at: message.at, is_connection: true };
         conversation.take(&self.channel, FromAgent::decode(&message.payload), &via, connect)
     }
 
@@ -387,7 +387,7 @@ impl Connection {
                 // Without an id, the agent is found by its address. Another agent may have received this address a
                 // moment ago, so the cluster is read again.
                 if sealed.id.is_none() && sender.keys.open(sealed).is_err() {
-                    let agent = find_afresh(&self.channel, None, self.peer.ip()).await?;
+                    let agent = find_linearizable(&self.channel, None, self.peer.ip()).await?;
                     sender = AuthenticatedAgent::new(&agent, None, sealed.method);
                 }
                 self.conversation = Some(Box::new(Conversation::with(sender)));
@@ -414,9 +414,9 @@ impl Connection {
 
     /// Adds a message of the session manager to the write buffer.
     fn push_outgoing(&mut self, outgoing: &OutgoingMessage) {
-        self.push(&outgoing.payload, outgoing.ticket);
+        self.push(&outgoing.payload, outgoing.permit);
         outgoing.following.iter().for_each(|payload| self.push(payload, None));
-        if let Some(permit) = outgoing.ticket.filter(|_| outgoing.is_unanswered) {
+        if let Some(permit) = outgoing.permit.filter(|_| outgoing.expects_no_reply) {
             self.frames.outbox.report_end(permit);
         }
     }

@@ -32,7 +32,7 @@ use self::drop_reason::DatagramDropReason;
 use self::worker::{Arrival, Lookup, Worker};
 use super::Channel;
 use super::agent_lookup::identify;
-use super::authenticated_agent::{find, find_afresh};
+use super::authenticated_agent::{find, find_linearizable};
 use super::close_reason::CloseReason;
 
 pub(crate) use self::socket::bind;
@@ -166,20 +166,20 @@ impl Reader {
         if bytes.len() > STARTUP_BYTES {
             return Err(CloseReason::UnknownAgent.into());
         }
-        let place = self.unknown.clone().try_acquire_owned().map_err(|_| DatagramDropReason::Busy)?;
+        let permit = self.unknown.clone().try_acquire_owned().map_err(|_| DatagramDropReason::Busy)?;
         let (reader, id, bytes) = (self.clone(), id.map(str::to_owned), bytes.to_vec());
         self.channel.tasks.spawn(async move {
             let found = tokio::select! {
                 () = reader.channel.hang_up.cancelled() => Err(CloseReason::Stopping),
                 found = find(&reader.channel, id.as_deref(), peer(from)), if lookup == Lookup::First => found,
-                found = find_afresh(&reader.channel, id.as_deref(), peer(from)), if lookup == Lookup::Second => found,
+                found = find_linearizable(&reader.channel, id.as_deref(), peer(from)), if lookup == Lookup::Second => found,
             };
             let found =
                 found.inspect_err(|close_reason| reader.channel.log_refusal(*close_reason, id.as_deref(), from));
             let taken =
                 found.map_err(DatagramDropReason::from).and_then(|agent| reader.dispatch(agent, &bytes, from, lookup));
             reader.count(taken);
-            drop(place);
+            drop(permit);
         });
         Ok(())
     }

@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_answered_is_told_of_once_all_of_it_is_written() {
+    fn message_without_reply_is_reported_when_fully_written() {
         let socket = Socket::default();
         let mut outbox = WriteBuffer::default();
         outbox.push(b"order", Some(permit(1)));
@@ -172,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn a_socket_that_takes_nothing_is_noticed_until_it_does() {
+    fn blocked_socket_counts_as_stalled_until_it_accepts_bytes() {
         let socket = Socket::default();
         let mut outbox = WriteBuffer::default();
         assert!(outbox.flush(&socket).is_ok() && outbox.stalled_since().is_none());

@@ -95,26 +95,26 @@ pub(crate) async fn run(
         },
         () = stop.cancelled() => return EnrollmentResult::Stopping,
     };
-    let verdict = match &line {
+    let decision = match &line {
         Ok(_) if config.verify_host && !is_certified(&stream, peer) => {
             RegistrationResult::Rejected(Rejection::ForeignCertificate)
         }
         Ok(line) => registrar.register(line, peer).await,
         Err(rejection) => RegistrationResult::Rejected(rejection.clone()),
     };
-    if let RegistrationResult::Rejected(rejection) = &verdict {
+    if let RegistrationResult::Rejected(rejection) = &decision {
         refusal_log.rejected(peer, line.as_deref().unwrap_or_default(), rejection);
     }
-    let response = verdict.response();
+    let response = decision.response();
     let write = async {
         // One write makes one TLS record. Agents parse each record separately.
         stream.write_all(&response).await?;
         stream.flush().await
     };
     let written = timeout(within, write).await.is_ok_and(|result| result.is_ok());
-    let result = match &verdict {
+    let result = match &decision {
         RegistrationResult::Enrolled { .. } if written => EnrollmentResult::Enrolled,
-        // The agent enrolls again with its former key, or with the approval of an operator.
+        // The agent enrolls again with its previous key, or with the approval of an operator.
         RegistrationResult::Enrolled { is_new: false, .. } => EnrollmentResult::Unanswered,
         RegistrationResult::Enrolled { agent, .. } => {
             registrar.undo(*agent);
@@ -174,13 +174,13 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_line_may_come_in_pieces() {
+    async fn request_line_may_arrive_in_pieces() {
         let mut stream = in_pieces(&[b"OSSEC A:'we", b"b-01'", b"\n"]);
         assert_eq!(read_line(&mut stream).await, Ok(b"OSSEC A:'web-01'\n".to_vec()));
     }
 
     #[tokio::test]
-    async fn a_line_without_end_is_cut_off() {
+    async fn request_line_without_end_is_truncated() {
         let endless = vec![b'a'; 2 * MAX_REQUEST];
         assert_eq!(read_line(&mut &endless[..]).await, Err(LineError::TooLong));
         assert_eq!(read_line(&mut &b"OSSEC A:'web-01'"[..]).await, Err(LineError::Broken));

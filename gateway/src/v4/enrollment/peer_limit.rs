@@ -56,7 +56,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_address_has_its_own_places() {
+    fn connection_limit_counts_each_address_separately() {
         let peers = Peers::new(2);
         let (one, other) = (IpAddr::from([10, 0, 0, 1]), IpAddr::from([10, 0, 0, 2]));
         let held = [peers.admit(one), peers.admit(one)];
@@ -69,7 +69,7 @@ mod tests {
     }
 
     #[test]
-    fn one_machine_has_one_share_however_many_addresses_of_ipv6_it_uses() {
+    fn ipv6_network_shares_one_connection_limit() {
         let peers = Peers::new(1);
         let peer = |text: &str| text.parse::<IpAddr>().unwrap();
         let _held = peers.admit(peer("2001:db8::1"));

@@ -82,7 +82,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_name_of_a_request_is_shown_without_control_characters_and_never_long() {
+    fn logged_name_is_short_and_has_no_control_characters() {
         assert_eq!(requested_name(b"OSSEC PASS: x OSSEC A:'web-01' V:'v4.14.9'\n").as_deref(), Some("web-01"));
         assert_eq!(requested_name(b"OSSEC A:'a\x1b[31mb'\n").as_deref(), Some("a\\u{1b}[31mb"));
         assert_eq!(requested_name(b"GET / HTTP/1.1\n"), None);

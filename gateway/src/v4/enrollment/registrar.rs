@@ -8,7 +8,7 @@ use muster_control::{
     ShortText,
 };
 use muster_raft::Replica;
-use muster_wazuh::v4::enrollment::{Answer, EnrollmentRequest, Password, Rejection, Rules};
+use muster_wazuh::v4::enrollment::{EnrollmentRequest, EnrollmentResponse, Password, Rejection, Rules};
 use muster_wazuh::v4::{ClientKeyLine, wire_address};
 use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio::time::Instant;
@@ -53,8 +53,8 @@ impl RegistrationResult {
     /// Returns the bytes of the response.
     pub(crate) fn response(&self) -> Vec<u8> {
         match self {
-            Self::Enrolled { identity, .. } => Answer::enrolled(identity),
-            Self::Rejected(rejection) => rejection.answer(),
+            Self::Enrolled { identity, .. } => EnrollmentResponse::enrolled(identity),
+            Self::Rejected(rejection) => rejection.response(),
         }
     }
 }
@@ -92,11 +92,11 @@ impl<L: Log> Registrar<L> {
         if !self.address_limit.take(peer, Instant::now()) {
             return RegistrationResult::Rejected(Rejection::AddressLimit);
         }
-        let verdict = self.commit(request, peer, line.len(), asked_at).await;
-        if matches!(verdict, RegistrationResult::Rejected(_)) {
+        let decision = self.commit(request, peer, line.len(), asked_at).await;
+        if matches!(decision, RegistrationResult::Rejected(_)) {
             self.address_limit.give_back(peer);
         }
-        verdict
+        decision
     }
 
     /// Removes an agent that did not receive its key.
@@ -137,7 +137,7 @@ impl<L: Log> Registrar<L> {
             key_hash: request.key_hash.as_deref().map(ShortText::truncated),
             asked_at: Some(asked_at),
             id: None,
-            keeps_registration: self.accepts_former_keys().then_some(true),
+            keeps_registration: self.accepts_previous_keys().then_some(true),
         };
         // A refused request costs a log entry too, and does not count for the limit of new agents.
         let refusal = self.log.view().control.enrollment_refusal(&enroll);
@@ -166,8 +166,8 @@ impl<L: Log> Registrar<L> {
         }
     }
 
-    /// Returns whether an agent that proves its former key keeps its registration.
-    fn accepts_former_keys(&self) -> bool {
+    /// Returns whether an agent that proves its previous key keeps its registration.
+    fn accepts_previous_keys(&self) -> bool {
         self.config.enrollment.reenroll_with_key
             && self.log.view().control.feature_level() >= FeatureLevel::FLEET_MAINTENANCE
     }

@@ -25,19 +25,19 @@ const PEER: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(10, 0, 0, 5));
 /// Time limit for events that a test expects.
 const TEST_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Fate of the next proposal of enrollments.
+/// Fault for the next proposal of enrollments.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
-enum Way {
+enum Fault {
     /// The change is applied, and the caller gets the outcome.
     #[default]
     Open,
-    /// The change is delayed until `let_go`, together with all changes that use the same id. The caller gets no
+    /// The change is delayed until `release`, together with all changes that use the same id. The caller gets no
     /// outcome.
     Blocked,
     /// The change is delayed in the same way, but other changes with the same id are applied.
     Lost,
     /// The change is applied, but the caller gets no outcome.
-    Deaf,
+    OutcomeLost,
     /// The change is certainly not applied.
     Refused,
     /// The change is applied when the gate opens.
@@ -50,7 +50,7 @@ struct TestLog(Arc<Mutex<Inner>>, watch::Sender<bool>);
 
 struct Inner {
     control: Control,
-    next: Way,
+    next: Fault,
     blocked: BTreeSet<ChangeId>,
     held: Vec<(ChangeId, Change)>,
     /// Number of enrollments in each proposal that has some.
@@ -63,7 +63,7 @@ impl TestLog {
     fn new() -> Self {
         let inner = Inner {
             control: Control::default(),
-            next: Way::Open,
+            next: Fault::Open,
             blocked: BTreeSet::new(),
             held: Vec::new(),
             batches: Vec::new(),
@@ -77,12 +77,12 @@ impl TestLog {
     }
 
     /// Sets the fate of the next proposal of enrollments.
-    fn next(&self, way: Way) {
-        self.inner().next = way;
+    fn next(&self, fault: Fault) {
+        self.inner().next = fault;
     }
 
     /// Applies the delayed changes.
-    fn let_go(&self) {
+    fn release(&self) {
         let mut inner = self.inner();
         inner.blocked.clear();
         for (id, change) in std::mem::take(&mut inner.held) {
@@ -108,7 +108,7 @@ impl Inner {
 
 impl Log for TestLog {
     async fn propose_as(&self, id: ChangeId, change: Change, deadline: Instant) -> Result<Proposed, ProposeError> {
-        let way = {
+        let fault = {
             let mut inner = self.inner();
             match &change {
                 Change::EnrollAgents(enroll) => {
@@ -116,20 +116,20 @@ impl Log for TestLog {
                     inner.durations.push(deadline.saturating_duration_since(Instant::now()));
                     std::mem::take(&mut inner.next)
                 }
-                _ if inner.blocked.contains(&id) => Way::Refused,
-                _ => Way::Open,
+                _ if inner.blocked.contains(&id) => Fault::Refused,
+                _ => Fault::Open,
             }
         };
-        if way == Way::Gated {
+        if fault == Fault::Gated {
             self.1.subscribe().wait_for(|is_open| *is_open).await.unwrap();
         }
         let mut inner = self.inner();
-        match way {
-            Way::Open | Way::Gated => return Ok(inner.apply(id, change)),
-            Way::Refused => return Err(NotApplied::NoLeader.into()),
-            Way::Deaf => _ = inner.apply(id, change),
-            Way::Lost => inner.held.push((id, change)),
-            Way::Blocked => {
+        match fault {
+            Fault::Open | Fault::Gated => return Ok(inner.apply(id, change)),
+            Fault::Refused => return Err(NotApplied::NoLeader.into()),
+            Fault::OutcomeLost => _ = inner.apply(id, change),
+            Fault::Lost => inner.held.push((id, change)),
+            Fault::Blocked => {
                 inner.blocked.insert(id);
                 inner.held.push((id, change));
             }
@@ -191,8 +191,8 @@ impl Site {
     }
 
     /// Sends requests while an earlier request is being committed.
-    async fn crowd(&self, names: &[&'static str]) -> Vec<RegistrationResult> {
-        self.log.next(Way::Gated);
+    async fn register_concurrently(&self, names: &[&'static str]) -> Vec<RegistrationResult> {
+        self.log.next(Fault::Gated);
         let registrar = self.registrar.clone();
         let request = |name: &'static str| {
             let registrar = registrar.clone();
@@ -207,11 +207,11 @@ impl Site {
             tokio::task::yield_now().await;
         }
         self.log.1.send_replace(true);
-        let mut verdicts = vec![first.await.unwrap()];
+        let mut decisions = vec![first.await.unwrap()];
         for request in requests {
-            verdicts.push(request.await.unwrap());
+            decisions.push(request.await.unwrap());
         }
-        verdicts
+        decisions
     }
 }
 
@@ -223,47 +223,47 @@ fn default_config() -> GatewayConfig {
 const REJECTED: RegistrationResult = RegistrationResult::Rejected(Rejection::NoLeader);
 
 #[tokio::test]
-async fn a_first_attempt_that_is_late_takes_nothing_from_the_agent_that_asked_again() {
+async fn late_first_attempt_does_not_replace_the_retry() {
     for on_other_node in [false, true] {
         let site = Site::new();
         let elsewhere = Site::sharing(&site.log);
-        site.log.next(Way::Blocked);
+        site.log.next(Fault::Blocked);
         assert_eq!(site.enroll("web-01").await, REJECTED);
         let key = if on_other_node { elsewhere.enrolled("web-01").await } else { site.enrolled("web-01").await };
-        site.log.let_go();
+        site.log.release();
         site.until_undone().await;
         assert_eq!(site.log.keys(), [key], "second request on another node: {on_other_node}");
     }
 }
 
 #[tokio::test]
-async fn an_agent_that_was_told_no_is_not_registered_late() {
+async fn rejected_agent_is_not_registered_late() {
     let site = Site::new();
-    site.log.next(Way::Lost);
+    site.log.next(Fault::Lost);
     assert_eq!(site.enroll("web-01").await, REJECTED);
     site.until_undone().await;
-    site.log.let_go();
+    site.log.release();
     assert_eq!(site.log.keys(), []);
 }
 
 #[tokio::test]
-async fn an_agent_that_was_told_no_is_removed_if_it_was_registered() {
+async fn rejected_agent_is_removed_if_the_entry_commits() {
     let site = Site::new();
     let kept = site.enrolled("web-02").await;
-    site.log.next(Way::Deaf);
+    site.log.next(Fault::OutcomeLost);
     assert_eq!(site.enroll("web-01").await, REJECTED);
     site.until_undone().await;
     assert_eq!(site.log.keys(), [kept]);
 }
 
 #[tokio::test]
-async fn an_agent_that_was_registered_before_stays_registered_if_it_gets_no_key() {
+async fn undo_keeps_an_existing_registration() {
     let site = Site::new();
     site.enrolled("web-01").await;
     let (agents, valid_for) = (AgentSet::Only(vec![AgentId::new(1)]), Millis::from_secs(3_600));
     let approve = Change::ApproveEnrollment(ApproveEnrollment { agents, valid_for, from: None });
     site.log.inner().apply(ChangeId::new([9; 16]), approve);
-    site.log.next(Way::Deaf);
+    site.log.next(Fault::OutcomeLost);
     assert_eq!(site.enroll("web-01").await, REJECTED);
     site.until_undone().await;
     let again = site.enroll("web-01").await;
@@ -272,28 +272,28 @@ async fn an_agent_that_was_registered_before_stays_registered_if_it_gets_no_key(
 }
 
 #[tokio::test]
-async fn nothing_is_undone_that_certainly_was_not_done() {
+async fn unapplied_enrollment_is_not_undone() {
     let site = Site::new();
-    site.log.next(Way::Refused);
+    site.log.next(Fault::Refused);
     assert_eq!(site.enroll("web-01").await, REJECTED);
     assert!(site.tasks.is_empty());
     site.enrolled("web-01").await;
 }
 
 #[tokio::test]
-async fn requests_that_come_together_leave_together_and_are_answered_alone() {
+async fn concurrent_requests_share_a_batch_with_own_results() {
     let site = Site::new();
-    let verdicts = site.crowd(&["web-01", "first", "web-02", "web-01"]).await;
+    let decisions = site.register_concurrently(&["web-01", "first", "web-02", "web-01"]).await;
     assert_eq!(site.log.inner().batches, [1, 4]);
-    let responses: Vec<_> = verdicts.iter().map(|verdict| String::from_utf8(verdict.response()).unwrap()).collect();
+    let responses: Vec<_> = decisions.iter().map(|decision| String::from_utf8(decision.response()).unwrap()).collect();
     let numbers: Vec<_> = responses.iter().filter_map(|response| response.get(..13)).collect();
     let taken = |name| RegistrationResult::Rejected(Rejection::DuplicateName(String::from(name)));
-    assert_eq!((&verdicts[2], &verdicts[4]), (&taken("first"), &taken("web-01")));
+    assert_eq!((&decisions[2], &decisions[4]), (&taken("first"), &taken("web-01")));
     assert_eq!([numbers[0], numbers[1], numbers[3]], ["OSSEC K:'001 ", "OSSEC K:'002 ", "OSSEC K:'003 "]);
 }
 
 #[tokio::test]
-async fn requests_that_follow_a_batch_closely_leave_together() {
+async fn requests_right_after_a_batch_share_the_next_one() {
     let deadline = Instant::now() + TEST_TIMEOUT;
     loop {
         let (site, began) = (Site::new(), Instant::now());
@@ -320,9 +320,9 @@ async fn requests_that_follow_a_batch_closely_leave_together() {
 }
 
 #[tokio::test]
-async fn the_cluster_has_less_than_the_second_that_an_agent_waits_for_its_answer() {
+async fn commit_timeout_is_below_the_agent_timeout() {
     let site = Site::with_config(&TestLog::new(), default_config());
-    site.log.next(Way::Refused);
+    site.log.next(Fault::Refused);
     // On a busy machine, the time of a request can end before it is proposed.
     while site.log.inner().durations.len() < 2 {
         site.enroll("web-01").await;

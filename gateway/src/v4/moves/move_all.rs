@@ -85,7 +85,7 @@ impl MoveAll {
         let has_leader = self.replica.status().leader.is_some();
         let is_working = has_leader_soon(has_leader, &mut self.leaderless_since, Instant::now());
         if !is_working || !has_other_node(control, self.replica.node_id()) {
-            return false; // nobody could accept the agents
+            return false; // no node could accept the agents
         }
         self.update(control);
         // The state can contain the new session of an agent before the ack reaches the agent. So an agent counts as

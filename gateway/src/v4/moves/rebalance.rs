@@ -200,7 +200,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_nodes_share_the_limit_and_agents_stay_while_there_is_no_leader() {
+    fn nodes_share_the_move_limit_and_need_a_leader() {
         assert_eq!(
             [(20, 3), (1, 3), (0, 3), (4, 0)].map(|(absences, nodes)| allowed(absences, nodes, true)),
             [7, 1, 0, 4]

@@ -30,11 +30,11 @@ impl NodeRpcHandler for QueryHandler {
             let reply = match decode_query(&request) {
                 Ok((agent, query)) => {
                     tracing::debug!(agent_id = %agent, question = %query, "agent query received");
-                    let answered = manager.query(agent, query, deadline).await;
+                    let replied = manager.query(agent, query, deadline).await;
                     metrics.agent_request(
-                        answered.as_ref().map_or_else(|why| AgentRequestError::label(*why), |_| "answered"),
+                        replied.as_ref().map_or_else(|why| AgentRequestError::label(*why), |_| "answered"),
                     );
-                    answered.into()
+                    replied.into()
                 }
                 Err(error) => {
                     tracing::warn!(%error, "invalid agent query from a peer, rejected");

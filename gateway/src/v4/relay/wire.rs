@@ -2,7 +2,7 @@
 
 use minicbor::{Decode, Encode};
 use muster_control::AgentId;
-use muster_wazuh::v4::{AgentQuery, InvalidQuestion};
+use muster_wazuh::v4::{AgentQuery, InvalidQuery};
 
 use crate::v4::session::AgentRequestError;
 
@@ -36,7 +36,7 @@ pub(super) enum Reply {
     NotActive,
     /// No reply arrived before the deadline.
     #[n(4)]
-    NoAnswer,
+    NoReply,
     /// Too many requests wait for the agent.
     #[n(5)]
     Busy,
@@ -51,7 +51,7 @@ pub(super) enum NotUnderstood {
     #[error("invalid encoding of an agent query")]
     Encoding(#[from] minicbor::decode::Error),
     #[error("agents do not accept this query")]
-    Query(#[from] InvalidQuestion),
+    Query(#[from] InvalidQuery),
 }
 
 pub(super) fn encode_query(agent: AgentId, query: &AgentQuery) -> Vec<u8> {
@@ -88,13 +88,13 @@ fn encode(value: &impl Encode<()>) -> Vec<u8> {
 }
 
 impl From<Result<Vec<u8>, AgentRequestError>> for Reply {
-    fn from(answered: Result<Vec<u8>, AgentRequestError>) -> Self {
-        match answered {
+    fn from(replied: Result<Vec<u8>, AgentRequestError>) -> Self {
+        match replied {
             Ok(body) => Self::Answered(body),
             Err(AgentRequestError::NotHere) => Self::NotHere,
             Err(AgentRequestError::Moved) => Self::Moved,
             Err(AgentRequestError::NotActive) => Self::NotActive,
-            Err(AgentRequestError::NoAnswer) => Self::NoAnswer,
+            Err(AgentRequestError::NoReply) => Self::NoReply,
             Err(AgentRequestError::Busy) => Self::Busy,
         }
     }
@@ -108,7 +108,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_question_arrives_as_it_was_sent() {
+    fn agent_query_round_trips() {
         for query in [
             AgentQuery::config(Component::Com, "active-response").unwrap(),
             AgentQuery::state(Component::Agent),
@@ -120,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_peer_sends_is_checked_like_anything_else() {
+    fn query_from_a_peer_is_validated() {
         let encoded = |component: &str, section: Option<&str>| {
             encode(&EncodedQuery {
                 agent: 1,
@@ -136,13 +136,13 @@ mod tests {
     }
 
     #[test]
-    fn replies_keep_the_form_they_were_first_written_in() {
+    fn reply_encoding_is_stable() {
         for (reply, hex) in [
             (Reply::Answered(b"ok ".to_vec()), "820081436f6b20"),
             (Reply::NotHere, "820180"),
             (Reply::Moved, "820280"),
             (Reply::NotActive, "820380"),
-            (Reply::NoAnswer, "820480"),
+            (Reply::NoReply, "820480"),
             (Reply::Busy, "820580"),
             (Reply::NotUnderstood, "820680"),
         ] {

@@ -57,7 +57,7 @@ pub(crate) enum AgentRequestError {
     /// The agent's session ended, and there is no other.
     NotActive,
     /// No reply arrived before the deadline.
-    NoAnswer,
+    NoReply,
     /// Too many requests wait for this agent. This one was not sent.
     Busy,
 }
@@ -69,7 +69,7 @@ impl AgentRequestError {
             Self::NotHere => "not_here",
             Self::Moved => "moved",
             Self::NotActive => "not_active",
-            Self::NoAnswer => "no_answer",
+            Self::NoReply => "no_answer",
             Self::Busy => "busy",
         }
     }
@@ -88,7 +88,7 @@ pub(crate) struct QueryNumber {
 /// The text is not the number of an agent request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("not the number of an agent request")]
-pub(crate) struct NotAQuestion;
+pub(crate) struct InvalidQueryNumber;
 
 impl QueryNumber {
     /// Returns the number of the attempt with this counter.
@@ -104,12 +104,12 @@ impl fmt::Display for QueryNumber {
 }
 
 impl FromStr for QueryNumber {
-    type Err = NotAQuestion;
+    type Err = InvalidQueryNumber;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let (count, noise) = text.strip_prefix('q').and_then(|rest| rest.split_once('-')).ok_or(NotAQuestion)?;
-        let count = u64::from_str_radix(count, 16).map_err(|_| NotAQuestion)?;
-        let noise = u32::from_str_radix(noise, 16).map_err(|_| NotAQuestion)?;
+        let (count, noise) = text.strip_prefix('q').and_then(|rest| rest.split_once('-')).ok_or(InvalidQueryNumber)?;
+        let count = u64::from_str_radix(count, 16).map_err(|_| InvalidQueryNumber)?;
+        let noise = u32::from_str_radix(noise, 16).map_err(|_| InvalidQueryNumber)?;
         Ok(Self { count, noise })
     }
 }
@@ -121,7 +121,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_number_reads_as_it_was_written() {
+    fn request_number_round_trips() {
         for count in [0, 7, u64::MAX] {
             let number = QueryNumber::new(count);
             let text = number.to_string();
@@ -131,9 +131,9 @@ mod tests {
     }
 
     #[test]
-    fn numbers_of_commands_and_of_others_are_none_of_questions() {
+    fn other_request_numbers_are_not_query_numbers() {
         for text in ["", "q", "5f3a9c01", "d1-00000001", "s1-00000001", "q-1", "qx-1", "q1", "q1-", "q1-123456789"] {
-            assert_eq!(text.parse::<QueryNumber>(), Err(NotAQuestion), "{text:?}");
+            assert_eq!(text.parse::<QueryNumber>(), Err(InvalidQueryNumber), "{text:?}");
         }
     }
 }

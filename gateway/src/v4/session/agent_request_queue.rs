@@ -150,7 +150,7 @@ impl AgentRequestQueue {
         let Some(waiting) = self.by_agent.get_mut(&agent) else { return };
         let ended: Vec<Waiting> = waiting.extract_if(.., |waiting| is_over(waiting)).collect();
         for ended in ended {
-            self.forget(agent, ended, Err(AgentRequestError::NoAnswer));
+            self.forget(agent, ended, Err(AgentRequestError::NoReply));
         }
         self.tidy(agent);
     }

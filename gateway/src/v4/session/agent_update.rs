@@ -160,7 +160,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_partial_report_does_not_push_out_one_that_waits() {
+    fn partial_agent_info_is_merged_with_the_pending_one() {
         let label = |text| Some(ShortText::truncated(text));
         let liveness = |report| PendingLiveness { keepalive_at: None, report: Some(Box::new(report)) };
         let mut waiting =

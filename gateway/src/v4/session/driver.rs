@@ -225,7 +225,7 @@ impl Driver {
         {
             if let Some(batch) = self.manager.take(kind, &self.replica.view().control, Instant::now()) {
                 self.gates[kind.index()].is_out = true;
-                let tries = RetryState::beginning(Instant::now());
+                let tries = RetryState::new(Instant::now());
                 self.start_proposal(batch, ChangeId::new(rand::random()), tries, Duration::ZERO);
             }
         }
@@ -239,8 +239,8 @@ impl Driver {
             let (packages, steps, replica) = (self.packages.clone(), self.steps.clone(), self.replica.clone());
             self.transfers.spawn(async move {
                 let dispatch = transfer.dispatch;
-                let is_wanted = || replica.view().control.sendable(dispatch.agent) == Some(dispatch);
-                (dispatch, transfer.run(&packages, &steps, is_wanted).await)
+                let is_needed = || replica.view().control.sendable(dispatch.agent) == Some(dispatch);
+                (dispatch, transfer.run(&packages, &steps, is_needed).await)
             });
         }
     }
@@ -277,7 +277,7 @@ impl Driver {
                 self.gates[kind.index()].is_out = false;
                 self.metrics.batch(batch.change.name(), batch.updates);
                 match self.manager.settled(batch, index, outcome, &self.replica.view().control) {
-                    Next::GoOn => {
+                    Next::Continue => {
                         let gate = &mut self.gates[kind.index()];
                         gate.failures = 0;
                         gate.opens_at =
@@ -292,7 +292,7 @@ impl Driver {
                 match tries.after(&error, Instant::now()) {
                     RetryDecision::Again => return self.start_proposal(batch, id, tries, delay),
                     RetryDecision::Divide => self.manager.too_large(batch),
-                    RetryDecision::Restate => self.manager.failed(batch),
+                    RetryDecision::Rebuild => self.manager.failed(batch),
                 }
                 let gate = &mut self.gates[kind.index()];
                 gate.is_out = false;

@@ -79,7 +79,7 @@ impl GroupFileSync {
         let Some((_, checksum)) = self.under_way.take_if(|(on, _)| *on == connection) else { return false };
         let tries = self.last.as_ref().filter(|last| last.checksum == checksum).map_or(0, |last| last.tries) + 1;
         self.last = Some(LastPush { checksum, tries, is_whole, keepalives: 0, is_judged: false });
-        self.ended = None; // set by the next call of `judge` or `set_end`
+        self.ended = None; // set by the next call of `check` or `set_end`
         true
     }
 
@@ -101,7 +101,7 @@ impl GroupFileSync {
     }
 
     /// Decides what to do about the bundle that the agent should have.
-    pub(crate) fn judge(&mut self, checksum: BundleSum, now: Instant, config: &PushConfig) -> SyncDecision {
+    pub(crate) fn check(&mut self, checksum: BundleSum, now: Instant, config: &PushConfig) -> SyncDecision {
         let Some(reported) = self.reported.as_ref().filter(|_| self.under_way.is_none()) else {
             return SyncDecision::Wait;
         };
@@ -205,20 +205,20 @@ mod tests {
         })
     }
 
-    struct Story {
+    struct Scenario {
         group_files: GroupFileSync,
         now: Instant,
         checksums: [BundleSum; 2],
     }
 
-    impl Story {
+    impl Scenario {
         fn new() -> Self {
             Self { group_files: GroupFileSync::default(), now: Instant::now(), checksums: checksums() }
         }
 
         fn keepalive(&mut self, checksum: &str) -> SyncDecision {
             self.group_files.record_keepalive(Some(Some(ShortText::truncated(checksum))));
-            self.judge()
+            self.check()
         }
 
         fn has_it(&mut self) -> SyncDecision {
@@ -226,8 +226,8 @@ mod tests {
             self.keepalive(checksum.as_str())
         }
 
-        fn judge(&mut self) -> SyncDecision {
-            self.group_files.judge(self.checksums[0], self.now, &CONFIG)
+        fn check(&mut self) -> SyncDecision {
+            self.group_files.check(self.checksums[0], self.now, &CONFIG)
         }
 
         fn pass(&mut self, seconds: u64) {
@@ -244,111 +244,111 @@ mod tests {
     }
 
     #[test]
-    fn an_agent_is_pushed_to_that_reports_another_sum_or_none() {
-        let mut story = Story::new();
-        assert_eq!(story.judge(), SyncDecision::Wait, "the files are unknown before the first keepalive");
-        assert_eq!(story.keepalive("x"), SyncDecision::Push);
-        story.group_files.record_keepalive(Some(None));
-        assert_eq!(story.judge(), SyncDecision::Push);
-        assert_eq!(story.has_it(), SyncDecision::UpToDate);
-        let checksum = story.checksums[0];
-        assert_eq!(story.keepalive(&checksum.as_str().to_uppercase()), SyncDecision::Push);
+    fn wrong_or_missing_checksum_starts_a_push() {
+        let mut scenario = Scenario::new();
+        assert_eq!(scenario.check(), SyncDecision::Wait, "the files are unknown before the first keepalive");
+        assert_eq!(scenario.keepalive("x"), SyncDecision::Push);
+        scenario.group_files.record_keepalive(Some(None));
+        assert_eq!(scenario.check(), SyncDecision::Push);
+        assert_eq!(scenario.has_it(), SyncDecision::UpToDate);
+        let checksum = scenario.checksums[0];
+        assert_eq!(scenario.keepalive(&checksum.as_str().to_uppercase()), SyncDecision::Push);
     }
 
     #[test]
-    fn trap_23_what_is_reported_during_a_push_or_first_after_it_is_not_judged() {
-        let mut story = Story::new();
-        story.keepalive("x");
-        story.group_files.begun(CONNECTION, story.checksums[0]);
+    fn trap_23_checksum_during_or_just_after_a_push_is_ignored() {
+        let mut scenario = Scenario::new();
+        scenario.keepalive("x");
+        scenario.group_files.begun(CONNECTION, scenario.checksums[0]);
         for _ in 0..3 {
             assert_eq!(
-                story.keepalive("d41d8cd98f00b204e9800998ecf8427e"),
+                scenario.keepalive("d41d8cd98f00b204e9800998ecf8427e"),
                 SyncDecision::Wait,
                 "the checksum of a partly written file"
             );
         }
-        assert!(story.group_files.ended(CONNECTION, true));
-        assert_eq!(story.keepalive("d41d8cd98f00b204e9800998ecf8427e"), SyncDecision::Wait);
-        story.pass(20);
-        assert_eq!(story.has_it(), SyncDecision::UpToDate);
-        assert!(!story.group_files.is_refused());
+        assert!(scenario.group_files.ended(CONNECTION, true));
+        assert_eq!(scenario.keepalive("d41d8cd98f00b204e9800998ecf8427e"), SyncDecision::Wait);
+        scenario.pass(20);
+        assert_eq!(scenario.has_it(), SyncDecision::UpToDate);
+        assert!(!scenario.group_files.is_refused());
     }
 
     #[test]
-    fn a_sum_that_is_told_first_on_a_connection_may_be_that_of_before_a_push_by_the_owner_before() {
-        let mut story = Story::new();
-        assert_eq!(story.keepalive("d41d8cd98f00b204e9800998ecf8427e"), SyncDecision::Wait);
-        assert_eq!(story.has_it(), SyncDecision::UpToDate);
-        story.group_files.connected(ConnectionId(2));
-        assert_eq!(story.keepalive("d41d8cd98f00b204e9800998ecf8427e"), SyncDecision::Wait);
-        assert_eq!(story.keepalive("d41d8cd98f00b204e9800998ecf8427e"), SyncDecision::Push);
+    fn first_checksum_on_a_connection_may_be_outdated() {
+        let mut scenario = Scenario::new();
+        assert_eq!(scenario.keepalive("d41d8cd98f00b204e9800998ecf8427e"), SyncDecision::Wait);
+        assert_eq!(scenario.has_it(), SyncDecision::UpToDate);
+        scenario.group_files.connected(ConnectionId(2));
+        assert_eq!(scenario.keepalive("d41d8cd98f00b204e9800998ecf8427e"), SyncDecision::Wait);
+        assert_eq!(scenario.keepalive("d41d8cd98f00b204e9800998ecf8427e"), SyncDecision::Push);
     }
 
     #[test]
-    fn trap_11_an_agent_that_never_reports_the_sum_is_told_of_and_left_alone_for_ever_longer() {
-        let mut story = Story::new();
-        assert_eq!(story.keepalive("x"), SyncDecision::Push);
+    fn trap_11_failed_pushes_are_logged_and_back_off() {
+        let mut scenario = Scenario::new();
+        assert_eq!(scenario.keepalive("x"), SyncDecision::Push);
         for (tries, delay) in [(1, 60), (2, 120), (3, 200), (4, 200)] {
-            story.push();
-            assert_eq!(story.keepalive("x"), SyncDecision::Wait);
-            assert_eq!(story.keepalive("x"), SyncDecision::NotTaken { tries });
-            assert_eq!(story.keepalive("x"), SyncDecision::Wait, "the decision is returned once");
-            story.pass(delay - 20 - 1);
-            assert_eq!(story.keepalive("x"), SyncDecision::Wait);
-            story.pass(1);
-            assert_eq!(story.keepalive("x"), SyncDecision::Push);
-            assert!(story.group_files.is_refused());
+            scenario.push();
+            assert_eq!(scenario.keepalive("x"), SyncDecision::Wait);
+            assert_eq!(scenario.keepalive("x"), SyncDecision::NotTaken { tries });
+            assert_eq!(scenario.keepalive("x"), SyncDecision::Wait, "the decision is returned once");
+            scenario.pass(delay - 20 - 1);
+            assert_eq!(scenario.keepalive("x"), SyncDecision::Wait);
+            scenario.pass(1);
+            assert_eq!(scenario.keepalive("x"), SyncDecision::Push);
+            assert!(scenario.group_files.is_refused());
         }
-        story.push();
-        assert_eq!(story.has_it(), SyncDecision::UpToDate);
-        assert!(!story.group_files.is_refused());
+        scenario.push();
+        assert_eq!(scenario.has_it(), SyncDecision::UpToDate);
+        assert!(!scenario.group_files.is_refused());
     }
 
     #[test]
-    fn another_bundle_does_not_wait_for_the_pause_of_the_one_before() {
-        let mut story = Story::new();
-        story.keepalive("x");
-        story.push();
-        story.keepalive("x");
-        assert_eq!(story.keepalive("x"), SyncDecision::NotTaken { tries: 1 });
-        story.checksums.swap(0, 1);
-        assert_eq!(story.keepalive("x"), SyncDecision::Push);
+    fn new_bundle_does_not_wait_for_the_retry_delay() {
+        let mut scenario = Scenario::new();
+        scenario.keepalive("x");
+        scenario.push();
+        scenario.keepalive("x");
+        assert_eq!(scenario.keepalive("x"), SyncDecision::NotTaken { tries: 1 });
+        scenario.checksums.swap(0, 1);
+        assert_eq!(scenario.keepalive("x"), SyncDecision::Push);
     }
 
     #[test]
-    fn a_push_that_was_cut_off_counts_as_a_try_whatever_is_reported_then() {
-        let mut story = Story::new();
-        story.keepalive("x");
-        story.group_files.begun(CONNECTION, story.checksums[0]);
-        assert!(story.group_files.connected(ConnectionId(2)) && !story.group_files.ended(CONNECTION, false));
-        assert_eq!(story.judge(), SyncDecision::Wait, "the new connection has had no keepalive yet");
-        assert_eq!(story.keepalive("x"), SyncDecision::NotTaken { tries: 1 });
-        assert_eq!(story.keepalive("x"), SyncDecision::Wait);
-        story.pass(60);
-        assert_eq!(story.keepalive("x"), SyncDecision::Push);
+    fn interrupted_push_counts_as_an_attempt() {
+        let mut scenario = Scenario::new();
+        scenario.keepalive("x");
+        scenario.group_files.begun(CONNECTION, scenario.checksums[0]);
+        assert!(scenario.group_files.connected(ConnectionId(2)) && !scenario.group_files.ended(CONNECTION, false));
+        assert_eq!(scenario.check(), SyncDecision::Wait, "the new connection has had no keepalive yet");
+        assert_eq!(scenario.keepalive("x"), SyncDecision::NotTaken { tries: 1 });
+        assert_eq!(scenario.keepalive("x"), SyncDecision::Wait);
+        scenario.pass(60);
+        assert_eq!(scenario.keepalive("x"), SyncDecision::Push);
     }
 
     #[test]
-    fn an_agent_that_was_sent_nothing_takes_nothing_up_however_long_it_waits_for_its_turn() {
-        let mut story = Story::new();
-        assert_eq!(story.keepalive("x"), SyncDecision::Push);
-        assert!(!story.group_files.is_settling(story.now, &CONFIG));
+    fn agent_that_waits_for_a_push_is_not_reloading() {
+        let mut scenario = Scenario::new();
+        assert_eq!(scenario.keepalive("x"), SyncDecision::Push);
+        assert!(!scenario.group_files.is_settling(scenario.now, &CONFIG));
     }
 
     #[test]
-    fn an_agent_takes_its_files_up_from_the_beginning_of_a_push_until_a_while_after_it() {
-        let mut story = Story::new();
-        assert!(!story.group_files.is_settling(story.now, &CONFIG));
-        story.group_files.begun(CONNECTION, story.checksums[0]);
-        assert!(story.group_files.is_settling(story.now, &CONFIG));
-        story.group_files.ended(CONNECTION, true);
-        assert!(story.group_files.is_settling(story.now, &CONFIG));
-        story.group_files.set_end(story.now);
+    fn agent_may_reload_during_and_shortly_after_a_push() {
+        let mut scenario = Scenario::new();
+        assert!(!scenario.group_files.is_settling(scenario.now, &CONFIG));
+        scenario.group_files.begun(CONNECTION, scenario.checksums[0]);
+        assert!(scenario.group_files.is_settling(scenario.now, &CONFIG));
+        scenario.group_files.ended(CONNECTION, true);
+        assert!(scenario.group_files.is_settling(scenario.now, &CONFIG));
+        scenario.group_files.set_end(scenario.now);
         // The agent reports the new checksum long before it has reloaded.
-        story.has_it();
-        story.pass(14);
-        assert!(story.group_files.is_settling(story.now, &CONFIG));
-        story.pass(1);
-        assert!(!story.group_files.is_settling(story.now, &CONFIG));
+        scenario.has_it();
+        scenario.pass(14);
+        assert!(scenario.group_files.is_settling(scenario.now, &CONFIG));
+        scenario.pass(1);
+        assert!(!scenario.group_files.is_settling(scenario.now, &CONFIG));
     }
 }

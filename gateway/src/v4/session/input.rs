@@ -75,7 +75,7 @@ pub(crate) struct Connected {
     /// IP address and port of the agent.
     pub(crate) peer: ShortText,
     /// First message of the connection.
-    pub(crate) began: Beginning,
+    pub(crate) began: FirstMessage,
     /// Time of the last valid message on the connection.
     pub(crate) last_seen: Arc<LastSeen>,
     /// Sends messages to the agent.
@@ -83,7 +83,7 @@ pub(crate) struct Connected {
 }
 
 /// First message of a connection.
-pub(crate) enum Beginning {
+pub(crate) enum FirstMessage {
     /// A startup.
     Startup {
         /// `Wazuh vX.Y.Z`, if the startup contains it.
@@ -102,7 +102,7 @@ pub(crate) enum Beginning {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum SessionMessage {
     /// Any valid message. It shows that the agent is active.
-    Spoke,
+    Active,
     /// A keepalive.
     Keepalive {
         /// Time of arrival.
@@ -121,7 +121,7 @@ pub(crate) enum SessionMessage {
     /// The agent replied to a pending request.
     Reply(QueryNumber, Vec<u8>),
     /// The agent confirmed that it received a request. Agents confirm requests over UDP only.
-    Taken(QueryNumber),
+    RequestAcked(QueryNumber),
     /// The agent reported the result of its upgrade.
     Upgraded(Result<(), ShortText>),
     /// The agent refused this part of the configuration in its group files.

@@ -43,9 +43,9 @@ impl LastSeen {
     }
 
     /// Records a valid message with this number.
-    pub(crate) fn record(&self, place: SequenceNumber) {
+    pub(crate) fn record(&self, sequence: SequenceNumber) {
         self.touch();
-        self.newest.fetch_max(place.get(), Ordering::Relaxed);
+        self.newest.fetch_max(sequence.get(), Ordering::Relaxed);
     }
 
     /// Returns the highest message number. It is 0 if no message had one.

@@ -27,7 +27,7 @@ use upgrades::Upgrades;
 use super::agent_request::AgentRequestError;
 use super::agent_request_queue::AgentRequestQueue;
 use super::agent_update::{AgentUpdate, EvidenceTarget, PendingLiveness, PendingSession};
-use super::input::{Beginning, Connected, Input, SessionMessage};
+use super::input::{Connected, FirstMessage, Input, SessionMessage};
 use super::last_seen::LastSeenClock;
 use super::local_agent::{LiveConnection, LocalAgent};
 use super::sink::{BestEffortMessage, ConnectionId, OutgoingMessage, ReplyDropReason, SendPermit};
@@ -169,8 +169,8 @@ impl SessionManager {
         local.reports = 0;
         let (connection, peer) = (new.connection, new.peer);
         let opening = match new.began {
-            Beginning::Resumed(ended) => PendingSession::resuming(ended, connection, peer),
-            Beginning::Startup { version, at, counter } => {
+            FirstMessage::Resumed(ended) => PendingSession::resuming(ended, connection, peer),
+            FirstMessage::Startup { version, at, counter } => {
                 PendingSession { connection, peer, version, spoke: false, resume: None, startup_at: Some(at), counter }
             }
         };
@@ -215,11 +215,11 @@ impl SessionManager {
                 return self.send_next_request(agent);
             }
             _ if !live => return,
-            SessionMessage::Spoke => return self.spoke(agent),
+            SessionMessage::Active => return self.spoke(agent),
             SessionMessage::Keepalive { at, report } => {
                 return self.keepalive(agent, PendingLiveness { keepalive_at: Some(at), report });
             }
-            SessionMessage::Taken(number) => {
+            SessionMessage::RequestAcked(number) => {
                 self.requests.taken(agent, number);
                 return self.spoke(agent);
             }
@@ -268,8 +268,8 @@ impl SessionManager {
     /// Stores liveness for the end of the interval. Returns whether it has agent info that has to be committed at once.
     fn add_liveness(&mut self, agent: AgentId, liveness: PendingLiveness) -> bool {
         let Some(local) = self.agents.get_mut(&agent) else { return false };
-        let is_news = liveness.report.is_some();
-        local.reports += usize::from(is_news);
+        let is_change = liveness.report.is_some();
+        local.reports += usize::from(is_change);
         match &mut local.liveness {
             Some(waiting) => waiting.absorb(liveness),
             None => {
@@ -277,7 +277,7 @@ impl SessionManager {
                 self.pending_liveness.push(agent);
             }
         }
-        is_news && local.reports <= PROMPT_REPORTS
+        is_change && local.reports <= PROMPT_REPORTS
     }
 
     fn shutdown(&mut self, agent: AgentId) {
@@ -363,8 +363,8 @@ impl SessionManager {
                 local.hang_up();
             }
             let is_lost = lost_after.is_some_and(|after| lost_for >= Some(after));
-            let is_away = (is_silent || is_lost) && !control.is_installing(*agent);
-            if is_away && local.epoch.is_some() && !queue.holds(*agent) {
+            let is_gone = (is_silent || is_lost) && !control.is_installing(*agent);
+            if is_gone && local.epoch.is_some() && !queue.holds(*agent) {
                 let cause = if is_silent { CloseCause::Silent } else { CloseCause::ConnectionLost };
                 queue.push(*agent, AgentUpdate::Close(cause));
             }

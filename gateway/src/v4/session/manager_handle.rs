@@ -102,5 +102,5 @@ async fn send_request(
         _ = inputs.send(Input::AgentRequest(AgentRequest { agent, body, deadline, reply })).await;
         receiver.await.unwrap_or(Err(AgentRequestError::Moved)) // the manager has stopped, its agents move
     };
-    timeout_at(deadline, exchange).await.unwrap_or(Err(AgentRequestError::NoAnswer))
+    timeout_at(deadline, exchange).await.unwrap_or(Err(AgentRequestError::NoReply))
 }

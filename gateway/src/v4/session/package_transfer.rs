@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use muster_control::{AgentInfo, AgentVersion, Dispatch, Shared, ShortText, Upgrade};
-use muster_wazuh::v4::{UpgradeStep, step_answer};
+use muster_wazuh::v4::{UpgradeStep, step_reply};
 use tokio::time::{Instant, sleep};
 
 use crate::packages::{Package, Packages};
@@ -49,13 +49,13 @@ enum Stop {
 }
 
 impl Transfer {
-    /// Runs the transfer to its end, or until `is_wanted` returns `false`: the command may be cancelled, or another
+    /// Runs the transfer to its end, or until `is_needed` returns `false`: the command may be cancelled, or another
     /// delivery may be sent first.
     pub(crate) async fn run(
         &self,
         packages: &Packages,
         steps: &StepSender,
-        is_wanted: impl Fn() -> bool,
+        is_needed: impl Fn() -> bool,
     ) -> TransferResult {
         let package = match packages.get(&self.upgrade, &self.agent_info).await {
             Ok(package) => package,
@@ -64,8 +64,8 @@ impl Transfer {
         let mut tries = 0;
         loop {
             tries += 1;
-            match self.send(&package, steps, &is_wanted).await {
-                Ok(()) => return self.send_authority(packages, steps, &is_wanted).await,
+            match self.send(&package, steps, &is_needed).await {
+                Ok(()) => return self.send_authority(packages, steps, &is_needed).await,
                 Err(Stop::Left) => return TransferResult::Left,
                 Err(Stop::Refused(reason)) if tries == TRIES => {
                     return TransferResult::Failed(ShortText::truncated(&reason));
@@ -84,10 +84,10 @@ impl Transfer {
         &self,
         packages: &Packages,
         steps: &StepSender,
-        is_wanted: &impl Fn() -> bool,
+        is_needed: &impl Fn() -> bool,
     ) -> TransferResult {
         let Some(authority) = packages.authority(&self.upgrade) else { return TransferResult::Whole };
-        match self.send(authority, steps, is_wanted).await {
+        match self.send(authority, steps, is_needed).await {
             Ok(()) => TransferResult::Whole,
             Err(Stop::Left) => TransferResult::Left,
             Err(Stop::Refused(reason)) => {
@@ -100,17 +100,17 @@ impl Transfer {
         }
     }
 
-    async fn send(&self, package: &Package, steps: &StepSender, is_wanted: &impl Fn() -> bool) -> Result<(), Stop> {
+    async fn send(&self, package: &Package, steps: &StepSender, is_needed: &impl Fn() -> bool) -> Result<(), Stop> {
         let name = package.name.as_str();
         self.step(steps, &UpgradeStep::Open(name)).await?;
         for part in package.content.chunks(PART_BYTES) {
-            if !is_wanted() {
+            if !is_needed() {
                 return Err(Stop::Left);
             }
             self.step(steps, &UpgradeStep::Write(name, part)).await?;
         }
         self.step(steps, &UpgradeStep::Close(name)).await?;
-        let checksum = self.step(steps, &UpgradeStep::Sum(name)).await?;
+        let checksum = self.step(steps, &UpgradeStep::Checksum(name)).await?;
         if checksum.eq_ignore_ascii_case(&package.sha1) {
             Ok(())
         } else {
@@ -121,11 +121,11 @@ impl Transfer {
     async fn step(&self, steps: &StepSender, step: &UpgradeStep<'_>) -> Result<String, Stop> {
         let deadline = Instant::now() + STEP_WITHIN;
         match steps.send(self.dispatch.agent, step, self.version, deadline).await {
-            Ok(body) => step_answer(&body).map_err(Stop::Refused),
+            Ok(body) => step_reply(&body).map_err(Stop::Refused),
             Err(AgentRequestError::NotHere | AgentRequestError::Moved | AgentRequestError::NotActive) => {
                 Err(Stop::Left)
             }
-            Err(AgentRequestError::NoAnswer) => Err(Stop::Refused("no reply from the agent".to_owned())),
+            Err(AgentRequestError::NoReply) => Err(Stop::Refused("no reply from the agent".to_owned())),
             Err(AgentRequestError::Busy) => Err(Stop::Refused("too many requests wait for the agent".to_owned())),
         }
     }

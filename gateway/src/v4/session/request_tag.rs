@@ -39,7 +39,7 @@ pub(crate) struct RequestTag {
 
 /// The text is not a request number of muster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct NotOurs;
+pub(crate) struct InvalidRequestTag;
 
 impl RequestTag {
     /// Returns a number for one attempt.
@@ -64,22 +64,22 @@ impl fmt::Display for RequestTag {
 }
 
 impl FromStr for RequestTag {
-    type Err = NotOurs;
+    type Err = InvalidRequestTag;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let hex = |text: &str| u32::from_str_radix(text, 16).map_err(|_| NotOurs);
-        let (purpose, rest) = text.split_at_checked(1).ok_or(NotOurs)?;
-        let (command, rest) = rest.split_once('-').ok_or(NotOurs)?;
+        let hex = |text: &str| u32::from_str_radix(text, 16).map_err(|_| InvalidRequestTag);
+        let (purpose, rest) = text.split_at_checked(1).ok_or(InvalidRequestTag)?;
+        let (command, rest) = rest.split_once('-').ok_or(InvalidRequestTag)?;
         let (purpose, noise) = match purpose {
             "d" => {
-                let (attempt, noise) = rest.split_once('-').ok_or(NotOurs)?;
+                let (attempt, noise) = rest.split_once('-').ok_or(InvalidRequestTag)?;
                 (Purpose::Deliver { attempt: hex(attempt)? }, noise)
             }
             "s" => (Purpose::RequestState, rest),
             "p" => (Purpose::Probe, rest),
-            _ => return Err(NotOurs),
+            _ => return Err(InvalidRequestTag),
         };
-        let command = u64::from_str_radix(command, 16).map_err(|_| NotOurs)?;
+        let command = u64::from_str_radix(command, 16).map_err(|_| InvalidRequestTag)?;
         Ok(Self { purpose, command: CommandId::new(command), noise: hex(noise)? })
     }
 }
@@ -91,7 +91,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_number_reads_as_it_was_written() {
+    fn request_number_round_trips() {
         let attempts = [1, u32::MAX].map(|attempt| Purpose::Deliver { attempt });
         for purpose in attempts.into_iter().chain([Purpose::RequestState, Purpose::Probe]) {
             for command in [0, 7, u64::MAX] {
@@ -104,18 +104,18 @@ mod tests {
     }
 
     #[test]
-    fn two_sendings_of_one_command_have_different_numbers() {
+    fn attempts_of_one_command_have_different_numbers() {
         let number = || RequestTag::new(Purpose::Deliver { attempt: 1 }, CommandId::new(7)).to_string();
         let numbers: std::collections::HashSet<String> = (0..8).map(|_| number()).collect();
         assert!(numbers.len() > 1, "{numbers:?}");
     }
 
     #[test]
-    fn foreign_numbers_are_not_taken_for_ours() {
+    fn foreign_request_numbers_are_rejected() {
         for text in
             ["", "d", "5f3a9c01", "d-1-1", "dx-1-1", "d1", "d1-", "d1-1", "d1-1-", "é1-1", "s1-123456789", "s1-1-1"]
         {
-            assert_eq!(text.parse::<RequestTag>(), Err(NotOurs), "{text:?}");
+            assert_eq!(text.parse::<RequestTag>(), Err(InvalidRequestTag), "{text:?}");
         }
     }
 }

@@ -25,12 +25,12 @@ pub(super) enum RetryDecision {
     /// Split it: it was not applied and is too large.
     Divide,
     /// Queue its updates again: it was not applied, or its outcome cannot be determined any more.
-    Restate,
+    Rebuild,
 }
 
 impl RetryState {
     /// Returns the state at the first attempt.
-    pub(super) fn beginning(first: Instant) -> Self {
+    pub(super) fn new(first: Instant) -> Self {
         Self { first, is_unknown: false }
     }
 
@@ -43,7 +43,7 @@ impl RetryState {
             _ if self.is_unknown && now.saturating_duration_since(self.first) < SAFE_RETRY_TIME => RetryDecision::Again,
             ProposeError::NotApplied(NotApplied::TooLarge) => RetryDecision::Divide,
             ProposeError::NotApplied(_) | ProposeError::OutcomeUnknown | ProposeError::Stopped => {
-                RetryDecision::Restate
+                RetryDecision::Rebuild
             }
         }
     }
@@ -54,12 +54,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_may_be_in_the_log_is_asked_for_again_whatever_is_said_of_a_later_attempt() {
+    fn unknown_outcome_is_retried_despite_a_later_failure() {
         let first = Instant::now();
         let later = |seconds| first + Duration::from_secs(seconds);
         let not_applied = |why| ProposeError::NotApplied(why);
-        let mut tries = RetryState::beginning(first);
-        assert_eq!(tries.after(&not_applied(NotApplied::NoLeader), later(1)), RetryDecision::Restate);
+        let mut tries = RetryState::new(first);
+        assert_eq!(tries.after(&not_applied(NotApplied::NoLeader), later(1)), RetryDecision::Rebuild);
         assert_eq!(tries.after(&not_applied(NotApplied::TooLarge), later(1)), RetryDecision::Divide);
         assert_eq!(tries.after(&ProposeError::OutcomeUnknown, later(2)), RetryDecision::Again);
         for why in [NotApplied::NoLeader, NotApplied::Overloaded, NotApplied::TooLarge] {
@@ -67,7 +67,7 @@ mod tests {
         }
         assert_eq!(
             tries.after(&not_applied(NotApplied::NoLeader), later(40)),
-            RetryDecision::Restate,
+            RetryDecision::Rebuild,
             "the cluster may have removed the change id"
         );
     }

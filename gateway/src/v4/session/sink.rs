@@ -34,12 +34,12 @@ pub(crate) struct OutgoingMessage {
     /// Further messages of the same delivery. They follow directly.
     pub(crate) following: Vec<Vec<u8>>,
     /// The delivery that the message belongs to. `None` for an agent request.
-    pub(crate) ticket: Option<SendPermit>,
+    pub(crate) permit: Option<SendPermit>,
     /// Cluster time from which the message must not be sent over UDP, because a command could have been sent again
     /// meanwhile. With TCP, the agent has closed its connection by then.
     pub(crate) write_before: Option<Timestamp>,
     /// Whether the session manager needs a report when all of it was written, because the agent sends no reply.
-    pub(crate) is_unanswered: bool,
+    pub(crate) expects_no_reply: bool,
 }
 
 impl OutgoingMessage {
@@ -101,7 +101,7 @@ pub(crate) enum ReplyDropReason {
     Upgrading,
     /// No agent is active, so "all agents" are none.
     NoAgents,
-    /// Agents of Wazuh 5.x do not have the program.
+    /// Wazuh 5.x agents do not have the program.
     NoProgram,
     /// The cluster did not accept the active response in time.
     Expired,

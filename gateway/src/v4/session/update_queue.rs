@@ -293,7 +293,7 @@ mod tests {
     }
 
     #[test]
-    fn a_close_waits_until_the_evidence_before_it_is_answered() {
+    fn close_waits_until_earlier_evidence_is_committed() {
         let close = AgentUpdate::Close(CloseCause::Shutdown);
         let mut queue = queue([answered(1), answered(2), close.clone()]);
         assert_eq!(take(&mut queue, UpdateKind::Close), None);
@@ -306,7 +306,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_not_applied_is_taken_again_in_the_same_order() {
+    fn unapplied_updates_are_retried_in_order() {
         let mut queue = queue([answered(1), seen(1)]);
         let first = take(&mut queue, UpdateKind::Receipt);
         queue.put_back(AGENT);
@@ -315,7 +315,7 @@ mod tests {
     }
 
     #[test]
-    fn sightings_in_a_row_become_one_but_not_with_one_under_way() {
+    fn liveness_updates_coalesce_unless_in_flight() {
         let mut queue = queue([seen(1), seen(2)]);
         assert_eq!(take(&mut queue, UpdateKind::Liveness), Some((AGENT, vec![seen(2)])));
         queue.push(AGENT, seen(3));
@@ -333,7 +333,7 @@ mod tests {
     }
 
     #[test]
-    fn refused_evidence_is_stated_again_behind_one_resumption() {
+    fn refused_evidence_is_retried_after_one_resume() {
         let mut queue = queue([answered(1), AgentUpdate::Close(CloseCause::Shutdown)]);
         take(&mut queue, UpdateKind::Receipt);
         queue.push_next(AGENT, open(1));
@@ -345,7 +345,7 @@ mod tests {
     }
 
     #[test]
-    fn dropping_a_session_spares_the_next_one() {
+    fn dropping_a_session_keeps_the_next_one() {
         let close = AgentUpdate::Close(CloseCause::Shutdown);
         let mut queue = queue([open(1), answered(1), seen(1), open(2), answered(2), close]);
         assert!(!queue.has_shutdown(AGENT));
@@ -356,7 +356,7 @@ mod tests {
     }
 
     #[test]
-    fn dropping_a_session_keeps_what_was_not_written_and_tells_what_is_not_sent() {
+    fn dropping_a_session_keeps_unwritten_and_returns_permits() {
         let permit = |command| SendPermit { command: CommandId::new(command), epoch: Epoch::new(1), attempt: 1 };
         let (unwritten, send) = (AgentUpdate::Unwritten(permit(1)), AgentUpdate::Send(permit(2)));
         let mut queue = queue([open(1), unwritten.clone(), answered(1), send, open(2)]);
@@ -368,7 +368,7 @@ mod tests {
     }
 
     #[test]
-    fn what_has_no_room_waits_unless_it_is_the_first() {
+    fn update_above_the_batch_size_waits_unless_it_is_first() {
         let mut queue = queue([answered(1), answered(2), answered(3)]);
         let one = answered(1).bytes();
         assert_eq!(queue.take(UpdateKind::Receipt, one - 1, true), None);
@@ -404,7 +404,7 @@ mod tests {
     }
 
     #[test]
-    fn a_new_connection_takes_the_place_of_one_that_waits_unless_that_has_to_be_told_of() {
+    fn new_connection_replaces_a_pending_one_without_evidence() {
         let permit = SendPermit { command: CommandId::new(1), epoch: Epoch::new(1), attempt: 1 };
         let mut queue = queue([answered(1), open(1), AgentUpdate::Send(permit), seen(1)]);
         assert_eq!(queue.push_open(AGENT, opening(2)), [permit]);
@@ -414,7 +414,7 @@ mod tests {
     }
 
     #[test]
-    fn a_new_connection_leaves_alone_what_is_under_way() {
+    fn new_connection_keeps_updates_in_flight() {
         let mut queue = queue([open(1)]);
         take(&mut queue, UpdateKind::Open);
         queue.push_open(AGENT, opening(2));

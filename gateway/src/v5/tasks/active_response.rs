@@ -1,4 +1,4 @@
-//! Translates active responses for agents of Wazuh 5.x (`docs/internals/agent-protocol-5.md`, section 6.3).
+//! Translates active responses for Wazuh 5.x agents (`docs/internals/agent-protocol-5.md`, section 6.3).
 //!
 //! Clients name the address or the account as for earlier agents: in the alert, or in the arguments.
 
@@ -67,7 +67,7 @@ impl Input {
 }
 
 fn translated(Input { alert, arguments }: &Input, program: ResponseProgram<'_>, agent: &Agent) -> Response {
-    let member = |places: [&str; 3]| places.into_iter().find_map(|place| alert.pointer(place)?.as_str());
+    let member = |pointers: [&str; 3]| pointers.into_iter().find_map(|pointer| alert.pointer(pointer)?.as_str());
     let address = |text: &str| text.parse::<IpAddr>().ok();
     // Earlier agents get the account as the first argument, and the address as the second one.
     let account = arguments.first().map(String::as_str);
@@ -115,7 +115,7 @@ mod tests {
     }
 
     #[test]
-    fn the_address_and_the_account_are_found_where_clients_put_them_for_earlier_agents() {
+    fn address_and_account_are_read_from_4_x_fields() {
         let text = |text: &str| Some(text.to_owned());
         let address = text("198.51.100.7");
         for alert in [json!({ "srcip": "198.51.100.7" }), json!({ "source": { "ip": "198.51.100.7" } })] {

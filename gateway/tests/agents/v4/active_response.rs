@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use muster_control::Stage;
 use muster_gateway::v4::PushConfig;
-use muster_wazuh::v4::{ExecdOrder, ToAgent};
+use muster_wazuh::v4::{ExecdCommand, ToAgent};
 use tokio::time::Instant;
 
 use crate::support::v4::{Dialect, Release, Site, Transport};
@@ -17,7 +17,7 @@ async fn is_sent_once(transport: Transport) {
         let mut agent = site.active_as(&format!("agent-{number}"), dialect).await;
         let (id, arguments) = (agent.id(), ["-", "10.0.0.9"]);
         let command = site.respond(id, "!firewall-drop", &arguments).await;
-        let order = ExecdOrder { command: "!firewall-drop", arguments: &arguments, alert: None };
+        let order = ExecdCommand { command: "!firewall-drop", arguments: &arguments, alert: None };
         let body = if release.reads_json() { order.json() } else { order.text() };
         agent.expect(&ToAgent::Execd(&body)).await;
         let delivery = site.until_stage(id, command, Stage::Written).await;
@@ -28,26 +28,26 @@ async fn is_sent_once(transport: Transport) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_active_response_is_told_over_tcp_in_the_form_of_the_version_and_ends_as_written() {
+async fn active_response_over_tcp_ends_as_written() {
     is_sent_once(Transport::Tcp).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_active_response_is_told_over_udp_in_the_form_of_the_version_and_ends_as_written() {
+async fn active_response_over_udp_ends_as_written() {
     is_sent_once(Transport::Udp).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_active_response_for_an_agent_that_is_away_is_told_when_it_comes_back() {
+async fn active_response_waits_for_an_offline_agent() {
     let site = Site::start().await;
     let agent = site.active("web-01").await;
     let id = agent.id();
-    let away = site.close_connection(agent).await;
+    let offline = site.close_connection(agent).await;
     let command = site.respond(id, "restart-wazuh0", &[]).await;
     assert_eq!(site.delivery(id, command).stage, Stage::Queued);
-    let mut agent = crate::support::v4::Agent::connect(site.gateway(1).channel_address(), &away).await;
+    let mut agent = crate::support::v4::Agent::connect(site.gateway(1).channel_address(), &offline).await;
     agent.startup().await;
-    let order = ExecdOrder { command: "restart-wazuh0", arguments: &[], alert: None };
+    let order = ExecdCommand { command: "restart-wazuh0", arguments: &[], alert: None };
     agent.expect(&ToAgent::Execd(&order.json())).await;
     site.until_stage(id, command, Stage::Written).await;
 }
@@ -55,7 +55,7 @@ async fn an_active_response_for_an_agent_that_is_away_is_told_when_it_comes_back
 /// An agent that reloads after a push. Its connection stays open, but its execd does not run or does not read, and
 /// commands for execd are lost without notice.
 #[tokio::test(flavor = "multi_thread")]
-async fn trap_9_an_active_response_ordered_right_behind_a_push_comes_after_the_reload_and_is_not_lost() {
+async fn trap_9_active_response_waits_for_the_reload_after_a_push() {
     let reload = Duration::from_secs(1);
     let site = Site::start_with(1, 1, |config| {
         config.pushes = PushConfig { settle: Duration::from_secs(5), ..PushConfig::default() };
@@ -70,7 +70,7 @@ async fn trap_9_an_active_response_ordered_right_behind_a_push_comes_after_the_r
     agent.expect_ack().await;
     let order = agent.receive().await.expect("a command");
     assert!(Instant::now() >= is_reloaded, "the command is lost: {}", String::from_utf8_lossy(&order));
-    let expected = ExecdOrder { command: "!firewall-drop", arguments: &[], alert: None }.json();
+    let expected = ExecdCommand { command: "!firewall-drop", arguments: &[], alert: None }.json();
     assert_eq!(ToAgent::decode(&order), ToAgent::Execd(&expected), "{}", String::from_utf8_lossy(&order));
     let delivery = site.until_stage(agent.id(), command, Stage::Written).await;
     assert_eq!(delivery.attempts, 1);

@@ -42,7 +42,7 @@ async fn is_refused(site: &Site, identity: &ClientKeyLine, dialect: Dialect, cau
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn trap_5_an_agent_of_one_ipv4_address_sends_no_id_and_is_known_by_that_address_alone() {
+async fn trap_5_agent_with_one_ipv4_address_sends_no_id() {
     let site = Site::start_with(1, 1, |config| config.channel.listen = "0.0.0.0:0".parse().unwrap()).await;
     let (first, second) = (site.enroll_at("web-01", "127.0.0.2").await, site.enroll_at("web-02", "127.0.0.3").await);
     assert!(!first.address.sends_id());
@@ -56,7 +56,7 @@ async fn trap_5_an_agent_of_one_ipv4_address_sends_no_id_and_is_known_by_that_ad
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_agent_of_one_ipv4_address_may_not_come_from_another_by_naming_itself() {
+async fn agent_id_does_not_bypass_the_registered_address() {
     let site = Site::start().await;
     let mut identity = site.enroll_at("web-01", "127.0.0.2").await;
     identity.address = "any".parse().unwrap();
@@ -66,7 +66,7 @@ async fn an_agent_of_one_ipv4_address_may_not_come_from_another_by_naming_itself
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_agent_of_a_network_is_accepted_from_inside_and_refused_from_outside() {
+async fn agent_is_accepted_only_from_its_registered_network() {
     let site = Site::start_with(1, 1, |config| config.channel.listen = "0.0.0.0:0".parse().unwrap()).await;
     let identity = site.enroll_at("web-01", "127.0.4.0/24").await;
     let masked = site.enroll_at("web-02", "127.0.5.0/255.255.255.0").await;
@@ -82,7 +82,7 @@ async fn an_agent_of_a_network_is_accepted_from_inside_and_refused_from_outside(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn ipv6_is_served_and_its_agents_name_themselves() {
+async fn ipv6_agents_connect_and_send_their_id() {
     let site = Site::start_with(1, 1, |config| config.channel.listen = "[::]:0".parse().unwrap()).await;
     let anywhere = site.enroll("web-01").await;
     let host = site.enroll_at("web-02", "::1").await;

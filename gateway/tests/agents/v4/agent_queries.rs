@@ -32,7 +32,7 @@ fn send_query_on(
     within: Duration,
 ) -> JoinHandle<QueryResult> {
     let relay = Relay::new(site.replicas.node(node).clone());
-    tokio::spawn(async move { relay.ask(agent, &query, Instant::now() + within).await })
+    tokio::spawn(async move { relay.query(agent, &query, Instant::now() + within).await })
 }
 
 fn send_query(site: &Site, agent: AgentId, query: AgentQuery) -> JoinHandle<QueryResult> {
@@ -44,7 +44,7 @@ async fn result_of(pending: JoinHandle<QueryResult>) -> QueryResult {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_agent_is_asked_and_its_answer_comes_back() {
+async fn agent_query_returns_the_reply() {
     let site = Site::start().await;
     for (name, dialect) in [("tcp", Dialect::default()), ("udp", Dialect::udp())] {
         let mut agent = site.active_as(name, dialect).await;
@@ -60,7 +60,7 @@ async fn an_agent_is_asked_and_its_answer_comes_back() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_answer_may_come_behind_other_messages() {
+async fn reply_may_follow_other_messages() {
     let site = Site::start().await;
     for (name, dialect) in [("tcp", Dialect::default()), ("udp", Dialect::udp())] {
         let mut agent = site.active_as(name, dialect).await;
@@ -75,7 +75,7 @@ async fn an_answer_may_come_behind_other_messages() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn trap_7_an_answer_counts_from_the_next_connection_even_before_its_ack() {
+async fn trap_7_reply_counts_on_the_next_connection_before_its_ack() {
     let site = Site::start().await;
     for (name, dialect) in [("tcp", Dialect::default()), ("udp", Dialect::udp())] {
         for is_first in [false, true] {
@@ -96,13 +96,13 @@ async fn trap_7_an_answer_counts_from_the_next_connection_even_before_its_ack() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_agent_that_never_answers_is_given_up_in_time_and_asked_the_next_question() {
+async fn query_times_out_and_the_next_one_is_sent() {
     let site = Site::start().await;
     for (name, dialect) in [("tcp", Dialect::default()), ("udp", Dialect::udp())] {
         let mut agent = site.active_as(name, dialect).await;
         let pending = send_query_on(&site, 1, agent.id(), client(), Duration::from_secs(5));
         let late = agent.expect_request("agent", "getconfig client").await;
-        assert_eq!(result_of(pending).await, Err(RelayError::NoAnswer), "{name}");
+        assert_eq!(result_of(pending).await, Err(RelayError::NoReply), "{name}");
         let pending = send_query(&site, agent.id(), AgentQuery::config(Component::Agent, "buffer").unwrap());
         let number = agent.expect_request("agent", "getconfig buffer").await;
         agent.reply(&late, b"ok {\"late\":1}").await;
@@ -112,7 +112,7 @@ async fn an_agent_that_never_answers_is_given_up_in_time_and_asked_the_next_ques
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_answer_under_another_number_or_of_another_agent_is_none() {
+async fn reply_with_another_number_or_agent_is_ignored() {
     let site = Site::start().await;
     for (name, dialect) in [("tcp", Dialect::default()), ("udp", Dialect::udp())] {
         let mut agent = site.active_as(name, dialect).await;
@@ -130,7 +130,7 @@ async fn an_answer_under_another_number_or_of_another_agent_is_none() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn trap_7_a_question_for_an_agent_that_is_away_for_a_moment_comes_behind_its_next_ack() {
+async fn trap_7_query_for_a_reconnecting_agent_follows_the_ack() {
     let site = Site::start().await;
     let agent = site.active("web-01").await;
     let (id, identity) = (agent.id(), agent.identity.clone());
@@ -145,7 +145,7 @@ async fn trap_7_a_question_for_an_agent_that_is_away_for_a_moment_comes_behind_i
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_agent_has_one_question_at_a_time_and_a_restart_does_not_wait_for_the_others() {
+async fn queries_are_sent_singly_and_delay_no_restart() {
     let site = Site::start().await;
     let mut agent = site.active("web-01").await;
     let first = send_query(&site, agent.id(), client());
@@ -164,7 +164,7 @@ async fn an_agent_has_one_question_at_a_time_and_a_restart_does_not_wait_for_the
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_session_that_ends_ends_its_questions_at_once() {
+async fn end_of_a_session_fails_its_queries_at_once() {
     let site = Site::start().await;
     for (name, dialect) in [("tcp", Dialect::default()), ("udp", Dialect::udp())] {
         let mut agent = site.active_as(name, dialect).await;
@@ -184,7 +184,7 @@ async fn a_session_that_ends_ends_its_questions_at_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_node_asks_an_agent_through_the_one_that_has_it() {
+async fn every_node_relays_queries_to_the_owner() {
     let site = Site::start_with(3, 2, |_| {}).await;
     let mut agent = site.active("web-01").await;
     for owner in [1, 2] {
@@ -206,7 +206,7 @@ async fn every_node_asks_an_agent_through_the_one_that_has_it() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_agent_that_leaves_after_it_was_asked_is_told_as_moved() {
+async fn query_fails_as_moved_if_the_agent_changes_nodes() {
     let site = Site::start_with(3, 2, |_| {}).await;
     let mut agent = site.active("web-01").await;
     let pending = send_query_on(&site, 3, agent.id(), client(), LONG);
@@ -217,14 +217,14 @@ async fn an_agent_that_leaves_after_it_was_asked_is_told_as_moved() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_agent_that_is_not_where_the_log_has_it_is_looked_for_again() {
+async fn query_is_retried_if_the_owner_is_outdated() {
     let site = Site::start_with(3, 2, |_| {}).await;
     let identity = site.enroll("web-01").await;
     let id: AgentId = identity.id.parse().unwrap();
     open_on(&site, 1, id).await;
     let soon = result_of(send_query_on(&site, 3, id, client(), Duration::from_secs(3))).await;
     // After a while, the node adopts the session, and waits for the agent itself.
-    assert!(matches!(soon, Err(RelayError::Moved | RelayError::NoAnswer)), "{soon:?}");
+    assert!(matches!(soon, Err(RelayError::Moved | RelayError::NoReply)), "{soon:?}");
     let pending = send_query_on(&site, 3, id, client(), LONG);
     let mut agent = Agent::connect(site.gateway(2).channel_address(), &identity).await;
     agent.startup().await;
@@ -234,7 +234,7 @@ async fn an_agent_that_is_not_where_the_log_has_it_is_looked_for_again() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn who_cannot_be_asked_is_told_apart() {
+async fn query_errors_distinguish_their_causes() {
     let site = Site::start_with(3, 2, |_| {}).await;
     site.renew_lease(3, LONG).await;
     let identity = site.enroll("web-01").await;
@@ -262,7 +262,7 @@ async fn who_cannot_be_asked_is_told_apart() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn trap_21_a_question_that_gets_lost_is_asked_again_under_another_number() {
+async fn trap_21_lost_query_is_repeated_with_a_new_number() {
     let site = Site::start().await;
     let mut agent = site.active_as("web-01", Dialect::udp()).await;
     let pending = send_query(&site, agent.id(), client());

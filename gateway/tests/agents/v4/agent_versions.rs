@@ -9,26 +9,26 @@ use muster_wazuh::v4::{Cipher, Event, FromAgent, ToAgent};
 use crate::support::v4::{Agent, Dialect, Release, Site, Transport};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn agents_of_every_version_live_over_tcp_with_aes() {
-    lives(Transport::Tcp, Cipher::Aes).await;
+async fn all_agent_versions_work_over_tcp_with_aes() {
+    check_all_versions(Transport::Tcp, Cipher::Aes).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn agents_of_every_version_live_over_tcp_with_blowfish() {
-    lives(Transport::Tcp, Cipher::Blowfish).await;
+async fn all_agent_versions_work_over_tcp_with_blowfish() {
+    check_all_versions(Transport::Tcp, Cipher::Blowfish).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn agents_of_every_version_live_over_udp_with_aes() {
-    lives(Transport::Udp, Cipher::Aes).await;
+async fn all_agent_versions_work_over_udp_with_aes() {
+    check_all_versions(Transport::Udp, Cipher::Aes).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn agents_of_every_version_live_over_udp_with_blowfish() {
-    lives(Transport::Udp, Cipher::Blowfish).await;
+async fn all_agent_versions_work_over_udp_with_blowfish() {
+    check_all_versions(Transport::Udp, Cipher::Blowfish).await;
 }
 
-async fn lives(transport: Transport, method: Cipher) {
+async fn check_all_versions(transport: Transport, method: Cipher) {
     let site = Site::start().await;
     for (number, release) in Release::ALL.into_iter().enumerate() {
         let dialect = Dialect { transport, method, release, ..Dialect::default() };

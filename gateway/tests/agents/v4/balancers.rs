@@ -4,7 +4,7 @@ use std::io;
 use std::net::SocketAddr;
 
 use muster_gateway::v4::GatewayConfig;
-use muster_wazuh::v4::enrollment::Answer;
+use muster_wazuh::v4::enrollment::EnrollmentResponse;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
@@ -43,12 +43,12 @@ async fn shake_hands(site: &Site, header: &[u8]) -> io::Result<TlsStream<TcpStre
     TlsConnector::from(site.tls.client()).connect("localhost".try_into().unwrap(), stream).await
 }
 
-async fn enroll(site: &Site, header: &[u8], line: &str) -> io::Result<Answer> {
+async fn enroll(site: &Site, header: &[u8], line: &str) -> io::Result<EnrollmentResponse> {
     let mut stream = shake_hands(site, header).await?;
     stream.write_all(line.as_bytes()).await?;
     let mut response = Vec::new();
     stream.read_to_end(&mut response).await?;
-    Ok(Answer::parse(&response).unwrap().unwrap())
+    Ok(EnrollmentResponse::parse(&response).unwrap().unwrap())
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -56,8 +56,8 @@ async fn a_key_is_bound_to_the_reported_address() {
     let site = start(|config| config.enrollment.use_source_ip = true).await;
     let channel = site.gateway(1).channel_address();
     for (host, header) in [(7, version_1 as fn(u8) -> Vec<u8>), (8, version_2)] {
-        let answer = enroll(&site, &header(host), &format!("OSSEC A:'web-{host}'\n")).await.unwrap();
-        let Answer::Enrolled(mut identity) = answer else { panic!("{answer:?}") };
+        let response = enroll(&site, &header(host), &format!("OSSEC A:'web-{host}'\n")).await.unwrap();
+        let EnrollmentResponse::Enrolled(mut identity) = response else { panic!("{response:?}") };
         assert_eq!(identity.address.to_string(), format!("192.0.2.{host}"));
         let mut agent = Agent::over(connect(channel, &header(host)).await, &identity);
         agent.startup().await;
@@ -86,18 +86,18 @@ async fn limits_of_enrollment_count_the_reported_address() {
     let line = |name: &str| format!("OSSEC PASS: open sesame OSSEC A:'{name}'\n");
     // The address of the balancer itself is blocked too.
     for (count, header) in [(1, version_1(2)), (2, Vec::new())] {
-        assert!(matches!(enroll(&site, &header, "OSSEC A:'guess'\n").await, Ok(Answer::Refused(_))));
+        assert!(matches!(enroll(&site, &header, "OSSEC A:'guess'\n").await, Ok(EnrollmentResponse::Refused(_))));
         site.until_count("muster_enrollments_total{result=\"wrong_password\"}", count).await;
         assert!(shake_hands(&site, &header).await.is_err());
     }
     let _open = shake_hands(&site, &version_1(3)).await.unwrap();
     assert!(shake_hands(&site, &version_2(3)).await.is_err());
     for host in [4, 5] {
-        let answer = enroll(&site, &version_1(host), &line(&format!("web-{host}"))).await;
-        assert!(matches!(answer, Ok(Answer::Enrolled(_))), "{answer:?}");
+        let response = enroll(&site, &version_1(host), &line(&format!("web-{host}"))).await;
+        assert!(matches!(response, Ok(EnrollmentResponse::Enrolled(_))), "{response:?}");
     }
     site.until_count("muster_enrollments_total{result=\"enrolled\"}", 2).await;
-    assert!(matches!(enroll(&site, &version_1(4), &line("web-6")).await, Ok(Answer::Refused(_))));
+    assert!(matches!(enroll(&site, &version_1(4), &line("web-6")).await, Ok(EnrollmentResponse::Refused(_))));
     site.until_count("muster_enrollments_total{result=\"rate_limited\"}", 1).await;
 }
 

@@ -3,7 +3,7 @@
 use std::io;
 
 use muster_gateway::v4::GatewayConfig;
-use muster_wazuh::v4::enrollment::Answer;
+use muster_wazuh::v4::enrollment::EnrollmentResponse;
 use tokio_rustls::rustls::ALL_VERSIONS;
 use tokio_rustls::rustls::version::{TLS12, TLS13};
 
@@ -14,19 +14,22 @@ async fn site(authority: &Authority, adapt: impl Fn(&mut GatewayConfig)) -> Site
 }
 
 /// Returns the response to an agent with this certificate.
-async fn request(site: &Site, name: &str, credentials: Option<&Credentials>) -> io::Result<Answer> {
+async fn request(site: &Site, name: &str, credentials: Option<&Credentials>) -> io::Result<EnrollmentResponse> {
     let client = site.tls.client_as(ALL_VERSIONS, credentials);
     let line = format!("OSSEC A:'{name}'\n");
     let records = records(site.gateway(1).enrollment_address(), client, &line).await?;
-    records.first().map(|record| Answer::parse(record).unwrap().unwrap()).ok_or(io::ErrorKind::UnexpectedEof.into())
+    records
+        .first()
+        .map(|record| EnrollmentResponse::parse(record).unwrap().unwrap())
+        .ok_or(io::ErrorKind::UnexpectedEof.into())
 }
 
 async fn is_enrolled(site: &Site, name: &str, credentials: &Credentials) -> bool {
-    matches!(request(site, name, Some(credentials)).await.unwrap(), Answer::Enrolled(_))
+    matches!(request(site, name, Some(credentials)).await.unwrap(), EnrollmentResponse::Enrolled(_))
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_agent_without_a_certificate_of_the_authority_is_refused_in_the_handshake() {
+async fn untrusted_certificate_is_refused_in_the_handshake() {
     let (ours, other) = (Authority::new(), Authority::new());
     let site = site(&ours, |_| {}).await;
     assert!(request(&site, "web-01", None).await.is_err());
@@ -37,7 +40,7 @@ async fn an_agent_without_a_certificate_of_the_authority_is_refused_in_the_hands
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_certificate_has_to_be_for_the_address_of_its_agent_if_that_is_demanded() {
+async fn verify_host_checks_the_address_in_the_certificate() {
     let authority = Authority::new();
     let site = site(&authority, |config| config.enrollment.verify_host = true).await;
     for (name, common_name, names) in [
@@ -52,12 +55,12 @@ async fn a_certificate_has_to_be_for_the_address_of_its_agent_if_that_is_demande
     {
         let response = request(&site, "web-01", Some(&authority.issue(common_name, names))).await.unwrap();
         let refusal = "Certificate is not for the address of the agent. Unable to add agent".to_owned();
-        assert_eq!(response, Answer::Refused(refusal), "{common_name} {names:?}");
+        assert_eq!(response, EnrollmentResponse::Refused(refusal), "{common_name} {names:?}");
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn trap_1_1_a_certificate_of_version_1_is_taken_over_both_versions_of_tls() {
+async fn trap_1_1_x509_v1_certificate_works_with_tls_1_2_and_1_3() {
     let site = Site::start_under(Tls::demanding(include_str!("../../certificates/authority.pem")), 1, 1, |config| {
         config.enrollment.verify_host = true;
     })
@@ -68,7 +71,7 @@ async fn trap_1_1_a_certificate_of_version_1_is_taken_over_both_versions_of_tls(
         let client = site.tls.client_as(&[version], Some(&Credentials::new(certificate, key)));
         let line = format!("OSSEC A:'{name}'\n");
         let records = records(site.gateway(1).enrollment_address(), client, &line).await.unwrap();
-        assert!(matches!(Answer::parse(&records[0]), Ok(Some(Answer::Enrolled(_)))), "{name}");
+        assert!(matches!(EnrollmentResponse::parse(&records[0]), Ok(Some(EnrollmentResponse::Enrolled(_)))), "{name}");
     }
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use muster_control::{Change, Millis, Status};
-use muster_wazuh::v4::enrollment::{Answer, RequestLine};
+use muster_wazuh::v4::enrollment::{EnrollmentResponse, RequestLine};
 use muster_wazuh::v4::{ClientKeyLine, key_hash};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::task::JoinSet;
@@ -13,19 +13,19 @@ use tokio::time::{Instant, timeout};
 use crate::support::v4::{Agent, Dialect, Site};
 use crate::support::{TIMEOUT, until};
 
-fn refused(response: Option<Answer>) -> String {
+fn refused(response: Option<EnrollmentResponse>) -> String {
     match response {
-        Some(Answer::Refused(text)) => text,
+        Some(EnrollmentResponse::Refused(text)) => text,
         other => panic!("{other:?}"),
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_agent_enrolls_and_is_registered_when_it_is_answered() {
+async fn agent_is_registered_before_it_gets_its_key() {
     let site = Site::start().await;
     site.propose(Change::CreateGroup("web".parse().unwrap())).await;
     let response = site.request(1, "OSSEC A:'web-01' V:'v4.14.7' G:'web' IP:'10.0.0.0/8'\n").await;
-    let Some(Answer::Enrolled(identity)) = response else { panic!("{response:?}") };
+    let Some(EnrollmentResponse::Enrolled(identity)) = response else { panic!("{response:?}") };
     assert_eq!((identity.id.as_str(), identity.address.to_string().as_str()), ("001", "10.0.0.0/8"));
     let control = site.replica().read().await.unwrap().control;
     let agent = control.agents().get(identity.id.parse().unwrap()).unwrap();
@@ -35,7 +35,7 @@ async fn an_agent_enrolls_and_is_registered_when_it_is_answered() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn refusals_have_the_words_agents_log() {
+async fn refusals_have_the_texts_of_wazuh() {
     let site = Site::start_with(1, 1, |config| {
         config.host_name = "manager-1".into();
         config.enrollment.force.enabled = false;
@@ -58,13 +58,13 @@ async fn refusals_have_the_words_agents_log() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_password_is_demanded_where_one_is_set() {
+async fn configured_password_is_required() {
     let site = Site::start_with(1, 1, |config| config.enrollment.password = Some("open sesame".parse().unwrap())).await;
     for line in ["OSSEC A:'web-01'\n", "OSSEC PASS: open OSSEC A:'web-01'\n"] {
         assert_eq!(refused(site.request(1, line).await), "Invalid password. Unable to add agent");
     }
     let response = site.request(1, "OSSEC PASS: open sesame OSSEC A:'web-01'\n").await;
-    assert!(matches!(response, Some(Answer::Enrolled(_))), "{response:?}");
+    assert!(matches!(response, Some(EnrollmentResponse::Enrolled(_))), "{response:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -107,7 +107,7 @@ async fn by_default_an_address_cannot_flood_the_cluster_with_agents() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn trap_14_the_peer_of_a_lost_answer_enrolls_again_at_once() {
+async fn trap_14_agent_enrolls_again_at_once_after_a_lost_response() {
     let site = Site::start().await;
     let lost = site.enroll("web-01").await;
     let found = site.enroll("web-01").await;
@@ -116,18 +116,18 @@ async fn trap_14_the_peer_of_a_lost_answer_enrolls_again_at_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn agents_of_one_network_enroll_beside_each_other() {
+async fn agents_may_enroll_with_the_same_network() {
     let site = Site::start().await;
     for name in ["web-01", "web-02"] {
         let response = site.request(1, &format!("OSSEC A:'{name}' IP:'10.9.2.0/24'\n")).await;
-        let Some(Answer::Enrolled(identity)) = response else { panic!("{response:?}") };
+        let Some(EnrollmentResponse::Enrolled(identity)) = response else { panic!("{response:?}") };
         assert_eq!(identity.address.to_string(), "10.9.2.0/24");
     }
     assert_eq!(site.replica().view().control.agents().len(), 2);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_agent_that_could_not_be_answered_is_removed_again() {
+async fn enrollment_is_undone_if_the_response_cannot_be_sent() {
     let site = Site::start().await;
     let unanswered = "muster_enrollments_total{result=\"unanswered\"}";
     for number in 0..200 {
@@ -151,7 +151,7 @@ async fn an_agent_that_could_not_be_answered_is_removed_again() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn enrollments_at_once_have_ids_of_their_own() {
+async fn concurrent_enrollments_get_distinct_ids() {
     let site = Arc::new(Site::start().await);
     let mut requests = JoinSet::new();
     for number in 0..60 {
@@ -179,7 +179,7 @@ async fn a_request_line_without_end_is_refused_and_closed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_request_that_does_not_come_is_not_waited_for() {
+async fn connection_without_a_request_times_out() {
     let site = Site::start_with(1, 1, |config| {
         config.enrollment.request_within = std::time::Duration::from_secs(5);
     })
@@ -195,7 +195,7 @@ async fn a_request_that_does_not_come_is_not_waited_for() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_key_is_accepted_by_every_node_the_moment_it_is_known() {
+async fn new_key_is_accepted_by_every_node_at_once() {
     let site = Site::start_with(3, 3, |_| {}).await;
     for number in 0..30 {
         let (here, there) = (number % 3 + 1, (number + 1) % 3 + 1);
@@ -211,7 +211,7 @@ async fn every_key_is_accepted_by_every_node_the_moment_it_is_known() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_agent_that_took_over_an_address_is_known_by_it_on_every_node_at_once() {
+async fn reassigned_address_identifies_the_new_agent_on_all_nodes() {
     let site = Site::start_with(3, 3, |config| config.enrollment.force.registered_for = Millis::new(0)).await;
     for number in 0..24 {
         let (here, there) = (number % 3 + 1, (number + 1) % 3 + 1);
@@ -222,7 +222,7 @@ async fn an_agent_that_took_over_an_address_is_known_by_it_on_every_node_at_once
         for name in ["first", "second"] {
             let line = format!("OSSEC A:'{name}-{number}' IP:'127.0.0.1'\n");
             match site.request(here, &line).await {
-                Some(Answer::Enrolled(enrolled)) => identity = Some(enrolled),
+                Some(EnrollmentResponse::Enrolled(enrolled)) => identity = Some(enrolled),
                 other => panic!("{other:?}"),
             }
         }
@@ -234,12 +234,14 @@ async fn an_agent_that_took_over_an_address_is_known_by_it_on_every_node_at_once
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_removed_agent_enrolls_again_by_itself_and_is_a_new_one() {
+async fn removed_agent_enrolls_again_with_a_new_id() {
     let site = Site::start().await;
     let mut agent = site.active("web-01").await;
     site.remove(agent.id()).await;
     agent.expect_close().await;
-    let Some(Answer::Enrolled(identity)) = site.request(1, &again(&agent.identity)).await else { panic!("refused") };
+    let Some(EnrollmentResponse::Enrolled(identity)) = site.request(1, &again(&agent.identity)).await else {
+        panic!("refused")
+    };
     assert_eq!((agent.identity.id.as_str(), identity.id.as_str()), ("001", "002"));
     assert_ne!(agent.identity.key, identity.key);
     let mut agent = Agent::connect(site.gateway(1).channel_address(), &identity).await;
@@ -248,7 +250,7 @@ async fn a_removed_agent_enrolls_again_by_itself_and_is_a_new_one() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_agent_that_asks_for_a_key_although_it_has_the_right_one_keeps_it() {
+async fn enrollment_with_the_current_key_keeps_the_key() {
     let site = Site::start_with(1, 1, |config| {
         let force = &mut config.enrollment.force;
         (force.registered_for, force.disconnected_for) = (Millis::new(0), Some(Millis::new(0)));

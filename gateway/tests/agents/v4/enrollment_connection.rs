@@ -1,6 +1,6 @@
 //! Tests of the enrollment connection: one request, one response, close (`docs/internals/agent-protocol.md`, section 1.2).
 
-use muster_wazuh::v4::enrollment::Answer;
+use muster_wazuh::v4::enrollment::EnrollmentResponse;
 use tokio::io::AsyncReadExt;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
@@ -21,7 +21,7 @@ async fn expect_close(mut stream: TcpStream) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn trap_1_an_answer_is_one_tls_record_and_then_the_connection_is_closed() {
+async fn trap_1_response_is_one_tls_record_followed_by_a_close() {
     let site = Site::start_with(1, 1, |config| config.enrollment.force.enabled = false).await;
     let address = site.gateway(1).enrollment_address();
     for (number, version) in [&TLS12, &TLS13].into_iter().enumerate() {
@@ -29,19 +29,25 @@ async fn trap_1_an_answer_is_one_tls_record_and_then_the_connection_is_closed() 
         let longest = format!("{:x<127}{number}", "web-");
         let enrolled = records(address, client.clone(), &format!("OSSEC A:'{longest}'\n")).await.unwrap();
         assert_eq!(enrolled.len(), 1, "{enrolled:?}");
-        assert!(matches!(Answer::parse(&enrolled[0]), Ok(Some(Answer::Enrolled(_)))), "{enrolled:?}");
+        assert!(
+            matches!(EnrollmentResponse::parse(&enrolled[0]), Ok(Some(EnrollmentResponse::Enrolled(_)))),
+            "{enrolled:?}"
+        );
         // Such an agent reads until the node closes the connection, or for one minute.
         for line in [format!("OSSEC A:'{longest}'\n"), format!("OSSEC A:'{}'\n", "x".repeat(60_000)), "HELLO\n".into()]
         {
             let refused = records(address, client.clone(), &line).await.unwrap();
             assert_eq!(refused.len(), 1, "{refused:?}");
-            assert!(matches!(Answer::parse(&refused[0]), Ok(Some(Answer::Refused(_)))), "{refused:?}");
+            assert!(
+                matches!(EnrollmentResponse::parse(&refused[0]), Ok(Some(EnrollmentResponse::Refused(_)))),
+                "{refused:?}"
+            );
         }
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn connections_beyond_the_limits_are_closed_and_not_left_waiting() {
+async fn connections_above_the_limits_are_closed_at_once() {
     for (max_in_flight, max_per_peer) in [(2, 2), (100, 2)] {
         let site = Site::start_with(1, 1, |config| {
             config.enrollment.max_in_flight = max_in_flight;
@@ -66,7 +72,7 @@ async fn connections_beyond_the_limits_are_closed_and_not_left_waiting() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn who_guesses_passwords_is_not_listened_to_any_more() {
+async fn wrong_passwords_block_the_address() {
     let site = Site::start_with(1, 1, |config| {
         config.enrollment.password = Some("open sesame".parse().unwrap());
         config.enrollment.failed_passwords = 3;
@@ -75,7 +81,7 @@ async fn who_guesses_passwords_is_not_listened_to_any_more() {
     .await;
     for guess in 1..=3 {
         let response = site.request(1, &format!("OSSEC PASS: guess-{guess} OSSEC A:'web-01'\n")).await;
-        assert_eq!(response, Some(Answer::Refused("Invalid password. Unable to add agent".into())));
+        assert_eq!(response, Some(EnrollmentResponse::Refused("Invalid password. Unable to add agent".into())));
         site.until_count(&ended("wrong_password"), guess).await;
     }
     // The client could not learn that the next password is correct.

@@ -22,7 +22,7 @@ async fn read(analysis: &UnixDatagram) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn events_reach_the_analysis_side_in_order_over_tcp_and_udp() {
+async fn events_are_forwarded_in_order_over_tcp_and_udp() {
     let directory = tempfile::tempdir().unwrap();
     let analysis = UnixDatagram::bind(directory.path().join("queue")).unwrap();
     let site = site(&directory.path().join("queue")).await;
@@ -39,7 +39,7 @@ async fn events_reach_the_analysis_side_in_order_over_tcp_and_udp() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_analysis_side_that_reads_nothing_delays_no_control_message() {
+async fn blocked_analysis_daemon_delays_no_control_message() {
     let directory = tempfile::tempdir().unwrap();
     let _analysis = UnixDatagram::bind(directory.path().join("queue")).unwrap();
     let adapt = |config: &mut muster_gateway::v4::GatewayConfig| {
@@ -56,7 +56,10 @@ async fn an_analysis_side_that_reads_nothing_delays_no_control_message() {
 }
 
 /// Returns a node with a socket for replies in this folder, and the socket with which the analysis daemon writes.
-async fn answering(directory: &Path, adapt: impl Fn(&mut muster_gateway::v4::GatewayConfig)) -> (Site, UnixDatagram) {
+async fn with_reply_socket(
+    directory: &Path,
+    adapt: impl Fn(&mut muster_gateway::v4::GatewayConfig),
+) -> (Site, UnixDatagram) {
     let path = directory.join("ar");
     let site = Site::start_with(1, 1, |config| {
         config.events.answers = Some(path.clone());
@@ -75,9 +78,9 @@ fn dropped(cause: &str) -> String {
 const REPLIES_SENT: &str = "muster_analysis_answers_carried_total";
 
 #[tokio::test(flavor = "multi_thread")]
-async fn answers_of_the_analysis_side_reach_their_agents_over_tcp_and_udp() {
+async fn analysis_replies_reach_agents_over_tcp_and_udp() {
     let directory = tempfile::tempdir().unwrap();
-    let (mut site, analysis) = answering(directory.path(), |_| {}).await;
+    let (mut site, analysis) = with_reply_socket(directory.path(), |_| {}).await;
     for (name, id, dialect) in [("web-01", "001", Dialect::default()), ("web-02", "002", Dialect::udp())] {
         let mut agent = site.active_as(name, dialect).await;
         for text in ["fim_file dbsync checksum_fail {\"id\":1}", "syscollector_packages dbsync no_data {}"] {
@@ -92,9 +95,9 @@ async fn answers_of_the_analysis_side_reach_their_agents_over_tcp_and_udp() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn answers_that_cannot_be_carried_are_counted_by_cause() {
+async fn dropped_analysis_replies_are_counted_by_cause() {
     let directory = tempfile::tempdir().unwrap();
-    let (site, analysis) = answering(directory.path(), |_| {}).await;
+    let (site, analysis) = with_reply_socket(directory.path(), |_| {}).await;
     let mut agent = site.active("web-01").await;
     site.enroll("web-02").await;
     let long = format!("(msg_to_agent) [] N!S 001 fim_file dbsync {}", "x".repeat(70_000));
@@ -115,9 +118,9 @@ async fn answers_that_cannot_be_carried_are_counted_by_cause() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_answer_of_the_analysis_side_never_comes_before_the_ack() {
+async fn analysis_reply_never_precedes_the_ack() {
     let directory = tempfile::tempdir().unwrap();
-    let (site, analysis) = answering(directory.path(), |_| {}).await;
+    let (site, analysis) = with_reply_socket(directory.path(), |_| {}).await;
     let identity = site.enroll("web-01").await;
     let mut agent = Agent::connect(site.gateway(1).channel_address(), &identity).await;
     analysis.send(b"(msg_to_agent) [] N!S 001 fim_file dbsync early").await.unwrap();
@@ -130,9 +133,9 @@ async fn an_answer_of_the_analysis_side_never_comes_before_the_ack() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_flood_of_answers_for_an_agent_that_does_not_read_delays_nobody() {
+async fn flood_of_replies_for_a_blocked_agent_delays_no_other() {
     let directory = tempfile::tempdir().unwrap();
-    let (site, analysis) = answering(directory.path(), |_| {}).await;
+    let (site, analysis) = with_reply_socket(directory.path(), |_| {}).await;
     let _deaf = site.active("deaf").await;
     let mut bystander = site.active("bystander").await;
     // Bytes that do not compress, so that they fill the buffers of the kernel.
@@ -147,7 +150,7 @@ async fn a_flood_of_answers_for_an_agent_that_does_not_read_delays_nobody() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_agent_that_stops_is_reported_as_by_a_manager() {
+async fn stopped_agent_causes_the_same_event_as_in_wazuh() {
     let directory = tempfile::tempdir().unwrap();
     let analysis = UnixDatagram::bind(directory.path().join("queue")).unwrap();
     let site = site(&directory.path().join("queue")).await;
@@ -159,7 +162,7 @@ async fn an_agent_that_stops_is_reported_as_by_a_manager() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_agent_that_falls_silent_is_reported_as_by_a_manager() {
+async fn timed_out_agent_causes_the_same_event_as_in_wazuh() {
     let directory = tempfile::tempdir().unwrap();
     let analysis = UnixDatagram::bind(directory.path().join("queue")).unwrap();
     let site = Site::start_with(1, 1, |config| {

@@ -31,7 +31,7 @@ fn noise(length: usize) -> Vec<u8> {
 }
 
 /// Turns pushes on, and sets the waiting times after them to zero.
-fn eager(config: &mut GatewayConfig) {
+fn push_without_delay(config: &mut GatewayConfig) {
     config.pushes.at_once = PushConfig::default().at_once;
     config.pushes.settle = Duration::ZERO;
     config.pushes.again_after = Duration::ZERO;
@@ -49,7 +49,7 @@ fn checksum(site: &Site, agent: AgentId) -> String {
 }
 
 /// Checks that the node sends nothing except replies to the agent.
-async fn is_left_alone(agent: &mut Agent, checksum: &str) {
+async fn expect_no_push(agent: &mut Agent, checksum: &str) {
     for _ in 0..3 {
         agent.keepalive_with(checksum).await;
     }
@@ -58,7 +58,7 @@ async fn is_left_alone(agent: &mut Agent, checksum: &str) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_agent_gets_the_files_of_its_groups_once_and_reports_them() {
-    let site = Site::start_with(1, 1, eager).await;
+    let site = Site::start_with(1, 1, push_without_delay).await;
     let web: GroupName = "web".parse().unwrap();
     site.propose(Change::CreateGroup(web.clone())).await;
     put(&site, "default", "agent.conf", *b"<agent_config>default</agent_config>\n").await;
@@ -78,7 +78,7 @@ async fn an_agent_gets_the_files_of_its_groups_once_and_reports_them() {
     let both = "<!-- Source file: default/agent.conf -->\n<agent_config>default</agent_config>\n\
                 <!-- Source file: web/agent.conf -->\n<agent_config>web</agent_config>\n!120000 own rules/larga (é)\n#!-#!-";
     assert!(text.contains(both), "{}", &text[..600]);
-    is_left_alone(&mut agent, &pushed).await;
+    expect_no_push(&mut agent, &pushed).await;
     let control = site.replica().view().control;
     until("the agent is synced", || async {
         let control = site.replica().view().control;
@@ -89,8 +89,8 @@ async fn an_agent_gets_the_files_of_its_groups_once_and_reports_them() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_agent_that_refuses_its_files_is_not_synced_until_it_takes_others() {
-    let site = Site::start_with(1, 1, eager).await;
+async fn agent_that_refuses_its_files_is_not_synced() {
+    let site = Site::start_with(1, 1, push_without_delay).await;
     put(&site, "default", "agent.conf", *b"<agent_config><localfile/></agent_config>\n").await;
     let mut agent = site.active("web-01").await;
     let refused = agent.take_push().await.checksum;
@@ -114,18 +114,18 @@ async fn an_agent_that_refuses_its_files_is_not_synced_until_it_takes_others() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_agent_whose_group_has_no_files_gets_an_empty_configuration_once() {
-    let site = Site::start_with(1, 1, eager).await;
+async fn group_without_files_pushes_an_empty_configuration_once() {
+    let site = Site::start_with(1, 1, push_without_delay).await;
     let mut agent = site.active("web-01").await;
     let pushed = agent.take_push().await;
     let text = String::from_utf8(pushed.content).unwrap();
     assert!(text.contains("\nrestart-wazuh0 - ") && text.ends_with(EMPTY_AGENT_CONF), "{text}");
-    is_left_alone(&mut agent, &pushed.checksum).await;
+    expect_no_push(&mut agent, &pushed.checksum).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_large_push_delays_no_ack_and_no_command_over_tcp() {
-    let site = Site::start_with(1, 1, eager).await;
+    let site = Site::start_with(1, 1, push_without_delay).await;
     put(&site, "default", "large", noise(LARGE)).await;
     let mut agent = site.active("web-01").await;
     let mut pushed = Pushed::default();
@@ -154,10 +154,10 @@ async fn a_large_push_delays_no_ack_and_no_command_over_tcp() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_answer_of_the_analysis_side_is_not_put_between_files() {
+async fn analysis_reply_is_not_sent_during_a_push() {
     let directory = tempfile::tempdir().unwrap();
     let site = Site::start_with(1, 1, |config| {
-        eager(config);
+        push_without_delay(config);
         config.events.answers = Some(directory.path().join("ar"));
     })
     .await;
@@ -184,20 +184,20 @@ async fn an_answer_of_the_analysis_side_is_not_put_between_files() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn over_udp_files_come_in_bursts_and_whole() {
-    let site = Site::start_with(1, 1, eager).await;
+async fn udp_push_is_paced_and_complete() {
+    let site = Site::start_with(1, 1, push_without_delay).await;
     put(&site, "default", "agent.conf", vec![b'x'; 40_000]).await;
     let mut agent = site.active_as("web-01", Dialect::udp()).await;
     let pushed = agent.take_push().await;
     assert_eq!((pushed.checksum.as_str(), pushed.chunks), (checksum(&site, agent.id()).as_str(), 45));
-    is_left_alone(&mut agent, &pushed.checksum).await;
+    expect_no_push(&mut agent, &pushed.checksum).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn trap_11_an_agent_that_never_takes_its_files_is_reported_and_left_alone() {
+async fn trap_11_agent_that_ignores_pushes_is_reported_and_skipped() {
     let long = Duration::from_secs(3600);
     let site = Site::start_with(1, 1, |config| {
-        eager(config);
+        push_without_delay(config);
         config.sessions.lost_after = Duration::from_secs(16); // swept each second
         config.pushes.again_after = long;
         config.pushes.again_after_max = long;
@@ -206,11 +206,11 @@ async fn trap_11_an_agent_that_never_takes_its_files_is_reported_and_left_alone(
     put(&site, "default", "agent.conf", *b"<agent_config/>").await;
     let mut agent = site.active("web-01").await;
     agent.take_push().await;
-    is_left_alone(&mut agent, "x").await;
+    expect_no_push(&mut agent, "x").await;
     // The agent restarts because of the files. The new process does not accept them either.
     let mut agent = site.reconnect(agent).await;
     agent.startup().await;
-    is_left_alone(&mut agent, "x").await;
+    expect_no_push(&mut agent, "x").await;
     // The acks arrive before the session manager has checked the keepalives.
     site.until_count(NOT_TAKEN, 1).await;
     site.until_count("muster_agents_without_bundle", 1).await;
@@ -220,8 +220,8 @@ async fn trap_11_an_agent_that_never_takes_its_files_is_reported_and_left_alone(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn trap_23_the_sum_of_half_a_file_starts_no_second_push() {
-    let site = Site::start_with(1, 1, eager).await;
+async fn trap_23_checksum_of_a_partial_file_starts_no_second_push() {
+    let site = Site::start_with(1, 1, push_without_delay).await;
     put(&site, "default", "large", noise(LARGE)).await; // otherwise the push could end before the agent replies
     let mut agent = site.active("web-01").await;
     let mut pushed = Pushed::default();
@@ -236,13 +236,13 @@ async fn trap_23_the_sum_of_half_a_file_starts_no_second_push() {
     while pushed.acks < 2 {
         pushed.take(&agent.receive().await.unwrap());
     }
-    is_left_alone(&mut agent, &pushed.checksum).await;
+    expect_no_push(&mut agent, &pushed.checksum).await;
     assert_eq!(site.count(1, PUSHED), 1);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn trap_11_while_a_restart_is_open_nothing_is_pushed_and_afterwards_it_is() {
-    let site = Site::start_with(1, 1, eager).await;
+async fn trap_11_push_waits_until_the_restart_has_ended() {
+    let site = Site::start_with(1, 1, push_without_delay).await;
     let mut agent = site.active("web-01").await;
     agent.take_push().await; // the empty configuration
     let (id, command) = (agent.id(), site.issue(CommandKind::Restart, agent.id()).await);
@@ -250,7 +250,7 @@ async fn trap_11_while_a_restart_is_open_nothing_is_pushed_and_afterwards_it_is(
     put(&site, "default", "agent.conf", *b"<agent_config/>").await;
     agent.reply(&number, b"ok ").await;
     site.until_stage(id, command, Stage::Acknowledged).await;
-    is_left_alone(&mut agent, "x").await;
+    expect_no_push(&mut agent, "x").await;
     agent.shutdown().await;
     agent.expect_close().await;
     let mut agent = site.reconnect(agent).await;
@@ -263,8 +263,8 @@ async fn trap_11_while_a_restart_is_open_nothing_is_pushed_and_afterwards_it_is(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_agent_that_moves_in_the_middle_of_a_push_gets_its_files_from_the_next_node() {
-    let site = Site::start_with(3, 2, eager).await;
+async fn next_owner_repeats_an_interrupted_push() {
+    let site = Site::start_with(3, 2, push_without_delay).await;
     put(&site, "default", "large", vec![b'x'; 2 << 20]).await;
     let mut agent = site.active("web-01").await;
     let mut pushed = Pushed::default();

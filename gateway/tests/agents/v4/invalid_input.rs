@@ -57,7 +57,7 @@ async fn bad_frames_close_their_connection_and_are_counted() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn trap_6_2_a_wrong_key_opens_nothing_and_takes_nothing_over() {
+async fn trap_6_2_wrong_key_neither_opens_nor_replaces_a_session() {
     let site = Site::start().await;
     let mut agent = site.active("web-01").await;
     let mut thief = agent.identity.clone();
@@ -86,7 +86,7 @@ async fn replay(site: &Site, number: usize, transport: Transport, recorded: &[Ve
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_recorded_session_displaces_nobody_confirms_no_restart_and_ends_no_session() {
+async fn replayed_session_has_no_effect() {
     let site = Site::start_with(3, 2, |_| {}).await;
     let mut agent = site.active("web-01").await;
     let id = agent.id();
@@ -126,7 +126,7 @@ async fn a_recorded_session_displaces_nobody_confirms_no_restart_and_ends_no_ses
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_recorded_answer_answers_no_other_question_and_nobody_is_waited_for_long() {
+async fn replayed_reply_fails_the_challenge_which_times_out() {
     let within = std::time::Duration::from_secs(5);
     let site = Site::start_with(1, 1, |config| config.channel.startup_within = within).await;
     let agent = site.active("web-01").await;
@@ -136,7 +136,7 @@ async fn a_recorded_answer_answers_no_other_question_and_nobody_is_waited_for_lo
     agent.wire.send(&startup).await;
     agent.expect_ack().await;
     let number = agent.expect_request("agent", "getstate").await;
-    let reply = FromAgent::Answer { number: RequestNumber::new(&number).unwrap(), body: b"{}" };
+    let reply = FromAgent::Reply { number: RequestNumber::new(&number).unwrap(), body: b"{}" };
     let reply = agent.envelope(&reply);
     agent.wire.send(&reply).await;
     agent.keepalive().await;
@@ -147,7 +147,7 @@ async fn a_recorded_answer_answers_no_other_question_and_nobody_is_waited_for_lo
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_connection_is_one_agents() {
+async fn connection_accepts_messages_of_only_one_agent() {
     let site = Site::start().await;
     let mut agent = site.active("web-01").await;
     let other = site.enroll("web-02").await;
@@ -159,7 +159,7 @@ async fn a_connection_is_one_agents() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_thousand_half_open_connections_disturb_nothing() {
+async fn half_open_connections_do_not_block_agents() {
     let site = Site::start_with(1, 1, |config| {
         config.channel.startup_within = std::time::Duration::from_secs(5);
     })
@@ -179,8 +179,8 @@ async fn a_thousand_half_open_connections_disturb_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn idle_strangers_give_way_to_an_agent() {
-    let site = Site::start_with(1, 1, |config| config.channel.max_strangers = 2).await;
+async fn agent_evicts_an_idle_unauthenticated_connection() {
+    let site = Site::start_with(1, 1, |config| config.channel.max_unauthenticated = 2).await;
     let mut agent = site.active("web-01").await;
     let address = site.gateway(1).channel_address();
     let mut unauthenticated = [TcpStream::connect(address).await.unwrap(), TcpStream::connect(address).await.unwrap()];
@@ -192,8 +192,8 @@ async fn idle_strangers_give_way_to_an_agent() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn long_frames_of_strangers_share_a_room_and_keep_no_agent_out() {
-    let site = Site::start_with(1, 1, |config| config.channel.strangers_backlog = 128 * 1024).await;
+async fn long_unauthenticated_frames_do_not_block_agents() {
+    let site = Site::start_with(1, 1, |config| config.channel.unauthenticated_backlog = 128 * 1024).await;
     let address = site.gateway(1).channel_address();
     let mut unauthenticated = Vec::new();
     for _ in 0..3 {
@@ -213,8 +213,8 @@ async fn long_frames_of_strangers_share_a_room_and_keep_no_agent_out() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_agent_in_doubt_needs_nothing_of_the_room_that_strangers_share() {
-    let site = Site::start_with(1, 1, |config| config.channel.strangers_backlog = 0).await;
+async fn unverified_startup_does_not_use_the_unauthenticated_budget() {
+    let site = Site::start_with(1, 1, |config| config.channel.unauthenticated_backlog = 0).await;
     let agent = site.active("web-01").await;
     let mut agent = site.reconnect(agent).await;
     agent.lose_counters();
@@ -238,7 +238,7 @@ async fn narrow(to: SocketAddr) -> TcpStream {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_stranger_who_reads_no_answers_to_its_probes_is_not_read_from_either() {
+async fn client_that_reads_no_probe_replies_is_throttled() {
     let site = Site::start_with(1, 1, |config| {
         config.channel.startup_within = std::time::Duration::from_secs(5);
         config.channel.write_backlog = 4096;
@@ -253,7 +253,7 @@ async fn a_stranger_who_reads_no_answers_to_its_probes_is_not_read_from_either()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_probe_is_answered_without_a_key() {
+async fn tcp_probe_needs_no_key() {
     let site = Site::start().await;
     let mut stream = TcpStream::connect(site.gateway(1).channel_address()).await.unwrap();
     for _ in 0..2 {
@@ -265,7 +265,7 @@ async fn a_probe_is_answered_without_a_key() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_agent_that_does_not_read_is_cut_off_and_blocks_nobody() {
+async fn agent_that_does_not_read_is_disconnected() {
     let site = Site::start_with(1, 1, |config| config.channel.write_backlog = 4096).await;
     let mut other = site.active("other").await;
     let identity = site.enroll("deaf").await;
@@ -281,7 +281,7 @@ async fn an_agent_that_does_not_read_is_cut_off_and_blocks_nobody() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_stranger_who_never_stops_probing_is_let_go_like_one_who_says_nothing() {
+async fn probes_do_not_extend_the_startup_timeout() {
     let within = std::time::Duration::from_millis(500);
     let site = Site::start_with(1, 1, |config| config.channel.startup_within = within).await;
     let stream = TcpStream::connect(site.gateway(1).channel_address()).await.unwrap();
@@ -297,7 +297,7 @@ async fn a_stranger_who_never_stops_probing_is_let_go_like_one_who_says_nothing(
 
 /// Such an agent blocks until the rest arrives or the connection closes.
 #[tokio::test(flavor = "multi_thread")]
-async fn trap_20_an_agent_that_got_half_a_frame_is_let_go() {
+async fn trap_20_partly_written_frame_closes_the_connection() {
     let site = Site::start_with(1, 1, |config| {
         config.channel.write_within = std::time::Duration::from_millis(500);
         config.channel.write_backlog = 64 << 20;
@@ -318,7 +318,7 @@ async fn trap_20_an_agent_that_got_half_a_frame_is_let_go() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn messages_in_any_cutting_are_understood() {
+async fn messages_are_read_from_any_segmentation() {
     let site = Site::start().await;
     let identity = site.enroll("web-01").await;
     let mut agent = Agent::connect(site.gateway(1).channel_address(), &identity).await;

@@ -20,7 +20,7 @@ fn is_from(agent: &muster_control::Agent, address: &str) -> bool {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn trap_6_3_cloned_agents_are_reported_and_the_one_that_is_there_stays() {
+async fn trap_6_3_key_conflict_is_reported_and_keeps_the_owner() {
     let site = Site::start_with(1, 1, |config| config.channel.listen = "0.0.0.0:0".parse().unwrap()).await;
     let mut first = site.active("web-01").await;
     let mut second = clone_of(&site, 1, &first, Transport::Tcp).await;
@@ -30,7 +30,7 @@ async fn trap_6_3_cloned_agents_are_reported_and_the_one_that_is_there_stays() {
     site.until_agent(first.id(), "the other machine owns the key", |agent| is_from(agent, "127.0.0.9")).await;
     let mut first = site.reconnect(first).await;
     first.startup().await;
-    first.show_itself().await;
+    first.pass_challenge().await;
     second.expect_close().await;
     // One machine cannot cause this many takeovers. The node sends no ack, and refuses the agent longer each time.
     let mut waited = Vec::new();
@@ -58,7 +58,7 @@ async fn trap_6_3_cloned_agents_are_reported_and_the_one_that_is_there_stays() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn cloned_agents_over_udp_are_reported_and_the_one_that_is_there_stays() {
+async fn key_conflict_over_udp_is_reported_and_keeps_the_owner() {
     let site = Site::start_with(1, 1, |config| {
         config.channel.listen = "0.0.0.0:0".parse().unwrap();
         // With the check, the machine with lower counters can connect only once a minute, and the test takes minutes.
@@ -82,13 +82,13 @@ async fn cloned_agents_over_udp_are_reported_and_the_one_that_is_there_stays() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_key_that_is_fought_for_between_nodes_is_left_where_it_is_for_a_while() {
+async fn key_conflict_between_nodes_pins_the_session() {
     let site = Site::start_with(3, 2, |config| config.channel.listen = "0.0.0.0:0".parse().unwrap()).await;
     let mut first = site.active("web-01").await;
     let mut second = clone_of(&site, 2, &first, Transport::Tcp).await;
     let mut openings = 0;
-    for turn in 0..8 {
-        let (agent, number) = if turn % 2 == 0 { (&mut second, 2) } else { (&mut first, 1) };
+    for round in 0..8 {
+        let (agent, number) = if round % 2 == 0 { (&mut second, 2) } else { (&mut first, 1) };
         let before = site.replica().view();
         site.replicas.node(number).view_at(before.index, Instant::now() + TIMEOUT).await.unwrap();
         *agent = Agent::dial(site.address_from(number, agent.dialect.from), &agent.identity, agent.dialect).await;
@@ -107,7 +107,7 @@ async fn a_key_that_is_fought_for_between_nodes_is_left_where_it_is_for_a_while(
 
 /// Both machines are behind one address, and the second one has the higher numbers. So it looks like the first one.
 #[tokio::test(flavor = "multi_thread")]
-async fn cloned_agents_behind_one_address_leave_the_key_to_the_first() {
+async fn first_clone_behind_one_address_keeps_the_key() {
     let site = Site::start().await;
     let mut first = site.active("web-01").await;
     let before = site.replica().view().control.agents().get(first.id()).unwrap().epoch;
@@ -117,7 +117,7 @@ async fn cloned_agents_behind_one_address_leave_the_key_to_the_first() {
     site.until_agent(first.id(), "the second machine has a session", |agent| agent.epoch > before).await;
     let mut first = site.reconnect(first).await;
     first.startup().await;
-    first.show_itself().await;
+    first.pass_challenge().await;
     second.expect_close().await;
     let mut second = site.reconnect(second).await;
     second.say(&FromAgent::Startup(second.dialect.release.startup())).await;
@@ -128,7 +128,7 @@ async fn cloned_agents_behind_one_address_leave_the_key_to_the_first() {
 
 /// The machines continue their own numbers, as real ones do.
 #[tokio::test(flavor = "multi_thread")]
-async fn cloned_agents_on_two_nodes_leave_the_key_to_the_first_for_as_long_as_it_is_there() {
+async fn first_clone_on_two_nodes_keeps_the_key_while_connected() {
     let site = Site::start_with(3, 2, |_| {}).await;
     let mut first = site.active("web-01").await;
     let mut second = Agent::connect(site.gateway(2).channel_address(), &first.identity).await;
@@ -141,7 +141,7 @@ async fn cloned_agents_on_two_nodes_leave_the_key_to_the_first_for_as_long_as_it
     let moved = site.until_agent(first.id(), "the second machine is on node 2", is_on(2)).await;
     first = site.reconnect(first).await;
     first.startup().await;
-    first.show_itself().await;
+    first.pass_challenge().await;
     first.keepalive().await;
     second.expect_close().await;
     let returned = |agent: &muster_control::Agent| agent.epoch > moved.epoch && is_on(1)(agent);

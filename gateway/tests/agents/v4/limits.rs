@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use muster_control::{CommandKind, Stage, Status};
 use muster_gateway::limits::AgentRate;
-use muster_wazuh::v4::enrollment::Answer;
+use muster_wazuh::v4::enrollment::EnrollmentResponse;
 use muster_wazuh::v4::{FromAgent, Startup};
 use tokio::time::{Instant, sleep};
 
@@ -72,12 +72,12 @@ async fn startups_over_udp_are_limited() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn useless_evidence_displaces_none_for_a_restart() {
+async fn irrelevant_evidence_does_not_displace_restart_evidence() {
     let site = Site::start().await;
     let mut agent = site.active("web-01").await;
     let (id, began) = (agent.id(), Instant::now());
     let earlier = site.issue(CommandKind::Restart, id).await;
-    let former = agent.expect_restart().await;
+    let previous = agent.expect_restart().await;
     agent.shutdown().await;
     agent.expect_close().await;
     agent = site.reconnect(agent).await;
@@ -88,7 +88,7 @@ async fn useless_evidence_displaces_none_for_a_restart() {
     let command = site.issue(CommandKind::Restart, id).await;
     let number = agent.expect_restart().await;
     for _ in 0..1_000 {
-        agent.reply(&former, b"err no").await;
+        agent.reply(&previous, b"err no").await;
     }
     agent.reply(&number, b"ok ").await;
     site.until_stage(id, command, Stage::Acknowledged).await;
@@ -104,7 +104,10 @@ async fn refused_enrollments_do_not_fill_the_log() {
     let (first, began) = (site.replica().view().index.get(), Instant::now());
     for _ in 0..150 {
         let response = site.request(1, "OSSEC A:'web-01' G:'unknown'\n").await;
-        assert!(matches!(&response, Some(Answer::Refused(text)) if text.contains("unknown")), "{response:?}");
+        assert!(
+            matches!(&response, Some(EnrollmentResponse::Refused(text)) if text.contains("unknown")),
+            "{response:?}"
+        );
     }
     let entries = site.replica().view().index.get() - first;
     assert!((60..=65 + began.elapsed().as_secs()).contains(&entries), "{entries} entries");

@@ -16,11 +16,11 @@ use crate::support::v4::Site;
 
 /// Registers this number of agents at once.
 async fn register(site: &Site, count: usize) -> Vec<ClientKeyLine> {
-    let (places, mut proposals) = (Arc::new(Semaphore::new(4096)), JoinSet::new());
+    let (permits, mut proposals) = (Arc::new(Semaphore::new(4096)), JoinSet::new());
     for number in 0..count {
-        let (place, replica) = (places.clone().acquire_owned().await.unwrap(), site.replica().clone());
+        let (permit, replica) = (permits.clone().acquire_owned().await.unwrap(), site.replica().clone());
         proposals.spawn(async move {
-            let _place = place;
+            let _permit = permit;
             let key = format!("{number:064x}");
             let change =
                 Change::EnrollAgent(EnrollAgent::new(format!("agent-{number}").parse().unwrap(), key.parse().unwrap()));
@@ -45,7 +45,7 @@ async fn until_active(site: &Site, count: usize) {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "a measurement, run by make bench"]
-async fn figures_of_agents_that_connect_at_once() {
+async fn concurrent_connects_of_8_000_agents() {
     const AGENTS: usize = 8_000;
     let site = Site::start().await;
     let agents = register(&site, AGENTS).await;

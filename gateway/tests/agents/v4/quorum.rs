@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use muster_control::{Status, StatusCode};
 use muster_gateway::v4::GatewayConfig;
-use muster_wazuh::v4::enrollment::Answer;
+use muster_wazuh::v4::enrollment::EnrollmentResponse;
 use muster_wazuh::v4::{FromAgent, Startup};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::{Instant, timeout};
@@ -13,7 +13,7 @@ use crate::support::until;
 use crate::support::v4::{Agent, Site};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn trap_15_without_a_quorum_agents_are_acked_and_requests_are_refused_quickly() {
+async fn trap_15_without_quorum_startups_are_acked_and_requests_fail() {
     let mut site = Site::start_with(3, 1, |config| {
         config.sessions.commit_within = Duration::from_millis(500);
         config.enrollment.commit_within = Duration::from_secs(5);
@@ -33,7 +33,7 @@ async fn trap_15_without_a_quorum_agents_are_acked_and_requests_are_refused_quic
     late.keepalive().await;
     let started = Instant::now();
     let response = site.request(1, "OSSEC A:'web-03'\n").await;
-    assert!(matches!(response, Some(Answer::Refused(_))), "{response:?}");
+    assert!(matches!(response, Some(EnrollmentResponse::Refused(_))), "{response:?}");
     // The timeout for proposals is longer than this limit.
     assert!(started.elapsed() < Duration::from_secs(20), "{:?}", started.elapsed());
     let mut unknown = identity.clone();
@@ -52,16 +52,16 @@ async fn trap_15_without_a_quorum_agents_are_acked_and_requests_are_refused_quic
 }
 
 /// Requests a key like an agent that waits 1 s for the response. Returns `None` if the agent gave up.
-async fn request_impatiently(site: &Site, name: &str) -> Option<Answer> {
+async fn request_with_timeout(site: &Site, name: &str) -> Option<EnrollmentResponse> {
     let mut stream = site.enrollment(1).await;
     stream.write_all(format!("OSSEC A:'{name}'\n").as_bytes()).await.unwrap();
     let mut response = Vec::new();
     timeout(Duration::from_secs(1), stream.read_to_end(&mut response)).await.ok()?.unwrap();
-    Answer::parse(&response).unwrap()
+    EnrollmentResponse::parse(&response).unwrap()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn trap_18_an_agent_that_waits_a_second_is_refused_in_time_without_a_quorum_and_enrolls_once_there_is_one() {
+async fn trap_18_enrollment_without_quorum_fails_within_a_second() {
     let mut site = Site::start_with(3, 1, |config| {
         let default = GatewayConfig::new(config.node_name.clone(), config.enrollment.listen, config.channel.listen);
         config.enrollment.commit_within = default.enrollment.commit_within;
@@ -71,15 +71,17 @@ async fn trap_18_an_agent_that_waits_a_second_is_refused_in_time_without_a_quoru
     site.replicas.stop(3).await;
     // More than one attempt is necessary only if this machine was blocked meanwhile.
     let refused = || async {
-        request_impatiently(&site, "web-01").await.filter(|response| matches!(response, Answer::Refused(_)))
+        request_with_timeout(&site, "web-01")
+            .await
+            .filter(|response| matches!(response, EnrollmentResponse::Refused(_)))
     };
     until("the refusal arrives before the agent gives up", refused).await;
 
     site.replicas.restart(2).await;
     let enrolled = || async {
-        match request_impatiently(&site, "web-01").await? {
-            Answer::Enrolled(identity) => Some(identity),
-            Answer::Refused(_) => None,
+        match request_with_timeout(&site, "web-01").await? {
+            EnrollmentResponse::Enrolled(identity) => Some(identity),
+            EnrollmentResponse::Refused(_) => None,
         }
     };
     let identity = until("the agent enrolls", enrolled).await;

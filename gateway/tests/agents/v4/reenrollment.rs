@@ -1,7 +1,7 @@
 //! Tests of agents that were registered before: renamed ones, and those that enroll again.
 
 use muster_control::{AgentSet, ApproveEnrollment, Change, Millis, Outcome, RenameAgent, Status};
-use muster_wazuh::v4::enrollment::{Answer, RequestLine};
+use muster_wazuh::v4::enrollment::{EnrollmentResponse, RequestLine};
 use muster_wazuh::v4::{Cipher, FromAgent};
 
 use crate::support::v4::{Agent, Dialect, Site};
@@ -15,18 +15,18 @@ async fn disconnected(site: &Site) -> Agent {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_agent_that_enrolls_again_with_its_former_key_stays_the_same_agent() {
+async fn reenrollment_with_the_previous_key_keeps_the_id() {
     let site = Site::start_with(1, 1, |config| config.enrollment.reenroll_with_key = true).await;
     let agent = disconnected(&site).await;
     let hash = agent.identity.hash();
     let line = RequestLine { name: "web-01", key_hash: Some(&hash), ..RequestLine::default() }.to_string();
-    let Some(Answer::Enrolled(identity)) = site.request(1, &line).await else { panic!("refused") };
+    let Some(EnrollmentResponse::Enrolled(identity)) = site.request(1, &line).await else { panic!("refused") };
     assert_eq!(identity.id, agent.identity.id);
     assert_ne!(identity.key, agent.identity.key);
 
-    let mut former = site.reconnect(agent).await;
-    former.say(&FromAgent::Shutdown).await;
-    former.expect_close().await;
+    let mut previous = site.reconnect(agent).await;
+    previous.say(&FromAgent::Shutdown).await;
+    previous.expect_close().await;
     let mut agent = Agent::connect(site.gateway(1).channel_address(), &identity).await;
     agent.startup().await;
     agent.keepalive().await;
@@ -34,11 +34,11 @@ async fn an_agent_that_enrolls_again_with_its_former_key_stays_the_same_agent() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_approved_machine_without_a_key_gets_the_registration_of_its_name() {
+async fn approved_machine_without_a_key_keeps_the_registration() {
     let site = Site::start().await;
     let agent = disconnected(&site).await;
     let refused = site.request(1, "OSSEC A:'web-01'\n").await;
-    assert!(matches!(refused, Some(Answer::Refused(_))), "{refused:?}");
+    assert!(matches!(refused, Some(EnrollmentResponse::Refused(_))), "{refused:?}");
 
     let (agents, valid_for) = (AgentSet::Only(vec![agent.id()]), Millis::from_secs(3_600));
     site.propose(Change::ApproveEnrollment(ApproveEnrollment { agents, valid_for, from: None })).await;

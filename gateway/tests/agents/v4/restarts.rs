@@ -44,7 +44,7 @@ async fn agent_started_alone_proves_a_restart_after_a_hard_kill() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn agent_started_behind_a_startup_that_was_doubted_until_after_the_sending_proves_nothing() {
+async fn agent_started_after_an_early_unverified_startup_is_ignored() {
     let site = Site::start().await;
     let mut dead = site.active("web-01").await;
     let mut agent = Agent::connect(site.gateway(1).channel_address(), &dead.identity).await;
@@ -62,7 +62,7 @@ async fn agent_started_behind_a_startup_that_was_doubted_until_after_the_sending
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_mere_reconnect_proves_nothing_and_the_state_of_a_new_process_does() {
+async fn state_of_a_new_process_confirms_but_a_reconnect_does_not() {
     let site = Site::start().await;
     let mut agent = site.active("web-01").await;
     let (id, command) = (agent.id(), site.issue(CommandKind::Restart, agent.id()).await);
@@ -113,7 +113,7 @@ async fn a_refused_restart_is_sent_again_under_another_number() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_answer_counts_from_a_later_connection_even_on_another_node() {
+async fn reply_counts_on_a_later_connection_to_another_node() {
     let site = Site::start_with(3, 2, |_| {}).await;
     let mut agent = site.active("web-01").await;
     let (id, command) = (agent.id(), site.issue(CommandKind::Restart, agent.id()).await);
@@ -132,7 +132,7 @@ async fn an_answer_counts_from_a_later_connection_even_on_another_node() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_restart_for_an_agent_that_is_away_is_sent_when_it_comes_back_and_behind_the_ack() {
+async fn restart_for_an_offline_agent_follows_its_next_ack() {
     let site = Site::start().await;
     let agent = site.active("web-01").await;
     let id = agent.id();
@@ -161,7 +161,7 @@ async fn a_reconnect_is_proven_by_the_next_startup() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn trap_19_the_next_restart_waits_until_the_one_before_is_settled() {
+async fn trap_19_restart_waits_until_the_previous_one_has_ended() {
     let site = Site::start().await;
     let mut agent = site.active("web-01").await;
     let id = agent.id();
@@ -183,7 +183,7 @@ async fn trap_19_the_next_restart_waits_until_the_one_before_is_settled() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn trap_9_an_agent_whose_execd_stays_away_is_told_by_execd_in_the_end() {
+async fn trap_9_repeatedly_refused_restart_falls_back_to_execd() {
     let site = Site::start().await;
     for (name, release, expected) in
         [("web-01", Release::LATEST, ToAgent::EXECD_RESTART), ("web-02", Release::ALL[1], ToAgent::EXECD_RESTART_OLD)]

@@ -12,7 +12,7 @@ use crate::support::v4::{Agent, Dialect, Site, Transport};
 use crate::support::{TIMEOUT, free_address};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_agent_is_acked_then_pending_then_active_by_its_first_message() {
+async fn agent_is_pending_after_the_ack_and_active_after_a_message() {
     let site = Site::start().await;
     let identity = site.enroll("web-01").await;
     let mut agent = Agent::connect(site.gateway(1).channel_address(), &identity).await;
@@ -25,7 +25,7 @@ async fn an_agent_is_acked_then_pending_then_active_by_its_first_message() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_first_keepalive_is_known_at_once_and_later_ones_by_interval() {
+async fn first_keepalive_commits_at_once_and_later_ones_in_batches() {
     let site = Site::start_with(1, 1, |config| config.sessions.seen_interval = Duration::from_millis(50)).await;
     let mut agent = site.active("web-01").await;
     let first =
@@ -55,7 +55,7 @@ async fn a_shutdown_disconnects_at_once_and_a_broken_connection_does_not() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn trap_13_a_new_connection_takes_over_from_the_old_one() {
+async fn trap_13_new_connection_replaces_the_old_one() {
     let site = Site::start().await;
     let mut old = site.active("web-01").await;
     let before = site.replica().view().control.agents().get(old.id()).unwrap().epoch;
@@ -67,7 +67,7 @@ async fn trap_13_a_new_connection_takes_over_from_the_old_one() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn events_that_an_agent_sent_before_it_connected_again_are_not_lost() {
+async fn events_before_a_reconnect_are_not_lost() {
     const EVENTS: usize = 100;
     let site = Site::start().await;
     let mut agent = site.active("web-01").await;
@@ -80,12 +80,12 @@ async fn events_that_an_agent_sent_before_it_connected_again_are_not_lost() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn trap_6_4_an_agent_that_moves_is_owned_by_the_node_it_moved_to() {
+async fn trap_6_4_moved_agent_is_owned_by_its_new_node() {
     let site = Site::start_with(3, 2, |_| {}).await;
     let identity = site.enroll("web-01").await;
     let (mut agents, mut last_received) = (Vec::new(), None);
-    for turn in 0..6 {
-        let number = turn % 2 + 1;
+    for round in 0..6 {
+        let number = round % 2 + 1;
         let here = site.replica().view().index;
         site.replicas.node(number).view_at(here, Instant::now() + TIMEOUT).await.unwrap();
         let mut agent = Agent::connect(site.gateway(number).channel_address(), &identity).await;
@@ -106,7 +106,7 @@ async fn trap_6_4_an_agent_that_moves_is_owned_by_the_node_it_moved_to() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn trap_6_1_a_removed_agent_is_cut_off_and_not_known_any_more() {
+async fn trap_6_1_removed_agent_is_disconnected_and_refused() {
     let site = Site::start().await;
     let mut agent = site.active("web-01").await;
     let agents = AgentSet::Only(vec![agent.id()]);
@@ -119,7 +119,7 @@ async fn trap_6_1_a_removed_agent_is_cut_off_and_not_known_any_more() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_agent_that_falls_silent_is_disconnected() {
+async fn agent_without_messages_is_disconnected() {
     let site = Site::start_with(1, 1, |config| config.sessions.disconnection_time = Duration::from_secs(3)).await;
     let mut agent = site.active("web-01").await;
     agent.expect_close().await;
@@ -129,7 +129,7 @@ async fn an_agent_that_falls_silent_is_disconnected() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_agent_that_does_not_return_after_its_connection_closed_is_disconnected_early() {
+async fn agent_that_does_not_reconnect_is_disconnected_early() {
     let site = Site::start_with(1, 1, |config| config.sessions.lost_after = Duration::from_millis(400)).await;
     let agent = site.active("web-01").await;
     let id = agent.id();
@@ -195,7 +195,7 @@ async fn agents_behind_a_balancer_move_before_their_node_stops() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn sessions_that_ended_with_the_lease_go_on_with_the_next_one() {
+async fn sessions_continue_with_the_next_lease() {
     let site = Site::start().await;
     let mut agent = site.active("web-01").await;
     let before = site.replica().view().control.agents().get(agent.id()).unwrap().epoch;
@@ -208,7 +208,7 @@ async fn sessions_that_ended_with_the_lease_go_on_with_the_next_one() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_agent_of_a_newer_line_gets_an_error_in_place_of_the_ack() {
+async fn newer_agent_version_gets_an_error_and_no_ack() {
     let site = Site::start().await;
     let identity = site.enroll("web-01").await;
     let mut agent = Agent::connect(site.gateway(1).channel_address(), &identity).await;
@@ -228,7 +228,7 @@ async fn an_agent_of_a_newer_line_gets_an_error_in_place_of_the_ack() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn agents_of_a_newer_line_are_taken_if_that_is_configured() {
+async fn newer_agent_version_is_accepted_if_configured() {
     let site = Site::start_with(1, 1, |config| config.allow_higher_versions = true).await;
     let identity = site.enroll("web-01").await;
     let mut agent = Agent::connect(site.gateway(1).channel_address(), &identity).await;
@@ -237,10 +237,12 @@ async fn agents_of_a_newer_line_are_taken_if_that_is_configured() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_agent_of_one_address_needs_no_id_in_front() {
+async fn agent_with_a_fixed_address_needs_no_id() {
     let site = Site::start().await;
     let response = site.request(1, "OSSEC A:'web-01' IP:'src'\n").await;
-    let Some(muster_wazuh::v4::enrollment::Answer::Enrolled(identity)) = response else { panic!("{response:?}") };
+    let Some(muster_wazuh::v4::enrollment::EnrollmentResponse::Enrolled(identity)) = response else {
+        panic!("{response:?}")
+    };
     assert_eq!(identity.address.to_string(), "127.0.0.1");
     let mut agent = Agent::connect(site.gateway(1).channel_address(), &identity).await;
     agent.startup().await;
@@ -249,7 +251,7 @@ async fn an_agent_of_one_address_needs_no_id_in_front() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn trap_6_5_a_gateway_that_stops_closes_its_ports_first_and_leaves_no_statement_behind() {
+async fn trap_6_5_stop_closes_ports_first_and_commits_updates() {
     let mut site = Site::start_with(1, 1, |config| config.channel.listen = free_address()).await;
     let mut agent = site.active("web-01").await;
     let address = site.gateway(1).channel_address();
@@ -293,7 +295,7 @@ async fn statuses_after_shutdown(transport: Transport) -> Vec<(Status, StatusCod
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_agents_said_before_their_node_stops_is_heard() {
+async fn messages_before_the_stop_of_a_node_are_processed() {
     for transport in [Transport::Tcp, Transport::Udp] {
         let known = statuses_after_shutdown(transport).await;
         assert_eq!(known, [(Status::Disconnected, StatusCode::Shutdown); 8], "over {transport:?}");
@@ -301,7 +303,7 @@ async fn what_agents_said_before_their_node_stops_is_heard() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_shutdown_counts_although_the_connection_breaks_behind_it() {
+async fn shutdown_counts_if_the_connection_then_breaks() {
     let site = Site::start().await;
     let mut ids = Vec::new();
     for number in 0..8 {
@@ -323,7 +325,7 @@ async fn a_shutdown_counts_although_the_connection_breaks_behind_it() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn trap_8_an_agent_is_answered_in_the_cipher_of_its_latest_message() {
+async fn trap_8_ack_uses_the_cipher_of_the_latest_message() {
     let site = Site::start().await;
     for (name, transport) in [("tcp", Transport::Tcp), ("udp", Transport::Udp)] {
         let mut agent = site.active_as(name, Dialect { transport, ..Dialect::default() }).await;
@@ -337,7 +339,7 @@ async fn trap_8_an_agent_is_answered_in_the_cipher_of_its_latest_message() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn trap_12_counters_that_stand_still_or_go_back_are_taken_over_tcp() {
+async fn trap_12_tcp_accepts_equal_and_falling_counters() {
     let site = Site::start().await;
     let mut agent = site.active("web-01").await;
     let keepalive = agent.frame(&FromAgent::Keepalive(b"x\n"));
@@ -354,7 +356,7 @@ async fn trap_12_counters_that_stand_still_or_go_back_are_taken_over_tcp() {
     agent.startup().await;
     agent.started().await;
     agent.report_checksum("x").await;
-    agent.show_itself().await;
+    agent.pass_challenge().await;
     agent.expect_ack().await;
     let delivery = site.until_stage(id, command, Stage::Confirmed).await;
     assert_eq!(delivery.reason, Some(Reason::Started));

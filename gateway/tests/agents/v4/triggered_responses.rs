@@ -52,7 +52,7 @@ async fn expect_text(agent: &mut Agent, expected: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_a_rule_triggers_reaches_agents_on_any_node_unchanged() {
+async fn triggered_response_reaches_agents_on_any_node_unchanged() {
     let directory = tempfile::tempdir().unwrap();
     let (site, analysis) = triggering(directory.path(), 2, 0).await;
     let old = Dialect { release: Release::ALL[1], ..Dialect::default() };
@@ -86,7 +86,7 @@ async fn what_a_rule_triggers_reaches_agents_on_any_node_unchanged() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_flood_for_one_agent_arrives_once_and_a_restart_does_not_hold_it_up() {
+async fn flood_of_responses_arrives_once_despite_an_open_restart() {
     const COUNT: usize = 3_000;
     let directory = tempfile::tempdir().unwrap();
     let (site, analysis) = triggering(directory.path(), 1, 0).await;
@@ -117,7 +117,7 @@ async fn a_flood_for_one_agent_arrives_once_and_a_restart_does_not_hold_it_up() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_agent_that_is_away_gets_what_a_rule_triggered_when_it_returns_to_another_node() {
+async fn triggered_response_waits_for_an_agent_that_changes_nodes() {
     let directory = tempfile::tempdir().unwrap();
     let (site, analysis) = triggering(directory.path(), 2, 0).await;
     let mut agent = active_on(&site, 1, "web-01", Dialect::default()).await;
@@ -131,7 +131,7 @@ async fn an_agent_that_is_away_gets_what_a_rule_triggered_when_it_returns_to_ano
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_a_rule_triggers_comes_after_the_reload_behind_a_push() {
+async fn triggered_response_waits_for_the_reload_after_a_push() {
     let directory = tempfile::tempdir().unwrap();
     let (site, analysis) = triggering(directory.path(), 1, 1).await;
     put(&site, "default", "agent.conf", *b"<agent_config/>").await;

@@ -3,7 +3,7 @@
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
-use muster_control::{CommandKind, Epoch, Stage, Status, StatusCode};
+use muster_control::{Change, CommandKind, EnrollAgent, Epoch, Outcome, Stage, Status, StatusCode};
 use muster_wazuh::v4::envelope::{PING, PONG};
 use muster_wazuh::v4::{Event, FromAgent, RequestNumber, Startup, ToAgent};
 use tokio::net::UdpSocket;
@@ -38,7 +38,7 @@ async fn a_repeated_datagram_is_dropped_and_counted() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_repeated_startup_takes_nothing_over() {
+async fn replayed_startup_does_not_replace_the_session() {
     let site = Site::start().await;
     let identity = site.enroll("web-01").await;
     let mut agent = Agent::dial(site.gateway(1).channel_address(), &identity, Dialect::udp()).await;
@@ -64,7 +64,7 @@ async fn a_repeated_startup_takes_nothing_over() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_agent_whose_counters_went_back_is_taken_once_it_has_answered() {
+async fn counter_reset_is_accepted_after_the_challenge() {
     let site = Site::start().await;
     let mut agent = site.active_as("web-01", Dialect::udp()).await;
     for _ in 0..5 {
@@ -74,7 +74,7 @@ async fn an_agent_whose_counters_went_back_is_taken_once_it_has_answered() {
     let mut restored = site.reconnect(agent).await;
     restored.lose_counters();
     restored.startup().await;
-    restored.show_itself().await;
+    restored.pass_challenge().await;
     site.until_agent(restored.id(), "the agent has a new session", |agent| agent.epoch > before.epoch).await;
     restored.keepalive().await;
     site.until_agent(restored.id(), "the agent is active", |agent| agent.status == Status::Active).await;
@@ -83,7 +83,7 @@ async fn an_agent_whose_counters_went_back_is_taken_once_it_has_answered() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_an_agent_said_before_its_counters_went_back_does_nothing() {
+async fn datagrams_from_before_a_counter_reset_are_ignored() {
     let site = Site::start().await;
     let agent = site.active_as("web-01", Dialect::udp()).await;
     let far = agent.envelope(&FromAgent::Shutdown);
@@ -92,7 +92,7 @@ async fn what_an_agent_said_before_its_counters_went_back_does_nothing() {
     let near = [(); 50].map(|()| agent.envelope(&FromAgent::Shutdown));
     agent.lose_counters();
     agent.startup().await;
-    agent.show_itself().await;
+    agent.pass_challenge().await;
     agent.keepalive().await;
     let is_back = |agent: &muster_control::Agent| agent.status == Status::Active && agent.epoch == Epoch::new(2);
     site.until_agent(agent.id(), "the agent is active again", is_back).await;
@@ -108,7 +108,7 @@ async fn what_an_agent_said_before_its_counters_went_back_does_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn who_repeats_a_recorded_startup_keeps_no_agent_from_being_asked() {
+async fn replayed_startup_does_not_block_the_challenge() {
     let site = Site::start().await;
     let mut agent = site.active_as("web-01", Dialect::udp()).await;
     let recorded = agent.envelope(&FromAgent::Startup(agent.dialect.release.startup()));
@@ -123,12 +123,12 @@ async fn who_repeats_a_recorded_startup_keeps_no_agent_from_being_asked() {
     agent.startup().await;
     thief.send(&recorded).await;
     site.until_count(&dropped("repeated"), 3).await; // the startup of the agent is one of them
-    agent.show_itself().await;
+    agent.pass_challenge().await;
     agent.keepalive().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_way_back_moves_with_control_messages_only() {
+async fn only_control_messages_change_the_reply_address() {
     let site = Site::start().await;
     let mut agent = site.active_as("web-01", Dialect::udp()).await;
     let event = agent.envelope(&FromAgent::Event(Event { queue: b'1', text: b"a:b" }));
@@ -153,7 +153,7 @@ async fn the_way_back_moves_with_control_messages_only() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_answer_is_acked_each_time_it_comes() {
+async fn repeated_reply_is_acked_each_time() {
     let site = Site::start().await;
     let mut agent = site.active_as("web-01", Dialect::udp()).await;
     let (id, command) = (agent.id(), site.issue(CommandKind::Restart, agent.id()).await);
@@ -168,7 +168,7 @@ async fn an_answer_is_acked_each_time_it_comes() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_late_shutdown_of_the_process_before_ends_nothing() {
+async fn late_shutdown_of_the_previous_process_is_ignored() {
     let site = Site::start().await;
     let agent = site.active_as("web-01", Dialect::udp()).await;
     let shutdown = agent.envelope(&FromAgent::Shutdown);
@@ -181,7 +181,7 @@ async fn a_late_shutdown_of_the_process_before_ends_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_starts_anew_goes_on_with_the_agents_that_speak_to_it_and_with_nobody_else() {
+async fn restarted_node_resumes_only_agents_that_send_to_it() {
     // The next gateway must listen on the same port.
     let mut site = Site::start_with(1, 1, |config| config.channel.listen = free_address()).await;
     let mut agent = site.active_as("web-01", Dialect::udp()).await;
@@ -207,7 +207,7 @@ async fn a_node_that_starts_anew_goes_on_with_the_agents_that_speak_to_it_and_wi
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_agent_that_was_given_up_is_told_to_come_again_if_it_can_be() {
+async fn timed_out_agent_gets_a_reconnect_if_it_supports_one() {
     let site = Site::start_with(1, 1, |config| config.sessions.disconnection_time = Duration::from_secs(3)).await;
     let old = Dialect { release: Release::ALL[1], ..Dialect::udp() };
     for (name, dialect) in [("new", Dialect::udp()), ("old", old)] {
@@ -231,13 +231,13 @@ async fn an_agent_that_was_given_up_is_told_to_come_again_if_it_can_be() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_late_datagram_of_an_agent_that_has_moved_does_not_call_it_back() {
+async fn late_datagram_does_not_move_an_agent_back() {
     let site = Site::start_with(3, 2, |_| {}).await;
     let mut agent = site.active_as("web-01", Dialect::udp()).await;
     let late = agent.envelope(&FromAgent::Keepalive(b"x\n"));
     let there = site.gateway(2).channel_address();
     let elsewhere = Wire::connect(Transport::Udp, agent.dialect.from, there).await;
-    let mut former = std::mem::replace(&mut agent.wire, elsewhere);
+    let mut previous = std::mem::replace(&mut agent.wire, elsewhere);
     agent.last_received = None; // the other node has its own counters
     agent.startup().await;
     agent.keepalive().await;
@@ -247,8 +247,8 @@ async fn a_late_datagram_of_an_agent_that_has_moved_does_not_call_it_back() {
     let sessions = || async { (site.count(1, "muster_agent_udp_sessions") == 0).then_some(()) };
     until("node 1 has no session", sessions).await;
 
-    former.send(&late).await;
-    (agent.wire, agent.last_received) = (former, None);
+    previous.send(&late).await;
+    (agent.wire, agent.last_received) = (previous, None);
     // The node requests a reconnect only if the agent replies.
     agent.expect_request("agent", "getstate").await;
     agent.expect(&ToAgent::ForceReconnect).await;
@@ -257,7 +257,7 @@ async fn a_late_datagram_of_an_agent_that_has_moved_does_not_call_it_back() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_strangers_send_costs_a_counter_and_nothing_else() {
+async fn unauthenticated_datagrams_are_only_counted() {
     let site = Site::start().await;
     let mut agent = site.active_as("web-01", Dialect::udp()).await;
     let mut socket = other(&site).await;
@@ -292,7 +292,7 @@ async fn what_strangers_send_costs_a_counter_and_nothing_else() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_waits_for_workers_is_bounded() {
+async fn datagram_backlog_is_limited() {
     let site = Site::start_with(1, 1, |config| config.channel.udp_backlog = 1_000).await;
     let mut agent = site.active_as("web-01", Dialect::udp()).await;
     let event = agent.envelope(&FromAgent::Other(&noise(2_000)));
@@ -307,7 +307,7 @@ fn noise(count: u64) -> Vec<u8> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_probe_over_udp_is_answered_without_a_key() {
+async fn udp_probe_needs_no_key() {
     let site = Site::start().await;
     let mut probe = other(&site).await;
     for _ in 0..2 {
@@ -336,7 +336,7 @@ async fn an_agent_may_change_between_tcp_and_udp() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn either_protocol_can_be_left_out() {
+async fn tcp_or_udp_can_be_disabled() {
     // No other process uses these addresses.
     let site = Site::start_with(1, 1, |config| {
         (config.channel.tcp, config.channel.listen) = (false, free_address());
@@ -356,16 +356,34 @@ async fn either_protocol_can_be_left_out() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_agent_that_is_not_known_here_yet_is_looked_up() {
-    let site = Site::start_with(3, 2, |_| {}).await;
-    let identity = site.enroll_on(2, "web-01").await;
+async fn unknown_agent_is_looked_up_with_a_linearizable_read() {
+    // Node 1 misses the registration, and restarts while no other node can send it.
+    let mut site = Site::start_with(3, 0, |_| {}).await;
+    site.replicas.stop(1).await;
+    let key = "0f".repeat(32);
+    let enroll = EnrollAgent::new("web-01".parse().unwrap(), key.parse().unwrap());
+    let Outcome::Enrolled(enrolled) = site.propose(Change::EnrollAgent(enroll)).await else { panic!("not enrolled") };
+    site.replicas.stop(2).await;
+    site.replicas.stop(3).await;
+    site.replicas.restart(1).await;
+    site.start_gateway_without_lease(1, |_| {});
+
+    let identity = format!("{} web-01 any {key}", enrolled.agent).parse().unwrap();
     let mut agent = Agent::dial(site.gateway(1).channel_address(), &identity, Dialect::udp()).await;
-    agent.startup().await;
-    agent.keepalive().await;
+    agent.say(&FromAgent::Startup(agent.dialect.release.startup())).await;
+    // The node reads datagrams in order. If it has replied to the probe, it has searched its own state for the agent.
+    let mut probe = other(&site).await;
+    probe.send(PING).await;
+    assert_eq!(probe.receive().await.as_deref(), Some(PONG));
+    assert!(site.replica().view().control.agents().get(enrolled.agent).is_none());
+
+    site.replicas.restart(2).await;
+    site.replicas.restart(3).await;
+    agent.expect_ack().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn simulators_that_do_not_count_are_taken_if_the_check_is_off() {
+async fn constant_counters_are_accepted_without_verify_msg_id() {
     let site = Site::start_with(1, 1, |config| config.channel.verify_msg_id = false).await;
     let mut agent = site.active_as("web-01", Dialect::udp()).await;
     let event = Event { queue: b'1', text: b"a:b" };
@@ -377,7 +395,7 @@ async fn simulators_that_do_not_count_are_taken_if_the_check_is_off() {
         agent.expect_ack().await;
     }
     let number = RequestNumber::new("1").unwrap();
-    let reply = agent.envelope(&FromAgent::Answer { number, body: b"ok " });
+    let reply = agent.envelope(&FromAgent::Reply { number, body: b"ok " });
     for _ in 0..2 {
         agent.wire.send(&reply).await;
         agent.expect(&ToAgent::RequestAck(number)).await;
@@ -385,7 +403,7 @@ async fn simulators_that_do_not_count_are_taken_if_the_check_is_off() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_agent_of_a_newer_line_is_refused_over_udp_each_time() {
+async fn newer_agent_version_is_refused_over_udp_each_time() {
     let site = Site::start().await;
     let identity = site.enroll("web-01").await;
     let mut agent = Agent::dial(site.gateway(1).channel_address(), &identity, Dialect::udp()).await;

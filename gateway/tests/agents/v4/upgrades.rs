@@ -136,7 +136,7 @@ async fn an_agent_that_stays_on_wazuh_4_gets_no_authority() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_agent_without_the_authority_is_upgraded_too_and_reports_why_it_failed() {
+async fn upgrade_continues_if_the_agent_refuses_the_authority() {
     let mut case = Case::start("v5.0.0").await;
     let received = case.receive(AUTHORITY_FILE).await;
     assert_eq!(received.files.len(), 1);

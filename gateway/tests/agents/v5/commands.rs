@@ -21,7 +21,7 @@ async fn issue(site: &Site, agent: &Identity, kind: CommandKind) -> CommandId {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_agent_gets_a_restart_in_each_response_until_it_has_restarted() {
+async fn restart_is_offered_until_the_agent_has_restarted() {
     let site = Site::start().await;
     let agent = site.register("web-01").await;
     site.until_active(&agent, NOTIFY).await;
@@ -42,7 +42,7 @@ async fn an_agent_gets_a_restart_in_each_response_until_it_has_restarted() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_agent_reads_its_configuration_again_if_it_shall_reconnect() {
+async fn reconnect_command_makes_the_agent_reload() {
     let site = Site::start().await;
     let agent = site.register("web-01").await;
     site.until_active(&agent, NOTIFY).await;
@@ -76,7 +76,7 @@ async fn active_responses_for_an_agent_are_in_one_response() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_a_rule_triggers_is_in_the_next_response_although_a_restart_is_offered() {
+async fn triggered_response_is_offered_beside_a_restart() {
     let site = Site::start().await;
     let agent = site.register("web-01").await;
     site.until_active(&agent, NOTIFY).await;

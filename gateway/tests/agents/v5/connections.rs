@@ -29,7 +29,7 @@ async fn an_agent_that_refuses_the_certificate_is_counted() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn trap_19_hundreds_of_requests_on_new_connections_are_served_at_once() {
+async fn trap_19_hundreds_of_new_connections_are_served_at_once() {
     let site = Site::start().await;
     let mut agents = Vec::new();
     for number in 0..30 {

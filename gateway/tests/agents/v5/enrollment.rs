@@ -70,7 +70,7 @@ async fn an_agent_with_the_password_gets_an_identity_that_works_at_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_second_machine_with_the_name_of_another_has_to_wait() {
+async fn enrollment_with_a_name_in_use_has_to_wait() {
     let site = start().await;
     let (agent, _) = identity(&enroll_with_password(&site, "web-01").await);
     for is_used in [false, true] {
@@ -83,7 +83,7 @@ async fn a_second_machine_with_the_name_of_another_has_to_wait() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn trap_20_an_agent_replaces_its_key_with_its_secret_even_if_a_response_is_lost() {
+async fn trap_20_reenrollment_survives_a_lost_response() {
     let site = start().await;
     let (agent, secret) = identity(&enroll_with_password(&site, "web-01").await);
     use_key(&site, &agent).await;
@@ -123,7 +123,7 @@ async fn a_token_replaces_the_password_until_it_is_used_up_or_revoked() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_agent_without_permission_learns_the_reason_where_it_looks_for_it() {
+async fn refused_enrollment_has_the_reason_that_agents_read() {
     let site = start().await;
     let registered = site.register("web-02").await;
     let removed = site.register("web-03").await;
@@ -161,7 +161,7 @@ async fn an_address_that_guesses_passwords_is_refused_for_some_time() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn without_a_password_everybody_may_enroll() {
+async fn enrollment_is_open_without_a_password() {
     let site = Site::start().await;
     let body = br#"{"name":"web-01","version":"v5.0.0","groups":"default"}"#;
     let request = Request::post("/wazuh-manager/enroll", "", body).with("authorization", "");

@@ -91,7 +91,7 @@ async fn the_engine_gets_no_second_header_line() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn trap_9_agents_keep_their_events_if_too_much_waits_for_the_engine() {
+async fn trap_9_batch_is_refused_if_the_engine_backlog_is_full() {
     let directory = tempfile::tempdir().unwrap();
     let socket = directory.path().join("engine.sock");
     let site = Site::start_with(1, |config| {
@@ -113,7 +113,7 @@ async fn trap_9_agents_keep_their_events_if_too_much_waits_for_the_engine() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn spool_of_the_engine_refuses_only_the_loudest() {
+async fn full_engine_spool_refuses_only_the_largest_sender() {
     let directory = tempfile::tempdir().unwrap();
     let socket = directory.path().join("engine.sock");
     let adapt = |config: &mut HttpsGatewayConfig| {
@@ -166,7 +166,7 @@ async fn refused_batch_reaches_no_receiver() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn events_that_the_engine_cannot_process_do_not_hold_up_others() {
+async fn batch_that_the_engine_rejects_does_not_block_others() {
     const ATTEMPTS: usize = 10;
     let directory = tempfile::tempdir().unwrap();
     let socket = directory.path().join("engine.sock");
@@ -207,7 +207,7 @@ async fn the_analysis_daemon_gets_single_events() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn trap_9_agents_keep_their_events_if_too_many_send_at_once() {
+async fn trap_9_batch_is_refused_if_the_receive_buffers_are_full() {
     let directory = tempfile::tempdir().unwrap();
     let queue = directory.path().join("queue");
     let daemon = UnixDatagram::bind(&queue).unwrap();
@@ -218,7 +218,7 @@ async fn trap_9_agents_keep_their_events_if_too_many_send_at_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_log_knows_when_the_process_of_an_agent_started() {
+async fn start_time_of_the_agent_process_is_committed() {
     let site = Site::start().await;
     let agent = site.register("web-01").await;
     site.post(&agent, "control", STARTUP).await;

@@ -45,7 +45,7 @@ async fn the_status_of_an_agent_follows_its_requests() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_agent_that_runs_is_reported_in_each_interval_and_before_the_node_stops() {
+async fn liveness_is_reported_each_interval_and_at_shutdown() {
     let site = Site::start_with(1, |config| config.report_interval = Duration::from_millis(50)).await;
     let agent = site.register("web-01").await;
     site.post(&agent, "control", NOTIFY).await;
@@ -65,7 +65,7 @@ async fn an_agent_that_runs_is_reported_in_each_interval_and_before_the_node_sto
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_agent_has_the_files_that_it_downloaded() {
+async fn downloaded_group_files_count_as_synced() {
     let site = Site::start().await;
     let agent = site.register("web-01").await;
     site.post(&agent, "control", NOTIFY).await;

@@ -24,7 +24,7 @@ async fn until_unknown(site: &Site, agent: &Identity) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn trap_6_a_node_without_a_majority_calls_no_agent_unknown() {
+async fn trap_6_node_without_quorum_reports_no_agent_as_unknown() {
     let mut site = Site::start_with(3, |config| config.read_within = Duration::from_secs(1)).await;
     let agent = site.register("web-01").await;
     let removed = site.register("web-02").await;
@@ -45,7 +45,7 @@ async fn trap_6_a_node_without_a_majority_calls_no_agent_unknown() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn trap_10_a_node_without_a_majority_responds_before_agents_give_up() {
+async fn trap_10_node_without_quorum_responds_before_the_timeout() {
     let with_default = |config: &mut HttpsGatewayConfig| {
         config.read_within = HttpsGatewayConfig::new(config.listen).read_within;
     };
@@ -60,7 +60,7 @@ async fn trap_10_a_node_without_a_majority_responds_before_agents_give_up() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn trap_6_a_node_that_starts_calls_no_agent_unknown_that_was_registered_meanwhile() {
+async fn trap_6_restarted_node_reports_no_new_agent_as_unknown() {
     let mut site = Site::start_with(3, |_| {}).await;
     site.register("web-01").await;
     site.replicas.stop(1).await;
@@ -88,7 +88,7 @@ async fn complete_import(site: &Site) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn trap_6_an_agent_of_another_manager_keeps_its_identity_until_the_import_is_complete() {
+async fn trap_6_agent_keeps_its_identity_until_the_import_ends() {
     let site = Site::start().await;
     let agent = Identity { id: AgentId::new(7), key: "0f".repeat(32).parse().unwrap() };
     assert_eq!(notify(&site, &agent).await, (503, None), "no agent is registered yet");

@@ -10,7 +10,7 @@ const STARTUP: &str = r#"{"type":"startup","version":"v5.0.0"}"#;
 const NOTIFY: &str = r#"{"type":"notify","agent":{"version":"v5.0.0"}}"#;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_probe_answers_below_the_prefix_only() {
+async fn probe_exists_only_below_the_prefix() {
     let site = Site::start().await;
     for path in [DEFAULT_PREFIX.to_owned(), format!("{DEFAULT_PREFIX}/")] {
         let ready = || async { Some(site.send(&Request::get(&path)).await).filter(|reply| reply.status == 200) };
@@ -45,7 +45,7 @@ async fn a_registered_agent_starts_notifies_and_stops() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_without_an_analysis_accepts_all_data() {
+async fn node_without_an_event_receiver_accepts_all_data() {
     let site = Site::start().await;
     let agent = site.register("web-01").await;
     for (route, status, body) in [
@@ -61,7 +61,7 @@ async fn a_node_without_an_analysis_accepts_all_data() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn trap_8_every_response_has_the_time_with_which_agents_correct_their_clocks() {
+async fn trap_8_every_response_has_a_date_header() {
     let site = Site::start().await;
     let agent = site.register("web-01").await;
     let token = agent.token(site.replica());
@@ -77,7 +77,7 @@ async fn trap_8_every_response_has_the_time_with_which_agents_correct_their_cloc
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_agent_that_does_not_prove_its_identity_learns_the_reason() {
+async fn failed_authentication_returns_its_reason() {
     let site = Site::start().await;
     let agent = site.register_at("web-01", "10.0.0.5").await;
     let other = site.register("web-02").await;

@@ -44,7 +44,7 @@ async fn until_task(site: &Site, agent: &Identity) -> Value {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_agent_downloads_its_package_and_proves_the_upgrade_with_its_version() {
+async fn upgrade_is_downloaded_and_confirmed_by_the_new_version() {
     let content: Vec<u8> = (0..300_000_u32).map(|number| number.to_le_bytes()[0]).collect();
     let directory = tempfile::tempdir().unwrap();
     let (site, agent, command) = upgrading(directory.path(), Some(content.clone())).await;

@@ -62,7 +62,7 @@ impl Asked<'_> {
     /// Returns the reply to any request except a restart.
     pub(super) fn answer(&self, component: &str, command: &[u8]) -> Vec<u8> {
         match (component, command) {
-            ("agent", b"getstate") => self.process.state().to_answer(),
+            ("agent", b"getstate") => self.process.state().to_reply(),
             ("agent", b"getconfig client") => ok(self.client()),
             ("agent", b"getconfig buffer") => {
                 ok(json!({ "buffer": { "disabled": "no", "queue_size": 5_000, "events_per_second": 500 } }))
@@ -190,10 +190,10 @@ mod tests {
     fn a_new_process_has_no_keepalive_to_tell_of() {
         let mut process = Process::default();
         process.sent_message();
-        let state = AgentState::from_answer(&answer(&process, "agent", "getstate")).unwrap();
+        let state = AgentState::from_reply(&answer(&process, "agent", "getstate")).unwrap();
         assert_eq!((state.msg_sent, state.has_sent_keepalive()), (1, false));
         process.sent_keepalive(Duration::from_secs(1_764_000_000), Duration::ZERO);
-        let state = AgentState::from_answer(&answer(&process, "agent", "getstate")).unwrap();
+        let state = AgentState::from_reply(&answer(&process, "agent", "getstate")).unwrap();
         assert_eq!(state.last_keepalive, "2025-11-24 16:00:00");
     }
 

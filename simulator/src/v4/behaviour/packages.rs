@@ -148,7 +148,7 @@ impl Packages {
 
 #[cfg(test)]
 mod tests {
-    use muster_wazuh::v4::{AgentVersion, UpgradeStep, step_answer};
+    use muster_wazuh::v4::{AgentVersion, UpgradeStep, step_reply};
 
     use super::*;
 
@@ -164,7 +164,7 @@ mod tests {
                 packages.take(str::from_utf8(component).unwrap(), &command[1..]).unwrap()
             };
             let answer = |step| match step {
-                Step::Answered(body) => step_answer(&body),
+                Step::Answered(body) => step_reply(&body),
                 Step::Installs(_) => panic!("expected a reply"),
             };
             assert!(answer(step(UpgradeStep::Install(NAME, "upgrade.sh"))).is_err());
@@ -172,7 +172,7 @@ mod tests {
             answer(step(UpgradeStep::Write(NAME, b"new "))).unwrap();
             answer(step(UpgradeStep::Write(NAME, b"agent"))).unwrap();
             answer(step(UpgradeStep::Close(NAME))).unwrap();
-            let sum = answer(step(UpgradeStep::Sum(NAME))).unwrap();
+            let sum = answer(step(UpgradeStep::Checksum(NAME))).unwrap();
             assert_eq!(sum, "66dd01f41512f72973be36ccabeb19788b1f3a33");
             answer(step(UpgradeStep::Open(ROOT_CA))).unwrap();
             answer(step(UpgradeStep::Write(ROOT_CA, b"a certificate"))).unwrap();

@@ -313,7 +313,7 @@ impl Behaviour {
     fn send_answer(&mut self, number: &str, body: &[u8]) {
         let number = RequestNumber::new(number).expect("it was one when it came");
         self.process.sent_message();
-        self.say(&FromAgent::Answer { number, body });
+        self.say(&FromAgent::Reply { number, body });
     }
 
     /// Sends an event.

@@ -7,7 +7,7 @@ pub(super) fn unescape(text: &str) -> String {
 
 /// Returns the XML query of a `localfile`. The file has a backslash in front of each `<` of it.
 ///
-/// Line ends and the blanks after them are removed. Characters outside of tags are escaped as in XML.
+/// Line ends and the spaces after them are removed. Characters outside of tags are escaped as in XML.
 pub(super) fn query(text: &str) -> String {
     let mut query = String::with_capacity(text.len());
     let mut rest = text;

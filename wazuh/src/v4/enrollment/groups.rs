@@ -55,7 +55,7 @@ mod tests {
     }
 
     #[test]
-    fn at_most_128_groups_are_taken() {
+    fn at_most_128_groups_are_accepted() {
         let list = |count: usize| (0..count).map(|n| format!("g{n}")).collect::<Vec<_>>().join(",");
         assert_eq!(parse(&list(128)).map(|groups| groups.len()), Ok(128));
         assert_eq!(parse(&list(129)), Err(Rejection::TooManyGroups));
@@ -63,14 +63,14 @@ mod tests {
     }
 
     #[test]
-    fn texts_that_can_not_name_a_group_name_no_group_that_exists() {
+    fn invalid_group_names_count_as_unknown_groups() {
         for text in ["a@b", "..", ".", "all", "a:b"] {
             assert_eq!(parse(text), Err(Rejection::UnknownGroup(text.to_owned())));
         }
     }
 
     #[test]
-    fn each_fault_of_a_list_is_told_apart() {
+    fn each_invalid_group_list_has_its_own_error() {
         for (list, fault) in [
             ("", GroupFault::Empty),
             (",", GroupFault::Characters),

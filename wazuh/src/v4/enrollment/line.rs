@@ -42,7 +42,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn fields_stand_in_their_fixed_order() {
+    fn request_fields_have_a_fixed_order() {
         let line = RequestLine {
             password: Some("pw"),
             name: "web-01",

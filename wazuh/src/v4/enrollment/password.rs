@@ -13,7 +13,7 @@ const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
 /// Password that agents need to enroll: one line of 3 to 4094 bytes. Its debug output is `[secret]`.
 ///
-/// Blanks and a carriage return at its end do not count, because agents and managers read them from files that people
+/// Spaces and a carriage return at its end do not count, because agents and managers read them from files that people
 /// edit.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Password(String);
@@ -57,18 +57,18 @@ impl fmt::Debug for Password {
     }
 }
 
-/// Removes `password` and the blanks after it from the start of `text`. Returns `None` if `text` starts with another
+/// Removes `password` and the spaces after it from the start of `text`. Returns `None` if `text` starts with another
 /// password.
 ///
-/// The blanks may include a carriage return, and a byte order mark may precede the password: agents send both if their
+/// The spaces may include a carriage return, and a byte order mark may precede the password: agents send both if their
 /// password file has them. The comparison takes constant time, so an attacker cannot guess the password byte by byte.
 pub(super) fn strip<'a>(text: &'a [u8], password: &str) -> Option<&'a [u8]> {
     let text = text.strip_prefix(BYTE_ORDER_MARK).unwrap_or(text);
     let (given, rest) = text.split_at_checked(password.len())?;
     let matches = bool::from(given.ct_eq(password.as_bytes()));
     let behind = rest.trim_ascii_start();
-    let blanks = &rest[..rest.len() - behind.len()];
-    (matches && blanks.ends_with(b" ")).then_some(behind)
+    let spaces = &rest[..rest.len() - behind.len()];
+    (matches && spaces.ends_with(b" ")).then_some(behind)
 }
 
 #[cfg(test)]
@@ -80,7 +80,7 @@ mod tests {
     }
 
     #[test]
-    fn the_first_line_of_a_file_is_the_password_without_blanks_at_its_end() {
+    fn password_is_the_first_line_without_trailing_spaces() {
         assert_eq!(read(b" open sesame \nsecond\n").as_deref(), Some(" open sesame"));
         for file in [&b"secret"[..], b"secret\r\n", b"secret \t\r\n"] {
             assert_eq!(read(file).as_deref(), Some("secret"));
@@ -88,7 +88,7 @@ mod tests {
     }
 
     #[test]
-    fn trap_1_4_an_agent_may_have_crlf_line_ends_or_a_byte_order_mark_in_its_password_file() {
+    fn trap_1_4_password_may_have_crlf_or_a_byte_order_mark() {
         let strip = |sent: &'static str| strip(sent.as_bytes(), "open sesame");
         for sent in ["open sesame OSSEC", "open sesame\r OSSEC", "open sesame   OSSEC", "\u{feff}open sesame\r OSSEC"] {
             assert_eq!(strip(sent), Some(&b"OSSEC"[..]), "{sent:?}");
@@ -99,7 +99,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_too_short_too_long_or_no_text_is_no_password() {
+    fn short_long_and_binary_passwords_are_rejected() {
         assert_eq!(read(&[b'x'; MAX_BYTES]).map(|text| text.len()), Some(MAX_BYTES));
         for bad in [&b""[..], b"\nsecret", b"ab\n", b"ab \r\n", &[b'x'; MAX_BYTES + 1], b"\xff\xfe\xfd"] {
             assert_eq!(read(bad), None);
@@ -107,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn a_password_is_not_shown() {
+    fn debug_output_hides_the_password() {
         assert_eq!(format!("{:?}", "hunter2".parse::<Password>()), "Ok([secret])");
     }
 }

@@ -5,7 +5,7 @@ use std::fmt;
 /// Longest part of a request that is repeated in a response, in bytes. Agents read at most 2 KiB.
 const MAX_ECHO: usize = 300;
 
-/// Refusal of an enrollment. `Display` returns the error text, and [`Rejection::answer`] the complete response.
+/// Refusal of an enrollment. `Display` returns the error text, and [`Rejection::response`] the complete response.
 ///
 /// Agents only check the prefix `ERROR: `.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -95,7 +95,7 @@ pub enum GroupFault {
 
 impl Rejection {
     /// Returns the bytes of the response. Send them with a single TLS write, then close the connection.
-    pub fn answer(&self) -> Vec<u8> {
+    pub fn response(&self) -> Vec<u8> {
         format!("{self}. Unable to add agent").into_bytes()
     }
 }
@@ -137,7 +137,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_answer_stays_short_whatever_was_asked() {
+    fn rejection_stays_short_for_any_request() {
         let long = "é".repeat(60_000);
         for rejection in [
             Rejection::InvalidName(long.clone()),
@@ -145,8 +145,8 @@ mod tests {
             Rejection::InvalidAddress(long.clone()),
             Rejection::InvalidGroups { groups: long, fault: GroupFault::Characters },
         ] {
-            let answer = rejection.answer();
-            assert!(answer.len() < 2_048 && answer.starts_with(b"ERROR: "), "{} bytes", answer.len());
+            let response = rejection.response();
+            assert!(response.len() < 2_048 && response.starts_with(b"ERROR: "), "{} bytes", response.len());
         }
     }
 }

@@ -174,7 +174,7 @@ mod tests {
     }
 
     #[test]
-    fn fields_longer_than_their_bound_are_unterminated() {
+    fn fields_above_their_limit_are_unterminated() {
         let line = format!("OSSEC A:'web-01' K:'{}'\n", "a".repeat(41));
         assert_eq!(parse(&line, &OPEN), Err(Rejection::Unterminated(Field::KeyHash)));
         let line = format!("OSSEC A:'web-01' K:'{}'\n", "a".repeat(40));
@@ -185,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn a_peer_inside_ipv6_is_registered_as_ipv4() {
+    fn ipv4_mapped_peer_is_registered_as_ipv4() {
         let peer = "::ffff:10.1.2.3".parse().unwrap();
         let request = EnrollmentRequest::parse(b"OSSEC A:'web-01' IP:'src'\n", peer, &OPEN).unwrap();
         assert_eq!(request.address.to_string(), "10.1.2.3");
@@ -212,7 +212,7 @@ mod tests {
             line.extend_from_slice(&bytes);
             let rules = Rules { password: password.as_deref(), ..OPEN };
             if let Err(rejection) = EnrollmentRequest::parse(&line, "::1".parse().unwrap(), &rules) {
-                prop_assert!(rejection.answer().starts_with(b"ERROR: "));
+                prop_assert!(rejection.response().starts_with(b"ERROR: "));
             }
         }
     }

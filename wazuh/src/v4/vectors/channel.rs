@@ -87,7 +87,7 @@ fn check_seal(channel: &SecureChannel, vector: &Value, id: &str) {
 }
 
 #[test]
-fn keys_are_derived_as_the_reference_does() {
+fn keys_are_derived_as_in_wazuh() {
     for vector in section("keys") {
         let identity: ClientKeyLine = text(&vector, "client_keys_line").parse().unwrap();
         assert_eq!(identity.to_string(), text(&vector, "client_keys_line"));
@@ -118,7 +118,7 @@ fn trap_3_every_message_opens_and_is_composed_byte_for_byte() {
 }
 
 #[test]
-fn messages_are_what_their_names_say() {
+fn vector_messages_decode_to_their_named_kind() {
     for vector in section("messages") {
         let payload = text(&vector, "payload").as_bytes();
         let name = text(&vector, "id");
@@ -129,7 +129,7 @@ fn messages_are_what_their_names_say() {
                 FromAgent::Event(event) => event.is_agent_started() == name.contains("agent-started"),
                 _ => false,
             },
-            "a2m-req-response-aes" => matches!(FromAgent::decode(payload), FromAgent::Answer { body: b"ok ", .. }),
+            "a2m-req-response-aes" => matches!(FromAgent::decode(payload), FromAgent::Reply { body: b"ok ", .. }),
             "a2m-shutdown-aes" => FromAgent::decode(payload) == FromAgent::Shutdown,
             _ if name.starts_with("m2a-ack") => ToAgent::decode(payload) == ToAgent::Ack,
             "m2a-restart-json-aes" | "m2a-restart-json-blowfish" => ToAgent::decode(payload) == ToAgent::EXECD_RESTART,
@@ -250,7 +250,7 @@ fn a_whole_session_is_composed_byte_for_byte() {
 }
 
 #[test]
-fn trap_17_what_a_real_agent_sent_and_took_opens() {
+fn trap_17_recorded_messages_of_a_real_agent_decrypt() {
     let captured = vectors()["captured"].clone();
     let identities: BTreeMap<&str, ClientKeyLine> = captured["sessions"]
         .as_array()
@@ -271,7 +271,7 @@ fn trap_17_what_a_real_agent_sent_and_took_opens() {
 }
 
 #[test]
-fn probes_are_answered_in_the_framing_they_came_in() {
+fn probe_reply_uses_the_framing_of_the_probe() {
     for vector in section("plaintext_exchanges") {
         let request = hex(&vector, "request_hex");
         if text(&vector, "id") == "ping-udp" {

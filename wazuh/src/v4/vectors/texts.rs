@@ -4,7 +4,7 @@ use super::{optional, section, text};
 use crate::v4::{Event, EventSource, Keepalive};
 
 #[test]
-fn every_keepalive_gives_the_fields_of_the_reference() {
+fn keepalives_yield_the_same_fields_as_in_wazuh() {
     for vector in section("keepalive_parsing") {
         let name = text(&vector, "id");
         let keepalive = Keepalive::parse(text(&vector, "body_after_header").as_bytes()).unwrap();
@@ -30,7 +30,7 @@ fn every_keepalive_gives_the_fields_of_the_reference() {
 }
 
 #[test]
-fn every_event_is_forwarded_as_the_reference_does() {
+fn events_are_forwarded_as_in_wazuh() {
     for vector in section("event_forwarding") {
         let datagram = Event::parse(text(&vector, "agent_payload").as_bytes()).and_then(|event| {
             let [id, name, address] = ["agent_id", "agent_name", "registered_ip"].map(|key| text(&vector, key));

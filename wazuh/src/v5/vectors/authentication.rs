@@ -35,7 +35,7 @@ fn an_agent_token_is_created_and_accepted_byte_for_byte() {
 }
 
 #[test]
-fn trap_4_a_token_that_is_signed_with_the_text_of_the_key_is_refused_like_all_other_wrong_ones() {
+fn trap_4_token_signed_with_the_key_text_is_refused() {
     let vectors = vectors();
     for vector in items(&vectors["agent_bearer"]["refused"]) {
         let result = authenticate(text(vector, "token"), &key(&vectors));
@@ -81,7 +81,7 @@ fn each_enrollment_credential_has_its_key_and_token() {
 }
 
 #[test]
-fn the_line_of_an_enrollment_token_reads_as_it_is_written() {
+fn enrollment_token_line_round_trips() {
     for vector in items(&vectors()["enrollment_token_text"]) {
         let token: EnrollmentToken = text(vector, "text").parse().unwrap();
         assert_eq!(token.to_string(), text(vector, "text"), "{vector}");
@@ -109,7 +109,7 @@ fn the_hash_of_a_key_is_that_of_the_4_x_protocol() {
 }
 
 #[test]
-fn trap_7_the_class_of_a_failed_authentication_is_where_the_agent_looks_for_it() {
+fn trap_7_authentication_error_has_the_class_that_agents_read() {
     let vectors = vectors();
     let classes = items(&vectors["auth_errors"]);
     assert_eq!(classes.len(), AuthError::ALL.len());

@@ -58,7 +58,7 @@ fn trap_13_the_hash_of_the_settings_is_that_of_sorted_compact_json() {
 }
 
 #[test]
-fn trap_12_the_hash_of_the_group_files_is_the_sha_256_of_the_sent_bytes() {
+fn trap_12_group_files_hash_is_sha_256_of_the_sent_bytes() {
     let vectors = vectors();
     let vector = &vectors["group_config"];
     let groups: Vec<GroupName> =

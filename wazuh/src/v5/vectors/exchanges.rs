@@ -103,7 +103,7 @@ fn restarts(id: &str, vectors: &Value) -> Vec<Task> {
 }
 
 #[test]
-fn every_request_is_understood_and_answered() {
+fn every_vector_request_gets_its_response() {
     let vectors = vectors();
     let key: ClientKey = text(&vectors["agent"], "key").parse().unwrap();
     for exchange in items(&vectors["exchanges"]) {
@@ -159,7 +159,7 @@ fn reaction(vectors: &Value, status: u16) -> &str {
 }
 
 #[test]
-fn a_request_that_may_succeed_later_gets_a_status_after_which_the_agent_repeats_it() {
+fn temporary_errors_have_a_status_that_agents_retry() {
     let vectors = vectors();
     for (error, expected) in [
         (RequestError::Unavailable, "busy"),

@@ -29,18 +29,18 @@ impl Site {
 
     fn startup(&mut self, peer: &str, counter: u16) -> (ConnectionId, ClaimResult) {
         self.connections += 1;
-        let (connection, place) = (ConnectionId(self.connections), place(counter));
+        let (connection, sequence) = (ConnectionId(self.connections), sequence(counter));
         let last_seen = self.last_seen_clock.start();
-        last_seen.record(place);
-        let key_claim = KeyClaim { agent: AGENT, connection, peer: peer.parse().unwrap(), place, last_seen };
+        last_seen.record(sequence);
+        let key_claim = KeyClaim { agent: AGENT, connection, peer: peer.parse().unwrap(), sequence, last_seen };
         (connection, self.key_owners.claim(key_claim, None, self.now))
     }
 
     /// Returns the owner that keeps the key against a startup. `highest` is the highest number in the log, if the log
     /// contains a conflict.
-    fn keeper(&self, peer: &str, counter: u16, highest: Option<u16>) -> Option<SocketAddr> {
-        let highest = highest.map(|highest| place(highest).get());
-        self.key_owners.keeper(AGENT, (peer.parse().unwrap(), place(counter)), highest, self.now)
+    fn protected_owner(&self, peer: &str, counter: u16, highest: Option<u16>) -> Option<SocketAddr> {
+        let highest = highest.map(|highest| sequence(highest).get());
+        self.key_owners.protected_owner(AGENT, (peer.parse().unwrap(), sequence(counter)), highest, self.now)
     }
 
     fn with_conflict() -> Self {
@@ -53,8 +53,8 @@ impl Site {
     }
 }
 
-fn place(local: u16) -> SequenceNumber {
-    Numbering { global: 0, local, noise: 0 }.place()
+fn sequence(local: u16) -> SequenceNumber {
+    Numbering { global: 0, local, noise: 0 }.sequence()
 }
 
 fn in_use(peer: &str) -> ClaimResult {
@@ -62,7 +62,7 @@ fn in_use(peer: &str) -> ClaimResult {
 }
 
 #[test]
-fn an_agent_that_comes_back_takes_over_however_often() {
+fn reconnects_of_one_machine_are_no_key_conflict() {
     let mut site = Site::new(Duration::from_secs(60));
     for counter in 1..50 {
         assert_eq!(site.startup("10.0.0.1:1", counter).1, ClaimResult::Granted, "{counter}");
@@ -70,7 +70,7 @@ fn an_agent_that_comes_back_takes_over_however_often() {
 }
 
 #[test]
-fn two_machines_with_one_key_do_not_push_each_other_out_for_ever() {
+fn repeated_takeovers_become_a_key_conflict() {
     let mut site = Site::with_conflict();
     for counter in 22..40 {
         assert_eq!(site.startup("10.0.0.2:2", counter).1, in_use("10.0.0.1:2"));
@@ -79,18 +79,18 @@ fn two_machines_with_one_key_do_not_push_each_other_out_for_ever() {
 }
 
 #[test]
-fn two_machines_behind_one_address_are_told_by_their_counters() {
+fn counters_reveal_two_machines_behind_one_address() {
     let mut site = Site::new(Duration::from_secs(60));
     let mut refused = 0;
-    for turn in 0..6 {
-        refused += usize::from(site.startup("10.0.0.1:1", 500 + turn).1 != ClaimResult::Granted);
-        refused += usize::from(site.startup("10.0.0.1:2", 20 + turn).1 != ClaimResult::Granted);
+    for round in 0..6 {
+        refused += usize::from(site.startup("10.0.0.1:1", 500 + round).1 != ClaimResult::Granted);
+        refused += usize::from(site.startup("10.0.0.1:2", 20 + round).1 != ClaimResult::Granted);
     }
     assert!(refused >= 3, "{refused}");
 }
 
 #[test]
-fn the_machine_that_was_there_first_keeps_the_key_whatever_its_numbers_are() {
+fn first_machine_keeps_the_key_with_any_counter() {
     for (first, second) in [(500, 20), (500, 900)] {
         let mut site = Site::new(Duration::from_secs(60));
         for (peer, counter) in [("10.0.0.1:1", first), ("10.0.0.1:2", second), ("10.0.0.1:3", first + 1)] {
@@ -101,7 +101,7 @@ fn the_machine_that_was_there_first_keeps_the_key_whatever_its_numbers_are() {
 }
 
 #[test]
-fn an_agent_that_lost_its_counter_is_one_machine() {
+fn counter_reset_is_no_key_conflict() {
     let mut site = Site::new(Duration::from_secs(60));
     for counter in [500, 501, 1, 2, 3, 4, 5] {
         assert_eq!(site.startup("10.0.0.1:1", counter).1, ClaimResult::Granted, "{counter}");
@@ -109,45 +109,45 @@ fn an_agent_that_lost_its_counter_is_one_machine() {
 }
 
 #[test]
-fn a_conflict_that_the_log_knows_counts_from_the_first_startup() {
+fn committed_conflict_applies_to_the_first_startup() {
     let mut site = Site::new(Duration::from_secs(60));
     site.startup("10.0.0.1:1", 500);
     let owner: Option<SocketAddr> = Some("10.0.0.1:1".parse().unwrap());
-    assert_eq!(site.keeper("10.0.0.2:1", 20, None), None);
-    assert_eq!(site.keeper("10.0.0.2:1", 20, Some(500)), owner);
+    assert_eq!(site.protected_owner("10.0.0.2:1", 20, None), None);
+    assert_eq!(site.protected_owner("10.0.0.2:1", 20, Some(500)), owner);
     site.now += Duration::from_secs(61);
-    assert_eq!(site.keeper("10.0.0.2:1", 21, Some(500)), None, "the owner is silent");
+    assert_eq!(site.protected_owner("10.0.0.2:1", 21, Some(500)), None, "the owner is silent");
 }
 
 #[test]
-fn the_owner_of_a_key_reconnects_at_once_during_a_conflict_and_the_other_machine_does_not() {
+fn only_the_key_owner_reconnects_during_a_conflict() {
     for (first, second) in [(500, 20), (500, 900)] {
         let mut site = Site::new(Duration::from_secs(60));
         for (peer, counter) in [("10.0.0.1:1", first), ("10.0.0.1:2", second), ("10.0.0.1:3", first + 1)] {
             assert_eq!(site.startup(peer, counter).1, ClaimResult::Granted, "{peer}");
         }
         let mut owner = "10.0.0.1:3".to_owned();
-        for turn in 2..9 {
-            assert_eq!(site.startup("10.0.0.1:4", second + turn).1, in_use(&owner), "{first} {second}");
-            owner = format!("10.0.0.1:{}", 10 + turn);
-            assert_eq!(site.startup(&owner, first + turn).1, ClaimResult::Granted, "its old connection is dead");
+        for round in 2..9 {
+            assert_eq!(site.startup("10.0.0.1:4", second + round).1, in_use(&owner), "{first} {second}");
+            owner = format!("10.0.0.1:{}", 10 + round);
+            assert_eq!(site.startup(&owner, first + round).1, ClaimResult::Granted, "its old connection is dead");
         }
     }
 }
 
 #[test]
-fn a_node_that_never_met_the_other_machine_distinguishes_it_by_the_numbers_in_the_log() {
+fn committed_counters_identify_the_second_machine() {
     let mut site = Site::new(Duration::from_secs(60));
     site.startup("10.0.0.1:1", 500);
     let owner: Option<SocketAddr> = Some("10.0.0.1:1".parse().unwrap());
     for counter in [950, 950, 951] {
-        assert_eq!(site.keeper("10.0.0.1:2", counter, Some(900)), owner, "a startup is checked several times");
+        assert_eq!(site.protected_owner("10.0.0.1:2", counter, Some(900)), owner, "a startup is checked several times");
     }
-    assert_eq!(site.keeper("10.0.0.1:3", 501, Some(900)), None);
+    assert_eq!(site.protected_owner("10.0.0.1:3", 501, Some(900)), None);
 }
 
 #[test]
-fn a_holder_that_fell_silent_gives_way_after_the_overtake_time() {
+fn idle_key_owner_is_replaced_after_the_overtake_time() {
     let mut site = Site::with_conflict();
     site.now += Duration::from_secs(59);
     assert_eq!(site.startup("10.0.0.2:3", 30).1, in_use("10.0.0.1:2"));
@@ -156,7 +156,7 @@ fn a_holder_that_fell_silent_gives_way_after_the_overtake_time() {
 }
 
 #[test]
-fn with_an_overtake_time_of_zero_a_holder_that_is_fought_for_never_gives_way() {
+fn zero_overtake_time_never_replaces_the_key_owner() {
     let mut site = Site { key_owners: KeyOwners::new(Duration::ZERO), ..Site::with_conflict() };
     for (peer, counter) in [("10.0.0.1:1", 500), ("10.0.0.2:1", 20), ("10.0.0.1:2", 501)] {
         site.startup(peer, counter);
@@ -167,14 +167,14 @@ fn with_an_overtake_time_of_zero_a_holder_that_is_fought_for_never_gives_way() {
 }
 
 #[test]
-fn a_holder_that_is_gone_leaves_its_key_to_anybody() {
+fn disconnected_key_owner_releases_its_key() {
     let mut site = Site::new(Duration::from_secs(60));
     let mut last = ConnectionId(0);
     for counter in 0..20 {
         let peer = if counter % 2 == 0 { "10.0.0.1:1" } else { "10.0.0.2:1" };
         site.key_owners.release(AGENT, last, site.now);
-        let (connection, verdict) = site.startup(peer, counter + 1);
-        assert_eq!(verdict, ClaimResult::Granted);
+        let (connection, decision) = site.startup(peer, counter + 1);
+        assert_eq!(decision, ClaimResult::Granted);
         last = connection;
     }
     site.key_owners.release(AGENT, last, site.now);
@@ -182,7 +182,7 @@ fn a_holder_that_is_gone_leaves_its_key_to_anybody() {
 }
 
 #[test]
-fn a_fight_is_forgotten_when_it_is_over() {
+fn key_conflict_expires() {
     let mut site = Site::with_conflict();
     site.now += TAKEOVER_WINDOW + Duration::from_secs(1);
     assert_eq!(site.startup("10.0.0.2:2", 30).1, ClaimResult::Granted);
@@ -191,7 +191,7 @@ fn a_fight_is_forgotten_when_it_is_over() {
 }
 
 #[test]
-fn a_way_back_that_moves_on_is_one_machine_and_one_that_returns_is_two() {
+fn alternating_udp_addresses_are_a_key_conflict() {
     let mut site = Site::new(Duration::from_secs(60));
     site.startup("10.0.0.1:1", 1);
     let moved = |peer: &str| site.key_owners.moved(AGENT, peer.parse().unwrap(), site.now);
@@ -247,7 +247,7 @@ impl Cluster {
             spoke: true,
             resume: None,
             startup_at: Some(self.control.index()),
-            counter: counter.map(|counter| MessageCounter::new(place(counter).get())),
+            counter: counter.map(|counter| MessageCounter::new(sequence(counter).get())),
         };
         let (node, generation) = (NodeId::new(node), Generation::new(1));
         self.apply(Change::OpenSessions(OpenSessions { node, generation, sessions: vec![session] }));
@@ -255,17 +255,18 @@ impl Cluster {
 
     /// Returns whether a node refuses a startup, because the owner on the other node keeps the key.
     fn is_refused(&self, node: u64, address: &str, counter: u16, after: Duration) -> bool {
-        let (agent, startup) = (self.control.agents().get(AGENT).unwrap(), (address.parse().unwrap(), place(counter)));
+        let (agent, startup) =
+            (self.control.agents().get(AGENT).unwrap(), (address.parse().unwrap(), sequence(counter)));
         let now = self.control.clock().plus(after.into());
         is_kept_elsewhere(agent, NodeId::new(node), startup, Duration::from_secs(60), now)
     }
 }
 
 #[test]
-fn a_key_that_two_addresses_use_on_two_nodes_stays_where_it_is() {
+fn key_conflict_across_nodes_keeps_the_owner() {
     let (mut cluster, mut refused) = (Cluster::new(), Vec::new());
-    for turn in 0..5 {
-        let (here, there) = (turn % 2 + 1, (turn + 1) % 2 + 1);
+    for round in 0..5 {
+        let (here, there) = (round % 2 + 1, (round + 1) % 2 + 1);
         let address = |node: u64| format!("10.0.0.{node}");
         cluster.open(here, &address(here), None);
         refused.push(cluster.is_refused(there, &address(there), 1, Duration::ZERO));
@@ -278,7 +279,7 @@ fn a_key_that_two_addresses_use_on_two_nodes_stays_where_it_is() {
 }
 
 #[test]
-fn two_machines_behind_one_address_are_told_by_their_numbers_on_two_nodes() {
+fn counters_reveal_a_key_conflict_across_nodes() {
     for (first, second) in [(500, 20), (500, 900)] {
         let mut cluster = Cluster::new();
         for (node, counter) in [(1, first), (2, second), (1, first + 1)] {

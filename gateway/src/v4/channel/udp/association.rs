@@ -74,7 +74,7 @@ pub(super) struct Context<'a> {
     pub(super) from: SocketAddr,
     pub(super) method: Cipher,
     /// Sequence number of the datagram.
-    pub(super) place: SequenceNumber,
+    pub(super) sequence: SequenceNumber,
     /// Log index that this node had applied when the datagram arrived.
     pub(super) at: LogIndex,
 }
@@ -82,7 +82,7 @@ pub(super) struct Context<'a> {
 impl Context<'_> {
     fn via(&self) -> MessageContext {
         let peer = SocketAddr::new(self.from.ip().to_canonical(), self.from.port());
-        MessageContext { peer, place: self.place, at: self.at, is_connection: false }
+        MessageContext { peer, sequence: self.sequence, at: self.at, is_connection: false }
     }
 
     fn connect(&self, connection: ConnectionId) -> Arc<dyn Sink> {
@@ -136,7 +136,7 @@ impl Association {
             // While the agent reuses sequence numbers, they do not distinguish the agent from an attacker who recorded
             // their first use.
             true if self.window.is_behind() && context.from != self.route => ReplayCheck::Repeated,
-            true => self.window.judge(context.place),
+            true => self.window.check(context.sequence),
             false => ReplayCheck::Fresh,
         };
         match (&message, check) {
@@ -147,16 +147,16 @@ impl Association {
             }
             // This node may have an old sequence number, because the agent was on another node or used TCP.
             (FromAgent::Startup(startup), _)
-                if context.channel.may_be_replay(context.record.id, startup, context.place) =>
+                if context.channel.may_be_replay(context.record.id, startup, context.sequence) =>
             {
                 self.challenge(context, payload)
             }
             (FromAgent::Startup(_), _) => self.startup(context, message),
             (_, ReplayCheck::Repeated) => DatagramActions::dropped(DatagramDropReason::Repeated),
-            (FromAgent::Answer { .. }, _) => self.converse(context, message, check),
+            (FromAgent::Reply { .. }, _) => self.converse(context, message, check),
             _ if self.conversation.connection().is_none() => self.stray(context, message, check),
             // Late messages from before the startup belong to an ended process or connection.
-            (_, ReplayCheck::Late) if context.place < self.since => {
+            (_, ReplayCheck::Late) if context.sequence < self.since => {
                 DatagramActions::dropped(DatagramDropReason::Outdated)
             }
             _ => self.converse(context, message, check),
@@ -166,12 +166,12 @@ impl Association {
     /// Handles a startup. Over UDP, each startup means a new connection.
     fn startup(&mut self, context: &Context<'_>, message: FromAgent<'_>) -> DatagramActions {
         let before = self.conversation.connection();
-        let reaction = self.talk(context, context.from, context.method, message);
+        let reaction = self.handle_message(context, context.from, context.method, message);
         if reaction.drop_reason.is_some() {
             return reaction;
         }
         self.moves_to(context);
-        self.since = context.place;
+        self.since = context.sequence;
         self.challenges = Challenges::default();
         let agent = context.record.id;
         let over =
@@ -190,14 +190,14 @@ impl Association {
     /// Returns the challenge for the sender of an unverified message. Returns `None` if the interval since the last
     /// challenge is too short.
     fn new_challenge(&mut self, context: &Context<'_>, payload: Vec<u8>) -> Option<Datagram> {
-        let unverified = Message { place: context.place, at: context.at, payload };
+        let unverified = Message { sequence: context.sequence, at: context.at, payload };
         self.challenges.add(context.from, unverified).map(|request| context.reply(&request))
     }
 
     /// Handles a message whose sender has answered the challenge. The agent's counters continue from there.
     fn passed(&mut self, context: &Context<'_>, reply: &FromAgent<'_>, unverified: &Message) -> DatagramActions {
         let used = context.channel.newest(context.record.id).unwrap_or_default(); // read before the startup below changes it
-        let then = Context { place: unverified.place, at: unverified.at, ..*context };
+        let then = Context { sequence: unverified.sequence, at: unverified.at, ..*context };
         let mut reaction = match FromAgent::decode(&unverified.payload) {
             startup @ FromAgent::Startup(_) => {
                 let mut reaction = self.startup(&then, startup);
@@ -209,17 +209,17 @@ impl Association {
             message => {
                 let mut reaction = self.resume(&then, message);
                 if reaction.drop_reason == Some(DatagramDropReason::NoSession) {
-                    self.call_back(context, &mut reaction); // its session is over, or on another node
+                    self.send_reconnect(context, &mut reaction); // its session is over, or on another node
                 }
                 reaction
             }
         };
-        if let FromAgent::Answer { number, .. } = reply {
+        if let FromAgent::Reply { number, .. } = reply {
             reaction.replies.insert(0, context.reply(&ToAgent::RequestAck(*number)));
         }
         if reaction.drop_reason.is_none() {
-            self.window.go_on_from(unverified.place, used);
-            self.window.judge(context.place);
+            self.window.continue_from(unverified.sequence, used);
+            self.window.check(context.sequence);
         }
         reaction
     }
@@ -231,15 +231,15 @@ impl Association {
             return DatagramActions::dropped(DatagramDropReason::NoSession);
         }
         // An agent without a reply tries another server.
-        let is_wanted = !is_draining(&context.channel.replica);
-        let is_resumable = is_wanted && resumable(context.record).is_some();
+        let is_accepted = !is_draining(&context.channel.replica);
+        let is_resumable = is_accepted && resumable(context.record).is_some();
         let is_checked = context.channel.config.channel.verify_msg_id;
         if is_resumable && !is_checked {
             return self.resume(context, message);
         }
         let mut reaction = DatagramActions::dropped(DatagramDropReason::NoSession);
         // The agent may have sent the message before its newest startup, which another node received.
-        let is_old = context.record.counter.is_some_and(|newest| context.place.get() < newest.get());
+        let is_old = context.record.counter.is_some_and(|newest| context.sequence.get() < newest.get());
         if is_resumable || (is_checked && is_old) {
             // This node may not have seen a message of the agent yet, so a recorded one would look new. A keepalive is
             // stored, because the agent waits for its ack. Other messages may be lost.
@@ -247,13 +247,13 @@ impl Association {
             let kept = if is_kept { message.encode() } else { Vec::new() };
             reaction.replies.extend(self.new_challenge(context, kept));
         } else {
-            self.call_back(context, &mut reaction);
+            self.send_reconnect(context, &mut reaction);
         }
         reaction
     }
 
-    /// Tells an agent without a session on this node to reconnect, if its version executes this command.
-    fn call_back(&mut self, context: &Context<'_>, reaction: &mut DatagramActions) {
+    /// Sends a reconnect command to an agent without a session here, if its version executes this command.
+    fn send_reconnect(&mut self, context: &Context<'_>, reaction: &mut DatagramActions) {
         let version = context.record.report.version.as_ref().and_then(|text| text.as_str().parse().ok());
         if version.is_some_and(|version: AgentVersion| version >= OBEYS_RECONNECT)
             && may_send_unrequested(&mut self.called_at)
@@ -290,15 +290,15 @@ impl Association {
         }
         // The agent repeats a reply until it gets this ack, and sends no other reply before.
         let received = match &message {
-            FromAgent::Answer { number, .. } => Some(self.outgoing(ToAgent::RequestAck(*number).encode())),
+            FromAgent::Reply { number, .. } => Some(self.outgoing(ToAgent::RequestAck(*number).encode())),
             _ => None,
         };
-        let mut reaction = self.talk(context, self.route, self.conversation.sender.method, message);
+        let mut reaction = self.handle_message(context, self.route, self.conversation.sender.method, message);
         reaction.replies.extend(received);
         reaction
     }
 
-    fn talk(
+    fn handle_message(
         &mut self,
         context: &Context<'_>,
         to: SocketAddr,

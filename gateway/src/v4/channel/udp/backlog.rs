@@ -23,7 +23,7 @@ impl Backlog {
         Self { bytes: AgentShares::new(per_agent, bytes), datagrams: AgentShares::new(datagrams / 4, usize::MAX) }
     }
 
-    /// Returns the place for a datagram of this length, or `None` if it has to be dropped.
+    /// Reserves space for a datagram of this length, or `None` if it has to be dropped.
     pub(super) fn reserve(&self, agent: AgentId, length: usize) -> Option<Reserved> {
         Some(Reserved { _shares: [self.datagrams.take(agent, 1).ok()?, self.bytes.take(agent, length).ok()?] })
     }

@@ -18,7 +18,7 @@ const MAX_CONCURRENT: usize = 4;
 pub(super) struct Challenges(Vec<OpenChallenge>);
 
 struct OpenChallenge {
-    whom: SocketAddr,
+    recipient: SocketAddr,
     at: Instant,
     challenge: Challenge,
 }
@@ -26,22 +26,22 @@ struct OpenChallenge {
 impl Challenges {
     /// Creates a challenge for an unverified message. Returns `None` if its network, or too many other ones, got a
     /// challenge less than 1 s ago.
-    pub(super) fn add(&mut self, whom: SocketAddr, unverified: Message) -> Option<ToAgent<'_>> {
+    pub(super) fn add(&mut self, recipient: SocketAddr, unverified: Message) -> Option<ToAgent<'_>> {
         let now = Instant::now();
-        let same = self.0.iter().position(|open| client_network(open.whom.ip()) == client_network(whom.ip()));
+        let same = self.0.iter().position(|open| client_network(open.recipient.ip()) == client_network(recipient.ip()));
         if let Some(before) = same.or((self.0.len() >= MAX_CONCURRENT).then_some(0)) {
             if now.saturating_duration_since(self.0[before].at) < UNREQUESTED_INTERVAL {
                 return None;
             }
             self.0.remove(before);
         }
-        self.0.push(OpenChallenge { whom, at: now, challenge: Challenge::new(unverified) });
+        self.0.push(OpenChallenge { recipient, at: now, challenge: Challenge::new(unverified) });
         self.0.last().map(|open| open.challenge.request())
     }
 
     /// Returns the unverified message whose challenge this reply answers.
     pub(super) fn settle(&mut self, from: SocketAddr, reply: &FromAgent<'_>) -> Option<Message> {
-        let met = self.0.iter().position(|open| open.whom == from && open.challenge.is_met_by(reply))?;
+        let met = self.0.iter().position(|open| open.recipient == from && open.challenge.is_met_by(reply))?;
         Some(self.0.remove(met).challenge.unverified)
     }
 }

@@ -28,11 +28,11 @@ pub(super) enum ReplayCheck {
 }
 
 impl ReplayWindow {
-    /// Continues from `place` after the agent has proved its key. `used` is the highest number that it may have used
+    /// Continues from `sequence` after the agent has proved its key. `used` is the highest number that it may have used
     /// before.
-    pub(super) fn go_on_from(&mut self, place: SequenceNumber, used: u64) {
+    pub(super) fn continue_from(&mut self, sequence: SequenceNumber, used: u64) {
         let used = used.max(self.used).max(self.newest.get());
-        *self = Self { newest: place, came: 1, used };
+        *self = Self { newest: sequence, came: 1, used };
     }
 
     /// Returns whether the agent reuses numbers after a reset. A higher number may then belong to a recorded message.
@@ -41,16 +41,16 @@ impl ReplayWindow {
     }
 
     /// Checks the sequence number of a decrypted message, and records it.
-    pub(super) fn judge(&mut self, place: SequenceNumber) -> ReplayCheck {
-        if let Some(ahead) = place.get().checked_sub(self.newest.get()).filter(|ahead| *ahead > 0) {
+    pub(super) fn check(&mut self, sequence: SequenceNumber) -> ReplayCheck {
+        if let Some(ahead) = sequence.get().checked_sub(self.newest.get()).filter(|ahead| *ahead > 0) {
             if self.is_behind() && ahead >= WIDTH {
                 return ReplayCheck::Repeated;
             }
             self.came = u32::try_from(ahead).ok().and_then(|ahead| self.came.checked_shl(ahead)).unwrap_or(0) | 1;
-            self.newest = place;
+            self.newest = sequence;
             return ReplayCheck::Fresh;
         }
-        let behind = self.newest.get() - place.get();
+        let behind = self.newest.get() - sequence.get();
         if behind >= WIDTH || self.came & (1 << behind) != 0 {
             return ReplayCheck::Repeated;
         }
@@ -68,12 +68,12 @@ mod tests {
 
     use super::*;
 
-    fn place(global: u64, local: u16) -> SequenceNumber {
-        Numbering { global, local, noise: 0 }.place()
+    fn sequence(global: u64, local: u16) -> SequenceNumber {
+        Numbering { global, local, noise: 0 }.sequence()
     }
 
     #[test]
-    fn what_came_before_is_told_from_what_comes_late() {
+    fn repeated_and_late_datagrams_are_distinguished() {
         let mut window = ReplayWindow::default();
         for (local, check) in [
             (10, ReplayCheck::Fresh),
@@ -85,32 +85,32 @@ mod tests {
             (10, ReplayCheck::Repeated),
             (12, ReplayCheck::Late),
         ] {
-            assert_eq!(window.judge(place(0, local)), check, "{local}");
+            assert_eq!(window.check(sequence(0, local)), check, "{local}");
         }
     }
 
     #[test]
-    fn what_is_too_old_to_tell_counts_as_repeated() {
+    fn counter_below_the_window_counts_as_repeated() {
         let mut window = ReplayWindow::default();
-        assert_eq!(window.judge(place(0, 1000)), ReplayCheck::Fresh);
-        assert_eq!(window.judge(place(0, 999 - 126)), ReplayCheck::Late);
-        assert_eq!(window.judge(place(0, 999 - 127)), ReplayCheck::Repeated);
+        assert_eq!(window.check(sequence(0, 1000)), ReplayCheck::Fresh);
+        assert_eq!(window.check(sequence(0, 999 - 126)), ReplayCheck::Late);
+        assert_eq!(window.check(sequence(0, 999 - 127)), ReplayCheck::Repeated);
     }
 
     #[test]
-    fn a_carry_from_local_to_global_goes_on() {
+    fn window_continues_across_a_local_counter_wrap() {
         let mut window = ReplayWindow::default();
-        assert_eq!(window.judge(place(4, 9_997)), ReplayCheck::Fresh);
-        assert_eq!(window.judge(place(5, 1)), ReplayCheck::Fresh);
-        assert_eq!(window.judge(place(4, 9_996)), ReplayCheck::Late);
-        assert_eq!(window.judge(place(4, 9_997)), ReplayCheck::Repeated);
+        assert_eq!(window.check(sequence(4, 9_997)), ReplayCheck::Fresh);
+        assert_eq!(window.check(sequence(5, 1)), ReplayCheck::Fresh);
+        assert_eq!(window.check(sequence(4, 9_996)), ReplayCheck::Late);
+        assert_eq!(window.check(sequence(4, 9_997)), ReplayCheck::Repeated);
     }
 
     #[test]
-    fn an_agent_whose_counters_went_back_makes_no_leap_until_it_is_where_it_was() {
+    fn counter_after_a_reset_cannot_jump_ahead() {
         let mut window = ReplayWindow::default();
-        assert_eq!(window.judge(place(0, 300)), ReplayCheck::Fresh);
-        window.go_on_from(place(0, 100), 0);
+        assert_eq!(window.check(sequence(0, 300)), ReplayCheck::Fresh);
+        window.continue_from(sequence(0, 100), 0);
         for (local, check, is_behind) in [
             (100, ReplayCheck::Repeated, true),
             (301, ReplayCheck::Repeated, true),
@@ -119,21 +119,21 @@ mod tests {
             (300, ReplayCheck::Fresh, false),
             (900, ReplayCheck::Fresh, false),
         ] {
-            assert_eq!((window.judge(place(0, local)), window.is_behind()), (check, is_behind), "{local}");
+            assert_eq!((window.check(sequence(0, local)), window.is_behind()), (check, is_behind), "{local}");
         }
-        window.go_on_from(place(0, 901), 950);
+        window.continue_from(sequence(0, 901), 950);
         assert!(window.is_behind(), "another node knows a higher number");
     }
 
     proptest! {
         #[test]
-        fn nothing_is_taken_twice_and_what_grows_is_always_fresh(
+        fn window_accepts_rising_counters_and_none_twice(
             locals in proptest::collection::vec(1u16..400, 1..300),
         ) {
             let (mut window, mut taken) = (ReplayWindow::default(), BTreeSet::new());
             for local in &locals {
                 let newest = taken.last().copied().unwrap_or_default();
-                match window.judge(place(0, *local)) {
+                match window.check(sequence(0, *local)) {
                     ReplayCheck::Fresh => prop_assert!(*local > newest && taken.insert(*local)),
                     ReplayCheck::Late => prop_assert!(*local < newest && taken.insert(*local)),
                     ReplayCheck::Repeated => prop_assert!(taken.contains(local) || newest - local >= 128),

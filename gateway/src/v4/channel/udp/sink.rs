@@ -14,11 +14,11 @@ use crate::v4::session::{BestEffortMessage, BundlePush, ConnectionId, OutgoingMe
 pub(super) struct UdpCommand {
     pub(super) agent: AgentId,
     pub(super) connection: ConnectionId,
-    pub(super) what: What,
+    pub(super) action: UdpAction,
 }
 
 /// Content of the command.
-pub(super) enum What {
+pub(super) enum UdpAction {
     Send(OutgoingMessage, OwnedSemaphorePermit),
     Offer(BestEffortMessage, OwnedSemaphorePermit),
     Push(BundlePush),
@@ -41,30 +41,30 @@ impl DatagramSink {
         Self { commands, capacity: capacity(COMMAND_BACKLOG), offer_capacity: capacity(OFFER_BYTES), agent, connection }
     }
 
-    fn send_command(&self, what: What) -> Result<(), SendRejected> {
+    fn send_command(&self, action: UdpAction) -> Result<(), SendRejected> {
         let Self { agent, connection, .. } = *self;
-        self.commands.send(UdpCommand { agent, connection, what }).map_err(|_| SendRejected)
+        self.commands.send(UdpCommand { agent, connection, action }).map_err(|_| SendRejected)
     }
 }
 
 impl Sink for DatagramSink {
     fn send(&self, outgoing: OutgoingMessage) -> Result<(), SendRejected> {
         let reserved = self.capacity.clone().try_acquire_owned().map_err(|_| SendRejected)?;
-        self.send_command(What::Send(outgoing, reserved))
+        self.send_command(UdpAction::Send(outgoing, reserved))
     }
 
     fn offer(&self, offer: BestEffortMessage) -> Result<(), SendRejected> {
         let size = u32::try_from(offer.size()).map_err(|_| SendRejected)?;
         let reserved = self.offer_capacity.clone().try_acquire_many_owned(size).map_err(|_| SendRejected)?;
-        self.send_command(What::Offer(offer, reserved))
+        self.send_command(UdpAction::Offer(offer, reserved))
     }
 
     fn push(&self, push: BundlePush) -> Result<(), SendRejected> {
-        self.send_command(What::Push(push))
+        self.send_command(UdpAction::Push(push))
     }
 
     fn close(&self) {
-        _ = self.send_command(What::Close); // a stopped worker has closed all its connections
+        _ = self.send_command(UdpAction::Close); // a stopped worker has closed all its connections
     }
 
     fn is_lossy(&self) -> bool {

@@ -17,7 +17,7 @@ use super::association::{Association, Context, Datagram};
 use super::backlog::Reserved;
 use super::drop_reason::DatagramDropReason;
 use super::paced_pushes::{Burst, Pushes};
-use super::sink::{UdpCommand, What};
+use super::sink::{UdpAction, UdpCommand};
 use super::{STARTUP_BYTES, Unopened};
 use crate::v4::channel::Channel;
 use crate::v4::channel::close_reason::CloseReason;
@@ -105,12 +105,12 @@ impl Worker {
         }
         commands.close();
         while let Some(command) = commands.recv().await {
-            match command.what {
-                What::Send(OutgoingMessage { ticket: Some(permit), .. }, _) => {
+            match command.action {
+                UdpAction::Send(OutgoingMessage { permit: Some(permit), .. }, _) => {
                     self.unwritten(command.agent, command.connection, permit).await;
                 }
-                What::Offer(..) => self.channel.metrics.reply_dropped(ReplyDropReason::Gone.label()),
-                What::Send(..) | What::Push(_) | What::Close => {}
+                UdpAction::Offer(..) => self.channel.metrics.reply_dropped(ReplyDropReason::Gone.label()),
+                UdpAction::Send(..) | UdpAction::Push(_) | UdpAction::Close => {}
             }
         }
         let connections: Vec<_> =
@@ -150,10 +150,10 @@ impl Worker {
             self.associations.insert(record.id, created);
         }
         let Some(association) = self.associations.get_mut(&record.id) else { return Ok(()) };
-        let (method, place) = (opened.method, opened.numbering.place());
+        let (method, sequence) = (opened.method, opened.numbering.sequence());
         let at = self.channel.replica.view().index;
         let context =
-            Context { channel: &self.channel, record: &record, commands: &self.commands, from, method, place, at };
+            Context { channel: &self.channel, record: &record, commands: &self.commands, from, method, sequence, at };
         let was_connected = association.conversation.connection().is_some();
         let reaction = association.take(&context, &opened.payload);
         if !was_connected && association.conversation.connection().is_some() {
@@ -172,18 +172,18 @@ impl Worker {
     }
 
     async fn execute(&mut self, command: UdpCommand) {
-        let UdpCommand { agent, connection, what } = command;
+        let UdpCommand { agent, connection, action } = command;
         let association =
             self.associations.get(&agent).filter(|with| with.conversation.connection() == Some(connection));
-        match what {
-            What::Close => self.close(agent, connection, CloseReason::SessionOver).await,
-            What::Offer(offer, _reserved) => match self.send_best_effort(agent, connection, offer) {
+        match action {
+            UdpAction::Close => self.close(agent, connection, CloseReason::SessionOver).await,
+            UdpAction::Offer(offer, _reserved) => match self.send_best_effort(agent, connection, offer) {
                 Ok(()) => _ = self.channel.metrics.replies_sent.inc(),
                 Err(cause) => self.channel.metrics.reply_dropped(cause.label()),
             },
-            What::Push(bundle) if association.is_some() => self.pushes.begin(agent, connection, bundle),
-            What::Push(_) => {} // the session manager already knows that the connection ended
-            What::Send(outgoing, _reserved) => {
+            UdpAction::Push(bundle) if association.is_some() => self.pushes.begin(agent, connection, bundle),
+            UdpAction::Push(_) => {} // the session manager already knows that the connection ended
+            UdpAction::Send(outgoing, _reserved) => {
                 // After a pause of this node, it may be too late.
                 let in_time = association.filter(|_| outgoing.may_be_sent(self.channel.replica.now()));
                 let sent = match in_time.map(|with| with.outgoing(outgoing.payload)) {
@@ -192,10 +192,11 @@ impl Worker {
                     }),
                     None => Err(io::ErrorKind::NotConnected.into()),
                 };
-                match (sent, outgoing.ticket) {
+                match (sent, outgoing.permit) {
                     (Ok(()), Some(permit)) => {
                         self.channel.metrics.written.inc();
-                        if self.send_following(agent, connection, outgoing.following).await && outgoing.is_unanswered {
+                        if self.send_following(agent, connection, outgoing.following).await && outgoing.expects_no_reply
+                        {
                             self.channel.manager.send(Input::Written { agent, permit }).await;
                         }
                     }

@@ -53,7 +53,7 @@ fn ticks(requests: &mut AgentRequestQueue, count: u32) {
 }
 
 #[test]
-fn an_answer_finds_its_question_by_agent_and_number() {
+fn reply_is_matched_by_agent_and_number() {
     let mut requests = AgentRequestQueue::default();
     let mut reply = request(&mut requests, "client");
     let number = sent(&mut requests, CONNECTION);
@@ -66,7 +66,7 @@ fn an_answer_finds_its_question_by_agent_and_number() {
 }
 
 #[test]
-fn only_the_first_answer_to_a_number_counts() {
+fn only_the_first_reply_to_a_number_counts() {
     let mut requests = AgentRequestQueue::default();
     let mut reply = request(&mut requests, "client");
     let number = sent(&mut requests, CONNECTION);
@@ -76,7 +76,7 @@ fn only_the_first_answer_to_a_number_counts() {
 }
 
 #[test]
-fn an_agent_has_one_question_at_a_time_in_the_order_they_came() {
+fn requests_to_an_agent_are_sent_singly_in_order() {
     let mut requests = AgentRequestQueue::default();
     let mut replies = ["client", "buffer"].map(|section| request(&mut requests, section));
     let (first, command) = read(&requests.next(AGENT, CONNECTION, false).unwrap());
@@ -91,7 +91,7 @@ fn an_agent_has_one_question_at_a_time_in_the_order_they_came() {
 }
 
 #[test]
-fn a_question_lost_with_its_connection_holds_up_no_other_and_may_still_be_answered() {
+fn request_on_a_closed_connection_blocks_no_other() {
     let mut requests = AgentRequestQueue::default();
     let (mut lost, mut next) = (request(&mut requests, "client"), request(&mut requests, "buffer"));
     let first = sent(&mut requests, CONNECTION);
@@ -101,7 +101,7 @@ fn a_question_lost_with_its_connection_holds_up_no_other_and_may_still_be_answer
 }
 
 #[test]
-fn what_a_connection_did_not_take_waits_for_the_next_one() {
+fn rejected_request_waits_for_the_next_connection() {
     let mut requests = AgentRequestQueue::default();
     let mut reply = request(&mut requests, "client");
     let number = sent(&mut requests, CONNECTION);
@@ -127,7 +127,7 @@ fn trap_21_a_number_is_never_used_twice() {
 }
 
 #[test]
-fn a_question_is_sent_again_only_where_messages_get_lost_and_none_came_back() {
+fn unconfirmed_request_is_repeated_only_over_udp() {
     let mut requests = AgentRequestQueue::default();
     let _reply = request(&mut requests, "client");
     let number = sent(&mut requests, CONNECTION);
@@ -138,7 +138,7 @@ fn a_question_is_sent_again_only_where_messages_get_lost_and_none_came_back() {
 }
 
 #[test]
-fn an_answer_to_any_of_the_sendings_is_the_answer() {
+fn reply_to_any_attempt_completes_the_request() {
     let mut requests = AgentRequestQueue::default();
     let mut reply = request(&mut requests, "client");
     let first = read(&requests.next(AGENT, CONNECTION, true).unwrap()).0;
@@ -150,14 +150,14 @@ fn an_answer_to_any_of_the_sendings_is_the_answer() {
 }
 
 #[test]
-fn a_question_ends_with_its_deadline_and_with_whoever_asked() {
+fn request_ends_at_its_deadline_or_on_cancellation() {
     let mut requests = AgentRequestQueue::default();
     let mut late = request_within(&mut requests, AGENT, "client", Duration::ZERO);
     drop(request(&mut requests, "buffer"));
     let mut third = request(&mut requests, "labels");
     sent(&mut requests, CONNECTION);
     ticks(&mut requests, 1);
-    assert_eq!(late.try_recv(), Ok(Err(AgentRequestError::NoAnswer)));
+    assert_eq!(late.try_recv(), Ok(Err(AgentRequestError::NoReply)));
     let (number, command) = read(&requests.next(AGENT, CONNECTION, false).unwrap());
     assert_eq!(command, "getconfig labels");
     reply_to(&mut requests, AGENT, number, b"3");
@@ -166,7 +166,7 @@ fn a_question_ends_with_its_deadline_and_with_whoever_asked() {
 }
 
 #[test]
-fn only_what_an_agent_was_not_asked_may_be_asked_elsewhere() {
+fn only_an_unsent_request_may_move_to_another_node() {
     let mut requests = AgentRequestQueue::default();
     let (mut in_flight, mut waiting) = (request(&mut requests, "client"), request(&mut requests, "buffer"));
     let number = sent(&mut requests, CONNECTION);
@@ -178,7 +178,7 @@ fn only_what_an_agent_was_not_asked_may_be_asked_elsewhere() {
 }
 
 #[test]
-fn questions_for_one_agent_are_bounded() {
+fn requests_for_one_agent_are_limited() {
     let mut requests = AgentRequestQueue::default();
     let _waiting: Vec<_> = (0..PER_AGENT).map(|_| request(&mut requests, "client")).collect();
     assert_eq!(request(&mut requests, "client").try_recv(), Ok(Err(AgentRequestError::Busy)));

@@ -71,7 +71,7 @@ enum UpdateContext {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Next {
     /// Continue.
-    GoOn,
+    Continue,
     /// The node has no lease: wait before the next batch.
     Wait,
 }
@@ -241,7 +241,7 @@ impl SessionManager {
                 batch.parts.iter().for_each(|part| self.drop_session(part.agent));
             }
         }
-        Next::GoOn
+        Next::Continue
     }
 
     /// Queues the updates of a batch again. It was not applied.
@@ -408,7 +408,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn of_several_refusals_of_an_agent_that_of_its_epoch_counts() {
+    fn refusal_is_matched_by_agent_and_epoch() {
         let agent = AgentId::new(1);
         for order in [[0, 1], [1, 0]] {
             let both = [Refusal::StaleEpoch, Refusal::NothingUnderWay];

@@ -5,7 +5,7 @@ use muster_control::{
     AgentId, AlertText, CommandId, CommandKind, Control, DeliveryQueue, DeliveryQueueItem, Dispatch, Epoch,
     FeatureLevel, LogIndex, MessageFormat, ShortText, Upgrade, WRITE_WITHIN,
 };
-use muster_wazuh::v4::{ExecdOrder, RequestNumber, ToAgent, UpgradeStep};
+use muster_wazuh::v4::{ExecdCommand, RequestNumber, ToAgent, UpgradeStep};
 
 use super::SessionManager;
 use super::deferred_commands::may_be_deferred;
@@ -72,8 +72,8 @@ impl SessionManager {
         local.requested_permit = None;
         let Some(item) = head(control, agent).filter(|item| is_sent_with(item, permit)) else { return };
         let Some(format) = item.form() else { return };
-        let is_unanswered = item.kind == CommandKind::ActiveResponse;
-        let payloads = if is_unanswered {
+        let expects_no_reply = item.kind == CommandKind::ActiveResponse;
+        let payloads = if expects_no_reply {
             // Several commands share a send if they were issued while the agent had no connection.
             Some(item.commands().filter_map(|command| respond(control, agent, format, command)).flatten().collect())
         } else {
@@ -87,7 +87,7 @@ impl SessionManager {
         };
         let (payload, write_before) = (payloads.remove(0), Some(permitted_at.plus(WRITE_WITHIN)));
         let outgoing =
-            OutgoingMessage { payload, following: payloads, ticket: Some(permit), write_before, is_unanswered };
+            OutgoingMessage { payload, following: payloads, permit: Some(permit), write_before, expects_no_reply };
         match local.connection_in(permit.epoch).map(|connection| connection.sink.send(outgoing)) {
             Some(Ok(())) => {}
             Some(Err(_)) => {
@@ -261,7 +261,7 @@ fn respond(control: &Control, agent: AgentId, format: MessageFormat, command: Co
     let response = head.active_response.as_ref()?;
     let arguments: Vec<&str> = response.arguments.iter().map(ShortText::as_str).collect();
     let alert = response.alert.as_ref().map(AlertText::as_str);
-    let order = ExecdOrder { command: response.command.as_str(), arguments: &arguments, alert };
+    let order = ExecdCommand { command: response.command.as_str(), arguments: &arguments, alert };
     let body = if format == MessageFormat::ExecdText { order.text() } else { order.json() };
     Some(vec![ToAgent::Execd(&body).encode()])
 }

@@ -82,7 +82,7 @@ impl SessionManager {
         };
         let Some(bundle) = control.bundle(&record.groups) else { return FileCheck::Done };
         let Some(checksum) = bundle.known_sum() else { return FileCheck::UnknownChecksum(bundle) };
-        match local.group_files.judge(checksum, now, &self.config.pushes) {
+        match local.group_files.check(checksum, now, &self.config.pushes) {
             SyncDecision::UpToDate | SyncDecision::Wait => {}
             SyncDecision::NotTaken { tries } => {
                 self.metrics.bundles_not_taken.inc();

@@ -27,7 +27,7 @@ use super::{Batch, SessionManager, SessionManagerConfig};
 use crate::v4::config::PushConfig;
 use crate::v4::metrics::Metrics;
 use crate::v4::session::agent_update::UpdateKind;
-use crate::v4::session::input::{Beginning, Connected, Input, SessionMessage};
+use crate::v4::session::input::{Connected, FirstMessage, Input, SessionMessage};
 use crate::v4::session::last_seen::LastSeenClock;
 use crate::v4::session::sink::{BundlePush, ConnectionId, OutgoingMessage, SendRejected, Sink};
 
@@ -81,7 +81,7 @@ impl Sink for Recorder {
 }
 
 /// The session manager of a node, the state machine, and the connections between them.
-struct Story {
+struct Scenario {
     control: Control,
     manager: SessionManager,
     last_seen_clock: LastSeenClock,
@@ -91,7 +91,7 @@ struct Story {
     next_connection: u64,
 }
 
-impl Story {
+impl Scenario {
     fn new() -> Self {
         let config = SessionManagerConfig {
             node: HERE,
@@ -102,7 +102,7 @@ impl Story {
             pushes: PUSHES,
         };
         let last_seen_clock = LastSeenClock::new();
-        let mut story = Self {
+        let mut scenario = Self {
             control: Control::default(),
             manager: SessionManager::new(config, last_seen_clock, Metrics::default()),
             last_seen_clock,
@@ -111,9 +111,9 @@ impl Story {
             connections: HashMap::new(),
             next_connection: 0,
         };
-        story.renew(HERE);
-        story.renew(ELSEWHERE);
-        story
+        scenario.renew(HERE);
+        scenario.renew(ELSEWHERE);
+        scenario
     }
 
     /// Applies a change without a notice to the session manager.
@@ -167,10 +167,10 @@ impl Story {
     }
 
     fn connect(&mut self, agent: AgentId) -> Arc<Recorder> {
-        self.connect_with(agent, Beginning::Startup { version: None, at: self.control.index(), counter: None })
+        self.connect_with(agent, FirstMessage::Startup { version: None, at: self.control.index(), counter: None })
     }
 
-    fn connect_with(&mut self, agent: AgentId, began: Beginning) -> Arc<Recorder> {
+    fn connect_with(&mut self, agent: AgentId, began: FirstMessage) -> Arc<Recorder> {
         self.next_connection += 1;
         let (connection, sink) = (ConnectionId(self.next_connection), Arc::new(Recorder::default()));
         self.connections.insert(agent, (connection, sink.clone()));
@@ -188,7 +188,7 @@ impl Story {
     fn connected(&mut self) -> (AgentId, Arc<Recorder>) {
         let agent = self.enroll();
         let sink = self.connect(agent);
-        self.say(agent, SessionMessage::Spoke);
+        self.say(agent, SessionMessage::Active);
         self.settle();
         (agent, sink)
     }

@@ -129,9 +129,9 @@ impl SessionManager {
                 let outgoing = OutgoingMessage {
                     payload,
                     following,
-                    ticket: Some(permit),
+                    permit: Some(permit),
                     write_before: None, // the command itself expires
-                    is_unanswered: true,
+                    expects_no_reply: true,
                 };
                 let sent = local.connection_in(permit.epoch).map(|connection| connection.sink.send(outgoing));
                 if sent == Some(Ok(())) {

@@ -266,14 +266,14 @@ impl Agent {
     /// ack.
     pub(crate) async fn reply(&mut self, number: &str, body: &[u8]) {
         let number = RequestNumber::new(number).unwrap();
-        self.say(&FromAgent::Answer { number, body }).await;
+        self.say(&FromAgent::Reply { number, body }).await;
         if self.is_udp() {
             self.expect(&ToAgent::RequestAck(number)).await;
         }
     }
 
     /// Replies to the challenge that an agent with low counters receives.
-    pub(crate) async fn show_itself(&mut self) {
+    pub(crate) async fn pass_challenge(&mut self) {
         let number = self.expect_request("agent", "getstate").await;
         self.reply_with_state(&number, true).await;
     }
@@ -282,6 +282,6 @@ impl Agent {
     pub(crate) async fn reply_with_state(&mut self, number: &str, has_sent_keepalive: bool) {
         let last_keepalive = if has_sent_keepalive { "2026-11-22 08:15:55" } else { "" };
         let state = AgentState { last_keepalive: last_keepalive.into(), ..AgentState::default() };
-        self.reply(number, &state.to_answer()).await;
+        self.reply(number, &state.to_reply()).await;
     }
 }

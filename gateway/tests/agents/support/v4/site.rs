@@ -11,7 +11,7 @@ use muster_control::{
 use muster_gateway::v4::{Gateway, GatewayConfig};
 use muster_raft::Replica;
 use muster_wazuh::v4::ClientKeyLine;
-use muster_wazuh::v4::enrollment::{Answer, RequestLine};
+use muster_wazuh::v4::enrollment::{EnrollmentResponse, RequestLine};
 use prometheus_client::registry::Registry;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -50,6 +50,12 @@ impl Site {
 
     /// Starts the gateway of a node that has none.
     pub(crate) async fn start_gateway(&mut self, number: usize, adapt: impl Fn(&mut GatewayConfig)) {
+        self.start_gateway_without_lease(number, adapt);
+        self.renew_lease(number, Duration::from_secs(3600)).await;
+    }
+
+    /// Does the same as [`Site::start_gateway`], but needs no quorum.
+    pub(crate) fn start_gateway_without_lease(&mut self, number: usize, adapt: impl Fn(&mut GatewayConfig)) {
         let any: SocketAddr = "127.0.0.1:0".parse().unwrap();
         let mut config = GatewayConfig::new(format!("node-{number}").parse().unwrap(), any, any);
         config.pushes.at_once = 0; // only the tests of group files expect them
@@ -61,7 +67,6 @@ impl Site {
         let replica = self.replicas.node(number).clone();
         let gateway = Gateway::start(config, replica, &mut registry, self.tls.server()).unwrap();
         self.gateways.insert(number - 1, (gateway, registry));
-        self.renew_lease(number, Duration::from_secs(3600)).await;
     }
 
     pub(crate) async fn renew_lease(&self, number: usize, lease: Duration) {
@@ -123,18 +128,18 @@ impl Site {
     }
 
     /// Sends a request line and reads the whole response, as an agent does.
-    pub(crate) async fn request(&self, number: usize, line: &str) -> Option<Answer> {
+    pub(crate) async fn request(&self, number: usize, line: &str) -> Option<EnrollmentResponse> {
         let mut stream = self.enrollment(number).await;
         stream.write_all(line.as_bytes()).await.unwrap();
         let mut response = Vec::new();
         stream.read_to_end(&mut response).await.unwrap();
-        Answer::parse(&response).unwrap()
+        EnrollmentResponse::parse(&response).unwrap()
     }
 
     pub(crate) async fn enroll_on(&self, number: usize, name: &str) -> ClientKeyLine {
         let line = RequestLine { name, version: Some("v4.14.7"), ..RequestLine::default() }.to_string();
         match self.request(number, &line).await {
-            Some(Answer::Enrolled(identity)) => identity,
+            Some(EnrollmentResponse::Enrolled(identity)) => identity,
             other => panic!("{other:?}"),
         }
     }
@@ -142,7 +147,7 @@ impl Site {
     /// Enrolls an agent that may connect only from this address.
     pub(crate) async fn enroll_at(&self, name: &str, address: &str) -> ClientKeyLine {
         match self.request(1, &format!("OSSEC A:'{name}' IP:'{address}'\n")).await {
-            Some(Answer::Enrolled(identity)) => identity,
+            Some(EnrollmentResponse::Enrolled(identity)) => identity,
             other => panic!("{other:?}"),
         }
     }

@@ -86,7 +86,9 @@ impl Tls {
             .unwrap()
             .with_root_certificates(roots);
         let mut client = match credentials {
-            Some(credentials) => builder.with_client_cert_resolver(Arc::new(Shown(credentials.certified()))),
+            Some(credentials) => {
+                builder.with_client_cert_resolver(Arc::new(ClientCertificate(credentials.certified())))
+            }
             None => builder.with_no_client_auth(),
         };
         client.enable_sni = false;
@@ -116,9 +118,9 @@ impl Authority {
 
 /// Always presents the same certificate.
 #[derive(Debug)]
-struct Shown(Arc<CertifiedKey>);
+struct ClientCertificate(Arc<CertifiedKey>);
 
-impl ResolvesClientCert for Shown {
+impl ResolvesClientCert for ClientCertificate {
     fn resolve(&self, _: &[&[u8]], _: &[SignatureScheme]) -> Option<Arc<CertifiedKey>> {
         Some(self.0.clone())
     }

@@ -5,7 +5,7 @@ use muster_control::{ActiveResponse, Shared};
 use super::*;
 use crate::v4::session::sink::SendPermit;
 
-impl Story {
+impl Scenario {
     pub(super) fn respond(&mut self, agent: AgentId) -> CommandId {
         let command = "!firewall-drop".parse().unwrap();
         let arguments = ["-", "10.0.0.9"].map(ShortText::truncated).to_vec();
@@ -20,21 +20,21 @@ impl Story {
     }
 }
 
-fn connected_with(version: &str) -> (Story, AgentId, Arc<Recorder>) {
-    let mut story = Story::new();
-    let (agent, sink) = story.connected();
-    story.keepalive(agent, Some(version));
-    story.settle();
-    (story, agent, sink)
+fn connected_with(version: &str) -> (Scenario, AgentId, Arc<Recorder>) {
+    let mut scenario = Scenario::new();
+    let (agent, sink) = scenario.connected();
+    scenario.keepalive(agent, Some(version));
+    scenario.settle();
+    (scenario, agent, sink)
 }
 
-fn write(story: &mut Story, agent: AgentId, command: CommandId) {
-    let permit = SendPermit { command, epoch: story.agent(agent).epoch, attempt: 1 };
-    story.manager.input(Input::Written { agent, permit });
+fn write(scenario: &mut Scenario, agent: AgentId, command: CommandId) {
+    let permit = SendPermit { command, epoch: scenario.agent(agent).epoch, attempt: 1 };
+    scenario.manager.input(Input::Written { agent, permit });
 }
 
 #[test]
-fn an_active_response_is_told_in_the_words_of_the_agents_version() {
+fn active_response_format_depends_on_the_agent_version() {
     for (version, expected) in [
         (
             "Wazuh v4.14.7",
@@ -42,38 +42,38 @@ fn an_active_response_is_told_in_the_words_of_the_agents_version() {
         ),
         ("Wazuh v4.1.5", "#!-execd !firewall-drop - 10.0.0.9 (from_the_server) (no_rule_id)"),
     ] {
-        let (mut story, agent, sink) = connected_with(version);
-        let command = story.respond(agent);
+        let (mut scenario, agent, sink) = connected_with(version);
+        let command = scenario.respond(agent);
         assert!(sent(&sink).is_empty(), "the send permit is requested, but not committed");
-        story.settle();
+        scenario.settle();
         assert_eq!(sent(&sink), [expected]);
-        assert_eq!(story.stage(agent, command), Stage::Sent);
-        write(&mut story, agent, command);
-        story.settle();
-        assert_eq!(story.stage(agent, command), Stage::Written);
+        assert_eq!(scenario.stage(agent, command), Stage::Sent);
+        write(&mut scenario, agent, command);
+        scenario.settle();
+        assert_eq!(scenario.stage(agent, command), Stage::Written);
     }
 }
 
 #[test]
-fn what_was_written_is_stated_although_the_agent_is_gone() {
-    let (mut story, agent, _) = connected_with("Wazuh v4.14.7");
-    let command = story.respond(agent);
-    story.settle();
-    write(&mut story, agent, command);
-    story.open_elsewhere(agent);
-    story.settle();
-    assert_eq!(story.stage(agent, command), Stage::Written);
+fn write_is_reported_after_the_agent_disconnects() {
+    let (mut scenario, agent, _) = connected_with("Wazuh v4.14.7");
+    let command = scenario.respond(agent);
+    scenario.settle();
+    write(&mut scenario, agent, command);
+    scenario.open_elsewhere(agent);
+    scenario.settle();
+    assert_eq!(scenario.stage(agent, command), Stage::Written);
 }
 
 #[test]
-fn an_active_response_is_not_written_again_whatever_is_looked_up() {
-    let (mut story, agent, sink) = connected_with("Wazuh v4.14.7");
-    let command = story.respond(agent);
-    story.settle();
-    story.manager.jumped(&story.control);
-    story.connect(agent);
-    story.settle();
-    story.manager.jumped(&story.control);
-    story.settle();
-    assert_eq!((sent(&sink).len(), story.stage(agent, command)), (1, Stage::Sent));
+fn reconciliation_does_not_repeat_an_active_response() {
+    let (mut scenario, agent, sink) = connected_with("Wazuh v4.14.7");
+    let command = scenario.respond(agent);
+    scenario.settle();
+    scenario.manager.jumped(&scenario.control);
+    scenario.connect(agent);
+    scenario.settle();
+    scenario.manager.jumped(&scenario.control);
+    scenario.settle();
+    assert_eq!((sent(&sink).len(), scenario.stage(agent, command)), (1, Stage::Sent));
 }

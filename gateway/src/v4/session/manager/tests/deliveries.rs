@@ -6,133 +6,133 @@ use muster_wazuh::v4::ToAgent;
 use super::*;
 
 #[test]
-fn a_delivery_is_written_once_its_right_is_committed_and_only_once() {
-    let mut story = Story::new();
-    let (agent, sink) = story.connected();
-    let command = story.issue(CommandKind::Restart, agent);
+fn delivery_is_written_once_after_its_permit_commits() {
+    let mut scenario = Scenario::new();
+    let (agent, sink) = scenario.connected();
+    let command = scenario.issue(CommandKind::Restart, agent);
     assert!(sent(&sink).is_empty());
-    let batch = story.take(UpdateKind::Send).unwrap();
+    let batch = scenario.take(UpdateKind::Send).unwrap();
     assert!(sent(&sink).is_empty(), "the send permit is requested, but not committed");
-    let applied = story.apply_unseen(batch.change.clone());
-    story.manager.applied(&applied.events, &story.control);
-    story.manager.applied(&applied.events, &story.control);
-    story.manager.jumped(&story.control);
-    story.manager.settled(batch, applied.index, applied.outcome, &story.control);
+    let applied = scenario.apply_unseen(batch.change.clone());
+    scenario.manager.applied(&applied.events, &scenario.control);
+    scenario.manager.applied(&applied.events, &scenario.control);
+    scenario.manager.jumped(&scenario.control);
+    scenario.manager.settled(batch, applied.index, applied.outcome, &scenario.control);
     let [message] = &sent(&sink)[..] else { panic!("{:?}", sent(&sink)) };
     let number = format!("#!-req d{:x}-", command.get());
     assert!(message.starts_with(&number) && message.ends_with(" com restart"), "{message}");
 }
 
 #[test]
-fn a_delivery_expires_soon_after_its_permit_however_late_the_node_applies_it() {
-    let mut story = Story::new();
-    let (agent, sink) = story.connected();
-    story.issue(CommandKind::Restart, agent);
-    let batch = story.take(UpdateKind::Send).unwrap();
-    let (granted, permitted_at) = (story.apply_unseen(batch.change), story.timestamp);
-    story.pass_with_leases(30);
-    story.manager.applied(&granted.events, &story.control);
+fn write_deadline_counts_from_the_commit_of_the_permit() {
+    let mut scenario = Scenario::new();
+    let (agent, sink) = scenario.connected();
+    scenario.issue(CommandKind::Restart, agent);
+    let batch = scenario.take(UpdateKind::Send).unwrap();
+    let (granted, permitted_at) = (scenario.apply_unseen(batch.change), scenario.timestamp);
+    scenario.pass_with_leases(30);
+    scenario.manager.applied(&granted.events, &scenario.control);
     let sent = &sink.0.lock().unwrap().sent;
     let may_be_sent = |now| sent.iter().map(|outgoing| outgoing.may_be_sent(now)).collect::<Vec<_>>();
     assert_eq!([permitted_at, permitted_at.plus(WRITE_WITHIN)].map(may_be_sent), [[true], [false]]);
 }
 
 #[test]
-fn a_reconnect_is_an_order_without_a_number() {
-    let mut story = Story::new();
-    let (agent, sink) = story.connected();
-    let command = story.issue(CommandKind::Reconnect, agent);
-    story.settle();
+fn reconnect_message_has_no_request_number() {
+    let mut scenario = Scenario::new();
+    let (agent, sink) = scenario.connected();
+    let command = scenario.issue(CommandKind::Reconnect, agent);
+    scenario.settle();
     assert_eq!(sent(&sink), ["#!-force_reconnect"]);
-    story.connect(agent);
-    story.settle();
-    assert_eq!(story.stage(agent, command), Stage::Confirmed);
+    scenario.connect(agent);
+    scenario.settle();
+    assert_eq!(scenario.stage(agent, command), Stage::Confirmed);
 }
 
 #[test]
-fn a_right_that_cannot_be_used_any_more_is_given_back() {
-    let mut story = Story::new();
-    let (agent, sink) = story.connected();
-    let command = story.issue(CommandKind::Restart, agent);
-    let batch = story.take(UpdateKind::Send).unwrap();
-    story.disconnect(agent);
-    story.commit(batch, true);
-    story.settle();
-    assert_eq!(story.stage(agent, command), Stage::Queued);
-    let next = story.connect(agent);
-    story.settle();
+fn unusable_permit_is_returned() {
+    let mut scenario = Scenario::new();
+    let (agent, sink) = scenario.connected();
+    let command = scenario.issue(CommandKind::Restart, agent);
+    let batch = scenario.take(UpdateKind::Send).unwrap();
+    scenario.disconnect(agent);
+    scenario.commit(batch, true);
+    scenario.settle();
+    assert_eq!(scenario.stage(agent, command), Stage::Queued);
+    let next = scenario.connect(agent);
+    scenario.settle();
     assert_eq!((sent(&sink).len(), sent(&next).len()), (0, 1));
-    assert_eq!(story.delivery(agent, command).attempts, 2);
+    assert_eq!(scenario.delivery(agent, command).attempts, 2);
 }
 
 #[test]
-fn a_right_that_was_granted_to_an_attempt_of_which_nobody_heard_is_used_once() {
+fn permit_with_an_unknown_outcome_is_used_once() {
     for hears_of_it in [true, false] {
-        let mut story = Story::new();
-        let (agent, sink) = story.connected();
-        let command = story.issue(CommandKind::Restart, agent);
-        let lost = story.take(UpdateKind::Send).unwrap();
-        let behind = story.control.clone();
-        let granted = story.apply_unseen(lost.change.clone());
-        story.manager.failed(lost);
-        let again = story.manager.take(UpdateKind::Send, &behind, story.now).unwrap();
-        let refused = story.apply_unseen(again.change.clone());
-        story.manager.settled(again, refused.index, refused.outcome, &behind);
+        let mut scenario = Scenario::new();
+        let (agent, sink) = scenario.connected();
+        let command = scenario.issue(CommandKind::Restart, agent);
+        let lost = scenario.take(UpdateKind::Send).unwrap();
+        let behind = scenario.control.clone();
+        let granted = scenario.apply_unseen(lost.change.clone());
+        scenario.manager.failed(lost);
+        let again = scenario.manager.take(UpdateKind::Send, &behind, scenario.now).unwrap();
+        let refused = scenario.apply_unseen(again.change.clone());
+        scenario.manager.settled(again, refused.index, refused.outcome, &behind);
         assert_eq!(
-            (story.stage(agent, command), sent(&sink).len()),
+            (scenario.stage(agent, command), sent(&sink).len()),
             (Stage::Sent, 0),
             "the manager does not know the send permit yet"
         );
         if hears_of_it {
-            story.manager.applied(&granted.events, &story.control);
+            scenario.manager.applied(&granted.events, &scenario.control);
         }
-        story.sweep(story.now);
-        story.settle();
+        scenario.sweep(scenario.now);
+        scenario.settle();
         assert_eq!(sent(&sink).len(), 1);
     }
 }
 
 #[test]
-fn a_right_granted_for_the_connection_before_is_not_used_on_the_next() {
-    let mut story = Story::new();
-    let (agent, old) = story.connected();
-    let command = story.issue(CommandKind::Restart, agent);
-    let batch = story.take(UpdateKind::Send).unwrap();
-    let new = story.connect(agent);
-    story.commit(batch, true);
+fn permit_is_not_used_on_the_next_connection() {
+    let mut scenario = Scenario::new();
+    let (agent, old) = scenario.connected();
+    let command = scenario.issue(CommandKind::Restart, agent);
+    let batch = scenario.take(UpdateKind::Send).unwrap();
+    let new = scenario.connect(agent);
+    scenario.commit(batch, true);
     assert_eq!((sent(&old).len(), sent(&new).len()), (0, 0));
-    story.settle();
+    scenario.settle();
     // The manager does not request the process state: when the agent came back, the log knew already that nothing was
     // written.
     let [payload] = &sent(&new)[..] else { panic!("{:?}", sent(&new)) };
     assert!(payload.ends_with("com restart"), "{payload}");
     assert!(sent(&old).is_empty());
-    assert_eq!(story.stage(agent, command), Stage::Sent);
+    assert_eq!(scenario.stage(agent, command), Stage::Sent);
 }
 
 #[test]
-fn what_the_connection_gave_back_unwritten_is_sent_again() {
-    let mut story = Story::new();
-    let (agent, _) = story.connected();
-    let command = story.restart(agent);
-    let (connection, epoch) = (story.connections[&agent].0, story.agent(agent).epoch);
+fn unwritten_delivery_is_sent_again() {
+    let mut scenario = Scenario::new();
+    let (agent, _) = scenario.connected();
+    let command = scenario.restart(agent);
+    let (connection, epoch) = (scenario.connections[&agent].0, scenario.agent(agent).epoch);
     let unwritten = vec![crate::v4::session::sink::SendPermit { command, epoch, attempt: 1 }];
-    story.manager.input(Input::Disconnected { agent, connection, unwritten, is_lost: true });
-    let next = story.connect(agent);
-    story.settle();
+    scenario.manager.input(Input::Disconnected { agent, connection, unwritten, is_lost: true });
+    let next = scenario.connect(agent);
+    scenario.settle();
     assert_eq!(sent(&next).len(), 1);
 }
 
 #[test]
 fn a_delivery_queued_before_the_outcome_arrived_is_sent() {
-    let mut story = Story::new();
-    let (agent, _) = story.connected();
-    let sink = story.connect(agent);
-    let open = story.take(UpdateKind::Open).unwrap();
-    let applied = story.apply_unseen(open.change.clone());
-    story.manager.applied(&applied.events, &story.control);
-    story.say(agent, SessionMessage::Spoke);
-    let elsewhere = story.apply_unseen(Change::IssueCommand(IssueCommand::new(
+    let mut scenario = Scenario::new();
+    let (agent, _) = scenario.connected();
+    let sink = scenario.connect(agent);
+    let open = scenario.take(UpdateKind::Open).unwrap();
+    let applied = scenario.apply_unseen(open.change.clone());
+    scenario.manager.applied(&applied.events, &scenario.control);
+    scenario.say(agent, SessionMessage::Active);
+    let elsewhere = scenario.apply_unseen(Change::IssueCommand(IssueCommand::new(
         CommandKind::Reconnect,
         Selector::All,
         None,
@@ -140,161 +140,161 @@ fn a_delivery_queued_before_the_outcome_arrived_is_sent() {
     )));
     // A pending agent receives no command. It receives the command when it is active.
     assert!(matches!(elsewhere.outcome, Outcome::Issued(ref issued) if issued.targets.is_empty()));
-    story.manager.settled(open, applied.index, applied.outcome, &story.control);
-    story.settle();
-    story.issue(CommandKind::Reconnect, agent);
-    story.settle();
+    scenario.manager.settled(open, applied.index, applied.outcome, &scenario.control);
+    scenario.settle();
+    scenario.issue(CommandKind::Reconnect, agent);
+    scenario.settle();
     assert_eq!(sent(&sink), ["#!-force_reconnect"]);
 }
 
 #[test]
-fn a_right_asked_for_under_the_session_before_does_not_take_back_the_one_of_the_next() {
-    let mut story = Story::new();
-    let (agent, sink) = story.connected();
-    let command = story.issue(CommandKind::Restart, agent);
-    story.pass(LEASE);
-    story.renew(HERE);
-    story.settle();
-    assert_eq!((story.stage(agent, command), sent(&sink).len()), (Stage::Sent, 1));
+fn stale_permit_request_does_not_cancel_the_new_permit() {
+    let mut scenario = Scenario::new();
+    let (agent, sink) = scenario.connected();
+    let command = scenario.issue(CommandKind::Restart, agent);
+    scenario.pass(LEASE);
+    scenario.renew(HERE);
+    scenario.settle();
+    assert_eq!((scenario.stage(agent, command), sent(&sink).len()), (Stage::Sent, 1));
 }
 
 #[test]
-fn the_refusal_of_a_command_that_came_too_late_does_not_take_back_the_right_of_its_heir() {
-    let mut story = Story::new();
-    let (agent, sink) = story.connected();
-    let late = story.issue(CommandKind::Restart, agent);
-    let batch = story.take(UpdateKind::Send).unwrap();
-    story.pass(Millis::from_secs(5));
-    story.renew(HERE);
-    let heir = story.issue(CommandKind::Restart, agent);
+fn late_refusal_keeps_the_permit_of_the_next_command() {
+    let mut scenario = Scenario::new();
+    let (agent, sink) = scenario.connected();
+    let late = scenario.issue(CommandKind::Restart, agent);
+    let batch = scenario.take(UpdateKind::Send).unwrap();
+    scenario.pass(Millis::from_secs(5));
+    scenario.renew(HERE);
+    let heir = scenario.issue(CommandKind::Restart, agent);
     for _ in 0..119 {
-        story.pass(Millis::from_secs(5));
-        story.renew(HERE);
+        scenario.pass(Millis::from_secs(5));
+        scenario.renew(HERE);
     }
-    assert_eq!((story.stage(agent, late), story.stage(agent, heir)), (Stage::Expired, Stage::Queued));
-    story.commit(batch, true);
-    story.settle();
-    assert_eq!((story.stage(agent, heir), sent(&sink).len()), (Stage::Sent, 1));
+    assert_eq!((scenario.stage(agent, late), scenario.stage(agent, heir)), (Stage::Expired, Stage::Queued));
+    scenario.commit(batch, true);
+    scenario.settle();
+    assert_eq!((scenario.stage(agent, heir), sent(&sink).len()), (Stage::Sent, 1));
 }
 
 #[test]
-fn what_is_known_as_unwritten_is_stated_although_the_next_connection_is_gone_too() {
-    let mut story = Story::new();
-    let (agent, _) = story.connected();
-    let command = story.issue(CommandKind::Restart, agent);
-    let batch = story.take(UpdateKind::Send).unwrap();
-    story.connect(agent);
-    story.disconnect(agent);
-    story.commit(batch, true);
-    story.settle();
-    assert_eq!(story.stage(agent, command), Stage::Queued);
+fn unwritten_delivery_is_reported_after_two_disconnects() {
+    let mut scenario = Scenario::new();
+    let (agent, _) = scenario.connected();
+    let command = scenario.issue(CommandKind::Restart, agent);
+    let batch = scenario.take(UpdateKind::Send).unwrap();
+    scenario.connect(agent);
+    scenario.disconnect(agent);
+    scenario.commit(batch, true);
+    scenario.settle();
+    assert_eq!(scenario.stage(agent, command), Stage::Queued);
 }
 
 #[test]
-fn a_right_not_asked_for_any_more_leaves_no_seat_behind() {
-    let mut story = Story::new();
-    let (agent, _) = story.connected();
-    story.issue(CommandKind::Restart, agent);
-    story.pass(LEASE);
-    story.renew(HERE);
-    story.renew(ELSEWHERE);
-    story.open_elsewhere(agent);
-    story.settle();
-    story.sweep(story.now);
-    assert!(story.manager.agents.is_empty());
+fn cancelled_permit_request_leaves_no_local_agent() {
+    let mut scenario = Scenario::new();
+    let (agent, _) = scenario.connected();
+    scenario.issue(CommandKind::Restart, agent);
+    scenario.pass(LEASE);
+    scenario.renew(HERE);
+    scenario.renew(ELSEWHERE);
+    scenario.open_elsewhere(agent);
+    scenario.settle();
+    scenario.sweep(scenario.now);
+    assert!(scenario.manager.agents.is_empty());
 }
 
 #[test]
-fn a_shutdown_before_the_right_to_restart_was_used_proves_nothing() {
+fn shutdown_before_the_send_does_not_confirm_a_restart() {
     for events_first in [true, false] {
-        let mut story = Story::new();
-        let (agent, _) = story.connected();
-        let command = story.issue(CommandKind::Restart, agent);
-        let batch = story.take(UpdateKind::Send).unwrap();
-        story.say(agent, SessionMessage::Shutdown);
-        let applied = story.apply_unseen(batch.change.clone());
+        let mut scenario = Scenario::new();
+        let (agent, _) = scenario.connected();
+        let command = scenario.issue(CommandKind::Restart, agent);
+        let batch = scenario.take(UpdateKind::Send).unwrap();
+        scenario.say(agent, SessionMessage::Shutdown);
+        let applied = scenario.apply_unseen(batch.change.clone());
         if events_first {
-            story.manager.applied(&applied.events, &story.control);
+            scenario.manager.applied(&applied.events, &scenario.control);
         }
-        story.manager.settled(batch, applied.index, applied.outcome, &story.control);
-        assert!(story.take(UpdateKind::Close).is_none(), "the unwritten delivery is committed first");
-        story.manager.applied(&applied.events, &story.control);
-        assert_eq!(story.settle(), ["receipts", "close_sessions"]);
-        story.open_elsewhere(agent);
-        assert_eq!(story.stage(agent, command), Stage::Queued);
+        scenario.manager.settled(batch, applied.index, applied.outcome, &scenario.control);
+        assert!(scenario.take(UpdateKind::Close).is_none(), "the unwritten delivery is committed first");
+        scenario.manager.applied(&applied.events, &scenario.control);
+        assert_eq!(scenario.settle(), ["receipts", "close_sessions"]);
+        scenario.open_elsewhere(agent);
+        assert_eq!(scenario.stage(agent, command), Stage::Queued);
     }
 }
 
 /// The agent refuses all restarts until a later format is sent. Returns all messages that it received.
-fn refuse_for_long(story: &mut Story, agent: AgentId, sink: &Recorder, command: CommandId) -> Vec<String> {
+fn refuse_for_long(scenario: &mut Scenario, agent: AgentId, sink: &Recorder, command: CommandId) -> Vec<String> {
     let mut attempt = 1;
     while sent(sink).iter().all(|message| message.starts_with("#!-req ")) {
         assert!(attempt < 20, "{:?}", sent(sink));
-        story.say(agent, SessionMessage::Refused(command, attempt, ShortText::truncated("Connection refused")));
-        story.settle();
-        story.pass(Millis::from_secs(2));
-        story.renew(HERE);
-        story.settle();
+        scenario.say(agent, SessionMessage::Refused(command, attempt, ShortText::truncated("Connection refused")));
+        scenario.settle();
+        scenario.pass(Millis::from_secs(2));
+        scenario.renew(HERE);
+        scenario.settle();
         attempt += 1;
     }
     sent(sink)
 }
 
 #[test]
-fn an_agent_that_refuses_for_long_is_told_by_execd_in_the_words_of_its_version() {
+fn refused_restart_falls_back_to_execd() {
     for (version, last) in [("Wazuh v4.14.7", ToAgent::EXECD_RESTART), ("Wazuh v4.1.5", ToAgent::EXECD_RESTART_OLD)] {
-        let mut story = Story::new();
-        let (agent, sink) = story.connected();
-        story.keepalive(agent, Some(version));
-        story.settle();
-        let command = story.restart(agent);
-        let messages = refuse_for_long(&mut story, agent, &sink, command);
+        let mut scenario = Scenario::new();
+        let (agent, sink) = scenario.connected();
+        scenario.keepalive(agent, Some(version));
+        scenario.settle();
+        let command = scenario.restart(agent);
+        let messages = refuse_for_long(&mut scenario, agent, &sink, command);
         assert_eq!(messages.last().unwrap().as_bytes(), last.encode());
         assert!(messages.len() > 7, "{messages:?}");
-        assert!(story.delivery(agent, command).form.unwrap().is_execd());
-        assert_eq!(story.stage(agent, command), Stage::Sent);
+        assert!(scenario.delivery(agent, command).form.unwrap().is_execd());
+        assert_eq!(scenario.stage(agent, command), Stage::Sent);
     }
 }
 
 #[test]
-fn an_agent_that_lives_on_untouched_is_told_by_execd_once() {
-    let mut story = Story::new();
-    let (agent, sink) = story.connected();
-    let command = story.restart(agent);
-    story.say(agent, SessionMessage::Answered(command, 1));
+fn restart_without_effect_falls_back_to_execd_once() {
+    let mut scenario = Scenario::new();
+    let (agent, sink) = scenario.connected();
+    let command = scenario.restart(agent);
+    scenario.say(agent, SessionMessage::Answered(command, 1));
     for _ in 0..13 * 4 {
-        story.pass(Millis::from_secs(5));
-        story.renew(HERE);
-        story.keepalive(agent, None);
-        story.manager.end_interval();
-        story.manager.jumped(&story.control);
-        story.settle();
+        scenario.pass(Millis::from_secs(5));
+        scenario.renew(HERE);
+        scenario.keepalive(agent, None);
+        scenario.manager.end_interval();
+        scenario.manager.jumped(&scenario.control);
+        scenario.settle();
     }
     let messages = sent(&sink);
     assert_eq!(messages.len(), 2, "{messages:?}");
     assert_eq!(messages[1].as_bytes(), ToAgent::EXECD_RESTART.encode());
-    let delivery = story.delivery(agent, command);
+    let delivery = scenario.delivery(agent, command);
     assert_eq!((delivery.stage, delivery.fallback_reason), (Stage::Unproven, Some(Reason::NoEvidence)));
 }
 
 #[test]
-fn the_right_to_another_message_is_not_taken_for_that_to_the_first() {
-    let mut story = Story::new();
-    let (agent, sink) = story.connected();
-    story.restart(agent);
+fn fallback_permit_is_not_used_for_the_first_format() {
+    let mut scenario = Scenario::new();
+    let (agent, sink) = scenario.connected();
+    scenario.restart(agent);
     for _ in 0..23 {
-        story.pass(Millis::from_secs(5));
-        story.renew(HERE);
-        story.keepalive(agent, None);
-        story.manager.end_interval();
-        let seen = story.take(UpdateKind::Liveness).unwrap();
-        story.commit(seen, true);
+        scenario.pass(Millis::from_secs(5));
+        scenario.renew(HERE);
+        scenario.keepalive(agent, None);
+        scenario.manager.end_interval();
+        let seen = scenario.take(UpdateKind::Liveness).unwrap();
+        scenario.commit(seen, true);
     }
-    story.pass(Millis::from_secs(5));
+    scenario.pass(Millis::from_secs(5));
     // The send permit is requested, but not committed. The delivery is still in progress.
-    let batch = story.take(UpdateKind::Send).unwrap();
-    story.manager.jumped(&story.control);
+    let batch = scenario.take(UpdateKind::Send).unwrap();
+    scenario.manager.jumped(&scenario.control);
     assert_eq!(sent(&sink).len(), 1, "{:?}", sent(&sink));
-    story.commit(batch, true);
+    scenario.commit(batch, true);
     assert_eq!(sent(&sink).len(), 2, "{:?}", sent(&sink));
 }

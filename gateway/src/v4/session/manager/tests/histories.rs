@@ -28,7 +28,7 @@ const AGENTS: usize = 3;
 #[derive(Clone, Copy, Debug)]
 enum Step {
     Connect(usize),
-    Say(usize, Said),
+    Say(usize, AgentMessage),
     OpenElsewhere(usize),
     Issue(usize, CommandKind),
     /// A rule triggers an active response.
@@ -59,15 +59,15 @@ enum Step {
     Interval,
     Sweep,
     /// All waiting updates are committed, and their outcomes and events arrive.
-    Calm,
+    Quiesce,
     /// A restart is ordered, and the agent refuses all messages for a while.
     Refuse(usize),
 }
 
 /// Message from an agent. Evidence refers to the delivery in progress.
 #[derive(Clone, Copy, Debug)]
-enum Said {
-    Spoke,
+enum AgentMessage {
+    Active,
     Started,
     Answered,
     Refused,
@@ -82,15 +82,15 @@ enum Said {
 
 fn step() -> impl Strategy<Value = Step> {
     let agent = || 0..AGENTS;
-    let said = prop_oneof![
-        1 => Just(Said::Spoke),
-        1 => Just(Said::Started),
-        1 => Just(Said::Answered),
-        1 => Just(Said::Refused),
-        1 => Just(Said::State),
-        1 => Just(Said::Shutdown),
-        2 => Just(Said::Keepalive),
-        10 => proptest::bool::weighted(0.3).prop_map(|has_files| Said::Report { has_files }),
+    let message = prop_oneof![
+        1 => Just(AgentMessage::Active),
+        1 => Just(AgentMessage::Started),
+        1 => Just(AgentMessage::Answered),
+        1 => Just(AgentMessage::Refused),
+        1 => Just(AgentMessage::State),
+        1 => Just(AgentMessage::Shutdown),
+        2 => Just(AgentMessage::Keepalive),
+        10 => proptest::bool::weighted(0.3).prop_map(|has_files| AgentMessage::Report { has_files }),
     ];
     let kind = prop_oneof![
         2 => Just(CommandKind::Restart),
@@ -99,7 +99,7 @@ fn step() -> impl Strategy<Value = Step> {
     ];
     prop_oneof![
         4 => agent().prop_map(Step::Connect),
-        12 => (agent(), said).prop_map(|(agent, said)| Step::Say(agent, said)),
+        12 => (agent(), message).prop_map(|(agent, message)| Step::Say(agent, message)),
         1 => agent().prop_map(Step::OpenElsewhere),
         4 => (agent(), kind).prop_map(|(agent, kind)| Step::Issue(agent, kind)),
         4 => agent().prop_map(Step::Trigger),
@@ -116,14 +116,14 @@ fn step() -> impl Strategy<Value = Step> {
         2 => (1..20_u64).prop_map(Step::Pass),
         1 => Just(Step::Interval),
         2 => Just(Step::Sweep),
-        8 => Just(Step::Calm),
+        8 => Just(Step::Quiesce),
         1 => agent().prop_map(Step::Refuse),
     ]
 }
 
 /// A test in which the session manager receives outcomes and events late.
 struct History {
-    story: Story,
+    scenario: Scenario,
     agents: Vec<AgentId>,
     outcomes: VecDeque<(Batch, LogIndex, Outcome)>,
     events: VecDeque<Vec<Event>>,
@@ -132,14 +132,14 @@ struct History {
 
 impl History {
     fn new() -> Self {
-        let mut story = Story::new();
-        let agents = (0..AGENTS).map(|_| story.enroll()).collect();
+        let mut scenario = Scenario::new();
+        let agents = (0..AGENTS).map(|_| scenario.enroll()).collect();
         let (outcomes, events) = (VecDeque::new(), VecDeque::new());
-        Self { story, agents, outcomes, events, wires: Wires::default() }
+        Self { scenario, agents, outcomes, events, wires: Wires::default() }
     }
 
     fn apply(&mut self, change: Change) -> (LogIndex, Outcome) {
-        let applied = self.story.apply_unseen(change);
+        let applied = self.scenario.apply_unseen(change);
         for event in &applied.events {
             if let Event::DeliverySent(dispatch) | Event::ResponsePermitted(dispatch) = event {
                 self.wires.granted(dispatch);
@@ -151,57 +151,57 @@ impl History {
 
     fn take(&mut self, step: Step) {
         self.run(step);
-        self.story.manager.send_responses(self.story.now); // as the driver does after each input
-        self.wires.check(&self.story, self.agents[0]);
+        self.scenario.manager.send_responses(self.scenario.now); // as the driver does after each input
+        self.wires.check(&self.scenario, self.agents[0]);
         self.what_ended_as_written_was_written();
     }
 
     fn run(&mut self, step: Step) {
         match step {
             Step::Connect(agent) => {
-                self.wires.connect(&mut self.story, self.agents[agent]);
+                self.wires.connect(&mut self.scenario, self.agents[agent]);
             }
-            Step::Say(agent, said) => {
-                if self.story.connections.contains_key(&self.agents[agent]) {
-                    self.say(agent, said);
+            Step::Say(agent, message) => {
+                if self.scenario.connections.contains_key(&self.agents[agent]) {
+                    self.say(agent, message);
                 }
             }
             Step::OpenElsewhere(agent) => {
-                let open = elsewhere(self.agents[agent], self.story.control.index());
+                let open = elsewhere(self.agents[agent], self.scenario.control.index());
                 self.apply(open);
             }
             Step::Issue(agent, kind) => self.issue(self.agents[agent], kind),
             Step::Trigger(agent) => {
                 let agent = self.agents[agent];
                 let (index, _) = self.apply(triggered(&[agent]));
-                self.wires.issued(CommandId::new(index.get()), agent, self.story.now);
+                self.wires.issued(CommandId::new(index.get()), agent, self.scenario.now);
             }
-            Step::Write(agent) => self.wires.write(&mut self.story, self.agents[agent]),
+            Step::Write(agent) => self.wires.write(&mut self.scenario, self.agents[agent]),
             Step::Break { agent, in_the_middle } => {
-                self.wires.end(&mut self.story, self.agents[agent], in_the_middle);
+                self.wires.end(&mut self.scenario, self.agents[agent], in_the_middle);
             }
-            Step::Put(content) => self.story.put(&format!("<agent_config{content}/>")),
-            Step::CheckFiles => self.story.check_group_files(),
-            Step::Apply(kind) => self.send_off(UpdateKind::ALL[kind]),
+            Step::Put(content) => self.scenario.put(&format!("<agent_config{content}/>")),
+            Step::CheckFiles => self.scenario.check_group_files(),
+            Step::Apply(kind) => self.propose_batch(UpdateKind::ALL[kind]),
             Step::Fail(kind) if !self.is_out(UpdateKind::ALL[kind]) => {
-                if let Some(batch) = self.story.take(UpdateKind::ALL[kind]) {
-                    self.story.manager.failed(batch);
+                if let Some(batch) = self.scenario.take(UpdateKind::ALL[kind]) {
+                    self.scenario.manager.failed(batch);
                 }
             }
             Step::Fail(_) => {}
             Step::Outcome => {
                 if let Some((batch, index, outcome)) = self.outcomes.pop_front() {
-                    self.story.manager.settled(batch, index, outcome, &self.story.control);
+                    self.scenario.manager.settled(batch, index, outcome, &self.scenario.control);
                 }
             }
             Step::Events => {
                 if let Some(events) = self.events.pop_front() {
-                    self.story.manager.applied(&events, &self.story.control);
+                    self.scenario.manager.applied(&events, &self.scenario.control);
                 }
             }
             Step::Jump => {
                 self.events.clear();
-                self.story.manager.jumped(&self.story.control);
+                self.scenario.manager.jumped(&self.scenario.control);
             }
             Step::LeaseLapses => self.pass(LEASE),
             Step::Pass(seconds) => {
@@ -209,14 +209,14 @@ impl History {
                     self.pass(Millis::from_secs(5));
                 }
             }
-            Step::Interval => self.story.manager.end_interval(),
-            Step::Sweep => self.story.sweep(self.story.now),
-            Step::Calm => self.calm(),
+            Step::Interval => self.scenario.manager.end_interval(),
+            Step::Sweep => self.scenario.sweep(self.scenario.now),
+            Step::Quiesce => self.quiesce(),
             Step::Refuse(agent) => {
                 self.take(Step::Issue(agent, CommandKind::Restart));
                 for _ in 0..4 {
-                    self.calm();
-                    self.take(Step::Say(agent, Said::Refused));
+                    self.quiesce();
+                    self.take(Step::Say(agent, AgentMessage::Refused));
                     self.take(Step::Pass(5));
                 }
             }
@@ -225,8 +225,8 @@ impl History {
 
     /// Advances the time, after which both nodes renew their leases.
     fn pass(&mut self, duration: Millis) {
-        self.story.timestamp = self.story.timestamp.plus(duration);
-        self.story.now += Duration::from_millis(duration.get());
+        self.scenario.timestamp = self.scenario.timestamp.plus(duration);
+        self.scenario.now += Duration::from_millis(duration.get());
         for node in [HERE, ELSEWHERE] {
             self.apply(renewal(node));
         }
@@ -240,7 +240,7 @@ impl History {
         let issue = IssueCommand::new(kind, Selector::Agents(vec![agent]), None, Millis::from_secs(60));
         let (_, outcome) = self.apply(Change::IssueCommand(IssueCommand { active_response, ..issue }));
         if let Outcome::Issued(issued) = outcome {
-            self.wires.issued(issued.command, agent, self.story.now);
+            self.wires.issued(issued.command, agent, self.scenario.now);
         }
     }
 
@@ -248,30 +248,34 @@ impl History {
         self.outcomes.iter().any(|(batch, ..)| batch.kind == kind)
     }
 
-    fn send_off(&mut self, kind: UpdateKind) {
+    fn propose_batch(&mut self, kind: UpdateKind) {
         if self.is_out(kind) {
             return;
         }
-        if let Some(batch) = self.story.take(kind) {
+        if let Some(batch) = self.scenario.take(kind) {
             let (index, outcome) = self.apply(batch.change.clone());
             self.outcomes.push_back((batch, index, outcome));
         }
     }
 
-    fn say(&mut self, agent: usize, said: Said) {
+    fn say(&mut self, agent: usize, message: AgentMessage) {
         let (id, (version, platform)) = (self.agents[agent], KINDS[agent]);
-        let head = self.story.control.delivery_queue(id).and_then(DeliveryQueue::head);
+        let head = self.scenario.control.delivery_queue(id).and_then(DeliveryQueue::head);
         let (command, attempt) = head.map_or((CommandId::new(1), 1), |head| (head.command, head.attempts()));
-        let message = match said {
-            Said::Spoke => SessionMessage::Spoke,
-            Said::Started => SessionMessage::Started,
-            Said::Answered => SessionMessage::Answered(command, attempt),
-            Said::Refused => SessionMessage::Refused(command, attempt, ShortText::truncated("Connection refused")),
-            Said::State => SessionMessage::State(command, ProcessState { has_sent_keepalive: false, numbers: None }),
-            Said::Shutdown => SessionMessage::Shutdown,
-            Said::Keepalive => SessionMessage::Keepalive { at: self.story.timestamp, report: None },
-            Said::Report { has_files } => {
-                let bundle = self.story.control.bundle(&self.story.agent(id).groups).filter(|_| has_files);
+        let message = match message {
+            AgentMessage::Active => SessionMessage::Active,
+            AgentMessage::Started => SessionMessage::Started,
+            AgentMessage::Answered => SessionMessage::Answered(command, attempt),
+            AgentMessage::Refused => {
+                SessionMessage::Refused(command, attempt, ShortText::truncated("Connection refused"))
+            }
+            AgentMessage::State => {
+                SessionMessage::State(command, ProcessState { has_sent_keepalive: false, numbers: None })
+            }
+            AgentMessage::Shutdown => SessionMessage::Shutdown,
+            AgentMessage::Keepalive => SessionMessage::Keepalive { at: self.scenario.timestamp, report: None },
+            AgentMessage::Report { has_files } => {
+                let bundle = self.scenario.control.bundle(&self.scenario.agent(id).groups).filter(|_| has_files);
                 let checksum = bundle.map_or("x".to_owned(), |bundle| bundle.sum().to_string());
                 let platform = Some(ShortText::truncated(platform));
                 let report = AgentInfo {
@@ -280,37 +284,37 @@ impl History {
                     merged_sum: Some(ShortText::truncated(&checksum)),
                     ..AgentInfo::default()
                 };
-                SessionMessage::Keepalive { at: self.story.timestamp, report: Some(Box::new(report)) }
+                SessionMessage::Keepalive { at: self.scenario.timestamp, report: Some(Box::new(report)) }
             }
         };
-        self.story.say(id, message);
+        self.scenario.say(id, message);
     }
 
     /// Runs until nothing is pending, deferred commands included.
     fn settle(&mut self) {
         for _ in 0..3 {
-            self.come_to_rest();
-            self.story.now += PUSHES.settle;
+            self.run_until_idle();
+            self.scenario.now += PUSHES.settle;
             self.take(Step::Sweep);
         }
-        self.come_to_rest();
+        self.run_until_idle();
     }
 
-    fn come_to_rest(&mut self) {
+    fn run_until_idle(&mut self) {
         loop {
-            self.calm();
+            self.quiesce();
             self.take(Step::CheckFiles);
-            if self.wires.come_to_rest(&mut self.story) {
+            if self.wires.run_until_idle(&mut self.scenario) {
                 return;
             }
         }
     }
 
-    fn calm(&mut self) {
+    fn quiesce(&mut self) {
         for _ in 0..500 {
             (0..UpdateKind::ALL.len()).for_each(|kind| self.take(Step::Apply(kind)));
             [Step::Outcome, Step::Events].into_iter().for_each(|step| self.take(step));
-            let waits = UpdateKind::ALL.into_iter().any(|kind| self.story.manager.has_waiting(kind));
+            let waits = UpdateKind::ALL.into_iter().any(|kind| self.scenario.manager.has_waiting(kind));
             if !waits && self.outcomes.is_empty() && self.events.is_empty() {
                 return;
             }
@@ -320,7 +324,7 @@ impl History {
 
     /// A delivery that agents do not answer ended as written only if its connection reported this.
     fn what_ended_as_written_was_written(&self) {
-        for command in self.story.control.commands() {
+        for command in self.scenario.control.commands() {
             for (agent, delivery) in command.deliveries.iter().filter(|(_, delivery)| delivery.stage == Stage::Written)
             {
                 let is_written = self.wires.is_written(*agent, command.head.id, delivery.attempts);
@@ -332,7 +336,7 @@ impl History {
     /// If nothing is pending, deliveries that a connection reported as written have ended.
     fn at_rest_what_was_written_has_ended(&self) {
         for (agent, command, _) in self.wires.written() {
-            let stage = self.story.stage(agent, command);
+            let stage = self.scenario.stage(agent, command);
             assert!(stage.is_final(), "command {command} of agent {agent} was written and is {stage:?}");
         }
     }
@@ -341,7 +345,7 @@ impl History {
     fn at_rest_what_was_to_be_sent_was_written_or_given_back(&self) {
         for agent in &self.agents {
             let head = self
-                .story
+                .scenario
                 .control
                 .delivery_queue(*agent)
                 .and_then(DeliveryQueue::head)
@@ -356,14 +360,14 @@ impl History {
     /// If nothing is pending, each permit for a triggered response was given to a connection, which did not return it.
     /// None waits for an agent that is connected.
     fn at_rest_triggered_responses_were_sent(&self) {
-        let permits = self.agents.iter().flat_map(|agent| self.story.control.responses_of(*agent));
+        let permits = self.agents.iter().flat_map(|agent| self.scenario.control.responses_of(*agent));
         for permit in permits.filter(|permit| permit.node == HERE) {
             let is_with_it = self.wires.has_taken(permit.agent, permit.command, permit.attempt);
             assert!(is_with_it, "{permit:?} was not used");
         }
-        for command in self.story.control.commands().filter(|command| command.head.triggered.is_some()) {
+        for command in self.scenario.control.commands().filter(|command| command.head.triggered.is_some()) {
             for (agent, delivery) in &command.deliveries {
-                let connection = self.story.manager.agents.get(agent).and_then(|local| local.connection.as_ref());
+                let connection = self.scenario.manager.agents.get(agent).and_then(|local| local.connection.as_ref());
                 assert!(delivery.stage != Stage::Queued || connection.is_none(), "agent {agent}: {delivery:?}");
             }
         }
@@ -371,22 +375,22 @@ impl History {
 
     /// If nothing is pending, each open connection has the agent's session, and no delivery that could be sent waits.
     fn at_rest_connections_and_sessions_agree(&self) {
-        assert!(self.story.manager.is_settled());
+        assert!(self.scenario.manager.is_settled());
         for agent in &self.agents {
-            let record = self.story.agent(*agent);
-            let connection = self.story.manager.agents.get(agent).and_then(|local| local.connection.as_ref());
+            let record = self.scenario.agent(*agent);
+            let connection = self.scenario.manager.agents.get(agent).and_then(|local| local.connection.as_ref());
             let here = record.session.as_ref().filter(|session| session.node == HERE).map(|session| session.epoch);
             if let Some(connection) = connection {
                 assert_eq!(connection.epoch, here, "the open connection of agent {agent} and its session");
                 assert!(connection.epoch.is_some(), "agent {agent} is connected without a session");
-                let waiting = self.story.control.queued_on(HERE).find(|dispatch| dispatch.agent == *agent);
+                let waiting = self.scenario.control.queued_on(HERE).find(|dispatch| dispatch.agent == *agent);
                 assert_eq!(waiting, None, "a delivery waits although its agent is connected");
             }
         }
     }
 }
 
-fn live_through(steps: impl IntoIterator<Item = Step>) -> History {
+fn run_steps(steps: impl IntoIterator<Item = Step>) -> History {
     let mut history = History::new();
     steps.into_iter().for_each(|step| history.take(step));
     history.settle();
@@ -401,32 +405,32 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(400))]
 
     #[test]
-    fn whatever_happens_in_whatever_order_ends_in_agreement(steps in proptest::collection::vec(step(), 1..100)) {
-        live_through(steps);
+    fn random_histories_converge(steps in proptest::collection::vec(step(), 1..100)) {
+        run_steps(steps);
     }
 }
 
 #[test]
-fn histories_that_once_went_wrong_end_in_agreement() {
+fn regression_histories_converge() {
     use Step::{Apply, Break, Connect, Events, Issue, Jump, LeaseLapses, Outcome, Say};
     let end = Break { agent: 0, in_the_middle: false };
     let restart = |agent| Issue(agent, CommandKind::Restart);
-    live_through([Connect(1), Apply(0), Say(1, Said::Started), Events, Connect(1)]);
-    live_through([Connect(2), Say(2, Said::Shutdown), Apply(0), restart(2), Connect(2), LeaseLapses]);
-    let spoke = Say(0, Said::Spoke);
-    live_through([Connect(0), Apply(0), Outcome, spoke, Apply(3), restart(0), Jump, Connect(0), end, end]);
+    run_steps([Connect(1), Apply(0), Say(1, AgentMessage::Started), Events, Connect(1)]);
+    run_steps([Connect(2), Say(2, AgentMessage::Shutdown), Apply(0), restart(2), Connect(2), LeaseLapses]);
+    let spoke = Say(0, AgentMessage::Active);
+    run_steps([Connect(0), Apply(0), Outcome, spoke, Apply(3), restart(0), Jump, Connect(0), end, end]);
 }
 
 #[test]
-fn histories_have_all_in_them_that_they_are_to_judge() {
+fn random_histories_cover_all_checked_cases() {
     use proptest::strategy::ValueTree as _;
     let mut runner = proptest::test_runner::TestRunner::deterministic();
-    let mut figures = connections::Figures::default();
+    let mut coverage = connections::Coverage::default();
     let mut histories = 0;
-    while !figures.are_all_above(5) {
+    while !coverage.are_all_above(5) {
         histories += 1;
-        assert!(histories <= 5_000, "{figures:?}");
+        assert!(histories <= 5_000, "{coverage:?}");
         let steps = proptest::collection::vec(step(), 100).new_tree(&mut runner).expect("steps").current();
-        figures.add(live_through(steps).wires.figures);
+        coverage.add(run_steps(steps).wires.coverage);
     }
 }

@@ -22,7 +22,7 @@ pub(super) fn triggered(agents: &[AgentId]) -> Change {
     })
 }
 
-impl Story {
+impl Scenario {
     fn trigger(&mut self, agents: &[AgentId]) -> CommandId {
         let command = match self.apply(triggered(agents)) {
             Outcome::IssuedUnderKey(issued) => issued.command,
@@ -47,65 +47,65 @@ fn all_sent(sink: &Recorder) -> Vec<String> {
 }
 
 #[test]
-fn a_triggered_response_is_sent_by_the_entry_itself_and_the_next_once_it_is_written() {
-    let mut story = Story::new();
-    let (agent, sink) = story.connected();
-    let first = story.trigger(&[agent, agent]);
+fn triggered_responses_need_no_separate_permit_entry() {
+    let mut scenario = Scenario::new();
+    let (agent, sink) = scenario.connected();
+    let first = scenario.trigger(&[agent, agent]);
     assert_eq!(all_sent(&sink), ["#!-execd 0", "#!-execd 1"]);
-    let second = story.trigger(&[agent]);
+    let second = scenario.trigger(&[agent]);
     assert_eq!(all_sent(&sink).len(), 2, "the connection gets one command at a time");
-    story.write_response(agent, first);
+    scenario.write_response(agent, first);
     assert_eq!(all_sent(&sink).len(), 3);
-    story.write_response(agent, second);
-    assert_eq!(story.settle(), ["receipts"]);
-    assert_eq!([first, second].map(|command| story.stage(agent, command)), [Stage::Written; 2]);
+    scenario.write_response(agent, second);
+    assert_eq!(scenario.settle(), ["receipts"]);
+    assert_eq!([first, second].map(|command| scenario.stage(agent, command)), [Stage::Written; 2]);
 }
 
 #[test]
-fn a_flood_of_triggered_responses_waits_for_its_connection_and_closes_it_not() {
-    let mut story = Story::new();
-    let (agent, sink) = story.connected();
-    let commands: Vec<_> = (0..100).map(|_| story.trigger(&[agent])).collect();
+fn flood_of_triggered_responses_keeps_the_connection_open() {
+    let mut scenario = Scenario::new();
+    let (agent, sink) = scenario.connected();
+    let commands: Vec<_> = (0..100).map(|_| scenario.trigger(&[agent])).collect();
     for command in commands {
-        story.write_response(agent, command);
+        scenario.write_response(agent, command);
     }
     assert_eq!((all_sent(&sink).len(), is_closed(&sink)), (100, false));
 }
 
 #[test]
-fn a_triggered_response_for_a_connection_that_is_gone_reaches_the_next_one() {
-    let mut story = Story::new();
-    let (agent, _) = story.connected();
-    story.disconnect(agent);
-    let command = story.trigger(&[agent]);
-    story.settle();
-    assert_eq!((story.stage(agent, command), story.proof(agent, command)), (Stage::Queued, None));
-    let sink = story.connect(agent);
-    story.settle();
-    assert_eq!((all_sent(&sink), story.delivery(agent, command).attempts), (vec!["#!-execd 0".to_owned()], 2));
+fn triggered_response_waits_for_the_next_connection() {
+    let mut scenario = Scenario::new();
+    let (agent, _) = scenario.connected();
+    scenario.disconnect(agent);
+    let command = scenario.trigger(&[agent]);
+    scenario.settle();
+    assert_eq!((scenario.stage(agent, command), scenario.proof(agent, command)), (Stage::Queued, None));
+    let sink = scenario.connect(agent);
+    scenario.settle();
+    assert_eq!((all_sent(&sink), scenario.delivery(agent, command).attempts), (vec!["#!-execd 0".to_owned()], 2));
 }
 
 #[test]
-fn a_triggered_response_is_not_sent_twice_whatever_is_looked_up() {
-    let mut story = Story::new();
-    let (agent, sink) = story.connected();
-    let applied = story.apply_unseen(triggered(&[agent]));
-    story.manager.jumped(&story.control);
-    story.manager.send_responses(story.now);
-    story.manager.applied(&applied.events, &story.control);
-    story.manager.jumped(&story.control);
-    story.sweep(story.now);
-    story.settle();
+fn reconciliation_does_not_repeat_a_triggered_response() {
+    let mut scenario = Scenario::new();
+    let (agent, sink) = scenario.connected();
+    let applied = scenario.apply_unseen(triggered(&[agent]));
+    scenario.manager.jumped(&scenario.control);
+    scenario.manager.send_responses(scenario.now);
+    scenario.manager.applied(&applied.events, &scenario.control);
+    scenario.manager.jumped(&scenario.control);
+    scenario.sweep(scenario.now);
+    scenario.settle();
     assert_eq!(all_sent(&sink).len(), 1);
 }
 
 #[test]
 fn a_triggered_response_that_expired_while_it_waited_is_not_sent() {
-    let mut story = Story::new();
-    let (agent, sink) = story.connected();
-    let first = story.trigger(&[agent]);
-    let late = story.trigger(&[agent]);
-    story.pass_with_leases(30);
-    story.write_response(agent, first);
-    assert_eq!((all_sent(&sink).len(), story.stage(agent, late)), (1, Stage::Unproven));
+    let mut scenario = Scenario::new();
+    let (agent, sink) = scenario.connected();
+    let first = scenario.trigger(&[agent]);
+    let late = scenario.trigger(&[agent]);
+    scenario.pass_with_leases(30);
+    scenario.write_response(agent, first);
+    assert_eq!((all_sent(&sink).len(), scenario.stage(agent, late)), (1, Stage::Unproven));
 }

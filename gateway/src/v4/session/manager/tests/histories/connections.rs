@@ -25,12 +25,12 @@ pub(super) struct Wires {
     files: BTreeMap<AgentId, Files>,
     /// Commands that were ordered while the agent may have been applying files.
     issued_meanwhile: BTreeSet<CommandId>,
-    pub(super) figures: Figures,
+    pub(super) coverage: Coverage,
 }
 
 /// Number of events of each kind.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Figures {
+pub(super) struct Coverage {
     pushes: u32,
     cut_off_pushes: u32,
     /// Active responses that a connection received.
@@ -43,7 +43,7 @@ pub(super) struct Figures {
     given_back: u32,
 }
 
-impl Figures {
+impl Coverage {
     fn all(&mut self) -> [&mut u32; 7] {
         let Self { pushes, cut_off_pushes, responses, restarts_by_execd, deferred, written, given_back } = self;
         [pushes, cut_off_pushes, responses, restarts_by_execd, deferred, written, given_back]
@@ -72,15 +72,15 @@ struct Wire {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Files {
     UnderWay(ConnectionId),
-    TakenUpSince(Instant),
+    ReloadingSince(Instant),
 }
 
 impl Wires {
-    pub(super) fn connect(&mut self, story: &mut Story, agent: AgentId) {
-        let sink = story.connect(agent);
-        let connection = story.connections[&agent].0;
+    pub(super) fn connect(&mut self, scenario: &mut Scenario, agent: AgentId) {
+        let sink = scenario.connect(agent);
+        let connection = scenario.connections[&agent].0;
         if let Some(Files::UnderWay(_)) = self.files.get(&agent) {
-            self.push_ends(agent, story.now, true);
+            self.push_ends(agent, scenario.now, true);
         }
         self.wires.push(Wire { agent, connection, sink, checked: (0, 0), waiting: VecDeque::new() });
     }
@@ -90,133 +90,140 @@ impl Wires {
     }
 
     pub(super) fn issued(&mut self, command: CommandId, agent: AgentId, now: Instant) {
-        if self.may_take_up_files(agent, now) {
+        if self.may_reload(agent, now) {
             self.issued_meanwhile.insert(command);
         }
     }
 
     /// The oldest connection of the agent writes everything that it was given.
-    pub(super) fn write(&mut self, story: &mut Story, agent: AgentId) {
+    pub(super) fn write(&mut self, scenario: &mut Scenario, agent: AgentId) {
         let Some(wire) = self.wires.iter_mut().find(|wire| wire.agent == agent) else { return };
         let connection = wire.connection;
-        for (permit, is_unanswered) in std::mem::take(&mut wire.waiting) {
-            if is_unanswered {
+        for (permit, expects_no_reply) in std::mem::take(&mut wire.waiting) {
+            if expects_no_reply {
                 self.written.insert((agent, permit.command, permit.attempt));
-                self.figures.written += 1;
-                story.manager.input(Input::Written { agent, permit });
+                self.coverage.written += 1;
+                scenario.manager.input(Input::Written { agent, permit });
             }
         }
         if self.files.get(&agent) == Some(&Files::UnderWay(connection)) {
-            self.push_ends(agent, story.now, false);
-            story.manager.input(Input::Pushed { agent, connection });
+            self.push_ends(agent, scenario.now, false);
+            scenario.manager.input(Input::Pushed { agent, connection });
         }
     }
 
     /// The oldest connection of the agent closes. A part of its first waiting delivery may be written, and no report
     /// follows.
-    pub(super) fn end(&mut self, story: &mut Story, agent: AgentId, in_the_middle: bool) {
-        if let Some(place) = self.wires.iter().position(|wire| wire.agent == agent) {
-            self.end_at(place, story, in_the_middle);
+    pub(super) fn end(&mut self, scenario: &mut Scenario, agent: AgentId, in_the_middle: bool) {
+        if let Some(index) = self.wires.iter().position(|wire| wire.agent == agent) {
+            self.end_at(index, scenario, in_the_middle);
         }
     }
 
-    fn end_at(&mut self, place: usize, story: &mut Story, in_the_middle: bool) {
-        let Wire { agent, connection, sink, waiting, .. } = self.wires.remove(place);
+    fn end_at(&mut self, index: usize, scenario: &mut Scenario, in_the_middle: bool) {
+        let Wire { agent, connection, sink, waiting, .. } = self.wires.remove(index);
         sink.close();
-        if story.connections.get(&agent).is_some_and(|(live, _)| *live == connection) {
-            story.connections.remove(&agent); // no more messages arrive on it
+        if scenario.connections.get(&agent).is_some_and(|(live, _)| *live == connection) {
+            scenario.connections.remove(&agent); // no more messages arrive on it
         }
         if self.files.get(&agent) == Some(&Files::UnderWay(connection)) {
-            self.push_ends(agent, story.now, true);
+            self.push_ends(agent, scenario.now, true);
         }
         let unwritten: Vec<_> = waiting.iter().skip(usize::from(in_the_middle)).map(|(permit, _)| *permit).collect();
         for permit in &unwritten {
             let attempt = (agent, permit.command, permit.attempt);
             self.taken.remove(&attempt);
             self.given_back.insert(attempt);
-            self.figures.given_back += 1;
+            self.coverage.given_back += 1;
         }
-        story.manager.input(Input::Disconnected { agent, connection, unwritten, is_lost: true });
+        scenario.manager.input(Input::Disconnected { agent, connection, unwritten, is_lost: true });
     }
 
     /// Removes the connections that the manager closed, and lets the others write. Returns `false` if the manager
     /// received new inputs.
-    pub(super) fn come_to_rest(&mut self, story: &mut Story) -> bool {
+    pub(super) fn run_until_idle(&mut self, scenario: &mut Scenario) -> bool {
         let count = self.wires.len();
-        for place in (0..count).rev() {
-            if is_closed(&self.wires[place].sink) {
-                self.end_at(place, story, false);
+        for index in (0..count).rev() {
+            if is_closed(&self.wires[index].sink) {
+                self.end_at(index, scenario, false);
             }
         }
         let mut is_quiet = count == self.wires.len();
         for agent in self.wires.iter().map(|wire| wire.agent).collect::<Vec<_>>() {
             is_quiet &= self.wires.iter().all(|wire| wire.waiting.is_empty())
                 && !matches!(self.files.get(&agent), Some(Files::UnderWay(_)));
-            self.write(story, agent);
+            self.write(scenario, agent);
         }
         is_quiet
     }
 
     /// Checks everything that the manager gave to connections since the last call. One agent reloads after a push.
-    pub(super) fn check(&mut self, story: &Story, reloads: AgentId) {
-        for place in 0..self.wires.len() {
-            let wire = &mut self.wires[place];
+    pub(super) fn check(&mut self, scenario: &Scenario, reloads: AgentId) {
+        for index in 0..self.wires.len() {
+            let wire = &mut self.wires[index];
             let (agent, connection) = (wire.agent, wire.connection);
             let (new, pushes) = {
                 let recorded = wire.sink.0.lock().unwrap();
                 (recorded.sent[wire.checked.0..].to_vec(), recorded.pushed - wire.checked.1)
             };
             wire.checked = (wire.checked.0 + new.len(), wire.checked.1 + pushes);
-            for OutgoingMessage { payload, ticket: permit, is_unanswered, .. } in new {
+            for OutgoingMessage { payload, permit, expects_no_reply, .. } in new {
                 if let Some(permit) = permit {
-                    self.wires[place].waiting.push_back((permit, is_unanswered));
-                    self.delivery_was_given(story, agent, &payload, permit, agent == reloads);
+                    self.wires[index].waiting.push_back((permit, expects_no_reply));
+                    self.check_delivery(scenario, agent, &payload, permit, agent == reloads);
                 }
             }
             if pushes > 0 {
                 assert_eq!(pushes, 1, "agent {agent} has two pushes at once");
-                self.push_was_given(story, agent, connection);
+                self.check_push(scenario, agent, connection);
             }
         }
     }
 
     /// A connection receives a command only with a send permit, only once, and not while the agent applies files that
     /// the command must not meet.
-    fn delivery_was_given(&mut self, story: &Story, agent: AgentId, payload: &[u8], permit: SendPermit, reloads: bool) {
+    fn check_delivery(
+        &mut self,
+        scenario: &Scenario,
+        agent: AgentId,
+        payload: &[u8],
+        permit: SendPermit,
+        reloads: bool,
+    ) {
         let attempt = (agent, permit.command, permit.attempt);
         assert_eq!(self.granted.get(&attempt), Some(&permit.epoch), "{attempt:?} was sent without a send permit");
         let is_new = !self.given_back.contains(&attempt) && self.taken.insert(attempt);
         assert!(is_new, "{attempt:?} was sent twice");
-        let kind = story.control.command(permit.command).unwrap().head.kind;
+        let kind = scenario.control.command(permit.command).unwrap().head.kind;
         let is_execd = payload.starts_with(b"#!-execd ");
         let may_meet_files = !is_execd && (kind == CommandKind::Reconnect || reloads);
-        let meets_files = self.may_take_up_files(agent, story.now);
+        let meets_files = self.may_reload(agent, scenario.now);
         assert!(may_meet_files || !meets_files, "{attempt:?} was sent while the agent applies files");
-        self.figures.responses += u32::from(kind == CommandKind::ActiveResponse);
-        self.figures.restarts_by_execd += u32::from(kind == CommandKind::Restart && is_execd);
-        self.figures.deferred += u32::from(!may_meet_files && self.issued_meanwhile.contains(&permit.command));
+        self.coverage.responses += u32::from(kind == CommandKind::ActiveResponse);
+        self.coverage.restarts_by_execd += u32::from(kind == CommandKind::Restart && is_execd);
+        self.coverage.deferred += u32::from(!may_meet_files && self.issued_meanwhile.contains(&permit.command));
     }
 
     /// An agent has one push at a time, and none while a command is open. The total number of pushes is limited.
-    fn push_was_given(&mut self, story: &Story, agent: AgentId, connection: ConnectionId) {
-        assert_eq!(story.control.delivery_queue(agent), None, "agent {agent} has a push while a command is open");
+    fn check_push(&mut self, scenario: &Scenario, agent: AgentId, connection: ConnectionId) {
+        assert_eq!(scenario.control.delivery_queue(agent), None, "agent {agent} has a push while a command is open");
         let before = self.files.insert(agent, Files::UnderWay(connection));
         assert!(!matches!(before, Some(Files::UnderWay(_))), "agent {agent} has two pushes at once");
         let under_way = self.files.values().filter(|files| matches!(files, Files::UnderWay(_))).count();
         assert!(under_way <= PUSHES.at_once, "{under_way} agents have a push at once");
-        self.figures.pushes += 1;
+        self.coverage.pushes += 1;
     }
 
     fn push_ends(&mut self, agent: AgentId, now: Instant, is_cut_off: bool) {
-        self.files.insert(agent, Files::TakenUpSince(now));
-        self.figures.cut_off_pushes += u32::from(is_cut_off);
+        self.files.insert(agent, Files::ReloadingSince(now));
+        self.coverage.cut_off_pushes += u32::from(is_cut_off);
     }
 
-    fn may_take_up_files(&self, agent: AgentId, now: Instant) -> bool {
+    fn may_reload(&self, agent: AgentId, now: Instant) -> bool {
         match self.files.get(&agent) {
             None => false,
             Some(Files::UnderWay(_)) => true,
-            Some(Files::TakenUpSince(at)) => now < *at + PUSHES.settle,
+            Some(Files::ReloadingSince(at)) => now < *at + PUSHES.settle,
         }
     }
 

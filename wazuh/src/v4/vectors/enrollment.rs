@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use super::{optional, section, text, vectors};
-use crate::v4::enrollment::{Answer, EnrollmentRequest, RequestLine, Rules};
+use crate::v4::enrollment::{EnrollmentRequest, EnrollmentResponse, RequestLine, Rules};
 
 fn parse(vector: &Value) -> Result<EnrollmentRequest, String> {
     let rules = Rules {
@@ -15,17 +15,17 @@ fn parse(vector: &Value) -> Result<EnrollmentRequest, String> {
     };
     let peer = text(vector, "peer_ip").parse().unwrap();
     EnrollmentRequest::parse(text(vector, "request_line").as_bytes(), peer, &rules)
-        .map_err(|rejection| String::from_utf8(rejection.answer()).unwrap())
+        .map_err(|rejection| String::from_utf8(rejection.response()).unwrap())
 }
 
 #[test]
-fn every_request_line_is_taken_or_answered_as_the_reference_does() {
+fn request_lines_are_accepted_or_refused_as_in_wazuh() {
     for vector in section("enrollment") {
         let name = text(&vector, "id");
         let request = parse(&vector);
         assert_eq!(request.is_ok(), vector["accepted"].as_bool().unwrap(), "{name}: {request:?}");
         match request {
-            Err(answer) => assert_eq!(answer, text(&vector, "error_response"), "{name}"),
+            Err(response) => assert_eq!(response, text(&vector, "error_response"), "{name}"),
             Ok(request) => {
                 let expected = &vector["parsed"];
                 let groups =
@@ -40,13 +40,15 @@ fn every_request_line_is_taken_or_answered_as_the_reference_does() {
 }
 
 #[test]
-fn the_walk_through_enrolls_byte_for_byte() {
+fn documented_enrollment_matches_byte_for_byte() {
     let session = vectors()["session"].clone();
     let line = RequestLine { name: "web-01", version: Some("v4.14.9"), ..RequestLine::default() };
     assert_eq!(line.to_string(), text(&session["steps"][0], "text"));
-    let answer = text(&session["steps"][1], "text");
-    match Answer::parse(answer.as_bytes()) {
-        Ok(Some(Answer::Enrolled(identity))) => assert_eq!(Answer::enrolled(&identity), answer.as_bytes()),
+    let response = text(&session["steps"][1], "text");
+    match EnrollmentResponse::parse(response.as_bytes()) {
+        Ok(Some(EnrollmentResponse::Enrolled(identity))) => {
+            assert_eq!(EnrollmentResponse::enrolled(&identity), response.as_bytes())
+        }
         other => panic!("{other:?}"),
     }
 }

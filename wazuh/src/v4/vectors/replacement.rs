@@ -78,8 +78,8 @@ impl Site {
         let Outcome::Sessions(results) = opened else { panic!("{opened:?}") };
         let SessionAnswer::Opened(epoch) = results[0] else { panic!("{results:?}") };
         if is_active {
-            let sighting = LivenessUpdate { agent: AGENT, epoch, keepalive_at: Some(self.now), report: None };
-            self.apply(Change::RecordLiveness(RecordLiveness { sightings: vec![sighting], refused: None }));
+            let update = LivenessUpdate { agent: AGENT, epoch, keepalive_at: Some(self.now), report: None };
+            self.apply(Change::RecordLiveness(RecordLiveness { sightings: vec![update], refused: None }));
         }
     }
 }
@@ -128,7 +128,7 @@ fn is_replaced(vector: &Value) -> bool {
 }
 
 #[test]
-fn every_agent_gives_way_or_stays_as_the_reference_decides() {
+fn agents_are_replaced_or_kept_as_in_wazuh() {
     for vector in section("force_decisions") {
         assert_eq!(is_replaced(&vector), vector["replace"].as_bool().unwrap(), "{}", text(&vector, "id"));
     }

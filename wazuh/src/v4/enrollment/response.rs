@@ -8,14 +8,14 @@ const ERROR: &[u8] = b"ERROR: ";
 
 /// Response to an enrollment request.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Answer {
+pub enum EnrollmentResponse {
     /// New identity of the agent.
     Enrolled(ClientKeyLine),
     /// Reason of the refusal, without `ERROR: `.
     Refused(String),
 }
 
-impl Answer {
+impl EnrollmentResponse {
     /// Returns the response with a new identity. Send it with a single TLS write, otherwise the agent cannot read it.
     pub fn enrolled(identity: &ClientKeyLine) -> Vec<u8> {
         format!("OSSEC K:'{identity}'").into_bytes()
@@ -43,24 +43,27 @@ mod tests {
     use crate::v4::enrollment::Rejection;
 
     #[test]
-    fn an_identity_reaches_the_agent() {
+    fn identity_response_round_trips() {
         let identity: ClientKeyLine = "001 web-01 any 6f1c".parse().unwrap();
-        let answer = Answer::enrolled(&identity);
-        assert_eq!(answer, b"OSSEC K:'001 web-01 any 6f1c'");
-        assert_eq!(Answer::parse(&answer), Ok(Some(Answer::Enrolled(identity.clone()))));
-        assert_eq!(Answer::parse(&[&answer[..], b"\n"].concat()), Ok(Some(Answer::Enrolled(identity))));
-        for cut in KEY.len()..answer.len() {
-            assert_eq!(Answer::parse(&answer[..cut]), Err(InvalidKeyLine), "cut at {cut}");
+        let response = EnrollmentResponse::enrolled(&identity);
+        assert_eq!(response, b"OSSEC K:'001 web-01 any 6f1c'");
+        assert_eq!(EnrollmentResponse::parse(&response), Ok(Some(EnrollmentResponse::Enrolled(identity.clone()))));
+        assert_eq!(
+            EnrollmentResponse::parse(&[&response[..], b"\n"].concat()),
+            Ok(Some(EnrollmentResponse::Enrolled(identity)))
+        );
+        for cut in KEY.len()..response.len() {
+            assert_eq!(EnrollmentResponse::parse(&response[..cut]), Err(InvalidKeyLine), "cut at {cut}");
         }
     }
 
     #[test]
-    fn a_refusal_reaches_the_agent_as_text() {
-        let answer = Rejection::InvalidPassword.answer();
+    fn refusal_response_is_parsed_as_text() {
+        let response = Rejection::InvalidPassword.response();
         let text = "Invalid password. Unable to add agent".to_owned();
-        assert_eq!(Answer::parse(&answer), Ok(Some(Answer::Refused(text))));
+        assert_eq!(EnrollmentResponse::parse(&response), Ok(Some(EnrollmentResponse::Refused(text))));
         for other in [&b"ERROR: "[..], b"hello", b""] {
-            assert_eq!(Answer::parse(other), Ok(None));
+            assert_eq!(EnrollmentResponse::parse(other), Ok(None));
         }
     }
 }

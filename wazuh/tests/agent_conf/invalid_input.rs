@@ -169,7 +169,7 @@ fn files_above_a_limit_are_refused() {
 }
 
 #[test]
-fn deep_elements_have_a_json_form() {
+fn deeply_nested_elements_convert_to_json() {
     let levels = MAX_LEVELS - 2;
     let option = ["<a>".repeat(levels), "1".to_owned(), "</a>".repeat(levels)].concat();
     let conf = format!("<agent_config><syscheck>{option}</syscheck></agent_config>");
