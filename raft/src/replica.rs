@@ -1,7 +1,9 @@
 //! The handle for one node of the Raft group: proposals, reads, change feed, status and membership.
 
+mod assembly;
 mod current_status;
 pub(crate) mod openraft_config;
+mod parts;
 mod periodic_tasks;
 mod shared_reads;
 mod start;
@@ -28,7 +30,8 @@ use crate::state_machine::change_feed::ChangeFeedReader;
 use crate::state_machine::notices::Notices;
 use crate::state_machine::view::View;
 use crate::status::Status;
-use start::{ReplicaParts, start};
+use parts::ReplicaParts;
+use start::start;
 
 pub use shared_reads::SharedReads;
 

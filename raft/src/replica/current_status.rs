@@ -7,7 +7,7 @@ use muster_control::{LogIndex, NodeId};
 use openraft::async_runtime::WatchReceiver;
 use openraft::{Instant, ServerState};
 
-use super::start::{ReplicaParts, contact_timeout};
+use super::parts::{ReplicaParts, contact_timeout};
 use crate::state_machine::view::View;
 use crate::status::{NotReady, Role, Status};
 use crate::types::index_of;

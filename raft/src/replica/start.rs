@@ -1,75 +1,27 @@
-//! Starts the components of a replica. The order ensures that the node serves requests only when this is safe.
+//! Starts a replica. The order ensures that the node serves requests only when this is safe.
 
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
-use std::time::Duration;
 
-use muster_control::LogIndex;
 use tokio::net::{TcpListener, TcpSocket};
-use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
-use tokio_util::task::TaskTracker;
 
+use super::assembly::{Assembly, Core};
 use super::openraft_config::{settings, validate};
-use super::periodic_tasks::Ticker;
+use super::parts::ReplicaParts;
 use crate::backup::SeedState;
-use crate::clock::{ClusterClock, LeaderClock};
 use crate::config::ReplicaConfig;
 use crate::counters::Counters;
-use crate::election::first_election::FirstElection;
-use crate::election::leader_failure::LeaderFailureDetector;
-use crate::election::leadership_transfer::LeadershipTransfer;
 use crate::engine::Raft;
-use crate::engine::monitor::RaftMonitor;
 use crate::error::StartError;
 use crate::fatal::FatalSignal;
 use crate::membership::bootstrap::{Bootstrap, DiscoveryResult};
-use crate::membership::key_replacement::KeyReplacement;
-use crate::membership::{Membership, MembershipReconciler};
-use crate::node_rpc::{NodeRpc, NodeRpcServer};
 use crate::peer::pre_vote_order::PreVoteOrder;
-use crate::peer::restore_guard::RestoreGuard;
-use crate::peer::{ClientTls, Network, Peers, ServerTls, incoming};
-use crate::peer_service::authorization::PeerAuthorizer;
-use crate::peer_service::streamed_requests::RequestHandler;
-use crate::peer_service::{PeerService, serve};
-use crate::proposer::{Limits, Proposer, ProposerDeps};
-use crate::reads::ReadIndexBatcher;
-use crate::state_machine::{AppliedState, FeedLimits, Restored, SPACE_RETRY_DELAY, SnapshotDir, StateMachine};
+use crate::peer::{ClientTls, Network, Peers, ServerTls};
+use crate::state_machine::{AppliedState, FeedLimits, Restored, SnapshotDir, StateMachine};
 use crate::store::disk_space::DiskSpace;
 use crate::store::{Disk, LogStore};
-
-/// Components of a running replica.
-pub(crate) struct ReplicaParts {
-    pub(crate) config: ReplicaConfig,
-    pub(crate) generation: muster_control::Generation,
-    pub(crate) raft: Raft,
-    pub(crate) log: LogStore,
-    pub(crate) monitor: RaftMonitor,
-    pub(crate) leadership: LeadershipTransfer,
-    pub(crate) applied_state: Arc<AppliedState>,
-    pub(crate) clock: Arc<ClusterClock>,
-    pub(crate) proposer: Proposer,
-    pub(crate) membership: Membership,
-    pub(crate) reads: ReadIndexBatcher,
-    pub(crate) node_rpc: NodeRpc,
-    pub(crate) guard: RestoreGuard,
-    pub(crate) key_replacement: KeyReplacement,
-    pub(crate) disk: DiskSpace,
-    pub(crate) counters: Arc<Counters>,
-    pub(crate) fatal: FatalSignal,
-    /// Set when this node has applied all entries that its log contained at the start.
-    pub(crate) has_recovered: Arc<AtomicBool>,
-    /// Set when the node will stop soon, so that clients use another one.
-    pub(crate) will_stop: AtomicBool,
-    /// Cancelled when the node accepts no new work.
-    pub(crate) stopping: CancellationToken,
-    /// Cancelled when the node no longer responds to peers.
-    pub(crate) disconnecting: CancellationToken,
-    pub(crate) tasks: TaskTracker,
-}
 
 /// Components that were checked before the data directory is opened.
 struct Ready {
@@ -159,7 +111,6 @@ async fn begin(
     let me = (config.node_id, disk.store);
     let peers =
         Arc::new(Peers::new(client_tls, config.cluster_id.clone(), me, log.positions().clone(), Arc::clone(&counters)));
-    let guard = peers.guard().clone();
 
     let bootstrap =
         Bootstrap { peers: Arc::clone(&peers), me, configured: config.members.clone(), joins: config.joins };
@@ -176,17 +127,7 @@ async fn begin(
     };
     let is_pristine = is_pristine && newest.is_none();
     if is_pristine {
-        match bootstrap.discover().await {
-            DiscoveryResult::Removed => return Err(StartError::Removed { node_id: config.node_id }),
-            DiscoveryResult::Wiped => return Err(StartError::WipedDisk { node_id: config.node_id }),
-            DiscoveryResult::Excluded if !config.joins => {
-                return Err(StartError::NotAMember { node_id: config.node_id });
-            }
-            DiscoveryResult::Excluded => {
-                tracing::info!(node_id = %config.node_id, "waiting to be added to the cluster")
-            }
-            DiscoveryResult::Awaited | DiscoveryResult::Pristine(_) | DiscoveryResult::Undecided => {}
-        }
+        check_with_peers(&bootstrap).await?;
     }
 
     let (log_end, led_term) = (log.last_index(), log.led_term(config.node_id));
@@ -200,208 +141,32 @@ async fn begin(
         .await
         .map_err(|error| fatal.get().map_or_else(|| StartError::Consensus(error.to_string()), StartError::Failed))?;
 
-    let stopping = CancellationToken::new();
-    let disconnecting = CancellationToken::new();
-    let tasks = TaskTracker::new();
-    let monitor = RaftMonitor::watch(&raft, config.node_id, fatal.clone(), stopping.clone());
-    let limits = Limits {
-        change_bytes: tuning.change_bytes,
-        in_flight: tuning.proposals_in_flight,
-        contact: contact_timeout(tuning.election_max),
-    };
-    let cluster_clock = Arc::new(ClusterClock::new(Arc::clone(&applied_state)));
-    let clock = LeaderClock::new(Arc::clone(&cluster_clock), monitor.clone());
-    let leadership = LeadershipTransfer::new(raft.clone(), monitor.clone(), Arc::clone(&peers));
-    let proposer = Proposer::new(
-        raft.clone(),
-        monitor.clone(),
-        Arc::clone(&peers),
-        ProposerDeps {
-            leadership: leadership.clone(),
-            applied_state: Arc::clone(&applied_state),
-            disk: space.clone(),
-            clock: clock.clone(),
-            counters: Arc::clone(&counters),
-        },
-        limits,
-        stopping.clone(),
-    );
-    let membership = Membership::new(
-        raft.clone(),
-        monitor.clone(),
-        Arc::clone(&peers),
-        leadership.clone(),
-        Arc::clone(&applied_state),
-        proposer.clone(),
-        stopping.clone(),
-    );
-    let reads = ReadIndexBatcher::start(
-        raft.clone(),
-        monitor.clone(),
-        Arc::clone(&peers),
-        log.clone(),
-        Arc::clone(&applied_state),
-        Arc::clone(&counters),
-        stopping.clone(),
-    );
-    let rpc_server = NodeRpcServer::new(Arc::clone(&counters));
-    let node_rpc =
-        NodeRpc::new(monitor.clone(), Arc::clone(&peers), rpc_server.clone(), Arc::clone(&counters), stopping.clone());
-
-    let failure_detector = LeaderFailureDetector::new(raft.clone(), monitor.clone(), Arc::clone(&peers), tuning);
-
-    let access = PeerAuthorizer {
-        cluster: config.cluster_id.clone(),
-        me,
-        configured: config.members.iter().map(|member| member.node_id).collect(),
-        joins: disk.joins,
-        monitor: monitor.clone(),
-        applied_state: Arc::clone(&applied_state),
-        guard: guard.clone(),
-        counters: Arc::clone(&counters),
-    };
-    let service = PeerService {
-        raft: raft.clone(),
-        access,
-        name: config.node_name.clone(),
-        monitor: monitor.clone(),
-        requests: RequestHandler::new(raft.clone(), monitor.clone(), proposer.clone(), log.clone(), guard.clone()),
-        membership: membership.clone(),
-        failure_detector: failure_detector.clone(),
-        pre_votes: pre_votes.clone(),
-        rpc_server,
-        snapshots: snapshots.clone(),
-        disk: space.clone(),
-        receiving: Arc::new(Semaphore::new(1)),
-        fatal: fatal.clone(),
-        disconnecting: disconnecting.clone(),
-    };
-    let connections =
-        incoming(listener, server_tls, config.cluster_id.clone(), monitor.clone(), Arc::clone(&counters), &tasks);
-    tasks.spawn(serve(service, connections));
-
-    let has_recovered = Arc::<AtomicBool>::default();
-    let key_replacement = KeyReplacement::default();
-    let background = Background {
-        reads: reads.clone(),
-        key_replacement: key_replacement.clone(),
-        raft: raft.clone(),
-        applied_state: Arc::clone(&applied_state),
-        has_recovered: Arc::clone(&has_recovered),
-        log: log.clone(),
-        log_end,
-        snapshots,
-        stopping: stopping.clone(),
-    };
-    background.spawn(&tasks);
-    let ticker = Ticker {
-        raft: raft.clone(),
-        monitor: monitor.clone(),
-        leadership: leadership.clone(),
-        proposer: proposer.clone(),
-        clock,
-        cluster_clock: Arc::clone(&cluster_clock),
-        applied_state: Arc::clone(&applied_state),
-        disk: space.clone(),
-        fatal: fatal.clone(),
-        contact: contact_timeout(tuning.election_max),
-        stopping: stopping.clone(),
-    };
-    tasks.spawn(stopping.clone().run_until_cancelled_owned(ticker.run()));
-    if let Some(term) = led_term {
-        tasks.spawn(stopping.clone().run_until_cancelled_owned(failure_detector.clone().lead_again(term)));
-    }
-    tasks.spawn(stopping.clone().run_until_cancelled_owned(failure_detector.run()));
-    let first_election = FirstElection::new(raft.clone(), monitor.leader_contact().clone(), pre_votes, tuning);
-    tasks.spawn(stopping.clone().run_until_cancelled_owned(first_election.run()));
-    let reconciler = MembershipReconciler {
-        membership: membership.clone(),
-        configured: config.members.clone(),
-        key_replacement: key_replacement.clone(),
-        database: disk.database.clone(),
-        generation: disk.generation,
-        fatal: fatal.clone(),
-    };
-    tasks.spawn(stopping.clone().run_until_cancelled_owned(reconciler.run()));
+    let (node_id, generation, store) = (config.node_id, disk.generation, disk.store);
+    let core = Core { raft, applied_state, disk, log, snapshots, space, peers, pre_votes, counters, fatal };
+    let assembly = Assembly::new(config, core);
+    assembly.serve_peers(listener, server_tls);
+    assembly.spawn_readiness_tasks(log_end);
+    assembly.spawn_maintenance_tasks();
+    assembly.spawn_election_tasks(led_term);
+    let parts = assembly.parts;
     if is_pristine {
-        let bootstrapping = bootstrap.run(raft.clone(), fatal.clone());
-        tasks.spawn(stopping.clone().run_until_cancelled_owned(bootstrapping));
+        parts.spawn(bootstrap.run(parts.raft.clone(), parts.fatal.clone()));
     }
-    tracing::info!(node_id = %config.node_id, generation = %disk.generation, store = %disk.store, "replica started");
-    Ok(ReplicaParts {
-        config,
-        generation: disk.generation,
-        raft,
-        log,
-        monitor,
-        leadership,
-        applied_state,
-        clock: cluster_clock,
-        proposer,
-        membership,
-        reads,
-        node_rpc,
-        guard,
-        key_replacement,
-        disk: space,
-        counters,
-        fatal,
-        has_recovered,
-        will_stop: AtomicBool::new(false),
-        stopping,
-        disconnecting,
-        tasks,
-    })
+    tracing::info!(%node_id, %generation, %store, "replica started");
+    Ok(parts)
 }
 
-/// Returns the contact limit. The leader sends a heartbeat every interval, so a leader that was silent for longer is
-/// not in contact.
-pub(crate) fn contact_timeout(election_max: Duration) -> Duration {
-    election_max * 2
-}
-
-/// Background tasks of the replica.
-struct Background {
-    reads: ReadIndexBatcher,
-    key_replacement: KeyReplacement,
-    raft: Raft,
-    applied_state: Arc<AppliedState>,
-    has_recovered: Arc<AtomicBool>,
-    log: LogStore,
-    /// End of the log when this node started.
-    log_end: LogIndex,
-    snapshots: SnapshotDir,
-    stopping: CancellationToken,
-}
-
-impl Background {
-    fn spawn(self, tasks: &TaskTracker) {
-        let Self { reads, key_replacement, raft, applied_state, has_recovered, log, log_end, snapshots, stopping } =
-            self;
-        let state = Arc::clone(&applied_state);
-        let current = move || reads.have_succeeded_within(Duration::MAX).then(|| state.view().control);
-        tasks.spawn(stopping.clone().run_until_cancelled_owned(key_replacement.settle(current)));
-        let mut applied = applied_state.applied();
-        tasks.spawn(stopping.clone().run_until_cancelled_owned(async move {
-            // The node is catching up until it has applied its own log. Another leader may have removed entries from its
-            // end.
-            if applied.wait_for(|applied| *applied >= log_end.min(log.last_index())).await.is_ok() {
-                has_recovered.store(true, std::sync::atomic::Ordering::Relaxed);
-            }
-        }));
-        tasks.spawn(stopping.run_until_cancelled_owned(async move {
-            loop {
-                applied_state.snapshot_due().await;
-                // A snapshot that does not fit is not started. It would use memory and fail.
-                if !snapshots.has_space_for_next() {
-                    tracing::warn!("not enough disk space for a snapshot");
-                    tokio::time::sleep(SPACE_RETRY_DELAY).await;
-                    continue;
-                }
-                if raft.trigger().snapshot().await.is_err() {
-                    return; // the replica stops
-                }
-            }
-        }));
+/// Checks whether the peers permit this node to start with an empty disk.
+async fn check_with_peers(bootstrap: &Bootstrap) -> Result<(), StartError> {
+    let (node_id, _) = bootstrap.me;
+    match bootstrap.discover().await {
+        DiscoveryResult::Removed => Err(StartError::Removed { node_id }),
+        DiscoveryResult::Wiped => Err(StartError::WipedDisk { node_id }),
+        DiscoveryResult::Excluded if !bootstrap.joins => Err(StartError::NotAMember { node_id }),
+        DiscoveryResult::Excluded => {
+            tracing::info!(%node_id, "waiting to be added to the cluster");
+            Ok(())
+        }
+        DiscoveryResult::Awaited | DiscoveryResult::Pristine(_) | DiscoveryResult::Undecided => Ok(()),
     }
 }

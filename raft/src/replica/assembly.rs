@@ -1,0 +1,248 @@
+//! Creates the components around a running Raft engine, and starts their tasks.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use muster_control::LogIndex;
+use tokio::net::TcpListener;
+use tokio::sync::Semaphore;
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
+
+use super::parts::{ReplicaParts, contact_timeout};
+use super::periodic_tasks::Ticker;
+use crate::clock::{ClusterClock, LeaderClock};
+use crate::config::ReplicaConfig;
+use crate::counters::Counters;
+use crate::election::first_election::FirstElection;
+use crate::election::leader_failure::LeaderFailureDetector;
+use crate::election::leadership_transfer::LeadershipTransfer;
+use crate::engine::Raft;
+use crate::engine::monitor::RaftMonitor;
+use crate::fatal::FatalSignal;
+use crate::membership::key_replacement::KeyReplacement;
+use crate::membership::{Membership, MembershipReconciler};
+use crate::node_rpc::{NodeRpc, NodeRpcServer};
+use crate::peer::pre_vote_order::PreVoteOrder;
+use crate::peer::{Peers, ServerTls, incoming};
+use crate::peer_service::authorization::PeerAuthorizer;
+use crate::peer_service::streamed_requests::RequestHandler;
+use crate::peer_service::{PeerService, serve};
+use crate::proposer::{Limits, Proposer, ProposerDeps};
+use crate::reads::ReadIndexBatcher;
+use crate::state_machine::{AppliedState, SPACE_RETRY_DELAY, SnapshotDir};
+use crate::store::disk_space::DiskSpace;
+use crate::store::{Disk, LogStore};
+
+/// A running Raft engine with its storage and its network.
+pub(super) struct Core {
+    pub(super) raft: Raft,
+    pub(super) applied_state: Arc<AppliedState>,
+    pub(super) disk: Disk,
+    pub(super) log: LogStore,
+    pub(super) snapshots: SnapshotDir,
+    pub(super) space: DiskSpace,
+    pub(super) peers: Arc<Peers>,
+    pub(super) pre_votes: PreVoteOrder,
+    pub(super) counters: Arc<Counters>,
+    pub(super) fatal: FatalSignal,
+}
+
+/// The parts of a replica, and the components that only its peer service and its tasks use.
+pub(super) struct Assembly {
+    pub(super) parts: ReplicaParts,
+    disk: Disk,
+    snapshots: SnapshotDir,
+    pre_votes: PreVoteOrder,
+    leader_clock: LeaderClock,
+    rpc_server: NodeRpcServer,
+    failure_detector: LeaderFailureDetector,
+}
+
+impl Assembly {
+    /// Creates the components. Must be called in the replica's runtime.
+    pub(super) fn new(config: ReplicaConfig, core: Core) -> Self {
+        let Core { raft, applied_state, disk, log, snapshots, space, peers, pre_votes, counters, fatal } = core;
+        let tuning = &config.tuning;
+        let stopping = CancellationToken::new();
+        let monitor = RaftMonitor::watch(&raft, config.node_id, fatal.clone(), stopping.clone());
+        let clock = Arc::new(ClusterClock::new(Arc::clone(&applied_state)));
+        let leader_clock = LeaderClock::new(Arc::clone(&clock), monitor.clone());
+        let leadership = LeadershipTransfer::new(raft.clone(), monitor.clone(), Arc::clone(&peers));
+        let limits = Limits {
+            change_bytes: tuning.change_bytes,
+            in_flight: tuning.proposals_in_flight,
+            contact: contact_timeout(tuning.election_max),
+        };
+        let deps = ProposerDeps {
+            leadership: leadership.clone(),
+            applied_state: Arc::clone(&applied_state),
+            disk: space.clone(),
+            clock: leader_clock.clone(),
+            counters: Arc::clone(&counters),
+        };
+        let proposer = Proposer::new(raft.clone(), monitor.clone(), Arc::clone(&peers), deps, limits, stopping.clone());
+        let membership = Membership::new(
+            raft.clone(),
+            monitor.clone(),
+            Arc::clone(&peers),
+            leadership.clone(),
+            Arc::clone(&applied_state),
+            proposer.clone(),
+            stopping.clone(),
+        );
+        let reads = ReadIndexBatcher::start(
+            raft.clone(),
+            monitor.clone(),
+            Arc::clone(&peers),
+            log.clone(),
+            Arc::clone(&applied_state),
+            Arc::clone(&counters),
+            stopping.clone(),
+        );
+        let rpc_server = NodeRpcServer::new(Arc::clone(&counters));
+        let node_rpc = NodeRpc::new(
+            monitor.clone(),
+            Arc::clone(&peers),
+            rpc_server.clone(),
+            Arc::clone(&counters),
+            stopping.clone(),
+        );
+        let failure_detector = LeaderFailureDetector::new(raft.clone(), monitor.clone(), Arc::clone(&peers), tuning);
+        let parts = ReplicaParts {
+            config,
+            generation: disk.generation,
+            raft,
+            log,
+            monitor,
+            leadership,
+            applied_state,
+            clock,
+            proposer,
+            membership,
+            reads,
+            node_rpc,
+            guard: peers.guard().clone(),
+            key_replacement: KeyReplacement::default(),
+            disk: space,
+            counters,
+            fatal,
+            has_recovered: Arc::default(),
+            will_stop: AtomicBool::new(false),
+            stopping,
+            disconnecting: CancellationToken::new(),
+            tasks: TaskTracker::new(),
+        };
+        Self { parts, disk, snapshots, pre_votes, leader_clock, rpc_server, failure_detector }
+    }
+
+    /// Starts to respond to peers.
+    pub(super) fn serve_peers(&self, listener: TcpListener, tls: ServerTls) {
+        let Self { parts, disk, .. } = self;
+        let ReplicaParts { config, raft, log, monitor, proposer, guard, counters, tasks, .. } = parts;
+        let access = PeerAuthorizer {
+            cluster: config.cluster_id.clone(),
+            me: (config.node_id, disk.store),
+            configured: config.members.iter().map(|member| member.node_id).collect(),
+            joins: disk.joins,
+            monitor: monitor.clone(),
+            applied_state: Arc::clone(&parts.applied_state),
+            guard: guard.clone(),
+            counters: Arc::clone(counters),
+        };
+        let service = PeerService {
+            raft: raft.clone(),
+            access,
+            name: config.node_name.clone(),
+            monitor: monitor.clone(),
+            requests: RequestHandler::new(raft.clone(), monitor.clone(), proposer.clone(), log.clone(), guard.clone()),
+            membership: parts.membership.clone(),
+            failure_detector: self.failure_detector.clone(),
+            pre_votes: self.pre_votes.clone(),
+            rpc_server: self.rpc_server.clone(),
+            snapshots: self.snapshots.clone(),
+            disk: parts.disk.clone(),
+            receiving: Arc::new(Semaphore::new(1)),
+            fatal: parts.fatal.clone(),
+            disconnecting: parts.disconnecting.clone(),
+        };
+        let connections =
+            incoming(listener, tls, config.cluster_id.clone(), monitor.clone(), Arc::clone(counters), tasks);
+        tasks.spawn(serve(service, connections));
+    }
+
+    /// Starts the tasks that wait until the signing key is settled, and until the log is applied up to `log_end`.
+    pub(super) fn spawn_readiness_tasks(&self, log_end: LogIndex) {
+        let parts = &self.parts;
+        let (reads, state) = (parts.reads.clone(), Arc::clone(&parts.applied_state));
+        let current = move || reads.have_succeeded_within(Duration::MAX).then(|| state.view().control);
+        parts.spawn(parts.key_replacement.clone().settle(current));
+
+        let (log, has_recovered) = (parts.log.clone(), Arc::clone(&parts.has_recovered));
+        let mut applied = parts.applied_state.applied();
+        parts.spawn(async move {
+            // The node is catching up until it has applied its own log. Another leader may have removed entries from its
+            // end.
+            if applied.wait_for(|applied| *applied >= log_end.min(log.last_index())).await.is_ok() {
+                has_recovered.store(true, Ordering::Relaxed);
+            }
+        });
+    }
+
+    /// Starts the tasks for snapshots, timers and the membership.
+    pub(super) fn spawn_maintenance_tasks(&self) {
+        let parts = &self.parts;
+        parts.spawn(trigger_snapshots(parts.raft.clone(), Arc::clone(&parts.applied_state), self.snapshots.clone()));
+        let ticker = Ticker {
+            raft: parts.raft.clone(),
+            monitor: parts.monitor.clone(),
+            leadership: parts.leadership.clone(),
+            proposer: parts.proposer.clone(),
+            clock: self.leader_clock.clone(),
+            cluster_clock: Arc::clone(&parts.clock),
+            applied_state: Arc::clone(&parts.applied_state),
+            disk: parts.disk.clone(),
+            fatal: parts.fatal.clone(),
+            contact: contact_timeout(parts.config.tuning.election_max),
+            stopping: parts.stopping.clone(),
+        };
+        parts.spawn(ticker.run());
+        let reconciler = MembershipReconciler {
+            membership: parts.membership.clone(),
+            configured: parts.config.members.clone(),
+            key_replacement: parts.key_replacement.clone(),
+            database: self.disk.database.clone(),
+            generation: self.disk.generation,
+            fatal: parts.fatal.clone(),
+        };
+        parts.spawn(reconciler.run());
+    }
+
+    /// Starts the tasks that begin elections. `led_term` is the term in which this node led before its restart.
+    pub(super) fn spawn_election_tasks(&self, led_term: Option<u64>) {
+        let parts = &self.parts;
+        if let Some(term) = led_term {
+            parts.spawn(self.failure_detector.clone().lead_again(term));
+        }
+        parts.spawn(self.failure_detector.clone().run());
+        let (contact, pre_votes) = (parts.monitor.leader_contact().clone(), self.pre_votes.clone());
+        parts.spawn(FirstElection::new(parts.raft.clone(), contact, pre_votes, &parts.config.tuning).run());
+    }
+}
+
+/// Triggers a snapshot whenever one is due.
+async fn trigger_snapshots(raft: Raft, applied_state: Arc<AppliedState>, snapshots: SnapshotDir) {
+    loop {
+        applied_state.snapshot_due().await;
+        // A snapshot that does not fit is not started. It would use memory and fail.
+        if !snapshots.has_space_for_next() {
+            tracing::warn!("not enough disk space for a snapshot");
+            tokio::time::sleep(SPACE_RETRY_DELAY).await;
+            continue;
+        }
+        if raft.trigger().snapshot().await.is_err() {
+            return; // the replica stops
+        }
+    }
+}
