@@ -1,7 +1,5 @@
 //! Signature of webhooks. With it, a receiver checks that a request is from the cluster and not a repeated old one.
 
-use std::fmt::Write as _;
-
 use muster_control::Timestamp;
 use ring::hmac;
 
@@ -20,11 +18,7 @@ impl SigningSecret {
     pub(crate) fn sign(&self, now: Timestamp, body: &[u8]) -> String {
         let seconds = now.as_secs();
         let tag = hmac::sign(&self.0, &[format!("{seconds}.").as_bytes(), body].concat());
-        let mut value = format!("t={seconds},v1=");
-        for byte in tag.as_ref() {
-            let _ = write!(value, "{byte:02x}"); // writing to a string cannot fail
-        }
-        value
+        format!("t={seconds},v1={}", hex::encode(tag))
     }
 }
 

@@ -19,8 +19,7 @@ fn recordings() -> Vec<Value> {
 
 /// Returns the bytes of a recorded frame.
 fn bytes(message: &Value) -> Vec<u8> {
-    let hex = message["hex"].as_str().unwrap();
-    (0..hex.len()).step_by(2).map(|at| u8::from_str_radix(&hex[at..at + 2], 16).unwrap()).collect()
+    hex::decode(message["hex"].as_str().unwrap()).unwrap()
 }
 
 /// Returns the datagram for an event of the agent in the recordings.

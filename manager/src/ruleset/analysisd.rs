@@ -105,7 +105,7 @@ mod tests {
         let vectors: Value = serde_json::from_str(include_str!("../../tests/vectors/manager-host.json")).unwrap();
         let replay = |id: &str| {
             let recording = vectors["recordings"].as_array().unwrap().iter().find(|one| one["id"] == id).unwrap();
-            let request: String = sized::frame(RELOAD.as_bytes()).iter().map(|byte| format!("{byte:02x}")).collect();
+            let request = hex::encode(sized::frame(RELOAD.as_bytes()));
             assert_eq!(recording["messages"][0]["hex"], request);
             parse(recording["messages"][1]["shortened"].to_string().as_bytes()).unwrap()
         };
