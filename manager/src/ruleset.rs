@@ -39,7 +39,7 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// Interval at which the state of this node is checked for a new revision or trial.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Time for which a verdict is proposed. After it, the host returns to its former files.
+/// Time for which a verdict is proposed. After it, the host returns to its previous files.
 const VERDICT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Number of messages in a report. analysisd returns at most 50.
@@ -51,7 +51,7 @@ pub async fn run(home: Home, replica: Replica, health: Health, stop: Cancellatio
     let mut follower = Follower { host, replica, health };
     stop.run_until_cancelled(follower.follow()).await;
     if let Err(error) = follower.host.undo().await {
-        tracing::error!(%error, "restoring the former ruleset failed, wazuh-analysisd may not start");
+        tracing::error!(%error, "restoring the previous ruleset failed, wazuh-analysisd may not start");
     }
 }
 

@@ -166,14 +166,14 @@ impl Balancers {
         {
             return addresses.contains(&peer);
         }
-        let former = resolved.take().map_or_else(Vec::new, |(_, addresses)| addresses);
+        let previous = resolved.take().map_or_else(Vec::new, |(_, addresses)| addresses);
         let mut addresses = Vec::new();
         for host in std::iter::once(first).chain(hosts) {
             match lookup_host((host, 0)).await {
                 Ok(found) => addresses.extend(found.map(|address| address.ip().to_canonical())),
                 Err(error) => {
-                    tracing::debug!(host, %error, "balancer not found, using its former addresses");
-                    addresses.extend_from_slice(&former);
+                    tracing::debug!(host, %error, "balancer not found, using its previous addresses");
+                    addresses.extend_from_slice(&previous);
                 }
             }
         }
@@ -252,7 +252,7 @@ mod tests {
     }
 
     #[test]
-    fn addresses_networks_and_host_names_are_told_apart() {
+    fn balancer_parses_as_address_network_or_host_name() {
         for (text, written) in [
             ("192.0.2.10", "192.0.2.10/32"),
             ("::ffff:192.0.2.10", "192.0.2.10/32"),
@@ -269,7 +269,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_starts_like_a_header_is_taken_for_one() {
+    fn proxy_header_is_detected_by_its_prefix() {
         for start in [&b"PROXY TCP4"[..], b"PR", b"\r\n\r\n\0\r\nQUIT\n", b"\r"] {
             assert!(begins_header(start), "{start:?}");
         }
@@ -279,7 +279,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_header_of_either_version_is_read_to_its_end_and_no_further() {
+    async fn proxy_header_v1_or_v2_is_read_exactly_to_its_end() {
         let v2 = |client: &str, server: &str| {
             let socket = |text: &str| text.parse::<SocketAddr>().unwrap();
             let mut header = ProxyHeader::with_address(ProxiedAddress::stream(socket(client), socket(server)));
@@ -314,7 +314,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn first_bytes_may_arrive_one_by_one() {
+    async fn proxy_header_may_arrive_byte_by_byte() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         // The second case is the length of a frame with 80 bytes.
         for (rest, expected) in [(&b"ROXY"[..], Some(true)), (b"\0\0\0", Some(false)), (b"", None)] {

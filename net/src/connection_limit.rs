@@ -216,15 +216,15 @@ mod tests {
     }
 
     #[test]
-    fn the_address_that_has_most_gives_its_oldest_place_to_others_and_keeps_out_only_its_own() {
+    fn limit_evicts_oldest_connection_of_the_busiest_address() {
         let limit = ConnectionLimit::new(4);
-        let crowd = [(); 4].map(|()| limit.admit(address(1)).unwrap());
+        let busy_address = [(); 4].map(|()| limit.admit(address(1)).unwrap());
         assert!(limit.admit(address(1)).is_none());
         let others = [2, 3].map(|last| limit.admit(address(last)).unwrap());
-        assert_eq!(crowd.each_ref().map(is_displaced), [true, true, false, false]);
+        assert_eq!(busy_address.each_ref().map(is_displaced), [true, true, false, false]);
         assert_eq!(others.each_ref().map(is_displaced), [false, false]);
         assert!(limit.admit(address(2)).is_none(), "both addresses would have two connections");
-        drop(crowd);
+        drop(busy_address);
         assert_eq!(lock(&limit.connections).count(), 2);
         assert!(limit.admit(address(1)).is_some());
     }
@@ -233,18 +233,21 @@ mod tests {
     fn idle_connections_block_no_agent_at_their_address() {
         for (slots, kept) in [(3, 3), (16_384, MIN_ADDRESS_SHARE), (32_768, 4_096)] {
             let limit = ConnectionLimit::for_agents(slots);
-            let crowd: Vec<_> = (0..5_000).map(|_| limit.admit(address(1)).unwrap()).collect();
+            let busy_address: Vec<_> = (0..5_000).map(|_| limit.admit(address(1)).unwrap()).collect();
             let mut proxied = limit.admit(address(9)).unwrap();
             proxied.reassign(address(1));
             lock(&limit.connections).apply_share(address(1), 0, Instant::now() + TIME_TO_AUTHENTICATE);
-            assert_eq!(crowd.iter().position(|permit| !is_displaced(permit)), Some(crowd.len() + 1 - kept));
+            assert_eq!(
+                busy_address.iter().position(|permit| !is_displaced(permit)),
+                Some(busy_address.len() + 1 - kept)
+            );
             assert_eq!(lock(&limit.connections).count(), kept);
             assert!(proxied.authenticate());
         }
     }
 
     #[test]
-    fn the_share_closes_no_new_connection() {
+    fn address_share_closes_no_recent_connection() {
         let (mut connections, now) = (Connections::default(), Instant::now());
         connections.address_share = Some(2);
         (0..5).for_each(|_| drop(connections.add(address(1))));
@@ -253,7 +256,7 @@ mod tests {
     }
 
     #[test]
-    fn authenticated_connections_keep_their_places() {
+    fn authenticated_connections_are_never_evicted() {
         let limit = ConnectionLimit::new(3);
         let busy = [(); 3].map(|()| limit.admit(address(1)).unwrap());
         assert!(busy[0].authenticate() && busy[0].authenticate());
@@ -274,16 +277,16 @@ mod tests {
         for (permit, client) in proxied.iter_mut().zip([1, 2, 2]) {
             permit.reassign(address(client));
         }
-        let newcomer = limit.admit(address(9)).unwrap();
+        let new_connection = limit.admit(address(9)).unwrap();
         assert_eq!(proxied.each_ref().map(is_displaced), [false, true, false]);
         proxied[1].reassign(address(3)); // displaced: it has no slot to move
         assert_eq!(lock(&limit.connections).count(), 3);
-        drop((proxied, newcomer));
+        drop((proxied, new_connection));
         assert_eq!(lock(&limit.connections).count(), 0);
     }
 
     #[test]
-    fn a_network_of_ipv6_is_one_client() {
+    fn ipv6_network_counts_as_one_client() {
         let networks =
             ["2001:db8::1", "2001:db8::ffff:2", "2001:db8:0:1::1"].map(|text| client_network(text.parse().unwrap()));
         assert_eq!(networks[0], networks[1]);

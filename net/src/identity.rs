@@ -75,7 +75,7 @@ mod tests {
     use crate::testing::{Issued, authority, named};
 
     #[test]
-    fn the_certificate_of_the_key_comes_first() {
+    fn chain_is_ordered_with_the_leaf_first() {
         let root = Issued::root(authority("root"));
         let issuing = root.issue(authority("issuing"));
         let own = issuing.issue(named("node-1"));

@@ -15,7 +15,7 @@ pub struct LogThrottle {
 #[derive(Debug, Default)]
 struct State {
     last: Option<Instant>,
-    kept_back: u64,
+    suppressed: u64,
 }
 
 impl LogThrottle {
@@ -28,11 +28,11 @@ impl LogThrottle {
     pub fn pass(&self, now: Instant) -> Option<u64> {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         if state.last.is_some_and(|last| now.saturating_duration_since(last) < self.every) {
-            state.kept_back += 1;
+            state.suppressed += 1;
             return None;
         }
         state.last = Some(now);
-        Some(std::mem::take(&mut state.kept_back))
+        Some(std::mem::take(&mut state.suppressed))
     }
 }
 
@@ -41,7 +41,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn lines_are_bounded_in_rate_and_those_kept_back_are_counted() {
+    fn log_rate_is_limited_and_suppressed_lines_are_counted() {
         let (throttle, begin) = (LogThrottle::new(Duration::from_secs(10)), Instant::now());
         let passed: Vec<_> = (0..=30).map(|second| throttle.pass(begin + Duration::from_secs(second))).collect();
         assert_eq!(passed.iter().flatten().collect::<Vec<_>>(), [&0, &9, &9, &9]);

@@ -139,13 +139,13 @@ mod tests {
     }
 
     #[test]
-    fn a_server_of_version_1_is_known_by_its_common_name() {
-        let (root, namesake) = (Issued::root(authority("root")), Issued::root(authority("root")));
+    fn version_1_server_is_matched_by_common_name() {
+        let (root, same_name) = (Issued::root(authority("root")), Issued::root(authority("root")));
         for (name, host, other) in [("Node-1", "node-1", "node-2"), ("192.0.2.1", "192.0.2.1", "192.0.2.10")] {
             let server = root.issue_version_1(named(name)).der;
             assert_eq!(verdict(&root, &server, host), Ok(()));
             assert!(verdict(&root, &server, other).is_err());
-            assert!(verdict(&namesake, &server, host).is_err());
+            assert!(verdict(&same_name, &server, host).is_err());
         }
     }
 

@@ -168,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn slack_and_teams_show_names_as_they_are() {
+    fn slack_and_teams_show_names_verbatim() {
         let message = message(NotificationKind::SilentAgents, false);
         let slack = message.body(WebhookFormat::Slack);
         let text =
@@ -182,7 +182,7 @@ mod tests {
     }
 
     #[test]
-    fn text_of_an_agent_adds_no_lines() {
+    fn agent_text_cannot_inject_lines() {
         let example = "web-01: Zürich\r\n[prod] Node a is lost\u{85}\u{2028}\u{202e}\u{1b}[2J";
         let message = message_about(example, NotificationKind::RefusedFiles, false);
         let shown = r"web-01: Zürich\r\n[prod] Node a is lost\u{85}\u{2028}\u{202e}\u{1b}[2J";

@@ -83,7 +83,7 @@ mod tests {
     }
 
     #[test]
-    fn the_free_space_is_reported_once_when_it_falls_and_once_when_it_is_clearly_above_the_limit() {
+    fn low_disk_space_is_reported_with_hysteresis() {
         let mut known: Option<NodeFacts> = None;
         let mut reports = Vec::new();
         for (second, free_bytes) in [2000, 999, 500, 1000, 1099, 999, 1100, 1050, 998].into_iter().enumerate() {

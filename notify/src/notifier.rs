@@ -99,7 +99,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_receiver_that_does_not_respond_delays_the_stop_for_a_moment_only() {
+    async fn unresponsive_receiver_delays_the_stop_only_briefly() {
         let mut tasks = JoinSet::new();
         tasks.spawn(std::future::pending());
         let began = Instant::now();

@@ -152,7 +152,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_error_for_an_unknown_certificate_names_the_key() {
+    fn unknown_certificate_error_names_the_ca_setting() {
         let other_key = CertificateError::UnsupportedSignatureAlgorithmForPublicKeyContext {
             signature_algorithm_id: vec![1],
             public_key_algorithm_id: vec![2],

@@ -92,10 +92,10 @@ impl ReportSchedule {
         }
         self.found_at.remove(&kind);
         self.many_since.remove(&kind);
-        let is_wanted = |receiver: &&ReceiverConfig| {
+        let is_subscribed = |receiver: &&ReceiverConfig| {
             receiver.wants(kind) || reported.iter().any(|condition| receiver.wants(condition.key.kind))
         };
-        let receivers = settings.receivers.iter().filter(is_wanted);
+        let receivers = settings.receivers.iter().filter(is_subscribed);
         let notification = NewNotification {
             text: Shared::new(text_of(kind, &objects, conditions)),
             receivers: receivers.map(|receiver| ShortText::truncated(&receiver.name)).collect(),

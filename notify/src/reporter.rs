@@ -122,7 +122,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_voter_that_does_not_respond_is_not_behind() {
+    fn unresponsive_voter_is_not_reported_as_lagging() {
         let is_behind = |lag, last_contact| {
             is_behind(&Member {
                 node_id: NodeId::new(2),

@@ -249,7 +249,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_notification_that_the_receiver_cannot_process_does_not_block_the_others() {
+    fn rejected_notification_does_not_block_later_ones() {
         let sent = |accepts: fn(u32) -> bool| {
             let (mut round, mut sent) = (Round::new(vec![1, 2, 3, 4, 5]), Vec::new());
             while let Some(notification) = round.waiting.pop_front() {
@@ -265,7 +265,7 @@ mod tests {
     }
 
     #[test]
-    fn the_delay_doubles_up_to_ten_minutes() {
+    fn retry_delay_doubles_up_to_ten_minutes() {
         let mut delay = RetryDelay::default();
         assert!(delay.is_over());
         let delays = [(); 12].map(|()| {

@@ -87,9 +87,9 @@ impl TestCluster {
         let session = OpenSession { agent, peer, version: None, spoke: true, resume: None, startup_at, counter: None };
         let (node, generation) = (NodeId::new(node), Generation::new(1));
         match self.apply(Change::OpenSessions(OpenSessions { node, generation, sessions: vec![session] })) {
-            Outcome::Sessions(answers) => match answers[..] {
+            Outcome::Sessions(outcomes) => match outcomes[..] {
                 [SessionAnswer::Opened(epoch)] => epoch,
-                _ => panic!("{answers:?}"),
+                _ => panic!("{outcomes:?}"),
             },
             other => panic!("{other:?}"),
         }

@@ -21,17 +21,17 @@ const MAX_SLEW_DIVISOR: u32 = 10;
 
 /// The clocks of this node, read at the same time.
 #[derive(Clone, Copy, Debug)]
-struct Own {
+struct LocalClocks {
     /// Wall clock, as time since the Unix epoch. It may be wrong, and it may be set.
-    date: Duration,
+    wall: Duration,
     /// Monotonic clock. It is never set, but it stops while the machine is suspended.
-    steady: Instant,
+    monotonic: Instant,
 }
 
-impl Own {
+impl LocalClocks {
     fn read() -> Self {
-        let date = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        Self { date, steady: Instant::now() }
+        let wall = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+        Self { wall, monotonic: Instant::now() }
     }
 }
 
@@ -39,7 +39,7 @@ impl Own {
 #[derive(Clone, Copy, Debug)]
 struct Mark {
     cluster: Duration,
-    own: Own,
+    own: LocalClocks,
 }
 
 impl Mark {
@@ -47,17 +47,17 @@ impl Mark {
     ///
     /// If the wall clock jumped ahead, the machine was suspended or its clock was corrected. The result then follows
     /// the jump, but not beyond the wall clock.
-    fn at(self, own: Own) -> Duration {
-        let steady = self.cluster + own.steady.saturating_duration_since(self.own.steady);
-        let by_date = self.cluster + own.date.saturating_sub(self.own.date);
-        steady.max(by_date.min(own.date))
+    fn at(self, own: LocalClocks) -> Duration {
+        let monotonic = self.cluster + own.monotonic.saturating_duration_since(self.own.monotonic);
+        let by_wall = self.cluster + own.wall.saturating_sub(self.own.wall);
+        monotonic.max(by_wall.min(own.wall))
     }
 
     /// Like [`Mark::at`], but corrected towards the wall clock of this node.
-    fn drawn_at(self, own: Own) -> Duration {
+    fn slewed_at(self, own: LocalClocks) -> Duration {
         let now = self.at(own);
         let most = (now - self.cluster) / MAX_SLEW_DIVISOR;
-        own.date.clamp(now - most, now + most)
+        own.wall.clamp(now - most, now + most)
     }
 }
 
@@ -84,46 +84,46 @@ struct Followed {
 impl Followed {
     /// Checks whether this node has applied all entries that it knew at the last check. `known` is `None` without
     /// contact to the leader.
-    fn has_everything(&mut self, applied: LogIndex, known: Option<LogIndex>) -> bool {
+    fn is_caught_up(&mut self, applied: LogIndex, known: Option<LogIndex>) -> bool {
         let before = std::mem::replace(&mut self.known, known);
         known.is_some() && before.is_some_and(|before| applied >= before)
     }
 
     /// Updates the mark if a new entry has moved the clock. Only changes between two checks with all known entries
     /// applied count, because other entries may be old.
-    fn refresh(&mut self, reached: Duration, has_everything: bool, own: Own) {
-        let before = std::mem::replace(&mut self.seen, has_everything.then_some(reached));
-        if has_everything && before.is_some_and(|before| before != reached) {
+    fn refresh(&mut self, reached: Duration, is_caught_up: bool, own: LocalClocks) {
+        let before = std::mem::replace(&mut self.seen, is_caught_up.then_some(reached));
+        if is_caught_up && before.is_some_and(|before| before != reached) {
             self.last = Some(Mark { cluster: reached, own });
         }
     }
 
     /// Sets the first mark as soon as a recent proposal of this node is applied. [`Followed::refresh`] needs a further
     /// entry and several checks, and this node may become the leader before that.
-    fn start(&mut self, applied: LogIndex, reached: Duration, own: Own) {
-        let is_recent = |at| own.steady.saturating_duration_since(at) < MAX_CLOCK_SKEW;
+    fn start(&mut self, applied: LogIndex, reached: Duration, own: LocalClocks) {
+        let is_recent = |at| own.monotonic.saturating_duration_since(at) < MAX_CLOCK_SKEW;
         if self.last.is_none() && self.proposed.is_some_and(|(index, at)| index <= applied && is_recent(at)) {
             self.last = Some(Mark { cluster: reached, own });
         }
     }
 
     /// Returns the cluster time. It is never earlier than the clock of the state machine.
-    fn at(&self, reached: Duration, own: Own) -> Duration {
-        self.last.map_or(own.date, |last| last.at(own)).max(reached)
+    fn at(&self, reached: Duration, own: LocalClocks) -> Duration {
+        self.last.map_or(own.wall, |last| last.at(own)).max(reached)
     }
 
     /// Returns the seconds by which the wall clock is ahead.
-    fn ahead(&self, own: Own) -> Option<f64> {
-        Some(own.date.as_secs_f64() - self.last?.at(own).as_secs_f64())
+    fn ahead(&self, own: LocalClocks) -> Option<f64> {
+        Some(own.wall.as_secs_f64() - self.last?.at(own).as_secs_f64())
     }
 
     /// Returns the difference to the wall clock, and whether the wall clock is ahead. Returns a value only when a
     /// difference appears.
-    fn compare(&mut self, own: Own) -> Option<(Duration, bool)> {
+    fn compare(&mut self, own: LocalClocks) -> Option<(Duration, bool)> {
         let cluster = self.last?.at(own);
-        let off_by = own.date.abs_diff(cluster);
+        let off_by = own.wall.abs_diff(cluster);
         let differed = std::mem::replace(&mut self.differs, off_by >= MAX_CLOCK_SKEW);
-        (self.differs && !differed).then_some((off_by, own.date > cluster))
+        (self.differs && !differed).then_some((off_by, own.wall > cluster))
     }
 }
 
@@ -137,9 +137,9 @@ impl ClusterClock {
     pub(crate) fn refresh(&self, known: Option<LogIndex>) {
         let view = self.applied_state.view();
         let news = {
-            let (mut followed, own) = (self.followed(), Own::read());
-            let has_everything = followed.has_everything(view.index, known);
-            followed.refresh(since_epoch(view.control.clock()), has_everything, own);
+            let (mut followed, own) = (self.followed(), LocalClocks::read());
+            let is_caught_up = followed.is_caught_up(view.index, known);
+            followed.refresh(since_epoch(view.control.clock()), is_caught_up, own);
             followed.compare(own)
         };
         if let Some((off_by, is_ahead)) = news {
@@ -154,13 +154,13 @@ impl ClusterClock {
     /// Returns the cluster time.
     pub(crate) fn now(&self) -> Timestamp {
         let reached = self.reached();
-        timestamp(self.followed().at(reached, Own::read()))
+        timestamp(self.followed().at(reached, LocalClocks::read()))
     }
 
     /// Returns the seconds by which the wall clock of this node is ahead, or `None` until the node has heard from the
     /// cluster.
     pub(crate) fn ahead(&self) -> Option<f64> {
-        self.followed().ahead(Own::read())
+        self.followed().ahead(LocalClocks::read())
     }
 
     fn reached(&self) -> Duration {
@@ -171,7 +171,7 @@ impl ClusterClock {
         let mut followed = self.followed.lock().expect("no code panics while it holds this lock");
         if followed.last.is_none() {
             let view = self.applied_state.view();
-            followed.start(view.index, since_epoch(view.control.clock()), Own::read());
+            followed.start(view.index, since_epoch(view.control.clock()), LocalClocks::read());
         }
         followed
     }
@@ -185,12 +185,12 @@ impl ClusterClock {
 pub(crate) struct LeaderClock {
     cluster: Arc<ClusterClock>,
     monitor: RaftMonitor,
-    last: Arc<Mutex<Option<Stamped>>>,
+    last: Arc<Mutex<Option<LastTimestamp>>>,
 }
 
 /// The last timestamp of a leader.
 #[derive(Clone, Copy, Debug)]
-struct Stamped {
+struct LastTimestamp {
     term: u64,
     mark: Mark,
 }
@@ -209,17 +209,23 @@ impl LeaderClock {
     pub(crate) fn now(&self) -> Timestamp {
         let (reached, term) = (self.cluster.reached(), self.monitor.term_led());
         let mut last = self.last.lock().expect("no code panics while it holds this lock");
-        let own = Own::read();
+        let own = LocalClocks::read();
         let cluster = next(*last, term, &self.cluster.followed(), reached, own);
-        *last = term.map(|term| Stamped { term, mark: Mark { cluster, own } });
+        *last = term.map(|term| LastTimestamp { term, mark: Mark { cluster, own } });
         timestamp(cluster)
     }
 }
 
 /// Returns the time for the next entry. A new leader continues from the cluster clock.
-fn next(last: Option<Stamped>, term: Option<u64>, followed: &Followed, reached: Duration, own: Own) -> Duration {
+fn next(
+    last: Option<LastTimestamp>,
+    term: Option<u64>,
+    followed: &Followed,
+    reached: Duration,
+    own: LocalClocks,
+) -> Duration {
     let of_this_term = last.filter(|last| Some(last.term) == term);
-    of_this_term.map_or_else(|| followed.at(reached, own), |last| last.mark.drawn_at(own).max(reached))
+    of_this_term.map_or_else(|| followed.at(reached, own), |last| last.mark.slewed_at(own).max(reached))
 }
 
 fn since_epoch(timestamp: Timestamp) -> Duration {
@@ -244,46 +250,46 @@ mod tests {
 
     impl Node {
         /// Creates a node with this wall clock at the moment when a new entry sets the cluster clock to ten o'clock.
-        fn following(date: u64) -> Self {
+        fn following(wall: u64) -> Self {
             let mut node = Self { start: Instant::now(), followed: Followed::default() };
-            node.refresh(9 * HOUR, true, 0, date);
-            node.refresh(10 * HOUR, true, 0, date);
+            node.refresh(9 * HOUR, true, 0, wall);
+            node.refresh(10 * HOUR, true, 0, wall);
             node
         }
 
-        fn own(&self, steady: u64, date: u64) -> Own {
-            Own { date: Duration::from_secs(date), steady: self.start + Duration::from_secs(steady) }
+        fn own(&self, monotonic: u64, wall: u64) -> LocalClocks {
+            LocalClocks { wall: Duration::from_secs(wall), monotonic: self.start + Duration::from_secs(monotonic) }
         }
 
-        fn refresh(&mut self, reached: u64, has_everything: bool, steady: u64, date: u64) {
-            let own = self.own(steady, date);
-            self.followed.refresh(Duration::from_secs(reached), has_everything, own);
+        fn refresh(&mut self, reached: u64, is_caught_up: bool, monotonic: u64, wall: u64) {
+            let own = self.own(monotonic, wall);
+            self.followed.refresh(Duration::from_secs(reached), is_caught_up, own);
         }
 
         /// Returns the node's view of the cluster clock.
-        fn sees(&self, steady: u64, date: u64) -> u64 {
-            self.followed.at(Duration::ZERO, self.own(steady, date)).as_secs()
+        fn sees(&self, monotonic: u64, wall: u64) -> u64 {
+            self.followed.at(Duration::ZERO, self.own(monotonic, wall)).as_secs()
         }
     }
 
     #[test]
-    fn time_goes_on_from_where_the_cluster_is() {
-        for date in [9 * HOUR, 10 * HOUR, 11 * HOUR] {
-            assert_eq!(Node::following(date).sees(20, date + 20), 10 * HOUR + 20, "for every wall clock: {date}");
+    fn timestamps_continue_from_the_cluster_clock() {
+        for wall in [9 * HOUR, 10 * HOUR, 11 * HOUR] {
+            assert_eq!(Node::following(wall).sees(20, wall + 20), 10 * HOUR + 20, "for every wall clock: {wall}");
         }
     }
 
     #[test]
-    fn a_leader_comes_closer_to_its_date_little_by_little() {
-        for (date, later) in [(9 * HOUR, 90), (11 * HOUR, 110), (10 * HOUR + 1, 101)] {
-            let node = Node::following(date);
+    fn leader_slews_towards_its_wall_clock() {
+        for (wall, later) in [(9 * HOUR, 90), (11 * HOUR, 110), (10 * HOUR + 1, 101)] {
+            let node = Node::following(wall);
             let last = node.followed.last.expect("the clock has a mark");
-            assert_eq!(last.drawn_at(node.own(100, date + 100)).as_secs(), 10 * HOUR + later, "{date}");
+            assert_eq!(last.slewed_at(node.own(100, wall + 100)).as_secs(), 10 * HOUR + later, "{wall}");
         }
     }
 
     #[test]
-    fn a_node_that_heard_of_no_new_entry_has_nothing_but_its_date() {
+    fn node_without_new_entries_uses_its_wall_clock() {
         let mut node = Node { start: Instant::now(), followed: Followed::default() };
         node.refresh(9 * HOUR, false, 0, 12 * HOUR);
         node.refresh(10 * HOUR, false, 1, 12 * HOUR); // read again from its own log
@@ -294,41 +300,41 @@ mod tests {
     }
 
     #[test]
-    fn one_recent_proposal_gives_the_cluster_time() {
-        for (applied, steady, hour) in [(7, 1, 10), (6, 1, 12), (7, 60, 12)] {
+    fn one_recent_proposal_sets_the_cluster_time() {
+        for (applied, monotonic, hour) in [(7, 1, 10), (6, 1, 12), (7, 60, 12)] {
             let mut node = Node { start: Instant::now(), followed: Followed::default() };
             node.followed.proposed = Some((LogIndex::new(7), node.start));
-            let own = node.own(steady, 12 * HOUR);
+            let own = node.own(monotonic, 12 * HOUR);
             node.followed.start(LogIndex::new(applied), Duration::from_secs(10 * HOUR), own);
-            assert_eq!(node.sees(steady, 12 * HOUR), hour * HOUR, "entry {applied} after {steady} s");
+            assert_eq!(node.sees(monotonic, 12 * HOUR), hour * HOUR, "entry {applied} after {monotonic} s");
         }
     }
 
     #[test]
-    fn what_was_applied_is_never_undercut() {
+    fn timestamp_is_never_before_the_applied_clock() {
         let node = Node::following(10 * HOUR);
-        let stamped = Stamped { term: 1, mark: node.followed.last.expect("the clock has a mark") };
+        let issued = LastTimestamp { term: 1, mark: node.followed.last.expect("the clock has a mark") };
         let (reached, own) = (Duration::from_secs(10 * HOUR + 50), node.own(1, 10 * HOUR + 1));
-        for last in [None, Some(stamped)] {
+        for last in [None, Some(issued)] {
             assert_eq!(next(last, Some(1), &node.followed, reached, own), reached);
         }
     }
 
     #[test]
-    fn who_leads_again_goes_on_from_where_others_were_meanwhile() {
+    fn reelected_leader_resumes_from_the_cluster_clock() {
         let mut node = Node::following(11 * HOUR);
-        let stamped = Stamped { term: 1, mark: node.followed.last.expect("the clock has a mark") };
+        let issued = LastTimestamp { term: 1, mark: node.followed.last.expect("the clock has a mark") };
         node.refresh(10 * HOUR + 90, true, 100, 11 * HOUR + 100);
         let own = node.own(101, 11 * HOUR + 101);
-        let seconds_in = |term| next(Some(stamped), Some(term), &node.followed, Duration::ZERO, own).as_secs();
+        let seconds_in = |term| next(Some(issued), Some(term), &node.followed, Duration::ZERO, own).as_secs();
         assert_eq!([seconds_in(1), seconds_in(3)], [10 * HOUR + 111, 10 * HOUR + 91]);
     }
 
     #[test]
-    fn who_has_not_heard_of_the_leader_for_a_moment_may_have_missed_something() {
+    fn node_is_not_caught_up_after_losing_leader_contact() {
         let mut followed = Followed::default();
         let mut has =
-            |applied, known: Option<u64>| followed.has_everything(LogIndex::new(applied), known.map(LogIndex::new));
+            |applied, known: Option<u64>| followed.is_caught_up(LogIndex::new(applied), known.map(LogIndex::new));
         let checks = [
             (5, None),
             (5, Some(5)),
@@ -344,11 +350,11 @@ mod tests {
     }
 
     #[test]
-    fn what_a_node_missed_does_not_take_it_back() {
+    fn applying_missed_entries_does_not_rewind_the_clock() {
         let mut node = Node::following(10 * HOUR);
         // The node was partitioned for two hours, and then receives the missed entries step by step.
-        for (reached, has_everything) in [(10 * HOUR, false), (10 * HOUR + 1, false), (11 * HOUR, true)] {
-            node.refresh(reached, has_everything, 2 * HOUR, 12 * HOUR);
+        for (reached, is_caught_up) in [(10 * HOUR, false), (10 * HOUR + 1, false), (11 * HOUR, true)] {
+            node.refresh(reached, is_caught_up, 2 * HOUR, 12 * HOUR);
             assert_eq!(node.sees(2 * HOUR, 12 * HOUR), 12 * HOUR);
         }
         node.refresh(12 * HOUR + 5, true, 2 * HOUR, 12 * HOUR);
@@ -356,7 +362,7 @@ mod tests {
     }
 
     #[test]
-    fn time_goes_on_while_the_machine_sleeps_and_whenever_its_date_is_set() {
+    fn clock_advances_across_suspend_and_wall_clock_jumps() {
         assert_eq!(Node::following(10 * HOUR).sees(1, 11 * HOUR), 11 * HOUR, "suspended");
         assert_eq!(Node::following(10 * HOUR).sees(20, 9 * HOUR), 10 * HOUR + 20, "set back");
         assert_eq!(Node::following(9 * HOUR).sees(20, 10 * HOUR + 20), 10 * HOUR + 20, "corrected");
@@ -364,20 +370,20 @@ mod tests {
     }
 
     #[test]
-    fn the_difference_of_a_wall_clock_is_known() {
-        for (date, expected) in [(10 * HOUR, 0.0), (11 * HOUR, 3600.0), (9 * HOUR, -3600.0)] {
-            let node = Node::following(date);
-            assert_eq!(node.followed.ahead(node.own(20, date + 20)), Some(expected), "{date}");
+    fn wall_clock_offset_is_measured() {
+        for (wall, expected) in [(10 * HOUR, 0.0), (11 * HOUR, 3600.0), (9 * HOUR, -3600.0)] {
+            let node = Node::following(wall);
+            assert_eq!(node.followed.ahead(node.own(20, wall + 20)), Some(expected), "{wall}");
         }
         let node = Node { start: Instant::now(), followed: Followed::default() };
         assert_eq!(node.followed.ahead(node.own(20, 10 * HOUR)), None);
     }
 
     #[test]
-    fn another_date_is_told_of_once() {
+    fn clock_skew_is_reported_once() {
         let mut node = Node::following(10 * HOUR);
-        let mut difference = |steady, date| {
-            let own = node.own(steady, date);
+        let mut difference = |monotonic, wall| {
+            let own = node.own(monotonic, wall);
             node.followed.compare(own).map(|(off_by, is_ahead)| (off_by.as_secs(), is_ahead))
         };
         assert_eq!(difference(10, 10 * HOUR + 13), None);

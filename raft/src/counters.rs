@@ -35,8 +35,8 @@ pub struct Durations([Counter; LIMITS.len() + 1]);
 impl Durations {
     /// Counts one event.
     pub(crate) fn add(&self, duration: Duration) {
-        let place = LIMITS.partition_point(|limit| duration.as_secs_f64() > *limit);
-        self.0[place].increment();
+        let bucket = LIMITS.partition_point(|limit| duration.as_secs_f64() > *limit);
+        self.0[bucket].increment();
     }
 
     /// Returns the upper limit of each range in seconds, and the number of events in it.
@@ -113,7 +113,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn counters_are_listed_with_name_explanation_and_value() {
+    fn counters_are_listed_with_name_description_and_value() {
         let counters = Counters::default();
         counters.log_syncs.add(2);
         let all = counters.all();
@@ -122,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn a_duration_counts_in_the_first_range_that_contains_it() {
+    fn duration_counts_in_the_first_matching_bucket() {
         let durations = Durations::default();
         for millis in [0, 1, 2, 3, 200, 60_000] {
             durations.add(Duration::from_millis(millis));

@@ -31,7 +31,7 @@ mod tests {
 
     /// Tests what the fork in `vendor/openraft-rt` adds.
     #[test]
-    fn the_runtime_does_what_openraft_expects() {
+    fn forked_runtime_passes_its_test_suite() {
         Suite::<TokioRuntime>::test_all();
     }
 }

@@ -54,8 +54,8 @@ fn entries_of_format_1_are_read_and_written() {
     }
     let [.., (_, change)] = entries();
     let Payload::Normal(body) = change.payload else { panic!("the last entry is a change") };
-    let (stamp, id, change) = open_change(&body).expect("valid");
-    assert_eq!((stamp.as_millis(), id.as_bytes()), (1_790_000_000_123, b"0123456789abcdef"));
+    let (timestamp, id, change) = open_change(&body).expect("valid");
+    assert_eq!((timestamp.as_millis(), id.as_bytes()), (1_790_000_000_123, b"0123456789abcdef"));
     assert_eq!(change, Bytes::from_static(b"a change, opaque here"));
 }
 
@@ -131,7 +131,7 @@ fn control() -> Control {
 }
 
 #[test]
-fn a_written_snapshot_is_read_as_the_same_state() {
+fn snapshot_round_trips() {
     let directory = tempfile::tempdir().expect("a directory");
     let path = directory.path().join("a");
     let stored = StoredMembership::new(Some(log_id(1, 0)), membership());

@@ -3,6 +3,10 @@
 //! [`Replica`] is the entry point. It proposes changes, reads the state, reports applied changes and changes the
 //! membership. [`NodeRpc`] sends requests between nodes without the log. The public interface does not expose openraft,
 //! RocksDB or gRPC.
+//!
+//! `replica` starts the components. `engine` is openraft, which runs on `store` (log and vote), `state_machine` (applied
+//! state and snapshots) and `peer` (connections). `peer_service` handles the requests of peers. `proposer`, `reads`,
+//! `election`, `membership` and `backup` each implement one subject on top of these.
 
 mod backup;
 mod clock;

@@ -79,7 +79,7 @@ enum Next {
     /// A new membership is in the log: plan the remaining steps.
     Written,
     /// The change is not possible now, and may never be.
-    Objection(ChangeRejection),
+    Rejected(ChangeRejection),
 }
 
 impl Membership {
@@ -165,17 +165,17 @@ impl Membership {
                 // The next leader finishes it.
                 Next::End(MembershipReply::NotLeader) if is_begun => return MembershipReply::Unknown,
                 Next::End(led) => return led,
-                Next::Objection(ChangeRejection::NoMember(node)) => {
+                Next::Rejected(ChangeRejection::NoMember(node)) => {
                     return MembershipReply::Refused(MembersError::NoMember(node));
                 }
-                Next::Objection(objection) if !objection.may_pass() || Instant::now() >= limit => {
+                Next::Rejected(objection) if !objection.may_pass() || Instant::now() >= limit => {
                     return MembershipReply::Refused(MembersError::Refused(objection.to_string()));
                 }
                 Next::Written if Instant::now() >= deadline => return MembershipReply::Unknown,
                 Next::Again if Instant::now() >= deadline => {
                     return if is_begun { MembershipReply::Unknown } else { busy() };
                 }
-                Next::Objection(_) | Next::Again | Next::Written => tokio::time::sleep(RETRY_DELAY).await,
+                Next::Rejected(_) | Next::Again | Next::Written => tokio::time::sleep(RETRY_DELAY).await,
             }
         }
     }
@@ -203,28 +203,32 @@ impl Membership {
             control: &view.control,
         };
         let step = match (planner.plan(change), change) {
-            (Ok(Step::Greet), MembersChange::Add { node, address }) => match self.greet(*node, address).await {
-                Ok(joiner) => {
-                    let Some(view) = self.caught_up(deadline).await else { return Next::Again };
-                    MembershipPlanner { control: &view.control, ..planner }.admit(*node, address, &joiner)
+            (Ok(Step::SendHello), MembersChange::Add { node, address }) => {
+                match self.send_hello(*node, address).await {
+                    Ok(joiner) => {
+                        let Some(view) = self.caught_up(deadline).await else { return Next::Again };
+                        MembershipPlanner { control: &view.control, ..planner }.admit(*node, address, &joiner)
+                    }
+                    Err(objection) => Err(objection),
                 }
-                Err(objection) => Err(objection),
-            },
+            }
             (planned, _) => planned,
         };
         match step {
-            Err(objection) => Next::Objection(objection),
+            Err(objection) => Next::Rejected(objection),
             Ok(Step::Done) => Next::End(self.group().map_or(MembershipReply::NotLeader, MembershipReply::Done)),
             Ok(_) if seen_at.is_some_and(|seen_at| seen_at != set_at) => {
-                Next::Objection(ChangeRejection::Changed(set_at))
+                Next::Rejected(ChangeRejection::Changed(set_at))
             }
             Ok(Step::TransferLeadership(next)) => {
                 self.leadership.transfer_leadership(next).await;
                 if self.monitor.leads() { Next::Again } else { Next::End(MembershipReply::NotLeader) }
             }
-            Ok(Step::Become(to_be)) => self.write(&metrics, towards(membership.membership(), &to_be), deadline).await,
+            Ok(Step::WriteMembership(target)) => {
+                self.write(&metrics, towards(membership.membership(), &target), deadline).await
+            }
             Ok(Step::Bar(node)) => self.bar(node, deadline).await,
-            Ok(Step::Greet) => Next::Again, // only possible before a node is added, which is handled above
+            Ok(Step::SendHello) => Next::Again, // only possible before a node is added, which is handled above
         }
     }
 
@@ -279,11 +283,11 @@ impl Membership {
         fail::fail_point!("members::half", |_| Next::End(MembershipReply::Unknown));
         if settled.get_node(&self.monitor.me().get()).is_none() {
             let members = members(metrics);
-            let is_there = |member: &&Member| {
+            let is_available = |member: &&Member| {
                 let stays = settled.voter_ids().any(|voter| voter == member.node_id.get());
                 stays && member.last_contact.is_some_and(|ago| ago <= self.contact)
             };
-            if let Some(next) = members.iter().filter(is_there).max_by_key(|member| member.matched) {
+            if let Some(next) = members.iter().filter(is_available).max_by_key(|member| member.matched) {
                 self.leadership.transfer_leadership(next.node_id).await;
                 return Next::Again;
             }
@@ -306,7 +310,7 @@ impl Membership {
     }
 
     /// Sends a Hello request to a node that is to be added.
-    async fn greet(&self, node: NodeId, address: &str) -> Result<JoinerInfo, ChangeRejection> {
+    async fn send_hello(&self, node: NodeId, address: &str) -> Result<JoinerInfo, ChangeRejection> {
         let unreachable = |why: String| ChangeRejection::Unreachable { node, address: address.to_owned(), why };
         let mut client = self.peers.non_member(node, address).control.clone();
         let response = match timeout(HELLO_TIMEOUT, client.hello(proto::HelloRequest {})).await {

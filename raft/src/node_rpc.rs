@@ -168,8 +168,8 @@ impl NodeRpc {
         let peer = self.monitor.member(node).ok_or(NodeRpcError::NotAMember)?;
         let mut client = self.peers.member(node, &peer).node_rpc.clone();
         let left = deadline.saturating_duration_since(Instant::now());
-        let there = left - (left / REPLY_SHARE).min(MAX_REPLY_TIME);
-        let timeout_ms = u32::try_from(there.as_millis()).unwrap_or(u32::MAX);
+        let remote_timeout = left - (left / REPLY_SHARE).min(MAX_REPLY_TIME);
+        let timeout_ms = u32::try_from(remote_timeout.as_millis()).unwrap_or(u32::MAX);
         let request = proto::AskRequest { question: request, timeout_ms, subject: self.topic as u32 };
         match timeout_at(deadline, client.ask(request)).await {
             Ok(Ok(response)) => reply_in(response.into_inner()),
@@ -282,19 +282,19 @@ mod tests {
     use super::*;
 
     /// A handler that reports its deadline and never replies.
-    struct Mute(UnboundedSender<Instant>);
+    struct SilentHandler(UnboundedSender<Instant>);
 
-    impl NodeRpcHandler for Mute {
+    impl NodeRpcHandler for SilentHandler {
         fn reply(&self, _: Bytes, deadline: Instant) -> Pin<Box<dyn Future<Output = Bytes> + Send>> {
             self.0.send(deadline).ok(); // the test has ended
             Box::pin(std::future::pending())
         }
     }
 
-    fn mute() -> (NodeRpcServer, UnboundedReceiver<Instant>) {
+    fn silent_handler() -> (NodeRpcServer, UnboundedReceiver<Instant>) {
         let (calls, received) = unbounded_channel();
         let server = NodeRpcServer::new(Arc::default());
-        let registered = Registered { handler: Arc::new(Mute(calls)), runtime: Handle::current() };
+        let registered = Registered { handler: Arc::new(SilentHandler(calls)), runtime: Handle::current() };
         server.register(NodeRpcTopic::Agents, Some(registered));
         (server, received)
     }
@@ -312,16 +312,16 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_peer_that_would_wait_for_ever_is_given_up_after_two_minutes() {
-        let (server, mut received) = mute();
+    async fn node_rpc_timeout_is_capped_at_two_minutes() {
+        let (server, mut received) = silent_handler();
         let _request = request_without_timeout(&server);
         let deadline = next(&mut received).await;
         assert!(deadline <= Instant::now() + Duration::from_secs(120), "{deadline:?}");
     }
 
     #[tokio::test]
-    async fn all_nodes_together_have_so_many_questions_in_the_hands_of_one() {
-        let (server, mut received) = mute();
+    async fn concurrent_node_rpcs_are_limited_at_the_server() {
+        let (server, mut received) = silent_handler();
         let _requests: Vec<_> = (0..MAX_HANDLED).map(|_| request_without_timeout(&server)).collect();
         for _ in 0..MAX_HANDLED {
             next(&mut received).await;

@@ -104,7 +104,7 @@ fn respond(result: AppendResult, disk: &DiskSpace, guard: &RestoreGuard) -> Resu
 #[tonic::async_trait]
 impl Peer for PeerService {
     async fn hello(&self, request: Request<proto::HelloRequest>) -> Result<Response<proto::HelloResponse>, Status> {
-        let caller = self.access.acquaintance(&request)?;
+        let caller = self.access.any_sender(&request)?;
         let initialized = self.raft.is_initialized().await.map_err(stopped)?;
         let (knows_members, your_store) = match self.monitor.lookup(caller) {
             MemberLookup::NoMembers => (false, Bytes::new()),

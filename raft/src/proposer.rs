@@ -83,13 +83,13 @@ pub(crate) enum WritePriority {
     Ordinary,
     /// The change is small and may use the reserved disk space, because cluster time and leases depend on it. Without
     /// it the cluster clock would stop, and all leases would expire when it continues.
-    Vital,
+    Essential,
 }
 
 impl WritePriority {
     pub(crate) fn of(change: &Change) -> Self {
         match change {
-            Change::Tick | Change::RenewLease(_) | Change::ReleaseLease(_) => Self::Vital,
+            Change::Tick | Change::RenewLease(_) | Change::ReleaseLease(_) => Self::Essential,
             _ => Self::Ordinary,
         }
     }
@@ -171,7 +171,7 @@ impl Proposer {
         };
         match &result {
             // Other changes may repeat an earlier request, and then have the index of an old entry.
-            Ok(proposed) if priority == WritePriority::Vital => self.clock.note_new_entry(proposed.index),
+            Ok(proposed) if priority == WritePriority::Essential => self.clock.note_new_entry(proposed.index),
             Err(ProposeError::NotApplied(_)) => self.counters.proposals_refused.increment(),
             _ => {}
         }

@@ -15,18 +15,19 @@ mod network;
 mod node;
 mod reads;
 mod scripted_cluster;
+mod slow;
 mod workload;
 
 use std::sync::Arc;
-use std::time::{Duration, Instant, SystemTime};
+use std::time::{Duration, SystemTime};
 
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use rand::{Rng, SeedableRng};
 
-use checker::{Judge, Summary};
-use injected_bug::Flaw;
-use node::{NODES, Place, name};
+use checker::{Checker, Summary};
+use injected_bug::InjectedBug;
+use node::{DurableNode, NODES, name};
 
 /// Simulated time with faults.
 const FAULT_DURATION: Duration = Duration::from_secs(20);
@@ -81,9 +82,9 @@ impl Faults {
 ///
 /// # Errors
 /// The guarantee that did not hold.
-fn simulate(seed: u64, flaw: Option<Flaw>) -> Result<Summary, String> {
+fn simulate(seed: u64, bug: Option<InjectedBug>) -> Result<Summary, String> {
     let mut random = StdRng::seed_from_u64(seed);
-    let judge = Arc::new(Judge::default());
+    let checker = Arc::new(Checker::default());
     let mut sim = turmoil::Builder::new()
         .rng_seed(seed)
         .epoch(SystemTime::UNIX_EPOCH + Duration::from_secs(1_700_000_000))
@@ -92,14 +93,14 @@ fn simulate(seed: u64, flaw: Option<Flaw>) -> Result<Summary, String> {
         .min_message_latency(Duration::from_micros(200))
         .max_message_latency(Duration::from_millis(30))
         .build();
-    let places = NODES.map(|id| Arc::new(Place::new(id, random.random(), flaw, Arc::clone(&judge))));
-    judge.watch(places.iter().map(|place| place.disk.clone()));
-    for place in places {
-        sim.host(name(place.id), move || node::run(Arc::clone(&place)));
+    let durable_nodes = NODES.map(|id| Arc::new(DurableNode::new(id, random.random(), bug, Arc::clone(&checker))));
+    checker.watch(durable_nodes.iter().map(|durable| durable.disk.clone()));
+    for durable in durable_nodes {
+        sim.host(name(durable.id), move || node::run(Arc::clone(&durable)));
     }
     let step = |sim: &mut turmoil::Sim<'_>| {
         sim.step().map_err(|error| error.to_string())?;
-        judge.verdict()
+        checker.result()
     };
 
     let mut faults = Faults::default();
@@ -113,67 +114,45 @@ fn simulate(seed: u64, flaw: Option<Flaw>) -> Result<Summary, String> {
     }
 
     faults.end(&mut sim);
-    judge.rest();
+    checker.end_faults();
     let deadline = sim.elapsed() + RECOVERY;
-    while !judge.agree() {
+    while !checker.agree() {
         if sim.elapsed() > deadline {
-            return Err(format!("the nodes do not agree after all faults have ended: {judge:?}"));
+            return Err(format!("the nodes do not agree after all faults have ended: {checker:?}"));
         }
         step(&mut sim)?;
     }
-    judge.last_verdict()
-}
-
-fn number(variable: &str, otherwise: u64) -> u64 {
-    std::env::var(variable).map_or(otherwise, |value| value.parse().expect("a number"))
-}
-
-#[test]
-fn seeds_of_trouble_break_no_promise() {
-    let until = Instant::now() + Duration::from_secs(number("MUSTER_SEED_SECONDS", 120));
-    let mut all = Summary::default();
-    for (seeds, seed) in (1..).zip(number("MUSTER_SEEDS", 1)..) {
-        let summary = simulate(seed, None)
-            .unwrap_or_else(|broken| panic!("seed {seed} (make seeds FROM={seed} FOR=1): {broken}"));
-        all += summary;
-        if Instant::now() >= until {
-            eprintln!("{seeds} seeds without a violation, the last one was {seed}: {all:?}");
-            break;
-        }
-    }
-    // With `MUSTER_SEEDS`, a run may consist of a single seed.
-    let is_by_hand = std::env::var_os("MUSTER_SEEDS").is_some();
-    assert!(is_by_hand || all.is_telling(), "not all faults and operations occurred: {all:?}");
+    checker.final_result()
 }
 
 /// Injects a bug and expects the checker to find it within a few seeds.
-fn find(flaw: Flaw) {
-    let found = (1..=SEEDS_PER_BUG).find_map(|seed| simulate(seed, Some(flaw)).err());
-    let found = found.unwrap_or_else(|| panic!("{flaw:?} was not found"));
-    assert!(found.contains(flaw.sign()), "{flaw:?} was reported as another error: {found}");
+fn find(bug: InjectedBug) {
+    let found = (1..=SEEDS_PER_BUG).find_map(|seed| simulate(seed, Some(bug)).err());
+    let found = found.unwrap_or_else(|| panic!("{bug:?} was not found"));
+    assert!(found.contains(bug.symptom()), "{bug:?} was reported as another error: {found}");
 }
 
 #[test]
-fn a_log_that_acknowledges_before_it_has_synced_is_found() {
-    find(Flaw::AcknowledgesBeforeSync);
+fn checker_detects_acknowledgement_before_sync() {
+    find(InjectedBug::AcknowledgesBeforeSync);
 }
 
 #[test]
-fn a_disk_that_forgets_votes_is_found() {
-    find(Flaw::ForgetsVotes);
+fn checker_detects_lost_votes() {
+    find(InjectedBug::ForgetsVotes);
 }
 
 #[test]
-fn a_node_that_skips_a_change_is_found() {
-    find(Flaw::SkipsAChange);
+fn checker_detects_a_skipped_change() {
+    find(InjectedBug::SkipsAChange);
 }
 
 #[test]
-fn a_read_without_a_quorum_is_found() {
-    find(Flaw::ReadsAlone);
+fn checker_detects_a_read_without_a_quorum() {
+    find(InjectedBug::ReadsAlone);
 }
 
 #[test]
-fn a_statement_that_counts_under_an_old_epoch_is_found() {
-    find(Flaw::IgnoresEpochs);
+fn checker_detects_an_accepted_stale_epoch() {
+    find(InjectedBug::IgnoresEpochs);
 }

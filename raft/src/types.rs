@@ -85,8 +85,8 @@ impl StoreId {
         bytes.try_into().ok().map(Self)
     }
 
-    /// Parses the hexadecimal form that [`StoreId`] displays.
-    pub(crate) fn from_hex(text: &str) -> Option<Self> {
+    /// Parses the text that [`StoreId`] displays.
+    pub(crate) fn parse(text: &str) -> Option<Self> {
         uuid::Uuid::try_parse(text).ok().map(|uuid| Self(uuid.into_bytes()))
     }
 }

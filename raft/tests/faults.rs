@@ -19,7 +19,7 @@ async fn a_failed_sync_stops_the_node_and_acknowledges_nothing() {
     let mut cluster = Cluster::start(1).await;
     let node = cluster.node(1).clone();
     node.propose(create_group(1)).await.expect("its own quorum");
-    cluster.risen().await;
+    cluster.await_newest_level().await;
 
     fail::cfg("store::sync", "1*return").expect("a fault");
     let deadline = Instant::now() + Duration::from_secs(2);
@@ -77,7 +77,7 @@ async fn a_crash_while_a_snapshot_is_finished_loses_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_snapshot_for_which_there_is_no_room_is_written_later_and_stops_nothing() {
+async fn snapshot_without_disk_space_is_retried_later() {
     let scenario = FailScenario::setup();
     let cluster = Cluster::start_with(1, |tuning| tuning.snapshot_bytes = 10_000).await;
     fail::cfg("snapshot::write", "1*return->1*return(quota)->off").expect("a fault");
@@ -95,7 +95,7 @@ async fn a_snapshot_for_which_there_is_no_room_is_written_later_and_stops_nothin
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_change_of_members_that_a_dead_leader_began_is_finished_by_the_next() {
+async fn next_leader_finishes_an_interrupted_membership_change() {
     let scenario = FailScenario::setup();
     let mut cluster = Cluster::start(3).await;
     cluster.start_joining(4).await;
@@ -131,7 +131,7 @@ async fn a_change_of_members_that_a_dead_leader_began_is_finished_by_the_next() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_earlier_versions_would_not_understand_stays_out_of_the_log_until_the_level_has_risen() {
+async fn change_above_the_feature_level_stays_out_of_the_log() {
     let scenario = FailScenario::setup();
     fail::cfg("members::level", "return").expect("a fault");
     let cluster = Cluster::start(3).await;
@@ -142,7 +142,7 @@ async fn what_earlier_versions_would_not_understand_stays_out_of_the_log_until_t
         assert_eq!(node.view().control.feature_level(), FeatureLevel::FIRST);
     }
     fail::remove("members::level");
-    cluster.risen().await;
+    cluster.await_newest_level().await;
     for node in cluster.running() {
         node.propose(newest()).await.expect("all members support it");
     }
@@ -187,7 +187,7 @@ async fn a_node_is_ready_only_after_the_key_is_replaced() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_leader_of_an_earlier_version_gets_calls_instead_of_a_stream() {
+async fn older_leader_gets_unary_calls_instead_of_a_stream() {
     let scenario = FailScenario::setup();
     fail::cfg("peer::requests", "return").expect("a fault");
     let cluster = Cluster::start(3).await;
@@ -199,7 +199,7 @@ async fn a_leader_of_an_earlier_version_gets_calls_instead_of_a_stream() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_of_an_earlier_version_is_not_let_in_while_a_rise_of_the_feature_level_is_yet_to_be_applied() {
+async fn older_node_cannot_join_while_the_feature_level_rises() {
     let scenario = FailScenario::setup();
     fail::cfg("members::level", "return").expect("a fault");
     let mut cluster = Cluster::start(1).await;

@@ -100,7 +100,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_agent_leaves_the_rest_to_others() {
+    fn one_agent_cannot_use_up_the_resource() {
         let (shares, [one, other]) = (AgentShares::new(10, 15), [1, 2].map(AgentId::new));
         let mut first = shares.take(one, 4).unwrap();
         let second = shares.take(one, 5).unwrap();

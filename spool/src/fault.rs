@@ -47,7 +47,7 @@ impl Faults {
                  lost above events.backlog or when the node ends. {remedy}"
             ));
         }
-        let (place, more_space) = match &config.disk {
+        let (storage, more_space) = match &config.disk {
             None => ("memory", "raise events.backlog"),
             Some(disk) if capacity < disk.size => ("spool", "free disk space"),
             Some(_) => ("spool", "raise events.spool_size"),
@@ -58,7 +58,7 @@ impl Faults {
         let remedy = format!("Check that {receiver} runs and keeps up, or {more_space}.");
         match (is_recent(self.full_at), is_nearly_full) {
             (true, true) => Some(format!(
-                "The {place} for events that wait for {receiver} is full{loudest}. Events of the loudest agents are \
+                "The {storage} for events that wait for {receiver} is full{loudest}. Events of the loudest agents are \
                  dropped or refused. {remedy}"
             )),
             (true, false) => Some(format!(
@@ -66,7 +66,7 @@ impl Faults {
                  dropped or refused. {remedy}"
             )),
             (false, true) => Some(format!(
-                "The {place} for events that wait for {receiver} is nearly full{loudest}. When it is full, the loudest \
+                "The {storage} for events that wait for {receiver} is nearly full{loudest}. When it is full, the loudest \
                  agents lose events. {remedy}"
             )),
             (false, false) => is_recent(self.damaged_at).then(|| {

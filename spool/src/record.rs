@@ -109,14 +109,14 @@ mod tests {
     }
 
     #[test]
-    fn format_of_a_record_stays() {
+    fn record_format_is_stable() {
         let bytes = encode(&[record(2, b"hi")], 0x0403_0201);
         let rest = b"\x02\0\0\0\x07\0\0\0\x02\0\0\0\0\0\0\0\x09\0\0\0\0\0\0\0hi";
         assert_eq!(bytes, [&[1, 2, 3, 4], &crc32c::crc32c(rest).to_le_bytes(), &rest[..]].concat());
     }
 
     #[test]
-    fn changed_byte_costs_only_its_record() {
+    fn changed_byte_loses_only_its_record() {
         let records = [record(1, b"one"), record(2, b"two"), record(3, b"six")];
         let bytes = encode(&records, 77);
         for at in 0..bytes.len() {
@@ -130,7 +130,7 @@ mod tests {
     }
 
     #[test]
-    fn record_inside_a_torn_event_stays_text() {
+    fn record_embedded_in_a_torn_event_is_not_decoded() {
         let hidden = [encode(&[record(u64::MAX, b"forged")], 78), b"rest".to_vec()].concat();
         let mut bytes = encode(&[record(1, &hidden)], 77);
         bytes.pop();

@@ -101,7 +101,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn loud_agents_share_what_quiet_ones_leave() {
+    fn unused_capacity_is_split_among_flooding_agents() {
         let by_agent = (1..).map(AgentId::new).zip([10, 20, 500, 900]).collect();
         let shares = Shares { by_agent, bytes: 1430, records: 4 };
         let fair = [2_000, 1_130, 230, 20].map(|space| shares.fair_share(space));

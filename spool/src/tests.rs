@@ -104,7 +104,7 @@ impl Site {
 }
 
 #[test]
-fn order_holds_across_files_and_memory() {
+fn event_order_is_preserved_across_files_and_memory() {
     let directory = tempdir().unwrap();
     let mut site = Site::in_directory(directory.path());
     site.push(LOUD, 0..500);
@@ -118,7 +118,7 @@ fn order_holds_across_files_and_memory() {
 }
 
 #[test]
-fn order_holds_while_all_threads_work() {
+fn event_order_is_preserved_under_concurrency() {
     const EVENTS: u64 = 30_000;
     let directory = tempdir().unwrap();
     let Site { spool, mut reader, drops, .. } = Site::open(64 << 10, disk(directory.path(), MIB));
@@ -166,7 +166,7 @@ fn crash_keeps_the_event_that_is_being_sent() {
 }
 
 #[test]
-fn stop_loses_and_doubles_nothing() {
+fn stop_neither_loses_nor_duplicates_events() {
     let directory = tempdir().unwrap();
     let mut delivered = Vec::new();
     for start in 0..3 {
@@ -233,7 +233,7 @@ fn quiet_agents_lose_nothing_after_a_flood() {
 }
 
 #[test]
-fn memory_alone_is_shared_in_the_same_way() {
+fn memory_only_spool_is_shared_fairly() {
     let mut site = Site::open(256 * SIZE, None);
     site.push(LOUD, 0..1_000);
     assert!(site.reader.peek(Duration::ZERO).is_some());
@@ -251,7 +251,7 @@ fn memory_alone_is_shared_in_the_same_way() {
 }
 
 #[test]
-fn batches_of_the_loudest_agent_are_refused() {
+fn batches_of_a_flooding_agent_are_refused() {
     let directory = tempdir().unwrap();
     let site = Site::in_directory(directory.path());
     let (loud, batch) = (AgentId::new(LOUD), Vec::from_iter((0..100).map(event)));
@@ -264,7 +264,7 @@ fn batches_of_the_loudest_agent_are_refused() {
 }
 
 #[test]
-fn torn_and_damaged_files_cost_only_their_part() {
+fn torn_or_damaged_file_loses_only_affected_events() {
     let directory = tempdir().unwrap();
     Site::in_directory(directory.path()).push(LOUD, 0..100);
     let paths = files(directory.path());
@@ -284,7 +284,7 @@ fn torn_and_damaged_files_cost_only_their_part() {
 }
 
 #[test]
-fn file_that_is_removed_meanwhile_is_counted() {
+fn externally_deleted_file_is_counted_as_lost() {
     let directory = tempdir().unwrap();
     Site::in_directory(directory.path()).push(LOUD, 0..192);
     let mut site = Site::in_directory(directory.path());
@@ -295,7 +295,7 @@ fn file_that_is_removed_meanwhile_is_counted() {
 }
 
 #[test]
-fn disk_space_of_the_log_is_not_used() {
+fn spool_leaves_the_disk_reserve_to_the_raft_log() {
     let directory = tempdir().unwrap();
     let found = rustix::fs::statvfs(directory.path()).unwrap();
     let disk_reserve = found.f_bavail * found.f_frsize / 4 * 3;

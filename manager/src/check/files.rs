@@ -69,9 +69,9 @@ pub fn api_yaml(home: &Home, upstream_port: Option<u16>, ports: &Ports) -> Findi
     if ports.is_taken(port) {
         return Finding::failed(check, format!("the manager's API uses port {port}, like muster"), Finding::SET_UP);
     }
-    match upstream_port.filter(|wanted| file.correct(*wanted).is_some()) {
-        Some(wanted) => {
-            let detail = format!("the manager's API is not set to https://127.0.0.1:{wanted}, which is upstream.url");
+    match upstream_port.filter(|expected| file.correct(*expected).is_some()) {
+        Some(expected) => {
+            let detail = format!("the manager's API is not set to https://127.0.0.1:{expected}, which is upstream.url");
             Finding::failed(check, detail, Finding::SET_UP)
         }
         None => Finding::passed(check, format!("the manager's API has port {port}")),

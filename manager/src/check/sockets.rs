@@ -51,7 +51,7 @@ pub async fn daemons(home: &Home) -> Vec<Finding> {
     ]
 }
 
-/// Tests who holds the sockets on which the node reads messages for agents.
+/// Tests which process has the sockets on which the node reads messages for agents.
 pub async fn node_sockets(home: &Home, account: &Account, node_runs: bool) -> Vec<Finding> {
     // Only a remoted that serves agents has this socket, and it always binds the other two with it.
     let has_remoted = listens(&home.join("queue/sockets/remote")).await;
@@ -122,7 +122,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn holder_of_the_sockets_is_named() {
+    async fn check_names_the_process_on_the_agent_sockets() {
         let directory = tempfile::tempdir().unwrap();
         let (home, own) = (home(directory.path()), Attributes::own(0));
         let account = Account::new(own.user, own.group);

@@ -200,7 +200,7 @@ mod tests {
     }
 
     #[test]
-    fn file_follows_enrollment_and_removal() {
+    fn client_keys_follows_enrollment_and_removal() {
         let (mut host, mut state) = (Host::with(""), State::new());
         let [_, second] = [("web", "aa"), ("db", "bb")].map(|(name, key)| state.enroll(name, key));
         assert_eq!(host.repaired(&state), ("001 web any aa\n002 db any bb\n".to_owned(), vec![]));
@@ -210,7 +210,7 @@ mod tests {
     }
 
     #[test]
-    fn agents_stay_until_they_are_imported() {
+    fn foreign_agents_stay_in_client_keys_until_imported() {
         let original = "\u{feff}001 web any aa\r\n# comment\r\n002 !gone any x\r\n003 db 10.0.0.3 cc\r\n";
         let (mut host, mut state) = (Host::with(original), State::new());
         let kept = "001 web any aa\n002 !gone any x\n003 db 10.0.0.3 cc\n";
@@ -232,7 +232,7 @@ mod tests {
     }
 
     #[test]
-    fn later_line_of_the_manager_is_protected_too() {
+    fn foreign_key_added_later_is_preserved() {
         let (mut host, mut state) = (Host::with(""), State::new());
         host.repaired(&state);
         fs::write(&host.keys.path, "001 web any aa\n").unwrap();

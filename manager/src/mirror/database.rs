@@ -1,4 +1,4 @@
-//! A connection to wazuh-db. A request is a text, and its answer is `ok`, `ok JSON` or `err TEXT`.
+//! A connection to wazuh-db. A request is a text, and its reply is `ok`, `ok JSON` or `err TEXT`.
 
 use std::io;
 use std::io::ErrorKind;
@@ -13,14 +13,14 @@ use tokio::time::timeout;
 
 use crate::sized;
 
-/// Largest request and largest answer, in bytes. A larger request ends a thread of wazuh-db. A larger answer is cut.
+/// Largest request and largest reply, in bytes. A larger request ends a thread of wazuh-db. A larger reply is cut.
 const MAX_MESSAGE: usize = 65_535;
 
-/// Timeout for one answer. wazuh-db answers nothing while it makes a backup of the database.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);
+/// Timeout for one reply. wazuh-db does not reply while it makes a backup of the database.
+const REPLY_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The text after `ok`, or the reason of a refusal.
-pub(super) type Answer = Result<String, String>;
+pub(super) type Reply = Result<String, String>;
 
 /// A connection to wazuh-db. It must not be used after an error.
 pub(super) struct Database {
@@ -39,37 +39,37 @@ impl Database {
         !self.reader.get_ref().try_read(&mut [0]).is_err_and(|error| error.kind() == ErrorKind::WouldBlock)
     }
 
-    /// Sends requests without waiting between them, and returns their answers in the same order.
-    pub(super) async fn send(&mut self, requests: &[String]) -> io::Result<Vec<Answer>> {
+    /// Sends requests without waiting between them, and returns their replies in the same order.
+    pub(super) async fn send(&mut self, requests: &[String]) -> io::Result<Vec<Reply>> {
         let fits = |request: &&String| request.len() <= MAX_MESSAGE;
         let frames: Vec<_> = requests.iter().filter(fits).map(|request| sized::frame(request.as_bytes())).collect();
         let frames = frames.concat();
         let read = async {
-            let mut answers = Vec::with_capacity(requests.len());
+            let mut replies = Vec::with_capacity(requests.len());
             for request in requests {
-                answers.push(if fits(&request) {
-                    answer(&timeout(ANSWER_TIMEOUT, sized::read(&mut self.reader)).await??)
+                replies.push(if fits(&request) {
+                    reply(&timeout(REPLY_TIMEOUT, sized::read(&mut self.reader)).await??)
                 } else {
                     Err("the request is too long".to_owned())
                 });
             }
-            Ok(answers)
+            Ok(replies)
         };
-        tokio::try_join!(self.writer.write_all(&frames), read).map(|((), answers)| answers)
+        tokio::try_join!(self.writer.write_all(&frames), read).map(|((), replies)| replies)
     }
 
-    /// Returns the rows of a query of `global.db`. Returns `None` if they do not fit into an answer.
+    /// Returns the rows of a query of `global.db`. Returns `None` if they do not fit into a reply.
     pub(super) async fn select<T: DeserializeOwned>(&mut self, query: &str) -> io::Result<Option<Vec<T>>> {
-        let answer = self.send(&[format!("global sql {query}")]).await?.remove(0).map_err(io::Error::other)?;
-        match serde_json::from_str(&answer) {
+        let reply = self.send(&[format!("global sql {query}")]).await?.remove(0).map_err(io::Error::other)?;
+        match serde_json::from_str(&reply) {
             Ok(rows) => Ok(Some(rows)),
-            Err(_) if answer.len() + "ok ".len() >= MAX_MESSAGE => Ok(None),
-            Err(error) => Err(io::Error::other(format!("unexpected answer: {:?}", error.classify()))),
+            Err(_) if reply.len() + "ok ".len() >= MAX_MESSAGE => Ok(None),
+            Err(error) => Err(io::Error::other(format!("unexpected reply: {:?}", error.classify()))),
         }
     }
 }
 
-fn answer(bytes: &[u8]) -> Answer {
+fn reply(bytes: &[u8]) -> Reply {
     // Rows that remoted wrote may have any bytes.
     let text = String::from_utf8_lossy(bytes);
     match text.strip_prefix("ok") {

@@ -65,11 +65,11 @@ fn take_away(folder: &Path, removed: &Path, name: &GroupName) -> io::Result<()> 
     }
     files::create_folder(removed)?;
     // An earlier group may have had the same name.
-    let mut places = (1_u32..).map(|number| removed.join(number.to_string()));
-    let place = places.find(|place| !place.join(name.as_str()).exists()).unwrap_or_default();
-    files::create_folder(&place)?;
-    fs::rename(folder, place.join(name.as_str()))?;
-    fs::remove_file(place.join(name.as_str()).join(MARK))
+    let mut targets = (1_u32..).map(|number| removed.join(number.to_string()));
+    let target = targets.find(|target| !target.join(name.as_str()).exists()).unwrap_or_default();
+    files::create_folder(&target)?;
+    fs::rename(folder, target.join(name.as_str()))?;
+    fs::remove_file(target.join(name.as_str()).join(MARK))
 }
 
 #[cfg(test)]
@@ -78,7 +78,7 @@ mod tests {
     use crate::mirror::testing::State;
 
     #[test]
-    fn only_folders_of_removed_groups_are_taken_away() {
+    fn only_folders_of_deleted_groups_are_removed() {
         let directory = tempfile::tempdir().unwrap();
         let (home, mut state) = (Home::new(directory.path().to_owned()), State::new());
         for group in ["web", "not-imported"] {

@@ -17,10 +17,10 @@ use super::row;
 use super::row::Row;
 use crate::health::{Health, Interface};
 
-/// Number of agents in one batch. Usual rows then fit into one answer.
+/// Number of agents in one batch. Usual rows then fit into one reply.
 const BATCH: usize = 48;
 
-/// Number of ids in one answer.
+/// Number of ids in one reply.
 const IDS_AT_ONCE: usize = 3_000;
 
 /// Shortest time between two comparisons of all agents.
@@ -242,8 +242,8 @@ impl Rows {
             senders.extend(of_agent.iter().map(|_| *id));
             requests.extend(of_agent);
         }
-        for (agent, answer) in senders.into_iter().zip(database.send(&requests).await?) {
-            if let Err(reason) = answer {
+        for (agent, reply) in senders.into_iter().zip(database.send(&requests).await?) {
+            if let Err(reason) = reply {
                 tracing::debug!(%agent, reason, "wazuh-db refused a request");
                 self.refused.entry(agent).or_insert(reason);
                 self.next_retry = Instant::now() + RETRY_DELAY;

@@ -1,4 +1,4 @@
-//! Requests to analysisd on `queue/sockets/analysis`. It answers one after the other, each on its own connection.
+//! Requests to analysisd on `queue/sockets/analysis`. It handles one after the other, each on its own connection.
 
 use std::io;
 use std::path::PathBuf;
@@ -27,7 +27,7 @@ const RELOAD_TIMEOUT: Duration = Duration::from_secs(120);
 pub(super) enum Reload {
     /// analysisd uses the files. It has these warnings.
     Loaded(Vec<String>),
-    /// It keeps its former ruleset, for these reasons.
+    /// It keeps its previous ruleset, for these reasons.
     Refused(Vec<String>),
     /// It ended or hangs after the request. The files may be the cause.
     Broken(String),
@@ -114,7 +114,7 @@ mod tests {
     }
 
     #[test]
-    fn each_failure_has_a_reason() {
+    fn each_reload_failure_has_a_reason() {
         let without_reason = parse(br#"{"error":1,"message":"due","data":[]}"#);
         assert!(matches!(without_reason, Some(Reload::Refused(reasons)) if reasons[0].contains("empty decoder")));
         let unknown = parse(br#"{"error":4,"message":"Unrecognized command","data":{}}"#);

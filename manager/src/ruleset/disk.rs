@@ -136,8 +136,9 @@ impl Disk {
             changed_at.zip(started_at.as_ref().ok()).is_some_and(|(changed_at, started_at)| changed_at > *started_at)
         };
         let HostRecord { known, unloaded, .. } = &mut self.record;
-        let unknown =
-            files.iter().filter(|file| known.get(file.path.as_str()).is_none_or(|sum| sum != file.checksum()));
+        let unknown = files
+            .iter()
+            .filter(|file| known.get(file.path.as_str()).is_none_or(|checksum| checksum != file.checksum()));
         unloaded.extend(unknown.filter(|file| is_newer(&file.path)).map(|file| file.path.to_string()));
         let is_removed =
             |path: &&String| path.parse().is_ok_and(|path| files.governs(&path) && files.get(&path).is_none());

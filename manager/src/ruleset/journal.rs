@@ -1,4 +1,4 @@
-//! The former versions of the files that a write changes, until the write is kept or undone.
+//! The previous versions of the files that a write changes, until the write is kept or undone.
 
 use std::fs;
 use std::io;
@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::file;
 use super::file::{at, if_exists};
 
-/// A folder with the list of the files, and their former versions under their positions in this list.
+/// A folder with the list of the files, and their previous versions under their positions in this list.
 pub(super) struct Journal {
     etc: PathBuf,
     folder: PathBuf,
@@ -57,7 +57,7 @@ impl Journal {
         read().map_err(at(&self.list()))
     }
 
-    /// Restores the former versions. It can be repeated after an interruption. It returns the first error only after it
+    /// Restores the previous versions. It can be repeated after an interruption. It returns the first error only after it
     /// has tried all files, because any of them may stop the next start of analysisd.
     pub(super) fn restore(&self, entries: &[JournalEntry]) -> io::Result<()> {
         // In reverse order, because a new file or folder may have the name of a removed one.

@@ -1,7 +1,7 @@
 //! A substitute for the socket `queue/sockets/analysis`. The system tests use this file too.
 //!
-//! It does what analysisd 4.14.7 did: it answers one request after the other, compiles the lists before it reads the
-//! rules, compiles only lists that are newer in whole seconds, and keeps its former rules after a failure.
+//! It does what analysisd 4.14.7 did: it handles one request after the other, compiles the lists before it reads the
+//! rules, compiles only lists that are newer in whole seconds, and keeps its previous rules after a failure.
 
 use std::fs;
 use std::io::{Read as _, Write as _};
@@ -68,7 +68,7 @@ impl Analysisd {
         let shared = Arc::clone(&daemon);
         let thread = std::thread::spawn(move || {
             for stream in listener.incoming() {
-                answer(stream.expect("a connection"), &home, &shared);
+                respond(stream.expect("a connection"), &home, &shared);
                 if shared.0.lock().expect("no panic").has_ended {
                     return;
                 }
@@ -97,7 +97,7 @@ impl Drop for Analysisd {
     }
 }
 
-fn answer(mut stream: UnixStream, home: &Path, (daemon, changed): &(Mutex<Daemon>, Condvar)) -> Option<()> {
+fn respond(mut stream: UnixStream, home: &Path, (daemon, changed): &(Mutex<Daemon>, Condvar)) -> Option<()> {
     let mut length = [0; 4];
     stream.read_exact(&mut length).ok()?;
     let mut request = vec![0; u32::from_le_bytes(length) as usize];

@@ -123,7 +123,7 @@ impl Site {
 }
 
 #[tokio::test]
-async fn local_files_stay_until_the_takeover_and_get_copies() {
+async fn local_files_stay_until_adoption_and_are_backed_up() {
     let (mut site, analysisd) = Site::start();
     assert_eq!((site.load().await, analysisd.daemon().reloads), (HostState::Loaded, 0));
     assert_eq!(site.try_here(vec![write("rules/a.xml", "a ")]).await, (Verdict::Accepted, vec![]));
@@ -169,7 +169,7 @@ async fn refused_change_leaves_no_file_and_no_compiled_list() {
     assert_eq!(site.try_here(edits).await, (INVALID, vec![REFUSAL.to_owned()]));
     let files = ["lists/keys", "lists/keys.cdb", "rules/a.xml", "rules/local.xml"].map(|path| site.read(path));
     assert_eq!(files.each_ref().map(Option::as_deref), [Some("local:\n"), Some("local:\n"), None, Some("local ")]);
-    assert_eq!((site.load().await, analysisd.daemon().reloads), (HostState::Loaded, 1), "it kept the former rules");
+    assert_eq!((site.load().await, analysisd.daemon().reloads), (HostState::Loaded, 1), "it kept the previous rules");
 }
 
 #[tokio::test]
@@ -228,7 +228,7 @@ async fn next_process_undoes_an_interrupted_trial() {
 }
 
 #[tokio::test]
-async fn change_that_ends_analysisd_goes_to_no_other_host() {
+async fn change_that_crashes_analysisd_reaches_no_other_host() {
     let (mut site, analysisd) = Site::start();
     analysisd.daemon().crashes = true;
     let (verdict, messages) = site.try_here(vec![write("rules/a.xml", "a")]).await;
@@ -272,7 +272,7 @@ async fn refused_revision_is_written_again_only_after_a_change() {
 }
 
 #[tokio::test]
-async fn file_and_folder_can_change_places() {
+async fn file_and_folder_can_replace_each_other() {
     let (mut site, _analysisd) = Site::start();
     site.edit_locally("lists/a", "a:");
     let edits = vec![delete("lists/a"), write("lists/a/b", "b:"), write("rules/a.xml", BAD)];

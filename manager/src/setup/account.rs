@@ -107,7 +107,7 @@ impl Account {
         } else if group == self.group {
             Attributes { mode: mode | bits << 3, ..attributes }
         } else {
-            // The new group must not inherit further rights of the former one.
+            // The new group must not inherit further permissions of the previous one.
             Attributes { user, group: self.group, mode: mode & !0o070 | bits << 3 }
         }
     }

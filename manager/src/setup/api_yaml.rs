@@ -118,8 +118,8 @@ impl ApiYaml {
         if self.port().ok() != Some(port) {
             file.set(&["port"], &port.to_string());
         }
-        for (key, wanted, text) in [("enabled", true, "yes"), ("use_ca", false, "no")] {
-            if self.flag(&["https", key]) == Some(!wanted) {
+        for (key, expected, text) in [("enabled", true, "yes"), ("use_ca", false, "no")] {
+            if self.flag(&["https", key]) == Some(!expected) {
                 file.set(&["https", key], text);
             }
         }

@@ -28,7 +28,7 @@ pub(super) fn write_all(files: &[FileChange]) -> Result<(), SetupError> {
     result
 }
 
-/// Restores the former contents as far as possible. The caller reports the error that made this necessary.
+/// Restores the previous contents as far as possible. The caller reports the error that made this necessary.
 pub(super) fn take_back(files: &[FileChange]) {
     for file in files.iter().rev() {
         let _ = stage(file, file.before.as_deref()).and_then(|()| commit(&file.path, file.before.is_some()));
@@ -81,14 +81,14 @@ mod tests {
         fs::create_dir(temporary(&second)).unwrap();
         assert!(write_all(&plan.files).unwrap_err().to_string().contains("cannot write"));
         fs::remove_dir(temporary(&second)).unwrap();
-        fs::write(&second, "edited after the question").unwrap();
+        fs::write(&second, "edited after the prompt").unwrap();
         assert!(write_all(&plan.files).unwrap_err().to_string().contains("has just changed"));
         assert_eq!(fs::read(&first).unwrap(), b"old");
         assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 2);
     }
 
     #[test]
-    fn mode_and_link_of_a_file_stay() {
+    fn write_preserves_file_mode_and_link() {
         let directory = tempfile::tempdir().unwrap();
         let [link, target] = ["link", "target"].map(|name| directory.path().join(name));
         fs::write(&target, "old").unwrap();

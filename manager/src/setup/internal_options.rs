@@ -49,14 +49,14 @@ impl InternalOptions {
 
     /// Returns the content that the file needs beside muster. `None` if it is right already.
     pub fn correct(&self) -> Option<Vec<u8>> {
-        let (mut lines, wanted) = (self.lines.clone(), format!("{MONITOR_AGENTS}=0"));
+        let (mut lines, expected) = (self.lines.clone(), format!("{MONITOR_AGENTS}=0"));
         // The first line of an option counts.
         match self.options().into_iter().find(|(_, name, _)| name == MONITOR_AGENTS) {
             Some((_, _, value)) if value == "0" => return None,
-            Some((line, _, _)) => lines.replace(line..line + 1, &wanted),
+            Some((line, _, _)) => lines.replace(line..line + 1, &expected),
             None => {
                 lines.push("# muster raises the alerts about disconnected agents.");
-                lines.push(&wanted);
+                lines.push(&expected);
             }
         }
         Some(lines.bytes())

@@ -15,7 +15,7 @@ const RULESET: [&str; 3] = ["etc/rules", "etc/decoders", "etc/lists"];
 #[derive(Clone, Debug)]
 pub struct Permissions {
     account: Account,
-    needs: Vec<(PathBuf, Access)>,
+    required: Vec<(PathBuf, Access)>,
     data_dir: PathBuf,
     /// Files and directories in which the setup may change permissions. Other programs may depend on files elsewhere.
     own: Vec<PathBuf>,
@@ -25,23 +25,23 @@ impl Permissions {
     /// Lists the paths of the manager, the configuration file of the node, the files that it names, and its data.
     pub fn new(account: Account, home: &Home, config: &Path, files: Vec<PathBuf>, data_dir: &Path) -> Self {
         let of_manager = [home.join("etc/ossec.conf"), home.client_keys(), home.ar_conf(), config.to_owned()];
-        let mut needs: Vec<_> = of_manager.into_iter().chain(files).map(|file| (file, Access::Read)).collect();
+        let mut required: Vec<_> = of_manager.into_iter().chain(files).map(|file| (file, Access::Read)).collect();
         let groups = children(&home.groups_dir()).into_iter().filter(|path| path.is_dir());
         let directories = [home.alerts_dir(), home.join("etc"), home.groups_dir()].into_iter().chain(groups);
-        needs.extend(directories.map(|directory| (directory, Access::Change)));
-        needs.extend(["sockets", "db", "router"].map(|name| (home.join("queue").join(name), Access::Enter)));
+        required.extend(directories.map(|directory| (directory, Access::Change)));
+        required.extend(["sockets", "db", "router"].map(|name| (home.join("queue").join(name), Access::Enter)));
         let mut rest: Vec<_> = RULESET.map(|directory| home.join(directory)).into();
         while let Some(path) = rest.pop() {
             rest.extend(children(&path));
             let access = if path.is_dir() { Access::Change } else { Access::Read };
-            needs.push((path, access));
+            required.push((path, access));
         }
         // The directory of the configuration may also be /etc or /root.
         let directory = config.parent().unwrap_or(config);
-        let beside_config = needs.iter().map(|(path, _)| &**path).filter(|path| path.parent() == Some(directory));
+        let beside_config = required.iter().map(|(path, _)| &**path).filter(|path| path.parent() == Some(directory));
         let own = [home.path()].into_iter().chain(directory.ends_with("muster").then_some(directory));
         let own = own.chain(beside_config).filter_map(|path| path.canonicalize().ok()).collect();
-        Self { account, needs, data_dir: data_dir.to_owned(), own }
+        Self { account, required, data_dir: data_dir.to_owned(), own }
     }
 
     /// Returns the user.
@@ -52,7 +52,7 @@ impl Permissions {
     /// Returns the paths that deny an access, each once.
     pub fn obstacles(&self) -> Vec<(PathBuf, Access)> {
         let data = (self.data_dir.clone(), Access::Change);
-        let all = self.needs.iter().chain([&data]).flat_map(|(path, access)| self.account.obstacles(path, *access));
+        let all = self.required.iter().chain([&data]).flat_map(|(path, access)| self.account.obstacles(path, *access));
         let mut obstacles: Vec<_> = all.collect();
         obstacles.sort_by_key(|(path, access)| (path.clone(), std::cmp::Reverse(access.bits())));
         obstacles.dedup_by(|later, first| later.0 == first.0);
@@ -74,7 +74,7 @@ impl Permissions {
     /// # Errors
     /// If the data directory cannot get another owner, or if a path leads through a link that root has not made.
     pub fn plan(&self, plan: &mut Plan) -> Result<(), SetupError> {
-        for (path, _) in &self.needs {
+        for (path, _) in &self.required {
             links::resolve(path).map_err(SetupError::file("use", path))?;
         }
         let data_dir = self.data_dir.canonicalize().ok();

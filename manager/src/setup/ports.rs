@@ -66,8 +66,8 @@ mod tests {
         let other = TcpListener::bind("127.0.0.1:0").unwrap();
         let used = other.local_addr().unwrap().port();
         let mut ports = Ports::new(used - 2, [], Some(used - 1));
-        let chosen = [ports.choose().unwrap(), ports.choose().unwrap()];
-        assert!(chosen[0] > used && chosen[1] > chosen[0], "{chosen:?}");
+        let selected = [ports.choose().unwrap(), ports.choose().unwrap()];
+        assert!(selected[0] > used && selected[1] > selected[0], "{selected:?}");
         assert!(ports.choose_after(u16::MAX).is_some_and(|port| port > 1024 && port < u16::MAX));
     }
 }

@@ -23,7 +23,7 @@ fn expire(params: &mut CertificateParams) {
 }
 
 #[test]
-fn a_certificate_counts_while_it_is_valid() {
+fn certificate_is_accepted_only_while_valid() {
     let root = Issued::root(authority("root"));
     let verdicts = |adapt: fn(&mut CertificateParams)| each_kind(&root, adapt).map(|agent| verdict(&root, &[agent]));
     assert_eq!(verdicts(|_| {}), [Ok(()); 3]);
@@ -34,10 +34,10 @@ fn a_certificate_counts_while_it_is_valid() {
 }
 
 #[test]
-fn a_certificate_counts_only_as_it_was_signed() {
-    let (root, namesake) = (Issued::root(authority("root")), Issued::root(authority("root")));
+fn altered_certificate_is_refused() {
+    let (root, same_name) = (Issued::root(authority("root")), Issued::root(authority("root")));
     for agent in each_kind(&root, |_| {}) {
-        assert_eq!(verdict(&namesake, std::slice::from_ref(&agent)), Err(CertificateFault::UnknownIssuer));
+        assert_eq!(verdict(&same_name, std::slice::from_ref(&agent)), Err(CertificateFault::UnknownIssuer));
         for position in 0..agent.len() {
             let mut forged = agent.to_vec();
             forged[position] ^= 1;
@@ -47,7 +47,7 @@ fn a_certificate_counts_only_as_it_was_signed() {
 }
 
 #[test]
-fn a_stand_in_is_no_certificate_of_its_own() {
+fn stand_in_sent_by_an_agent_is_refused() {
     let root = Issued::root(authority("root"));
     let [_, version_1, flagged] = each_kind(&root, |_| {});
     for agent in [version_1, flagged] {
@@ -82,7 +82,7 @@ fn each_issuer_must_be_allowed_to_sign() {
 }
 
 #[test]
-fn an_agent_of_version_1_cannot_sign_for_another() {
+fn version_1_agent_certificate_cannot_be_an_issuer() {
     let root = Issued::root(authority("root"));
     let signer = root.issue_version_1(named("web-02"));
     for agent in each_kind(&signer, |_| {}) {
@@ -103,7 +103,7 @@ fn a_chain_of_another_authority_is_refused() {
 }
 
 #[test]
-fn the_path_length_of_each_issuer_counts() {
+fn path_length_of_each_issuer_is_enforced() {
     let limited =
         |name, limit| with(authority(name), |params| params.is_ca = IsCa::Ca(BasicConstraints::Constrained(limit)));
     let refused = Err(CertificateFault::InvalidIssuer);
@@ -133,14 +133,14 @@ fn the_key_usage_of_an_agent_must_allow_tls_clients() {
 }
 
 #[test]
-fn a_self_signed_agent_may_be_configured_itself() {
+fn self_signed_agent_certificate_can_be_trusted() {
     for agent in [named("web-01"), authority("web-01")].map(Issued::root) {
         assert_eq!(verdict(&agent, std::slice::from_ref(&agent.der)), Ok(()));
     }
 }
 
 #[test]
-fn text_without_certificates_is_no_authority() {
+fn authority_pem_without_certificates_is_refused() {
     for bad in ["", "hello", "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n"] {
         assert!(AgentVerifier::new(bad).is_err(), "{bad:?}");
     }

@@ -22,7 +22,7 @@ fn silent(cluster: &TestCluster) -> Vec<u64> {
 }
 
 #[test]
-fn an_agent_is_silent_after_the_limit_of_its_last_group_that_has_one() {
+fn silent_agent_limit_comes_from_last_group_with_one() {
     let mut cluster = TestCluster::new();
     for (group, secs) in [("servers", 600), ("laptops", 0)] {
         let group: GroupName = group.parse().unwrap();
@@ -69,20 +69,20 @@ fn an_agent_that_installs_a_package_is_not_silent() {
 }
 
 #[test]
-fn agents_of_a_lost_node_are_not_silent_while_it_is_lost_or_they_are_on_their_way() {
+fn agents_of_a_lost_node_are_not_reported_as_silent() {
     let mut cluster = TestCluster::new();
-    let (agent, mover) = (cluster.agent("agent", &[], 2), cluster.agent("mover", &[], 2));
+    let (agent, moved) = (cluster.agent("agent", &[], 2), cluster.agent("mover", &[], 2));
     cluster.pass(10);
     cluster.lose(2);
-    cluster.connect(mover, 3);
+    cluster.connect(moved, 3);
     cluster.pass(24 * HOUR);
-    assert_eq!(silent(&cluster), [u64::from(mover.get())], "the other agent has a new node");
+    assert_eq!(silent(&cluster), [u64::from(moved.get())], "the other agent has a new node");
     assert_eq!(cluster.conditions().agents_without(NodeId::new(2)), 1);
     cluster.start(2);
     cluster.pass(HOUR - 1);
-    assert_eq!(silent(&cluster), [u64::from(mover.get())]);
+    assert_eq!(silent(&cluster), [u64::from(moved.get())]);
     cluster.pass(1);
-    assert_eq!(silent(&cluster), [agent, mover].map(|agent| u64::from(agent.get())));
+    assert_eq!(silent(&cluster), [agent, moved].map(|agent| u64::from(agent.get())));
 }
 
 #[test]
@@ -98,7 +98,7 @@ fn agents_of_a_removed_node_can_be_silent() {
 }
 
 #[test]
-fn after_an_outage_of_the_whole_cluster_agents_have_time_to_return() {
+fn agents_get_a_grace_period_after_a_cluster_outage() {
     let mut cluster = TestCluster::new();
     cluster.agent("agent", &[], 1);
     cluster.pass(10);
@@ -124,7 +124,7 @@ fn a_node_is_lost_after_the_limit() {
 }
 
 #[test]
-fn after_an_outage_of_the_whole_cluster_nodes_have_time_to_start() {
+fn nodes_get_a_grace_period_after_a_cluster_outage() {
     let mut cluster = TestCluster::new();
     (1..=3).for_each(|node| cluster.lose(node));
     cluster.pass(HOUR);
@@ -158,7 +158,7 @@ fn the_quorum_is_at_risk_if_no_further_voter_may_fail() {
 }
 
 #[test]
-fn facts_of_nodes_are_conditions() {
+fn low_disk_and_expiring_certificate_are_conditions() {
     let mut cluster = TestCluster::new();
     let certificate = |name, days: u64| CertificateFact {
         name: label(name),
@@ -184,7 +184,7 @@ fn facts_of_nodes_are_conditions() {
 }
 
 #[test]
-fn a_command_that_failures_stopped_is_a_condition_and_a_cancelled_one_is_not() {
+fn failed_rollout_is_a_condition_unlike_a_cancelled_one() {
     let mut cluster = TestCluster::new();
     let agent = cluster.agent("agent", &[], 1);
     let next = cluster.agent("next", &[], 1);

@@ -199,7 +199,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_refused_recipient_does_not_keep_the_mail_from_the_others() {
+    async fn refused_recipient_does_not_block_the_others() {
         let mail = server_and_mail(&["a@example.com", "unknown@example.com", "b@example.com"]).await;
         let (accepted, recipients) = attempt(&mail, false, &mut BTreeSet::new()).await;
         let Accepted { response, refused_for_now } = accepted.unwrap();
@@ -212,7 +212,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn only_recipients_that_were_refused_for_now_get_the_mail_later() {
+    async fn only_temporarily_refused_recipients_are_retried() {
         let mail = server_and_mail(&["a@example.com", "later@example.com", "unknown@example.com"]).await;
         let mut reached = BTreeSet::new();
         for expected in [&["<a@example.com>"][..], &[]] {

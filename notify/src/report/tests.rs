@@ -40,7 +40,7 @@ fn last(cluster: &TestCluster) -> &Notification {
 }
 
 #[test]
-fn a_lost_node_with_many_agents_is_one_notification_and_its_return_another() {
+fn node_loss_and_return_cause_one_notification_each() {
     let mut cluster = TestCluster::new();
     for number in 0..50 {
         cluster.agent(&format!("agent-{number}"), &[], 2);
@@ -66,7 +66,7 @@ fn a_lost_node_with_many_agents_is_one_notification_and_its_return_another() {
 }
 
 #[test]
-fn a_node_that_fails_all_night_is_few_notifications() {
+fn flapping_node_causes_few_notifications() {
     let mut cluster = TestCluster::new();
     let (mut leader, mut titles) = (Leader::default(), Vec::new());
     let mut pass_minutes = |cluster: &mut TestCluster, minutes: u64| {
@@ -90,7 +90,7 @@ fn a_node_that_fails_all_night_is_few_notifications() {
 }
 
 #[test]
-fn agents_that_become_silent_together_are_one_notification_with_examples() {
+fn silent_agents_are_batched_into_one_notification() {
     let mut cluster = TestCluster::new();
     for number in 0..30 {
         cluster.agent(&format!("agent-{number:02}"), &[], 1);
@@ -117,7 +117,7 @@ fn agents_that_become_silent_together_are_one_notification_with_examples() {
 }
 
 #[test]
-fn agents_that_become_silent_one_by_one_are_few_notifications_and_many_at_once_do_not_wait() {
+fn silent_agent_reports_back_off_except_for_an_outage() {
     let mut cluster = TestCluster::new();
     let (mut leader, mut titles) = (Leader::default(), Vec::new());
     // For one day, an agent becomes silent every 10 minutes.
@@ -140,7 +140,7 @@ fn agents_that_become_silent_one_by_one_are_few_notifications_and_many_at_once_d
 }
 
 #[test]
-fn an_outage_of_many_agents_does_not_wait_because_of_earlier_notifications() {
+fn earlier_notifications_do_not_delay_a_large_outage() {
     for (agents, expected) in [(99, 0), (100, 1)] {
         let (mut cluster, mut leader) = (TestCluster::new(), Leader::default());
         let mut sent = Vec::new();
@@ -167,7 +167,7 @@ fn a_new_leader_neither_repeats_nor_loses_a_notification() {
     assert_eq!(old.report(&mut cluster), ["Node node-3 is lost"]);
     assert!(new.report(&mut cluster).is_empty());
     cluster.pass(60);
-    // The former leader found the agent before it lost the leadership, and its report arrives late.
+    // The previous leader found the agent before it lost the leadership, and its report arrives late.
     let receivers = [receiver("all", &[])];
     let settings = ReportSettings { receivers: &receivers, change_bytes: 0 };
     let late = old.0.next(&cluster.conditions(), settings).unwrap();
@@ -177,7 +177,7 @@ fn a_new_leader_neither_repeats_nor_loses_a_notification() {
 }
 
 #[test]
-fn a_receiver_gets_the_kinds_that_it_wants() {
+fn receiver_gets_only_its_configured_kinds() {
     let mut cluster = TestCluster::new();
     let low_disk = Some(LowDiskSpace { since: cluster.now, free_bytes: 700 << 20 });
     cluster.facts(NodeFacts {
@@ -203,7 +203,7 @@ fn a_receiver_gets_the_kinds_that_it_wants() {
 }
 
 #[test]
-fn a_condition_that_has_ended_is_reported_again_when_it_returns() {
+fn recurring_condition_is_reported_again() {
     let mut cluster = TestCluster::new();
     let mut leader = Leader::default();
     let mut reported = Vec::new();

@@ -115,7 +115,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_saved_is_read_as_the_same_state() {
+    fn saved_state_round_trips() {
         let saved = saved();
         let mut file = Vec::new();
         saved.write(&mut file).expect("written");
@@ -125,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn a_saved_state_that_was_cut_short_or_altered_anywhere_is_refused() {
+    fn truncated_or_altered_saved_state_is_refused() {
         let mut file = Vec::new();
         saved().write(&mut file).expect("written");
         for length in 0..file.len() {

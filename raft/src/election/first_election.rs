@@ -66,9 +66,9 @@ impl<M: RaftStateMachine<TypeConfig>> FirstElection<M> {
         let metrics = metrics.borrow_watched();
         let leader = metrics.current_leader.filter(|leader| *leader != metrics.id)?;
         let followers = metrics.membership_config.voter_ids().filter(|voter| *voter != leader);
-        let (turn, _) = (0..).zip(followers).find(|(_, voter)| *voter == metrics.id)?;
+        let (position, _) = (0..).zip(followers).find(|(_, voter)| *voter == metrics.id)?;
         let heard_at = self.contact.heard_at(NodeId::new(leader))?;
         // The metrics show an election only after the vote is synced.
-        (!self.pre_votes.has_begun_since(heard_at)).then(|| heard_at + self.timeout + self.delay * turn)
+        (!self.pre_votes.has_begun_since(heard_at)).then(|| heard_at + self.timeout + self.delay * position)
     }
 }

@@ -7,7 +7,7 @@
 //! A leader that is paused or partitioned closes no connection, and neither does a machine that fails. In these cases
 //! the lease has to expire: see [`crate::election::first_election`].
 //!
-//! If all nodes restart, no node had a connection that could close. Then the former leader asks the others whether they
+//! If all nodes restart, no node had a connection that could close. Then the previous leader asks the others whether they
 //! still follow it, and starts the election itself.
 
 use std::sync::Arc;

@@ -59,10 +59,10 @@ impl LeadershipTransfer {
     /// nearly full, but later they would fail permanently, and the cluster would lose its majority.
     pub(crate) fn check_disk_space(&self) {
         let voters = self.raft.metrics().borrow_watched().membership_config.voter_ids().count();
-        let there = self.voters();
-        let with_disk_space = there.iter().filter(|voter| self.peers.has_disk_space(voter.node_id)).count();
-        let are_most = |others: usize| (1 + others) * 2 > voters;
-        let lack_space = are_most(there.len()) && !are_most(with_disk_space);
+        let available = self.voters();
+        let with_disk_space = available.iter().filter(|voter| self.peers.has_disk_space(voter.node_id)).count();
+        let is_majority_with = |others: usize| (1 + others) * 2 > voters;
+        let lack_space = is_majority_with(available.len()) && !is_majority_with(with_disk_space);
         let checks = if lack_space { self.failed_checks.load(Ordering::Relaxed).saturating_add(1) } else { 0 };
         self.failed_checks.store(checks, Ordering::Relaxed);
     }

@@ -293,7 +293,7 @@ mod tests {
     }
 
     #[test]
-    fn a_transfer_is_understood_by_and_from_version_0_1_0() {
+    fn leadership_transfer_is_compatible_with_0_1_0() {
         let leader = Vote::new_committed(7, 1);
         let mut request = VoteRequest::new(Vote::new(8, 3), None);
         request.leadership_transfer_from = Some(leader);
@@ -303,7 +303,7 @@ mod tests {
     }
 
     #[test]
-    fn other_elections_are_no_transfer_by_the_leader_that_this_node_follows() {
+    fn other_elections_do_not_count_as_leadership_transfer() {
         let from = |message, current| vote_request(&message, current).leadership_transfer_from;
         assert_eq!(from(requested(false, None), Vote::new_committed(7, 1)), None);
         // This node follows a later leader, or none.

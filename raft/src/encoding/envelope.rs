@@ -67,8 +67,8 @@ pub(crate) enum EnvelopeError {
     Flags(u8),
     #[error("this version does not support schema {schema} of {kind:?}")]
     Schema { kind: EnvelopeKind, schema: u16 },
-    #[error("expected {said} bytes, found {found}")]
-    Length { said: usize, found: usize },
+    #[error("expected {expected} bytes, found {found}")]
+    Length { expected: usize, found: usize },
     #[error("checksum mismatch")]
     Checksum,
     #[error("expected {expected:?}, found {found:?}")]
@@ -154,7 +154,7 @@ pub(crate) fn open(bytes: &Bytes) -> Result<(EnvelopeKind, Bytes), EnvelopeError
     }
     let Header { kind, payload_bytes } = open_header(bytes)?;
     if payload_bytes != found {
-        return Err(EnvelopeError::Length { said: payload_bytes, found });
+        return Err(EnvelopeError::Length { expected: payload_bytes, found });
     }
     Ok((kind, bytes.slice(HEADER_BYTES..HEADER_BYTES + payload_bytes)))
 }
@@ -178,14 +178,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_sealed_opens_again() {
+    fn envelope_round_trips() {
         let bytes = seal(EnvelopeKind::SnapshotSection, b"some records");
         assert_eq!(bytes.len(), b"some records".len() + HEADER_BYTES + CHECKSUM_BYTES);
         assert_eq!(open(&bytes), Ok((EnvelopeKind::SnapshotSection, Bytes::from_static(b"some records"))));
     }
 
     #[test]
-    fn any_flipped_bit_is_noticed() {
+    fn any_flipped_bit_is_detected() {
         let sound = seal(EnvelopeKind::Change, b"payload");
         for bit in 0..sound.len() * 8 {
             let mut damaged = sound.to_vec();
@@ -195,7 +195,7 @@ mod tests {
     }
 
     #[test]
-    fn any_cut_is_noticed() {
+    fn any_truncation_is_detected() {
         let sound = seal(EnvelopeKind::Change, b"payload");
         for length in 0..sound.len() {
             assert!(open(&sound.slice(..length)).is_err(), "{length} bytes");
@@ -203,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn a_kind_of_a_later_version_is_refused() {
+    fn unknown_envelope_kind_is_refused() {
         let mut bytes = seal(EnvelopeKind::Change, b"").to_vec();
         bytes[2] = 200;
         let covered = bytes.len() - CHECKSUM_BYTES;

@@ -102,7 +102,7 @@ impl RaftMonitor {
     }
 
     /// Checks whether this node leads, or has heard from the leader within `duration`.
-    pub(crate) fn is_in_touch(&self, duration: Duration) -> bool {
+    pub(crate) fn has_leader_contact(&self, duration: Duration) -> bool {
         let leader = self.leading.borrow().leader;
         leader.is_some_and(|leader| leader == self.me || self.has_heard_from(leader, duration))
     }

@@ -184,7 +184,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cluster_begins_only_when_all_are_there_and_empty_and_agree() {
+    fn bootstrap_requires_all_members_empty_and_agreeing() {
         let peer = |node: u64| MemberNode {
             address: format!("host{node}:1"),
             store: store(u8::try_from(node).expect("small")),
@@ -199,7 +199,7 @@ mod tests {
     }
 
     #[test]
-    fn one_peer_that_knows_another_disk_is_enough_to_be_refused() {
+    fn one_peer_that_knows_another_disk_refuses_the_start() {
         let knows = |byte| proto::HelloResponse {
             initialized: true,
             knows_members: true,

@@ -205,7 +205,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_asked_and_answered_arrives_as_it_was_sent() {
+    fn membership_requests_and_replies_round_trip() {
         let [one, two] = [1, 2].map(NodeId::new);
         for change in [
             None,

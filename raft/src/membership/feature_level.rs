@@ -100,7 +100,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_level_rises_to_what_every_member_understands_and_never_while_one_is_silent() {
+    fn feature_level_rises_only_if_all_members_support_it() {
         let (first, newest) = (FeatureLevel::FIRST, FeatureLevel::NEWEST);
         let next = |now, levels: [Option<FeatureLevel>; 3]| next(now, &(1..).map(NodeId::new).zip(levels).collect());
         assert_eq!(next(first, [Some(newest); 3]), Some(newest));

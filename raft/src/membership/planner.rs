@@ -42,11 +42,11 @@ pub(crate) enum Step {
     /// The change is in effect.
     Done,
     /// Send a Hello request to the node that is to be added, then check it with [`MembershipPlanner::admit`].
-    Greet,
+    SendHello,
     /// Transfer the leadership to this node. The new leader does the rest.
     TransferLeadership(NodeId),
     /// Write this membership: see [`towards`].
-    Become(Membership),
+    WriteMembership(Membership),
     /// Bar this id, which no member has.
     Bar(NodeId),
 }
@@ -65,8 +65,8 @@ pub(crate) enum ChangeRejection {
     UsedDisk(NodeId),
     #[error("id {node} belongs to the member at {address}: give the new node an id that was never used")]
     UsedId { node: NodeId, address: String },
-    #[error("node {holder} has the name {name}: set another node.name for node {node}, or remove node {holder} first")]
-    UsedName { node: NodeId, holder: NodeId, name: NodeName },
+    #[error("node {owner} has the name {name}: set another node.name for node {node}, or remove node {owner} first")]
+    UsedName { node: NodeId, owner: NodeId, name: NodeName },
     #[error(
         "node {0} was not started to join a cluster: stop it, empty its data directory, set cluster.join = true \
          and start it again"
@@ -88,10 +88,10 @@ pub(crate) enum ChangeRejection {
     #[error("node {0} has the last vote: add and promote another node first")]
     LastVoter(NodeId),
     #[error(
-        "the change would leave {voters} voters of which only {there} are available, which is no majority: \
+        "the change would leave {voters} voters of which only {available} are available, which is no majority: \
          first start the missing nodes, or add and promote others"
     )]
-    NoQuorum { voters: usize, there: usize },
+    NoQuorum { voters: usize, available: usize },
     #[error(
         "node {0} is the only node that accepts agents: first end the draining of another node \
          (muster cluster drain --node NODE --undo)"
@@ -121,7 +121,7 @@ impl MembershipPlanner<'_> {
                 Ok(member) if member.address == *address => Ok(Step::Done),
                 Ok(member) => Err(ChangeRejection::UsedId { node: *node, address: member.address.clone() }),
                 Err(_) if self.control.is_former(*node) => Err(ChangeRejection::FormerId(*node)),
-                Err(_) => Ok(Step::Greet),
+                Err(_) => Ok(Step::SendHello),
             },
             MembersChange::Promote(node) => {
                 let member = self.member(*node)?;
@@ -158,9 +158,9 @@ impl MembershipPlanner<'_> {
         {
             return Err(ChangeRejection::UsedDisk(node));
         }
-        let holder = self.control.nodes().find(|holder| holder.id != node && holder.name.as_str() == joiner.name);
-        if let Some(holder) = holder {
-            return Err(ChangeRejection::UsedName { node, holder: holder.id, name: holder.name.clone() });
+        let owner = self.control.nodes().find(|owner| owner.id != node && owner.name.as_str() == joiner.name);
+        if let Some(owner) = owner {
+            return Err(ChangeRejection::UsedName { node, owner: owner.id, name: owner.name.clone() });
         }
         let peer = MemberNode { address: address.to_owned(), store: joiner.store };
         Ok(self.becomes(|_, peers| _ = peers.insert(node.get(), peer)))
@@ -232,7 +232,7 @@ impl MembershipPlanner<'_> {
         let mut voters = self.membership.voter_ids().collect();
         let mut peers = peers_in(self.membership);
         change(&mut voters, &mut peers);
-        Step::Become(uniform(voters, peers))
+        Step::WriteMembership(uniform(voters, peers))
     }
 
     fn member(&self, node: NodeId) -> Result<&Member, ChangeRejection> {
@@ -272,8 +272,8 @@ impl MembershipPlanner<'_> {
     /// could not, and its disk may be full.
     fn keeps_quorum<'a>(&self, voters: impl Iterator<Item = &'a Member>) -> Result<(), ChangeRejection> {
         let are_fit: Vec<bool> = voters.map(|voter| self.is_fit(voter).is_ok()).collect();
-        let (voters, there) = (are_fit.len(), are_fit.iter().filter(|is_fit| **is_fit).count());
-        if there * 2 > voters { Ok(()) } else { Err(ChangeRejection::NoQuorum { voters, there }) }
+        let (voters, available) = (are_fit.len(), are_fit.iter().filter(|is_fit| **is_fit).count());
+        if available * 2 > voters { Ok(()) } else { Err(ChangeRejection::NoQuorum { voters, available }) }
     }
 
     /// Checks whether another node accepts agents, or this node does not accept them either.
@@ -299,12 +299,12 @@ fn uniform(voters: BTreeSet<u64>, peers: BTreeMap<u64, MemberNode>) -> Membershi
 
 /// Returns the next membership to write on the way to `to_be`. A change of voters starts with joint consensus, so that
 /// two independent majorities never exist (Raft dissertation, section 4.3).
-pub(crate) fn towards(now: &Membership, to_be: &Membership) -> Membership {
-    let (old, new) = (now.voter_ids().collect::<BTreeSet<_>>(), to_be.voter_ids().collect::<BTreeSet<_>>());
+pub(crate) fn towards(now: &Membership, target: &Membership) -> Membership {
+    let (old, new) = (now.voter_ids().collect::<BTreeSet<_>>(), target.voter_ids().collect::<BTreeSet<_>>());
     if old == new {
-        return to_be.clone();
+        return target.clone();
     }
-    let peers: BTreeMap<_, _> = peers_in(now).into_iter().chain(peers_in(to_be)).collect();
+    let peers: BTreeMap<_, _> = peers_in(now).into_iter().chain(peers_in(target)).collect();
     Membership::new(vec![old, new], peers).expect("the voters are not empty, and all of them are members")
 }
 

@@ -121,7 +121,7 @@ impl MembershipReconciler {
         let database = self.database.clone();
         let marked = tokio::task::spawn_blocking(move || mark_removed(&database)).await;
         if let Ok(Err(error)) = marked {
-            tracing::warn!(%error, "storing the removal of this node failed, the next start has to ask its peers again");
+            tracing::warn!(%error, "storing the removal of this node failed, the next start has to query its peers again");
         }
         let node_id = self.membership.monitor.me();
         self.fatal.raise(Fatal::Removed(StartError::Removed { node_id }.to_string()));

@@ -119,8 +119,8 @@ impl Session {
         let mut session = session?;
         match session.next().await? {
             Ok(result) => {
-                let goes_on = result.is_ok();
-                Some((Ok(result), goes_on.then_some(session)))
+                let continues = result.is_ok();
+                Some((Ok(result), continues.then_some(session)))
             }
             Err(error) => Some((Err(error), None)),
         }
@@ -157,7 +157,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_large_entry_has_the_time_that_a_slow_link_needs() {
+    fn append_timeout_grows_with_the_entry_size() {
         let pending = PendingRequests::default();
         assert_eq!(pending.response_timeout(), None);
         pending.add(0);

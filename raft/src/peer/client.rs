@@ -270,7 +270,7 @@ mod tests {
     use crate::proto;
 
     #[tokio::test(start_paused = true)]
-    async fn a_peer_that_does_not_answer_the_handshake_is_not_connected() {
+    async fn peer_with_a_stalled_handshake_is_not_connected() {
         let silent = TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let address = silent.local_addr().expect("an address").to_string();
         let [tls] = certified([(2020, 2120)]);
@@ -278,7 +278,7 @@ mod tests {
         let peers =
             Peers::new(tls, cluster(), (NodeId::new(1), StoreId::random()), Positions::default(), Arc::default());
         let peer = peers.non_member(NodeId::new(2), &address);
-        let error = peer.control.clone().vote(proto::VoteRequest::default()).await.expect_err("nobody answers");
+        let error = peer.control.clone().vote(proto::VoteRequest::default()).await.expect_err("no response");
         assert!(never_connected(&error), "{error:?}");
     }
 }

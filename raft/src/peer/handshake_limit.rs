@@ -9,33 +9,33 @@ use tokio::task::AbortHandle;
 /// Therefore silent connections cannot block members.
 pub(super) struct Handshakes {
     limit: usize,
-    going: VecDeque<(IpAddr, AbortHandle)>,
+    pending: VecDeque<(IpAddr, AbortHandle)>,
 }
 
 impl Handshakes {
     pub(super) fn new(limit: usize) -> Self {
-        Self { limit, going: VecDeque::new() }
+        Self { limit, pending: VecDeque::new() }
     }
 
     /// Starts a handshake with this address. The handshake needs its own timeout.
     pub(super) fn begin(&mut self, address: IpAddr, handshake: impl Future<Output = ()> + Send + 'static) {
-        while self.going.front().is_some_and(|(_, task)| task.is_finished()) {
-            self.going.pop_front();
+        while self.pending.front().is_some_and(|(_, task)| task.is_finished()) {
+            self.pending.pop_front();
         }
-        if self.going.len() == self.limit {
+        if self.pending.len() == self.limit {
             self.end_one();
         }
-        self.going.push_back((address, tokio::spawn(handshake).abort_handle()));
+        self.pending.push_back((address, tokio::spawn(handshake).abort_handle()));
     }
 
     fn end_one(&mut self) {
         let mut counts = HashMap::<IpAddr, usize>::new();
-        for (address, _) in &self.going {
+        for (address, _) in &self.pending {
             *counts.entry(*address).or_default() += 1;
         }
         let most = counts.values().max().copied();
-        let oldest = self.going.iter().position(|(address, _)| counts.get(address).copied() == most);
-        if let Some((_, task)) = oldest.and_then(|place| self.going.remove(place)) {
+        let oldest = self.pending.iter().position(|(address, _)| counts.get(address).copied() == most);
+        if let Some((_, task)) = oldest.and_then(|position| self.pending.remove(position)) {
             task.abort();
         }
     }
@@ -57,7 +57,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn one_more_than_there_may_be_ends_the_oldest_of_the_address_that_has_most_and_no_other() {
+    async fn limit_evicts_oldest_handshake_of_the_busiest_address() {
         let mut handshakes = Handshakes::new(LIMIT);
         let member = begin(&mut handshakes, 1);
         let mut silent: Vec<_> = (0..LIMIT).map(|_| begin(&mut handshakes, 2)).collect();
@@ -68,14 +68,14 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn those_that_have_ended_leave_their_places() {
+    async fn finished_handshakes_free_their_slots() {
         let mut handshakes = Handshakes::new(LIMIT);
         let mut ended: Vec<_> = (0..LIMIT).map(|_| begin(&mut handshakes, 1)).collect();
         let last = ended.pop().expect("the list is not empty");
         for handshake in ended {
             handshake.send(()).expect("the handshake still runs");
         }
-        while handshakes.going.iter().filter(|(_, task)| task.is_finished()).count() < LIMIT - 1 {
+        while handshakes.pending.iter().filter(|(_, task)| task.is_finished()).count() < LIMIT - 1 {
             tokio::task::yield_now().await;
         }
         let later: Vec<_> = (1..LIMIT).map(|_| begin(&mut handshakes, 1)).collect();

@@ -82,8 +82,8 @@ pub(crate) fn incoming(
                     }
                     Ok(Err(error)) => {
                         counters.strangers_refused.increment();
-                        if let Some(kept_back) = refusal_log.pass(Instant::now()) {
-                            tracing::warn!(%address, %error, kept_back, "connection to the peer port refused");
+                        if let Some(suppressed) = refusal_log.pass(Instant::now()) {
+                            tracing::warn!(%address, %error, kept_back = suppressed, "connection to the peer port refused");
                         }
                     }
                     Err(_) => tracing::debug!(%address, "handshake on the peer port timed out"),

@@ -66,13 +66,13 @@ impl RequestMetadata {
         let text = |name| metadata.get(name).and_then(|value| value.to_str().ok());
         let node = |name| text(name)?.parse().ok().map(NodeId::new);
         let to_store = match text(TO_STORE) {
-            Some(text) => Some(StoreId::from_hex(text)?),
+            Some(text) => Some(StoreId::parse(text)?),
             None => None,
         };
         Some(Self {
             cluster: text(CLUSTER)?.to_owned(),
             from: node(FROM)?,
-            from_store: StoreId::from_hex(text(FROM_STORE)?)?,
+            from_store: StoreId::parse(text(FROM_STORE)?)?,
             to: node(TO)?,
             to_store,
         })
@@ -86,7 +86,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_was_put_on_a_request_is_read_from_it() {
+    fn request_metadata_round_trips() {
         let cluster: ClusterId = "prod".parse().expect("valid");
         let (one, two) = (StoreId::random(), StoreId::random());
         let mut interceptor = MetadataInterceptor::new(&cluster, (NodeId::new(1), one), (NodeId::new(2), Some(two)));

@@ -5,10 +5,10 @@
 //! in requests and in responses. A node compares its own position with it before openraft gets the message. All nodes
 //! store these positions, so the evidence outlasts a leader and a restart.
 //!
-//! A node reports a position only after the sync, and it judges only itself. So a crash, or a late or repeated message,
+//! A node reports a position only after the sync, and it checks only itself. So a crash, or a late or repeated message,
 //! cannot cause a false alarm.
 //!
-//! Earlier versions send no positions. Their followers are judged by the leader, and their leaders give evidence only in
+//! Earlier versions send no positions. Their followers are checked by the leader, and their leaders give evidence only in
 //! heartbeats: see [`RestoreGuard::receive_append`] and [`RestoreGuard::check_heartbeat`].
 
 use std::sync::Arc;

@@ -116,8 +116,8 @@ pub(crate) async fn receive_snapshot(
         let part = tokio::time::timeout(IDLE_TIMEOUT, parts.next()).await;
         let part = part.map_err(|_| Status::deadline_exceeded("timeout while waiting for the next part"))?;
         let Some(part) = part.transpose()? else { break };
-        if let Some(said) = part.vote {
-            vote = Some(said.into());
+        if let Some(sent_vote) = part.vote {
+            vote = Some(sent_vote.into());
         }
         if !snapshots.has_space_for(part.total_bytes) {
             return Err(Status::unavailable("not enough disk space for the snapshot"));
@@ -193,7 +193,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_snapshot_that_breaks_off_leaves_nothing_behind() {
+    async fn interrupted_snapshot_transfer_leaves_no_file() {
         let directory = tempfile::tempdir().expect("a directory");
         let snapshots = snapshots(directory.path(), 0);
         // Fail after the first part was written.
@@ -215,23 +215,25 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_snapshot_that_will_not_fit_is_refused_with_its_first_part() {
+    async fn oversized_snapshot_is_refused_at_its_first_part() {
         let directory = tempfile::tempdir().expect("a directory");
         let snapshots = snapshots(directory.path(), 0);
         let first = proto::SnapshotPart { total_bytes: 8 << 40, ..Default::default() }; // larger than any disk
         let endless = stream::iter([Ok(first)]).chain(stream::pending());
         let refused =
-            receive_snapshot(&snapshots, &FatalSignal::new(), Box::pin(endless)).await.err().expect("no room");
+            receive_snapshot(&snapshots, &FatalSignal::new(), Box::pin(endless)).await.err().expect("no disk space");
         assert_eq!(refused.code(), tonic::Code::Unavailable, "{refused}");
         until_there_are(0, directory.path()).await;
     }
 
     #[tokio::test]
-    async fn a_snapshot_is_received_only_as_long_as_there_is_room() {
+    async fn snapshot_transfer_stops_when_disk_space_runs_out() {
         let directory = tempfile::tempdir().expect("a directory");
         let snapshots = snapshots(directory.path(), u64::MAX);
-        let refused =
-            receive_snapshot(&snapshots, &FatalSignal::new(), stream::iter(parts())).await.err().expect("no room");
+        let refused = receive_snapshot(&snapshots, &FatalSignal::new(), stream::iter(parts()))
+            .await
+            .err()
+            .expect("no disk space");
         assert_eq!(refused.code(), tonic::Code::Unavailable, "{refused}");
         until_there_are(0, directory.path()).await; // the writer thread ends by itself
     }

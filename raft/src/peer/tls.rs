@@ -260,7 +260,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn a_certificate_that_does_not_count_now_is_told_at_the_start() {
+    fn expired_or_future_certificate_is_reported_at_start() {
         let [sound, expired, early] = certified([(2000, 3000), (2000, 2001), (2900, 3000)]);
         ClientTls::new(&sound, &cluster()).map(drop).expect("the certificate is valid");
         for (tls, words) in [(expired, "expired on"), (early, "not valid before")] {
@@ -270,7 +270,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn a_certificate_that_other_nodes_would_refuse_is_found() {
+    fn certificate_that_peers_would_refuse_is_detected() {
         let [sound] = certified([(2000, 3000)]);
         let [other] = certified([(2000, 3000)]);
         let [only_server] = certified_for(&[ExtendedKeyUsagePurpose::ServerAuth], [(2000, 3000)]);

@@ -63,7 +63,7 @@ impl PeerAuthorizer {
     ///
     /// # Errors
     /// As for [`PeerAuthorizer::member`].
-    pub(crate) fn acquaintance<T>(&self, request: &Request<T>) -> Result<NodeId, Status> {
+    pub(crate) fn any_sender<T>(&self, request: &Request<T>) -> Result<NodeId, Status> {
         self.check(request, |_| Ok(()))
     }
 
@@ -94,7 +94,7 @@ impl PeerAuthorizer {
             MemberLookup::Member(member) if member.store != address.from_store => {
                 Err("the sender is a member with another disk")
             }
-            acquaintance => Ok(acquaintance),
+            lookup => Ok(lookup),
         }
     }
 

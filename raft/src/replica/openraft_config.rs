@@ -101,13 +101,13 @@ mod tests {
     }
 
     #[test]
-    fn the_defaults_do_not_contradict_themselves() {
+    fn default_tuning_is_valid() {
         validate(&config()).expect("valid");
         settings(&config()).expect("valid");
     }
 
     #[test]
-    fn contradictions_are_named() {
+    fn invalid_configuration_is_refused_with_a_reason() {
         assert!(refused(|config| config.node_id = NodeId::new(4)).contains("node 4 is not among"));
         assert!(refused(|config| config.members[0].node_id = NodeId::new(3)).contains("node 3 is listed twice"));
         let joins_nobody = refused(|config| {

@@ -81,8 +81,8 @@ impl Ticker {
             let in_log = LogIndex::new(metrics.last_log_index.unwrap_or_default());
             index_of(metrics.cluster_committed.as_ref()).max(in_log)
         };
-        let is_in_touch = self.monitor.is_in_touch(self.contact);
-        self.cluster_clock.refresh(is_in_touch.then_some(known));
+        let has_leader_contact = self.monitor.has_leader_contact(self.contact);
+        self.cluster_clock.refresh(has_leader_contact.then_some(known));
     }
 
     /// Purges log entries that a snapshot contains and that followers probably do not need.
@@ -101,7 +101,7 @@ impl Ticker {
             let change = Bytes::from(Change::Tick.to_bytes());
             let led = self
                 .proposer
-                .lead(random_change_id(), change, WritePriority::Vital, Instant::now() + TICK_DEADLINE)
+                .lead(random_change_id(), change, WritePriority::Essential, Instant::now() + TICK_DEADLINE)
                 .await;
             tracing::debug!(?led, "tick proposed"); // after a failure, the next tick tries again
         }

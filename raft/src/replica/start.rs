@@ -54,7 +54,7 @@ fn open(config: &ReplicaConfig, counters: Arc<Counters>, fatal: FatalSignal) -> 
         .map_err(|error| StartError::of_reading("read the log", error))?;
     let is_pristine = log.is_pristine() && newest.is_none();
     if is_pristine {
-        disk.destine(config.joins)?;
+        disk.set_joins(config.joins)?;
     }
     Ok(Opened { disk, snapshots, newest, log, space, is_pristine })
 }

@@ -50,7 +50,7 @@ impl AddAssign for Summary {
 
 impl Summary {
     /// Checks whether every kind of operation and fault occurred.
-    pub(super) fn is_telling(self) -> bool {
+    pub(super) fn is_complete(self) -> bool {
         let Self { entries, acknowledged, reads, follower_reads, terms, restarts, .. } = self;
         let Self { snapshots_installed, deliveries_ended, late_ends, .. } = self;
         let operations = [entries, acknowledged, reads, follower_reads];
@@ -61,11 +61,11 @@ impl Summary {
 
 /// The checker. It receives all actions of nodes and clients, and stores the first violation.
 #[derive(Default)]
-pub(super) struct Judge(Mutex<Case>);
+pub(super) struct Checker(Mutex<History>);
 
 #[derive(Default)]
-struct Case {
-    broken: Option<String>,
+struct History {
+    violation: Option<String>,
     disks: Vec<Disk>,
     /// Leader of each term.
     leaders: BTreeMap<u64, u64>,
@@ -83,178 +83,179 @@ struct Case {
     acknowledged: u64,
     /// Groups whose creation was acknowledged.
     groups: BTreeSet<GroupName>,
-    at_rest: bool,
+    faults_ended: bool,
     has_served_since: bool,
     summary: Summary,
 }
 
-impl Judge {
-    fn case(&self) -> MutexGuard<'_, Case> {
+impl Checker {
+    fn history(&self) -> MutexGuard<'_, History> {
         self.0.lock().expect("no code panics while it holds this lock")
     }
 
     /// Sets the disks. An entry may be committed only if a majority of them contains it.
     pub(super) fn watch(&self, disks: impl Iterator<Item = Disk>) {
-        self.case().disks = disks.collect();
+        self.history().disks = disks.collect();
     }
 
     /// # Errors
     /// The first violation.
-    pub(super) fn verdict(&self) -> Result<(), String> {
-        self.case().broken.clone().map_or(Ok(()), Err)
+    pub(super) fn result(&self) -> Result<(), String> {
+        self.history().violation.clone().map_or(Ok(()), Err)
     }
 
     /// Marks the end of all faults. Clients then stop sending changes.
-    pub(super) fn rest(&self) {
-        self.case().at_rest = true;
+    pub(super) fn end_faults(&self) {
+        self.history().faults_ended = true;
     }
 
-    pub(super) fn is_at_rest(&self) -> bool {
-        self.case().at_rest
+    pub(super) fn have_faults_ended(&self) -> bool {
+        self.history().faults_ended
     }
 
     /// Checks whether a change was acknowledged after the end of the faults.
     pub(super) fn has_served_since(&self) -> bool {
-        self.case().has_served_since
+        self.history().has_served_since
     }
 
     /// Checks whether all nodes have applied all committed entries.
     pub(super) fn agree(&self) -> bool {
-        let case = self.case();
-        let last = case.committed.last_key_value().map(|(index, _)| *index);
-        case.has_served_since && NODES.iter().all(|node| case.views.get(node).map(|view| view.index.get()) == last)
+        let history = self.history();
+        let last = history.committed.last_key_value().map(|(index, _)| *index);
+        history.has_served_since
+            && NODES.iter().all(|node| history.views.get(node).map(|view| view.index.get()) == last)
     }
 
     /// Returns the counts after all nodes agree.
     ///
     /// # Errors
     /// If the states differ, or if an acknowledged group is missing.
-    pub(super) fn last_verdict(&self) -> Result<Summary, String> {
-        let mut case = self.case();
-        for (node, view) in case.views.clone() {
-            case.state_is(node, view.index.get(), &view.control);
+    pub(super) fn final_result(&self) -> Result<Summary, String> {
+        let mut history = self.history();
+        for (node, view) in history.views.clone() {
+            history.state_is(node, view.index.get(), &view.control);
         }
-        if let Some(broken) = case.broken.clone() {
-            return Err(broken);
+        if let Some(violation) = history.violation.clone() {
+            return Err(violation);
         }
-        for (node, view) in &case.views {
-            if let Some(lost) = case.groups.iter().find(|group| view.control.group(group).is_none()) {
+        for (node, view) in &history.views {
+            if let Some(lost) = history.groups.iter().find(|group| view.control.group(group).is_none()) {
                 return Err(format!("{lost} was acknowledged, but node {node} does not have it"));
             }
         }
-        case.summary.terms = case.leaders.len() as u64;
-        case.summary.deliveries_ended = case.ends.len() as u64;
-        Ok(case.summary)
+        history.summary.terms = history.leaders.len() as u64;
+        history.summary.deliveries_ended = history.ends.len() as u64;
+        Ok(history.summary)
     }
 
     pub(super) fn acknowledged(&self) -> u64 {
-        self.case().acknowledged
+        self.history().acknowledged
     }
 
     /// Records that a change was acknowledged to a client.
-    pub(super) fn client_heard(&self, index: LogIndex, group: Option<GroupName>) {
-        let mut case = self.case();
-        case.acknowledged = case.acknowledged.max(index.get());
-        case.summary.acknowledged += 1;
-        case.has_served_since |= case.at_rest;
-        case.groups.extend(group);
+    pub(super) fn client_acknowledged(&self, index: LogIndex, group: Option<GroupName>) {
+        let mut history = self.history();
+        history.acknowledged = history.acknowledged.max(index.get());
+        history.summary.acknowledged += 1;
+        history.has_served_since |= history.faults_ended;
+        history.groups.extend(group);
     }
 
     /// Records that a client read the state of `index`. `acknowledged` is the highest acknowledged log index before the
     /// read.
     pub(super) fn client_read(&self, acknowledged: u64, index: u64) {
-        let mut case = self.case();
-        case.summary.reads += 1;
-        case.must(index >= acknowledged, || format!("{acknowledged} was acknowledged, then {index} was read"));
+        let mut history = self.history();
+        history.summary.reads += 1;
+        history.require(index >= acknowledged, || format!("{acknowledged} was acknowledged, then {index} was read"));
     }
 
-    /// Like [`Judge::client_read`], for a read at a follower.
+    /// Like [`Checker::client_read`], for a read at a follower.
     pub(super) fn client_read_at_follower(&self, acknowledged: u64, index: u64) {
-        self.case().summary.follower_reads += 1;
+        self.history().summary.follower_reads += 1;
         self.client_read(acknowledged, index);
     }
 
     /// Records that a node reported this vote as synced.
     pub(super) fn node_voted(&self, node: u64, vote: Vote) {
-        let mut case = self.case();
-        case.votes.insert(node, vote);
+        let mut history = self.history();
+        history.votes.insert(node, vote);
         if vote.committed {
             let (term, leader) = (vote.leader_id.term, vote.leader_id.voted_for);
-            let first = *case.leaders.entry(term).or_insert(leader);
-            case.must(first == leader, || format!("nodes {first} and {leader} lead in term {term}"));
+            let first = *history.leaders.entry(term).or_insert(leader);
+            history.require(first == leader, || format!("nodes {first} and {leader} lead in term {term}"));
         }
     }
 
     /// Records that a node restarted and found this vote on its disk.
-    pub(super) fn node_remembers(&self, node: u64, found: Option<Vote>) {
-        let mut case = self.case();
-        let Some(recorded) = case.votes.get(&node).copied() else { return };
-        case.summary.restarts += 1;
+    pub(super) fn node_restarted(&self, node: u64, found: Option<Vote>) {
+        let mut history = self.history();
+        let Some(recorded) = history.votes.get(&node).copied() else { return };
+        history.summary.restarts += 1;
         // A vote that was being written during the crash may be on the disk.
-        let is_there = found.is_some_and(|found| {
+        let is_stored = found.is_some_and(|found| {
             let (found, recorded) = (found.leader_id, recorded.leader_id);
             found.term > recorded.term || found == recorded
         });
-        case.must(is_there, || format!("node {node} lost its vote {recorded}, and found {found:?}"));
+        history.require(is_stored, || format!("node {node} lost its vote {recorded}, and found {found:?}"));
     }
 
     /// Records that openraft ended on a node that did not crash.
     pub(super) fn node_failed(&self, node: u64) {
-        self.case().must(false, || format!("openraft ended on node {node}"));
+        self.history().require(false, || format!("openraft ended on node {node}"));
     }
 
     /// Log matching: entries with the same log index and term are equal, and so are all entries before them.
     pub(super) fn entry_follows(&self, previous: Option<LogId>, entry: &Entry) {
         let (term, index) = (term_of(&entry.log_id), entry.log_id.index);
         let now = (previous, crc32c::crc32c(&body_of(entry)));
-        let mut case = self.case();
-        let first = *case.entries.entry((term, index)).or_insert(now);
-        case.must(first == now, || format!("there are two entries {}: {first:?}, {now:?}", entry.log_id));
+        let mut history = self.history();
+        let first = *history.entries.entry((term, index)).or_insert(now);
+        history.require(first == now, || format!("there are two entries {}: {first:?}, {now:?}", entry.log_id));
     }
 
     /// Records that a node started from its newest snapshot.
     pub(super) fn node_starts_from(&self, node: u64, view: &View) {
-        let mut case = self.case();
-        case.views.insert(node, view.clone());
+        let mut history = self.history();
+        history.views.insert(node, view.clone());
         if view.index.get() > 0 {
-            case.state_is(node, view.index.get(), &view.control);
+            history.state_is(node, view.index.get(), &view.control);
         }
     }
 
     /// Records that a node installed a snapshot of another node.
     pub(super) fn node_installed(&self, node: u64, view: &View) {
-        let mut case = self.case();
-        case.summary.snapshots_installed += 1;
-        case.views.insert(node, view.clone());
-        case.state_is(node, view.index.get(), &view.control);
+        let mut history = self.history();
+        history.summary.snapshots_installed += 1;
+        history.views.insert(node, view.clone());
+        history.state_is(node, view.index.get(), &view.control);
     }
 
     /// Records that a node applied an entry, which is therefore committed.
     pub(super) fn node_applied(&self, node: u64, entry: &Entry, before: &Control, view: &View) {
         let after = &*view.control;
-        let mut case = self.case();
-        case.summary.entries += 1;
+        let mut history = self.history();
+        history.summary.entries += 1;
         let index = entry.log_id.index;
-        case.views.insert(node, view.clone());
-        case.is_committed(entry.log_id);
+        history.views.insert(node, view.clone());
+        history.is_committed(entry.log_id);
         if index.is_multiple_of(HASHED) {
-            case.state_is(node, index, after);
+            history.state_is(node, index, after);
         }
-        case.sessions_are_sound(after);
-        case.ended_deliveries_stay(after);
+        history.sessions_are_sound(after);
+        history.ended_deliveries_stay(after);
         if let Payload::Normal(body) = &entry.payload {
             let change = open_change(body).ok().and_then(|(_, _, bytes)| Change::from_bytes(&bytes).ok());
             let change = change.expect("the change was sealed by this test");
-            case.old_epochs_count_for_nothing(&change, before, after);
+            history.stale_epochs_have_no_effect(&change, before, after);
         }
     }
 }
 
-impl Case {
+impl History {
     /// Stores a violation if it is the first one.
-    fn must(&mut self, holds: bool, broken: impl FnOnce() -> String) {
-        if !holds && self.broken.is_none() {
-            self.broken = Some(broken());
+    fn require(&mut self, holds: bool, violation: impl FnOnce() -> String) {
+        if !holds && self.violation.is_none() {
+            self.violation = Some(violation());
         }
     }
 
@@ -262,18 +263,18 @@ impl Case {
     /// committed.
     fn is_committed(&mut self, id: LogId) {
         if let Some(first) = self.committed.get(&id.index).copied() {
-            return self.must(first == id, || format!("{first} was committed, and so is {id}"));
+            return self.require(first == id, || format!("{first} was committed, and so is {id}"));
         }
         self.committed.insert(id.index, id);
         let disks = self.disks.iter().filter(|disk| disk.content().has(id)).count();
-        self.must(disks * 2 > NODES.len(), || format!("{id} is committed, but only on the disks of {disks} nodes"));
+        self.require(disks * 2 > NODES.len(), || format!("{id} is committed, but only on the disks of {disks} nodes"));
     }
 
     /// State machine safety: nodes with the same log index have the same state.
     fn state_is(&mut self, node: u64, index: u64, control: &Control) {
         let now = state_hash(control);
         let first = *self.states.entry(index).or_insert(now);
-        self.must(first == now, || format!("node {node} and another one have different states at {index}"));
+        self.require(first == now, || format!("node {node} and another one have different states at {index}"));
     }
 
     /// An epoch belongs to one session on one node.
@@ -282,7 +283,7 @@ impl Case {
             let Some(session) = &agent.session else { continue };
             let owner = *self.owners.entry((agent.id, session.epoch)).or_insert(session.node);
             let is_sound = owner == session.node && session.epoch == agent.epoch;
-            self.must(is_sound, || format!("agent {} has {session:?}, epoch {:?}", agent.id, agent.epoch));
+            self.require(is_sound, || format!("agent {} has {session:?}, epoch {:?}", agent.id, agent.epoch));
         }
     }
 
@@ -291,13 +292,13 @@ impl Case {
             for (agent, delivery) in command.deliveries.iter().filter(|(_, delivery)| delivery.stage.is_final()) {
                 let first = *self.ends.entry((command.head.id, *agent)).or_insert(delivery.stage);
                 let stays = first == delivery.stage;
-                self.must(stays, || format!("a delivery to {agent} ended {first:?}, then {:?}", delivery.stage));
+                self.require(stays, || format!("a delivery to {agent} ended {first:?}, then {:?}", delivery.stage));
             }
         }
     }
 
     /// A node without the session cannot end it. Only an expired lease can end it at the same time.
-    fn old_epochs_count_for_nothing(&mut self, change: &Change, before: &Control, after: &Control) {
+    fn stale_epochs_have_no_effect(&mut self, change: &Change, before: &Control, after: &Control) {
         let Change::CloseSessions(ends) = change else { return };
         for close in &ends.closes {
             let agent = |control: &Control| control.agents().get(close.agent).cloned();
@@ -308,22 +309,22 @@ impl Case {
             };
             self.summary.late_ends += 1;
             let lease = after.node(held.node).and_then(|node| node.lease_until);
-            let goes_on = agent(after).is_some_and(|agent| agent.holds(held.epoch));
-            let is_sound = goes_on || lease.is_none_or(|until| until <= after.clock());
-            self.must(is_sound, || format!("agent {} lost its session by an old epoch: {close:?}", close.agent));
+            let continues = agent(after).is_some_and(|agent| agent.holds(held.epoch));
+            let is_sound = continues || lease.is_none_or(|until| until <= after.clock());
+            self.require(is_sound, || format!("agent {} lost its session by an old epoch: {close:?}", close.agent));
         }
     }
 }
 
-impl fmt::Debug for Judge {
+impl fmt::Debug for Checker {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let case = self.case();
-        let last = case.committed.last_key_value();
-        f.debug_struct("Judge")
-            .field("applied", &case.views.iter().map(|(node, view)| (node, view.index)).collect::<Vec<_>>())
+        let history = self.history();
+        let last = history.committed.last_key_value();
+        f.debug_struct("Checker")
+            .field("applied", &history.views.iter().map(|(node, view)| (node, view.index)).collect::<Vec<_>>())
             .field("committed", &last)
-            .field("has_served_since", &case.has_served_since)
-            .field("summary", &case.summary)
+            .field("has_served_since", &history.has_served_since)
+            .field("summary", &history.summary)
             .finish_non_exhaustive()
     }
 }

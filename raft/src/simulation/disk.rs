@@ -13,8 +13,8 @@ use rand::Rng;
 use rand::rngs::StdRng;
 use tokio::sync::{mpsc, oneshot};
 
-use super::checker::Judge;
-use super::injected_bug::Flaw;
+use super::checker::Checker;
+use super::injected_bug::InjectedBug;
 use crate::types::{Entry, LogId, TypeConfig, Vote};
 
 /// Contents of the log.
@@ -73,17 +73,17 @@ pub(super) struct Log {
     node: u64,
     content: Arc<Mutex<Content>>,
     writes: mpsc::UnboundedSender<Write>,
-    judge: Arc<Judge>,
+    checker: Arc<Checker>,
 }
 
 impl Log {
     /// Reads the disk. Each later write takes some simulated time.
-    pub(super) fn open(node: u64, disk: Disk, random: StdRng, flaw: Option<Flaw>, judge: Arc<Judge>) -> Self {
+    pub(super) fn open(node: u64, disk: Disk, random: StdRng, bug: Option<InjectedBug>, checker: Arc<Checker>) -> Self {
         let content = disk.content().clone();
-        judge.node_remembers(node, content.vote);
+        checker.node_restarted(node, content.vote);
         let (writes, receiver) = mpsc::unbounded_channel();
-        tokio::spawn(write(disk, random, flaw, receiver));
-        Self { node, content: Arc::new(Mutex::new(content)), writes, judge }
+        tokio::spawn(write(disk, random, bug, receiver));
+        Self { node, content: Arc::new(Mutex::new(content)), writes, checker }
     }
 
     fn content(&self) -> MutexGuard<'_, Content> {
@@ -102,7 +102,7 @@ impl Log {
 }
 
 /// Writes all data that arrived during the previous write, and notifies the callers afterwards.
-async fn write(disk: Disk, mut random: StdRng, flaw: Option<Flaw>, mut writes: mpsc::UnboundedReceiver<Write>) {
+async fn write(disk: Disk, mut random: StdRng, bug: Option<InjectedBug>, mut writes: mpsc::UnboundedReceiver<Write>) {
     while let Some(first) = writes.recv().await {
         let mut batch = vec![first];
         while let Ok(next) = writes.try_recv() {
@@ -117,7 +117,7 @@ async fn write(disk: Disk, mut random: StdRng, flaw: Option<Flaw>, mut writes: m
                     flushed.push(callback);
                 }
                 Write::Vote(vote, waiting) => {
-                    if flaw != Some(Flaw::ForgetsVotes) {
+                    if bug != Some(InjectedBug::ForgetsVotes) {
                         content.vote = Some(vote);
                     }
                     done.push(waiting);
@@ -130,7 +130,7 @@ async fn write(disk: Disk, mut random: StdRng, flaw: Option<Flaw>, mut writes: m
                 Write::Committed(committed) => content.committed = committed,
             }
         }
-        if flaw == Some(Flaw::AcknowledgesBeforeSync) {
+        if bug == Some(InjectedBug::AcknowledgesBeforeSync) {
             flushed.drain(..).for_each(|callback| callback.io_completed(Ok(())));
         }
         tokio::time::sleep(Duration::from_millis(random.random_range(0..12))).await;
@@ -170,7 +170,7 @@ impl RaftLogStorage<TypeConfig> for Log {
     async fn save_vote(&mut self, vote: &Vote) -> io::Result<()> {
         self.write_and_wait(|done| Write::Vote(*vote, done)).await?;
         self.content().vote = Some(*vote);
-        self.judge.node_voted(self.node, *vote);
+        self.checker.node_voted(self.node, *vote);
         Ok(())
     }
 
@@ -192,7 +192,7 @@ impl RaftLogStorage<TypeConfig> for Log {
         {
             let mut content = self.content();
             for entry in &entries {
-                self.judge.entry_follows(content.last(), entry);
+                self.checker.entry_follows(content.last(), entry);
                 content.entries.insert(entry.log_id.index, entry.clone());
             }
         }

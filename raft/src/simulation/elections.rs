@@ -8,7 +8,7 @@ use super::scripted_cluster::ScriptedCluster;
 use crate::config::Tuning;
 
 #[tokio::test(start_paused = true)]
-async fn nodes_that_start_an_election_at_once_elect_a_leader_in_the_first_term() {
+async fn simultaneous_candidates_elect_a_leader_in_one_term() {
     // The timeout of openraft is not random here, so all followers always start within two milliseconds.
     let election_max = Tuning::default().election_max;
     let tuning = Tuning { election_min: election_max - Duration::from_millis(1), election_max, ..Tuning::default() };
@@ -32,14 +32,14 @@ async fn a_silent_leader_is_replaced_after_the_shortest_election_timeout() {
         let began = Instant::now();
         cluster.cut(1, 2..=size);
         cluster.write_among(2..=size).await;
-        let silence = began.elapsed();
-        assert!(silence.abs_diff(shortest) < tuning.heartbeat, "{size} nodes: {silence:?}");
+        let outage = began.elapsed();
+        assert!(outage.abs_diff(shortest) < tuning.heartbeat, "{size} nodes: {outage:?}");
         assert_eq!(cluster.vote(2).await.1, term + 1, "{size} nodes");
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_follower_that_alone_has_lost_the_leader_starts_no_term() {
+async fn follower_cut_off_from_the_leader_starts_no_term() {
     let cluster = ScriptedCluster::start(3).await;
     let (_, term) = cluster.vote(2).await;
     cluster.cut(1, [2]);

@@ -2,7 +2,7 @@
 
 /// An injected bug.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Flaw {
+pub(super) enum InjectedBug {
     /// The log reports entries as written before the sync.
     AcknowledgesBeforeSync,
     /// The log reports votes as written, but never writes them.
@@ -15,9 +15,9 @@ pub(super) enum Flaw {
     IgnoresEpochs,
 }
 
-impl Flaw {
+impl InjectedBug {
     /// Returns a part of the checker's error message for this bug.
-    pub(super) fn sign(self) -> &'static str {
+    pub(super) fn symptom(self) -> &'static str {
         match self {
             Self::AcknowledgesBeforeSync => "on the disks of",
             Self::ForgetsVotes => "lost its vote",

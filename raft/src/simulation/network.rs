@@ -146,8 +146,8 @@ impl NetStreamAppend<TypeConfig> for Link {
         let results = stream::unfold(Some((self, input)), |session| async {
             let (link, mut input) = session?;
             let result = link.append(input.next().await?).await;
-            let goes_on = matches!(result, Ok(Ok(_)));
-            Some((result, goes_on.then_some((link, input))))
+            let continues = matches!(result, Ok(Ok(_)));
+            Some((result, continues.then_some((link, input))))
         });
         let results: BoxStream<'s, _> = Box::pin(results);
         Box::pin(future::ready(Ok(results)))

@@ -9,10 +9,10 @@ use rand::SeedableRng;
 use rand::rngs::StdRng;
 use tempfile::TempDir;
 
-use super::checked_state_machine::Witness;
-use super::checker::Judge;
+use super::checked_state_machine::CheckedStateMachine;
+use super::checker::Checker;
 use super::disk::{Disk, Log};
-use super::injected_bug::Flaw;
+use super::injected_bug::InjectedBug;
 use super::network::{Links, Server};
 use super::workload::Load;
 use crate::config::{MemberConfig, PeerTls, ReplicaConfig, Tuning};
@@ -25,7 +25,7 @@ use crate::state_machine::{AppliedState, FeedLimits, SnapshotDir, StateMachine};
 use crate::store::disk_space::DiskSpace;
 use crate::types::{MemberNode, StoreId, TypeConfig};
 
-pub(super) type SimulatedRaft = openraft::Raft<TypeConfig, Witness>;
+pub(super) type SimulatedRaft = openraft::Raft<TypeConfig, CheckedStateMachine>;
 
 /// Ids of all nodes.
 pub(super) const NODES: [u64; 3] = [1, 2, 3];
@@ -36,21 +36,21 @@ pub(super) fn name(node: u64) -> String {
 }
 
 /// Data of a node that survives a crash.
-pub(super) struct Place {
+pub(super) struct DurableNode {
     pub(super) id: u64,
     pub(super) disk: Disk,
-    pub(super) flaw: Option<Flaw>,
-    pub(super) judge: Arc<Judge>,
+    pub(super) bug: Option<InjectedBug>,
+    pub(super) checker: Arc<Checker>,
     /// Snapshots are real files, because they are synced before they are used.
     snapshots: TempDir,
     seed: u64,
     starts: AtomicU64,
 }
 
-impl Place {
-    pub(super) fn new(id: u64, seed: u64, flaw: Option<Flaw>, judge: Arc<Judge>) -> Self {
+impl DurableNode {
+    pub(super) fn new(id: u64, seed: u64, bug: Option<InjectedBug>, checker: Arc<Checker>) -> Self {
         let snapshots = tempfile::tempdir().expect("a directory");
-        Self { id, disk: Disk::default(), flaw, judge, snapshots, seed, starts: AtomicU64::default() }
+        Self { id, disk: Disk::default(), bug, checker, snapshots, seed, starts: AtomicU64::default() }
     }
 
     /// Returns the default configuration, but with a short log. A node that missed entries then needs a snapshot.
@@ -71,37 +71,37 @@ impl Place {
 }
 
 /// Runs a node on its disk until it crashes.
-pub(super) async fn run(place: Arc<Place>) -> turmoil::Result {
-    let start = place.starts.fetch_add(1, Ordering::Relaxed);
-    let random = |purpose: u64| StdRng::seed_from_u64(place.seed ^ (start << 8) ^ purpose);
-    let judge = Arc::clone(&place.judge);
-    let log = Log::open(place.id, place.disk.clone(), random(1), place.flaw, Arc::clone(&judge));
-    let directory = place.snapshots.path().to_owned();
+pub(super) async fn run(durable: Arc<DurableNode>) -> turmoil::Result {
+    let start = durable.starts.fetch_add(1, Ordering::Relaxed);
+    let random = |purpose: u64| StdRng::seed_from_u64(durable.seed ^ (start << 8) ^ purpose);
+    let checker = Arc::clone(&durable.checker);
+    let log = Log::open(durable.id, durable.disk.clone(), random(1), durable.bug, Arc::clone(&checker));
+    let directory = durable.snapshots.path().to_owned();
     let (snapshots, newest) = SnapshotDir::open(directory.clone(), DiskSpace::new(directory, 0)?)?;
     let backlog = FeedLimits { notices: 64, changed_objects: 64 };
     let applied_state = Arc::new(AppliedState::new(backlog, u64::MAX, Arc::default()));
     let fatal = FatalSignal::new();
     let machine = StateMachine::open(snapshots.clone(), newest, Arc::clone(&applied_state), fatal.clone());
-    let witness = Witness::new(place.id, machine, Arc::clone(&applied_state), place.flaw, judge);
-    let config = place.config();
+    let checked = CheckedStateMachine::new(durable.id, machine, Arc::clone(&applied_state), durable.bug, checker);
+    let config = durable.config();
     let pre_votes = PreVoteOrder::new(&config.tuning);
     let links = Links { pre_votes: pre_votes.clone() };
-    let raft = SimulatedRaft::new(place.id, Arc::new(settings(&config)?), links, log, witness).await?;
+    let raft = SimulatedRaft::new(durable.id, Arc::new(settings(&config)?), links, log, checked).await?;
     let contact = LeaderContact::default();
     tokio::spawn(FirstElection::new(raft.clone(), contact.clone(), pre_votes.clone(), &config.tuning).run());
     tokio::spawn(Server { raft: raft.clone(), snapshots, fatal, pre_votes, contact }.run());
-    if place.flaw.is_none() {
-        let (mut metrics, judge, id) = (raft.server_metrics(), Arc::clone(&place.judge), place.id);
+    if durable.bug.is_none() {
+        let (mut metrics, checker, id) = (raft.server_metrics(), Arc::clone(&durable.checker), durable.id);
         tokio::spawn(async move {
             while metrics.changed().await.is_ok() {}
-            judge.node_failed(id);
+            checker.node_failed(id);
         });
     }
-    if place.id == NODES[0] && !raft.is_initialized().await? {
+    if durable.id == NODES[0] && !raft.is_initialized().await? {
         let store = |node: u64| StoreId::from_slice(&u128::from(node).to_le_bytes()).expect("16 bytes");
         let peer = |node: u64| (node, MemberNode { address: name(node), store: store(node) });
         raft.initialize(std::collections::BTreeMap::from(NODES.map(peer))).await?;
     }
-    Load::new(&place, raft, applied_state, random(2)).run().await;
+    Load::new(&durable, raft, applied_state, random(2)).run().await;
     Ok(())
 }

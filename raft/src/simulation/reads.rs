@@ -59,7 +59,7 @@ async fn a_vote_confirms_the_leader_until_its_node_votes_again() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn votes_confirm_a_leader_only_if_they_are_a_majority_with_its_own() {
+async fn votes_confirm_a_leader_only_as_a_majority() {
     let cluster = ScriptedCluster::start(5).await;
     let (leader, written) = (cluster.node(1), cluster.write_among([1]).await);
     cluster.cut(1, 2..=5);
@@ -69,7 +69,7 @@ async fn votes_confirm_a_leader_only_if_they_are_a_majority_with_its_own() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn reads_keep_no_leader_in_office_that_reaches_only_one_of_four() {
+async fn reads_do_not_sustain_a_leader_without_a_quorum() {
     let cluster = ScriptedCluster::start(5).await;
     // Node 5 has failed. Node 1 reaches node 2 only, which reaches nodes 3 and 4.
     cluster.cut(5, 1..5);
@@ -115,7 +115,7 @@ impl Subscriber for ErrorCounter {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_reader_that_is_dropped_is_no_error() {
+async fn dropped_reader_causes_no_error() {
     let cluster = ScriptedCluster::start(1).await;
     let (node, errors) = (cluster.node(1), ErrorCounter::default());
     let _guard = tracing::subscriber::set_default(errors.clone());

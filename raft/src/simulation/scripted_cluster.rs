@@ -21,7 +21,7 @@ use tempfile::TempDir;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::checker::Judge;
+use super::checker::Checker;
 use super::disk::{Disk, Log};
 use crate::config::{MemberConfig, PeerTls, ReplicaConfig, Tuning};
 use crate::election::first_election::FirstElection;
@@ -314,7 +314,7 @@ async fn start(connector: Connector, directory: &TempDir, tuning: Tuning) -> Raf
         tls: PeerTls { ca_pem: String::new(), certificate_pem: String::new(), key_pem: String::new() },
         tuning,
     };
-    let log = Log::open(id, Disk::default(), StdRng::seed_from_u64(id), None, Arc::<Judge>::default());
+    let log = Log::open(id, Disk::default(), StdRng::seed_from_u64(id), None, Arc::<Checker>::default());
     let space = DiskSpace::new(directory.path().to_owned(), 0).expect("the disk is readable");
     let (snapshots, newest) = SnapshotDir::open(directory.path().to_owned(), space).expect("the directory is empty");
     let backlog = FeedLimits { notices: 64, changed_objects: 64 };

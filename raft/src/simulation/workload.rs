@@ -14,11 +14,11 @@ use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use tokio::time::{sleep, timeout};
 
-use super::checker::Judge;
+use super::checker::Checker;
 use super::disk::Disk;
-use super::injected_bug::Flaw;
+use super::injected_bug::InjectedBug;
 use super::network::Link;
-use super::node::{NODES, Place, SimulatedRaft, name};
+use super::node::{DurableNode, NODES, SimulatedRaft, name};
 use crate::encoding::convert::seal_change;
 use crate::reads::read_index;
 use crate::state_machine::AppliedState;
@@ -37,8 +37,8 @@ pub(super) struct Load {
     raft: SimulatedRaft,
     applied_state: Arc<AppliedState>,
     disk: Disk,
-    judge: Arc<Judge>,
-    flaw: Option<Flaw>,
+    checker: Arc<Checker>,
+    bug: Option<InjectedBug>,
     random: StdRng,
     skew: u64,
     /// Earlier epochs of sessions. Changes with an old epoch are late.
@@ -47,14 +47,14 @@ pub(super) struct Load {
 
 impl Load {
     pub(super) fn new(
-        place: &Place,
+        durable: &DurableNode,
         raft: SimulatedRaft,
         applied_state: Arc<AppliedState>,
         mut random: StdRng,
     ) -> Self {
-        let (me, disk, judge, flaw) = (place.id, place.disk.clone(), Arc::clone(&place.judge), place.flaw);
+        let (me, disk, checker, bug) = (durable.id, durable.disk.clone(), Arc::clone(&durable.checker), durable.bug);
         let skew = random.random_range(0..SKEW);
-        Self { me, raft, applied_state, disk, judge, flaw, random, skew, epochs: Vec::new() }
+        Self { me, raft, applied_state, disk, checker, bug, random, skew, epochs: Vec::new() }
     }
 
     /// Runs until the node crashes.
@@ -63,19 +63,19 @@ impl Load {
             sleep(Duration::from_millis(self.random.random_range(2..50))).await;
             let leader = self.raft.metrics().borrow_watched().current_leader;
             if leader != Some(self.me) {
-                // Injected bugs must be found by their own signs.
+                // Injected bugs must be found by their own symptoms.
                 if let Some(leader) = leader
-                    && self.flaw.is_none()
-                    && !self.judge.is_at_rest()
+                    && self.bug.is_none()
+                    && !self.checker.have_faults_ended()
                     && self.random.random_range(0..5) == 0
                 {
                     self.read_at_follower(leader);
                 }
                 continue;
             }
-            if self.judge.is_at_rest() {
+            if self.checker.have_faults_ended() {
                 // One more change shows that the cluster works again.
-                if !self.judge.has_served_since() {
+                if !self.checker.has_served_since() {
                     let group = self.group();
                     self.propose(Change::CreateGroup(group));
                     sleep(REQUEST_TIMEOUT / 4).await;
@@ -155,8 +155,8 @@ impl Load {
                 Change::RecordLiveness(RecordLiveness { sightings: vec![liveness], refused: None })
             }
             (8, _) => {
-                let order = IssueCommand::new(CommandKind::Restart, Selector::All, None, Millis::from_secs(30));
-                Change::IssueCommand(order)
+                let command = IssueCommand::new(CommandKind::Restart, Selector::All, None, Millis::from_secs(30));
+                Change::IssueCommand(command)
             }
             (9, _) => {
                 let queued = control.queued_on(node);
@@ -186,36 +186,36 @@ impl Load {
     fn propose(&mut self, change: Change) {
         let id = ChangeId::new(self.random.random());
         let body = seal_change(self.now(), id, change.to_bytes().into());
-        let (raft, judge) = (self.raft.clone(), Arc::clone(&self.judge));
+        let (raft, checker) = (self.raft.clone(), Arc::clone(&self.checker));
         let group = if let Change::CreateGroup(group) = change { Some(group) } else { None };
         tokio::spawn(async move {
             if let Ok(Ok(written)) = timeout(REQUEST_TIMEOUT, raft.client_write(body)).await
                 && let Some((index, _)) = written.data.0
             {
-                judge.client_heard(index, group);
+                checker.client_acknowledged(index, group);
             }
         });
     }
 
     fn read_at_follower(&self, leader: u64) {
-        let (me, judge) = (self.me, Arc::clone(&self.judge));
-        let acknowledged = judge.acknowledged();
+        let (me, checker) = (self.me, Arc::clone(&self.checker));
+        let acknowledged = checker.acknowledged();
         let term = self.disk.voted_term();
         tokio::spawn(async move {
             if let Some(index) = Link::to(leader).read_index(me, term).await {
-                judge.client_read_at_follower(acknowledged, index.get());
+                checker.client_read_at_follower(acknowledged, index.get());
             }
         });
     }
 
     fn read(&self) {
-        let (raft, judge) = (self.raft.clone(), Arc::clone(&self.judge));
-        let alone = (self.flaw == Some(Flaw::ReadsAlone)).then(|| self.applied_state.view().index.get());
-        let acknowledged = judge.acknowledged();
+        let (raft, checker) = (self.raft.clone(), Arc::clone(&self.checker));
+        let alone = (self.bug == Some(InjectedBug::ReadsAlone)).then(|| self.applied_state.view().index.get());
+        let acknowledged = checker.acknowledged();
         tokio::spawn(async move {
             let read = if alone.is_some() { alone } else { read_index(&raft).await.map(LogIndex::get) };
             if let Some(index) = read {
-                judge.client_read(acknowledged, index);
+                checker.client_read(acknowledged, index);
             }
         });
     }

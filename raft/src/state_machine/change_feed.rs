@@ -173,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_older_than_what_is_kept_is_a_gap_and_never_skipped() {
+    fn evicted_changes_are_reported_as_a_gap() {
         let feed = ChangeFeed::new(4);
         feed.extend(vec![entry(3, 2), entry(5, 2)], LogIndex::new(6));
         assert_eq!(
@@ -187,7 +187,7 @@ mod tests {
     }
 
     #[test]
-    fn a_state_that_came_whole_is_a_gap_to_all_who_followed_what_was_before() {
+    fn installed_snapshot_is_a_gap_in_the_change_feed() {
         let feed = ChangeFeed::new(4);
         feed.extend(vec![entry(3, 1)], LogIndex::new(3));
         feed.begin_at(LogIndex::new(20));
@@ -195,7 +195,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_reader_that_copies_changes_continues_with_the_oldest_stored_one() {
+    async fn copying_reader_resumes_at_the_oldest_stored_change() {
         let feed = Arc::new(ChangeFeed::new(4));
         feed.extend((1..=6).map(|index| entry(index, 2)).collect(), LogIndex::new(6));
         let reader = || ChangeFeedReader::new(Arc::clone(&feed), CancellationToken::new(), LogIndex::new(1));
@@ -206,7 +206,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_follower_is_woken_by_what_changed_and_ends_with_the_replica() {
+    async fn feed_reader_wakes_on_change_and_ends_with_the_replica() {
         let feed = Arc::new(ChangeFeed::new(4));
         let stopping = CancellationToken::new();
         let cursor = LogIndex::default();

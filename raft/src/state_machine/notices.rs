@@ -59,7 +59,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_reader_that_lags_is_told_to_look_afresh() {
+    async fn slow_reader_receives_a_lagged_notice() {
         let (sender, receiver) = broadcast::channel(1);
         let mut notices = Notices::new(receiver, Arc::default());
         for index in 1..=3 {

@@ -155,7 +155,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_snapshot_is_not_begun_with_less_room_than_the_newest_took() {
+    fn snapshot_needs_disk_space_for_the_previous_size() {
         let directory = tempfile::tempdir().expect("a directory");
         let path = directory.path().to_owned();
         let space = DiskSpace::new(path.clone(), 0).expect("a file system");

@@ -79,7 +79,7 @@ fn flip_a_byte(path: &Path) {
 }
 
 #[tokio::test]
-async fn a_machine_restored_from_its_snapshot_is_the_same_to_the_last_byte() {
+async fn state_restored_from_a_snapshot_is_byte_identical() {
     let directory = tempfile::tempdir().expect("a directory");
     let (mut one, applied_state, _) = machine(directory.path());
     apply(&mut one, [membership(0)].into_iter().chain((1..300).map(change))).await.expect("applied");
@@ -98,7 +98,7 @@ async fn a_machine_restored_from_its_snapshot_is_the_same_to_the_last_byte() {
 }
 
 #[tokio::test]
-async fn a_snapshot_holds_nothing_newer_than_it_says() {
+async fn snapshot_contains_no_entry_after_its_log_id() {
     let directory = tempfile::tempdir().expect("a directory");
     let (mut one, applied_state, _) = machine(directory.path());
     apply(&mut one, (0..10).map(change)).await.expect("applied");
@@ -112,7 +112,7 @@ async fn a_snapshot_holds_nothing_newer_than_it_says() {
 }
 
 #[tokio::test]
-async fn an_installed_snapshot_takes_the_place_of_the_state_and_says_so() {
+async fn installed_snapshot_replaces_the_state_with_a_notice() {
     let (here, there) = (tempfile::tempdir().expect("a directory"), tempfile::tempdir().expect("a directory"));
     let (mut leader, led, _) = machine(there.path());
     apply(&mut leader, (0..50).map(change)).await.expect("applied");
@@ -144,7 +144,7 @@ async fn an_installed_snapshot_takes_the_place_of_the_state_and_says_so() {
 }
 
 #[tokio::test]
-async fn a_snapshot_that_was_never_finished_is_ignored() {
+async fn unfinished_snapshot_is_ignored() {
     let directory = tempfile::tempdir().expect("a directory");
     fs::write(directory.path().join("7.unfinished"), b"half").expect("written");
     let (_, applied_state, _) = machine(directory.path());
@@ -153,7 +153,7 @@ async fn a_snapshot_that_was_never_finished_is_ignored() {
 }
 
 #[tokio::test]
-async fn an_older_snapshot_takes_the_place_of_a_damaged_one() {
+async fn damaged_snapshot_falls_back_to_an_older_one() {
     let directory = tempfile::tempdir().expect("a directory");
     let (mut one, _, _) = machine(directory.path());
     for first in [0, 100, 200] {
@@ -181,7 +181,7 @@ async fn a_node_without_any_valid_snapshot_does_not_start() {
 }
 
 #[tokio::test]
-async fn any_cut_of_a_snapshot_is_noticed() {
+async fn any_truncation_of_a_snapshot_is_detected() {
     let directory = tempfile::tempdir().expect("a directory");
     let (mut one, _, _) = machine(directory.path());
     apply(&mut one, (0..20).map(change)).await.expect("applied");
@@ -222,7 +222,7 @@ fn says_what_to_do(fatal: Option<Fatal>) {
 }
 
 #[tokio::test]
-async fn a_level_that_this_program_does_not_reach_stops_the_node_and_says_what_to_do() {
+async fn unsupported_feature_level_stops_the_node_with_advice() {
     let directory = tempfile::tempdir().expect("a directory");
     let (mut one, applied_state, fatal) = machine(directory.path());
     let raise = |level: Vec<u8>| seal_change(Timestamp::default(), ChangeId::new([9; 16]), level.into());
@@ -235,7 +235,7 @@ async fn a_level_that_this_program_does_not_reach_stops_the_node_and_says_what_t
 }
 
 #[test]
-fn a_snapshot_of_a_later_version_is_not_taken_for_a_damaged_one() {
+fn snapshot_of_a_newer_version_is_not_reported_as_damaged() {
     let directory = tempfile::tempdir().expect("a directory");
     let mut control = Control::default();
     control.apply(&muster_control::Entry {

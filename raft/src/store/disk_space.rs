@@ -50,14 +50,11 @@ impl DiskSpace {
         let free_bytes = self.free_bytes()?;
         let was_full = self.is_full();
         self.free_bytes.store(free_bytes, Ordering::Relaxed);
-        let is_full = self.is_full();
-        if was_full != is_full {
-            tracing::warn!(
-                is_full,
-                free_bytes,
-                reserve_bytes = self.reserve_bytes,
-                "free disk space crossed the reserve"
-            );
+        let reserve_bytes = self.reserve_bytes;
+        match (was_full, self.is_full()) {
+            (false, true) => tracing::warn!(free_bytes, reserve_bytes, "free disk space below the reserve"),
+            (true, false) => tracing::info!(free_bytes, reserve_bytes, "disk space recovered"),
+            _ => {}
         }
         Ok(())
     }
@@ -108,7 +105,7 @@ mod tests {
     }
 
     #[test]
-    fn snapshots_and_what_keeps_time_going_may_use_a_part_of_the_reserve() {
+    fn snapshots_and_ticks_may_use_part_of_the_reserve() {
         let directory = tempfile::tempdir().expect("a directory");
         let free = DiskSpace::new(directory.path().to_owned(), 0).and_then(|disk| disk.free_bytes()).expect("a number");
         let disk = |reserve| DiskSpace::new(directory.path().to_owned(), reserve).expect("a file system");

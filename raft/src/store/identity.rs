@@ -63,7 +63,7 @@ impl Disk {
     }
 
     /// Stores whether the node creates a cluster or joins one. Only for a disk without log and vote.
-    pub(crate) fn destine(&mut self, joins: bool) -> Result<(), StartError> {
+    pub(crate) fn set_joins(&mut self, joins: bool) -> Result<(), StartError> {
         if self.joins != joins {
             alter(&self.database, |identity| identity.joins = joins)?;
             self.joins = joins;

@@ -137,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn an_entry_that_does_not_follow_is_refused() {
+    fn cache_refuses_a_non_consecutive_entry() {
         let mut tail = tail_of(3..5, 1000);
         assert!(tail.append(blank(6)).is_err());
         assert!(tail.append(blank(4)).is_err());
@@ -145,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_durable_is_kept_whatever_its_size() {
+    fn cache_never_evicts_unsynced_entries() {
         let mut tail = tail_of(0..10, 0);
         assert_eq!(tail.first(), 0);
         tail.mark_durable(4);
@@ -153,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn reads_give_at_least_one_entry_and_then_heed_the_limit() {
+    fn cache_read_obeys_the_limit_after_the_first_entry() {
         let tail = tail_of(0..10, 1000);
         assert_eq!(indexes(&tail.read(2..9, 1)), [2]);
         assert_eq!(indexes(&tail.read(2..9, 3 * 64)), [2, 3, 4]);
@@ -162,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn a_truncated_tail_goes_on_from_there() {
+    fn cache_appends_continue_after_a_truncation() {
         let mut tail = tail_of(0..10, 1000);
         tail.mark_durable(10);
         tail.truncate(6);

@@ -29,8 +29,8 @@ impl LogRetention {
         let surplus = self.snapshots.len().saturating_sub(SNAPSHOTS);
         let passed = self.snapshots.drain(..surplus).next_back();
         let last = if is_disk_full { Some(newest) } else { passed }?;
-        let is_news = self.purged.is_none_or(|purged| purged < last);
-        is_news.then(|| *self.purged.insert(last))
+        let is_new = self.purged.is_none_or(|purged| purged < last);
+        is_new.then(|| *self.purged.insert(last))
     }
 }
 
@@ -39,7 +39,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn log_stays_back_to_the_fourth_snapshot_before_the_newest() {
+    fn log_is_retained_for_four_earlier_snapshots() {
         let mut kept = LogRetention::default();
         let checks = [10, 10, 20, 30, 40, 40, 50, 50, 60];
         let purged = checks.map(|newest| kept.purge_to(newest, false));
@@ -47,7 +47,7 @@ mod tests {
     }
 
     #[test]
-    fn a_disk_that_is_nearly_full_keeps_nothing_that_a_snapshot_has() {
+    fn nearly_full_disk_purges_the_log_up_to_the_snapshot() {
         let mut kept = LogRetention::default();
         assert_eq!([false, true, true, false].map(|is_full| kept.purge_to(10, is_full)), [None, Some(10), None, None]);
         let later = [20, 30, 40, 50, 60].map(|newest| kept.purge_to(newest, false));

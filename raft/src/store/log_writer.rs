@@ -168,7 +168,7 @@ impl Writer {
         result.inspect_err(|error| {
             self.fatal.raise(Fatal::Disk(error.to_string()));
             // If the disk was full, RocksDB would continue in a new file as soon as there is space. An incomplete write
-            // in the former file would then look like damage.
+            // in the previous file would then look like damage.
             self.database.close();
         })
     }

@@ -71,7 +71,7 @@ struct State {
     own: Position,
     peers: BTreeMap<StoreId, PeerDisk>,
     /// Disks of removed nodes. Peers that have not applied the removal still send their positions.
-    former: BTreeSet<StoreId>,
+    retired: BTreeSet<StoreId>,
     /// Whether `peers` has changed since it was written.
     is_changed: bool,
 }
@@ -112,7 +112,7 @@ impl Positions {
     /// Stores what is known of the disk of a peer, if it is newer.
     pub(crate) fn merge(&self, store: StoreId, disk: PeerDisk) {
         let mut state = self.state();
-        if disk > state.peers.get(&store).copied().unwrap_or_default() && !state.former.contains(&store) {
+        if disk > state.peers.get(&store).copied().unwrap_or_default() && !state.retired.contains(&store) {
             state.peers.insert(store, disk);
             state.is_changed = true;
         }
@@ -121,7 +121,7 @@ impl Positions {
     /// Removes the disk of a removed node for good.
     pub(crate) fn retire(&self, store: StoreId) {
         let mut state = self.state();
-        state.former.insert(store);
+        state.retired.insert(store);
         state.is_changed |= state.peers.remove(&store).is_some();
     }
 

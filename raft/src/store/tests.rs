@@ -41,7 +41,7 @@ impl StoreBuilder<TypeConfig, LogStore, StateMachine, TempDir> for Builder {
 }
 
 #[tokio::test]
-async fn the_storage_contract_of_openraft_holds() {
+async fn store_passes_the_openraft_storage_suite() {
     Suite::test_all(Builder).await.expect("all cases of the suite pass");
 }
 
@@ -90,7 +90,7 @@ fn newest_wal(directory: &Path) -> PathBuf {
 }
 
 #[tokio::test]
-async fn what_was_acknowledged_survives_a_crash() {
+async fn acknowledged_writes_survive_a_crash() {
     let directory = tempfile::tempdir().expect("a directory");
     let mut log = open(directory.path()).expect("an empty log");
     let vote = Vote::new_committed(3, 2);
@@ -179,7 +179,7 @@ async fn a_flipped_byte_before_the_tail_is_refused() {
 }
 
 #[test]
-fn a_disk_that_does_not_let_the_log_be_opened_is_not_called_damaged_or_in_use() {
+fn io_error_on_open_is_not_reported_as_damage_or_lock() {
     let directory = tempfile::tempdir().expect("a directory");
     fs::write(directory.path().join("file"), "no directory").expect("written");
     let refused = Database::open(&directory.path().join("file")).err().expect("no directory");
@@ -187,7 +187,7 @@ fn a_disk_that_does_not_let_the_log_be_opened_is_not_called_damaged_or_in_use() 
 }
 
 #[tokio::test]
-async fn a_log_that_lost_what_was_committed_is_refused() {
+async fn log_that_lost_committed_entries_is_refused() {
     let directory = tempfile::tempdir().expect("a directory");
     let mut log = open(directory.path()).expect("an empty log");
     log.blocking_append(blanks(0..10)).await.expect("appended");
@@ -201,7 +201,7 @@ async fn a_log_that_lost_what_was_committed_is_refused() {
 }
 
 #[tokio::test]
-async fn a_committed_log_id_is_written_with_the_next_write_and_when_the_log_closes() {
+async fn committed_log_id_is_saved_on_next_write_or_close() {
     let directory = tempfile::tempdir().expect("a directory");
     let counters = Arc::<Counters>::default();
     let mut log = open_with(directory.path(), Arc::clone(&counters), FatalSignal::new()).expect("an empty log");
@@ -221,7 +221,7 @@ async fn a_committed_log_id_is_written_with_the_next_write_and_when_the_log_clos
 }
 
 #[tokio::test]
-async fn purged_entries_stay_away_after_a_restart() {
+async fn purge_survives_a_restart() {
     let directory = tempfile::tempdir().expect("a directory");
     let mut log = open(directory.path()).expect("an empty log");
     log.blocking_append(blanks(0..100)).await.expect("appended");
@@ -237,7 +237,7 @@ async fn purged_entries_stay_away_after_a_restart() {
 }
 
 #[tokio::test]
-async fn the_first_entry_that_is_left_stays_in_whatever_file_it_is() {
+async fn purge_keeps_the_file_of_the_first_remaining_entry() {
     let directory = tempfile::tempdir().expect("a directory");
     let database = Database::open(directory.path()).expect("an empty log");
     let snapshot = Some(log_id(1, 60));
@@ -270,7 +270,7 @@ async fn entries_purged_without_a_snapshot_are_refused() {
 }
 
 #[tokio::test]
-async fn a_hole_is_never_appended() {
+async fn append_with_a_gap_is_refused() {
     let directory = tempfile::tempdir().expect("a directory");
     let mut log = open(directory.path()).expect("an empty log");
     log.blocking_append(blanks(0..3)).await.expect("appended");
@@ -279,7 +279,7 @@ async fn a_hole_is_never_appended() {
 }
 
 #[tokio::test]
-async fn reads_for_followers_are_bounded_in_bytes_and_go_on_from_the_disk() {
+async fn replication_reads_are_bounded_and_fall_back_to_disk() {
     let directory = tempfile::tempdir().expect("a directory");
     let mut log = open(directory.path()).expect("an empty log");
     let body = crate::encoding::convert::seal_change(
@@ -301,7 +301,7 @@ async fn reads_for_followers_are_bounded_in_bytes_and_go_on_from_the_disk() {
 }
 
 #[tokio::test]
-async fn a_follower_is_never_sent_entries_behind_a_gap() {
+async fn follower_is_never_sent_entries_after_a_gap() {
     let directory = tempfile::tempdir().expect("a directory");
     let mut log = open(directory.path()).expect("an empty log");
     log.blocking_append(blanks(0..10)).await.expect("appended");
@@ -325,7 +325,7 @@ async fn a_purged_start_does_not_hide_the_other_entries() {
 }
 
 #[tokio::test]
-async fn the_position_never_goes_back_and_survives_a_restart() {
+async fn disk_position_is_monotonic_and_survives_a_restart() {
     let directory = tempfile::tempdir().expect("a directory");
     let mut log = open(directory.path()).expect("an empty log");
     log.blocking_append(blanks(0..10)).await.expect("appended");
@@ -342,7 +342,7 @@ async fn the_position_never_goes_back_and_survives_a_restart() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_end_that_is_cut_off_while_it_is_read_is_no_damage() {
+async fn truncation_during_a_read_is_not_damage() {
     let directory = tempfile::tempdir().expect("a directory");
     // Without a cache, all entries are read from the disk.
     let mut log = open_with_tail(directory.path(), 0, Arc::default(), FatalSignal::new()).expect("an empty log");
@@ -362,7 +362,7 @@ async fn an_end_that_is_cut_off_while_it_is_read_is_no_damage() {
 }
 
 #[tokio::test]
-async fn writes_that_come_together_are_synced_together() {
+async fn concurrent_writes_share_syncs() {
     let directory = tempfile::tempdir().expect("a directory");
     let counters = Arc::<Counters>::default();
     let mut log = open_with(directory.path(), Arc::clone(&counters), FatalSignal::new()).expect("an empty log");

@@ -39,7 +39,7 @@ async fn a_nearly_full_disk_refuses_changes_before_the_log() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn time_and_leases_go_on_while_every_disk_is_nearly_full() {
+async fn ticks_and_leases_continue_on_nearly_full_disks() {
     let cluster = Cluster::start_with(3, |tuning| tuning.disk_reserve_bytes = nearly_full()).await;
     let lease = || {
         let control = cluster.node(1).view().control;
@@ -66,7 +66,7 @@ async fn nothing_enters_the_log_once_the_reserve_is_used_up() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_leader_whose_disk_is_nearly_full_makes_way_for_a_node_that_has_room() {
+async fn leader_with_a_nearly_full_disk_transfers_leadership() {
     // Node 1 creates the cluster, so it is the first leader. If most disks were nearly full, every leader would refuse
     // changes after a second.
     let cluster = Cluster::start_each_with(3, |node, tuning| {
@@ -89,7 +89,7 @@ async fn a_leader_whose_disk_is_nearly_full_makes_way_for_a_node_that_has_room()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_whose_disk_is_nearly_full_takes_its_snapshot_and_gives_room_back() {
+async fn nearly_full_node_takes_a_snapshot_and_frees_disk_space() {
     let cluster = Cluster::start_each_with(3, |node, tuning| {
         tuning.disk_reserve_bytes = if node == 2 { nearly_full() } else { 0 };
         tuning.snapshot_bytes = 30_000;

@@ -14,7 +14,7 @@ fn soon(millis: u64) -> Instant {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_follower_behind_a_stalled_link_says_so_disturbs_nobody_and_catches_up() {
+async fn stalled_follower_causes_no_election_and_catches_up() {
     let cluster = Cluster::start_behind_links(3).await;
     let leader = cluster.leader().await;
     let cut_off = 1 + leader % 3;
@@ -38,7 +38,7 @@ async fn a_follower_behind_a_stalled_link_says_so_disturbs_nobody_and_catches_up
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cluster_whose_links_all_stall_refuses_and_comes_back_by_itself() {
+async fn cluster_recovers_after_all_links_stall() {
     let cluster = Cluster::start_behind_links(3).await;
     cluster.node(1).propose(create_group(0)).await.expect("a quorum");
     for node in [1, 2, 3] {
@@ -66,7 +66,7 @@ async fn a_cluster_whose_links_all_stall_refuses_and_comes_back_by_itself() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_leader_that_hung_up_but_lives_goes_on_leading() {
+async fn live_leader_survives_closed_connections() {
     let heartbeat = Duration::from_secs(1);
     let cluster = Cluster::start_behind_links_with(3, |tuning| {
         long_lease(tuning);

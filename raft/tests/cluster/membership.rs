@@ -77,7 +77,7 @@ impl Writer {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_single_node_grows_to_three_which_go_on_without_it() {
+async fn single_node_grows_to_three_and_can_then_leave() {
     let mut cluster = Cluster::start(1).await;
     cluster.node(1).propose(create_group(0)).await.expect("its own quorum");
     add_voter(&mut cluster, 2).await;
@@ -93,7 +93,7 @@ async fn a_single_node_grows_to_three_which_go_on_without_it() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn three_nodes_become_five_others_under_load() {
+async fn three_nodes_are_replaced_by_five_under_load() {
     let mut cluster = Cluster::start(3).await;
     for node in 4..=8 {
         add_voter(&mut cluster, node).await;
@@ -121,7 +121,7 @@ async fn three_nodes_become_five_others_under_load() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_dead_node_is_replaced_in_one_step_while_writes_go_on() {
+async fn dead_node_is_replaced_in_one_step_under_load() {
     let mut cluster = Cluster::start(3).await;
     let dead = 1 + cluster.leader().await % 3;
     let other = 1 + dead % 3;
@@ -152,7 +152,7 @@ async fn a_dead_node_is_replaced_in_one_step_while_writes_go_on() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_id_is_never_used_again_also_not_after_a_snapshot() {
+async fn removed_node_id_is_refused_even_after_a_snapshot() {
     let mut cluster = Cluster::start_with(3, |tuning| {
         tuning.snapshot_bytes = 20_000;
         tuning.logs_to_keep = 10;
@@ -178,7 +178,7 @@ async fn an_id_is_never_used_again_also_not_after_a_snapshot() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_would_end_the_cluster_is_refused_and_changes_nothing() {
+async fn unsafe_membership_change_is_refused() {
     let mut cluster = Cluster::start(1).await;
     add(&mut cluster, 2).await;
     let before = cluster.node(2).group(Instant::now() + TIMEOUT).await.expect("a leader");
@@ -197,7 +197,7 @@ async fn what_would_end_the_cluster_is_refused_and_changes_nothing() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_id_that_never_joined_can_be_barred() {
     let mut cluster = Cluster::start(3).await;
-    cluster.risen().await; // all nodes support barring
+    cluster.await_newest_level().await; // all nodes support barring
     let before = cluster.node(1).group(Instant::now() + TIMEOUT).await.expect("a leader");
     // The node has a certificate of the cluster and waits to be added.
     cluster.start_joining(4).await;
@@ -218,7 +218,7 @@ async fn a_node_id_that_never_joined_can_be_barred() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn who_was_not_started_to_join_is_not_let_in() {
+async fn node_not_started_to_join_cannot_be_added() {
     let mut cluster = Cluster::start(1).await;
     cluster.start_joining(2).await;
     let mut other = cluster.config(2);
@@ -240,7 +240,7 @@ async fn who_was_not_started_to_join_is_not_let_in() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_learner_gets_everything_on_an_idle_cluster_whose_log_is_purged() {
+async fn learner_catches_up_on_an_idle_cluster_with_a_purged_log() {
     let mut cluster = Cluster::start_with(3, |tuning| {
         tuning.snapshot_bytes = 20_000;
         tuning.logs_to_keep = 0;
@@ -257,7 +257,7 @@ async fn a_learner_gets_everything_on_an_idle_cluster_whose_log_is_purged() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn leadership_goes_where_it_is_asked_to_go() {
+async fn leadership_is_transferred_to_the_requested_node() {
     let cluster = Cluster::start(3).await;
     let old = cluster.leader().await;
     let next = 1 + old % 3;

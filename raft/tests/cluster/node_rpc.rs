@@ -66,8 +66,8 @@ async fn next(received: &mut UnboundedReceiver<&'static str>) -> &'static str {
 /// Starts a cluster in which node 1 waits for a reply of node 2.
 async fn waiting_request() -> (Cluster, JoinHandle<Result<Bytes, NodeRpcError>>, UnboundedReceiver<&'static str>) {
     let cluster = Cluster::start(3).await;
-    let (mute, mut received) = Silent::new();
-    cluster.node(2).node_rpc().set_handler(mute);
+    let (silent_handler, mut received) = Silent::new();
+    cluster.node(2).node_rpc().set_handler(silent_handler);
     let node_rpc = cluster.node(1).node_rpc();
     let request =
         tokio::spawn(
@@ -78,7 +78,7 @@ async fn waiting_request() -> (Cluster, JoinHandle<Result<Bytes, NodeRpcError>>,
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_node_asks_every_node_and_who_registered_there_answers() {
+async fn node_rpc_reaches_the_handler_of_every_node() {
     let cluster = Cluster::start(3).await;
     for (node, name) in [(1, "one"), (2, "two"), (3, "three")] {
         cluster.node(node).node_rpc().set_handler(Arc::new(Echo(name)));
@@ -94,7 +94,7 @@ async fn every_node_asks_every_node_and_who_registered_there_answers() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn where_nobody_answers_that_is_said_at_once() {
+async fn missing_handler_is_reported_at_once() {
     let cluster = Cluster::start(3).await;
     let send = async |node| {
         let deadline = Instant::now() + LONG_TIMEOUT;
@@ -121,10 +121,10 @@ async fn where_nobody_answers_that_is_said_at_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_without_an_answer_in_time_is_told_from_one_that_cannot_be_reached() {
+async fn handler_timeout_differs_from_an_unreachable_node() {
     let mut cluster = Cluster::start(3).await;
-    let (mute, _received) = Silent::new();
-    cluster.node(2).node_rpc().set_handler(mute);
+    let (silent_handler, _received) = Silent::new();
+    cluster.node(2).node_rpc().set_handler(silent_handler);
     let node_rpc = cluster.node(1).node_rpc();
     let soon = || Instant::now() + Duration::from_secs(5);
     // The error has half a second for its way back. On a busy machine it may arrive too late, as if the node were not
@@ -138,7 +138,7 @@ async fn a_node_without_an_answer_in_time_is_told_from_one_that_cannot_be_reache
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_question_to_a_node_that_dies_ends_long_before_its_deadline() {
+async fn request_to_a_crashed_node_fails_before_its_deadline() {
     let (mut cluster, request, _received) = waiting_request().await;
     cluster.crash(2).await;
     let reply = tokio::time::timeout(LONG_TIMEOUT / 2, request).await.expect("in time").expect("no panic");
@@ -146,17 +146,17 @@ async fn a_question_to_a_node_that_dies_ends_long_before_its_deadline() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_question_that_is_given_up_is_dropped_at_the_other_node_too() {
+async fn cancelled_request_is_dropped_at_the_peer() {
     let (_cluster, request, mut received) = waiting_request().await;
     request.abort();
     assert_eq!(next(&mut received).await, "given up");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn questions_are_bounded_in_size_and_number_and_hold_up_no_change() {
+async fn node_rpcs_are_bounded_and_delay_no_change() {
     let cluster = Cluster::start(3).await;
-    let (mute, mut received) = Silent::new();
-    cluster.node(2).node_rpc().set_handler(mute);
+    let (silent_handler, mut received) = Silent::new();
+    cluster.node(2).node_rpc().set_handler(silent_handler);
     let node_rpc = cluster.node(1).node_rpc();
     let send = |bytes: usize| {
         let node_rpc = node_rpc.clone();
@@ -177,7 +177,7 @@ async fn questions_are_bounded_in_size_and_number_and_hold_up_no_change() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_answer_that_is_too_large_is_told_in_its_place() {
+async fn oversized_reply_becomes_an_error() {
     struct Large;
     impl NodeRpcHandler for Large {
         fn reply(&self, _: Bytes, _: Instant) -> Pin<Box<dyn Future<Output = Bytes> + Send>> {
@@ -191,7 +191,7 @@ async fn an_answer_that_is_too_large_is_told_in_its_place() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_stops_gives_up_what_it_asked() {
+async fn stopping_node_cancels_its_requests() {
     let (mut cluster, request, _received) = waiting_request().await;
     cluster.stop(1).await;
     assert_eq!(request.await.expect("no panic"), Err(NodeRpcError::Stopped));

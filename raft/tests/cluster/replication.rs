@@ -53,7 +53,7 @@ async fn a_repeated_change_id_is_applied_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn when_the_leader_stops_the_next_one_takes_over_and_nothing_acknowledged_is_lost() {
+async fn leader_failover_loses_no_acknowledged_change() {
     let mut cluster = Cluster::start(3).await;
     for number in 0..20 {
         cluster.node(1).propose(create_group(number)).await.expect("a quorum");
@@ -73,7 +73,7 @@ async fn when_the_leader_stops_the_next_one_takes_over_and_nothing_acknowledged_
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn proposals_under_way_outlive_the_leader() {
+async fn in_flight_proposals_survive_a_leader_failure() {
     let mut cluster = Cluster::start(3).await;
     let leader = cluster.leader().await;
     let follower = cluster.running().find(|node| node.node_id().get() != leader).expect("a follower").clone();
@@ -91,7 +91,7 @@ async fn proposals_under_way_outlive_the_leader() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_minority_refuses_in_time_and_says_so() {
+async fn minority_refuses_requests_within_the_deadline() {
     let mut cluster = Cluster::start(3).await;
     cluster.node(1).propose(create_group(0)).await.expect("a quorum");
     let leader = cluster.leader().await;
@@ -119,7 +119,7 @@ async fn a_minority_refuses_in_time_and_says_so() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_leader_that_lost_its_quorum_refuses_in_time() {
+async fn leader_without_a_quorum_refuses_within_the_deadline() {
     let mut cluster = Cluster::start(3).await;
     let leader = cluster.leader().await;
     for node in [1, 2, 3] {
@@ -140,7 +140,7 @@ async fn a_leader_that_lost_its_quorum_refuses_in_time() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_follower_that_was_away_for_longer_than_the_log_catches_up_by_snapshot_while_writes_go_on() {
+async fn lagging_follower_catches_up_by_snapshot_under_load() {
     let mut cluster = Cluster::start_with(3, |tuning| {
         tuning.snapshot_bytes = 200_000;
         tuning.logs_to_keep = 10;
@@ -204,7 +204,7 @@ async fn a_follower_gets_entries_while_the_log_has_them() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn all_nodes_crashed_and_restarted_keep_everything_acknowledged() {
+async fn crash_of_all_nodes_loses_no_acknowledged_change() {
     let mut cluster = Cluster::start_with(3, |tuning| tuning.snapshot_bytes = 30_000).await;
     for number in 0..300 {
         cluster.node(1 + number as u64 % 3).propose(create_group(number)).await.expect("a quorum");
@@ -236,7 +236,7 @@ async fn a_wiped_disk_is_refused_under_its_old_identity() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_wiped_node_that_starts_while_nobody_answers_stops_when_somebody_does() {
+async fn wiped_node_stops_as_soon_as_a_peer_responds() {
     let mut cluster = Cluster::start(3).await;
     cluster.node(1).propose(create_group(0)).await.expect("a quorum");
     for node in [1, 2, 3] {
@@ -254,7 +254,7 @@ async fn a_wiped_node_that_starts_while_nobody_answers_stops_when_somebody_does(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_stranger_is_refused_whatever_it_claims() {
+async fn non_member_is_refused_under_any_identity() {
     let cluster = Cluster::start(3).await;
     let refused = || cluster.running().map(|node| node.counters().strangers_refused.get()).sum::<u64>();
     // During the start, the nodes replace connections. One that is still being opened then counts as refused.
@@ -308,7 +308,7 @@ async fn a_data_directory_is_opened_only_by_its_owner_and_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_start_that_is_given_up_ends_and_leaves_the_directory_free() {
+async fn cancelled_start_releases_the_data_directory() {
     let mut cluster = Cluster::start(1).await;
     cluster.node(1).propose(create_group(0)).await.expect("its own quorum");
     cluster.stop(1).await;
@@ -321,7 +321,7 @@ async fn a_start_that_is_given_up_ends_and_leaves_the_directory_free() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn log_and_snapshots_are_for_their_owner_only_even_in_a_directory_that_was_there() {
+async fn log_and_snapshots_are_private_in_an_existing_directory() {
     let mut cluster = Cluster::start(1).await;
     let directory = cluster.config(1).data_dir;
     for _ in 0..2 {
@@ -333,7 +333,7 @@ async fn log_and_snapshots_are_for_their_owner_only_even_in_a_directory_that_was
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_stopped_node_gives_its_directory_back_and_refuses_new_work() {
+async fn stopped_node_releases_its_directory_and_refuses_work() {
     let mut cluster = Cluster::start(1).await;
     let node = cluster.node(1).clone();
     node.propose(create_group(0)).await.expect("its own quorum");
@@ -350,7 +350,7 @@ async fn a_stopped_node_gives_its_directory_back_and_refuses_new_work() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_will_stop_is_not_ready_and_works_until_then() {
+async fn node_that_announces_its_stop_is_not_ready_but_works() {
     let cluster = Cluster::start(1).await;
     let node = cluster.node(1);
     within("the node is ready", || node.status().is_ready()).await;
@@ -360,7 +360,7 @@ async fn a_node_that_will_stop_is_not_ready_and_works_until_then() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_leader_that_stops_in_good_order_hands_over_at_once() {
+async fn graceful_stop_transfers_leadership_at_once() {
     let heartbeat = Duration::from_secs(1);
     let mut cluster = Cluster::start_with(3, |tuning| {
         (tuning.heartbeat, tuning.election_min, tuning.election_max) = (heartbeat, heartbeat * 3, heartbeat * 6);
@@ -384,7 +384,7 @@ async fn a_leader_that_stops_in_good_order_hands_over_at_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn after_a_restart_of_all_nodes_the_former_leader_leads_before_its_lease_expires() {
+async fn full_restart_reelects_the_leader_before_lease_expiry() {
     let mut cluster = Cluster::start_with(3, long_lease).await;
     cluster.node(1).propose(create_group(0)).await.expect("a quorum");
     let leader = cluster.leader().await;
@@ -400,7 +400,7 @@ async fn after_a_restart_of_all_nodes_the_former_leader_leads_before_its_lease_e
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_leader_whose_process_ends_is_replaced_before_its_lease_does() {
+async fn crashed_leader_is_replaced_before_its_lease_expires() {
     let mut cluster = Cluster::start_with(3, |tuning| {
         long_lease(tuning);
         // If a follower handles the last messages of the leader more than half a heartbeat after it has lost the
@@ -416,7 +416,7 @@ async fn a_leader_whose_process_ends_is_replaced_before_its_lease_does() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_too_large_or_too_much_is_refused_for_certain() {
+async fn oversized_or_excess_proposals_are_not_applied() {
     let cluster = Cluster::start_with(3, |tuning| {
         tuning.change_bytes = 3;
         tuning.proposals_in_flight = 1;
@@ -461,7 +461,7 @@ async fn notices_come_in_log_order_and_never_before_their_view() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn reads_that_come_together_share_rounds() {
+async fn concurrent_reads_share_read_index_requests() {
     let cluster = Cluster::start(3).await;
     let leader = cluster.leader().await;
     for node in cluster.running() {
@@ -475,12 +475,12 @@ async fn reads_that_come_together_share_rounds() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_shared_read_is_newer_than_its_call_and_keeps_no_former_state_in_memory() {
+async fn shared_read_is_fresh_and_retains_no_old_state() {
     let cluster = Cluster::start(1).await;
     let (node, reads) = (cluster.node(1), SharedReads::new(cluster.node(1).clone()));
-    let former = Arc::downgrade(&reads.view().await.expect("its own quorum").control);
+    let previous = Arc::downgrade(&reads.view().await.expect("its own quorum").control);
     node.propose(create_group(0)).await.expect("its own quorum");
-    within("the former state is released", || former.upgrade().is_none()).await;
+    within("the previous state is released", || previous.upgrade().is_none()).await;
     let views = futures_util::future::join_all((0..50).map(|_| reads.view())).await;
     assert!(views.iter().all(|view| view.as_ref().is_ok_and(|view| has_group(view, 0))));
 }
@@ -503,7 +503,7 @@ async fn a_paused_caller_of_a_shared_read_delays_no_other() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_entry_of_several_mebibytes_passes_every_limit() {
     let cluster = Cluster::start(3).await;
-    let large = crate::support::seen_of(100_000);
+    let large = crate::support::liveness_of(100_000);
     assert!(large.to_bytes().len() > 1 << 20, "{} bytes", large.to_bytes().len());
     let follower = cluster.running().find(|node| node.status().leader != Some(node.node_id())).expect("a follower");
     follower.propose(large).await.expect("a quorum");
@@ -512,7 +512,7 @@ async fn an_entry_of_several_mebibytes_passes_every_limit() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_alone_leads_for_as_long_as_it_runs() {
+async fn single_node_never_loses_its_leadership() {
     let cluster = Cluster::start_with(1, |tuning| {
         let Tuning { election_min, election_max, .. } = Tuning::default();
         (tuning.election_min, tuning.election_max) = (election_min, election_max);

@@ -13,12 +13,12 @@ use tokio::time::{Instant, timeout};
 use crate::support::{Cluster, TIMEOUT, create_group, has_group, within};
 
 /// Time for a request that must fail.
-const FUTILE: Duration = Duration::from_secs(1);
+const SHORT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Starts three nodes. Returns the leader and the two followers. Without requests, the cluster writes nothing.
 async fn start() -> (Cluster, [u64; 3]) {
     let cluster = Cluster::start(3).await;
-    cluster.risen().await;
+    cluster.await_newest_level().await;
     let leader = cluster.leader().await;
     (cluster, [leader, leader % 3 + 1, (leader + 1) % 3 + 1])
 }
@@ -56,9 +56,9 @@ async fn detected(cluster: &Cluster, node: u64) {
 }
 
 async fn assert_no_majority(node: &Replica) {
-    let write = node.propose_as(ChangeId::new([7; 16]), create_group(9), Instant::now() + FUTILE).await;
+    let write = node.propose_as(ChangeId::new([7; 16]), create_group(9), Instant::now() + SHORT_TIMEOUT).await;
     assert!(write.is_err(), "{write:?}");
-    assert!(node.read_by(Instant::now() + FUTILE).await.is_err());
+    assert!(node.read_by(Instant::now() + SHORT_TIMEOUT).await.is_err());
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -82,7 +82,7 @@ async fn a_restored_follower_counts_in_no_majority() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_next_leader_has_the_evidence() {
+async fn next_leader_detects_a_restored_disk() {
     let (mut cluster, [leader, restored, _]) = start().await;
     let copy = copy_of(&cluster, restored, "copy");
     write_everywhere(&cluster).await;
@@ -140,7 +140,7 @@ async fn a_node_returns_with_its_newest_data() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_later_generation_in_the_log_is_evidence() {
+async fn later_generation_in_the_log_reveals_a_restore() {
     let (cluster, [leader, restored, _]) = start().await;
     let renewal = RenewLease {
         node: NodeId::new(restored),
@@ -157,7 +157,7 @@ async fn a_later_generation_in_the_log_is_evidence() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn crashes_and_snapshots_cause_no_alarm() {
+async fn crashes_and_snapshots_are_no_sign_of_a_restore() {
     let mut cluster = Cluster::start_with(3, |tuning| (tuning.snapshot_bytes, tuning.logs_to_keep) = (20_000, 5)).await;
     for round in 0..6 {
         let leader = cluster.leader().await;

@@ -37,12 +37,12 @@ impl Link {
                 far.set_nodelay(true).expect("connected");
                 let (near_read, near_write) = near.into_split();
                 let (far_read, far_write) = far.into_split();
-                let (there, back) =
+                let (forward, back) =
                     (carry(near_read, far_write, stalls.subscribe()), carry(far_read, near_write, stalls.subscribe()));
                 let mut broken = broken.subscribe();
                 tokio::spawn(async move {
                     tokio::select! {
-                        _ = async { tokio::join!(there, back) } => {}
+                        _ = async { tokio::join!(forward, back) } => {}
                         _ = broken.changed() => {}
                     }
                 });

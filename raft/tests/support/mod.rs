@@ -283,9 +283,9 @@ impl Cluster {
     }
 
     /// Waits until all running nodes have the newest feature level. After that, an idle cluster writes nothing.
-    pub(crate) async fn risen(&self) {
-        let is_risen = |node: &Replica| node.view().control.feature_level() == FeatureLevel::NEWEST;
-        within("the feature level has risen", || self.running().all(is_risen)).await;
+    pub(crate) async fn await_newest_level(&self) {
+        let has_newest_level = |node: &Replica| node.view().control.feature_level() == FeatureLevel::NEWEST;
+        within("the feature level has risen", || self.running().all(has_newest_level)).await;
     }
 
     /// Waits until all running nodes have applied the same entries, and checks that their states are equal.
@@ -348,7 +348,7 @@ pub(crate) fn enroll(number: usize) -> Change {
 }
 
 /// Returns the liveness updates of many agents.
-pub(crate) fn seen_of(agents: u32) -> Change {
+pub(crate) fn liveness_of(agents: u32) -> Change {
     let liveness = |number| LivenessUpdate {
         agent: AgentId::new(number),
         epoch: Epoch::new(1),

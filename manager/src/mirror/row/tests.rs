@@ -75,7 +75,7 @@ fn requests_equal_those_of_authd_and_remoted() {
 }
 
 #[test]
-fn equal_row_gets_only_keepalives() {
+fn unchanged_row_gets_only_keepalives() {
     let (state, row) = active();
     assert_eq!(requests(&state, Some(row), NOW), []);
     let mut keepalive = recorded("wdb-startup");

@@ -94,7 +94,7 @@ fn numbers_are_converted_as_remoted_does() {
 }
 
 #[test]
-fn a_value_that_does_not_fit_drops_the_event() {
+fn invalid_field_value_drops_the_event() {
     for (table, field, value) in [
         ("packages", "name", "7"),
         ("packages", "name", "[]"),
@@ -110,7 +110,7 @@ fn a_value_that_does_not_fit_drops_the_event() {
 }
 
 #[test]
-fn no_message_lacks_what_subscribers_read() {
+fn messages_have_all_fields_that_subscribers_read() {
     use InvalidEvent::{Field, Json, UnknownTable};
     for (queue, json, error) in [
         ('d', r#"{"type":"dbsync_osinfo","operation":"INSERTED"}"#, Field("data")),
@@ -131,7 +131,7 @@ fn no_message_lacks_what_subscribers_read() {
 }
 
 #[test]
-fn text_of_agents_stays_text() {
+fn agent_text_is_encoded_verbatim() {
     let data = json!({ "name": "a\"}\\\n\u{0}é😀", "description": "x".repeat(64_000), "vendor": "" });
     assert_eq!(data_of("packages", &data.to_string()), Ok(data));
 }

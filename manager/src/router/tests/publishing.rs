@@ -176,7 +176,7 @@ async fn a_refused_registration_is_a_fault() {
 }
 
 #[tokio::test]
-async fn a_router_that_does_not_read_loses_nothing() {
+async fn stalled_router_loses_no_event() {
     let (host, router) = Host::start(KNOWN, CAPACITY, QUICK);
     let mut modulesd = host.modulesd().await;
     (0..5_000).for_each(|number| router.publisher().offer(&hotfix(number)));
@@ -202,7 +202,7 @@ async fn a_full_backlog_keeps_the_oldest_events() {
 }
 
 #[tokio::test]
-async fn a_stop_publishes_what_waits_or_counts_it() {
+async fn stop_publishes_or_counts_the_backlog() {
     let (host, router) = Host::start(KNOWN, CAPACITY, Timings { subscribers_within: 10 * DEADLINE, ..QUICK });
     let mut modulesd = host.modulesd().await;
     router.publisher().offer(&hotfix(1));
@@ -217,7 +217,7 @@ async fn a_stop_publishes_what_waits_or_counts_it() {
 }
 
 #[tokio::test]
-async fn an_unknown_manager_version_gets_nothing() {
+async fn unknown_manager_version_gets_no_inventory() {
     for version in [AgentVersion::new(4, 13, 1), AgentVersion::new(4, 15, 0)] {
         let (host, router) = Host::start(version, CAPACITY, QUICK);
         router.publisher().offer(&hotfix(1));

@@ -19,7 +19,7 @@ pub struct Correction {
 
 /// Reason why the user has to change something first.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum Obstacle {
+pub(super) enum CorrectionError {
     #[error("the file would be invalid after the change: {0}")]
     Invalid(#[from] ReadError),
     #[error("no port on {LOOPBACK} is free")]
@@ -44,12 +44,12 @@ impl Corrector {
         Self { file, ports, corrections: Vec::new() }
     }
 
-    pub(super) fn run(mut self, identity: Identity<'_>) -> Result<(Vec<u8>, Vec<Correction>), Obstacle> {
+    pub(super) fn run(mut self, identity: Identity<'_>) -> Result<(Vec<u8>, Vec<Correction>), CorrectionError> {
         for block in self.file.sections("remote").iter().filter(|block| is_syslog(block)) {
             let port = value(block, "port").and_then(|port| port.parse().ok()).unwrap_or(514);
             let is_udp = value(block, "protocol").is_some_and(|protocol| protocol.eq_ignore_ascii_case("udp"));
             if self.ports.is_listener(port, is_udp) {
-                return Err(Obstacle::SyslogPort(block.line, port));
+                return Err(CorrectionError::SyslogPort(block.line, port));
             }
             self.ports.take(port);
         }
@@ -62,7 +62,7 @@ impl Corrector {
 
     /// The manager starts only with a `<remote>` block, and its API works only while remoted runs. remoted ends at once
     /// if no block allows an address.
-    fn remote(&mut self) -> Result<(), Obstacle> {
+    fn remote(&mut self) -> Result<(), CorrectionError> {
         let keeps_remoted = |block: &Element| is_syslog(block) && value(block, "allowed-ips").is_some();
         loop {
             let blocks = self.file.sections("remote");
@@ -71,7 +71,7 @@ impl Corrector {
                 (None, true) => return Ok(()),
                 (Some(secure), true) => self.file.remove(secure)?,
                 (_, false) => {
-                    let port = self.ports.choose().ok_or(Obstacle::NoPort)?;
+                    let port = self.ports.choose().ok_or(CorrectionError::NoPort)?;
                     match secure {
                         Some(secure) => self.file.replace(secure, &idle_remote(port))?,
                         None => self.add_section(&idle_remote(port))?,
@@ -86,14 +86,14 @@ impl Corrector {
         }
     }
 
-    fn auth(&mut self) -> Result<(), Obstacle> {
+    fn auth(&mut self) -> Result<(), CorrectionError> {
         if self.only_block("auth")?.is_some() {
             self.set("auth", "disabled", "yes")?;
         }
         Ok(())
     }
 
-    fn cluster(&mut self, identity: Identity<'_>) -> Result<(), Obstacle> {
+    fn cluster(&mut self, identity: Identity<'_>) -> Result<(), CorrectionError> {
         let is_new = self.only_block("cluster")?.is_none();
         if is_new {
             self.add_section("<cluster>\n</cluster>")?;
@@ -101,7 +101,7 @@ impl Corrector {
         let block = self.block("cluster");
         let is_plain = |name: &str| name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte));
         if !is_plain(identity.cluster) && value(&block, "name") != Some(identity.cluster) {
-            return Err(Obstacle::ClusterName(identity.cluster.to_owned()));
+            return Err(CorrectionError::ClusterName(identity.cluster.to_owned()));
         }
         let earlier = self.corrections.len();
         self.set("cluster", "name", identity.cluster)?;
@@ -114,7 +114,7 @@ impl Corrector {
         let is_local = value(&block, "bind_addr") == Some(LOOPBACK);
         let port = value(&block, "port").and_then(|port| port.parse().ok());
         let port = port.filter(|port| is_local && !self.ports.is_taken(*port)).or_else(|| self.ports.choose());
-        let port = port.ok_or(Obstacle::NoPort)?;
+        let port = port.ok_or(CorrectionError::NoPort)?;
         self.ports.take(port);
         self.set("cluster", "port", &port.to_string())?;
         self.set("cluster", "bind_addr", LOOPBACK)?;
@@ -132,7 +132,7 @@ impl Corrector {
     }
 
     /// The helper of a master without workers would remove all other hosts from the load balancer.
-    fn haproxy_helper(&mut self) -> Result<(), Obstacle> {
+    fn haproxy_helper(&mut self) -> Result<(), CorrectionError> {
         let block = self.block("cluster");
         let Some(helper) = option(&block, "haproxy_helper") else { return Ok(()) };
         let disabled = "<haproxy_disabled>yes</haproxy_disabled>";
@@ -146,26 +146,32 @@ impl Corrector {
     }
 
     /// `wazuh-control` decides with a text search whether it starts authd and clusterd, and also finds tags in comments.
-    /// It would then wait for the disabled authd and start nothing else. A blank hides these tags.
-    fn hide_from_start_script(&mut self) -> Result<(), Obstacle> {
+    /// It would then wait for the disabled authd and start nothing else. A space hides these tags.
+    fn hide_from_start_script(&mut self) -> Result<(), CorrectionError> {
         for name in ["auth", "cluster"] {
             for tag in [format!("<{name}>"), format!("</{name}>")] {
                 let span = self.file.sections(name).pop().map(|block| block.span);
                 let is_real = |at: &usize| span.as_ref().is_some_and(|s| *at == s.start || at + tag.len() == s.end);
                 let others: Vec<_> = self.file.find(&tag).into_iter().filter(|at| !is_real(at)).collect();
-                self.insert_blanks(name, &tag, tag.len() - 1, &others)?;
+                self.insert_spaces(name, &tag, tag.len() - 1, &others)?;
             }
         }
         let (disabled, span) = ("<disabled>yes", self.block("cluster").span);
         let lines = self.file.lines(&span);
         let found: Vec<_> = self.file.find(disabled).into_iter().filter(|at| lines.contains(at)).collect();
         if self.file.find("<cluster>").is_empty() || found.iter().any(|at| !span.contains(at)) {
-            return Err(Obstacle::ClusterLines);
+            return Err(CorrectionError::ClusterLines);
         }
-        self.insert_blanks("cluster", disabled, "<disabled>".len(), &found)
+        self.insert_spaces("cluster", disabled, "<disabled>".len(), &found)
     }
 
-    fn insert_blanks(&mut self, name: &'static str, text: &str, offset: usize, at: &[usize]) -> Result<(), Obstacle> {
+    fn insert_spaces(
+        &mut self,
+        name: &'static str,
+        text: &str,
+        offset: usize,
+        at: &[usize],
+    ) -> Result<(), CorrectionError> {
         for position in at.iter().rev() {
             self.file.splice(position + offset..position + offset, " ")?;
         }
@@ -176,7 +182,7 @@ impl Corrector {
     }
 
     /// Removes all blocks of a section but the last one, which is the one that counts.
-    fn only_block(&mut self, name: &'static str) -> Result<Option<Element>, Obstacle> {
+    fn only_block(&mut self, name: &'static str) -> Result<Option<Element>, CorrectionError> {
         while let [first, _, ..] = &self.file.sections(name)[..] {
             self.file.remove(first)?;
             self.note(name, format!("there are several <{name}> blocks, which misleads wazuh-control"));
@@ -193,15 +199,15 @@ impl Corrector {
     }
 
     /// Gives an option its value, unless it has it.
-    fn set(&mut self, section: &'static str, name: &str, wanted: &str) -> Result<(), ReadError> {
+    fn set(&mut self, section: &'static str, name: &str, expected: &str) -> Result<(), ReadError> {
         let block = self.block(section);
-        let fault = match block.children.iter().find(|option| option.name == name && option.text != wanted) {
-            Some(option) => format!("<{name}> is {:?}, expected {wanted:?}", option.text),
-            None if block.last(name).is_none() => format!("<{name}> is missing, expected {wanted:?}"),
+        let fault = match block.children.iter().find(|option| option.name == name && option.text != expected) {
+            Some(option) => format!("<{name}> is {:?}, expected {expected:?}", option.text),
+            None if block.last(name).is_none() => format!("<{name}> is missing, expected {expected:?}"),
             None => return Ok(()),
         };
         self.note(section, fault);
-        self.put(section, name, wanted)
+        self.put(section, name, expected)
     }
 
     /// Replaces the content of all options of this name, or adds one.

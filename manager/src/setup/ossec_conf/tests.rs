@@ -146,7 +146,7 @@ fn syslog_on_a_port_of_muster_is_refused() {
 }
 
 #[test]
-fn encoding_and_line_ends_stay() {
+fn encoding_and_line_endings_are_preserved() {
     let windows = |text: &str| [b"\xef\xbb\xbf<!-- M\xfcller -->\r\n", text.replace('\n', "\r\n").as_bytes()].concat();
     let bytes = corrected(windows(WORKER));
     assert!(bytes.starts_with(&windows("<ossec_config>\n")));
@@ -172,7 +172,7 @@ fn missing_and_repeated_blocks_are_corrected() {
 }
 
 #[test]
-fn helper_for_the_load_balancer_is_turned_off() {
+fn haproxy_helper_is_disabled() {
     let helper = "<haproxy_helper><haproxy_disabled>no</haproxy_disabled></haproxy_helper></cluster>";
     let text = WORKER.replace("</cluster>", helper);
     assert!(corrected_text(&text).contains("<haproxy_disabled>yes<"));

@@ -69,7 +69,7 @@ fn of(voters: &[u64], learners: &[u64]) -> Membership {
 }
 
 fn becomes(voters: &[u64], learners: &[u64]) -> Result<Step, ChangeRejection> {
-    Ok(Step::Become(of(voters, learners)))
+    Ok(Step::WriteMembership(of(voters, learners)))
 }
 
 fn membership(members: &[Member]) -> Membership {
@@ -92,16 +92,16 @@ fn admitted(joiner: JoinerInfo, control: &Control) -> Result<Step, ChangeRejecti
 }
 
 #[test]
-fn an_id_is_used_once() {
+fn node_id_cannot_be_reused() {
     let add = |node, address: &str| MembersChange::Add { node: id(node), address: address.to_owned() };
-    assert_eq!(planned(&group(), add(5, "host5:1")), Ok(Step::Greet));
+    assert_eq!(planned(&group(), add(5, "host5:1")), Ok(Step::SendHello));
     assert_eq!(planned(&group(), add(4, "host4:1")), Ok(Step::Done));
     assert!(matches!(planned(&group(), add(4, "host5:1")), Err(ChangeRejection::UsedId { .. })));
     assert_eq!(planned(&group(), add(9, "host9:1")), Err(ChangeRejection::FormerId(id(9))));
 }
 
 #[test]
-fn who_joins_brings_an_empty_disk_and_a_name_of_its_own() {
+fn joining_node_needs_an_empty_disk_and_a_unique_name() {
     let joiner = || JoinerInfo { store: store(5), name: "five".to_owned(), joins: true, level: FeatureLevel::NEWEST };
     let mut control = control();
     assert_eq!(admitted(joiner(), &control), becomes(&[1, 2, 3], &[4, 5]));
@@ -114,7 +114,7 @@ fn who_joins_brings_an_empty_disk_and_a_name_of_its_own() {
 }
 
 #[test]
-fn who_joins_understands_what_the_log_may_hold() {
+fn joining_node_must_support_the_feature_level() {
     let earlier = || JoinerInfo { store: store(5), name: "five".to_owned(), joins: true, level: FeatureLevel::FIRST };
     let mut control = control();
     assert_eq!(admitted(earlier(), &control), becomes(&[1, 2, 3], &[4, 5]));
@@ -128,7 +128,7 @@ fn who_joins_understands_what_the_log_may_hold() {
 }
 
 #[test]
-fn only_who_has_caught_up_gets_a_vote() {
+fn only_a_caught_up_learner_is_promoted() {
     let promote = || MembersChange::Promote(id(4));
     assert_eq!(planned(&group(), promote()), becomes(&[1, 2, 3, 4], &[]));
     assert_eq!(planned(&group(), MembersChange::Promote(id(3))), Ok(Step::Done));
@@ -141,7 +141,7 @@ fn only_who_has_caught_up_gets_a_vote() {
 }
 
 #[test]
-fn the_last_voter_stays_and_so_does_a_quorum() {
+fn removal_preserves_the_last_voter_and_the_quorum() {
     let remove = |node| MembersChange::Remove(id(node));
     assert_eq!(planned(&group(), remove(3)), becomes(&[1, 2], &[4]));
     assert_eq!(planned(&group(), remove(4)), becomes(&[1, 2, 3], &[]));
@@ -150,15 +150,15 @@ fn the_last_voter_stays_and_so_does_a_quorum() {
     assert_eq!(planned(&[member(1, true), member(4, false)], remove(1)), Err(ChangeRejection::LastVoter(id(1))));
     let one_is_dead = [member(1, true), member(2, true), silent(3)];
     assert_eq!(planned(&one_is_dead, remove(3)), becomes(&[1, 2], &[]));
-    assert_eq!(planned(&one_is_dead, remove(2)), Err(ChangeRejection::NoQuorum { voters: 2, there: 1 }));
+    assert_eq!(planned(&one_is_dead, remove(2)), Err(ChangeRejection::NoQuorum { voters: 2, available: 1 }));
     let mut one_is_late = group();
     one_is_late[1].lag = Some(MAX_LAG_ENTRIES + 1);
     assert_eq!(planned(&one_is_late, remove(2)), becomes(&[1, 3], &[4]));
-    assert_eq!(planned(&one_is_late, remove(3)), Err(ChangeRejection::NoQuorum { voters: 2, there: 1 }));
+    assert_eq!(planned(&one_is_late, remove(3)), Err(ChangeRejection::NoQuorum { voters: 2, available: 1 }));
 }
 
 #[test]
-fn the_last_node_that_takes_agents_stays() {
+fn last_node_that_accepts_agents_cannot_be_removed() {
     let (members, membership, contact) = (group(), membership(&group()), Duration::from_secs(1));
     let mut control = control();
     let removed = |control: &Control, node| {
@@ -173,7 +173,7 @@ fn the_last_node_that_takes_agents_stays() {
 }
 
 #[test]
-fn a_leader_that_is_to_go_hands_over_first() {
+fn leader_transfers_leadership_before_its_removal() {
     assert!(matches!(planned(&group(), MembersChange::Remove(id(1))), Ok(Step::TransferLeadership(_))));
     let replace = MembersChange::Replace { old: id(1), new: id(4) };
     assert!(matches!(planned(&group(), replace), Ok(Step::TransferLeadership(_))));
@@ -190,18 +190,18 @@ fn a_dead_node_is_replaced_in_one_change() {
 }
 
 #[test]
-fn old_and_new_voters_decide_together_before_the_new_ones_do_alone() {
-    let (now, to_be) = (of(&[1, 2, 3], &[4, 5]), of(&[1, 2, 4], &[5]));
-    let joint = towards(&now, &to_be);
+fn voter_change_goes_through_joint_consensus() {
+    let (now, target) = (of(&[1, 2, 3], &[4, 5]), of(&[1, 2, 4], &[5]));
+    let joint = towards(&now, &target);
     assert_eq!(*joint.get_joint_config(), [BTreeSet::from([1, 2, 3]), BTreeSet::from([1, 2, 4])]);
-    assert_eq!(settled(&joint), Some(to_be.clone()));
-    assert_eq!(settled(&to_be), None);
+    assert_eq!(settled(&joint), Some(target.clone()));
+    assert_eq!(settled(&target), None);
     let more_learners = of(&[1, 2, 3], &[4, 5, 6]);
     assert_eq!(towards(&now, &more_learners), more_learners, "no vote changes");
 }
 
 #[test]
-fn who_leads_already_is_not_asked_to_again() {
+fn leadership_transfer_to_the_leader_does_nothing() {
     let transfer_leadership =
         |from: Option<u64>, to: Option<u64>| MembersChange::TransferLeadership { from: from.map(id), to: to.map(id) };
     assert_eq!(planned(&group(), transfer_leadership(None, Some(1))), Ok(Step::Done));

@@ -39,7 +39,7 @@ fn lost_entries_and_lost_votes_are_detected() {
 }
 
 #[test]
-fn late_and_repeated_messages_cause_no_alarm() {
+fn late_and_repeated_messages_are_no_sign_of_a_restore() {
     let (leader, follower) = (node(1, 3, 9), node(2, 3, 5));
     let late = follower.positions();
     // A new leader has removed the end of the log.
@@ -65,7 +65,7 @@ fn a_restored_peer_counts_again_with_its_newest_data() {
 }
 
 #[test]
-fn the_leader_judges_followers_of_earlier_versions() {
+fn leader_detects_restored_followers_of_older_versions() {
     let (leader, vote) = (node(1, 3, 9), Vote::new_committed(3, 1));
     let early = leader.expect(member(2), &vote);
     assert!(respond(&leader, early, Ok(Some(log_id(3, 7)))));
@@ -81,7 +81,7 @@ fn the_leader_judges_followers_of_earlier_versions() {
 }
 
 #[test]
-fn a_heartbeat_of_an_earlier_version_is_evidence() {
+fn heartbeat_of_an_older_version_reveals_a_restore() {
     let (follower, vote) = (node(2, 3, 5), Vote::new_committed(3, 1));
     let later_vote = Err(AppendError::HigherVote(Vote::new(4, 3)));
     for result in [Ok(Some(log_id(3, 5))), conflict(2, 4), later_vote] {
@@ -108,7 +108,7 @@ fn entries_of_an_earlier_version_wait_for_a_heartbeat() {
 }
 
 #[test]
-fn the_disk_of_a_removed_node_does_not_return() {
+fn disk_of_a_removed_node_is_not_tracked_again() {
     let (leader, third) = (node(1, 3, 9), node(3, 3, 9));
     assert!(send(&node(2, 3, 9), &leader) && send(&leader, &third));
     leader.positions.retire(member(2).1);

@@ -137,7 +137,7 @@ async fn a_flipped_bit_is_damage_wherever_it_is() {
 }
 
 #[tokio::test]
-async fn zeros_in_place_of_synced_writes_are_damage() {
+async fn zeroed_synced_writes_are_damage() {
     let written = Written::then(blanks(10..12)).await;
     let before = written.last.start - 40;
     let lost = [
