@@ -18,7 +18,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_range_of_ports_is_read() {
+    fn ephemeral_port_range_is_parsed() {
         assert_eq!(parse("32768\t60999\n"), Some(32_768..=60_999));
         assert_eq!(parse(""), None);
     }

@@ -104,7 +104,7 @@ mod tests {
     }
 
     #[test]
-    fn a_certificate_may_be_for_all_hosts_of_a_domain() {
+    fn certificate_host_accepts_a_wildcard() {
         assert_eq!(certificate_host("*.example.com").as_deref(), Ok("*.example.com"));
         assert_eq!(certificate_host("::1").as_deref(), Ok("::1"));
         for text in ["*", "*.", "*.192.0.2.1", "*.*.example.com", "a.*.com", "*.a:1"] {
@@ -113,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn a_port_follows_its_host() {
+    fn host_and_port_require_a_valid_port() {
         for text in ["node1:1516", "node1.example.:1516", "192.0.2.1:1", "[2001:db8::1]:65535", "2001:db8::1:1516"] {
             assert_eq!(host_and_port(text).as_deref(), Ok(text));
         }

@@ -20,7 +20,7 @@ pub use pair::Pair;
 pub enum CertError {
     /// The certificate could not be created.
     #[error("cannot create a certificate")]
-    Make(#[from] rcgen::Error),
+    Generate(#[from] rcgen::Error),
     /// A file could not be read or written.
     #[error("{path}", path = path.display())]
     File {
@@ -32,7 +32,7 @@ pub enum CertError {
     },
     /// Only one file of a certificate and its key exists.
     #[error("{present} exists, but {missing} is missing", present = present.display(), missing = missing.display())]
-    Half {
+    IncompletePair {
         /// File that exists.
         present: std::path::PathBuf,
         /// File that is missing.

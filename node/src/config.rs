@@ -152,7 +152,7 @@ pub struct UpstreamSource {
 #[derive(Clone, Debug)]
 pub enum UpstreamPassword {
     /// Password from the configuration.
-    Here(Secret),
+    Inline(Secret),
     /// File with the password in its first line.
     InFile(PathBuf),
 }

@@ -31,14 +31,14 @@ fn block<'a>(text: &'a str, kind: &str) -> &'a str {
 }
 
 #[test]
-fn first_manager_host_starts_alone_and_enrolls_nobody() {
+fn first_manager_host_starts_alone_without_enrollment() {
     let config = Config::parse(block(MANAGER_HOST, "toml"), Path::new("/etc/muster/muster.toml")).unwrap();
     assert!(config.peers.members.len() == 1 && config.gateway.enrollment.listen.ip().is_loopback());
     assert_eq!(config.api_tls.unwrap().key, Path::new("/etc/muster/server.key"));
 }
 
 #[test]
-fn the_options_of_a_manager_have_the_places_that_the_table_gives_them() {
+fn manager_options_map_to_the_documented_keys() {
     let files = "\ncertificate = \"a\"\nkey = \"b\"\npassword_file = \"c\""; // `[enrollment]` is the last section
     let text = block(MANAGER_HOST, "toml").to_owned() + files;
     let effective = Config::parse(&text, Path::new("muster.toml")).unwrap().effective();
@@ -64,7 +64,7 @@ fn the_options_of_a_manager_have_the_places_that_the_table_gives_them() {
 }
 
 #[test]
-fn the_configuration_of_a_container_is_taken_and_it_may_stop_in_order() {
+fn container_config_is_valid_and_allows_a_graceful_stop() {
     let (_, text) = SECRETS.split_once("<<TOML\n").unwrap();
     let (text, _) = text.split_once("\nTOML\n").unwrap();
     let text = text
@@ -80,7 +80,7 @@ fn the_configuration_of_a_container_is_taken_and_it_may_stop_in_order() {
 }
 
 #[test]
-fn the_configuration_for_the_packages_is_taken_and_the_node_may_stop_in_order() {
+fn package_config_is_valid_and_allows_a_graceful_stop() {
     let (_, text) = INSTALLATION.split_once("<<TOML\n").unwrap();
     let (text, _) = text.split_once("\nTOML\n").unwrap();
     let mut text = text.replace("$node", "1").replace("${hosts[node - 1]}", "192.0.2.1");
@@ -97,7 +97,7 @@ fn the_configuration_for_the_packages_is_taken_and_the_node_may_stop_in_order() 
 }
 
 #[test]
-fn the_service_of_the_packages_may_write_to_the_documented_stream_and_logrotate_finds_it() {
+fn packaged_stream_file_is_writable_and_rotated() {
     let example: toml::Table = block(STREAMS, "toml").parse().unwrap();
     let path = Path::new(example["stream"]["audit"].as_str().unwrap());
     let option = |name: &str| UNIT.split_once(&format!("\n{name}=")).unwrap().1.lines().next().unwrap();
@@ -108,7 +108,7 @@ fn the_service_of_the_packages_may_write_to_the_documented_stream_and_logrotate_
 }
 
 #[test]
-fn a_pod_waits_for_the_agents_of_the_former_one_and_may_then_stop_in_order() {
+fn pod_grace_period_covers_the_agent_wait_and_the_stop() {
     let (_, hook) = CHART.split_once("preStop:\n").unwrap();
     let (_, command) = hook.split_once("command: [").unwrap();
     let command = Cli::try_parse_from(command.split_once(']').unwrap().0.split(", ")).unwrap().command;
@@ -156,7 +156,7 @@ fn the_tuned_agent_has_the_values_that_were_measured() {
 
 /// A tuned agent waits at most this long for its ack or its key. The defaults of a node must be shorter.
 #[test]
-fn trap_6_6_a_tuned_agent_waits_longer_than_a_node_takes() {
+fn trap_6_6_tuned_agent_timeouts_exceed_those_of_a_node() {
     let config = Config::parse(block(MANAGER_HOST, "toml"), Path::new("muster.toml")).unwrap();
     let waits = Duration::from_secs(number_of("agent.recv_timeout").into());
     assert!(config.gateway.enrollment.commit_within < waits);

@@ -145,7 +145,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_stopped_a_node_for_good_decides_its_exit_code() {
+    fn fatal_error_decides_the_exit_code() {
         let why = || "why".to_owned();
         for (fatal, exit) in [
             (Fatal::Disk(why()), Exit::Disk),

@@ -52,7 +52,7 @@ pub(crate) async fn run(args: &HealthArgs) -> Result<(), Failure> {
         None => node.check_ready().await,
         Some(within) => node.await_agents(within).await,
     };
-    result.map_err(|obstacle| Failure::new(Exit::Other, obstacle))
+    result.map_err(|reason| Failure::new(Exit::Other, reason))
 }
 
 /// Returns the metrics of the node on this machine, and the reason if it is not ready.
@@ -62,12 +62,12 @@ pub(crate) async fn run(args: &HealthArgs) -> Result<(), Failure> {
 pub(crate) async fn local_state(config: &Config) -> anyhow::Result<(String, Option<String>)> {
     let node = LocalNode::new(format!("https://{}", on_this_machine(config.api.listen[0])), POLL_INTERVAL)?;
     let metrics = node.get("/metrics").await?.error_for_status()?.text().await?;
-    Ok((metrics, node.check_ready().await.err().map(|obstacle| obstacle.to_string())))
+    Ok((metrics, node.check_ready().await.err().map(|reason| reason.to_string())))
 }
 
 /// Reason why a check fails.
 #[derive(Debug, thiserror::Error)]
-enum Obstacle {
+enum NotReadyReason {
     /// The node is not ready, for the reason that it returned.
     #[error("{0}")]
     NotReady(String),
@@ -82,7 +82,7 @@ enum Obstacle {
     MissingAgents(u64),
 }
 
-impl Obstacle {
+impl NotReadyReason {
     /// Whether the node is not ready. Its API is closed while it starts and at the end of its stop.
     fn is_not_ready(&self) -> bool {
         match self {
@@ -93,7 +93,7 @@ impl Obstacle {
     }
 }
 
-impl From<reqwest::Error> for Obstacle {
+impl From<reqwest::Error> for NotReadyReason {
     fn from(error: reqwest::Error) -> Self {
         Self::NoResponse(error.without_url())
     }
@@ -115,37 +115,37 @@ impl LocalNode {
 
     /// Waits until the agents of other nodes are connected again. A failed request does not end the wait, because a
     /// node to which many agents return can be slow. After the time limit, the error is that of the last check.
-    async fn await_agents(&self, within: Duration) -> Result<(), Obstacle> {
+    async fn await_agents(&self, within: Duration) -> Result<(), NotReadyReason> {
         let deadline = Instant::now() + within;
         let mut not_ready = 0;
         loop {
-            let Err(obstacle) = self.check_agents().await else { return Ok(()) };
-            not_ready = if obstacle.is_not_ready() { not_ready + 1 } else { 0 };
+            let Err(reason) = self.check_agents().await else { return Ok(()) };
+            not_ready = if reason.is_not_ready() { not_ready + 1 } else { 0 };
             if not_ready == NOT_READY_CHECKS || Instant::now() >= deadline {
-                return Err(obstacle);
+                return Err(reason);
             }
             tokio::time::sleep(self.poll_interval).await;
         }
     }
 
     /// Checks that no agents are missing. The number of a node that is not ready can be too low.
-    async fn check_agents(&self) -> Result<(), Obstacle> {
+    async fn check_agents(&self) -> Result<(), NotReadyReason> {
         self.check_ready().await?;
         let metrics = self.get("/metrics").await?.error_for_status()?.text().await?;
         match returning_agents(&metrics) {
             Some(0) => Ok(()),
-            Some(number) => Err(Obstacle::MissingAgents(number)),
-            None => Err(Obstacle::NoNumber),
+            Some(number) => Err(NotReadyReason::MissingAgents(number)),
+            None => Err(NotReadyReason::NoNumber),
         }
     }
 
-    async fn check_ready(&self) -> Result<(), Obstacle> {
-        let answer = self.get("/readyz").await?;
-        if answer.status().is_success() {
+    async fn check_ready(&self) -> Result<(), NotReadyReason> {
+        let response = self.get("/readyz").await?;
+        if response.status().is_success() {
             return Ok(());
         }
-        let problem: serde_json::Value = answer.json().await.unwrap_or_default();
-        Err(Obstacle::NotReady(problem["detail"].as_str().unwrap_or("not ready").to_owned()))
+        let problem: serde_json::Value = response.json().await.unwrap_or_default();
+        Err(NotReadyReason::NotReady(problem["detail"].as_str().unwrap_or("not ready").to_owned()))
     }
 
     async fn get(&self, path: &str) -> reqwest::Result<Response> {
@@ -180,36 +180,36 @@ mod tests {
     const DEADLINE: Duration = Duration::from_secs(60);
 
     /// Status and body of a response.
-    type Reply = (u16, &'static str);
+    type MockResponse = (u16, &'static str);
 
-    const READY: Reply = (200, "");
-    const NO_LEADER: Reply = (503, r#"{"detail": "not ready: no leader"}"#);
+    const READY: MockResponse = (200, "");
+    const NO_LEADER: MockResponse = (503, r#"{"detail": "not ready: no leader"}"#);
     /// The node closes the connection.
-    const NO_REPLY: Reply = (0, "");
+    const NO_RESPONSE: MockResponse = (0, "");
 
     /// Replies for one check, and the error after the time limit.
-    const FAILED_CHECKS: [(&[Reply], &str); 6] = [
-        (&[NO_REPLY], "no valid response from the node: "),
+    const FAILED_CHECKS: [(&[MockResponse], &str); 6] = [
+        (&[NO_RESPONSE], "no valid response from the node: "),
         (&[NO_LEADER], "not ready: no leader"),
-        (&[READY, NO_REPLY], "no valid response from the node: "),
+        (&[READY, NO_RESPONSE], "no valid response from the node: "),
         (&[READY, (503, "muster_agents_returning 0\n")], "no valid response from the node: "),
         (&[READY, (200, "muster_raft_term 1\n")], "the node does not report how many agents are missing"),
         (&[READY, (200, "muster_agents_returning 2\n")], "2 agents are not connected again yet"),
     ];
 
     /// Starts a node that sends one reply per connection. The task ends after the last one and keeps the port.
-    async fn node(replies: Vec<Reply>) -> (LocalNode, JoinHandle<TcpListener>) {
+    async fn node(responses: Vec<MockResponse>) -> (LocalNode, JoinHandle<TcpListener>) {
         let _ = rustls::crypto::ring::default_provider().install_default();
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("http://{}", listener.local_addr().unwrap());
         let served = tokio::spawn(async move {
-            for (status, body) in replies {
+            for (status, body) in responses {
                 let (mut stream, _) = listener.accept().await.unwrap();
                 let mut request = Vec::new();
                 while !request.ends_with(b"\r\n\r\n") {
                     request.push(stream.read_u8().await.unwrap());
                 }
-                if (status, body) != NO_REPLY {
+                if (status, body) != NO_RESPONSE {
                     let head = format!("HTTP/1.1 {status} Test\r\ncontent-length: {}\r\n", body.len());
                     let reply = format!("{head}connection: close\r\n\r\n{body}");
                     stream.write_all(reply.as_bytes()).await.unwrap();
@@ -222,19 +222,19 @@ mod tests {
 
     #[tokio::test]
     async fn the_wait_for_agents_continues_after_failed_checks() {
-        let mut replies = FAILED_CHECKS.map(|(replies, _)| replies).concat();
-        replies.extend([READY, (200, "muster_agents_returning 0\n")]);
-        let (node, served) = node(replies).await;
+        let mut responses = FAILED_CHECKS.map(|(responses, _)| responses).concat();
+        responses.extend([READY, (200, "muster_agents_returning 0\n")]);
+        let (node, served) = node(responses).await;
         node.await_agents(DEADLINE).await.unwrap();
         timeout(DEADLINE, served).await.expect("the wait did not end early").unwrap();
     }
 
     #[tokio::test]
-    async fn after_the_time_limit_the_error_is_that_of_the_last_check() {
-        for (replies, expected) in FAILED_CHECKS {
-            let (node, _served) = node(replies.to_vec()).await;
-            let obstacle = node.await_agents(Duration::ZERO).await.unwrap_err();
-            let text = Failure::new(Exit::Other, obstacle).to_string();
+    async fn timeout_reports_the_error_of_the_last_check() {
+        for (responses, expected) in FAILED_CHECKS {
+            let (node, _served) = node(responses.to_vec()).await;
+            let reason = node.await_agents(Duration::ZERO).await.unwrap_err();
+            let text = Failure::new(Exit::Other, reason).to_string();
             assert!(text.starts_with(expected), "{text}");
         }
     }
@@ -242,8 +242,8 @@ mod tests {
     #[tokio::test]
     async fn the_wait_for_agents_ends_early_if_the_node_stays_not_ready() {
         let (node, _served) = node(vec![NO_LEADER; NOT_READY_CHECKS]).await;
-        let obstacle = node.await_agents(DEADLINE).await.unwrap_err();
-        assert_eq!(obstacle.to_string(), "not ready: no leader");
+        let reason = node.await_agents(DEADLINE).await.unwrap_err();
+        assert_eq!(reason.to_string(), "not ready: no leader");
     }
 
     #[test]

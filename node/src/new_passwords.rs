@@ -29,7 +29,8 @@ pub(crate) struct NewPasswords {
 struct DraftUser {
     name: String,
     /// Generated password. `None` if the operator has set it: it is not written to this disk.
-    made_up: Option<String>,
+    #[serde(rename = "made_up")] // the key in files of earlier versions
+    generated: Option<String>,
     hash: String,
 }
 
@@ -68,9 +69,9 @@ impl NewPasswords {
         // Another node may have changed one of the passwords since.
         let taken: Vec<&DraftUser> = draft.users.iter().filter(|user| user.is_in(control)).collect();
         let is_taken = !taken.is_empty();
-        let made_up: Vec<&DraftUser> = taken.into_iter().filter(|user| user.made_up.is_some()).collect();
-        if !made_up.is_empty() {
-            let path = keep(&made_up, data_dir)?;
+        let generated: Vec<&DraftUser> = taken.into_iter().filter(|user| user.generated.is_some()).collect();
+        if !generated.is_empty() {
+            let path = keep(&generated, data_dir)?;
             println!("passwords of the API users: {}", path.display());
         }
         std::fs::remove_file(&draft_path).map_err(|error| disk(&draft_path, error))?;
@@ -78,10 +79,10 @@ impl NewPasswords {
     }
 }
 
-fn keep(made_up: &[&DraftUser], data_dir: &Path) -> Result<PathBuf, Failure> {
+fn keep(generated: &[&DraftUser], data_dir: &Path) -> Result<PathBuf, Failure> {
     let path = data_dir.join(PASSWORDS);
-    let line = |user: &&DraftUser| format!("{} = \"{}\"\n", user.name, user.made_up.as_deref().unwrap_or_default());
-    let text: String = made_up.iter().map(line).collect();
+    let line = |user: &&DraftUser| format!("{} = \"{}\"\n", user.name, user.generated.as_deref().unwrap_or_default());
+    let text: String = generated.iter().map(line).collect();
     write_private(&path, text.as_bytes()).map_err(|error| disk(&path, error))?;
     Ok(path)
 }
@@ -91,16 +92,16 @@ fn disk(path: &Path, error: std::io::Error) -> Failure {
 }
 
 impl DraftUser {
-    async fn new(name: &str, chosen: &Option<Secret>) -> Result<Self, Failure> {
-        let made_up = chosen.is_none().then(crate::password_generator::generate);
-        let password = made_up.as_ref().or(chosen.as_ref()).expect("one or the other").clone();
+    async fn new(name: &str, configured: &Option<Secret>) -> Result<Self, Failure> {
+        let generated = configured.is_none().then(crate::password_generator::generate);
+        let password = generated.as_ref().or(configured.as_ref()).expect("one or the other").clone();
         // Hashing takes tens of milliseconds, so it must not run on the threads for network IO.
         let hash = tokio::task::spawn_blocking(move || muster_http::hash_password(password.reveal()))
             .await
             .map_err(|error| Failure::new(Exit::Software, error))?
             .map_err(|error| Failure::new(Exit::Other, error))?;
-        let made_up = made_up.map(|secret| secret.reveal().to_owned());
-        Ok(Self { name: name.to_owned(), made_up, hash: hash.to_string() })
+        let generated = generated.map(|secret| secret.reveal().to_owned());
+        Ok(Self { name: name.to_owned(), generated, hash: hash.to_string() })
     }
 
     fn new_user(&self) -> Result<NewUser, Failure> {

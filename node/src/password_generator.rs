@@ -31,7 +31,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn made_up_passwords_meet_the_rules_and_differ() {
+    fn generated_passwords_meet_the_rules_and_differ() {
         let (one, other) = (generate(), generate());
         assert_ne!(one.reveal(), other.reveal());
         for kind in [LOWER, UPPER, DIGITS, SYMBOLS] {

@@ -85,15 +85,15 @@ pub(crate) async fn run(args: &ServeArgs) -> Result<(), Failure> {
     if config.manager.is_none() {
         kept_socket.release();
     }
-    let start_anew = CancellationToken::new();
+    let restart_requested = CancellationToken::new();
     // A stop signal has priority over a restart.
-    let restarts = || start_anew.is_cancelled() && !stop.is_cancelled();
-    let if_it_can = CheckedRestart { config: args.config.clone(), start_anew: start_anew.clone() };
-    let failure = match Node::start(&config, log, Arc::new(if_it_can), kept_socket.clone(), &stop).await? {
+    let restarts = || restart_requested.is_cancelled() && !stop.is_cancelled();
+    let restart_handler = CheckedRestart { config: args.config.clone(), restart_requested: restart_requested.clone() };
+    let failure = match Node::start(&config, log, Arc::new(restart_handler), kept_socket.clone(), &stop).await? {
         None => None,
         Some(mut node) => {
             ServiceState::Ready.report();
-            let failure = node.run(&start_anew, &stop).await;
+            let failure = node.run(&restart_requested, &stop).await;
             let next = if failure.is_none() && restarts() { ServiceState::Restarting } else { ServiceState::Stopping };
             next.report();
             let later = node.stop(failure.is_some(), &stop).await;

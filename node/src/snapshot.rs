@@ -176,7 +176,7 @@ fn description(saved: &SavedState) -> String {
         "cluster {}, index {}, as of {}\n{} agents, {} groups, {} users\nwritten by muster {}\nsha256 of the state {hash}",
         saved.cluster,
         saved.view.index,
-        moment(control.clock().as_secs()),
+        timestamp_text(control.clock().as_secs()),
         agents(saved),
         control.groups().count(),
         control.users().count(),
@@ -184,7 +184,7 @@ fn description(saved: &SavedState) -> String {
     )
 }
 
-fn moment(seconds: u64) -> String {
+fn timestamp_text(seconds: u64) -> String {
     let at = i64::try_from(seconds).ok().and_then(|seconds| time::OffsetDateTime::from_unix_timestamp(seconds).ok());
     let format = time::macros::format_description!("[year]-[month]-[day] [hour]:[minute]:[second] UTC");
     at.and_then(|at| at.format(format).ok()).unwrap_or_else(|| format!("second {seconds}"))

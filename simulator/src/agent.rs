@@ -12,7 +12,7 @@ use tokio::task::JoinHandle;
 use crate::clock::Clock;
 use crate::config::AgentConfig;
 use crate::faults::InjectedFaults;
-use crate::operator_action::Order;
+use crate::operator_action::OperatorAction;
 use crate::stats::AgentStats;
 use crate::v4::behaviour::Behaviour;
 use crate::v4::driver::{Driver, Migration};
@@ -23,7 +23,7 @@ use crate::v5::{HttpsBehaviour, HttpsDriver};
 pub struct Agent {
     identity: ClientKeyLine,
     stats: Arc<AgentStats>,
-    orders: UnboundedSender<Order>,
+    operator_actions: UnboundedSender<OperatorAction>,
     task: JoinHandle<()>,
 }
 
@@ -37,7 +37,7 @@ pub struct Member {
     /// Index of the server to which the agent connects first after each start.
     pub first_server: usize,
     /// Faults of the agent.
-    pub quirks: InjectedFaults,
+    pub faults: InjectedFaults,
     /// Source address of its connections. `None`: the system selects it.
     pub from: Option<IpAddr>,
     /// Delay before the first connection.
@@ -49,8 +49,8 @@ pub struct Member {
 impl Member {
     /// Creates an agent without faults.
     pub fn new(config: Arc<AgentConfig>, identity: ClientKeyLine, first_server: usize) -> Self {
-        let (quirks, delay) = (InjectedFaults::default(), Duration::ZERO);
-        Self { config, identity, first_server, quirks, from: None, delay, seed: first_server as u64 }
+        let (faults, delay) = (InjectedFaults::default(), Duration::ZERO);
+        Self { config, identity, first_server, faults, from: None, delay, seed: first_server as u64 }
     }
 }
 
@@ -76,10 +76,10 @@ impl Agent {
     /// # Panics
     /// Panics if the configuration has no servers for its version.
     pub fn of(member: Member, fleet: Option<Arc<AgentStats>>) -> Self {
-        let Member { config, identity, first_server, quirks, from, delay, seed } = member;
+        let Member { config, identity, first_server, faults, from, delay, seed } = member;
         let (stats, clock) = (AgentStats::new(fleet), Clock::start());
         let begins = clock.now() + delay;
-        let (orders, received) = mpsc::unbounded_channel();
+        let (operator_actions, received) = mpsc::unbounded_channel();
         let task = if config.release.uses_https() {
             let nodes = config.https.clone().expect("an agent of version 5.0 or later needs HTTPS servers");
             let owner = Arc::new(identity.clone());
@@ -91,8 +91,8 @@ impl Agent {
             let (stats, migration) = (stats.clone(), Migration::default());
             tokio::spawn(Driver { config, behaviour, clock, from, stats, migration }.run(received))
         };
-        let agent = Self { identity, stats, orders, task };
-        agent.set_quirks(quirks);
+        let agent = Self { identity, stats, operator_actions, task };
+        agent.set_faults(faults);
         agent
     }
 
@@ -107,8 +107,8 @@ impl Agent {
     }
 
     /// Changes the faults. Actions that have already started do not change.
-    pub fn set_quirks(&self, quirks: InjectedFaults) {
-        self.order(Order::Quirks(quirks));
+    pub fn set_faults(&self, faults: InjectedFaults) {
+        self.perform(OperatorAction::SetFaults(faults));
     }
 
     /// Closes the connection and connects to another server, as after a network change. From version 5.0 on, the next
@@ -116,17 +116,17 @@ impl Agent {
     ///
     /// Has no effect while the process of the agent does not run.
     pub fn move_to(&self, server: usize) {
-        self.order(Order::MoveTo(server));
+        self.perform(OperatorAction::MoveTo(server));
     }
 
     /// Sends an event with the payload `Q:location:message`.
     pub fn send_event(&self, payload: impl Into<Vec<u8>>) {
-        self.order(Order::Event(payload.into()));
+        self.perform(OperatorAction::Event(payload.into()));
     }
 
     /// Restarts the agent like a local operator.
     pub fn restart(&self) {
-        self.order(Order::Restart);
+        self.perform(OperatorAction::Restart);
     }
 
     /// Sends the shutdown message and ends the agent. Returns after its end.
@@ -134,7 +134,7 @@ impl Agent {
     /// # Cancel safety
     /// If the call is cancelled, the agent is killed.
     pub async fn stop(mut self) {
-        self.order(Order::Stop);
+        self.perform(OperatorAction::Stop);
         // An error means that the task was aborted or panicked. It has ended in both cases.
         let _ = (&mut self.task).await;
     }
@@ -144,9 +144,9 @@ impl Agent {
         self.task.is_finished()
     }
 
-    fn order(&self, order: Order) {
-        // An agent that has ended needs no orders.
-        let _ = self.orders.send(order);
+    fn perform(&self, action: OperatorAction) {
+        // An agent that has ended ignores actions.
+        let _ = self.operator_actions.send(action);
     }
 }
 

@@ -23,7 +23,7 @@ pub(crate) struct Bundle {
 /// Parser for a bundle that arrives in pieces.
 #[derive(Debug, Default)]
 pub(crate) struct BundleReader {
-    place: Place,
+    section: Section,
     /// Received part of the current line.
     line: Vec<u8>,
     files: usize,
@@ -32,10 +32,10 @@ pub(crate) struct BundleReader {
 }
 
 #[derive(Debug, Default, PartialEq, Eq)]
-enum Place {
+enum Section {
     /// In the first line, which contains the group name.
     #[default]
-    Title,
+    Header,
     /// In a line with the size and path of a file.
     Announcement,
     /// In a file, with the number of missing bytes.
@@ -53,7 +53,7 @@ enum Kind {
 
 #[derive(Debug, Default)]
 struct AgentConf {
-    sum: Md5,
+    checksum: Md5,
     text: Vec<u8>,
 }
 
@@ -61,9 +61,9 @@ impl BundleReader {
     /// Parses the next bytes.
     pub(crate) fn feed(&mut self, mut bytes: &[u8]) {
         while !bytes.is_empty() {
-            match &mut self.place {
-                Place::Broken => return,
-                Place::File(left, kind) => {
+            match &mut self.section {
+                Section::Broken => return,
+                Section::File(left, kind) => {
                     let taken = usize::try_from(*left).unwrap_or(usize::MAX).min(bytes.len());
                     let (piece, rest) = bytes.split_at(taken);
                     *left -= taken as u64;
@@ -71,19 +71,19 @@ impl BundleReader {
                     bytes = rest;
                     self.keep(kind, piece);
                     if is_complete {
-                        self.place = Place::Announcement;
+                        self.section = Section::Announcement;
                     }
                 }
-                Place::Title | Place::Announcement => {
+                Section::Header | Section::Announcement => {
                     let end = bytes.iter().position(|byte| *byte == b'\n');
                     let (piece, rest) = bytes.split_at(end.map_or(bytes.len(), |end| end + 1));
                     self.line.extend_from_slice(piece);
                     bytes = rest;
                     if end.is_some() {
-                        self.place = self.read_line();
+                        self.section = self.read_line();
                         self.line.clear();
                     } else if self.line.len() > MAX_LINE {
-                        self.place = Place::Broken;
+                        self.section = Section::Broken;
                     }
                 }
             }
@@ -92,26 +92,26 @@ impl BundleReader {
 
     /// Returns the content, or `None` if the bundle is invalid or incomplete.
     pub(crate) fn finish(self) -> Option<Bundle> {
-        if self.place != Place::Announcement || !self.line.is_empty() {
+        if self.section != Section::Announcement || !self.line.is_empty() {
             return None;
         }
         let config = self.agent_conf.filter(|conf| is_plausible(&conf.text));
         Some(Bundle {
             files: self.files,
             ar_conf: self.ar_conf.map(|bytes| String::from_utf8_lossy(&bytes).into_owned()),
-            config_sum: config.map(|conf| hex::encode(conf.sum.finalize())),
+            config_sum: config.map(|conf| hex::encode(conf.checksum.finalize())),
         })
     }
 
     /// Parses a line: `#group` at the start, or `!SIZE PATH` before a file.
-    fn read_line(&mut self) -> Place {
+    fn read_line(&mut self) -> Section {
         let line = String::from_utf8_lossy(&self.line);
-        if self.place == Place::Title {
-            return if line.starts_with('#') { Place::Announcement } else { Place::Broken };
+        if self.section == Section::Header {
+            return if line.starts_with('#') { Section::Announcement } else { Section::Broken };
         }
         let announced = line.trim_end_matches('\n').strip_prefix('!').and_then(|line| line.split_once(' '));
         let Some((Ok(size), path)) = announced.map(|(size, path)| (size.parse(), path)) else {
-            return Place::Broken;
+            return Section::Broken;
         };
         self.files += 1;
         let kind = match path {
@@ -120,7 +120,7 @@ impl BundleReader {
             _ => Kind::Other,
         };
         self.keep(kind, b"");
-        if size == 0 { Place::Announcement } else { Place::File(size, kind) }
+        if size == 0 { Section::Announcement } else { Section::File(size, kind) }
     }
 
     fn keep(&mut self, kind: Kind, piece: &[u8]) {
@@ -128,13 +128,13 @@ impl BundleReader {
             Kind::ArConf => self.ar_conf.get_or_insert_default(),
             Kind::AgentConf => {
                 let conf = self.agent_conf.get_or_insert_default();
-                conf.sum.update(piece);
+                conf.checksum.update(piece);
                 &mut conf.text
             }
             Kind::Other => return,
         };
-        let room = MAX_KEPT.saturating_sub(kept.len());
-        kept.extend_from_slice(&piece[..piece.len().min(room)]);
+        let capacity = MAX_KEPT.saturating_sub(kept.len());
+        kept.extend_from_slice(&piece[..piece.len().min(capacity)]);
     }
 }
 
@@ -171,14 +171,14 @@ mod tests {
     }
 
     #[test]
-    fn what_lacks_its_end_or_is_none_is_refused() {
+    fn truncated_or_malformed_bundle_is_refused() {
         for text in ["", "#web", "#web\n!5 a\n1234", "#web\n!x a\n", "web\n!1 a\nb", "#web\n!1 a\nbc"] {
             assert_eq!(read(text, 3), None, "{text:?}");
         }
     }
 
     #[test]
-    fn a_configuration_that_does_not_close_what_it_opens_is_none() {
+    fn agent_conf_with_unbalanced_tags_is_invalid() {
         let bundle = read("#web\n!15 agent.conf\n<agent_config>\n", 100).unwrap();
         assert_eq!((bundle.files, bundle.config_sum), (1, None));
     }

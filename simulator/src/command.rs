@@ -18,7 +18,7 @@ use crate::fleet::Fleet;
 use crate::fleet::fault_profile::FaultProfile;
 use crate::fleet::mover::Mover;
 use crate::fleet::spec::FleetMember;
-use crate::stats::Seen;
+use crate::stats::StatsSnapshot;
 use args::SimulateArgs;
 use identities::identities;
 use progress::{DISPLAY_INTERVAL, Report, write_each};
@@ -38,24 +38,24 @@ pub async fn run(args: SimulateArgs) -> anyhow::Result<()> {
     args.check()?;
     let mut interrupt = interrupt()?;
     let mut report = Report::new(args.seed.unwrap_or_else(rand::random));
-    let casting = args.casting(report.seed);
+    let spec = args.spec(report.seed);
     let clones: f64 =
-        casting.shares.iter().filter(|share| share.habit == FaultProfile::Clones).map(|share| share.percent).sum();
+        spec.shares.iter().filter(|share| share.profile == FaultProfile::Clones).map(|share| share.percent).sum();
     limits::allow_agents((args.agents as f64 * (1.0 + clones / 100.0)).ceil() as usize)?;
-    if !casting.is_on_loopback() {
-        limits::ensure_ports(casting.ports(args.agents), casting.servers().len(), casting.sources.len())?;
+    if !spec.is_on_loopback() {
+        limits::ensure_ports(spec.ports(args.agents), spec.servers().len(), spec.sources.len())?;
     }
-    let enroller = casting.enroller.as_ref();
+    let enroller = spec.enroller.as_ref();
     let Some(identities) = identities(&args, enroller, &mut report, &mut interrupt).await? else {
         println!("{}", report.summary(None, &[]));
         return Ok(());
     };
     report.launched = Instant::now();
-    let roles = casting.deal(identities);
+    let roles = spec.assign(identities);
     let fleet = Fleet::of(roles.iter().map(|role| role.member.clone()));
     watch(&fleet, &roles, &args, &mut report, &mut interrupt).await;
     // Read the counters once, because the agents still run. The totals must match the counters of the single agents.
-    let seen: Vec<Seen> = fleet.agents().iter().map(|agent| agent.stats().seen()).collect();
+    let seen: Vec<StatsSnapshot> = fleet.agents().iter().map(|agent| agent.stats().seen()).collect();
     report.fewest_online = report.all_online_after.map(|_| fleet.stats().fewest_online());
     let summary = report.summary(Some(&seen), &roles);
     let written = args.each.as_deref().map_or(Ok(()), |file| write_each(file, &seen, &roles));

@@ -23,13 +23,13 @@ pub struct AgentConfig {
     /// Cipher of the secure channel.
     pub method: Cipher,
     /// Timings of the agent.
-    pub pace: AgentTimings,
+    pub timings: AgentTimings,
     /// Version of the agent.
     pub release: Release,
     /// Operating system that the agent reports: `NAME|PLATFORM: VERSION (CODENAME)`.
     pub system: Cow<'static, str>,
     /// Whether the agent reports its version at startup and in keepalives, as real agents do.
-    pub tells_version: bool,
+    pub reports_version: bool,
     /// Whether `ar.conf` exists from the start. Without it, restarts by active response have no effect. Group files can
     /// add or remove it.
     pub has_ar_conf: bool,
@@ -81,7 +81,7 @@ pub struct AgentTimings {
     pub notify: Duration,
     /// `time-reconnect`: longest time without a message from the manager. If it is not longer than `notify`, the agent
     /// uses three times `notify`.
-    pub silence: Duration,
+    pub time_reconnect: Duration,
     /// `retry_interval`: delay between connection attempts. From version 5.0 on, it only shortens the fixed delays.
     pub retry: Duration,
     /// `max_retries`: attempts per server. After them, the agent requests a new key and connects to the next server.
@@ -109,10 +109,10 @@ impl AgentConfig {
             https: None,
             transport: Transport::Tcp,
             method: Cipher::Aes,
-            pace: AgentTimings::real(),
+            timings: AgentTimings::real(),
             release: Release::LATEST,
             system: "Debian GNU/Linux|debian: 12 (bookworm)".into(),
-            tells_version: true,
+            reports_version: true,
             has_ar_conf: false,
             events: None,
             enroller: None,
@@ -129,8 +129,8 @@ impl AgentConfig {
     }
 
     /// Returns the version that the agent reports, if any.
-    pub(crate) fn told_version(&self) -> Option<String> {
-        self.tells_version.then(|| self.release.version().to_string())
+    pub(crate) fn reported_version(&self) -> Option<String> {
+        self.reports_version.then(|| self.release.version().to_string())
     }
 }
 
@@ -140,7 +140,7 @@ impl AgentTimings {
     pub const fn real() -> Self {
         Self {
             notify: Duration::from_secs(20),
-            silence: Duration::from_secs(60),
+            time_reconnect: Duration::from_secs(60),
             retry: Duration::from_secs(10),
             attempts: 5,
             handshake: Duration::from_secs(60),
@@ -157,7 +157,7 @@ impl AgentTimings {
     pub const fn tuned() -> Self {
         Self {
             notify: Duration::from_secs(5),
-            silence: Duration::from_secs(15),
+            time_reconnect: Duration::from_secs(15),
             retry: Duration::from_secs(1),
             attempts: 1,
             handshake: Duration::from_secs(10),
@@ -167,13 +167,13 @@ impl AgentTimings {
 
     /// Returns the unit of all delays from version 5.0 on: 1 s, or `retry` if this is shorter
     /// (`docs/internals/agent-protocol-5.md`, sections 1.8, 2.4 and 3.4).
-    pub(crate) fn pause(&self) -> Duration {
+    pub(crate) fn delay_unit(&self) -> Duration {
         self.retry.min(Duration::from_secs(1))
     }
 
     /// Returns the time without a message from the manager after which the agent reconnects.
-    pub(crate) fn longest_silence(&self) -> Duration {
-        if self.silence <= self.notify { self.notify * 3 } else { self.silence }
+    pub(crate) fn reconnect_timeout(&self) -> Duration {
+        if self.time_reconnect <= self.notify { self.notify * 3 } else { self.time_reconnect }
     }
 
     /// Returns the time at the start of a reload during which `com` is unavailable.

@@ -38,7 +38,7 @@ pub enum EnrollError {
     },
     /// The manager closed the connection without a response.
     #[error("{server} closed the connection without a response")]
-    NoAnswer {
+    NoResponse {
         /// Address of the enrollment server.
         server: String,
     },
@@ -239,21 +239,21 @@ impl Enroller {
             name,
             version: version.as_deref(),
             groups,
-            key_hash: hash.as_deref().filter(|_| release.tells_key_hash()),
+            key_hash: hash.as_deref().filter(|_| release.sends_key_hash()),
             ..RequestLine::default()
         };
         let failed = |source| EnrollError::Connection { server: server.clone(), source };
-        let answer = tokio::time::timeout(self.attempt_timeout, self.ask(&line, server));
-        match answer.await.map_err(|elapsed| failed(elapsed.into()))?.map_err(failed)? {
-            Some(answer) => match answer? {
+        let response = tokio::time::timeout(self.attempt_timeout, self.send_request(&line, server));
+        match response.await.map_err(|elapsed| failed(elapsed.into()))?.map_err(failed)? {
+            Some(response) => match response? {
                 EnrollmentResponse::Enrolled(identity) => Ok(identity),
                 EnrollmentResponse::Refused(reason) => Err(EnrollError::Refused { reason }),
             },
-            None => Err(EnrollError::NoAnswer { server: server.clone() }),
+            None => Err(EnrollError::NoResponse { server: server.clone() }),
         }
     }
 
-    async fn ask(
+    async fn send_request(
         &self,
         line: &RequestLine<'_>,
         server: &str,
@@ -277,8 +277,8 @@ impl Enroller {
                 return Ok(None);
             }
             // Like real agents, parse the result of each read, and skip anything that is not a response.
-            if let Some(answer) = EnrollmentResponse::parse(&record[..length]).transpose() {
-                return Ok(Some(answer));
+            if let Some(response) = EnrollmentResponse::parse(&record[..length]).transpose() {
+                return Ok(Some(response));
             }
         }
     }

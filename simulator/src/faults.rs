@@ -23,7 +23,7 @@ pub struct InjectedFaults {
     /// Whether the agent stores no group files, as with a full disk. It then always reports "none".
     pub rejects_files: bool,
     /// Repeated fault, and its interval.
-    pub again: Option<(Offence, Duration)>,
+    pub again: Option<(RecurringFault, Duration)>,
 }
 
 /// Behaviour of an agent for a restart.
@@ -46,7 +46,7 @@ pub enum RestartFault {
 
 /// Fault that an agent can repeat.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Offence {
+pub enum RecurringFault {
     /// Closes its connection without a shutdown message, and connects again.
     Flap,
     /// Sends a frame that cannot be decrypted.

@@ -2,9 +2,9 @@
 
 use crate::faults::InjectedFaults;
 
-/// Order to a running agent.
+/// Action of the operator on a running agent.
 #[derive(Clone, Debug)]
-pub enum Order {
+pub enum OperatorAction {
     /// Close the connection without a shutdown message, and connect to the server with this index.
     MoveTo(usize),
     /// Send this payload as an event, if the agent is connected.
@@ -12,7 +12,7 @@ pub enum Order {
     /// Restart, as if the local operator had restarted the agent.
     Restart,
     /// Replace the faults of the agent.
-    Quirks(InjectedFaults),
+    SetFaults(InjectedFaults),
     /// Send the shutdown message, and end.
     Stop,
 }

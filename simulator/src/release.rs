@@ -12,7 +12,7 @@ pub struct Release(AgentVersion);
 
 impl Release {
     /// One version for each variant of the protocol.
-    pub const LANDMARKS: [Self; 5] =
+    pub const REFERENCE_VERSIONS: [Self; 5] =
         [Self::new(3, 13, 6), Self::new(4, 1, 5), Self::new(4, 3, 11), Self::new(4, 12, 0), Self::LATEST];
 
     /// Version that was used to verify the protocol (`docs/internals/agent-protocol.md`, section 11).
@@ -50,7 +50,7 @@ impl Release {
     }
 
     /// Returns whether the agent proves its existing key when it requests a new one.
-    pub(crate) fn tells_key_hash(self) -> bool {
+    pub(crate) fn sends_key_hash(self) -> bool {
         self.is_at_least(4, 2, 2)
     }
 
@@ -65,7 +65,7 @@ impl Release {
     }
 
     /// Returns whether the agent reports the result of an upgrade by itself.
-    pub(crate) fn tells_upgrade(self) -> bool {
+    pub(crate) fn reports_upgrade(self) -> bool {
         self.is_at_least(4, 1, 0)
     }
 
@@ -106,15 +106,15 @@ impl Release {
 impl FromStr for Release {
     type Err = NotAVersion;
 
-    /// Parses `4.14.7`. For `4.14`, returns the version in [`Self::LANDMARKS`] with this major and minor version, if
+    /// Parses `4.14.7`. For `4.14`, returns the version in [`Self::REFERENCE_VERSIONS`] with this major and minor version, if
     /// there is one.
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let version: AgentVersion = text.parse()?;
         let is_line = text.matches('.').count() == 1;
-        let landmark = Self::LANDMARKS
-            .into_iter()
-            .find(|landmark| is_line && (landmark.0.major, landmark.0.minor) == (version.major, version.minor));
-        Ok(landmark.unwrap_or(Self(version)))
+        let reference_version = Self::REFERENCE_VERSIONS.into_iter().find(|reference_version| {
+            is_line && (reference_version.0.major, reference_version.0.minor) == (version.major, version.minor)
+        });
+        Ok(reference_version.unwrap_or(Self(version)))
     }
 }
 
@@ -123,7 +123,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_line_stands_for_its_landmark_and_a_version_for_itself() {
+    fn release_is_parsed_from_a_series_or_a_full_version() {
         assert_eq!("4.14".parse(), Ok(Release::LATEST));
         assert_eq!("v3.13".parse(), Ok(Release::new(3, 13, 6)));
         assert_eq!("4.14.0".parse(), Ok(Release::new(4, 14, 0)));
@@ -132,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn each_difference_begins_with_its_version() {
+    fn protocol_differences_start_at_their_versions() {
         let release = |text: &str| text.parse::<Release>().unwrap();
         assert_eq!(release("4.5.4").startup(), Startup::Silent);
         assert_eq!(release("4.6.0").startup(), Startup::Version("v4.6.0".into()));

@@ -145,13 +145,13 @@ pub struct AgentStats {
 
 /// Copy of all counters of an agent.
 #[derive(Debug)]
-pub(crate) struct Seen {
+pub(crate) struct StatsSnapshot {
     counts: [u64; Count::ALL.len()],
     pub(crate) server: Option<usize>,
     pub(crate) restart_numbers: Vec<String>,
 }
 
-impl Seen {
+impl StatsSnapshot {
     pub(crate) fn get(&self, count: Count) -> u64 {
         self.counts[count as usize]
     }
@@ -231,11 +231,11 @@ impl AgentStats {
     }
 
     /// Returns a copy of all counters.
-    pub(crate) fn seen(&self) -> Seen {
+    pub(crate) fn seen(&self) -> StatsSnapshot {
         let mut counts = [0; Count::ALL.len()];
         // `Ended` must be read before `Accepted`, like in [`AgentStats::online`].
         Count::ALL.iter().rev().for_each(|count| counts[*count as usize] = self.get(*count));
-        Seen { counts, server: self.server(), restart_numbers: self.restart_numbers() }
+        StatsSnapshot { counts, server: self.server(), restart_numbers: self.restart_numbers() }
     }
 
     /// Waits until `reached` returns `true`. Checks it after each counted step.

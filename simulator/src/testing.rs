@@ -19,7 +19,7 @@ const DEADLINE: Duration = Duration::from_secs(60);
 /// Timings for tests. A restart takes some hundredths of a second, and nothing else happens on its own.
 pub(crate) const QUICK: AgentTimings = AgentTimings {
     notify: Duration::from_secs(3_600),
-    silence: Duration::from_secs(7_200),
+    time_reconnect: Duration::from_secs(7_200),
     retry: Duration::from_millis(30),
     attempts: 2,
     handshake: Duration::from_secs(3_600),
@@ -31,9 +31,9 @@ pub(crate) const QUICK: AgentTimings = AgentTimings {
 };
 
 /// Returns the configuration of agents that connect to these managers.
-pub(crate) fn config(managers: &[&FakeManager], pace: AgentTimings) -> Arc<AgentConfig> {
+pub(crate) fn config(managers: &[&FakeManager], timings: AgentTimings) -> Arc<AgentConfig> {
     let servers = managers.iter().map(|manager| manager.address.clone()).collect();
-    Arc::new(AgentConfig { pace, ..AgentConfig::new(servers) })
+    Arc::new(AgentConfig { timings, ..AgentConfig::new(servers) })
 }
 
 /// Returns the identity that most tests use.
@@ -159,11 +159,11 @@ impl Peer {
     }
 
     /// Sends a request and returns its reply, which must be the next message.
-    pub(crate) async fn ask(&mut self, request: ToAgent<'_>) -> Vec<u8> {
+    pub(crate) async fn request(&mut self, request: ToAgent<'_>) -> Vec<u8> {
         self.send(&request).await;
-        let payload = self.receive().await.expect("an answer");
+        let payload = self.receive().await.expect("a reply");
         match FromAgent::decode(&payload) {
-            FromAgent::Reply { number, body } if matches!(request, ToAgent::Request { number: asked, .. } if asked == number) => {
+            FromAgent::Reply { number, body } if matches!(request, ToAgent::Request { number: expected, .. } if expected == number) => {
                 body.to_vec()
             }
             other => panic!("{other:?}"),

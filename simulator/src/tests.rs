@@ -1,6 +1,6 @@
 //! Tests of the behaviour of agents, with the minimal manager from `testing`.
 
-mod enrolling;
+mod enrollment;
 mod fleets;
-mod reconnecting;
-mod restarting;
+mod reconnects;
+mod restarts;

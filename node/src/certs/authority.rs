@@ -48,7 +48,7 @@ impl Authority {
                 // The key may sign certificates of a running cluster, so it is never replaced.
                 let [missing, present] = ["pem", "key"].map(|extension| directory.join(NAME).with_extension(extension));
                 if present.exists() {
-                    return Err(CertError::Half { present, missing });
+                    return Err(CertError::IncompletePair { present, missing });
                 }
                 let authority = Self::create(cluster)?;
                 authority.pair.save(directory, NAME)?;
@@ -96,7 +96,7 @@ mod tests {
         Authority::keep(directory.path(), cluster.clone()).unwrap();
         let text = std::fs::read_to_string(&key).unwrap();
         std::fs::remove_file(directory.path().join("ca.pem")).unwrap();
-        assert!(matches!(Authority::keep(directory.path(), cluster), Err(CertError::Half { .. })));
+        assert!(matches!(Authority::keep(directory.path(), cluster), Err(CertError::IncompletePair { .. })));
         assert_eq!(std::fs::read_to_string(&key).unwrap(), text);
     }
 }

@@ -50,7 +50,7 @@ impl Pair {
         let key = directory.join(format!("{name}.key"));
         match (read(&certificate)?, read(&key)?) {
             (Some(certificate), Some(key)) => Ok(Some(Self { certificate, key })),
-            (Some(_), None) => Err(CertError::Half { present: certificate, missing: key }),
+            (Some(_), None) => Err(CertError::IncompletePair { present: certificate, missing: key }),
             // `save` writes the key first. A key without a certificate is left from a crash, and nothing uses it yet.
             (None, _) => Ok(None),
         }

@@ -52,7 +52,7 @@ pub struct WebhookSource {
 impl WebhookSource {
     /// Returns whether the configuration itself contains a URL that gives access to a channel of a chat.
     pub(crate) fn has_secret_url(&self) -> bool {
-        self.format != WebhookFormat::Json && matches!(self.url, WebhookUrl::Here(_))
+        self.format != WebhookFormat::Json && matches!(self.url, WebhookUrl::Inline(_))
     }
 }
 
@@ -60,7 +60,7 @@ impl WebhookSource {
 #[derive(Clone, Debug)]
 pub enum WebhookUrl {
     /// URL from the configuration.
-    Here(Secret),
+    Inline(Secret),
     /// File with the URL in its first line.
     InFile(PathBuf),
 }

@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 
 use super::https_agents::RawHttpsAgents;
 use super::stream::RawStream;
-use super::unit::{Size, Span};
+use super::unit::{DurationValue, Size};
 pub(crate) use agents::{Protocol, RawAgents, RawChannel, RawEnrollment, RawEvents, RawUpgrades};
 pub(crate) use notify::{RawMail, RawMailEncryption, RawNotify, RawWebhook, RawWebhookFormat};
 
@@ -72,9 +72,9 @@ pub(crate) struct RawNode {
     pub(crate) address: String,
     pub(crate) data_dir: PathBuf,
     #[serde(default = "ten_seconds")]
-    pub(crate) session_lease: Span,
+    pub(crate) session_lease: DurationValue,
     #[serde(default = "ten_seconds")]
-    pub(crate) stop_within: Span,
+    pub(crate) stop_within: DurationValue,
 }
 
 /// The cluster. The values are the same on every node.
@@ -112,11 +112,11 @@ pub(crate) struct RawPeers {
 #[derive(Clone, Debug, Deserialize, Serialize)]
 #[serde(default, deny_unknown_fields)]
 pub(crate) struct RawRaft {
-    pub(crate) heartbeat: Span,
-    pub(crate) election_min: Span,
-    pub(crate) election_max: Span,
-    pub(crate) propose_deadline: Span,
-    pub(crate) read_deadline: Span,
+    pub(crate) heartbeat: DurationValue,
+    pub(crate) election_min: DurationValue,
+    pub(crate) election_max: DurationValue,
+    pub(crate) propose_deadline: DurationValue,
+    pub(crate) read_deadline: DurationValue,
     pub(crate) proposals_in_flight: usize,
     pub(crate) change_size: Size,
     pub(crate) snapshot_size: Size,
@@ -134,21 +134,21 @@ pub(crate) struct RawApi {
     pub(crate) listen: Vec<SocketAddr>,
     pub(crate) certificate: Option<PathBuf>,
     pub(crate) key: Option<PathBuf>,
-    pub(crate) request_timeout: Span,
+    pub(crate) request_timeout: DurationValue,
     pub(crate) max_body: Size,
     pub(crate) requests_per_minute: u32,
     pub(crate) failed_logins: u32,
     pub(crate) failed_logins_per_address: u32,
-    pub(crate) login_block: Span,
-    pub(crate) token_lifetime: Span,
+    pub(crate) login_block: DurationValue,
+    pub(crate) token_lifetime: DurationValue,
     pub(crate) logins_at_once: usize,
-    pub(crate) send_within: Span,
+    pub(crate) send_within: DurationValue,
     pub(crate) max_connections: usize,
     pub(crate) connections_per_user: usize,
     pub(crate) balancers: Vec<String>,
-    pub(crate) handshake_timeout: Span,
-    pub(crate) header_timeout: Span,
-    pub(crate) write_timeout: Span,
+    pub(crate) handshake_timeout: DurationValue,
+    pub(crate) header_timeout: DurationValue,
+    pub(crate) write_timeout: DurationValue,
     pub(crate) max_watchers: usize,
     pub(crate) console_nodes: Vec<String>,
 }
@@ -162,7 +162,7 @@ pub(crate) struct RawUpstream {
     pub(crate) user: Option<String>,
     pub(crate) password: Option<Secret>,
     pub(crate) password_file: Option<PathBuf>,
-    pub(crate) timeout: Span,
+    pub(crate) timeout: DurationValue,
     pub(crate) max_requests: usize,
 }
 
@@ -192,8 +192,8 @@ pub enum LogFormat {
     Json,
 }
 
-fn ten_seconds() -> Span {
-    Span(std::time::Duration::from_secs(10))
+fn ten_seconds() -> DurationValue {
+    DurationValue(std::time::Duration::from_secs(10))
 }
 
 fn cluster_name() -> String {
@@ -212,11 +212,11 @@ impl Default for RawRaft {
     fn default() -> Self {
         let tuning = Tuning::default();
         Self {
-            heartbeat: Span(tuning.heartbeat),
-            election_min: Span(tuning.election_min),
-            election_max: Span(tuning.election_max),
-            propose_deadline: Span(tuning.propose_deadline),
-            read_deadline: Span(tuning.read_deadline),
+            heartbeat: DurationValue(tuning.heartbeat),
+            election_min: DurationValue(tuning.election_min),
+            election_max: DurationValue(tuning.election_max),
+            propose_deadline: DurationValue(tuning.propose_deadline),
+            read_deadline: DurationValue(tuning.read_deadline),
             proposals_in_flight: tuning.proposals_in_flight,
             change_size: Size(tuning.change_bytes as u64),
             snapshot_size: Size(tuning.snapshot_bytes),
@@ -237,21 +237,21 @@ impl Default for RawApi {
             listen: api.listen,
             certificate: None,
             key: None,
-            request_timeout: Span(api.request_timeout),
+            request_timeout: DurationValue(api.request_timeout),
             max_body: Size(api.max_body_bytes as u64),
             requests_per_minute: api.requests_per_minute,
             failed_logins: api.failed_logins,
             failed_logins_per_address: api.failed_logins_per_address,
-            login_block: Span(api.login_block),
-            token_lifetime: Span(api.token_lifetime),
+            login_block: DurationValue(api.login_block),
+            token_lifetime: DurationValue(api.token_lifetime),
             logins_at_once: api.logins_at_once,
-            send_within: Span(api.send_within),
+            send_within: DurationValue(api.send_within),
             max_connections: api.max_connections,
             connections_per_user: api.connections_per_user,
             balancers: api.balancers.iter().map(ToString::to_string).collect(),
-            handshake_timeout: Span(api.handshake_timeout),
-            header_timeout: Span(api.header_timeout),
-            write_timeout: Span(api.write_timeout),
+            handshake_timeout: DurationValue(api.handshake_timeout),
+            header_timeout: DurationValue(api.header_timeout),
+            write_timeout: DurationValue(api.write_timeout),
             max_watchers: api.max_watchers,
             console_nodes: api.console_nodes.iter().map(ToString::to_string).collect(),
         }

@@ -5,15 +5,15 @@ use std::time::Duration;
 
 use super::error::ConfigError;
 use super::raw::RawConfig;
-use super::unit::Span;
+use super::unit::DurationValue;
 
 /// Half of the time for which the state machine remembers outcomes, to detect repeated changes. It remembers them for
 /// two minutes of the cluster clock. The other half allows for clock corrections.
-const OUTCOMES_REMEMBERED: Span = Span(Duration::from_secs(60));
+const OUTCOME_LIFETIME: DurationValue = DurationValue(Duration::from_secs(60));
 
 /// Time in which a sent restart must be proven. The next restart of the same agent waits for it. If `api.send_within`
 /// were shorter, the waiting restart could expire first.
-const PROOF_TIME: Span = Span(Duration::from_secs(120));
+const EVIDENCE_TIMEOUT: DurationValue = DurationValue(Duration::from_secs(120));
 
 /// Heartbeat intervals that a new leader has, in addition to the longest election, before leases may expire.
 const LEASE_HEARTBEATS: u32 = 4;
@@ -25,16 +25,16 @@ const LEASE_HEARTBEATS: u32 = 4;
 pub(super) fn check(raw: &RawConfig) -> Result<(), ConfigError> {
     let RawConfig { node, raft, api, agents, enrollment, channel, .. } = raw;
     // First the lease of the old leader expires, then a candidate waits. Each takes at most `election_max`.
-    let change_of_leader = Span(raft.election_max.0 * 2 + raft.heartbeat.0 * LEASE_HEARTBEATS);
+    let change_of_leader = DurationValue(raft.election_max.0 * 2 + raft.heartbeat.0 * LEASE_HEARTBEATS);
 
-    let heartbeats = ("2.5 times raft.heartbeat", Span(raft.heartbeat.0 * 5 / 2));
+    let heartbeats = ("2.5 times raft.heartbeat", DurationValue(raft.heartbeat.0 * 5 / 2));
     let election_min = ("raft.election_min", raft.election_min);
     let election_max = ("raft.election_max", raft.election_max);
     let propose_deadline = ("raft.propose_deadline", raft.propose_deadline);
     let read_deadline = ("raft.read_deadline", raft.read_deadline);
     let request_timeout = ("api.request_timeout", api.request_timeout);
     let longest_change = ("twice raft.election_max plus 4 raft.heartbeat", change_of_leader);
-    let remembered = ("the time outcomes are remembered", OUTCOMES_REMEMBERED);
+    let remembered = ("the time outcomes are remembered", OUTCOME_LIFETIME);
 
     less(heartbeats, election_min, "one late heartbeat would start an election")?;
     less(election_min, election_max, "all candidates would start at the same time")?;
@@ -54,11 +54,11 @@ pub(super) fn check(raw: &RawConfig) -> Result<(), ConfigError> {
         ("agents.disconnection_time", agents.disconnection_time),
         "agents would become disconnected before their keepalives are committed",
     )?;
-    if api.send_within < PROOF_TIME {
+    if api.send_within < EVIDENCE_TIMEOUT {
         return Err(relation(
             ("api.send_within", api.send_within),
             "at least",
-            ("the time limit for the proof of a restart", PROOF_TIME),
+            ("the time limit for the proof of a restart", EVIDENCE_TIMEOUT),
             "a second command for an agent would expire while it waits for the first one",
         ));
     }
@@ -102,7 +102,7 @@ fn collide(left: SocketAddr, right: SocketAddr) -> bool {
 
 type Named<T> = (&'static str, T);
 
-fn less(left: Named<Span>, right: Named<Span>, why: &'static str) -> Result<(), ConfigError> {
+fn less(left: Named<DurationValue>, right: Named<DurationValue>, why: &'static str) -> Result<(), ConfigError> {
     if left.1 < right.1 { Ok(()) } else { Err(relation(left, "less than", right, why)) }
 }
 

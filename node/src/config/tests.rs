@@ -5,7 +5,7 @@ use muster_wazuh::v4::enrollment::Password;
 use super::*;
 
 /// Configuration with the required keys only.
-const LEAST: &str = r#"
+const MINIMAL: &str = r#"
 [node]
 id = 1
 name = "node-1"
@@ -33,19 +33,19 @@ fn parse(text: &str) -> Result<Config, ConfigError> {
 }
 
 fn error(more: &str) -> String {
-    let message = parse(&format!("{LEAST}{more}")).expect_err(more).to_string();
+    let message = parse(&format!("{MINIMAL}{more}")).expect_err(more).to_string();
     assert!(!message.contains('\n'), "more than one line: {message}");
     message
 }
 
 #[test]
 fn the_example_shows_every_default() {
-    assert_eq!(parse(EXAMPLE).unwrap().effective(), parse(LEAST).unwrap().effective());
+    assert_eq!(parse(EXAMPLE).unwrap().effective(), parse(MINIMAL).unwrap().effective());
 }
 
 #[test]
-fn the_active_responses_are_those_of_the_manager_that_replies() {
-    let file = |more: &str| parse(&format!("{LEAST}[events]\n{more}")).unwrap().node.active_responses;
+fn active_responses_default_to_the_file_of_the_manager() {
+    let file = |more: &str| parse(&format!("{MINIMAL}[events]\n{more}")).unwrap().node.active_responses;
     let of_manager = file("answers = \"/var/ossec/queue/alerts/ar\"");
     assert_eq!(of_manager.as_deref(), Some(Path::new("/var/ossec/etc/shared/ar.conf")));
     assert_eq!(file("answers = \"/run/ar\""), None);
@@ -69,7 +69,7 @@ fn the_example_explains_every_key() {
          [enrollment]\ncertificate = \"a\"\nkey = \"b\"\nssl_agent_ca = \"c\"\n@";
     // Only one of these keys is allowed.
     for password in ["password = \"secret\"", "password_file = \"f\""] {
-        let effective = parse(&format!("{LEAST}{optional}").replace('@', password)).unwrap().effective();
+        let effective = parse(&format!("{MINIMAL}{optional}").replace('@', password)).unwrap().effective();
         for line in effective.lines().filter(|line| line.contains(" = ") && !line.starts_with(' ')) {
             let key = line.split(" = ").next().unwrap();
             let explained = EXAMPLE.lines().any(|line| line.trim_start_matches("# ").starts_with(&format!("{key} = ")));
@@ -79,10 +79,10 @@ fn the_example_explains_every_key() {
 }
 
 #[test]
-fn the_listener_for_agents_of_wazuh_5_is_off_and_has_the_certificate_of_the_node() {
-    assert!(parse(LEAST).unwrap().https_agents.is_none());
+fn v5_listener_is_off_and_uses_the_node_certificate_by_default() {
+    assert!(parse(MINIMAL).unwrap().https_agents.is_none());
     let listener = |more: &str| {
-        let text = format!("{LEAST}[https_agents]\nlisten = \"0.0.0.0:1517\"\n{more}");
+        let text = format!("{MINIMAL}[https_agents]\nlisten = \"0.0.0.0:1517\"\n{more}");
         let config = parse(&text).unwrap().https_agents.unwrap();
         (config.tls.certificate, config.authority)
     };
@@ -93,18 +93,18 @@ fn the_listener_for_agents_of_wazuh_5_is_off_and_has_the_certificate_of_the_node
 
 #[test]
 fn a_stream_has_a_file_or_a_syslog_receiver_as_its_target() {
-    let target = |text: &str| parse(&format!("{LEAST}[stream]\naudit = \"{text}\"")).unwrap().stream.audit.unwrap();
+    let target = |text: &str| parse(&format!("{MINIMAL}[stream]\naudit = \"{text}\"")).unwrap().stream.audit.unwrap();
     assert_eq!(target("audit.json"), StreamTarget::File("/etc/muster/audit.json".into()));
     assert_eq!(target("unix:/dev/log"), StreamTarget::Datagrams(DatagramAddress::Unix("/dev/log".into())));
     assert_eq!(target("udp://[::1]:514"), StreamTarget::Datagrams(DatagramAddress::Udp("[::1]:514".to_owned())));
     let both = "[stream]\naudit = \"tcp://a:1\"\nevents = \"tcp://a:1\"";
-    assert!(parse(&format!("{LEAST}{both}")).is_ok(), "a receiver accepts several streams");
+    assert!(parse(&format!("{MINIMAL}{both}")).is_ok(), "a receiver accepts several streams");
 }
 
 #[test]
 fn an_unknown_key_is_named_with_its_line() {
     let message = error("[channel]\nlisten = \"0.0.0.0:1514\"\nmax_strangrs = 5\n");
-    let line = LEAST.lines().count() + 3;
+    let line = MINIMAL.lines().count() + 3;
     assert!(message.starts_with(&format!("/etc/muster/muster.toml: line {line}: ")), "{message}");
     assert!(message.contains("max_strangrs") && message.contains("max_strangers"), "{message}");
 }
@@ -115,12 +115,12 @@ fn an_unknown_table_is_refused() {
 }
 
 #[test]
-fn only_a_node_that_joins_may_be_missing_among_the_members() {
-    let fourth = LEAST.replacen("id = 1", "id = 4", 1);
+fn only_a_joining_node_may_be_missing_from_members() {
+    let fourth = MINIMAL.replacen("id = 1", "id = 4", 1);
     assert!(parse(&fourth).unwrap_err().to_string().contains("node.id"));
     let joins = fourth.replace("id = \"muster\"\n", "id = \"muster\"\njoin = true\n");
     assert!(parse(&joins).unwrap().peers.joins);
-    let alone = LEAST.replace("id = \"muster\"\n", "id = \"muster\"\njoin = true\n");
+    let alone = MINIMAL.replace("id = \"muster\"\n", "id = \"muster\"\njoin = true\n");
     let alone = alone.lines().filter(|line| !line.contains("192.0.2.2:") && !line.contains("192.0.2.3:"));
     let message = parse(&alone.collect::<Vec<_>>().join("\n")).unwrap_err().to_string();
     assert!(message.contains("at least one other node"), "{message}");
@@ -128,12 +128,12 @@ fn only_a_node_that_joins_may_be_missing_among_the_members() {
 
 #[test]
 fn a_missing_key_is_named() {
-    let text = LEAST.replace("name = \"node-1\"\n", "");
+    let text = MINIMAL.replace("name = \"node-1\"\n", "");
     assert!(parse(&text).unwrap_err().to_string().contains("`name`"));
 }
 
 #[test]
-fn a_relation_names_both_keys_and_values() {
+fn conflicting_keys_are_named_with_their_values() {
     for (more, keys) in [
         ("[raft]\nheartbeat = \"1s\"", ["raft.heartbeat = 2500ms", "raft.election_min = 300ms"]),
         ("[raft]\nelection_min = \"2s\"", ["raft.election_min = 2s", "raft.election_max = 600ms"]),
@@ -251,7 +251,7 @@ fn a_value_out_of_range_is_named() {
         ("192.0.2.3:1516", "a,b:1516", "cluster.members = a,b:1516: expected HOST:PORT"),
         ("address = \"192.0.2.1\"", "address = \"a,b\"", "node.address"),
     ] {
-        let message = parse(&LEAST.replace(from, to)).unwrap_err().to_string();
+        let message = parse(&MINIMAL.replace(from, to)).unwrap_err().to_string();
         assert!(message.contains(key), "{to}: {message}");
     }
 }
@@ -286,18 +286,18 @@ fn every_path_is_checked() {
             ("peers.certificate", "/etc/muster/node-1.pem"),
             ("peers.key", "/etc/muster/node-1.key"),
         ] {
-            let message = parse(&LEAST.replace(old, path)).unwrap_err().to_string();
+            let message = parse(&MINIMAL.replace(old, path)).unwrap_err().to_string();
             assert!(message.starts_with(&format!("{key} = \"{path}\": {cause}")), "{message}");
         }
     }
     let home = std::env::home_dir().unwrap();
-    assert_eq!(parse(&LEAST.replace("/var/lib/muster", "~/data")).unwrap().node.data_dir, home.join("data"));
+    assert_eq!(parse(&MINIMAL.replace("/var/lib/muster", "~/data")).unwrap().node.data_dir, home.join("data"));
 }
 
 #[test]
-fn a_file_of_any_usual_encoding_is_read() {
+fn configuration_is_read_in_utf8_and_utf16() {
     let file = tempfile::NamedTempFile::new().unwrap();
-    let text = LEAST.replace('\n', "\r\n");
+    let text = MINIMAL.replace('\n', "\r\n");
     let utf16 = format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_le_bytes).collect();
     for bytes in [text.clone().into_bytes(), format!("\u{feff}{text}").into_bytes(), utf16] {
         std::fs::write(file.path(), bytes).unwrap();
@@ -310,7 +310,7 @@ fn secrets_are_not_shown() {
     let more = "[enrollment]\npassword = \"hunter2\"\n[users]\nwazuh_password = \"hunter2\"\n\
          [upstream]\nurl = \"https://a\"\nca = \"b\"\nuser = \"c\"\npassword = \"hunter2\"\n\
          [[notify.webhooks]]\nname = \"a\"\nurl = \"https://a/hunter2\"\nformat = \"slack\"\n";
-    let config = parse(&format!("{LEAST}{more}")).unwrap();
+    let config = parse(&format!("{MINIMAL}{more}")).unwrap();
     assert_eq!(config.gateway.enrollment.password.as_ref().map(Password::reveal), Some("hunter2"));
     for shown in [config.effective(), config.effective_line(), format!("{config:?}")] {
         assert!(!shown.contains("hunter2"), "{shown}");
@@ -319,15 +319,15 @@ fn secrets_are_not_shown() {
 }
 
 #[test]
-fn relative_paths_start_at_the_file() {
-    let config = parse(&LEAST.replace("/var/lib/muster", "data").replace("/etc/muster/ca.pem", "../ca.pem")).unwrap();
+fn relative_paths_resolve_against_the_config_file() {
+    let config = parse(&MINIMAL.replace("/var/lib/muster", "data").replace("/etc/muster/ca.pem", "../ca.pem")).unwrap();
     assert_eq!(config.node.data_dir, Path::new("/etc/muster/data"));
     assert_eq!(config.peers.ca, Path::new("/etc/muster/../ca.pem"));
 }
 
 #[test]
-fn the_reported_version_is_that_of_the_configuration() {
-    let config = parse(&format!("{LEAST}[agents]\nmanager_version = \"4.13.1\"")).unwrap();
+fn reported_version_comes_from_the_configuration() {
+    let config = parse(&format!("{MINIMAL}[agents]\nmanager_version = \"4.13.1\"")).unwrap();
     let versions = [config.api.manager_version, config.gateway.manager_version].map(|version| version.to_string());
     assert_eq!(versions, ["v4.13.1", "v4.13.1"]);
 }

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 /// Duration: `150ms`, `10s`, `15m`, `1h`, `7d`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize, Serialize)]
 #[serde(try_from = "String", into = "String")]
-pub(crate) struct Span(pub(crate) Duration);
+pub(crate) struct DurationValue(pub(crate) Duration);
 
 /// Size in bytes: `4096B`, `512KiB`, `64MiB`, `2GiB`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize, Serialize)]
@@ -28,7 +28,7 @@ pub(crate) struct NotAQuantity {
 /// Units of size in bytes, in descending order.
 const SIZES: [(&str, u64); 4] = [("GiB", 1 << 30), ("MiB", 1 << 20), ("KiB", 1 << 10), ("B", 1)];
 
-impl FromStr for Span {
+impl FromStr for DurationValue {
     type Err = NotAQuantity;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
@@ -56,7 +56,7 @@ fn show(number: u64, units: &[(&str, u64)], f: &mut fmt::Formatter<'_>) -> fmt::
     write!(f, "{}{unit}", number / factor)
 }
 
-impl fmt::Display for Span {
+impl fmt::Display for DurationValue {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         show(u64::try_from(self.0.as_millis()).unwrap_or(u64::MAX), &duration::UNITS, f)
     }
@@ -86,7 +86,7 @@ macro_rules! through_text {
     };
 }
 
-through_text!(Span);
+through_text!(DurationValue);
 through_text!(Size);
 
 #[cfg(test)]
@@ -94,15 +94,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn spans_are_read_and_written_in_the_same_form() {
+    fn durations_round_trip() {
         for text in ["0ms", "150ms", "1500ms", "10s", "90s", "15m", "1h", "7d"] {
-            assert_eq!(text.parse::<Span>().unwrap().to_string(), text);
+            assert_eq!(text.parse::<DurationValue>().unwrap().to_string(), text);
         }
-        assert_eq!("60s".parse::<Span>().unwrap().to_string(), "1m");
+        assert_eq!("60s".parse::<DurationValue>().unwrap().to_string(), "1m");
     }
 
     #[test]
-    fn sizes_are_read_and_written_in_the_same_form() {
+    fn sizes_round_trip() {
         for text in ["0B", "1000B", "512KiB", "64MiB", "2GiB"] {
             assert_eq!(text.parse::<Size>().unwrap().to_string(), text);
         }
@@ -111,7 +111,7 @@ mod tests {
     #[test]
     fn a_number_without_its_unit_is_refused() {
         for text in ["", "5", "s", "-5s", "5 s", "1.5s", "5sec", "99999999999999999999s", "18446744073709551615d"] {
-            assert!(text.parse::<Span>().is_err(), "{text:?}");
+            assert!(text.parse::<DurationValue>().is_err(), "{text:?}");
         }
         for text in ["5", "5MB", "5mib", "99999999999GiB"] {
             assert!(text.parse::<Size>().is_err(), "{text:?}");

@@ -32,7 +32,7 @@ use super::error::ConfigError;
 use super::log_targets::with_present_paths;
 use super::raw::{Protocol, RawCluster, RawConfig, RawEnrollment, RawEvents, RawMember};
 use super::relations;
-use super::unit::{Size, Span};
+use super::unit::{DurationValue, Size};
 use super::{Config, EnrollmentFiles, LogConfig, NodeConfig, PeersConfig, TlsFiles, UsersConfig};
 
 impl RawConfig {
@@ -379,16 +379,16 @@ fn enrollment_files(enrollment: &RawEnrollment, base: &Path) -> Result<Enrollmen
 }
 
 /// Checks the overtake time. The upper limit is one hour, as in Wazuh.
-fn overtake_time(span: Span) -> Result<Duration, ConfigError> {
-    let most = Span(Duration::from_secs(3600));
-    if span > most {
+fn overtake_time(duration: DurationValue) -> Result<Duration, ConfigError> {
+    let most = DurationValue(Duration::from_secs(3600));
+    if duration > most {
         return Err(value(
             "channel.connection_overtake_time",
-            span,
+            duration,
             format!("expected at most {most}, or \"0s\" for no time limit"),
         ));
     }
-    Ok(span.0)
+    Ok(duration.0)
 }
 
 fn tls(
@@ -424,8 +424,8 @@ fn parse<T: FromStr<Err: Display>>(key: &'static str, text: &str) -> Result<T, C
     text.parse().map_err(|rule: T::Err| value(key, format!("{text:?}"), rule.to_string()))
 }
 
-fn positive(key: &'static str, span: Duration) -> Result<Duration, ConfigError> {
-    if span.is_zero() { Err(value(key, "0", "must be greater than 0")) } else { Ok(span) }
+fn positive(key: &'static str, duration: Duration) -> Result<Duration, ConfigError> {
+    if duration.is_zero() { Err(value(key, "0", "must be greater than 0")) } else { Ok(duration) }
 }
 
 fn at_least(key: &'static str, number: usize, least: usize) -> Result<usize, ConfigError> {

@@ -15,7 +15,7 @@ use tokio_util::sync::CancellationToken;
 use super::layout::NodeLayout;
 
 /// Timeout for a shutdown, longer than the default of `node.stop_within`. After it, the node is killed.
-const STOP_WITHIN: Duration = Duration::from_secs(15);
+const STOP_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// A running node.
 pub(super) struct Node {
@@ -92,10 +92,10 @@ impl Node {
         !self.watcher.is_finished()
     }
 
-    /// Stops the node. Kills it after [`STOP_WITHIN`].
+    /// Stops the node. Kills it after [`STOP_TIMEOUT`].
     pub(super) async fn stop(mut self) {
         self.stdin = None;
-        if timeout(STOP_WITHIN, &mut self.watcher).await.is_err() {
+        if timeout(STOP_TIMEOUT, &mut self.watcher).await.is_err() {
             eprintln!("node {} did not stop in time, killing it", self.number);
             self.kill.cancel();
             let _ = self.watcher.await;

@@ -199,7 +199,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cluster_keeps_the_ports_it_was_founded_with() {
+    fn existing_cluster_keeps_its_ports() {
         for base in [None, Some(1510), Some(55_000), Some(LAST_BASE_PORT)] {
             let directory = tempfile::tempdir().unwrap();
             let open = |requested| Layout::open(directory.path().to_owned(), requested);

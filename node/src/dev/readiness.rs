@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::layout::Layout;
 
 /// Interval between two readiness checks.
-const ASK_AGAIN: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Returns after every node has reported that it is ready. There is no timeout.
 pub(super) async fn all(layout: &Layout) {
@@ -15,8 +15,8 @@ pub(super) async fn all(layout: &Layout) {
     };
     for node in layout.nodes() {
         let url = format!("https://{}/readyz", node.api);
-        while !client.get(&url).send().await.is_ok_and(|answer| answer.status().is_success()) {
-            tokio::time::sleep(ASK_AGAIN).await;
+        while !client.get(&url).send().await.is_ok_and(|response| response.status().is_success()) {
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 }

@@ -59,10 +59,10 @@ fn keep_password(path: &Path) -> anyhow::Result<Secret> {
     match text_file::read(path) {
         Ok(text) => Ok(Secret::new(text.trim().to_owned())),
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
-            let made_up = password_generator::generate();
-            write_private(path, format!("{}\n", made_up.reveal()).as_bytes())
+            let generated = password_generator::generate();
+            write_private(path, format!("{}\n", generated.reveal()).as_bytes())
                 .with_context(|| format!("cannot write {}", path.display()))?;
-            Ok(made_up)
+            Ok(generated)
         }
         Err(error) => Err(error).with_context(|| format!("cannot read {}", path.display())),
     }
@@ -150,7 +150,7 @@ mod tests {
     }
 
     #[test]
-    fn sections_of_the_user_survive_a_start_with_other_ports() {
+    fn user_sections_survive_a_start_with_other_ports() {
         let directory = tempfile::tempdir().unwrap();
         let layout = |base_port| Layout::new(directory.path().join("dev"), base_port);
         prepare(&layout(None)).unwrap();
@@ -176,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn an_invalid_section_of_the_user_is_an_error_and_stays() {
+    fn invalid_user_section_is_an_error_and_is_kept() {
         let directory = tempfile::tempdir().unwrap();
         let layout = Layout::new(directory.path().join("dev"), None);
         prepare(&layout).unwrap();

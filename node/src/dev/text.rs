@@ -115,7 +115,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_greeting_tells_addresses_password_and_what_to_try() {
+    fn greeting_shows_addresses_password_and_examples() {
         let text = greeting(&Layout::new(".muster".into(), None));
         for piece in [
             "https://127.0.0.1:55020",
@@ -132,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn on_other_ports_the_simulator_is_told_where_the_nodes_are() {
+    fn simulate_example_names_non_default_ports() {
         let text = greeting(&Layout::new(".muster".into(), Some(20000)));
         let servers = "--nodes 127.0.0.1:20004,127.0.0.1:20014,127.0.0.1:20024 --enroll 127.0.0.1:20005,";
         assert!(text.contains(servers), "{text}");

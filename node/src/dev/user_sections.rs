@@ -2,16 +2,16 @@
 
 use std::collections::BTreeSet;
 
-/// Returns all sections of `former` that `written` does not have, with their comments. `written` is the new text of
+/// Returns all sections of `previous` that `written` does not have, with their comments. `written` is the new text of
 /// `muster dev`.
 ///
 /// It copies lines and no parsed values, because these have no comments.
-pub(super) fn user_sections(former: &str, written: &str) -> String {
+pub(super) fn user_sections(previous: &str, written: &str) -> String {
     let own: BTreeSet<&str> = written.lines().filter_map(section).collect();
     let (mut kept, mut is_kept) = (String::new(), false);
     // Comments belong to the line after them, and those at the end of the file to the user.
     let mut comments = String::new();
-    for line in former.lines() {
+    for line in previous.lines() {
         if let Some(name) = section(line) {
             is_kept = !own.contains(name);
         }
@@ -43,7 +43,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn sections_of_the_user_stay_with_their_comments() {
+    fn user_sections_keep_their_comments() {
         let written = "# written\n\n[node]\nid = 1\n\n[api]\nlisten = [\"a\"]\n";
         assert_eq!(user_sections(written, written), "");
         assert_eq!(user_sections("", written), "");

@@ -53,8 +53,8 @@ async fn findings(host: &Host) -> anyhow::Result<Vec<Finding>> {
     let Host { config, home, .. } = host;
     let mut findings = vec![configuration(host, &manager_version(home)?)];
     let (account, upstream_port) = (Account::of_manager(home)?, manager_api::upstream_port(config));
-    let silence = config.gateway.sessions.disconnection_time;
-    findings.extend(check::ossec_conf(home, host.identity(), host.ports(), silence));
+    let disconnection_time = config.gateway.sessions.disconnection_time;
+    findings.extend(check::ossec_conf(home, host.identity(), host.ports(), disconnection_time));
     findings.push(check::internal_options(home));
     findings.push(check::api_yaml(home, upstream_port, &host.ports()));
     findings.push(check::permissions(&host.permissions(account.clone())));
@@ -65,7 +65,7 @@ async fn findings(host: &Host) -> anyhow::Result<Vec<Finding>> {
     }
     findings.extend(check::node_sockets(home, &account, node.is_ok()).await);
     match node {
-        Ok((metrics, obstacle)) => findings.extend(running_node(&metrics, obstacle)),
+        Ok((metrics, reason)) => findings.extend(running_node(&metrics, reason)),
         Err(error) => {
             let detail = format!("the node does not answer at {}: {}", config.api.listen[0], error.root_cause());
             findings.push(Finding::failed("node", detail, "start muster; if it ends, read its log"));
@@ -109,8 +109,8 @@ async fn api(host: &Host, port: u16) -> Finding {
     }
 }
 
-/// Returns what a node reports about itself and its interfaces. `obstacle` is the reason why it is not ready.
-fn running_node(metrics: &str, obstacle: Option<String>) -> Vec<Finding> {
+/// Returns what a node reports about itself and its interfaces. `reason` says why it is not ready.
+fn running_node(metrics: &str, reason: Option<String>) -> Vec<Finding> {
     let interfaces = metrics.lines().filter_map(|line| line.strip_prefix(INTERFACE_UP)?.split_once("\"} "));
     let interface = |(name, value): (&str, &str)| match (format!("node: {name}"), value) {
         (check, "1") => Finding::passed(&check, "the node reports no fault"),
@@ -118,7 +118,7 @@ fn running_node(metrics: &str, obstacle: Option<String>) -> Vec<Finding> {
     };
     let mut findings: Vec<_> = interfaces.map(interface).collect();
     findings.sort_by(|one, other| one.check.cmp(&other.check));
-    let node = match obstacle {
+    let node = match reason {
         Some(reason) => {
             Finding::failed("node", format!("the node is not ready: {reason}"), "see `muster cluster status`")
         }

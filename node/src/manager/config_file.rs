@@ -109,7 +109,7 @@ peers = { ca = "ca", certificate = "c", key = "k" }
     }
 
     #[test]
-    fn keys_and_comments_of_the_user_stay() {
+    fn setup_keeps_existing_keys_and_comments() {
         let windows = |text: String| format!("\u{feff}{}", text.replace('\n', "\r\n"));
         let own = format!("{BASE}[enrollment] # agents\npassword = \"secret\"\nlisten = \"127.0.0.1:1515\" # closed\n");
         let (text, notes) = added(&windows(own.clone()), |settings| {

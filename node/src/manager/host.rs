@@ -92,7 +92,7 @@ impl Host {
             config.upstream.as_ref().map(|upstream| &upstream.ca),
             config.upstream.as_ref().and_then(|upstream| match &upstream.password {
                 UpstreamPassword::InFile(path) => Some(path),
-                UpstreamPassword::Here(_) => None,
+                UpstreamPassword::Inline(_) => None,
             }),
         ];
         let authorities = config.notify.webhooks.iter().map(|one| &one.ca);

@@ -86,7 +86,7 @@ pub(super) fn keep_certificate(host: &Host, api: &ApiYaml, account: &Account, pl
 /// Fails if a file is unreadable.
 pub(super) fn accepts_login(home: &Home, upstream: &UpstreamSource) -> anyhow::Result<Option<bool>> {
     let password = match &upstream.password {
-        UpstreamPassword::Here(password) => password.clone(),
+        UpstreamPassword::Inline(password) => password.clone(),
         UpstreamPassword::InFile(path) => password_file::read(path).with_context(|| path.display().to_string())?,
     };
     is_password(home, &upstream.user, password.reveal())

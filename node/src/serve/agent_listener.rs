@@ -97,7 +97,7 @@ mod tests {
     }
 
     #[test]
-    fn the_certificates_of_nodes_are_sufficient() {
+    fn node_certificates_suffice_for_the_v5_listener() {
         let authority = authority_of("one");
         let hosts = ["wazuh.example.com", "10.0.0.5", "fd00::5"].map(str::to_owned);
         let tls = identity(authority.issue(NodeId::new(1), &hosts).unwrap(), Some(authority.certificate()));
@@ -110,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn trap_22_a_listener_that_upgraded_agents_could_not_use_has_a_fault() {
+    fn trap_22_listener_unusable_after_an_upgrade_is_reported() {
         let (authority, other) = (authority_of("one"), authority_of("other"));
         let issue = || authority.issue(NodeId::new(1), &["localhost".to_owned()]).unwrap();
         let own = Pair::self_signed(&["localhost".to_owned()]).unwrap();

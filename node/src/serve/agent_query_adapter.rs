@@ -7,21 +7,21 @@ use muster_wazuh::v4::AgentQuery;
 use tokio::time::Instant;
 
 /// Sends agent queries of the HTTP API through a relay.
-pub(super) struct Questions(pub(super) Relay);
+pub(super) struct AgentQueryAdapter(pub(super) Relay);
 
-impl AgentQueryClient for Questions {
-    fn ask(&self, agent: AgentId, question: ComponentQuery, deadline: Instant) -> AnswerOfAgent<'_> {
+impl AgentQueryClient for AgentQueryAdapter {
+    fn ask(&self, agent: AgentId, query: ComponentQuery, deadline: Instant) -> AnswerOfAgent<'_> {
         Box::pin(async move {
-            let ComponentQuery { component, section, is_next_page } = question;
-            let question = AgentQuery::read(component, section)
+            let ComponentQuery { component, section, is_next_page } = query;
+            let query = AgentQuery::read(component, section)
                 .map_err(|invalid| AgentQueryError::Component(invalid.to_string()))?;
-            let question = if is_next_page { question.next_page() } else { question };
-            self.0.query(agent, &question, deadline).await.map_err(no_answer)
+            let query = if is_next_page { query.next_page() } else { query };
+            self.0.query(agent, &query, deadline).await.map_err(query_error)
         })
     }
 }
 
-fn no_answer(error: RelayError) -> AgentQueryError {
+fn query_error(error: RelayError) -> AgentQueryError {
     let text = |label: ShortText| label.as_str().to_owned();
     match error {
         RelayError::UnknownAgent => AgentQueryError::UnknownAgent,

@@ -8,7 +8,7 @@ use rustls::pki_types::pem::PemObject;
 pub(super) fn expiry(chains: &[(&'static str, Option<&str>)]) -> Vec<(&'static str, i64)> {
     let with_end = |&(name, pem): &(&'static str, Option<&str>)| {
         let ends = ends(pem?);
-        // While an authority is being replaced, the file contains the former one too.
+        // While an authority is being replaced, the file contains the previous one too.
         let end = if name.ends_with("ca") { ends.max() } else { ends.min() };
         Some((name, end?))
     };
@@ -41,7 +41,7 @@ mod tests {
     use crate::certs::Pair;
 
     #[test]
-    fn each_certificate_of_a_chain_counts() {
+    fn expiry_covers_each_certificate_of_a_chain() {
         let one = Pair::self_signed(&["localhost".to_owned()]).unwrap().certificate;
         let now = i64::try_from(SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs()).unwrap();
         let found: Vec<i64> = ends(&format!("{one}{one}")).map(|end| (end - now) / 86_400).collect();

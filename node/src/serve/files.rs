@@ -55,8 +55,9 @@ impl Files {
             tracing::warn!(error = format!("{error:#}"), "other nodes may refuse the certificate of this node");
         }
         create_dir(&config.node.data_dir).map_err(|error| disk(&config.node, error))?;
-        let or_own = |name, pair: Option<Pair>| pair.map_or_else(|| tls::self_signed(name, &config.node), Ok);
-        let (api, enrollment) = (or_own("api", files.api.take())?, or_own("enrollment", files.enrollment.take())?);
+        let or_self_signed = |name, pair: Option<Pair>| pair.map_or_else(|| tls::self_signed(name, &config.node), Ok);
+        let (api, enrollment) =
+            (or_self_signed("api", files.api.take())?, or_self_signed("enrollment", files.enrollment.take())?);
         let certificates = files.expiry(config, Some(&api), Some(&enrollment));
         Warning::expiring(config, &certificates).iter().for_each(Warning::log);
         let NamedFiles { replica, agent_ca, mut agents, https_agents, upstream, stream, receivers, .. } = files;

@@ -19,10 +19,10 @@ pub(super) fn system() -> NodeSystem {
     let mut uname = UNAME.map(of_kernel).each_ref().map(|text| text.trim()).join(" |");
     uname.push_str(" |");
     uname.push_str(ARCH);
-    told(&uname, &RELEASES.iter().find_map(|path| fs::read_to_string(path).ok()).unwrap_or_default())
+    host_info(&uname, &RELEASES.iter().find_map(|path| fs::read_to_string(path).ok()).unwrap_or_default())
 }
 
-fn told(uname: &str, release: &str) -> NodeSystem {
+fn host_info(uname: &str, release: &str) -> NodeSystem {
     let value = |key: &str| {
         let value = release.lines().find_map(|line| line.strip_prefix(key)?.strip_prefix('='));
         value.map_or("", |value| value.trim().trim_matches(['"', '\'']))
@@ -44,20 +44,20 @@ mod tests {
     }
 
     #[test]
-    fn a_machine_is_told_in_the_words_of_its_agent() {
+    fn host_info_has_the_format_of_an_agent() {
         let uname = "Linux |node-1 |6.1.0 |#1 SMP |x86_64";
         let debian = "PRETTY_NAME=\"Debian GNU/Linux 12 (bookworm)\"\nNAME=\"Debian GNU/Linux\"\nVERSION_ID=\"12\"\n\
                       VERSION=\"12 (bookworm)\"\nID=debian\n";
         let expected = ["Debian GNU/Linux", "debian", "12", "12", "bookworm", "x86_64", uname].map(Some);
-        assert_eq!(texts(&told(uname, debian)), expected);
+        assert_eq!(texts(&host_info(uname, debian)), expected);
         let rolling = [Some("Arch Linux"), Some("arch"), None, None, None, Some("x86_64"), Some(uname)];
-        assert_eq!(texts(&told(uname, "NAME='Arch Linux'\nID=arch\n")), rolling);
+        assert_eq!(texts(&host_info(uname, "NAME='Arch Linux'\nID=arch\n")), rolling);
         let unknown = [None, None, None, None, None, Some("x86_64"), Some(uname)];
-        assert_eq!(texts(&told(uname, "")), unknown);
+        assert_eq!(texts(&host_info(uname, "")), unknown);
     }
 
     #[test]
-    fn this_machine_tells_its_kernel() {
+    fn host_info_reports_the_local_kernel() {
         let uname = system().uname.expect("it has a kernel");
         assert!(uname.as_str().starts_with("Linux |") && uname.as_str().ends_with(ARCH), "{uname}");
     }

@@ -22,14 +22,14 @@ const NAME: &str = "ar-";
 pub(super) struct KeptSocket(Mutex<Option<(OwnedFd, u64)>>);
 
 impl KeptSocket {
-    /// Takes the socket that the former process left, if there is one.
+    /// Takes the socket that the previous process left, if there is one.
     pub(super) fn inherit() -> Self {
         let inode = std::env::var("LISTEN_FDNAMES").ok().and_then(|name| name.strip_prefix(NAME)?.parse().ok());
         let socket = inode.and_then(|_| ListenFd::from_env().take_unix_datagram(0).ok().flatten());
         Self(Mutex::new(socket.map(OwnedFd::from).zip(inode)))
     }
 
-    /// Closes the socket. Nobody would read from it, and the analysis daemon waits when it is full.
+    /// Closes the socket. No process would read from it, and the analysis daemon waits when it is full.
     pub(super) fn release(&self) {
         if let Some((_, inode)) = self.lock().take() {
             send(&format!("FDSTOREREMOVE=1\nFDNAME={NAME}{inode}"), None);

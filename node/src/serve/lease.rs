@@ -19,7 +19,7 @@ use crate::failure::{Exit, Failure};
 const RENEWALS: u32 = 4;
 
 /// Time limit for the release. It covers an election. If the release fails, the lease expires anyway.
-const RELEASE_WITHIN: Duration = Duration::from_secs(2);
+const RELEASE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Lease that is being renewed.
 pub(super) struct Lease {
@@ -73,7 +73,7 @@ impl Lease {
         if self.task.is_finished() {
             return; // the cluster refused the lease, and `lost` has returned the failure
         }
-        let deadline = deadline.min(Instant::now() + RELEASE_WITHIN);
+        let deadline = deadline.min(Instant::now() + RELEASE_TIMEOUT);
         self.stop.cancel();
         let _ = self.task.await;
         let release = ReleaseLease { node: self.replica.node_id(), generation: self.replica.generation() };
@@ -101,14 +101,14 @@ async fn renewing(
             () = stop.cancelled() => return Ok(()),
             _ = ticks.tick() => {}
         }
-        renew.responses = responses.news(&replica.view().control, renew.node).await;
+        renew.responses = responses.update(&replica.view().control, renew.node).await;
         let id = ChangeId::new(rand::random());
         let mut renewal = pin!(replica.propose_as(id, Change::RenewLease(renew.clone()), Instant::now() + every));
         let renewed = tokio::select! {
             renewed = &mut renewal => renewed,
             () = stop.cancelled() => {
                 // This renewal continues in the background. It must not reach the log after the release.
-                let _ = timeout(RELEASE_WITHIN / 2, renewal).await;
+                let _ = timeout(RELEASE_TIMEOUT / 2, renewal).await;
                 return Ok(());
             }
         };

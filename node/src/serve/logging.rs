@@ -92,7 +92,7 @@ mod tests {
     }
 
     #[test]
-    fn a_line_has_its_part_its_level_and_its_fields_behind_the_message() {
+    fn log_line_has_component_level_message_and_fields() {
         let log = ProcessLog::default();
         let subscriber = tracing_subscriber::registry().with(MemoryLayer(log.clone()));
         tracing::subscriber::with_default(subscriber, || {

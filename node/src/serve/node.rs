@@ -13,7 +13,7 @@ use prometheus_client::registry::Registry;
 use tokio::time::{Instant, timeout_at};
 use tokio_util::sync::CancellationToken;
 
-use super::agent_query_adapter::Questions;
+use super::agent_query_adapter::AgentQueryAdapter;
 use super::files::Files;
 use super::https_agents::HttpsAgents;
 use super::kept_socket::KeptSocket;
@@ -99,13 +99,13 @@ impl Node {
             let notifier = Notifier::start(notify, host.health.subscribe(), &replica, &mut registry)?;
             let gateway = Gateway::start(agents, replica.clone(), &mut registry, enrollment_tls)?;
             let (packages, events) = (gateway.packages(), gateway.event_forwarder());
-            let questions = Arc::new(Questions(Relay::new(replica.clone())));
+            let agent_queries = Arc::new(AgentQueryAdapter(Relay::new(replica.clone())));
             let rest = async {
                 let https_gateway = match https_agents {
                     Some(agents) => Some(agents.start(&replica, &mut registry, packages, events)?),
                     None => None,
                 };
-                match Api::start(api, replica.clone(), questions, &api_tls, registry) {
+                match Api::start(api, replica.clone(), agent_queries, &api_tls, registry) {
                     Ok(api) => Ok((https_gateway, api)),
                     Err(error) => {
                         stop_https(https_gateway, config.node.stop_within).await;
@@ -228,7 +228,7 @@ async fn wait_for_cluster(
             failure = lease.lost() => Err(failure),
         }
     };
-    let waited_enough = async {
+    let wait_timeout = async {
         // A node that has not joined yet knows no agents, so it would refuse all of them.
         let is_in = || replica.status().members.iter().any(|member| member.node_id == config.node.id);
         while config.peers.joins && !is_in() {
@@ -240,7 +240,7 @@ async fn wait_for_cluster(
         ready = ready => ready,
         fatal = replica.failed() => Err(fatal.into()),
         () = stop.cancelled() => Ok(()),
-        () = waited_enough => {
+        () = wait_timeout => {
             tracing::warn!("cluster has no leader yet, opening the ports anyway");
             Ok(())
         }

@@ -45,7 +45,7 @@ pub(super) fn config(
 fn webhook(source: &WebhookSource) -> Result<ReceiverConfig, Failure> {
     let key = |key: &str| format!("notify.webhooks.{key} of {}", source.name);
     let url = match &source.url {
-        WebhookUrl::Here(url) => url.reveal().to_owned(),
+        WebhookUrl::Inline(url) => url.reveal().to_owned(),
         WebhookUrl::InFile(path) => {
             of_file(&key("url_file"), path, password_file::read(path))?.reveal().trim().to_owned()
         }

@@ -19,7 +19,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_node_may_open_as_many_files_as_the_system_allows() {
+    fn open_file_limit_is_raised_to_the_hard_limit() {
         let before = getrlimit(Resource::Nofile);
         setrlimit(Resource::Nofile, Rlimit { current: Some(512), ..before }).unwrap();
         take_all();

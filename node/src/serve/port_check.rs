@@ -60,7 +60,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_port_that_connections_are_given_is_told_to_be_one() {
+    fn ephemeral_port_gets_a_hint() {
         let hint = |port| outgoing_port_hint(port, Some(32_768..=60_999));
         assert!(hint(55_000).unwrap().contains("assigns ports 32768 to 60999"));
         assert_eq!((hint(1_514), hint(61_000), outgoing_port_hint(55_000, None)), (None, None, None));

@@ -34,7 +34,7 @@ impl ResponseFile {
     }
 
     /// Returns the active responses if they differ from those that the cluster knows of this node.
-    pub(super) async fn news(&mut self, control: &Control, node: NodeId) -> Option<Shared<ResponseTable>> {
+    pub(super) async fn update(&mut self, control: &Control, node: NodeId) -> Option<Shared<ResponseTable>> {
         if control.feature_level() < FeatureLevel::WAZUH_COMPATIBILITY {
             return None;
         }
@@ -65,8 +65,8 @@ impl ResponseFile {
         }
         self.is_missing = read.is_err();
         let table = read.ok()?;
-        let former = self.last.replace(table.clone());
-        (former.as_ref() == Some(&table)).then_some(table)
+        let previous = self.last.replace(table.clone());
+        (previous.as_ref() == Some(&table)).then_some(table)
     }
 }
 
@@ -108,36 +108,36 @@ mod tests {
     }
 
     /// Reads the file until its content counts. A read can reach its timeout while other tests use the processor.
-    async fn settled_news(file: &mut ResponseFile, control: &Control) -> Shared<ResponseTable> {
+    async fn settled_update(file: &mut ResponseFile, control: &Control) -> Shared<ResponseTable> {
         for _ in 0..100 {
-            if let Some(news) = file.news(control, NODE).await {
-                return news;
+            if let Some(update) = file.update(control, NODE).await {
+                return update;
             }
         }
         panic!("the content is not reported");
     }
 
     #[tokio::test]
-    async fn active_responses_are_reported_when_they_change_and_every_node_understands_them() {
+    async fn changed_responses_are_reported_from_their_feature_level() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("ar.conf");
         let (mut control, mut file) = (Control::default(), ResponseFile::new(Some(path.clone())));
         fs::write(&path, ENTRY).unwrap();
-        assert!(file.news(&control, NODE).await.is_none(), "earlier versions do not know them");
+        assert!(file.update(&control, NODE).await.is_none(), "earlier versions do not know them");
         apply(&mut control, Change::RaiseLevel(FeatureLevel::NEWEST));
-        assert!(file.news(&control, NODE).await.is_none(), "the manager may still write the file");
-        let first = settled_news(&mut file, &control).await;
+        assert!(file.update(&control, NODE).await.is_none(), "the manager may still write the file");
+        let first = settled_update(&mut file, &control).await;
         report(&mut control, first);
         assert!(control.ar_conf().ends_with(b"\nfirewall-drop180 - firewall-drop - 180\n"));
         for content in [ENTRY, "", ENTRY, ENTRY] {
             fs::write(&path, content).unwrap();
-            assert!(file.news(&control, NODE).await.is_none(), "the manager only writes the file again");
+            assert!(file.update(&control, NODE).await.is_none(), "the manager only writes the file again");
         }
         fs::remove_file(&path).unwrap();
-        assert!(file.news(&control, NODE).await.is_none(), "the cluster keeps what it knows");
-        let removed = ResponseFile::new(None).news(&control, NODE).await.expect("the node has no manager any more");
+        assert!(file.update(&control, NODE).await.is_none(), "the cluster keeps what it knows");
+        let removed = ResponseFile::new(None).update(&control, NODE).await.expect("the node has no manager any more");
         report(&mut control, removed);
         assert_eq!(&control.ar_conf()[..], muster_control::AR_CONF.as_bytes());
-        assert!(ResponseFile::new(None).news(&Control::default(), NODE).await.is_none());
+        assert!(ResponseFile::new(None).update(&Control::default(), NODE).await.is_none());
     }
 }

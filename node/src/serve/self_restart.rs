@@ -18,12 +18,12 @@ pub(super) struct CheckedRestart {
     /// Path of the configuration file.
     pub(super) config: PathBuf,
     /// Token that is cancelled to restart the node.
-    pub(super) start_anew: CancellationToken,
+    pub(super) restart_requested: CancellationToken,
 }
 
 impl RestartHandler for CheckedRestart {
     fn start_anew(&self) -> Result<(), String> {
-        if self.start_anew.is_cancelled() {
+        if self.restart_requested.is_cancelled() {
             return Ok(()); // the agents are moving to other nodes, and then the process restarts
         }
         let read = Config::load(&self.config).map_err(Failure::from).and_then(|config| Files::read(&config));
@@ -31,7 +31,7 @@ impl RestartHandler for CheckedRestart {
             tracing::error!(%failure, "restart refused, the node could not start with its current configuration");
             return Err("the node could not start with its current configuration, see its log".to_owned());
         }
-        self.start_anew.cancel();
+        self.restart_requested.cancel();
         Ok(())
     }
 }

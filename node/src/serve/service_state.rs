@@ -72,7 +72,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_socket_can_be_a_file_or_abstract() {
+    fn notify_socket_can_be_a_file_or_abstract() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("notify").into_os_string();
         let name = format!("@muster-test-{}", uuid::Uuid::new_v4());

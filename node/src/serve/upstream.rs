@@ -13,7 +13,7 @@ use crate::failure::Failure;
 /// Fails if a file is unreadable, or the password file has no password.
 pub(super) fn config(source: &UpstreamSource) -> Result<UpstreamConfig, Failure> {
     let password = match &source.password {
-        UpstreamPassword::Here(password) => password.reveal().to_owned(),
+        UpstreamPassword::Inline(password) => password.reveal().to_owned(),
         UpstreamPassword::InFile(path) => {
             of_file("upstream.password_file", path, password_file::read(path))?.reveal().to_owned()
         }

@@ -20,8 +20,8 @@ pub(super) enum Warning {
     ExposedFile(ExposedFile),
     /// Agents need neither a password nor a certificate to enroll at this address.
     OpenEnrollment(SocketAddr),
-    /// The password of the upstream manager in this file begins or ends with a blank.
-    OuterBlank(PathBuf),
+    /// The password of the upstream manager in this file begins or ends with a space.
+    OuterSpace(PathBuf),
     /// The certificate with this configuration key has expired.
     Expired(String, OffsetDateTime),
     /// The certificate with this configuration key expires soon.
@@ -59,8 +59,8 @@ impl Warning {
         if is_open && !enrollment.listen.ip().to_canonical().is_loopback() {
             warnings.push(Self::OpenEnrollment(enrollment.listen));
         }
-        let has_blank = |file: &&PathBuf| password_file::read(file).is_ok_and(|found| has_outer_blank(&found));
-        warnings.extend(upstream.filter(has_blank).cloned().map(Self::OuterBlank));
+        let has_space = |file: &&PathBuf| password_file::read(file).is_ok_and(|found| has_outer_blank(&found));
+        warnings.extend(upstream.filter(has_space).cloned().map(Self::OuterSpace));
         warnings
     }
 
@@ -88,8 +88,8 @@ impl Warning {
                 %listen, fix = "set enrollment.password_file",
                 "enrollment needs no password, every machine that reaches the port can become an agent"
             ),
-            Self::OuterBlank(file) => tracing::warn!(
-                file = %file.display(), "the password of the upstream manager begins or ends with a blank"
+            Self::OuterSpace(file) => tracing::warn!(
+                file = %file.display(), "the password of the upstream manager begins or ends with a space"
             ),
             Self::Expired(setting, end) => tracing::warn!(setting, date = %end.date(), "a certificate has expired"),
             Self::Expiring(setting, end) => tracing::warn!(setting, date = %end.date(), "a certificate expires soon"),
@@ -105,8 +105,8 @@ impl fmt::Display for Warning {
                 f,
                 "enrollment.password_file is not set: every machine that reaches {listen} can become an agent"
             ),
-            Self::OuterBlank(file) => {
-                write!(f, "the password in upstream.password_file = {} begins or ends with a blank", file.display())
+            Self::OuterSpace(file) => {
+                write!(f, "the password in upstream.password_file = {} begins or ends with a space", file.display())
             }
             Self::Expired(setting, end) => write!(f, "{setting} expired on {}: replace it", end.date()),
             Self::Expiring(setting, end) => write!(f, "{setting} expires on {}: replace it", end.date()),
@@ -120,6 +120,6 @@ fn has_password(config: &Config) -> bool {
     config.users.wazuh.is_some()
         || config.users.wazuh_wui.is_some()
         || config.gateway.enrollment.password.is_some()
-        || matches!(upstream, Some(UpstreamPassword::Here(_)))
+        || matches!(upstream, Some(UpstreamPassword::Inline(_)))
         || config.notify.webhooks.iter().any(WebhookSource::has_secret_url)
 }

@@ -66,7 +66,7 @@ fn start_agents(user: &User<'_>, count: usize) -> Running {
 }
 
 #[test]
-fn a_login_serves_all_commands_and_one_node_is_enough() {
+fn saved_login_works_for_all_commands_with_one_node() {
     let single = Single::new();
     let node = single.start(&single.config("one", ""));
     single.serves();
@@ -265,7 +265,7 @@ fn a_dry_run_names_the_skipped_agent_and_the_reason() {
 }
 
 #[test]
-fn texts_of_the_cluster_control_no_terminal() {
+fn output_escapes_terminal_control_characters() {
     const TEXT: &str = "a\u{1b}[2J\u{7f}\u{9b}\u{202e}\u{2067}\rb";
     let agents = json!([{ "id": "001", "name": "web", "os": { "name": TEXT }, "version": "\u{202e}1v" }]);
     let response = json!({ "data": { "affected_items": agents } }).to_string();
@@ -314,7 +314,7 @@ fn agent_conf_is_converted_and_never_erased() {
 }
 
 #[test]
-fn a_change_that_fails_later_reports_how_many_agents_it_has_changed() {
+fn partial_failure_reports_the_number_of_changed_agents() {
     let agents: Vec<Value> = (1..=4_001).map(|id| json!({ "id": format!("{id:0>3}"), "name": "web" })).collect();
     let items = |items: &[Value]| json!({ "data": { "affected_items": items } }).to_string();
     let (all, changed) = (items(&agents), items(&agents[1..]));
@@ -332,7 +332,7 @@ fn a_change_that_fails_later_reports_how_many_agents_it_has_changed() {
 }
 
 #[test]
-fn a_wait_for_a_node_ends_with_its_address_and_its_state() {
+fn wait_for_a_node_reports_its_address_and_state() {
     let members = json!({ "set_at": 7, "leader": 1, "changing": false, "members": [
         { "node_id": 2, "peer_address": "192.0.2.2:1516", "voter": true, "last_contact_ms": 0, "connected_agents": 5 },
         { "node_id": 4, "peer_address": "192.0.2.4:1516", "voter": false, "last_contact_ms": null },

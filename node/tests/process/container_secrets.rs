@@ -115,7 +115,7 @@ fn each_user_and_new_agents_have_a_password_of_their_own() {
 }
 
 #[test]
-fn secrets_of_an_earlier_version_get_an_enrollment_password_and_stay_as_they_are() {
+fn old_secrets_are_kept_and_get_an_enrollment_password() {
     let deployment = Deployment::new();
     deployment.make_secrets();
     let [wazuh, wazuh_wui] = ["password", "wazuh-wui-password"].map(|file| deployment.read(&format!("secrets/{file}")));
@@ -134,7 +134,7 @@ fn secrets_of_an_earlier_version_get_an_enrollment_password_and_stay_as_they_are
 }
 
 #[test]
-fn an_operator_may_choose_another_way_to_protect_enrollment_or_none() {
+fn enrollment_protection_can_be_replaced_or_disabled() {
     let deployment = Deployment::new();
     deployment.make_secrets();
     for own in ["password = \"open sesame\"\n", "ssl_agent_ca = \"ca.pem\"\n"] {

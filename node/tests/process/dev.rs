@@ -29,17 +29,17 @@ impl Dev {
         Self { child, directory: directory.to_owned() }
     }
 
-    fn told(&self) -> String {
+    fn printed(&self) -> String {
         read(&self.directory.join("out")) + &read(&self.directory.join("err"))
     }
 
-    fn tells(&self, text: &str) {
-        wait_for(&format!("{text:?}"), || self.told().contains(text).then_some(()));
+    fn wait_for_output(&self, text: &str) {
+        wait_for(&format!("{text:?}"), || self.printed().contains(text).then_some(()));
     }
 
     fn pid_of(&self, node: usize) -> u32 {
-        let told = self.told();
-        let (_, rest) = told.split_once(&format!("node {node} pid ")).expect("a pid");
+        let printed = self.printed();
+        let (_, rest) = printed.split_once(&format!("node {node} pid ")).expect("a pid");
         rest.split(|character: char| !character.is_ascii_digit())
             .next()
             .and_then(|pid| pid.parse().ok())
@@ -49,7 +49,7 @@ impl Dev {
     fn stop(mut self) {
         signal(self.child.id(), "INT");
         let status = wait_for("end", || self.child.try_wait().expect("it can be waited for"));
-        assert!(status.success(), "{status}: {}", self.told());
+        assert!(status.success(), "{status}: {}", self.printed());
     }
 }
 
@@ -61,17 +61,17 @@ impl Drop for Dev {
 }
 
 #[test]
-fn a_cluster_of_three_starts_says_when_a_node_dies_and_goes_on_where_it_stopped() {
+fn dev_cluster_reports_a_dead_node_and_keeps_its_data() {
     let directory = tempfile::tempdir().expect("a directory");
     let ports = Ports::take();
     let base_port = ports.port(0);
     let dev = Dev::start(directory.path(), Some(base_port));
-    dev.tells("The cluster is ready");
+    dev.wait_for_output("The cluster is ready");
     let password = read(&directory.path().join("dev/password"));
-    assert!(!dev.told().contains(password.trim()), "the password was printed");
+    assert!(!dev.printed().contains(password.trim()), "the password was printed");
     signal(dev.pid_of(3), "KILL");
-    dev.tells("node 3 ended: signal: 9");
-    dev.tells("restart it: ");
+    dev.wait_for_output("node 3 ended: signal: 9");
+    dev.wait_for_output("restart it: ");
     let config = directory.path().join("dev/node-3/muster.toml");
     let log = directory.path().join("restarted");
     let restarted = muster()
@@ -84,13 +84,13 @@ fn a_cluster_of_three_starts_says_when_a_node_dies_and_goes_on_where_it_stopped(
     let restarted = Running { child: restarted.expect("the program starts") };
     wait_for("restarted node", || read(&log).contains("serving").then_some(()));
     dev.stop();
-    let told = read(&directory.path().join("err"));
-    assert!(told.contains("node 3 still runs") && !told.contains("node 2 still runs"), "{told}");
+    let printed = read(&directory.path().join("err"));
+    assert!(printed.contains("node 3 still runs") && !printed.contains("node 2 still runs"), "{printed}");
     drop(restarted);
 
     let again = Dev::start(directory.path(), None);
-    again.tells("The cluster is ready");
-    again.tells(&format!("https://127.0.0.1:{}", base_port + 20));
+    again.wait_for_output("The cluster is ready");
+    again.wait_for_output(&format!("https://127.0.0.1:{}", base_port + 20));
     assert_eq!(read(&directory.path().join("dev/password")), password);
     let second = run(&["dev", "--dir", directory.path().join("dev").to_str().expect("UTF-8")]);
     assert_eq!(second.status.code(), Some(69));
@@ -99,7 +99,7 @@ fn a_cluster_of_three_starts_says_when_a_node_dies_and_goes_on_where_it_stopped(
 }
 
 #[test]
-fn a_port_in_use_ends_with_69_before_any_node_is_started() {
+fn port_in_use_exits_69_before_any_node_starts() {
     let directory = tempfile::tempdir().expect("a directory");
     let ports = Ports::take();
     let base_port = ports.port(0);

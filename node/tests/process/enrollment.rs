@@ -9,7 +9,7 @@ use muster_simulator::Enroller;
 use crate::program::{Single, wait_for};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_refused_enrollment_is_logged_with_address_and_reason_and_a_flood_gets_few_lines() {
+async fn refused_enrollments_are_logged_with_a_rate_limit() {
     let single = Single::new();
     let text = std::fs::read_to_string(single.config("one", "")).expect("a file");
     let limited =
@@ -44,7 +44,7 @@ async fn a_refused_enrollment_is_logged_with_address_and_reason_and_a_flood_gets
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_agent_that_is_refused_is_logged_with_name_address_and_reason() {
+async fn refused_agent_is_logged_with_name_address_and_reason() {
     let single = Single::new();
     let _node = single.start(&single.config("one", ""));
     single.serves();
@@ -63,7 +63,7 @@ async fn an_agent_that_is_refused_is_logged_with_name_address_and_reason() {
         &["agent connection refused", "name=\"web-01\"", "address=127.0.0.1:", "another key"],
         &["agent connection refused", "agent_id=\"999\"", "address=127.0.0.1:", "has to enroll again"],
     ] {
-        let is_told = || single.printed().lines().any(|line| words.iter().all(|word| line.contains(word)));
-        wait_for(words[3], || is_told().then_some(()));
+        let is_logged = || single.printed().lines().any(|line| words.iter().all(|word| line.contains(word)));
+        wait_for(words[3], || is_logged().then_some(()));
     }
 }

@@ -20,7 +20,7 @@ fn the_error_names_the_group_that_exists() {
 }
 
 #[test]
-fn an_error_in_a_query_is_about_the_text_that_the_user_typed() {
+fn query_error_refers_to_the_typed_text() {
     let api = MockApi::start(|request| {
         let found = if request.contains("%3Bid%3E0") { "found ';'" } else { "found the end of the query" };
         (400, json!({ "detail": format!("at character 7 of q: expected a value, {found}") }).to_string())

@@ -5,22 +5,22 @@ use std::os::unix::fs::PermissionsExt;
 use std::os::unix::net::UnixDatagram;
 use std::process::Stdio;
 
-use crate::program::{PATIENCE, Running, Single, muster, signal, wait_for};
+use crate::program::{Running, Single, TIMEOUT, muster, signal, wait_for};
 
 #[test]
-fn events_go_to_the_managers_socket_and_the_socket_for_answers_is_there_as_long_as_the_node() {
+fn node_forwards_events_and_owns_the_reply_socket() {
     let single = Single::new();
     let path = |name: &str| single.directory.path().join(name);
     let analysis = UnixDatagram::bind(path("queue")).expect("a socket");
-    analysis.set_read_timeout(Some(PATIENCE)).expect("a time-out");
+    analysis.set_read_timeout(Some(TIMEOUT)).expect("a time-out");
     std::fs::write(path("authd.pass"), "\u{feff}open sesame\r\n").expect("a file");
     let text = single.config("one", "[events]\nsocket = \"queue\"\nanswers = \"ar\"\n");
     let text = std::fs::read_to_string(text).expect("a file");
     let text = text.replace("[enrollment]\n", "[enrollment]\npassword_file = \"authd.pass\"\n");
     let node = single.start(&single.write(&text));
     single.serves();
-    let answers = std::fs::metadata(path("ar")).expect("the socket for answers");
-    assert_eq!(answers.permissions().mode() & 0o777, 0o660);
+    let replies = std::fs::metadata(path("ar")).expect("the socket for replies");
+    assert_eq!(replies.permissions().mode() & 0o777, 0o660);
 
     let address = |offset| format!("127.0.0.1:{}", single.port(offset));
     let agents = muster()
@@ -47,5 +47,5 @@ fn events_go_to_the_managers_socket_and_the_socket_for_answers_is_there_as_long_
     drop(agents);
     signal(node.child.id(), "TERM");
     assert_eq!(node.ended(), (Some(0), String::new()));
-    wait_for("end of the socket for answers", || (!path("ar").exists()).then_some(()));
+    wait_for("end of the socket for replies", || (!path("ar").exists()).then_some(()));
 }

@@ -95,7 +95,7 @@ impl Host {
 }
 
 #[test]
-fn setup_asks_writes_once_and_is_undone() {
+fn setup_needs_confirmation_is_idempotent_and_can_be_undone() {
     let host = Host::new();
     let before = host.files();
     let preview = host.set_up(&["--dry-run"]);

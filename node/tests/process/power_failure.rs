@@ -21,7 +21,7 @@ fn interrupt_write(data_dir: &Path) -> PathBuf {
 }
 
 #[test]
-fn a_node_whose_last_write_was_interrupted_starts_and_its_data_can_be_salvaged() {
+fn start_and_salvage_work_after_a_torn_write() {
     let single = Single::new();
     let config = single.config("one", "");
     let node = single.start(&config);

@@ -12,7 +12,7 @@ use muster_node::Authority;
 use tempfile::TempDir;
 
 /// Timeout for every wait in a test. On a loaded machine, short operations can take seconds.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(180);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(180);
 
 /// The program under test.
 pub(crate) fn muster() -> Command {
@@ -31,14 +31,14 @@ pub(crate) fn only_line(output: &Output) -> String {
     text.trim_end().to_owned()
 }
 
-/// Waits until `look` returns a value.
-pub(crate) fn wait_for<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
-    let deadline = Instant::now() + PATIENCE;
+/// Waits until `poll` returns a value.
+pub(crate) fn wait_for<T>(what: &str, mut poll: impl FnMut() -> Option<T>) -> T {
+    let deadline = Instant::now() + TIMEOUT;
     loop {
-        if let Some(found) = look() {
+        if let Some(found) = poll() {
             return found;
         }
-        assert!(Instant::now() < deadline, "no {what} within {PATIENCE:?}");
+        assert!(Instant::now() < deadline, "no {what} within {TIMEOUT:?}");
         std::thread::sleep(Duration::from_millis(20));
     }
 }

@@ -53,14 +53,14 @@ fn check_first_token(single: &Single) -> Api {
     single.serves();
     let api = Api::of(single);
     wait_for("new signing key", || single.printed().contains("signing key replaced").then_some(()));
-    let agents = api.ask(Method::GET, "/agents");
+    let agents = api.request(Method::GET, "/agents");
     assert_eq!(agents["error"], 0, "{agents}");
     api
 }
 
 /// Checks agents, groups, files, users, roles and commands of the fixture.
 fn check_state(api: &Api) {
-    let get = |path: &str| api.ask(Method::GET, path);
+    let get = |path: &str| api.request(Method::GET, path);
     let agents = get("/agents?select=id,name,group&q=id!=000");
     let field = |item: &Value, name: &str| item[name].clone();
     let items = agents["data"]["affected_items"].as_array().expect("agents");
@@ -82,14 +82,14 @@ fn check_state(api: &Api) {
 }
 
 #[test]
-fn a_data_directory_of_format_version_1_opens_with_everything_in_it() {
+fn format_1_data_directory_opens_without_loss() {
     let single = Single::new();
     FORMAT_1.copy_data_to(&single.data_dir());
     single.certify("fixture");
     let node = single.start(&single.config("fixture", ""));
     let api = check_first_token(&single);
     check_state(&api);
-    let audit = api.ask(Method::GET, "/v1/audit").to_string();
+    let audit = api.request(Method::GET, "/v1/audit").to_string();
     assert!(audit.contains(r#""change":"create_rule""#) && audit.contains(r#""target":"restart: all""#), "{audit}");
     signal(node.child.id(), "TERM");
     assert_eq!(node.ended(), (Some(0), String::new()));
@@ -112,7 +112,7 @@ fn a_snapshot_of_format_version_1_starts_a_new_cluster() {
 }
 
 #[test]
-fn a_restored_cluster_has_new_passwords_if_the_former_ones_are_lost() {
+fn restore_can_set_new_passwords() {
     let single = Single::new();
     let backup = FORMAT_1.path("backup");
     let config = single.config("one", "");
@@ -155,19 +155,19 @@ fn level_4_config(single: &Single, cluster: &str) -> String {
 fn check_responses(single: &Single, ignored: &[&str]) {
     single.serves();
     let api = Api::of(single);
-    let level = || api.ask(Method::GET, "/v1/cluster")["feature_level"].as_u64();
+    let level = || api.request(Method::GET, "/v1/cluster")["feature_level"].as_u64();
     wait_for("newest feature level", || (level() == Some(FeatureLevel::NEWEST.get().into())).then_some(()));
-    let synced = || api.ask(Method::GET, "/agents/summary/status")["data"]["configuration"]["synced"].as_u64();
+    let synced = || api.request(Method::GET, "/agents/summary/status")["data"]["configuration"]["synced"].as_u64();
     wait_for("active responses of the node", || (synced() > Some(0)).then_some(()));
     let recorded: Map<_, _> = serde_json::from_str(&read(&LEVEL_4.path("responses.json"))).expect("JSON");
     assert_eq!(recorded.len(), 21);
     for (path, response) in &recorded {
-        assert_contains(&api.ask(Method::GET, path), response, ignored, path);
+        assert_contains(&api.request(Method::GET, path), response, ignored, path);
     }
 }
 
 #[test]
-fn a_data_directory_of_level_4_has_everything() {
+fn level_4_data_directory_opens_without_loss() {
     let single = Single::new();
     LEVEL_4.copy_data_to(&single.data_dir());
     single.certify("fixture");

@@ -8,11 +8,11 @@ use std::process::{Command, Stdio};
 use muster_control::FeatureLevel;
 use reqwest::Method;
 
-use crate::program::{PATIENCE, Running, Single, muster, only_line, read, run, signal, wait_for};
+use crate::program::{Running, Single, TIMEOUT, muster, only_line, read, run, signal, wait_for};
 use crate::simulate::Api;
 
 #[test]
-fn a_new_cluster_keeps_its_first_passwords_to_itself_and_stops_in_order() {
+fn new_cluster_hides_its_passwords_and_stops_gracefully() {
     let single = Single::new();
     let node = single.start(&single.config("one", ""));
     single.serves();
@@ -43,15 +43,15 @@ fn a_new_cluster_serves_only_at_its_feature_level() {
     let single = Single::new();
     let _node = single.start(&single.config("one", ""));
     single.serves();
-    let cluster = Api::of(&single).ask(Method::GET, "/v1/cluster");
+    let cluster = Api::of(&single).request(Method::GET, "/v1/cluster");
     assert_eq!(cluster["feature_level"], FeatureLevel::NEWEST.get(), "{cluster}");
 }
 
 #[test]
-fn passwords_that_were_chosen_are_nowhere_on_the_disk_in_plain_text() {
+fn configured_passwords_are_not_stored_in_plain_text() {
     let single = Single::new();
-    let chosen = "[users]\nwazuh_password = \"Chosen.Pass-1\"\nwazuh_wui_password = \"Chosen.Pass-2\"";
-    let node = single.start(&single.config("one", chosen));
+    let configured = "[users]\nwazuh_password = \"Chosen.Pass-1\"\nwazuh_wui_password = \"Chosen.Pass-2\"";
+    let node = single.start(&single.config("one", configured));
     single.serves();
     signal(node.child.id(), "TERM");
     assert_eq!(node.ended().0, Some(0));
@@ -93,8 +93,8 @@ fn trap_22_a_node_that_is_not_ready_does_not_listen_for_agents() {
     wait_for("served agents", || {
         let ports = [single.port(1), single.port(2)];
         let listens = ports.iter().any(|port| std::net::TcpStream::connect(("127.0.0.1", *port)).is_ok());
-        let gave_up_waiting = single.printed().contains("cluster has no leader yet, opening the ports anyway");
-        assert!(!listens || gave_up_waiting, "it listens too early: {}", single.printed());
+        let timed_out = single.printed().contains("cluster has no leader yet, opening the ports anyway");
+        assert!(!listens || timed_out, "it listens too early: {}", single.printed());
         listens.then_some(())
     });
     signal(node.child.id(), "TERM");
@@ -102,7 +102,7 @@ fn trap_22_a_node_that_is_not_ready_does_not_listen_for_agents() {
 }
 
 #[test]
-fn a_data_directory_of_another_cluster_ends_with_65() {
+fn data_directory_of_another_cluster_exits_65() {
     let single = Single::new();
     let node = single.start(&single.config("one", ""));
     single.serves();
@@ -116,7 +116,7 @@ fn a_data_directory_of_another_cluster_ends_with_65() {
 }
 
 #[test]
-fn a_data_directory_in_use_ends_with_65() {
+fn data_directory_in_use_exits_65() {
     let single = Single::new();
     let _node = single.start(&single.config("one", ""));
     single.serves();
@@ -129,12 +129,12 @@ fn a_data_directory_in_use_ends_with_65() {
 }
 
 #[test]
-fn a_node_that_could_not_start_again_goes_on_until_its_configuration_is_right() {
+fn restart_is_refused_while_the_configuration_is_invalid() {
     let single = Single::new();
     let mut node = single.start(&single.config("one", ""));
     single.serves();
     let api = Api::of(&single);
-    let restart = || assert_eq!(api.ask(Method::PUT, "/manager/restart")["error"], 0);
+    let restart = || assert_eq!(api.request(Method::PUT, "/manager/restart")["error"], 0);
     let nowhere = "[upstream]\nurl = \"https://127.0.0.1:1\"\nca = \"nowhere.pem\"\nuser = \"me\"\npassword = \"mine\"";
     for (broken, words) in [("[nonsense]", "nonsense"), (nowhere, "nowhere.pem")] {
         single.config("one", broken);
@@ -157,11 +157,11 @@ fn a_node_that_could_not_start_again_goes_on_until_its_configuration_is_right() 
 /// systemd starts the units that need this node after `READY=1`. After `STOPPING=1`, it kills a process that does not end,
 /// so a node that restarts itself must not send it.
 #[test]
-fn systemd_learns_when_a_node_serves_restarts_and_stops() {
+fn systemd_is_notified_of_start_restart_and_stop() {
     let single = Single::new();
     let path = single.directory.path().join("notify");
     let systemd = UnixDatagram::bind(&path).expect("a socket");
-    systemd.set_read_timeout(Some(PATIENCE)).expect("a time-out");
+    systemd.set_read_timeout(Some(TIMEOUT)).expect("a time-out");
     let next = || {
         let mut message = [0; 64];
         let length = systemd.recv(&mut message).expect("a message in time");
@@ -180,7 +180,7 @@ fn systemd_learns_when_a_node_serves_restarts_and_stops() {
     for port in [0, 1, 2] {
         TcpStream::connect(("127.0.0.1", single.port(port))).expect("the port is open");
     }
-    assert_eq!(Api::of(&single).ask(Method::PUT, "/manager/restart")["error"], 0);
+    assert_eq!(Api::of(&single).request(Method::PUT, "/manager/restart")["error"], 0);
     assert_eq!([next(), next()], ["RELOADING=1", "READY=1"]);
     signal(node.child.id(), "TERM");
     assert_eq!(next(), "STOPPING=1");
@@ -188,7 +188,7 @@ fn systemd_learns_when_a_node_serves_restarts_and_stops() {
 }
 
 #[test]
-fn a_node_stops_in_order_when_whoever_started_it_is_gone() {
+fn node_stops_gracefully_when_its_stdin_closes() {
     let single = Single::new();
     let mut child = muster()
         .args(["serve", "--stop-with-stdin", "--config", &single.config("one", "")])

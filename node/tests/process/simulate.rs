@@ -14,7 +14,7 @@ use crate::program::{Running, Single, muster, read, signal, wait_for};
 const AGENTS: usize = 40;
 
 /// Number of agents with faults: two clones, four that reconnect repeatedly, and four with invalid frames.
-const MISBEHAVING: usize = 10;
+const FAULTY: usize = 10;
 const SHARES: &str = "clones=5,flaps=10,garbage=10";
 
 /// Client of the API with the first user of the cluster.
@@ -36,19 +36,19 @@ impl Api {
         let mut api =
             Self { runtime, http, base: format!("https://127.0.0.1:{}", single.port(0)), token: String::new() };
         let login = api.http.post(format!("{}/security/user/authenticate", api.base));
-        let answer = api.answer(login.basic_auth("wazuh", passwords["wazuh"].as_str()));
-        api.token = answer["data"]["token"].as_str().expect("a token").to_owned();
+        let response = api.send(login.basic_auth("wazuh", passwords["wazuh"].as_str()));
+        api.token = response["data"]["token"].as_str().expect("a token").to_owned();
         api
     }
 
-    pub(crate) fn ask(&self, method: Method, path: &str) -> Value {
-        self.answer(self.http.request(method, format!("{}{path}", self.base)).bearer_auth(&self.token))
+    pub(crate) fn request(&self, method: Method, path: &str) -> Value {
+        self.send(self.http.request(method, format!("{}{path}", self.base)).bearer_auth(&self.token))
     }
 
-    fn answer(&self, request: reqwest::RequestBuilder) -> Value {
+    fn send(&self, request: reqwest::RequestBuilder) -> Value {
         self.runtime.block_on(async {
-            let response = request.send().await.expect("the node answers");
-            response.json().await.expect("an answer in JSON")
+            let response = request.send().await.expect("the node responds");
+            response.json().await.expect("a response in JSON")
         })
     }
 }
@@ -83,9 +83,9 @@ impl Run {
     }
 
     /// Waits for the end, and returns the totals and the counters of each agent.
-    fn told(self) -> (Value, Vec<Value>) {
-        let (code, told) = self.agents.ended();
-        assert_eq!(code, Some(0), "{told}");
+    fn results(self) -> (Value, Vec<Value>) {
+        let (code, results) = self.agents.ended();
+        assert_eq!(code, Some(0), "{results}");
         let json = |line: &str| serde_json::from_str(line).expect("a line of JSON");
         let lines = |name: &str| read(&self.directory.join(name)).lines().map(json).collect::<Vec<Value>>();
         let mut summary = lines("summary");
@@ -100,43 +100,43 @@ fn roles(each: &[Value]) -> Vec<[&Value; 3]> {
 }
 
 #[test]
-fn agents_of_every_kind_are_restarted_once_and_tell_at_the_end_what_each_saw() {
+fn all_kinds_of_agents_restart_once_and_report_their_counts() {
     let single = Single::new();
     let _node = single.start(&single.config("one", ""));
     single.serves();
     // This run ends before the second agent connects.
-    let (enrolled, cast) = Run::start(&single, &["--ramp", "1h", "--duration", "0s"]).told();
+    let (enrolled, cast) = Run::start(&single, &["--ramp", "1h", "--duration", "0s"]).results();
     assert_eq!((&enrolled["enrolled"], &enrolled["enroll_failures"]), (&json!(AGENTS), &json!(0)), "{enrolled}");
     assert_eq!(enrolled["behaviours"], json!({"clone": 2, "clones": 2, "flaps": 4, "garbage": 4}));
     assert_eq!(enrolled["kinds"].as_object().map(serde_json::Map::len), Some(20), "{enrolled}");
     let good: Vec<&Value> =
         cast.iter().filter(|agent| agent["behaviour"].is_null()).map(|agent| &agent["id"]).collect();
-    assert_eq!(good.len(), AGENTS - MISBEHAVING);
+    assert_eq!(good.len(), AGENTS - FAULTY);
 
     let run = Run::start(&single, &[]);
     let api = Api::of(&single);
     // Agents before 4.14 restart when they get their group files, and could be offline at the end.
     wait_for("agents with their group files", || {
         let path = "/agents?status=active&group_config_status=synced&select=id";
-        let agents = api.ask(Method::GET, path)["data"]["affected_items"].clone();
+        let agents = api.request(Method::GET, path)["data"]["affected_items"].clone();
         let active = agents.as_array().expect("a list").iter().filter(|agent| good.contains(&&agent["id"]));
         (active.count() == good.len()).then_some(())
     });
-    api.ask(Method::PUT, "/agents/restart");
+    api.request(Method::PUT, "/agents/restart");
     // Other agents are ignored, because the evidence for their restarts may take minutes.
     wait_for("proof of all restarts", || {
-        let command = api.ask(Method::GET, "/v1/commands")["commands"][0]["id"].clone();
-        let deliveries = api.ask(Method::GET, &format!("/v1/commands/{command}"))["deliveries"].clone();
+        let command = api.request(Method::GET, "/v1/commands")["commands"][0]["id"].clone();
+        let deliveries = api.request(Method::GET, &format!("/v1/commands/{command}"))["deliveries"].clone();
         let confirmed = deliveries.as_array().expect("a list").iter().filter(|to| to["stage"] == "confirmed");
         (confirmed.filter(|to| good.contains(&&to["agent"])).count() == good.len()).then_some(())
     });
     signal(run.agents.child.id(), "INT");
-    let (summary, each) = run.told();
+    let (summary, each) = run.results();
     assert_eq!(roles(&each), roles(&cast), "the same by the same seed");
     let shown = each.iter().map(Value::to_string).collect::<Vec<_>>().join("\n");
-    let saw = |agent: &Value, name: &str| agent[name].as_u64().unwrap_or_default();
+    let count_of = |agent: &Value, name: &str| agent[name].as_u64().unwrap_or_default();
     for name in ["accepted", "events", "keepalives", "restarts_received", "restarts_done", "flaps", "garbage_frames"] {
-        let sum: u64 = each.iter().map(|agent| saw(agent, name)).sum();
+        let sum: u64 = each.iter().map(|agent| count_of(agent, name)).sum();
         assert!(sum > 0 && summary[name] == sum, "{name}: {sum} of {}\n{shown}", summary[name]);
     }
     assert_eq!(summary["restarts_doubled"], 0, "{shown}");
@@ -144,11 +144,11 @@ fn agents_of_every_kind_are_restarted_once_and_tell_at_the_end_what_each_saw() {
         let machines = each.iter().filter(|other| other["id"] == agent["id"]);
         // An agent that applies new group files refuses restarts, and gets them again later.
         let restarts: u64 =
-            machines.map(|agent| saw(agent, "restarts_received") - saw(agent, "restarts_refused")).sum();
+            machines.map(|agent| count_of(agent, "restarts_received") - count_of(agent, "restarts_refused")).sum();
         assert!(restarts <= 1, "{agent}\n{shown}");
         if good.contains(&&agent["id"]) {
-            assert_eq!([restarts, saw(agent, "restarts_done")], [1, 1], "{agent}\n{shown}");
-            assert!(agent["online_at_end"] == true && saw(agent, "events") > 0, "{agent}\n{shown}");
+            assert_eq!([restarts, count_of(agent, "restarts_done")], [1, 1], "{agent}\n{shown}");
+            assert!(agent["online_at_end"] == true && count_of(agent, "events") > 0, "{agent}\n{shown}");
         }
     }
 }

@@ -15,7 +15,7 @@ use rustls::server::ParsedCertificate;
 use crate::program::{Single, muster, only_line, run};
 
 #[test]
-fn a_mistake_on_the_command_line_ends_with_64_and_one_line() {
+fn usage_error_exits_64_with_one_line() {
     for args in [&["serve"][..], &["serve", "--confg", "x"], &["surve"], &["dev", "--base-port", "70000"]] {
         let output = run(args);
         assert_eq!(output.status.code(), Some(64), "{args:?}");
@@ -24,7 +24,7 @@ fn a_mistake_on_the_command_line_ends_with_64_and_one_line() {
 }
 
 #[test]
-fn help_and_version_are_no_mistake() {
+fn help_and_version_exit_0() {
     for command in ["", "serve", "dev", "simulate", "import", "export"] {
         let help = [command, "--help"];
         let output = run(if command.is_empty() { &help[1..] } else { &help });
@@ -35,7 +35,7 @@ fn help_and_version_are_no_mistake() {
 }
 
 #[test]
-fn an_unknown_key_ends_with_64_and_one_line_that_names_it() {
+fn unknown_key_exits_64_and_is_named_in_one_line() {
     let single = Single::new();
     let output = run(&["serve", "--config", &single.config("one", "max_strangrs = 5")]);
     assert_eq!(output.status.code(), Some(64));
@@ -45,14 +45,14 @@ fn an_unknown_key_ends_with_64_and_one_line_that_names_it() {
 }
 
 #[test]
-fn a_missing_file_ends_with_64_and_is_named() {
+fn missing_file_exits_64_and_is_named() {
     let output = run(&["serve", "--config", "/nowhere/muster.toml"]);
     assert_eq!(output.status.code(), Some(64));
     assert!(only_line(&output).contains("/nowhere/muster.toml"), "{}", only_line(&output));
 }
 
 #[test]
-fn a_contradiction_ends_with_64_and_names_both_keys() {
+fn conflicting_keys_exit_64_and_are_named() {
     let single = Single::new();
     let output = run(&["serve", "--config", &single.config("one", "[agents]\nseen_interval = \"1h\"")]);
     assert_eq!(output.status.code(), Some(64));
@@ -70,7 +70,7 @@ fn a_check_prints_every_default_and_starts_nothing() {
 }
 
 #[test]
-fn a_check_refuses_certificates_that_are_missing_swapped_or_of_another_node() {
+fn check_refuses_missing_swapped_and_foreign_certificates() {
     let single = Single::new();
     let text = fs::read_to_string(single.config("one", "")).expect("a file");
     let (ca, certificate, key) = ("one/ca.pem", "one/node-1.pem", "one/node-1.key");
@@ -103,7 +103,7 @@ fn a_check_refuses_certificates_that_are_missing_swapped_or_of_another_node() {
 }
 
 #[test]
-fn help_has_no_colour_in_a_pipe_and_some_if_it_is_forced() {
+fn help_has_no_colour_in_a_pipe_unless_forced() {
     let help = |variables: &[(&str, &str)]| {
         let mut command = muster();
         ["NO_COLOR", "CLICOLOR", "CLICOLOR_FORCE"].iter().for_each(|name| _ = command.env_remove(name));
@@ -116,7 +116,7 @@ fn help_has_no_colour_in_a_pipe_and_some_if_it_is_forced() {
 }
 
 #[test]
-fn each_host_of_a_certificate_is_a_name_of_its_own_and_a_port_is_refused() {
+fn certificate_hosts_are_split_and_must_have_no_port() {
     let directory = tempfile::tempdir().expect("a directory");
     let dir = directory.path().to_str().expect("UTF-8");
     let certify = |host: &str| run(&["certs", "server", "--dir", dir, "--host", host]);
@@ -146,7 +146,7 @@ fn expose(path: &Path) {
 }
 
 #[test]
-fn a_private_file_that_other_users_can_read_is_named_with_mode_and_fix() {
+fn world_readable_secret_is_named_with_mode_and_fix() {
     let single = Single::new();
     let path = |name: &str| single.directory.path().join(name);
     let names = ["one/node-1.key", "api.key", "enrollment.key", "authd.pass", "upstream.pass", "data/passwords.toml"];
@@ -179,7 +179,7 @@ fn a_private_file_that_other_users_can_read_is_named_with_mode_and_fix() {
         fs::set_permissions(path(name), Permissions::from_mode(0o600)).expect("its permissions");
     }
     fs::write(path("upstream.pass"), "secret \r\n").expect("a file");
-    assert!(check(&config).contains("upstream.pass begins or ends with a blank"));
+    assert!(check(&config).contains("upstream.pass begins or ends with a space"));
     fs::write(path("upstream.pass"), "secret\r\n").expect("a file");
     assert_eq!(check(&config), "");
     let text = fs::read_to_string(&config).expect("a file");
@@ -188,7 +188,7 @@ fn a_private_file_that_other_users_can_read_is_named_with_mode_and_fix() {
 }
 
 #[test]
-fn a_node_starts_with_a_key_that_other_users_can_read_and_warns() {
+fn node_starts_with_a_world_readable_key_and_warns() {
     let single = Single::new();
     let key = single.directory.path().join("one/node-1.key");
     expose(&key);
@@ -202,7 +202,7 @@ fn a_node_starts_with_a_key_that_other_users_can_read_and_warns() {
 }
 
 #[test]
-fn a_command_that_reads_a_private_file_that_other_users_can_read_warns() {
+fn command_warns_of_a_world_readable_secret() {
     let directory = tempfile::tempdir().expect("a directory");
     let path = |name: &str| directory.path().join(name).display().to_string();
     let node = ["certs", "node", "--cluster", "one", "--node", "1", "--host", "a", "--dir", &path("")];
@@ -224,7 +224,7 @@ fn a_command_that_reads_a_private_file_that_other_users_can_read_warns() {
 }
 
 #[test]
-fn a_port_in_use_ends_with_69_and_names_the_key() {
+fn port_in_use_exits_69_and_names_the_key() {
     for (key, offset) in [("api.listen", 0), ("channel.listen", 1), ("enrollment.listen", 2), ("peers.listen", 3)] {
         let single = Single::new();
         let port = single.port(offset);
@@ -238,7 +238,7 @@ fn a_port_in_use_ends_with_69_and_names_the_key() {
 }
 
 #[test]
-fn a_certificate_of_another_node_ends_with_64() {
+fn certificate_of_another_node_exits_64() {
     let single = Single::new();
     let config = single.config("one", "");
     let text = std::fs::read_to_string(&config).expect("a file");
@@ -249,7 +249,7 @@ fn a_certificate_of_another_node_ends_with_64() {
 }
 
 #[test]
-fn a_certificate_that_is_not_there_ends_with_64_and_names_the_key() {
+fn missing_certificate_exits_64_and_names_the_key() {
     let single = Single::new();
     std::fs::remove_file(single.directory.path().join("one/ca.pem")).expect("it was there");
     let output = run(&["serve", "--config", &single.config("one", "")]);
@@ -258,7 +258,7 @@ fn a_certificate_that_is_not_there_ends_with_64_and_names_the_key() {
 }
 
 #[test]
-fn files_of_enrollment_that_cannot_be_used_end_with_64_and_are_named_without_what_they_say() {
+fn invalid_enrollment_file_exits_64_and_hides_its_content() {
     let single = Single::new();
     let file = single.directory.path().join("file");
     std::fs::write(&file, "pw\nSECRET\n").expect("a file");
@@ -276,7 +276,7 @@ fn files_of_enrollment_that_cannot_be_used_end_with_64_and_are_named_without_wha
 }
 
 #[test]
-fn a_broken_file_to_import_ends_with_65_before_anybody_is_asked() {
+fn damaged_import_file_exits_65_before_any_request() {
     let directory = tempfile::tempdir().expect("a directory");
     let path = |name: &str| directory.path().join(name).display().to_string();
     let (keys, db) = (path("client.keys"), path("global.db"));

@@ -196,14 +196,14 @@ const DEV_HTTPS: [&str; 3] = ["127.0.0.1:1517", "127.0.0.1:1527", "127.0.0.1:153
 
 impl SimulateArgs {
     /// Returns the settings of all agents.
-    pub(crate) fn casting(&self, seed: u64) -> FleetSpec {
+    pub(crate) fn spec(&self, seed: u64) -> FleetSpec {
         let releases = self.releases();
-        let pace = if self.tuned { AgentTimings::tuned() } else { AgentTimings::real() };
-        let pace = AgentTimings {
+        let timings = if self.tuned { AgentTimings::tuned() } else { AgentTimings::real() };
+        let timings = AgentTimings {
             gap: self.restart_gap,
             settle: self.restart_gap,
-            retry: self.retry.unwrap_or(pace.retry),
-            ..pace
+            retry: self.retry.unwrap_or(timings.retry),
+            ..timings
         };
         let nodes = if self.nodes.is_empty() { DEV_NODES.map(str::to_owned).to_vec() } else { self.nodes.clone() };
         let https = self.https_nodes();
@@ -218,7 +218,7 @@ impl SimulateArgs {
         };
         FleetSpec {
             base: AgentConfig {
-                pace,
+                timings,
                 has_ar_conf: self.ar_conf,
                 enroller: enroller.clone().filter(|_| !self.no_renewal),
                 https,
@@ -279,7 +279,7 @@ impl SimulateArgs {
 
     fn releases(&self) -> Vec<Release> {
         let releases = |versions: &Versions| match versions {
-            Versions::Mix => Release::LANDMARKS.to_vec(),
+            Versions::Mix => Release::REFERENCE_VERSIONS.to_vec(),
             Versions::One(release) => vec![*release],
         };
         self.agent_version.iter().flat_map(releases).collect()

@@ -47,7 +47,7 @@ Examples:
 /// Returns the text behind the list of options.
 pub(crate) fn help() -> String {
     let behaviours: String =
-        FaultProfile::ALL.iter().map(|habit| format!("\n  {:<19} {}", habit.name(), habit.help())).collect();
+        FaultProfile::ALL.iter().map(|profile| format!("\n  {:<19} {}", profile.name(), profile.help())).collect();
     format!(
         "{WHAT_AGENTS_DO}\n\nFault profiles for --behave:{behaviours}\n  From version 5.0 on, profiles that concern a \
          connection or a reply have no effect.\n\n{WHAT_YOU_SEE}"

@@ -94,7 +94,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn identities_are_read_as_they_were_written() {
+    fn identities_round_trip_through_a_file() {
         let directory = tempfile::tempdir().unwrap();
         let file = directory.path().join("sim.keys");
         let identities: Vec<ClientKeyLine> = vec!["001 a1 any k1".parse().unwrap(), "002 a2 any k2".parse().unwrap()];

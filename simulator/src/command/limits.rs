@@ -41,8 +41,8 @@ fn raised(limit: Rlimit, agents: usize) -> anyhow::Result<Option<Rlimit>> {
 /// Fails if there are too few ports. The error explains how to add some.
 pub(crate) fn ensure_ports(needed: usize, servers: usize, sources: usize) -> anyhow::Result<()> {
     let Some(ports) = ephemeral_ports::range().map(|range| range.len()) else { return Ok(()) };
-    let room = ports * servers.max(1) * sources.max(1);
-    if needed > room {
+    let capacity = ports * servers.max(1) * sources.max(1);
+    if needed > capacity {
         bail!(
             "the agents need {needed} source ports, but there are only {ports} per address and server: add further \
              addresses of this machine with --source, or increase net.ipv4.ip_local_port_range"
@@ -67,7 +67,7 @@ mod tests {
     }
 
     #[test]
-    fn a_hard_limit_that_is_too_low_is_told_with_what_to_do() {
+    fn low_hard_limit_is_reported_with_a_fix() {
         let error = raised(limit(1_024, 4_096), 20_000).unwrap_err().to_string();
         for piece in ["need 20064 open files", "hard limit is 4096", "ulimit -Hn 20064", "LimitNOFILE=20064"] {
             assert!(error.contains(piece), "{error}");
@@ -75,7 +75,7 @@ mod tests {
     }
 
     #[test]
-    fn more_agents_than_ports_are_told_with_what_to_do() {
+    fn port_shortage_is_reported_with_a_fix() {
         assert!(ensure_ports(1_000_000, 1, 1).unwrap_err().to_string().contains("--source"));
         assert!(ensure_ports(10, 1, 1).is_ok());
     }

@@ -12,7 +12,7 @@ use serde_json::{Map, Value, json};
 use crate::config::Transport;
 use crate::fleet::Fleet;
 use crate::fleet::spec::FleetMember;
-use crate::stats::{Count, Seen};
+use crate::stats::{Count, StatsSnapshot};
 
 /// Interval between two progress lines.
 pub(crate) const DISPLAY_INTERVAL: Duration = Duration::from_secs(5);
@@ -71,7 +71,7 @@ impl Report {
     }
 
     /// Returns the totals of all agents as a JSON object. Without agents, it contains only the enrollment.
-    pub(crate) fn summary(&self, seen: Option<&[Seen]>, roles: &[FleetMember]) -> Value {
+    pub(crate) fn summary(&self, seen: Option<&[StatsSnapshot]>, roles: &[FleetMember]) -> Value {
         let seconds = |time: Duration| (time.as_secs_f64() * 1_000.0).round() / 1_000.0;
         let mut summary = Map::new();
         let mut put = |key: &str, value: Value| summary.insert(key.to_owned(), value);
@@ -86,7 +86,7 @@ impl Report {
             put("run_seconds", json!(seconds(self.launched.elapsed())));
             put("all_online_seconds", json!(self.all_online_after.map(seconds)));
             put("fewest_online", json!(self.fewest_online));
-            put("online_at_end", json!(seen.iter().map(Seen::online).sum::<u64>()));
+            put("online_at_end", json!(seen.iter().map(StatsSnapshot::online).sum::<u64>()));
             for count in Count::ALL {
                 put(count.name(), json!(seen.iter().map(|seen| seen.get(*count)).sum::<u64>()));
             }
@@ -99,7 +99,7 @@ impl Report {
 ///
 /// # Errors
 /// Fails if the file is not writable.
-pub(crate) fn write_each(file: &Path, seen: &[Seen], roles: &[FleetMember]) -> anyhow::Result<()> {
+pub(crate) fn write_each(file: &Path, seen: &[StatsSnapshot], roles: &[FleetMember]) -> anyhow::Result<()> {
     let write = || {
         let mut out = std::io::BufWriter::new(std::fs::File::create(file)?);
         seen.iter().zip(roles).try_for_each(|(seen, role)| writeln!(out, "{}", each(seen, role)))?;
@@ -108,7 +108,7 @@ pub(crate) fn write_each(file: &Path, seen: &[Seen], roles: &[FleetMember]) -> a
     write().with_context(|| format!("cannot write {}", file.display()))
 }
 
-fn each(seen: &Seen, role: &FleetMember) -> Value {
+fn each(seen: &StatsSnapshot, role: &FleetMember) -> Value {
     let identity = &role.member.identity;
     let mut line = Map::new();
     line.insert("id".to_owned(), json!(identity.id));
@@ -144,7 +144,7 @@ fn kind(role: &FleetMember) -> String {
 }
 
 fn behaviour(role: &FleetMember) -> Option<String> {
-    let name = role.habit.map(|habit| habit.name());
+    let name = role.profile.map(|profile| profile.name());
     name.or(role.is_clone.then_some("clone")).map(str::to_owned)
 }
 

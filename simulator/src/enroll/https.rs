@@ -17,7 +17,7 @@ use sha2::{Digest as _, Sha256};
 
 use super::EnrollError;
 use crate::https::HttpsNodes;
-use crate::https::request::{Answer, HttpsRequest, Outcome};
+use crate::https::request::{HttpsRequest, HttpsResponse, Outcome};
 
 /// Timeout for an enrollment.
 const TIMEOUT: Duration = Duration::from_secs(35);
@@ -80,9 +80,9 @@ impl HttpsEnroller {
         {
             let agent: AgentId = identity.id.parse().map_err(|_| refused("the agent has no valid id"))?;
             let proof = (Credential::ReEnrollment(agent), EnrollmentKey::of_reenrollment(&secret));
-            let answer = self.ask(applicant, Some(proof), server).await?;
-            if answer.outcome() != Outcome::UnknownAgent {
-                return self.read(&answer);
+            let response = self.request_key(applicant, Some(proof), server).await?;
+            if response.outcome() != Outcome::UnknownAgent {
+                return self.read(&response);
             }
             self.secrets().remove(&identity.id);
         }
@@ -92,7 +92,7 @@ impl HttpsEnroller {
             (None, Some(password)) => Some((Credential::Password, EnrollmentKey::of_password(password))),
             (None, None) => None,
         };
-        self.read(&self.ask(applicant, proof, server).await?)
+        self.read(&self.request_key(applicant, proof, server).await?)
     }
 
     /// Lets the agents trust the authority in a token. They download its certificate if the token contains only its
@@ -104,11 +104,11 @@ impl HttpsEnroller {
         let (pem, pin) = match authority {
             Authority::Certificate(pem) => (pem.clone().into_bytes(), None),
             Authority::Pin(pin) => {
-                let answer = self.send(HttpsRequest::get("/cacerts", server, TIMEOUT)).await?;
-                if answer.outcome() != Outcome::Done {
-                    return Err(refused(&format!("status {} instead of the certificate authority", answer.status)));
+                let response = self.send(HttpsRequest::get("/cacerts", server, TIMEOUT)).await?;
+                if response.outcome() != Outcome::Done {
+                    return Err(refused(&format!("status {} instead of the certificate authority", response.status)));
                 }
-                (answer.body, Some(pin))
+                (response.body, Some(pin))
             }
         };
         let mut certificates = CertificateDer::pem_slice_iter(&pem).flatten();
@@ -119,7 +119,12 @@ impl HttpsEnroller {
     }
 
     /// Sends the request of an agent. If the clocks differ, it repeats the request with the time of the node.
-    async fn ask(&self, applicant: Applicant<'_>, proof: Proof, server: usize) -> Result<Answer, EnrollError> {
+    async fn request_key(
+        &self,
+        applicant: Applicant<'_>,
+        proof: Proof,
+        server: usize,
+    ) -> Result<HttpsResponse, EnrollError> {
         let mut message = json!({ "name": applicant.name, "version": applicant.version });
         if let Some(groups) = applicant.groups {
             message["groups"] = groups.into();
@@ -135,29 +140,29 @@ impl HttpsEnroller {
             token: proof.as_ref().map(|(kind, key)| EnrollmentBearer::create(*kind, key, now, rand::random())),
             body: Some(message.to_string().into_bytes()),
             is_compressed: true,
-            wants_package: false,
+            is_for_package: false,
         };
-        let answer = self.send(request(now)).await?;
-        match answer.date {
-            Some(date) if answer.class().as_deref() == Some("stale_token") => self.send(request(date)).await,
-            _ => Ok(answer),
+        let response = self.send(request(now)).await?;
+        match response.date {
+            Some(date) if response.class().as_deref() == Some("stale_token") => self.send(request(date)).await,
+            _ => Ok(response),
         }
     }
 
-    async fn send(&self, request: HttpsRequest) -> Result<Answer, EnrollError> {
+    async fn send(&self, request: HttpsRequest) -> Result<HttpsResponse, EnrollError> {
         let server = &self.nodes.servers()[request.server % self.nodes.servers().len()];
-        let no_answer = || EnrollError::NoAnswer { server: server.clone() };
+        let no_answer = || EnrollError::NoResponse { server: server.clone() };
         self.nodes.send(request, None).await.ok_or_else(no_answer)
     }
 
     /// Reads the identity in a response, and stores the secret.
-    fn read(&self, answer: &Answer) -> Result<ClientKeyLine, EnrollError> {
-        let body = answer.json();
-        if answer.outcome() != Outcome::Done {
+    fn read(&self, response: &HttpsResponse) -> Result<ClientKeyLine, EnrollError> {
+        let body = response.json();
+        if response.outcome() != Outcome::Done {
             let code = &body["error"]["code"];
             let is_final = code.as_i64().is_some_and(|code| FINAL_CODES.contains(&code))
                 || code.as_str().is_some_and(|class| FINAL_CLASSES.contains(&class));
-            let reason = format!("status {}: {body}", answer.status);
+            let reason = format!("status {}: {body}", response.status);
             return Err(if is_final { EnrollError::Stopped { reason } } else { EnrollError::Refused { reason } });
         }
         let text = |name: &str| body[name].as_str().unwrap_or_default();

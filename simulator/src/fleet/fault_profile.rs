@@ -3,9 +3,9 @@
 use std::str::FromStr;
 use std::time::Duration;
 
-use crate::faults::{InjectedFaults, Offence, RestartFault};
+use crate::faults::{InjectedFaults, RecurringFault, RestartFault};
 
-macro_rules! habits {
+macro_rules! profiles {
     ($($(#[$doc:meta])* $name:ident => $text:literal, $help:literal;)*) => {
         /// Named set of faults that an agent has during the whole run.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,7 +34,7 @@ macro_rules! habits {
     };
 }
 
-habits! {
+profiles! {
     /// Ignores requests.
     NeverAnswers => "never-answers", "ignores all requests, including restarts";
     /// Replies late.
@@ -65,25 +65,25 @@ habits! {
 
 impl FaultProfile {
     /// Returns the faults of the profile.
-    pub(crate) fn quirks(self, late: Duration, every: Duration) -> InjectedFaults {
-        let mut quirks = InjectedFaults::default();
+    pub(crate) fn faults(self, late: Duration, every: Duration) -> InjectedFaults {
+        let mut faults = InjectedFaults::default();
         match self {
-            Self::NeverAnswers => quirks.never_answers = true,
-            Self::AnswersLate => quirks.answer_after = late,
-            Self::DiesRestarting => quirks.on_restart = RestartFault::NeverReturn,
-            Self::OnlySaysOk => quirks.on_restart = RestartFault::AnswerOnly,
-            Self::RefusesRestarts => quirks.refuse_restarts = u32::MAX,
-            Self::LosesStarted => quirks.lose_started = u32::MAX,
-            Self::EndsSilently => quirks.omit_shutdown = true,
-            Self::Flaps => quirks.again = Some((Offence::Flap, every)),
+            Self::NeverAnswers => faults.never_answers = true,
+            Self::AnswersLate => faults.answer_after = late,
+            Self::DiesRestarting => faults.on_restart = RestartFault::NeverReturn,
+            Self::OnlySaysOk => faults.on_restart = RestartFault::AnswerOnly,
+            Self::RefusesRestarts => faults.refuse_restarts = u32::MAX,
+            Self::LosesStarted => faults.lose_started = u32::MAX,
+            Self::EndsSilently => faults.omit_shutdown = true,
+            Self::Flaps => faults.again = Some((RecurringFault::Flap, every)),
             // The second machine is a separate agent.
             Self::Clones => {}
-            Self::Garbage => quirks.again = Some((Offence::Garbage, every)),
-            Self::HalfFrame => quirks.again = Some((Offence::HalfFrame, every)),
-            Self::NoActiveResponse => quirks.active_response_disabled = true,
-            Self::RejectsFiles => quirks.rejects_files = true,
+            Self::Garbage => faults.again = Some((RecurringFault::Garbage, every)),
+            Self::HalfFrame => faults.again = Some((RecurringFault::HalfFrame, every)),
+            Self::NoActiveResponse => faults.active_response_disabled = true,
+            Self::RejectsFiles => faults.rejects_files = true,
         }
-        quirks
+        faults
     }
 }
 
@@ -91,8 +91,8 @@ impl FromStr for FaultProfile {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let names = || Self::ALL.iter().map(|habit| habit.name()).collect::<Vec<_>>().join(", ");
-        let known = Self::ALL.iter().find(|habit| habit.name() == text).copied();
+        let names = || Self::ALL.iter().map(|profile| profile.name()).collect::<Vec<_>>().join(", ");
+        let known = Self::ALL.iter().find(|profile| profile.name() == text).copied();
         known.ok_or_else(|| format!("'{text}' is not a fault profile, expected one of {}", names()))
     }
 }
@@ -100,7 +100,7 @@ impl FromStr for FaultProfile {
 /// Fault profile, and the percentage of agents that have it.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct Share {
-    pub(crate) habit: FaultProfile,
+    pub(crate) profile: FaultProfile,
     pub(crate) percent: f64,
 }
 
@@ -118,7 +118,7 @@ impl FromStr for Share {
             .ok()
             .filter(|percent| (0.0..=100.0).contains(percent))
             .ok_or_else(|| format!("'{percent}' is not a percentage, expected a number from 0 to 100"))?;
-        Ok(Self { habit: name.parse()?, percent })
+        Ok(Self { profile: name.parse()?, percent })
     }
 }
 
@@ -128,21 +128,21 @@ mod tests {
 
     #[test]
     fn a_share_is_a_name_and_a_percentage() {
-        assert_eq!("flaps=5".parse(), Ok(Share { habit: FaultProfile::Flaps, percent: 5.0 }));
-        assert_eq!("half-frame=2.5%".parse(), Ok(Share { habit: FaultProfile::HalfFrame, percent: 2.5 }));
-        for (bad, says) in
+        assert_eq!("flaps=5".parse(), Ok(Share { profile: FaultProfile::Flaps, percent: 5.0 }));
+        assert_eq!("half-frame=2.5%".parse(), Ok(Share { profile: FaultProfile::HalfFrame, percent: 2.5 }));
+        for (bad, expected) in
             [("flaps", "flaps=10"), ("flaps=x", "from 0 to 100"), ("flaps=101", "100"), ("fly=1", "flaps")]
         {
             let error = bad.parse::<Share>().unwrap_err();
-            assert!(error.contains(says), "{error}");
+            assert!(error.contains(expected), "{error}");
         }
     }
 
     #[test]
-    fn each_habit_but_that_of_clones_changes_what_the_agent_does() {
-        let quirks = |habit: &FaultProfile| habit.quirks(Duration::from_secs(3), Duration::from_secs(10));
+    fn each_fault_profile_except_clones_injects_a_fault() {
+        let faults = |profile: &FaultProfile| profile.faults(Duration::from_secs(3), Duration::from_secs(10));
         let harmless: Vec<_> =
-            FaultProfile::ALL.iter().filter(|habit| quirks(habit) == InjectedFaults::default()).collect();
+            FaultProfile::ALL.iter().filter(|profile| faults(profile) == InjectedFaults::default()).collect();
         assert_eq!(harmless, [&FaultProfile::Clones]);
     }
 }

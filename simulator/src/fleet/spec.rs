@@ -55,7 +55,7 @@ pub(crate) struct FleetSpec {
 #[derive(Clone, Debug)]
 pub(crate) struct FleetMember {
     pub(crate) member: Member,
-    pub(crate) habit: Option<FaultProfile>,
+    pub(crate) profile: Option<FaultProfile>,
     /// Whether this agent is the second machine with a key.
     pub(crate) is_clone: bool,
 }
@@ -63,32 +63,32 @@ pub(crate) struct FleetMember {
 impl FleetMember {
     /// Returns whether the agent can keep a session, because no other machine has its key.
     pub(crate) fn stays(&self) -> bool {
-        !self.is_clone && self.habit != Some(FaultProfile::Clones)
+        !self.is_clone && self.profile != Some(FaultProfile::Clones)
     }
 }
 
 impl FleetSpec {
     /// Returns the settings of all agents, followed by those of the second machines.
-    pub(crate) fn deal(&self, identities: Vec<ClientKeyLine>) -> Vec<FleetMember> {
+    pub(crate) fn assign(&self, identities: Vec<ClientKeyLine>) -> Vec<FleetMember> {
         let count = identities.len();
-        let (configs, habits) = (self.configs(count), self.habits(count));
-        let role = |(index, (identity, habit)): (usize, (ClientKeyLine, Option<FaultProfile>))| FleetMember {
+        let (configs, profiles) = (self.configs(count), self.profiles(count));
+        let role = |(index, (identity, profile)): (usize, (ClientKeyLine, Option<FaultProfile>))| FleetMember {
             member: Member {
                 config: configs[index % configs.len()].clone(),
                 identity,
                 first_server: index % self.base.servers.len(),
-                quirks: habit.map_or_else(InjectedFaults::default, |habit| habit.quirks(self.late, self.every)),
+                faults: profile.map_or_else(InjectedFaults::default, |profile| profile.faults(self.late, self.every)),
                 from: self.source(index),
                 delay: self.ramp.mul_f64(index as f64 / count as f64),
                 seed: self.seed.wrapping_add(index as u64),
             },
-            habit,
+            profile,
             is_clone: false,
         };
-        let mut roles: Vec<FleetMember> = identities.into_iter().zip(habits).enumerate().map(role).collect();
+        let mut roles: Vec<FleetMember> = identities.into_iter().zip(profiles).enumerate().map(role).collect();
         let clones: Vec<FleetMember> = roles
             .iter()
-            .filter(|role| role.habit == Some(FaultProfile::Clones))
+            .filter(|role| role.profile == Some(FaultProfile::Clones))
             .map(|role| self.clone_of(role))
             .collect();
         roles.extend(clones);
@@ -99,7 +99,7 @@ impl FleetSpec {
         let member = &role.member;
         let from = if self.is_on_loopback() { Some(CLONES_FROM) } else { member.from };
         let member = Member { from, seed: member.seed.wrapping_add(1 << 32), ..member.clone() };
-        FleetMember { member, habit: None, is_clone: true }
+        FleetMember { member, profile: None, is_clone: true }
     }
 
     /// Returns one configuration for each kind of agent. Agent `i` has the kind `i` modulo their number.
@@ -112,7 +112,7 @@ impl FleetSpec {
                         release: *release,
                         transport: *transport,
                         method: *method,
-                        pace: self.pace(*release),
+                        timings: self.timings(*release),
                         events: (self.events > 0.0).then(|| EventLoad {
                             every: Duration::from_secs_f64(count as f64 / self.events),
                             bytes: self.event_bytes,
@@ -125,21 +125,21 @@ impl FleetSpec {
         configs
     }
 
-    fn pace(&self, release: Release) -> AgentTimings {
-        let notify = if self.is_tuned { self.base.pace.notify } else { release.notify_time() };
-        AgentTimings { notify: self.notify.unwrap_or(notify), ..self.base.pace }
+    fn timings(&self, release: Release) -> AgentTimings {
+        let notify = if self.is_tuned { self.base.timings.notify } else { release.notify_time() };
+        AgentTimings { notify: self.notify.unwrap_or(notify), ..self.base.timings }
     }
 
     /// Returns the fault profile of each agent. Each agent has at most one, and the seed selects the agents.
-    fn habits(&self, count: usize) -> Vec<Option<FaultProfile>> {
-        let mut habits = Vec::with_capacity(count);
+    fn profiles(&self, count: usize) -> Vec<Option<FaultProfile>> {
+        let mut profiles = Vec::with_capacity(count);
         for share in &self.shares {
             let some = (share.percent / 100.0 * count as f64).round() as usize;
-            habits.extend(std::iter::repeat_n(Some(share.habit), some.min(count - habits.len())));
+            profiles.extend(std::iter::repeat_n(Some(share.profile), some.min(count - profiles.len())));
         }
-        habits.resize(count, None);
-        habits.shuffle(&mut StdRng::seed_from_u64(self.seed));
-        habits
+        profiles.resize(count, None);
+        profiles.shuffle(&mut StdRng::seed_from_u64(self.seed));
+        profiles
     }
 
     /// Returns the source address of an agent: one of the configured ones, or on loopback a separate one for every ten
@@ -171,7 +171,7 @@ impl FleetSpec {
     /// each request.
     pub(crate) fn ports(&self, agents: usize) -> usize {
         let per_agent = |release: &Release| {
-            let interval = self.pace(*release).notify.as_secs().max(1);
+            let interval = self.timings(*release).notify.as_secs().max(1);
             if release.uses_https() { TIME_WAIT.as_secs().div_ceil(interval) as usize } else { 1 }
         };
         let ports: usize = self.releases.iter().map(per_agent).sum();
@@ -184,13 +184,13 @@ mod tests {
     use super::*;
     use std::collections::BTreeMap;
 
-    fn casting() -> FleetSpec {
+    fn spec() -> FleetSpec {
         FleetSpec {
             base: AgentConfig::new(vec!["127.0.0.1:1514".to_owned(), "127.0.0.1:1524".to_owned()]),
             enroller: None,
             is_tuned: false,
             notify: None,
-            releases: Release::LANDMARKS.to_vec(),
+            releases: Release::REFERENCE_VERSIONS.to_vec(),
             transports: vec![Transport::Tcp, Transport::Udp],
             methods: vec![Cipher::Aes, Cipher::Blowfish],
             shares: vec!["flaps=5".parse().unwrap(), "clones=10".parse().unwrap()],
@@ -209,53 +209,53 @@ mod tests {
     }
 
     #[test]
-    fn every_combination_of_version_transport_and_cipher_is_played_equally_often() {
-        let mut played: BTreeMap<String, usize> = BTreeMap::new();
-        for role in casting().deal(identities(200)).iter().filter(|role| !role.is_clone) {
+    fn versions_transports_and_ciphers_are_spread_evenly() {
+        let mut counts: BTreeMap<String, usize> = BTreeMap::new();
+        for role in spec().assign(identities(200)).iter().filter(|role| !role.is_clone) {
             let config = &role.member.config;
             let kind = format!("{} {:?} {:?}", config.release.version(), config.transport, config.method);
-            *played.entry(kind).or_default() += 1;
-            assert_eq!(config.pace.notify, config.release.notify_time());
+            *counts.entry(kind).or_default() += 1;
+            assert_eq!(config.timings.notify, config.release.notify_time());
             assert_eq!(config.events.unwrap().every, Duration::from_millis(400));
         }
-        assert_eq!(played.len(), 20);
-        assert!(played.values().all(|count| *count == 10), "{played:?}");
+        assert_eq!(counts.len(), 20);
+        assert!(counts.values().all(|count| *count == 10), "{counts:?}");
     }
 
     #[test]
     fn shares_are_kept_and_each_clone_has_the_key_of_another_agent() {
-        let roles = casting().deal(identities(200));
-        let with = |habit| roles.iter().filter(|role| role.habit == Some(habit)).count();
+        let roles = spec().assign(identities(200));
+        let with = |profile| roles.iter().filter(|role| role.profile == Some(profile)).count();
         assert_eq!((with(FaultProfile::Flaps), with(FaultProfile::Clones), roles.len()), (10, 20, 220));
         for clone in roles.iter().filter(|role| role.is_clone) {
             let original = roles.iter().find(|role| role.member.identity == clone.member.identity).unwrap();
-            assert_eq!(original.habit, Some(FaultProfile::Clones));
+            assert_eq!(original.profile, Some(FaultProfile::Clones));
             assert_ne!(original.member.from, clone.member.from);
         }
     }
 
     #[test]
-    fn the_same_seed_deals_the_same_and_another_one_does_not() {
-        let habits = |seed| FleetSpec { seed, ..casting() }.habits(200);
-        assert_eq!(habits(7), habits(7));
-        assert_ne!(habits(7), habits(8));
+    fn seed_determines_the_assignment() {
+        let profiles = |seed| FleetSpec { seed, ..spec() }.profiles(200);
+        assert_eq!(profiles(7), profiles(7));
+        assert_ne!(profiles(7), profiles(8));
     }
 
     #[test]
     fn agents_of_version_5_need_a_port_for_each_request_of_a_minute() {
-        let mut casting = FleetSpec { releases: vec![Release::FIRST_HTTPS], ..casting() };
-        assert_eq!(casting.ports(100), 600);
-        casting.releases = vec![Release::LATEST];
-        assert_eq!(casting.ports(100), 100);
+        let mut spec = FleetSpec { releases: vec![Release::FIRST_HTTPS], ..spec() };
+        assert_eq!(spec.ports(100), 600);
+        spec.releases = vec![Release::LATEST];
+        assert_eq!(spec.ports(100), 100);
     }
 
     #[test]
-    fn on_loopback_no_address_has_to_have_more_ports_than_there_are() {
-        let casting = casting();
-        let sources: Vec<_> = [0, 9_999, 10_000, 39_999].map(|index| casting.source(index)).into();
+    fn loopback_sources_stay_within_the_port_range() {
+        let spec = spec();
+        let sources: Vec<_> = [0, 9_999, 10_000, 39_999].map(|index| spec.source(index)).into();
         let at = |last| Some(IpAddr::V4(Ipv4Addr::new(127, 0, 0, last)));
         assert_eq!(sources, [None, None, at(2), at(4)]);
-        let mut remote = casting.clone();
+        let mut remote = spec.clone();
         remote.base.servers = vec!["192.0.2.1:1514".to_owned()];
         assert_eq!(remote.source(39_999), None);
         remote.sources = vec![[192, 0, 2, 9].into()];

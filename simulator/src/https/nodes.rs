@@ -18,7 +18,7 @@ use time::format_description::well_known::Rfc2822;
 use tokio::net::{UdpSocket, lookup_host};
 use tokio::time::sleep;
 
-use super::request::{Answer, HttpsRequest, Outcome, TIMEOUT};
+use super::request::{HttpsRequest, HttpsResponse, Outcome, TIMEOUT};
 use crate::unverified_tls;
 
 /// Attempts of an upgrade package to reach a node, and the timeout of each.
@@ -118,21 +118,21 @@ impl HttpsNodes {
         from: Option<IpAddr>,
     ) -> Option<Self> {
         let unverified = self.with_authority(None);
-        if !unverified.answers(server, from).await {
+        if !unverified.responds(server, from).await {
             return None;
         }
         let Some(pem) = root_ca else { return Some(unverified) };
         let verified = self.with_authority(Some(CertificateDer::from_pem_slice(pem).ok()?));
-        verified.answers(server, from).await.then_some(verified)
+        verified.responds(server, from).await.then_some(verified)
     }
 
-    async fn answers(&self, server: usize, from: Option<IpAddr>) -> bool {
+    async fn responds(&self, server: usize, from: Option<IpAddr>) -> bool {
         for attempt in 0..PROBES {
             if attempt > 0 {
                 sleep(PROBE_DELAY).await;
             }
-            let answer = self.send(HttpsRequest::get("/", server + attempt, PROBE_TIMEOUT), from).await;
-            if answer.is_some_and(|answer| answer.outcome() == Outcome::Done) {
+            let response = self.send(HttpsRequest::get("/", server + attempt, PROBE_TIMEOUT), from).await;
+            if response.is_some_and(|response| response.outcome() == Outcome::Done) {
                 return true;
             }
         }
@@ -148,11 +148,11 @@ impl HttpsNodes {
         let body = Some(br#"{"type":"notify"}"#.to_vec());
         let request =
             HttpsRequest { token, body, is_compressed: true, ..HttpsRequest::get("/control", server, TIMEOUT) };
-        self.send(request, None).await.is_some_and(|answer| answer.outcome() == Outcome::Done)
+        self.send(request, None).await.is_some_and(|response| response.outcome() == Outcome::Done)
     }
 
     /// Sends a request on a new connection. Returns `None` without a response.
-    pub(crate) async fn send(&self, request: HttpsRequest, from: Option<IpAddr>) -> Option<Answer> {
+    pub(crate) async fn send(&self, request: HttpsRequest, from: Option<IpAddr>) -> Option<HttpsResponse> {
         let http = self.client(from)?;
         let body =
             request.body.as_deref().map(|body| if request.is_compressed { compress(body) } else { body.to_vec() });
@@ -172,8 +172,8 @@ impl HttpsNodes {
                 message = message.bearer_auth(token);
             }
             let error = match message.send().await {
-                Ok(response) => match read(response, server, request.wants_package).await {
-                    Ok(answer) => return Some(answer),
+                Ok(incoming) => match read(incoming, server, request.is_for_package).await {
+                    Ok(response) => return Some(response),
                     Err(error) => error,
                 },
                 Err(error) => error,
@@ -204,24 +204,24 @@ impl HttpsNodes {
     }
 }
 
-async fn read(mut response: Response, server: usize, wants_package: bool) -> reqwest::Result<Answer> {
-    let header = |name: HeaderName| response.headers().get(name).and_then(|value| value.to_str().ok());
+async fn read(mut incoming: Response, server: usize, is_for_package: bool) -> reqwest::Result<HttpsResponse> {
+    let header = |name: HeaderName| incoming.headers().get(name).and_then(|value| value.to_str().ok());
     let date = header(DATE).and_then(|text| OffsetDateTime::parse(text, &Rfc2822).ok());
     let date = date.and_then(|date| u64::try_from(date.unix_timestamp()).ok());
     let retry_after = header(RETRY_AFTER).and_then(|text| text.parse().ok()).map(Duration::from_secs);
-    let status = response.status().as_u16();
-    let mut answer = Answer { status, server, date, retry_after, body: Vec::new() };
-    let mut package = (wants_package && response.status().is_success()).then(Sha1::new);
-    while let Some(part) = response.chunk().await? {
+    let status = incoming.status().as_u16();
+    let mut response = HttpsResponse { status, server, date, retry_after, body: Vec::new() };
+    let mut package = (is_for_package && incoming.status().is_success()).then(Sha1::new);
+    while let Some(part) = incoming.chunk().await? {
         match &mut package {
-            Some(sum) => sum.update(&part),
-            None => answer.body.extend_from_slice(&part),
+            Some(checksum) => checksum.update(&part),
+            None => response.body.extend_from_slice(&part),
         }
     }
-    if let Some(sum) = package {
-        answer.body = hex::encode(sum.finalize()).into_bytes();
+    if let Some(checksum) = package {
+        response.body = hex::encode(checksum.finalize()).into_bytes();
     }
-    Ok(answer)
+    Ok(response)
 }
 
 #[cfg(test)]

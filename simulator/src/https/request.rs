@@ -24,12 +24,12 @@ pub(crate) struct HttpsRequest {
     /// Whether the body is compressed.
     pub(crate) is_compressed: bool,
     /// Whether the response is a package. Only its checksum is kept.
-    pub(crate) wants_package: bool,
+    pub(crate) is_for_package: bool,
 }
 
 /// A response.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Answer {
+pub(crate) struct HttpsResponse {
     /// HTTP status.
     pub(crate) status: u16,
     /// Index of the server that sent it.
@@ -70,7 +70,7 @@ impl HttpsRequest {
     }
 }
 
-impl Answer {
+impl HttpsResponse {
     /// Returns the meaning of the response.
     pub(crate) fn outcome(&self) -> Outcome {
         match self.status {
@@ -103,11 +103,11 @@ mod tests {
     use super::*;
 
     fn outcome(status: u16, body: &Value) -> Outcome {
-        Answer { status, body: body.to_string().into_bytes(), ..Answer::default() }.outcome()
+        HttpsResponse { status, body: body.to_string().into_bytes(), ..HttpsResponse::default() }.outcome()
     }
 
     #[test]
-    fn only_one_class_costs_the_agent_its_key() {
+    fn only_the_unknown_agent_error_invalidates_the_key() {
         for error in AuthError::ALL {
             let expected =
                 if error == AuthError::UnknownAgent { Outcome::UnknownAgent } else { Outcome::Unauthenticated };
@@ -117,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn a_status_says_whether_a_request_is_repeated() {
+    fn status_decides_whether_a_request_is_retried() {
         for (status, expected) in [
             (202, Outcome::Done),
             (403, Outcome::Later(Duration::ZERO)),

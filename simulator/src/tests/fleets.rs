@@ -12,7 +12,7 @@ fn identities(count: u32) -> Vec<ClientKeyLine> {
 }
 
 #[tokio::test]
-async fn a_fleet_spreads_over_its_servers_and_ends_in_order() {
+async fn fleet_spreads_over_its_servers_and_stops_gracefully() {
     let managers = [FakeManager::start().await, FakeManager::start().await, FakeManager::start().await];
     let identities = identities(60);
     let run = async {

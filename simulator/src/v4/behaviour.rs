@@ -6,12 +6,12 @@
 //! state that does not.
 
 mod agent_channel;
-mod answers;
 mod connecting;
 mod fault_injector;
 mod files;
 mod packages;
 mod process;
+mod replies;
 mod requests;
 mod restarts;
 mod session;
@@ -24,7 +24,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use self::agent_channel::AgentChannel;
-use self::connecting::Line;
+use self::connecting::ConnectionState;
 use self::fault_injector::FaultInjector;
 use self::files::SharedFiles;
 use self::packages::Packages;
@@ -36,7 +36,7 @@ use rand::rngs::StdRng;
 
 use crate::config::AgentConfig;
 use crate::faults::InjectedFaults;
-use crate::operator_action::Order;
+use crate::operator_action::OperatorAction;
 use crate::release::Release;
 use crate::stats::{AgentStats, Count};
 
@@ -56,7 +56,7 @@ pub enum Input<'a> {
     /// Whether the nodes can be reached by an agent of this version, which was requested with [`Effect::Probe`].
     Probed(Release, bool),
     /// Order from the user of the simulation.
-    Order(Order),
+    OperatorAction(OperatorAction),
     /// The requested wake-up time may have passed.
     Woken,
 }
@@ -91,19 +91,19 @@ pub struct Behaviour {
     config: Arc<AgentConfig>,
     identity: Arc<ClientKeyLine>,
     stats: Arc<AgentStats>,
-    quirks: InjectedFaults,
+    faults: InjectedFaults,
     random: StdRng,
     now: Duration,
     effects: VecDeque<Effect>,
-    voice: AgentChannel,
+    channel: AgentChannel,
     files: SharedFiles,
     packages: Packages,
     first_server: usize,
     server: usize,
-    line: Line,
+    connection: ConnectionState,
     process: Process,
     restarts: Restarts,
-    misdeeds: FaultInjector,
+    injector: FaultInjector,
 }
 
 impl Behaviour {
@@ -119,19 +119,19 @@ impl Behaviour {
     ) -> Self {
         let first_server = first_server % config.servers.len();
         Self {
-            quirks: InjectedFaults::default(),
+            faults: InjectedFaults::default(),
             random: StdRng::seed_from_u64(seed),
             now: Duration::ZERO,
             effects: VecDeque::new(),
-            voice: AgentChannel::new(&identity, config.method, begins),
+            channel: AgentChannel::new(&identity, config.method, begins),
             files: SharedFiles::new(config.has_ar_conf),
             packages: Packages::default(),
             first_server,
             server: first_server,
-            line: Line::first(begins),
+            connection: ConnectionState::first(begins),
             process: Process::default(),
             restarts: Restarts::default(),
-            misdeeds: FaultInjector::default(),
+            injector: FaultInjector::default(),
             identity: Arc::new(identity),
             config,
             stats,
@@ -144,8 +144,8 @@ impl Behaviour {
     }
 
     /// Returns the faults of the agent.
-    pub(crate) fn quirks(&self) -> &InjectedFaults {
-        &self.quirks
+    pub(crate) fn faults(&self) -> &InjectedFaults {
+        &self.faults
     }
 
     /// Processes an input, and everything that is due.
@@ -158,7 +158,7 @@ impl Behaviour {
             Input::Lost => self.lost(),
             Input::Enrolled(identity) => self.enrolled(identity),
             Input::Probed(release, is_reachable) => self.probed(release, is_reachable),
-            Input::Order(order) => self.obey_order(order),
+            Input::OperatorAction(action) => self.apply_action(action),
             Input::Woken => {}
         }
         self.proceed();
@@ -183,19 +183,23 @@ impl Behaviour {
     /// Returns the time of the next wake-up without further inputs. It may be in the past.
     pub fn wake_at(&self) -> Option<Duration> {
         let restart = || self.process.announced.then(|| self.restarts.next_due()).flatten();
-        match &self.line {
-            Line::Ended => None,
-            Line::Enrolling => restart(),
-            Line::Resting { until, then: connecting::Next::Process(_) } => Some(*until),
-            Line::Resting { until, .. } | Line::Connecting { until, .. } => earliest([Some(*until), restart()]),
-            Line::Greeting { until, .. } => earliest([Some(*until), restart(), self.process.requests.next_due()]),
-            Line::Online { give_up, .. } if self.misdeeds.is_frozen => Some(*give_up),
-            Line::Online { give_up, .. } => earliest([
-                Some(*give_up),
+        match &self.connection {
+            ConnectionState::Ended => None,
+            ConnectionState::Enrolling => restart(),
+            ConnectionState::Resting { until, then: connecting::Next::Process(_) } => Some(*until),
+            ConnectionState::Resting { until, .. } | ConnectionState::Connecting { until, .. } => {
+                earliest([Some(*until), restart()])
+            }
+            ConnectionState::AwaitingAck { until, .. } => {
+                earliest([Some(*until), restart(), self.process.requests.next_due()])
+            }
+            ConnectionState::Online { deadline, .. } if self.injector.is_frozen => Some(*deadline),
+            ConnectionState::Online { deadline, .. } => earliest([
+                Some(*deadline),
                 restart(),
                 self.process.requests.next_due(),
                 self.process.keepalive_due,
-                self.misdeeds.next_due(),
+                self.injector.next_due(),
             ]),
         }
     }
@@ -203,7 +207,7 @@ impl Behaviour {
     /// Returns whether the agent reads from its connection. A refused connection stays open and unread until the next
     /// attempt.
     pub fn listens(&self) -> bool {
-        matches!(self.line, Line::Greeting { .. } | Line::Online { .. })
+        matches!(self.connection, ConnectionState::AwaitingAck { .. } | ConnectionState::Online { .. })
     }
 
     /// Does everything that is due.
@@ -211,46 +215,48 @@ impl Behaviour {
         self.proceed_with_requests();
         self.proceed_with_restarts();
         self.proceed_with_connecting();
-        if matches!(self.line, Line::Online { .. }) && !self.misdeeds.is_frozen {
+        if matches!(self.connection, ConnectionState::Online { .. }) && !self.injector.is_frozen {
             self.keep_alive_if_due();
-            self.proceed_with_misdeeds();
+            self.inject_faults();
         }
     }
 
-    fn obey_order(&mut self, order: Order) {
-        match order {
-            Order::MoveTo(server) => self.move_to(server),
-            Order::Event(payload) if matches!(self.line, Line::Online { .. }) => {
+    fn apply_action(&mut self, action: OperatorAction) {
+        match action {
+            OperatorAction::MoveTo(server) => self.move_to(server),
+            OperatorAction::Event(payload) if matches!(self.connection, ConnectionState::Online { .. }) => {
                 self.stats.add(Count::Events);
                 self.process.sent_message();
-                self.say(&FromAgent::Other(&payload));
+                self.send_message(&FromAgent::Other(&payload));
             }
             // The agent is not connected or does not run, so it sends no event.
-            Order::Event(_) => {}
-            Order::Restart if self.is_between_processes() => {}
-            Order::Restart => self.restarts.push(restarts::Cause::Operator, self.now + self.config.pace.reaction),
-            Order::Quirks(quirks) => {
-                self.quirks = quirks;
-                self.misdeeds.offend_from(self.now, self.quirks.again, &mut self.random);
+            OperatorAction::Event(_) => {}
+            OperatorAction::Restart if self.is_between_processes() => {}
+            OperatorAction::Restart => {
+                self.restarts.push(restarts::Cause::Operator, self.now + self.config.timings.reaction)
             }
-            Order::Stop => {
-                if matches!(self.line, Line::Online { .. }) && !self.misdeeds.is_frozen {
-                    self.say_shutdown();
+            OperatorAction::SetFaults(faults) => {
+                self.faults = faults;
+                self.injector.inject_from(self.now, self.faults.again, &mut self.random);
+            }
+            OperatorAction::Stop => {
+                if matches!(self.connection, ConnectionState::Online { .. }) && !self.injector.is_frozen {
+                    self.send_shutdown();
                 }
                 self.end();
             }
         }
     }
 
-    fn say(&mut self, message: &FromAgent<'_>) {
+    fn send_message(&mut self, message: &FromAgent<'_>) {
         // Messages above the size limit of the protocol are not sent.
-        if let Some(envelope) = self.voice.seal(message) {
+        if let Some(envelope) = self.channel.seal(message) {
             self.effects.push_back(Effect::Send(envelope));
         }
     }
 
     fn end(&mut self) {
-        self.line = Line::Ended;
+        self.connection = ConnectionState::Ended;
         self.effects.push_back(Effect::Close);
         self.effects.push_back(Effect::End);
     }

@@ -14,7 +14,7 @@ use super::link::Link;
 use crate::clock::Clock;
 use crate::config::AgentConfig;
 use crate::https::HttpsNodes;
-use crate::operator_action::Order;
+use crate::operator_action::OperatorAction;
 use crate::pending::{Pending, ready};
 use crate::release::Release;
 use crate::stats::AgentStats;
@@ -53,15 +53,15 @@ struct Open {
 
 impl Driver {
     /// Runs the agent until an order stops it, it ends by itself, or all order senders are dropped.
-    pub(crate) async fn run(mut self, mut orders: UnboundedReceiver<Order>) {
-        self.serve(&mut orders).await;
+    pub(crate) async fn run(mut self, mut operator_actions: UnboundedReceiver<OperatorAction>) {
+        self.serve(&mut operator_actions).await;
         if let Some(upgraded) = self.upgraded() {
-            Box::pin(upgraded.run(orders)).await; // few agents need this memory
+            Box::pin(upgraded.run(operator_actions)).await; // few agents need this memory
         }
     }
 
     /// Runs the agent until its end, or until its upgrade to version 5.0 or later.
-    async fn serve(&mut self, orders: &mut UnboundedReceiver<Order>) {
+    async fn serve(&mut self, operator_actions: &mut UnboundedReceiver<OperatorAction>) {
         let mut open = Open::default();
         let mut wake = Box::pin(sleep_until(Instant::now()));
         loop {
@@ -70,10 +70,10 @@ impl Driver {
                 wake.as_mut().reset(due);
             }
             let is_heard = self.behaviour.listens();
-            // Orders have priority, so an earlier order takes effect before a later message.
+            // Actions of the operator have priority, so an earlier one takes effect before a later message.
             tokio::select! {
                 biased;
-                order = orders.recv() => self.handle(Input::Order(order.unwrap_or(Order::Stop))),
+                action = operator_actions.recv() => self.handle(Input::OperatorAction(action.unwrap_or(OperatorAction::Stop))),
                 dialed = ready(&mut open.dialing) => match dialed.and_then(|link| Ok((link.local_address()?, link))) {
                     Ok((address, link)) => {
                         open.link = Some(link);
@@ -122,12 +122,12 @@ impl Driver {
                         envelopes.push(envelope);
                     }
                     let Some(link) = &mut open.link else { continue };
-                    let sent = timeout(self.config.pace.longest_silence(), link.send(&envelopes)).await;
+                    let sent = timeout(self.config.timings.reconnect_timeout(), link.send(&envelopes)).await;
                     self.check_write(open, sent);
                 }
                 Effect::SendRaw(bytes) => {
                     let Some(link) = &mut open.link else { continue };
-                    let sent = timeout(self.config.pace.longest_silence(), link.send_raw(&bytes)).await;
+                    let sent = timeout(self.config.timings.reconnect_timeout(), link.send_raw(&bytes)).await;
                     self.check_write(open, sent);
                 }
                 Effect::Connect(server) => {
@@ -169,7 +169,7 @@ impl Driver {
         let (identity, server) = (behaviour.identity().clone(), stats.server().unwrap_or_default());
         let start = (clock.now(), Some(Cause::Upgrade(release)));
         let behaviour = HttpsBehaviour::new(config, identity, server, rand::random(), start, stats)
-            .with_quirks(behaviour.quirks().clone());
+            .with_faults(behaviour.faults().clone());
         Some(HttpsDriver { behaviour, nodes, clock, from })
     }
 

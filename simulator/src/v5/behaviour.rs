@@ -19,19 +19,19 @@ use super::process::{Attempts, Cause, Process};
 use super::task::TaskMemory;
 use crate::config::AgentConfig;
 use crate::faults::{InjectedFaults, RestartFault};
-use crate::https::request::{Answer, HttpsRequest};
-use crate::operator_action::Order;
+use crate::https::request::{HttpsRequest, HttpsResponse};
+use crate::operator_action::OperatorAction;
 use crate::stats::{AgentStats, Count};
 
 /// Input for an agent.
 #[derive(Debug)]
 pub(super) enum HttpsInput {
     /// Result of the current request. `None`: there was no response.
-    Answered(Option<Answer>),
+    Responded(Option<HttpsResponse>),
     /// Result of an enrollment.
     Enrolled(Enrolled),
     /// Order from the user of the simulation.
-    Order(Order),
+    OperatorAction(OperatorAction),
     /// The requested wake-up time may have passed.
     Woken,
 }
@@ -84,7 +84,7 @@ pub(crate) struct HttpsBehaviour {
     pub(super) config: Arc<AgentConfig>,
     pub(super) identity: Arc<ClientKeyLine>,
     pub(super) stats: Arc<AgentStats>,
-    pub(super) quirks: InjectedFaults,
+    pub(super) faults: InjectedFaults,
     pub(super) random: StdRng,
     pub(super) now: Duration,
     pub(super) effects: VecDeque<HttpsEffect>,
@@ -123,7 +123,7 @@ impl HttpsBehaviour {
             config,
             identity,
             stats,
-            quirks: InjectedFaults::default(),
+            faults: InjectedFaults::default(),
             random: StdRng::seed_from_u64(seed),
             now: Duration::ZERO,
             effects: VecDeque::new(),
@@ -141,24 +141,24 @@ impl HttpsBehaviour {
     }
 
     /// Sets the faults of the agent.
-    pub(crate) fn with_quirks(self, quirks: InjectedFaults) -> Self {
-        Self { quirks, ..self }
+    pub(crate) fn with_faults(self, faults: InjectedFaults) -> Self {
+        Self { faults, ..self }
     }
 
     /// Processes an input, and everything that is due.
     pub(super) fn handle(&mut self, now: Duration, input: HttpsInput) {
         self.now = self.now.max(now);
         match input {
-            HttpsInput::Answered(answer) => {
+            HttpsInput::Responded(response) => {
                 if let Some(work) = self.current.take() {
-                    self.answered(work, answer);
+                    self.on_response(work, response);
                 }
             }
             HttpsInput::Enrolled(result) => {
                 self.current = None;
                 self.enrolled(result);
             }
-            HttpsInput::Order(order) => self.obey(order),
+            HttpsInput::OperatorAction(action) => self.obey(action),
             HttpsInput::Woken => {}
         }
         self.proceed();
@@ -182,16 +182,16 @@ impl HttpsBehaviour {
     /// Returns the requests that the agent has to send, and when.
     fn plan(&self) -> [(Work, Option<Duration>); 6] {
         let process = &self.process;
-        let may_ask = process.enrollment.is_none() && !process.is_barred;
+        let can_send = process.enrollment.is_none() && !process.is_barred;
         let (files, package) = (process.files.as_ref(), process.package.as_ref());
         let has_events = process.session.is_some() && !process.events.is_empty();
         [
             (Work::Shutdown, process.restart.map(|(at, _)| at)),
             (Work::Enrollment, process.enrollment.map(|attempts| attempts.due)),
-            (Work::Control, may_ask.then_some(process.control.due)),
-            (Work::Files, files.filter(|_| may_ask).map(|(_, attempts)| attempts.due)),
-            (Work::Package, package.filter(|_| may_ask).map(|(_, attempts)| attempts.due)),
-            (Work::Events, (may_ask && has_events).then_some(process.events.attempts.due)),
+            (Work::Control, can_send.then_some(process.control.due)),
+            (Work::Files, files.filter(|_| can_send).map(|(_, attempts)| attempts.due)),
+            (Work::Package, package.filter(|_| can_send).map(|(_, attempts)| attempts.due)),
+            (Work::Events, (can_send && has_events).then_some(process.events.attempts.due)),
         ]
     }
 
@@ -213,7 +213,7 @@ impl HttpsBehaviour {
 
     fn begin(&mut self, work: Work) {
         match work {
-            Work::Shutdown if self.process.session.is_none() || self.quirks.omit_shutdown => self.end_process(),
+            Work::Shutdown if self.process.session.is_none() || self.faults.omit_shutdown => self.end_process(),
             Work::Shutdown => self.say_shutdown(),
             Work::Enrollment => {
                 self.current = Some(work);
@@ -226,29 +226,29 @@ impl HttpsBehaviour {
         }
     }
 
-    fn obey(&mut self, order: Order) {
+    fn obey(&mut self, action: OperatorAction) {
         let is_up = matches!(self.state, State::Up);
-        match order {
-            Order::MoveTo(server) if is_up => {
+        match action {
+            OperatorAction::MoveTo(server) if is_up => {
                 self.stats.add(Count::Moves);
                 self.server = server;
             }
-            Order::Event(payload) if is_up && self.process.is_configured => self.add_event(&payload),
-            Order::Restart if is_up => self.restart(Cause::Operator),
+            OperatorAction::Event(payload) if is_up && self.process.is_configured => self.add_event(&payload),
+            OperatorAction::Restart if is_up => self.restart(Cause::Operator),
             // The process does not run, or collects no events yet.
-            Order::MoveTo(_) | Order::Event(_) | Order::Restart => {}
-            Order::Quirks(quirks) => self.quirks = quirks,
-            Order::Stop if self.process.session.is_some() && !self.quirks.omit_shutdown => {
+            OperatorAction::MoveTo(_) | OperatorAction::Event(_) | OperatorAction::Restart => {}
+            OperatorAction::SetFaults(faults) => self.faults = faults,
+            OperatorAction::Stop if self.process.session.is_some() && !self.faults.omit_shutdown => {
                 self.is_stopping = true;
                 self.say_shutdown();
             }
-            Order::Stop => self.end(),
+            OperatorAction::Stop => self.end(),
         }
     }
 
     /// Plans a restart, unless there is one.
     pub(super) fn restart(&mut self, cause: Cause) {
-        let at = self.now + self.config.pace.reaction;
+        let at = self.now + self.config.timings.reaction;
         self.process.restart = self.process.restart.or(Some((at, cause)));
     }
 
@@ -265,10 +265,10 @@ impl HttpsBehaviour {
     pub(super) fn end_process(&mut self) {
         let cause = self.process.restart.map(|(_, cause)| cause);
         self.process = Process::default();
-        if self.is_stopping || self.quirks.on_restart == RestartFault::NeverReturn {
+        if self.is_stopping || self.faults.on_restart == RestartFault::NeverReturn {
             return self.end();
         }
-        self.state = State::Down { until: self.now + self.config.pace.gap, cause };
+        self.state = State::Down { until: self.now + self.config.timings.gap, cause };
     }
 
     /// Ends the agent permanently.

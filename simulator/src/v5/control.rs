@@ -13,7 +13,7 @@ use super::process::{Attempts, Cause, GroupFiles};
 use super::task::{Action, Task};
 use crate::config::ReceivedResponse;
 use crate::faults::RestartFault;
-use crate::https::request::{Answer, Outcome, TIMEOUT};
+use crate::https::request::{HttpsResponse, Outcome, TIMEOUT};
 use crate::stats::Count;
 
 /// Timeout for a shutdown message.
@@ -22,7 +22,7 @@ const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
 /// Attempts for a message, before the agent waits for the next notify interval.
 const ATTEMPTS: u32 = 4;
 
-/// Delay before the next startup if the manager refuses the version, in [pauses](crate::AgentTimings::pause).
+/// Delay before the next startup if the manager refuses the version, in [delay units](crate::AgentTimings::delay_unit).
 const REFUSED_VERSION_DELAY: u32 = 60;
 
 /// Programs for active responses that an agent has.
@@ -47,34 +47,35 @@ impl HttpsBehaviour {
     }
 
     /// Handles the response to a startup or notify message.
-    pub(super) fn control_answered(&mut self, outcome: Outcome, answer: &Answer) {
+    pub(super) fn on_control_response(&mut self, outcome: Outcome, response: &HttpsResponse) {
         match outcome {
             Outcome::Done if self.process.is_registered => {
-                self.process.control = Attempts::at(self.now + self.config.pace.notify);
-                self.notified(&answer.json());
+                self.process.control = Attempts::at(self.now + self.config.timings.notify);
+                self.notified(&response.json());
             }
             Outcome::Done => {
-                let first_notify = self.config.pace.pause().min(self.config.pace.notify);
+                let first_notify = self.config.timings.delay_unit().min(self.config.timings.notify);
                 self.process.control = Attempts::at(self.now + first_notify);
-                self.registered(answer);
+                self.registered(response);
             }
             Outcome::VersionRefused => {
                 self.process.is_registered = false;
-                self.process.control = Attempts::at(self.now + self.config.pace.pause() * REFUSED_VERSION_DELAY);
+                self.process.control =
+                    Attempts::at(self.now + self.config.timings.delay_unit() * REFUSED_VERSION_DELAY);
             }
             _ => self.process.control = self.retry(self.process.control, ATTEMPTS, outcome),
         }
     }
 
     /// Handles an accepted startup. The first one of a process starts its session.
-    fn registered(&mut self, answer: &Answer) {
-        let response = answer.json();
+    fn registered(&mut self, response: &HttpsResponse) {
+        let content = response.json();
         self.process.is_registered = true;
-        self.process.settings_hash = settings_hash(&response);
-        self.process.groups = response["agent"]["groups"].clone();
-        self.process.cluster = response["cluster"].clone();
+        self.process.settings_hash = settings_hash(&content);
+        self.process.groups = content["agent"]["groups"].clone();
+        self.process.cluster = content["cluster"].clone();
         if self.process.session.is_none() {
-            self.process.session = Some(self.stats.open_session(answer.server));
+            self.process.session = Some(self.stats.open_session(response.server));
         }
         if std::mem::replace(&mut self.process.is_announced, true) {
             return;
@@ -84,8 +85,8 @@ impl HttpsBehaviour {
             Some(Cause::Task | Cause::Operator) => self.stats.add(Count::RestartsDone),
             None => {}
         }
-        if self.quirks.lose_started > 0 {
-            self.quirks.lose_started -= 1;
+        if self.faults.lose_started > 0 {
+            self.faults.lose_started -= 1;
             return self.stats.add(Count::LostStartedEvents);
         }
         let started_at = OffsetDateTime::from_unix_timestamp(self.process.started_at as i64).ok();
@@ -95,27 +96,27 @@ impl HttpsBehaviour {
             "event.start": started_at.and_then(|at| at.format(&Rfc3339).ok()),
         });
         self.stats.add(Count::StartedEvents);
-        self.process.events.push(format!("1:wazuh-agent:{event}").as_bytes(), self.now, self.config.pace.notify);
+        self.process.events.push(format!("1:wazuh-agent:{event}").as_bytes(), self.now, self.config.timings.notify);
     }
 
     /// Handles the response to a notify message: group files, settings and tasks.
-    fn notified(&mut self, response: &Value) {
+    fn notified(&mut self, content: &Value) {
         self.stats.add(Count::Keepalives);
         let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
-        let hash = text(&response["agent"]["config_hash"]);
+        let hash = text(&content["agent"]["config_hash"]);
         if hash.is_empty() || self.files.as_ref() == Some(&hash) {
             self.configured();
         } else if self.process.files.is_none() {
-            let token = text(&response["agent"]["config_token"]);
+            let token = text(&content["agent"]["config_token"]);
             self.stats.add(Count::Pushes);
             self.process.files = Some((GroupFiles { token, hash }, Attempts::at(self.now)));
         }
-        let settings = text(&response["settings_hash"]);
+        let settings = text(&content["settings_hash"]);
         if !settings.is_empty() && settings != self.process.settings_hash && !self.process.has_refreshed_settings {
             self.process.has_refreshed_settings = true;
             (self.process.is_registered, self.process.control.due) = (false, self.now);
         }
-        self.take_tasks(&response["tasks"]);
+        self.take_tasks(&content["tasks"]);
     }
 
     /// Opens the way for events and tasks, because the agent has its group files.
@@ -129,7 +130,7 @@ impl HttpsBehaviour {
     fn take_tasks(&mut self, tasks: &Value) {
         let is_reloading = self.now < self.process.reload_ends;
         let is_busy = is_reloading || self.process.restart.is_some() || self.process.package.is_some();
-        if !self.process.is_configured || is_busy || self.quirks.never_answers {
+        if !self.process.is_configured || is_busy || self.faults.never_answers {
             return;
         }
         let mut new = Vec::new();
@@ -156,7 +157,7 @@ impl HttpsBehaviour {
     fn take_restart(&mut self, task: &str) {
         self.stats.restart_requested(task);
         self.stats.add(Count::RestartsByTask);
-        match self.quirks.on_restart {
+        match self.faults.on_restart {
             RestartFault::Obey | RestartFault::ObeySilently | RestartFault::NeverReturn => self.restart(Cause::Task),
             RestartFault::AnswerOnly | RestartFault::Ignore => {}
             RestartFault::Die => self.end(),
@@ -166,28 +167,28 @@ impl HttpsBehaviour {
     /// Starts a reload. The connection to the manager continues.
     pub(super) fn reload(&mut self) {
         self.stats.add(Count::Reloads);
-        self.process.reload_ends = self.now.max(self.process.reload_ends) + self.config.pace.reload;
+        self.process.reload_ends = self.now.max(self.process.reload_ends) + self.config.timings.reload;
     }
 
     /// Handles an active response.
     fn respond(&mut self, mut document: Value) {
         let program = document["wazuh"]["active_response"]["executable"].as_str();
         let is_known = program.is_some_and(|program| PROGRAMS.contains(&program));
-        if !is_known || self.quirks.active_response_disabled {
+        if !is_known || self.faults.active_response_disabled {
             return self.stats.add(Count::ResponsesIgnored);
         }
         self.stats.add(Count::Responses);
         if let Some(responses) = &self.config.responses {
             document["command"] = "enable".into();
             let (agent, command) = (self.identity.id.clone(), document.to_string().into_bytes());
-            // Nobody reads any more after the end of a test.
+            // The receiver is gone after the end of a test.
             _ = responses.send(ReceivedResponse { agent, at: self.now, command });
         }
     }
 }
 
 /// Returns the hash of the settings in a response: SHA-256 of compact JSON with sorted members.
-fn settings_hash(response: &Value) -> String {
-    let settings = json!({ "cluster": response["cluster"], "limits": response["limits"] });
+fn settings_hash(content: &Value) -> String {
+    let settings = json!({ "cluster": content["cluster"], "limits": content["limits"] });
     config_hash([settings.to_string().as_bytes()])
 }

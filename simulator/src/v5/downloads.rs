@@ -38,7 +38,7 @@ impl HttpsBehaviour {
     }
 
     /// Handles the response to a request for group files. The agent reloads to use them.
-    pub(super) fn files_answered(&mut self, outcome: Outcome, body: &[u8]) {
+    pub(super) fn on_files_response(&mut self, outcome: Outcome, body: &[u8]) {
         let Some((files, attempts)) = self.process.files.take() else { return };
         if outcome != Outcome::Done {
             let attempts = self.retry(attempts, ATTEMPTS, outcome);
@@ -49,7 +49,7 @@ impl HttpsBehaviour {
         let mut reader = BundleReader::default();
         reader.feed(body);
         let is_usable = reader.finish().is_some_and(|bundle| bundle.config_sum.is_some());
-        if !is_usable || config_hash([body]) != files.hash || self.quirks.rejects_files {
+        if !is_usable || config_hash([body]) != files.hash || self.faults.rejects_files {
             return self.stats.add(Count::PushesRefused);
         }
         self.stats.add(Count::PushesTaken);
@@ -59,7 +59,7 @@ impl HttpsBehaviour {
     }
 
     /// Handles the response to a request for a package. `sha1` is the checksum of the package.
-    pub(super) fn package_answered(&mut self, outcome: Outcome, sha1: &[u8]) {
+    pub(super) fn on_package_response(&mut self, outcome: Outcome, sha1: &[u8]) {
         let Some((package, attempts)) = self.process.package.take() else { return };
         if outcome != Outcome::Done && outcome != Outcome::Refused {
             let attempts = self.retry(attempts, ATTEMPTS, outcome);

@@ -11,7 +11,7 @@ use super::behaviour::{HttpsBehaviour, HttpsEffect, HttpsInput};
 use super::identity::Enrolled;
 use crate::clock::Clock;
 use crate::https::HttpsNodes;
-use crate::operator_action::Order;
+use crate::operator_action::OperatorAction;
 use crate::pending::{Pending, ready};
 
 /// Agent of version 5.0 or later that runs.
@@ -25,7 +25,7 @@ pub(crate) struct HttpsDriver {
 
 impl HttpsDriver {
     /// Runs the agent until an order stops it, it ends by itself, or all order senders are dropped.
-    pub(crate) async fn run(mut self, mut orders: UnboundedReceiver<Order>) {
+    pub(crate) async fn run(mut self, mut operator_actions: UnboundedReceiver<OperatorAction>) {
         self.behaviour.address = self.nodes.own_address(self.from).await;
         let mut current: Option<Pending<HttpsInput>> = None;
         let mut wake = Box::pin(sleep_until(Instant::now()));
@@ -36,8 +36,8 @@ impl HttpsDriver {
             }
             let input = tokio::select! {
                 biased;
-                order = orders.recv() => match order {
-                    Some(order) => HttpsInput::Order(order),
+                action = operator_actions.recv() => match action {
+                    Some(action) => HttpsInput::OperatorAction(action),
                     None => return,
                 },
                 result = ready(&mut current) => result,
@@ -48,7 +48,7 @@ impl HttpsDriver {
                 match effect {
                     HttpsEffect::Send(request) => {
                         let (nodes, from) = (self.nodes.clone(), self.from);
-                        current = Some(Box::pin(async move { HttpsInput::Answered(nodes.send(request, from).await) }));
+                        current = Some(Box::pin(async move { HttpsInput::Responded(nodes.send(request, from).await) }));
                     }
                     HttpsEffect::Enroll(identity) => current = Some(self.enroll(identity)),
                     HttpsEffect::End => return,

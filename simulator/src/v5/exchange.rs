@@ -8,10 +8,10 @@ use rand::Rng;
 
 use super::behaviour::{HttpsBehaviour, HttpsEffect, Work};
 use super::process::Attempts;
-use crate::https::request::{Answer, HttpsRequest, Outcome};
+use crate::https::request::{HttpsRequest, HttpsResponse, Outcome};
 use crate::stats::Count;
 
-/// Longest delay before the next attempt, in [pauses](crate::AgentTimings::pause).
+/// Longest delay before the next attempt, in [delay units](crate::AgentTimings::delay_unit).
 const LONGEST_DELAY: u32 = 60;
 
 /// Difference between the clocks of agent and node from which on the agent corrects its clock, in seconds.
@@ -32,7 +32,7 @@ impl HttpsBehaviour {
             token,
             body: Some(body),
             is_compressed: self.compresses,
-            wants_package: work == Work::Package,
+            is_for_package: work == Work::Package,
         }));
     }
 
@@ -42,17 +42,17 @@ impl HttpsBehaviour {
     }
 
     /// Handles the response to a request. `None`: there was none.
-    pub(super) fn answered(&mut self, work: Work, answer: Option<Answer>) {
-        self.stats.add(if answer.is_some() { Count::Connects } else { Count::ConnectFailures });
-        self.server = answer.as_ref().map_or(self.server, |answer| answer.server) + 1;
+    pub(super) fn on_response(&mut self, work: Work, response: Option<HttpsResponse>) {
+        self.stats.add(if response.is_some() { Count::Connects } else { Count::ConnectFailures });
+        self.server = response.as_ref().map_or(self.server, |response| response.server) + 1;
         if work == Work::Shutdown {
             return self.end_process(); // there is one attempt only
         }
-        let outcome = answer.as_ref().map_or(Outcome::Later(Duration::ZERO), Answer::outcome);
-        let answer = answer.unwrap_or_default();
+        let outcome = response.as_ref().map_or(Outcome::Later(Duration::ZERO), HttpsResponse::outcome);
+        let response = response.unwrap_or_default();
         match outcome {
             // In these two cases, the request is still due.
-            Outcome::Unauthenticated | Outcome::UnknownAgent if self.corrects_clock(answer.date) => return,
+            Outcome::Unauthenticated | Outcome::UnknownAgent if self.corrects_clock(response.date) => return,
             Outcome::CompressionRefused if self.compresses => {
                 self.compresses = false;
                 return;
@@ -62,10 +62,10 @@ impl HttpsBehaviour {
             _ => {}
         }
         match work {
-            Work::Control => self.control_answered(outcome, &answer),
-            Work::Files => self.files_answered(outcome, &answer.body),
-            Work::Package => self.package_answered(outcome, &answer.body),
-            Work::Events => self.events_answered(outcome),
+            Work::Control => self.on_control_response(outcome, &response),
+            Work::Files => self.on_files_response(outcome, &response.body),
+            Work::Package => self.on_package_response(outcome, &response.body),
+            Work::Events => self.on_events_response(outcome),
             Work::Shutdown | Work::Enrollment => {}
         }
     }
@@ -82,9 +82,9 @@ impl HttpsBehaviour {
     pub(super) fn retry(&mut self, attempts: Attempts, most: u32, outcome: Outcome) -> Attempts {
         let failed = attempts.failed + 1;
         let (failed, delay) = if failed >= most {
-            (0, self.config.pace.notify)
+            (0, self.config.timings.notify)
         } else {
-            let longest = self.config.pace.pause() * 2_u32.saturating_pow(failed).min(LONGEST_DELAY);
+            let longest = self.config.timings.delay_unit() * 2_u32.saturating_pow(failed).min(LONGEST_DELAY);
             (failed, longest.mul_f64(self.random.random()))
         };
         let least = if let Outcome::Later(least) = outcome { least } else { Duration::ZERO };

@@ -8,7 +8,7 @@ use super::behaviour::HttpsBehaviour;
 use super::process::Attempts;
 use crate::stats::Count;
 
-/// Time for which an agent that is called unknown keeps its key, in [pauses](crate::AgentTimings::pause).
+/// Time for which an agent that is called unknown keeps its key, in [delay units](crate::AgentTimings::delay_unit).
 /// With default settings, this is 30 s.
 const KEEPS_KEY_FOR: u32 = 30;
 
@@ -34,7 +34,7 @@ impl HttpsBehaviour {
     /// while.
     pub(super) fn called_unknown(&mut self) {
         let since = *self.process.unknown_since.get_or_insert(self.now);
-        let is_certain = self.now >= since + self.config.pace.pause() * KEEPS_KEY_FOR;
+        let is_certain = self.now >= since + self.config.timings.delay_unit() * KEEPS_KEY_FOR;
         if is_certain && self.config.enroller.is_some() && self.process.enrollment.is_none() {
             self.process.session = None;
             self.process.is_registered = false;
@@ -45,18 +45,18 @@ impl HttpsBehaviour {
     /// Handles the result of an enrollment.
     pub(super) fn enrolled(&mut self, result: Enrolled) {
         let Some(attempts) = self.process.enrollment.take() else { return };
-        let pause = self.config.pace.pause();
+        let delay_unit = self.config.timings.delay_unit();
         match result {
             Enrolled::As(identity) => {
                 self.stats.add(Count::Reenrolled);
                 self.identity = Arc::new(identity);
                 self.process.unknown_since = None;
-                self.process.control = Attempts::at(self.now + self.config.pace.enroll_delay);
+                self.process.control = Attempts::at(self.now + self.config.timings.enroll_delay);
             }
             Enrolled::NotYet => {
                 self.stats.add(Count::EnrollmentFailures);
                 let failed = attempts.failed + 1;
-                let delay = pause * (RETRY_DELAY * failed).min(LONGEST_DELAY);
+                let delay = delay_unit * (RETRY_DELAY * failed).min(LONGEST_DELAY);
                 self.process.enrollment = Some(Attempts { failed, due: self.now + delay });
             }
             Enrolled::Never => {

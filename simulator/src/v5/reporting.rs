@@ -33,7 +33,7 @@ impl HttpsBehaviour {
 
     /// Adds an event with the format `queue:location:message`.
     pub(super) fn add_event(&mut self, event: &[u8]) {
-        let is_added = self.process.events.push(event, self.now, self.config.pace.notify);
+        let is_added = self.process.events.push(event, self.now, self.config.timings.notify);
         self.stats.add(if is_added { Count::Events } else { Count::EventsLost });
     }
 
@@ -45,8 +45,8 @@ impl HttpsBehaviour {
     }
 
     /// Handles the response to a batch.
-    pub(super) fn events_answered(&mut self, outcome: Outcome) {
-        let interval = self.config.pace.notify;
+    pub(super) fn on_events_response(&mut self, outcome: Outcome) {
+        let interval = self.config.timings.notify;
         match outcome {
             Outcome::Done => _ = self.process.events.remove_sent(self.now, interval),
             Outcome::TooLarge if self.process.events.halve() => {}

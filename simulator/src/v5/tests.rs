@@ -15,8 +15,8 @@ use serde_json::json;
 use super::behaviour::{HttpsBehaviour, HttpsEffect, HttpsInput};
 use super::identity::Enrolled;
 use crate::https::HttpsNodes;
-use crate::https::request::{Answer, HttpsRequest};
-use crate::{AgentConfig, AgentStats, Count, Enroller, Order, Release};
+use crate::https::request::{HttpsRequest, HttpsResponse};
+use crate::{AgentConfig, AgentStats, Count, Enroller, OperatorAction, Release};
 
 /// Start time of every test.
 const BEGINS: Duration = Duration::from_secs(1_800_000_000);
@@ -51,10 +51,10 @@ impl Default for Node {
 }
 
 impl Node {
-    fn answer(&self, request: &HttpsRequest, now: u64) -> Answer {
+    fn response(&self, request: &HttpsRequest, now: u64) -> HttpsResponse {
         let (status, body) =
             self.respond(request, now).unwrap_or_else(|error| (error.status(), error.body().to_string().into_bytes()));
-        Answer { status, server: request.server, date: Some(now + self.ahead), retry_after: None, body }
+        HttpsResponse { status, server: request.server, date: Some(now + self.ahead), retry_after: None, body }
     }
 
     fn respond(&self, request: &HttpsRequest, now: u64) -> Result<(u16, Vec<u8>), RequestError> {
@@ -68,7 +68,7 @@ impl Node {
         token.verify(&identity(self.agent).key, now + self.ahead)?;
         let (groups, settings, body) =
             ([GroupName::default_group()], Settings::new("muster"), request.body.as_deref().unwrap());
-        let response = match request.route {
+        let content = match request.route {
             "/control" => match ControlMessage::parse(body)? {
                 ControlMessage::Startup(_) => startup_response(&groups, &settings),
                 ControlMessage::Notify(report) => {
@@ -90,22 +90,22 @@ impl Node {
             }
             other => panic!("{other}"),
         };
-        Ok((200, response.to_string().into_bytes()))
+        Ok((200, content.to_string().into_bytes()))
     }
 }
 
 /// An agent with its node.
-struct Stage {
+struct Harness {
     node: Node,
     agent: HttpsBehaviour,
     now: Duration,
     /// Route and beginning of each message.
-    said: Vec<String>,
+    sent_texts: Vec<String>,
     enrolled_at: Vec<Duration>,
     stats: Arc<AgentStats>,
 }
 
-impl Stage {
+impl Harness {
     fn new(node: Node) -> Self {
         let nodes = HttpsNodes::new(vec!["192.0.2.1:1517".to_owned()]);
         let enroller = Enroller::over_https(nodes.clone(), None);
@@ -114,7 +114,7 @@ impl Stage {
             AgentConfig { release, https: Some(nodes), enroller: Some(enroller), ..AgentConfig::new(Vec::new()) };
         let owner = Arc::new(identity("001"));
         let agent = HttpsBehaviour::new(Arc::new(config), owner, 0, 7, (BEGINS, None), stats.clone());
-        Self { node, agent, now: BEGINS, said: Vec::new(), enrolled_at: Vec::new(), stats }
+        Self { node, agent, now: BEGINS, sent_texts: Vec::new(), enrolled_at: Vec::new(), stats }
     }
 
     /// Advances the clock.
@@ -133,15 +133,15 @@ impl Stage {
             match effect {
                 HttpsEffect::Send(request) => {
                     let body = String::from_utf8_lossy(request.body.as_deref().unwrap_or_default()).into_owned();
-                    self.said.push(format!("{} {body}", request.route));
-                    let answer = self.node.answer(&request, self.now.as_secs());
-                    self.input(HttpsInput::Answered(Some(answer)));
+                    self.sent_texts.push(format!("{} {body}", request.route));
+                    let response = self.node.response(&request, self.now.as_secs());
+                    self.input(HttpsInput::Responded(Some(response)));
                 }
                 HttpsEffect::Enroll(_) => {
                     self.enrolled_at.push(self.now - BEGINS);
                     self.input(HttpsInput::Enrolled(Enrolled::As(identity("002"))));
                 }
-                HttpsEffect::End => self.said.push("end".to_owned()),
+                HttpsEffect::End => self.sent_texts.push("end".to_owned()),
             }
         }
     }
@@ -152,57 +152,64 @@ impl Stage {
 
     /// Returns how many messages contain this text.
     fn times(&self, text: &str) -> usize {
-        self.said.iter().filter(|said| said.contains(text)).count()
+        self.sent_texts.iter().filter(|sent_texts| sent_texts.contains(text)).count()
     }
 }
 
 #[test]
-fn an_agent_that_gets_a_restart_again_and_again_restarts_once() {
-    let mut stage = Stage::new(Node { tasks: vec![task("a restart", Action::Restart)], ..Node::default() });
-    stage.pass(120);
-    assert_eq!(stage.count(Count::RestartsReceived), 1);
-    assert_eq!((stage.count(Count::RestartsDone), stage.times("shutdown"), stage.times("startup")), (1, 1, 2));
-    assert!(stage.count(Count::TasksRepeated) > 3, "{:?}", stage.said);
-    assert_eq!((stage.count(Count::StartedEvents), stage.times("agent-start")), (2, 2), "one event for each process");
-    stage.input(HttpsInput::Order(Order::Stop));
-    assert_eq!((stage.stats.online(), stage.times("shutdown"), stage.said.last().unwrap().as_str()), (0, 2, "end"));
+fn repeated_restart_task_is_executed_once() {
+    let mut harness = Harness::new(Node { tasks: vec![task("a restart", Action::Restart)], ..Node::default() });
+    harness.pass(120);
+    assert_eq!(harness.count(Count::RestartsReceived), 1);
+    assert_eq!((harness.count(Count::RestartsDone), harness.times("shutdown"), harness.times("startup")), (1, 1, 2));
+    assert!(harness.count(Count::TasksRepeated) > 3, "{:?}", harness.sent_texts);
+    assert_eq!(
+        (harness.count(Count::StartedEvents), harness.times("agent-start")),
+        (2, 2),
+        "one event for each process"
+    );
+    harness.input(HttpsInput::OperatorAction(OperatorAction::Stop));
+    assert_eq!(
+        (harness.stats.online(), harness.times("shutdown"), harness.sent_texts.last().unwrap().as_str()),
+        (0, 2, "end")
+    );
 }
 
 #[test]
-fn an_agent_without_valid_group_files_executes_nothing_and_loses_no_task() {
+fn tasks_wait_until_the_group_files_are_valid() {
     let node = Node { files: INVALID_FILES, tasks: vec![task("a restart", Action::Restart)], ..Node::default() };
-    let mut stage = Stage::new(node);
-    stage.pass(60);
-    assert!(stage.count(Count::PushesRefused) > 2 && stage.count(Count::Keepalives) > 2);
-    assert_eq!(stage.count(Count::RestartsReceived), 0);
-    stage.node.files = FILES;
-    stage.pass(60);
-    assert_eq!((stage.count(Count::PushesTaken), stage.count(Count::RestartsReceived)), (1, 1));
+    let mut harness = Harness::new(node);
+    harness.pass(60);
+    assert!(harness.count(Count::PushesRefused) > 2 && harness.count(Count::Keepalives) > 2);
+    assert_eq!(harness.count(Count::RestartsReceived), 0);
+    harness.node.files = FILES;
+    harness.pass(60);
+    assert_eq!((harness.count(Count::PushesTaken), harness.count(Count::RestartsReceived)), (1, 1));
 }
 
 #[test]
-fn an_unknown_agent_keeps_its_key_for_thirty_seconds_and_then_enrolls() {
-    let mut stage = Stage::new(Node::default());
-    stage.pass(60);
-    stage.node.agent = "002";
-    stage.pass(25);
-    assert_eq!((stage.enrolled_at.len(), stage.stats.online()), (0, 1));
-    stage.pass(60);
-    let waited = stage.enrolled_at.first().unwrap().as_secs() - 60;
+fn unknown_agent_enrolls_again_after_30_s() {
+    let mut harness = Harness::new(Node::default());
+    harness.pass(60);
+    harness.node.agent = "002";
+    harness.pass(25);
+    assert_eq!((harness.enrolled_at.len(), harness.stats.online()), (0, 1));
+    harness.pass(60);
+    let waited = harness.enrolled_at.first().unwrap().as_secs() - 60;
     assert!((30..=60).contains(&waited), "{waited} s");
-    assert_eq!((stage.enrolled_at.len(), stage.stats.online(), stage.count(Count::StartedEvents)), (1, 1, 1));
+    assert_eq!((harness.enrolled_at.len(), harness.stats.online(), harness.count(Count::StartedEvents)), (1, 1, 1));
 }
 
 #[test]
 fn an_agent_corrects_its_clock_and_its_compression() {
-    let mut stage = Stage::new(Node { ahead: 3_600, reads_compressed: false, ..Node::default() });
-    stage.pass(60);
-    assert_eq!((stage.count(Count::ClockCorrections), stage.stats.online()), (1, 1));
-    assert!(stage.count(Count::Keepalives) > 2);
+    let mut harness = Harness::new(Node { ahead: 3_600, reads_compressed: false, ..Node::default() });
+    harness.pass(60);
+    assert_eq!((harness.count(Count::ClockCorrections), harness.stats.online()), (1, 1));
+    assert!(harness.count(Count::Keepalives) > 2);
 }
 
 #[test]
-fn a_package_is_installed_once_if_the_agent_can_check_the_manager() {
+fn package_is_installed_once_if_the_manager_is_verified() {
     let package = Package {
         file: "wazuh_agent_v5.0.1_linux_x86_64.wpk".to_owned(),
         sha1: "00ff".to_owned(),
@@ -211,14 +218,19 @@ fn a_package_is_installed_once_if_the_agent_can_check_the_manager() {
     };
     for has_authority in [true, false] {
         let tasks = vec![task("a restart", Action::Restart), task("an upgrade", Action::Upgrade(package.clone()))];
-        let mut stage = Stage::new(Node { tasks, ..Node::default() });
+        let mut harness = Harness::new(Node { tasks, ..Node::default() });
         if has_authority {
-            stage.agent.config.https.as_ref().unwrap().trust(CertificateDer::from(vec![0]));
+            harness.agent.config.https.as_ref().unwrap().trust(CertificateDer::from(vec![0]));
         }
-        stage.pass(120);
-        let upgrades = (stage.count(Count::Upgrades), stage.count(Count::UpgradeFailures));
+        harness.pass(120);
+        let upgrades = (harness.count(Count::Upgrades), harness.count(Count::UpgradeFailures));
         assert_eq!(upgrades, if has_authority { (1, 0) } else { (0, 1) });
-        assert_eq!(stage.times(r#""startup","version":"v5.0.1""#), usize::from(has_authority), "{:?}", stage.said);
-        assert_eq!(stage.count(Count::RestartsReceived), 0, "the upgrade replaces the restart");
+        assert_eq!(
+            harness.times(r#""startup","version":"v5.0.1""#),
+            usize::from(has_authority),
+            "{:?}",
+            harness.sent_texts
+        );
+        assert_eq!(harness.count(Count::RestartsReceived), 0, "the upgrade replaces the restart");
     }
 }

@@ -185,9 +185,9 @@ pub(crate) async fn run_part(mut arguments: impl Iterator<Item = String>) -> any
     let keys = arguments.next().context("argument 1 is missing: file with agent keys")?;
     let notify =
         Duration::from_secs(arguments.next().context("argument 2 is missing: keepalive interval in seconds")?.parse()?);
-    let pace = AgentTimings {
+    let timings = AgentTimings {
         notify,
-        silence: notify * 3,
+        time_reconnect: notify * 3,
         reaction: REACTION,
         gap: Duration::ZERO,
         settle: Duration::ZERO,
@@ -198,9 +198,9 @@ pub(crate) async fn run_part(mut arguments: impl Iterator<Item = String>) -> any
     let servers: Vec<String> = arguments.collect();
     let config = Arc::new(if protocol == Protocol::Https.word() {
         let https = Some(HttpsNodes::new(servers));
-        AgentConfig { pace, release: Release::FIRST_HTTPS, https, ..AgentConfig::new(Vec::new()) }
+        AgentConfig { timings, release: Release::FIRST_HTTPS, https, ..AgentConfig::new(Vec::new()) }
     } else {
-        AgentConfig { pace, ..AgentConfig::new(servers) }
+        AgentConfig { timings, ..AgentConfig::new(servers) }
     });
     let text = std::fs::read_to_string(&keys).context(keys)?;
     let identities: Vec<ClientKeyLine> = text.lines().map(str::parse).collect::<Result<_, _>>()?;

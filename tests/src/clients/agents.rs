@@ -16,7 +16,7 @@ const COUNTED: Duration = Duration::from_secs(60);
 /// Agent timings for tests: reactions within 0.2 s instead of several seconds, and an immediate change to another node.
 pub const QUICK: AgentTimings = AgentTimings {
     notify: Duration::from_secs(2),
-    silence: Duration::from_secs(60),
+    time_reconnect: Duration::from_secs(60),
     retry: Duration::from_millis(100),
     attempts: 2,
     handshake: Duration::from_secs(10),
@@ -60,20 +60,20 @@ pub async fn until_counted(stats: &AgentStats, count: Count, steps: u64) {
 }
 
 /// Returns the configuration of agents that know all nodes of the cluster.
-pub fn fleet_config(cluster: &Cluster, pace: AgentTimings) -> Arc<AgentConfig> {
+pub fn fleet_config(cluster: &Cluster, timings: AgentTimings) -> Arc<AgentConfig> {
     let servers = cluster.layouts().map(|layout| layout.channel.to_string()).collect();
     let https: Vec<String> =
         cluster.layouts().filter_map(|layout| layout.https_agents).map(|address| address.to_string()).collect();
     let https = (!https.is_empty()).then(|| HttpsNodes::new(https));
-    Arc::new(AgentConfig { pace, https, ..AgentConfig::new(servers) })
+    Arc::new(AgentConfig { timings, https, ..AgentConfig::new(servers) })
 }
 
 /// Returns the configuration of agents of Wazuh 5.0 whose requests reach all nodes of the cluster in turn.
 ///
 /// # Panics
 /// If the nodes do not serve these agents.
-pub fn https_fleet_config(cluster: &Cluster, pace: AgentTimings) -> Arc<AgentConfig> {
-    let config = (*fleet_config(cluster, pace)).clone();
+pub fn https_fleet_config(cluster: &Cluster, timings: AgentTimings) -> Arc<AgentConfig> {
+    let config = (*fleet_config(cluster, timings)).clone();
     assert!(config.https.is_some(), "the test needs Settings::with_https_agents");
     Arc::new(AgentConfig { release: Release::FIRST_HTTPS, ..config })
 }

@@ -8,20 +8,20 @@ use muster_notify::Limits;
 use serde::{Deserialize, Serialize};
 
 use super::ten_seconds;
-use crate::config::unit::{Size, Span};
+use crate::config::unit::{DurationValue, Size};
 
 /// Notifications by webhook and mail.
 #[derive(Clone, Debug, Deserialize, Serialize)]
 #[serde(default, deny_unknown_fields)]
 pub(crate) struct RawNotify {
-    pub(crate) node_lost_after: Span,
-    pub(crate) agent_silent_after: Span,
-    pub(crate) agents_wait: Span,
-    pub(crate) agents_interval: Span,
+    pub(crate) node_lost_after: DurationValue,
+    pub(crate) agent_silent_after: DurationValue,
+    pub(crate) agents_wait: DurationValue,
+    pub(crate) agents_interval: DurationValue,
     pub(crate) disk_space: Size,
-    pub(crate) certificate_expiry: Span,
+    pub(crate) certificate_expiry: DurationValue,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub(crate) group_silent_after: BTreeMap<String, Span>,
+    pub(crate) group_silent_after: BTreeMap<String, DurationValue>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) webhooks: Vec<RawWebhook>,
     pub(crate) mail: Option<RawMail>,
@@ -41,7 +41,7 @@ pub(crate) struct RawWebhook {
     #[serde(default)]
     pub(crate) kinds: Vec<String>,
     #[serde(default = "ten_seconds")]
-    pub(crate) timeout: Span,
+    pub(crate) timeout: DurationValue,
 }
 
 /// Format of the body of a webhook.
@@ -72,7 +72,7 @@ pub(crate) struct RawMail {
     #[serde(default)]
     pub(crate) kinds: Vec<String>,
     #[serde(default = "ten_seconds")]
-    pub(crate) timeout: Span,
+    pub(crate) timeout: DurationValue,
 }
 
 /// Encryption of the connection to a mail server.
@@ -92,12 +92,12 @@ impl Default for RawNotify {
     fn default() -> Self {
         let limits = Limits::default();
         Self {
-            node_lost_after: Span(limits.node_lost_after),
-            agent_silent_after: Span(limits.agent_silent_after),
-            agents_wait: Span(limits.agents_wait),
-            agents_interval: Span(limits.agents_interval),
+            node_lost_after: DurationValue(limits.node_lost_after),
+            agent_silent_after: DurationValue(limits.agent_silent_after),
+            agents_wait: DurationValue(limits.agents_wait),
+            agents_interval: DurationValue(limits.agents_interval),
             disk_space: Size(limits.disk_space_bytes),
-            certificate_expiry: Span(limits.certificate_expiry),
+            certificate_expiry: DurationValue(limits.certificate_expiry),
             group_silent_after: BTreeMap::new(),
             webhooks: Vec::new(),
             mail: None,

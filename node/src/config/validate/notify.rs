@@ -12,11 +12,11 @@ use reqwest::Url;
 use super::{parse, positive, resolve, resolve_option, value};
 use crate::config::error::ConfigError;
 use crate::config::raw::{RawMail, RawMailEncryption, RawNotify, RawWebhook, RawWebhookFormat};
-use crate::config::unit::{Size, Span};
+use crate::config::unit::{DurationValue, Size};
 use crate::config::{MailSource, NotifySource, WebhookSource, WebhookUrl};
 
 /// Shortest limit for silent agents. Agents send a message every 10 to 20 s.
-const MIN_SILENT_AFTER: Span = Span(Duration::from_secs(60));
+const MIN_SILENT_AFTER: DurationValue = DurationValue(Duration::from_secs(60));
 
 /// Checks the notifications of a configuration. `disk_reserve` is `raft.disk_reserve`, and `seen_interval` is
 /// `agents.seen_interval`.
@@ -26,12 +26,12 @@ const MIN_SILENT_AFTER: Span = Span(Duration::from_secs(60));
 pub(super) fn source(
     raw: &RawNotify,
     disk_reserve: Size,
-    seen_interval: Span,
+    seen_interval: DurationValue,
     base: &Path,
 ) -> Result<NotifySource, ConfigError> {
     let has_receivers = !raw.webhooks.is_empty() || raw.mail.is_some();
     let seen_interval = Some(seen_interval).filter(|_| has_receivers);
-    let of_group = |(group, limit): (&String, &Span)| -> Result<_, ConfigError> {
+    let of_group = |(group, limit): (&String, &DurationValue)| -> Result<_, ConfigError> {
         let key = "notify.group_silent_after";
         Ok((parse::<GroupName>(key, group)?, silent_after(key, *limit, seen_interval)?))
     };
@@ -70,14 +70,18 @@ pub(super) fn source(
 }
 
 /// Checks a limit for silent agents. Zero disables it. `seen_interval` is `None` if nothing is sent.
-fn silent_after(key: &'static str, limit: Span, seen_interval: Option<Span>) -> Result<Duration, ConfigError> {
+fn silent_after(
+    key: &'static str,
+    limit: DurationValue,
+    seen_interval: Option<DurationValue>,
+) -> Result<Duration, ConfigError> {
     if limit.0.is_zero() {
         return Ok(limit.0);
     }
     if limit < MIN_SILENT_AFTER {
         return Err(value(key, limit, format!("expected at least {MIN_SILENT_AFTER}, or \"0s\" for no limit")));
     }
-    match seen_interval.map(|interval| Span(interval.0 * 2)) {
+    match seen_interval.map(|interval| DurationValue(interval.0 * 2)) {
         Some(least) if limit < least => Err(ConfigError::Relation {
             left: key,
             left_value: limit.to_string(),
@@ -96,7 +100,7 @@ fn webhook(raw: &RawWebhook, base: &Path) -> Result<WebhookSource, ConfigError> 
         return Err(value("notify.webhooks.name", format!("{:?}", raw.name), "expected 1 to 64 of A-Z a-z 0-9 - _ ."));
     }
     let url = match (&raw.url, &raw.url_file) {
-        (Some(url), None) if is_url(url.reveal()) => WebhookUrl::Here(url.clone()),
+        (Some(url), None) if is_url(url.reveal()) => WebhookUrl::Inline(url.clone()),
         // The URL may contain a secret.
         (Some(_), None) => return Err(value("notify.webhooks.url", "[not shown]", "expected a URL with https://")),
         (None, Some(file)) => WebhookUrl::InFile(resolve("notify.webhooks.url_file", file, base)?),

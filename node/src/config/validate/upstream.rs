@@ -19,7 +19,7 @@ pub(super) fn source(raw: &RawUpstream, base: &Path) -> Result<Option<UpstreamSo
     };
     check_url(url)?;
     let password = match (&raw.password, &raw.password_file) {
-        (Some(password), None) => UpstreamPassword::Here(password.clone()),
+        (Some(password), None) => UpstreamPassword::Inline(password.clone()),
         (None, Some(file)) => UpstreamPassword::InFile(resolve("upstream.password_file", file, base)?),
         (None, None) => return Err(missing("upstream.password_file", "upstream.url, or set upstream.password")),
         (Some(_), Some(_)) => {

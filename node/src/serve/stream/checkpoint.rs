@@ -49,7 +49,7 @@ impl Checkpoint {
     /// Fails if the file cannot be written.
     pub(super) fn save(&mut self, position: Option<RecordPosition>) -> io::Result<()> {
         if self.saved != position {
-            // One short write of a fixed length replaces the former position completely.
+            // One short write of a fixed length replaces the previous position completely.
             let text = position.map(|position| position.to_string()).unwrap_or_default();
             self.file.write_all_at(format!("{text:<WIDTH$}\n").as_bytes(), 0)?;
             self.saved = position;
@@ -64,7 +64,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_last_position_is_read_again() {
+    fn checkpoint_restores_the_last_position() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("audit");
         let mut checkpoint = Checkpoint::open(&path).unwrap();

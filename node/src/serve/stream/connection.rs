@@ -35,7 +35,7 @@ const SENT_INTERVAL: Duration = Duration::from_secs(1);
 const MAX_MESSAGE_BYTES: usize = 64 << 10;
 
 /// Timeout for the receiver to close a connection that the node has ended.
-const END_WITHIN: Duration = Duration::from_millis(500);
+const CLOSE_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Connections as the target of a stream.
 pub(super) struct ConnectionTarget {
@@ -158,9 +158,9 @@ impl Drop for Connection {
             tls.write_tls(&mut self.socket).ok(); // the connection may be broken
             self.socket.set_nonblocking(false).ok();
         }
-        self.socket.set_read_timeout(Some(END_WITHIN)).ok();
+        self.socket.set_read_timeout(Some(CLOSE_TIMEOUT)).ok();
         if self.socket.shutdown(Shutdown::Write).is_ok() {
-            let deadline = Instant::now() + END_WITHIN;
+            let deadline = Instant::now() + CLOSE_TIMEOUT;
             while matches!(self.socket.read(&mut [0; 1024]), Ok(1..)) && Instant::now() < deadline {}
         }
     }
@@ -216,7 +216,7 @@ impl SentRecords {
 
     /// Adds all records up to `last`.
     fn add(&mut self, last: RecordPosition, now: Instant) {
-        // Replaces the former entry if the one before it is new too. So there are at most two per interval.
+        // Replaces the previous entry if the one before it is new too. So there are at most two per interval.
         if self.sent.iter().nth_back(1).is_some_and(|(at, _)| now.duration_since(*at) < SENT_INTERVAL) {
             self.sent.pop_back();
         }

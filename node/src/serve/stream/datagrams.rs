@@ -15,7 +15,7 @@ use super::syslog::Syslog;
 use super::{TIMEOUT, Target};
 use crate::config::DatagramAddress;
 
-/// Interval for resolving the name of a UDP receiver again. Datagrams to a former address usually cause no error.
+/// Interval for resolving the name of a UDP receiver again. Datagrams to a previous address usually cause no error.
 const RESOLVE_INTERVAL: Duration = Duration::from_secs(60);
 
 enum Socket {
@@ -123,7 +123,7 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("log");
         let mut target = DatagramTarget::new(DatagramAddress::Unix(path.clone()), syslog());
-        let error = target.open(None).expect_err("nobody listens").to_string();
+        let error = target.open(None).expect_err("no receiver listens").to_string();
         assert!(error.starts_with(&format!("{}: ", path.display())), "{error}");
         let receiver = UnixDatagram::bind(&path).unwrap();
         assert_eq!(target.open(None).unwrap(), None);
@@ -138,9 +138,9 @@ mod tests {
 
     #[test]
     fn a_udp_receiver_with_a_new_address_gets_the_next_records() {
-        let [former, receiver] = [0; 2].map(|port| UdpSocket::bind((Ipv4Addr::LOCALHOST, port)).unwrap());
+        let [previous, receiver] = [0; 2].map(|port| UdpSocket::bind((Ipv4Addr::LOCALHOST, port)).unwrap());
         let address = |socket: &UdpSocket| DatagramAddress::Udp(socket.local_addr().unwrap().to_string());
-        let mut target = DatagramTarget::new(address(&former), syslog());
+        let mut target = DatagramTarget::new(address(&previous), syslog());
         target.open(None).unwrap();
         target.address = address(&receiver);
         assert!(target.is_current().unwrap(), "the name is not resolved for each record");
@@ -156,7 +156,7 @@ mod tests {
     }
 
     #[test]
-    fn a_record_that_is_too_long_for_a_datagram_is_sent_without_its_content() {
+    fn oversized_datagram_is_sent_without_its_content() {
         let receiver = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
         let address = receiver.local_addr().unwrap().to_string();
         let mut target = DatagramTarget::new(DatagramAddress::Udp(address), syslog());

@@ -19,7 +19,7 @@ use super::Target;
 use super::delivery::at_target;
 
 /// Beginning of each record. Its id follows.
-const BEGINNING: &[u8] = br#"{"id":""#;
+const RECORD_PREFIX: &[u8] = br#"{"id":""#;
 
 /// Size of the end of the file in which the last record is searched.
 const TAIL_BYTES: u64 = 1 << 20;
@@ -93,7 +93,7 @@ impl Target for FileTarget {
 /// Opens a pipe or a device, only for writing. Otherwise writes to a pipe would block after its reader has ended.
 ///
 /// # Errors
-/// Fails also if nobody reads from a named pipe.
+/// Fails also if no process reads from a named pipe.
 fn open_device(path: &Path) -> io::Result<File> {
     let flags = OFlags::WRONLY | OFlags::NOCTTY | OFlags::NONBLOCK | OFlags::CLOEXEC;
     let file = File::from(rustix::fs::open(path, flags, Mode::empty())?);
@@ -111,7 +111,7 @@ fn recover(mut file: &File) -> io::Result<Option<RecordPosition>> {
     let complete = tail.iter().rposition(|byte| *byte == b'\n').map_or(0, |last| last + 1);
     let rest = &tail[complete..];
     if !rest.is_empty() {
-        if rest.iter().zip(BEGINNING).all(|(found, expected)| found == expected) {
+        if rest.iter().zip(RECORD_PREFIX).all(|(found, expected)| found == expected) {
             file.set_len(start + complete as u64)?;
         } else {
             file.write_all(b"\n")?; // not from a stream, so it stays
@@ -122,7 +122,7 @@ fn recover(mut file: &File) -> io::Result<Option<RecordPosition>> {
 
 /// Returns the position in a line, if it is a record.
 fn position(line: &[u8]) -> Option<RecordPosition> {
-    let id = line.strip_prefix(BEGINNING)?.split(|byte| *byte == b'"').next()?;
+    let id = line.strip_prefix(RECORD_PREFIX)?.split(|byte| *byte == b'"').next()?;
     std::str::from_utf8(id).ok()?.parse().ok()
 }
 

@@ -15,17 +15,17 @@ use crate::faults::RestartFault;
 use crate::stats::{Count, Session};
 
 /// State of an agent's connection.
-pub(super) enum Line {
+pub(super) enum ConnectionState {
     /// Waits. A refused connection may still be open, but the agent does not read it.
     Resting { until: Duration, then: Next },
     /// Waits for a connection.
     Connecting { until: Duration, tries: Tries },
     /// Has sent the startup message. The first received message must be the ack.
-    Greeting { until: Duration, tries: Tries, address: IpAddr },
+    AwaitingAck { until: Duration, tries: Tries, address: IpAddr },
     /// Waits for a new key.
     Enrolling,
-    /// Has a session. If no message arrives until `give_up`, the agent reconnects.
-    Online { give_up: Duration, address: IpAddr, _session: Session },
+    /// Has a session. If no message arrives until `deadline`, the agent reconnects.
+    Online { deadline: Duration, address: IpAddr, _session: Session },
     /// Has ended permanently.
     Ended,
 }
@@ -47,7 +47,7 @@ pub(super) struct Tries {
     is_last: bool,
 }
 
-impl Line {
+impl ConnectionState {
     pub(super) fn first(begins: Duration) -> Self {
         Self::Resting { until: begins, then: Next::Attempt(Tries::default()) }
     }
@@ -60,7 +60,7 @@ impl Behaviour {
     }
 
     pub(super) fn is_between_processes(&self) -> bool {
-        matches!(self.line, Line::Resting { then: Next::Process(_), .. } | Line::Ended)
+        matches!(self.connection, ConnectionState::Resting { then: Next::Process(_), .. } | ConnectionState::Ended)
     }
 
     pub(super) fn move_to(&mut self, server: usize) {
@@ -73,11 +73,11 @@ impl Behaviour {
     }
 
     pub(super) fn proceed_with_connecting(&mut self) {
-        match self.line {
-            Line::Resting { until, then } if self.now >= until => match then {
+        match self.connection {
+            ConnectionState::Resting { until, then } if self.now >= until => match then {
                 Next::Attempt(tries) => self.attempt(tries),
                 Next::Process(Cause::Upgrade(release)) if release.uses_https() => {
-                    self.line = Line::Ended;
+                    self.connection = ConnectionState::Ended;
                     self.effects.push_back(Effect::Migrate(release));
                 }
                 Next::Process(cause) => {
@@ -90,12 +90,12 @@ impl Behaviour {
                     self.reconnect();
                 }
             },
-            Line::Connecting { until, .. } if self.now >= until => self.unreachable(),
-            Line::Greeting { until, tries, .. } if self.now >= until => {
+            ConnectionState::Connecting { until, .. } if self.now >= until => self.unreachable(),
+            ConnectionState::AwaitingAck { until, tries, .. } if self.now >= until => {
                 self.stats.add(Count::HandshakeFailures);
                 self.failed(tries, true);
             }
-            Line::Online { give_up, .. } if self.now >= give_up => {
+            ConnectionState::Online { deadline, .. } if self.now >= deadline => {
                 self.stats.add(Count::Silences);
                 self.reconnect();
             }
@@ -104,33 +104,34 @@ impl Behaviour {
     }
 
     fn attempt(&mut self, tries: Tries) {
-        self.misdeeds.is_frozen = false;
-        self.line = Line::Connecting { until: self.now + self.config.pace.handshake, tries };
+        self.injector.is_frozen = false;
+        self.connection = ConnectionState::Connecting { until: self.now + self.config.timings.handshake, tries };
         self.effects.push_back(Effect::Connect(self.server));
     }
 
     pub(super) fn connected(&mut self, address: IpAddr) {
-        let Line::Connecting { tries, .. } = self.line else { return };
+        let ConnectionState::Connecting { tries, .. } = self.connection else { return };
         self.stats.add(Count::Connects);
-        self.line = Line::Greeting { until: self.now + self.config.pace.handshake, tries, address };
-        let startup = if self.config.tells_version { self.config.release.startup() } else { Startup::Silent };
-        self.say(&FromAgent::Startup(startup));
+        self.connection =
+            ConnectionState::AwaitingAck { until: self.now + self.config.timings.handshake, tries, address };
+        let startup = if self.config.reports_version { self.config.release.startup() } else { Startup::Silent };
+        self.send_message(&FromAgent::Startup(startup));
         self.process.sent_message();
     }
 
     pub(super) fn unreachable(&mut self) {
-        let Line::Connecting { tries, .. } = self.line else { return };
+        let ConnectionState::Connecting { tries, .. } = self.connection else { return };
         self.stats.add(Count::ConnectFailures);
         self.failed(tries, false);
     }
 
     pub(super) fn lost(&mut self) {
-        match self.line {
-            Line::Greeting { tries, .. } => {
+        match self.connection {
+            ConnectionState::AwaitingAck { tries, .. } => {
                 self.stats.add(Count::HandshakeFailures);
                 self.failed(tries, false);
             }
-            Line::Online { .. } => {
+            ConnectionState::Online { .. } => {
                 self.stats.add(Count::ClosedByManager);
                 self.reconnect();
             }
@@ -139,13 +140,13 @@ impl Behaviour {
     }
 
     pub(super) fn received(&mut self, envelope: &[u8]) {
-        match self.line {
-            Line::Greeting { tries, address, .. } => {
-                let payload = self.voice.open(envelope);
+        match self.connection {
+            ConnectionState::AwaitingAck { tries, address, .. } => {
+                let payload = self.channel.open(envelope);
                 match payload.as_deref().map(ToAgent::decode) {
                     Some(ToAgent::Ack) => self.accepted(address),
-                    told => {
-                        if matches!(told, Some(ToAgent::Refused { .. })) {
+                    message => {
+                        if matches!(message, Some(ToAgent::Refused { .. })) {
                             self.stats.add(Count::Refused);
                         }
                         self.stats.add(Count::HandshakeFailures);
@@ -153,8 +154,8 @@ impl Behaviour {
                     }
                 }
             }
-            Line::Online { .. } if !self.misdeeds.is_frozen => match self.voice.open(envelope) {
-                Some(payload) => self.hear(&payload),
+            ConnectionState::Online { .. } if !self.injector.is_frozen => match self.channel.open(envelope) {
+                Some(payload) => self.receive_payload(&payload),
                 None => self.stats.add(Count::Undecryptable),
             },
             _ => {}
@@ -165,8 +166,8 @@ impl Behaviour {
         self.stats.add(Count::Acks);
         self.process.acked(self.now);
         let session = self.stats.open_session(self.server);
-        let give_up = self.now + self.config.pace.longest_silence();
-        self.line = Line::Online { give_up, address, _session: session };
+        let deadline = self.now + self.config.timings.reconnect_timeout();
+        self.connection = ConnectionState::Online { deadline, address, _session: session };
         if !self.process.announced {
             self.announce();
         }
@@ -175,11 +176,11 @@ impl Behaviour {
     /// Handles a failed attempt. A refused connection stays open until the next attempt.
     fn failed(&mut self, mut tries: Tries, is_held: bool) {
         tries.failed += 1;
-        let was_last = tries.is_last || tries.failed >= self.config.pace.attempts;
+        let was_last = tries.is_last || tries.failed >= self.config.timings.attempts;
         if was_last && !tries.is_last && self.config.enroller.is_some() {
             self.effects.push_back(Effect::Close);
             self.effects.push_back(Effect::Enroll(self.server, self.identity.clone()));
-            self.line = Line::Enrolling;
+            self.connection = ConnectionState::Enrolling;
             return;
         }
         if !is_held {
@@ -190,17 +191,18 @@ impl Behaviour {
     }
 
     pub(super) fn enrolled(&mut self, identity: Option<ClientKeyLine>) {
-        let Line::Enrolling = self.line else { return };
+        let ConnectionState::Enrolling = self.connection else { return };
         let Some(identity) = identity else {
             self.stats.add(Count::EnrollmentFailures);
             let tries = self.next_server();
             return self.rest(tries);
         };
         self.stats.add(Count::Reenrolled);
-        self.voice.adopt(&identity);
+        self.channel.adopt(&identity);
         self.identity = Arc::new(identity);
         let tries = Tries { failed: 0, is_last: true };
-        self.line = Line::Resting { until: self.now + self.config.pace.enroll_delay, then: Next::Attempt(tries) };
+        self.connection =
+            ConnectionState::Resting { until: self.now + self.config.timings.enroll_delay, then: Next::Attempt(tries) };
     }
 
     fn next_server(&mut self) -> Tries {
@@ -209,7 +211,8 @@ impl Behaviour {
     }
 
     fn rest(&mut self, tries: Tries) {
-        self.line = Line::Resting { until: self.now + self.config.pace.retry, then: Next::Attempt(tries) };
+        self.connection =
+            ConnectionState::Resting { until: self.now + self.config.timings.retry, then: Next::Attempt(tries) };
     }
 
     /// Starts a restart that is due. Without a session, the agent sends no shutdown message. A process restarts only
@@ -219,12 +222,13 @@ impl Behaviour {
             return;
         }
         let Some(cause) = self.restarts.pop(self.now) else { return };
-        if matches!(self.line, Line::Online { .. }) && !self.misdeeds.is_frozen {
-            self.say_shutdown();
+        if matches!(self.connection, ConnectionState::Online { .. }) && !self.injector.is_frozen {
+            self.send_shutdown();
         }
         self.effects.push_back(Effect::Close);
-        self.line = Line::Resting { until: self.now + self.config.pace.gap, then: Next::Process(cause) };
-        if self.quirks.on_restart == RestartFault::NeverReturn {
+        self.connection =
+            ConnectionState::Resting { until: self.now + self.config.timings.gap, then: Next::Process(cause) };
+        if self.faults.on_restart == RestartFault::NeverReturn {
             self.end();
         }
     }

@@ -7,7 +7,7 @@ use rand::{Rng, RngCore};
 
 use super::{Behaviour, Effect};
 use crate::config::AgentConfig;
-use crate::faults::Offence;
+use crate::faults::RecurringFault;
 use crate::log_line::log_line;
 use crate::stats::Count;
 
@@ -21,7 +21,7 @@ const GARBAGE: usize = 64;
 #[derive(Debug, Default)]
 pub(super) struct FaultInjector {
     event_due: Option<Duration>,
-    again: Option<(Offence, Duration, Duration)>,
+    again: Option<(RecurringFault, Duration, Duration)>,
     /// Whether an incomplete frame was sent. Nothing else can be sent until the connection ends.
     pub(super) is_frozen: bool,
 }
@@ -35,8 +35,13 @@ impl FaultInjector {
     }
 
     /// Replaces the repeated fault. The first one happens at a random time within the interval.
-    pub(super) fn offend_from(&mut self, now: Duration, again: Option<(Offence, Duration)>, random: &mut StdRng) {
-        self.again = again.map(|(offence, every)| (offence, every, now + every.mul_f64(random.random())));
+    pub(super) fn inject_from(
+        &mut self,
+        now: Duration,
+        again: Option<(RecurringFault, Duration)>,
+        random: &mut StdRng,
+    ) {
+        self.again = again.map(|(fault, every)| (fault, every, now + every.mul_f64(random.random())));
     }
 
     pub(super) fn next_due(&self) -> Option<Duration> {
@@ -45,36 +50,36 @@ impl FaultInjector {
 }
 
 impl Behaviour {
-    pub(super) fn proceed_with_misdeeds(&mut self) {
+    pub(super) fn inject_faults(&mut self) {
         self.report_events();
-        let Some((offence, every, due)) = self.misdeeds.again else { return };
+        let Some((fault, every, due)) = self.injector.again else { return };
         if self.now < due {
             return;
         }
-        self.misdeeds.again = Some((offence, every, self.now + every));
-        match offence {
-            Offence::Flap => {
+        self.injector.again = Some((fault, every, self.now + every));
+        match fault {
+            RecurringFault::Flap => {
                 self.stats.add(Count::Flaps);
                 self.reconnect();
             }
-            Offence::Garbage => {
+            RecurringFault::Garbage => {
                 self.stats.add(Count::Garbage);
                 let mut noise = [0; GARBAGE];
                 self.random.fill_bytes(&mut noise);
-                self.effects.push_back(Effect::Send(self.voice.garbage(&noise)));
+                self.effects.push_back(Effect::Send(self.channel.garbage(&noise)));
             }
-            Offence::HalfFrame => {
+            RecurringFault::HalfFrame => {
                 self.stats.add(Count::HalfFrames);
                 let mut half = vec![0xc8, 0, 0, 0];
-                half.extend_from_slice(&self.voice.garbage(&[7; GARBAGE]));
+                half.extend_from_slice(&self.channel.garbage(&[7; GARBAGE]));
                 self.send_raw(half);
-                self.misdeeds.is_frozen = true;
+                self.injector.is_frozen = true;
             }
         }
     }
 
     fn report_events(&mut self) {
-        let (Some(load), Some(mut due)) = (self.config.events, self.misdeeds.event_due) else { return };
+        let (Some(load), Some(mut due)) = (self.config.events, self.injector.event_due) else { return };
         let mut left = BURST;
         while due <= self.now && left > 0 {
             let bytes = load.bytes.saturating_sub("1:".len());
@@ -83,6 +88,6 @@ impl Behaviour {
             due += load.every;
             left -= 1;
         }
-        self.misdeeds.event_due = Some(due);
+        self.injector.event_due = Some(due);
     }
 }

@@ -11,7 +11,7 @@ const EMPTY: &str = "d41d8cd98f00b204e9800998ecf8427e";
 #[derive(Debug)]
 pub(super) struct SharedFiles {
     /// Checksum of `merged.mg`, if the file exists.
-    sum: Option<String>,
+    checksum: Option<String>,
     /// Previous checksum. After a refused file, the agent reports it once.
     cached: Option<String>,
     /// Checksum of `agent.conf`, if the file exists.
@@ -23,7 +23,7 @@ pub(super) struct SharedFiles {
 #[derive(Debug)]
 struct Transfer {
     expected: String,
-    sum: Md5,
+    checksum: Md5,
     bundle: BundleReader,
 }
 
@@ -44,7 +44,7 @@ impl SharedFiles {
     /// Creates the files of a new agent.
     pub(super) fn new(has_ar_conf: bool) -> Self {
         let ar_conf = if has_ar_conf { "restart-ossec0 \nrestart-wazuh0 ".to_owned() } else { String::new() };
-        Self { sum: None, cached: None, config_sum: None, ar_conf, transfer: None }
+        Self { checksum: None, cached: None, config_sum: None, ar_conf, transfer: None }
     }
 
     /// Returns whether `ar.conf` contains this command.
@@ -54,7 +54,8 @@ impl SharedFiles {
 
     /// Starts a transfer. An unfinished one is discarded.
     pub(super) fn open(&mut self, md5: &str) {
-        self.transfer = Some(Transfer { expected: md5.to_owned(), sum: Md5::new(), bundle: BundleReader::default() });
+        self.transfer =
+            Some(Transfer { expected: md5.to_owned(), checksum: Md5::new(), bundle: BundleReader::default() });
     }
 
     /// Returns whether a transfer is active.
@@ -65,7 +66,7 @@ impl SharedFiles {
     /// Adds the next part of the file.
     pub(super) fn feed(&mut self, bytes: &[u8]) {
         if let Some(transfer) = &mut self.transfer {
-            transfer.sum.update(bytes);
+            transfer.checksum.update(bytes);
             transfer.bundle.feed(bytes);
         }
     }
@@ -73,13 +74,13 @@ impl SharedFiles {
     /// Ends the transfer. Agents compare the checksum as text, so upper case letters are refused.
     pub(super) fn close(&mut self, can_store: bool) -> Taken {
         let Some(transfer) = self.transfer.take() else { return Taken::Nothing };
-        let sum = hex::encode(transfer.sum.finalize());
-        let bundle = transfer.bundle.finish().filter(|_| can_store && sum == transfer.expected);
+        let checksum = hex::encode(transfer.checksum.finalize());
+        let bundle = transfer.bundle.finish().filter(|_| can_store && checksum == transfer.expected);
         let Some(bundle) = bundle else {
-            self.spoil();
+            self.invalidate();
             return Taken::Refused;
         };
-        self.sum = Some(sum);
+        self.checksum = Some(checksum);
         self.cached = None;
         self.ar_conf = bundle.ar_conf.unwrap_or_default();
         self.config_sum = bundle.config_sum;
@@ -90,18 +91,18 @@ impl SharedFiles {
     pub(super) fn interrupt(&mut self) -> bool {
         let was_open = self.transfer.take().is_some();
         if was_open {
-            self.spoil();
+            self.invalidate();
         }
         was_open
     }
 
-    fn spoil(&mut self) {
-        self.cached = self.sum.take();
+    fn invalidate(&mut self) {
+        self.cached = self.checksum.take();
     }
 
     /// Returns the checksum for the next report.
     pub(super) fn report(&mut self) -> Option<String> {
-        if self.is_open() { Some(EMPTY.to_owned()) } else { self.cached.take().or_else(|| self.sum.clone()) }
+        if self.is_open() { Some(EMPTY.to_owned()) } else { self.cached.take().or_else(|| self.checksum.clone()) }
     }
 
     /// Returns the checksum of `agent.conf` for reports.
@@ -123,33 +124,33 @@ mod tests {
         files.close(true)
     }
 
-    fn sum(bytes: &[u8]) -> String {
+    fn checksum(bytes: &[u8]) -> String {
         hex::encode(Md5::digest(bytes))
     }
 
     #[test]
-    fn a_file_with_the_right_sum_is_kept_and_reported() {
+    fn file_with_the_right_checksum_is_stored_and_reported() {
         let mut files = SharedFiles::new(false);
         assert_eq!((files.report(), files.names_command("restart-wazuh0")), (None, false));
-        assert_eq!(take(&mut files, BUNDLE, &sum(BUNDLE)), Taken::New);
-        assert_eq!(files.report(), Some(sum(BUNDLE)));
+        assert_eq!(take(&mut files, BUNDLE, &checksum(BUNDLE)), Taken::New);
+        assert_eq!(files.report(), Some(checksum(BUNDLE)));
         assert!(files.names_command("restart-wazuh0") && !files.names_command("restart-ossec0"));
         assert!(files.config_sum().is_some());
     }
 
     #[test]
-    fn a_file_with_a_wrong_sum_costs_the_one_before_after_one_more_report() {
+    fn wrong_checksum_discards_the_old_file_after_one_keepalive() {
         let mut files = SharedFiles::new(false);
-        take(&mut files, BUNDLE, &sum(BUNDLE));
-        assert_eq!(take(&mut files, BUNDLE, &sum(BUNDLE).to_uppercase()), Taken::Refused);
-        assert_eq!((files.report(), files.report()), (Some(sum(BUNDLE)), None));
+        take(&mut files, BUNDLE, &checksum(BUNDLE));
+        assert_eq!(take(&mut files, BUNDLE, &checksum(BUNDLE).to_uppercase()), Taken::Refused);
+        assert_eq!((files.report(), files.report()), (Some(checksum(BUNDLE)), None));
         assert!(files.names_command("restart-wazuh0"), "the previous files still exist");
     }
 
     #[test]
-    fn a_report_in_the_middle_tells_the_sum_of_nothing() {
+    fn keepalive_during_a_push_has_the_empty_checksum() {
         let mut files = SharedFiles::new(true);
-        files.open(&sum(BUNDLE));
+        files.open(&checksum(BUNDLE));
         files.feed(&BUNDLE[..10]);
         assert_eq!(files.report().as_deref(), Some(EMPTY));
         assert!(files.interrupt() && !files.interrupt());
@@ -157,11 +158,11 @@ mod tests {
     }
 
     #[test]
-    fn files_without_a_configuration_replace_those_of_before() {
+    fn bundle_without_agent_conf_replaces_the_previous_one() {
         let mut files = SharedFiles::new(true);
         let bundle = b"#web\n!1 a\nb";
-        assert_eq!(take(&mut files, bundle, &sum(bundle)), Taken::Unusable);
-        assert_eq!(files.report(), Some(sum(bundle)));
+        assert_eq!(take(&mut files, bundle, &checksum(bundle)), Taken::Unusable);
+        assert_eq!(files.report(), Some(checksum(bundle)));
         assert!(!files.names_command("restart-wazuh0"));
     }
 }

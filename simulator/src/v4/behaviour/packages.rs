@@ -26,7 +26,7 @@ const FAILED: &[u8] = br#"u:upgrade_module:{"command":"upgrade_update_status","p
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Step {
     /// Reply to the request.
-    Answered(Vec<u8>),
+    Replied(Vec<u8>),
     /// The agent installs the package. Then a process with this version starts.
     Installs(Release),
 }
@@ -42,7 +42,7 @@ pub(super) struct Packages {
 /// A received file. Of packages, only the checksum is stored.
 #[derive(Debug, Default)]
 struct ReceivedFile {
-    sum: Sha1,
+    checksum: Sha1,
     bytes: usize,
     /// Content of the file with the certificate authority.
     root_ca: Vec<u8>,
@@ -86,8 +86,8 @@ impl Packages {
             },
             command => self.handle(command, text("file")),
         };
-        let (error, message) = done.map_or_else(|why| (1, why.to_owned()), |told| (0, told));
-        Step::Answered(serde_json::json!({ "error": error, "message": message, "data": [] }).to_string().into_bytes())
+        let (error, message) = done.map_or_else(|why| (1, why.to_owned()), |text| (0, text));
+        Step::Replied(serde_json::json!({ "error": error, "message": message, "data": [] }).to_string().into_bytes())
     }
 
     fn take_text(&mut self, command: &[u8]) -> Option<Step> {
@@ -108,7 +108,7 @@ impl Packages {
             },
             _ => return None,
         };
-        Some(Step::Answered(done.map_or_else(|why| format!("err {why}"), |told| format!("ok {told}")).into_bytes()))
+        Some(Step::Replied(done.map_or_else(|why| format!("err {why}"), |text| format!("ok {text}")).into_bytes()))
     }
 
     fn handle(&mut self, step: &str, file: &str) -> Result<String, &'static str> {
@@ -119,7 +119,7 @@ impl Packages {
             }
             "close" | "sha1" => {
                 let received = self.files.get(file).ok_or("no such file")?;
-                Ok(if step == "close" { "ok".to_owned() } else { hex::encode(received.sum.clone().finalize()) })
+                Ok(if step == "close" { "ok".to_owned() } else { hex::encode(received.checksum.clone().finalize()) })
             }
             _ => Err("Command not found"),
         }
@@ -127,7 +127,7 @@ impl Packages {
 
     fn write(&mut self, name: &str, part: &[u8]) -> Result<String, &'static str> {
         let file = self.files.get_mut(name).ok_or("no such file")?;
-        file.sum.update(part);
+        file.checksum.update(part);
         file.bytes += part.len();
         if name == ROOT_CA {
             if file.bytes > MAX_ROOT_CA {
@@ -155,7 +155,7 @@ mod tests {
     const NAME: &str = "wazuh_agent_v4.14.9_linux_x86_64.deb.wpk";
 
     #[test]
-    fn a_package_that_was_sent_is_installed_whatever_words_an_agent_reads() {
+    fn package_is_installed_in_both_message_formats() {
         for version in [AgentVersion::new(3, 13, 6), AgentVersion::new(4, 14, 7)] {
             let mut packages = Packages::default();
             let mut step = |step: UpgradeStep<'_>| {
@@ -163,20 +163,20 @@ mod tests {
                 let (component, command) = request.split_at(request.iter().position(|byte| *byte == b' ').unwrap());
                 packages.take(str::from_utf8(component).unwrap(), &command[1..]).unwrap()
             };
-            let answer = |step| match step {
-                Step::Answered(body) => step_reply(&body),
+            let reply = |step| match step {
+                Step::Replied(body) => step_reply(&body),
                 Step::Installs(_) => panic!("expected a reply"),
             };
-            assert!(answer(step(UpgradeStep::Install(NAME, "upgrade.sh"))).is_err());
-            answer(step(UpgradeStep::Open(NAME))).unwrap();
-            answer(step(UpgradeStep::Write(NAME, b"new "))).unwrap();
-            answer(step(UpgradeStep::Write(NAME, b"agent"))).unwrap();
-            answer(step(UpgradeStep::Close(NAME))).unwrap();
-            let sum = answer(step(UpgradeStep::Checksum(NAME))).unwrap();
-            assert_eq!(sum, "66dd01f41512f72973be36ccabeb19788b1f3a33");
-            answer(step(UpgradeStep::Open(ROOT_CA))).unwrap();
-            answer(step(UpgradeStep::Write(ROOT_CA, b"a certificate"))).unwrap();
-            answer(step(UpgradeStep::Close(ROOT_CA))).unwrap();
+            assert!(reply(step(UpgradeStep::Install(NAME, "upgrade.sh"))).is_err());
+            reply(step(UpgradeStep::Open(NAME))).unwrap();
+            reply(step(UpgradeStep::Write(NAME, b"new "))).unwrap();
+            reply(step(UpgradeStep::Write(NAME, b"agent"))).unwrap();
+            reply(step(UpgradeStep::Close(NAME))).unwrap();
+            let checksum = reply(step(UpgradeStep::Checksum(NAME))).unwrap();
+            assert_eq!(checksum, "66dd01f41512f72973be36ccabeb19788b1f3a33");
+            reply(step(UpgradeStep::Open(ROOT_CA))).unwrap();
+            reply(step(UpgradeStep::Write(ROOT_CA, b"a certificate"))).unwrap();
+            reply(step(UpgradeStep::Close(ROOT_CA))).unwrap();
             assert_eq!(step(UpgradeStep::Install(NAME, "upgrade.sh")), Step::Installs("4.14.9".parse().unwrap()));
             assert_eq!(packages.take_root_ca().as_deref(), Some(&b"a certificate"[..]));
         }

@@ -97,7 +97,7 @@ pub(super) fn keepalive_body(
     address: Option<IpAddr>,
     noise: u32,
 ) -> Vec<u8> {
-    let (address, version, merged_sum) = (address.map(wire_address), config.told_version(), files.report());
+    let (address, version, merged_sum) = (address.map(wire_address), config.reported_version(), files.report());
     let text = KeepaliveText {
         uname: format!(
             "Linux |{name} |6.1.0-18-amd64 |#1 SMP PREEMPT_DYNAMIC Debian 6.1.76-1 |x86_64 [{}]",

@@ -14,7 +14,7 @@ const MAX_WAITING: usize = 4_096;
 
 /// Request to an agent.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Asked {
+pub(super) struct QueuedRequest {
     pub(super) number: String,
     pub(super) component: String,
     pub(super) command: Vec<u8>,
@@ -35,7 +35,7 @@ struct Unacked {
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Task {
     /// Execute this request.
-    Serve(Asked),
+    Serve(QueuedRequest),
     /// Send this reply again.
     Resend(String, Vec<u8>),
 }
@@ -43,23 +43,23 @@ pub(super) enum Task {
 /// Requests of one process. The agent processes them one at a time and in order.
 #[derive(Debug, Default)]
 pub(super) struct Requests {
-    waiting: VecDeque<Asked>,
+    waiting: VecDeque<QueuedRequest>,
     unacked: Option<Unacked>,
 }
 
 impl Requests {
     /// Adds a request. Returns it as an error if there are too many.
-    pub(super) fn push(&mut self, asked: Asked) -> Result<(), Asked> {
+    pub(super) fn push(&mut self, queued: QueuedRequest) -> Result<(), QueuedRequest> {
         if self.waiting.len() >= MAX_WAITING {
-            return Err(asked);
+            return Err(queued);
         }
-        self.waiting.push_back(asked);
+        self.waiting.push_back(queued);
         Ok(())
     }
 
     /// Returns whether a request with this number is pending, or its reply waits for an ack.
     pub(super) fn is_pending(&self, number: &str) -> bool {
-        self.waiting.iter().any(|asked| asked.number == number)
+        self.waiting.iter().any(|queued| queued.number == number)
             || self.unacked.as_ref().is_some_and(|unacked| unacked.number == number)
     }
 
@@ -77,7 +77,7 @@ impl Requests {
     pub(super) fn next_due(&self) -> Option<Duration> {
         match &self.unacked {
             Some(unacked) => Some(unacked.next),
-            None => self.waiting.front().map(|asked| asked.due),
+            None => self.waiting.front().map(|queued| queued.due),
         }
     }
 
@@ -94,7 +94,7 @@ impl Requests {
             }
             self.unacked = None;
         }
-        if self.waiting.front().is_none_or(|asked| now < asked.due) {
+        if self.waiting.front().is_none_or(|queued| now < queued.due) {
             return None;
         }
         self.waiting.pop_front().map(Task::Serve)

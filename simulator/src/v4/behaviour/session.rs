@@ -5,13 +5,13 @@ use std::time::Duration;
 use muster_wazuh::v4::{Event, FromAgent, RequestNumber, ToAgent};
 use rand::Rng;
 
-use super::answers;
-use super::answers::{execd_restart, is_response, is_restart};
-use super::connecting::Line;
+use super::connecting::ConnectionState;
 use super::files::Taken;
 use super::packages::Step;
 use super::process::keepalive_body;
-use super::requests::{Asked, Task};
+use super::replies;
+use super::replies::{execd_restart, is_response, is_restart};
+use super::requests::{QueuedRequest, Task};
 use super::restarts::Cause;
 use super::{Behaviour, Effect};
 use crate::config::{ReceivedResponse, Transport};
@@ -32,12 +32,12 @@ const INSTALLED: &[u8] = br#"{"error":0,"message":"0","data":[]}"#;
 impl Behaviour {
     /// Handles the first ack of a process. Sends "Agent started", which later connections of the process do not repeat.
     pub(super) fn announce(&mut self) {
-        let (pace, release) = (&self.config.pace, self.config.release);
+        let (timings, release) = (&self.config.timings, self.config.release);
         self.process.announced = true;
-        let delay = if release.delays_first_keepalive() { pace.notify } else { Duration::ZERO };
+        let delay = if release.delays_first_keepalive() { timings.notify } else { Duration::ZERO };
         self.process.keepalive_due = Some(self.now + delay);
-        self.restarts.hold(self.now + pace.settle);
-        self.misdeeds.begin(self.now, &self.config, &mut self.random);
+        self.restarts.hold(self.now + timings.settle);
+        self.injector.begin(self.now, &self.config, &mut self.random);
         match self.process.by {
             Some(Cause::Files) => self.stats.add(Count::SelfRestarts),
             Some(Cause::Upgrade(_)) => self.stats.add(Count::Upgrades),
@@ -47,53 +47,54 @@ impl Behaviour {
         self.report_upgrade();
         // The agent counts this message as sent, even if it gets lost.
         self.process.sent_message();
-        if take_one(&mut self.quirks.lose_started) {
-            self.voice.skip_number();
+        if take_one(&mut self.faults.lose_started) {
+            self.channel.skip_number();
             self.stats.add(Count::LostStartedEvents);
             return;
         }
         self.stats.add(Count::StartedEvents);
         let payload = release.started(self.identity.name.as_str(), &self.identity.address.without_mask());
-        self.say(&FromAgent::decode(&payload));
+        self.send_message(&FromAgent::decode(&payload));
     }
 
     /// Sends the result of the last upgrade, until the manager acknowledges it.
     pub(super) fn report_upgrade(&mut self) {
-        let is_told = matches!(self.line, Line::Online { .. }) && self.config.release.tells_upgrade();
-        if let Some(report) = self.packages.report.filter(|_| is_told) {
+        let is_reported =
+            matches!(self.connection, ConnectionState::Online { .. }) && self.config.release.reports_upgrade();
+        if let Some(report) = self.packages.report.filter(|_| is_reported) {
             self.process.sent_message();
-            self.say(&FromAgent::decode(report));
+            self.send_message(&FromAgent::decode(report));
         }
     }
 
     pub(super) fn keep_alive_if_due(&mut self) {
-        let Line::Online { address, .. } = self.line else { return };
+        let ConnectionState::Online { address, .. } = self.connection else { return };
         if self.process.keepalive_due.is_none_or(|due| self.now < due) {
             return;
         }
-        self.process.sent_keepalive(self.now, self.config.pace.notify);
+        self.process.sent_keepalive(self.now, self.config.timings.notify);
         self.stats.add(Count::Keepalives);
         let noise = self.random.random();
         let body = keepalive_body(self.identity.name.as_str(), &self.config, &mut self.files, Some(address), noise);
-        self.say(&FromAgent::Keepalive(&body));
+        self.send_message(&FromAgent::Keepalive(&body));
     }
 
     /// Sends the shutdown message, unless the version or a fault prevents it.
-    pub(super) fn say_shutdown(&mut self) {
-        if self.config.release.announces_shutdown() && !self.quirks.omit_shutdown {
+    pub(super) fn send_shutdown(&mut self) {
+        if self.config.release.announces_shutdown() && !self.faults.omit_shutdown {
             self.stats.add(Count::Shutdowns);
-            self.say(&FromAgent::Shutdown);
+            self.send_message(&FromAgent::Shutdown);
         }
     }
 
     /// Processes a message from the manager.
-    pub(super) fn hear(&mut self, payload: &[u8]) {
+    pub(super) fn receive_payload(&mut self, payload: &[u8]) {
         let message = ToAgent::decode(payload);
         let is_control = !matches!(message, ToAgent::Content(_));
-        if let Line::Online { give_up, .. } = &mut self.line
+        if let ConnectionState::Online { deadline, .. } = &mut self.connection
             && (is_control || self.files.is_open())
         {
-            *give_up = self.now + self.config.pace.longest_silence();
+            *deadline = self.now + self.config.timings.reconnect_timeout();
         }
         match message {
             ToAgent::Ack => {
@@ -108,7 +109,7 @@ impl Behaviour {
             ToAgent::RequestAck(number) => self.process.requests.acked(number.as_str()),
             ToAgent::Execd(command) => self.take_execd(command),
             ToAgent::FileOpen { md5, .. } => {
-                self.give_up_file();
+                self.abort_file();
                 self.stats.add(Count::Pushes);
                 self.files.open(md5);
             }
@@ -117,12 +118,12 @@ impl Behaviour {
             ToAgent::Other(text) if SYNCHRONISATION.iter().any(|known| text.starts_with(known)) => {}
             ToAgent::ForceReconnect | ToAgent::Refused { .. } | ToAgent::Other(_) => {
                 self.stats.add(Count::Unknown);
-                self.give_up_file();
+                self.abort_file();
             }
         }
     }
 
-    fn give_up_file(&mut self) {
+    fn abort_file(&mut self) {
         if self.files.interrupt() {
             self.stats.add(Count::PushesRefused);
         }
@@ -130,21 +131,21 @@ impl Behaviour {
 
     /// Handles a complete file. Agents before 4.14 restart to load it, later ones reload.
     fn take_files(&mut self) {
-        match self.files.close(!self.quirks.rejects_files) {
+        match self.files.close(!self.faults.rejects_files) {
             Taken::Nothing => {}
             Taken::Refused => self.stats.add(Count::PushesRefused),
             Taken::Unusable => {
                 self.stats.add(Count::PushesTaken);
                 self.process.sent_message();
-                self.say(&FromAgent::decode(INVALID_FILES));
+                self.send_message(&FromAgent::decode(INVALID_FILES));
             }
             Taken::New => {
                 self.stats.add(Count::PushesTaken);
-                let pace = &self.config.pace;
+                let timings = &self.config.timings;
                 if self.config.release.reloads_for_files() {
                     self.reload();
                 } else {
-                    self.restarts.push(Cause::Files, self.now + pace.reaction);
+                    self.restarts.push(Cause::Files, self.now + timings.reaction);
                 }
             }
         }
@@ -153,7 +154,7 @@ impl Behaviour {
     /// Starts a reload. Restarts wait for its end.
     fn reload(&mut self) {
         self.stats.add(Count::Reloads);
-        let ends = self.process.reload(self.now, self.config.pace.reload);
+        let ends = self.process.reload(self.now, self.config.timings.reload);
         self.restarts.hold(ends);
     }
 
@@ -161,19 +162,19 @@ impl Behaviour {
     fn take_execd(&mut self, command: &[u8]) {
         if let Some(responses) = &self.config.responses {
             let agent = self.identity.id.clone();
-            // Nobody reads any more after the end of a test.
+            // The receiver is gone after the end of a test.
             _ = responses.send(ReceivedResponse { agent, at: self.now, command: command.to_vec() });
         }
         let reads_json = self.config.release.reads_json_commands();
         let restart = execd_restart(command, reads_json, &self.files);
-        if self.quirks.active_response_disabled {
+        if self.faults.active_response_disabled {
             self.stats.add(Count::ResponsesIgnored);
-        } else if self.process.is_reloading(self.now, self.config.pace.execd_away()) {
+        } else if self.process.is_reloading(self.now, self.config.timings.execd_away()) {
             self.stats.add(Count::ResponsesLost);
         } else if let Some(cause) = restart {
             self.stats.add(Count::RestartsReceived);
-            self.count_form(cause);
-            self.restarts.push(cause, self.now + self.config.pace.reaction);
+            self.count_format(cause);
+            self.restarts.push(cause, self.now + self.config.timings.reaction);
         } else if is_response(command, reads_json, &self.files) {
             self.stats.add(Count::Responses);
         } else {
@@ -181,7 +182,7 @@ impl Behaviour {
         }
     }
 
-    fn count_form(&self, cause: Cause) {
+    fn count_format(&self, cause: Cause) {
         if let Some(count) = cause.received() {
             self.stats.add(count);
         }
@@ -191,7 +192,7 @@ impl Behaviour {
     fn take_request(&mut self, number: RequestNumber<'_>, component: &str, command: &[u8]) {
         let is_udp = self.config.transport == Transport::Udp;
         if is_udp {
-            self.say(&FromAgent::RequestAck(number));
+            self.send_message(&FromAgent::RequestAck(number));
         }
         if self.process.requests.is_pending(number.as_str()) {
             self.stats.add(Count::RequestsRepeated);
@@ -200,42 +201,42 @@ impl Behaviour {
         self.stats.add(Count::Requests);
         if is_restart(component, command) {
             self.stats.restart_requested(number.as_str());
-            self.count_form(Cause::Request);
+            self.count_format(Cause::Request);
         }
-        if self.quirks.never_answers {
+        if self.faults.never_answers {
             return;
         }
-        let asked = Asked {
+        let queued = QueuedRequest {
             number: number.as_str().to_owned(),
             component: component.to_owned(),
             command: command.to_vec(),
-            due: self.now + self.quirks.answer_after,
+            due: self.now + self.faults.answer_after,
         };
-        if let Err(asked) = self.process.requests.push(asked) {
-            self.answer(&asked.number, b"err Too many requests".to_vec());
+        if let Err(queued) = self.process.requests.push(queued) {
+            self.reply(&queued.number, b"err Too many requests".to_vec());
         }
     }
 
     /// Executes requests in order. Like real agents, this can also happen between a startup message and its ack.
     pub(super) fn proceed_with_requests(&mut self) {
-        while self.listens() && !self.misdeeds.is_frozen {
+        while self.listens() && !self.injector.is_frozen {
             match self.process.requests.pop(self.now) {
-                Some(Task::Serve(asked)) => self.serve(asked),
-                Some(Task::Resend(number, body)) => self.send_answer(&number, &body),
+                Some(Task::Serve(queued)) => self.serve(queued),
+                Some(Task::Resend(number, body)) => self.send_reply(&number, &body),
                 None => return,
             }
         }
     }
 
-    fn serve(&mut self, asked: Asked) {
-        if is_restart(&asked.component, &asked.command) {
-            return self.take_restart(&asked.number);
+    fn serve(&mut self, queued: QueuedRequest) {
+        if is_restart(&queued.component, &queued.command) {
+            return self.take_restart(&queued.number);
         }
-        if !self.quirks.answer_after.is_zero() {
+        if !self.faults.answer_after.is_zero() {
             self.stats.add(Count::LateAnswers);
         }
-        match self.packages.take(&asked.component, &asked.command) {
-            Some(Step::Answered(body)) => return self.answer(&asked.number, body),
+        match self.packages.take(&queued.component, &queued.command) {
+            Some(Step::Replied(body)) => return self.reply(&queued.number, body),
             Some(Step::Installs(release)) => {
                 if release.uses_https() {
                     let root_ca = self.packages.take_root_ca();
@@ -243,27 +244,27 @@ impl Behaviour {
                 } else {
                     self.install(release);
                 }
-                return self.answer(&asked.number, INSTALLED.to_vec());
+                return self.reply(&queued.number, INSTALLED.to_vec());
             }
             None => {}
         }
-        let whom = answers::Asked {
+        let responder = replies::Responder {
             process: &self.process,
             config: &self.config,
             name: self.identity.name.as_str(),
-            active_response_disabled: self.quirks.active_response_disabled,
+            active_response_disabled: self.faults.active_response_disabled,
             now: self.now,
         };
-        let body = whom.answer(&asked.component, &asked.command);
-        if asked.component == "com" && asked.command == b"reload" && body == b"ok " {
+        let body = responder.reply(&queued.component, &queued.command);
+        if queued.component == "com" && queued.command == b"reload" && body == b"ok " {
             self.reload();
         }
-        self.answer(&asked.number, body);
+        self.reply(&queued.number, body);
     }
 
     /// Plans the restart after which the agent has this version.
     fn install(&mut self, release: Release) {
-        self.restarts.push(Cause::Upgrade(release), self.now + self.config.pace.reaction);
+        self.restarts.push(Cause::Upgrade(release), self.now + self.config.timings.reaction);
     }
 
     /// Handles the result of the check before an upgrade to version 5.0 or later. If no node answered, the agent keeps
@@ -279,48 +280,48 @@ impl Behaviour {
 
     /// Handles a restart request with the agent's faults.
     fn take_restart(&mut self, number: &str) {
-        let is_away = self.process.is_reloading(self.now, self.config.pace.com_away());
-        if is_away || take_one(&mut self.quirks.refuse_restarts) {
+        let is_away = self.process.is_reloading(self.now, self.config.timings.com_away());
+        if is_away || take_one(&mut self.faults.refuse_restarts) {
             self.stats.add(Count::RestartsRefused);
-            return self.answer(number, b"err Connection refused".to_vec());
+            return self.reply(number, b"err Connection refused".to_vec());
         }
-        let reaction = self.quirks.on_restart;
+        let reaction = self.faults.on_restart;
         if matches!(reaction, RestartFault::Obey | RestartFault::ObeySilently | RestartFault::NeverReturn) {
             // Queue the restart before the reply: an accepted restart is executed even if the reply gets lost.
-            let earliest = self.now + self.config.pace.reaction;
+            let earliest = self.now + self.config.timings.reaction;
             self.restarts.push(Cause::Request, earliest.max(self.process.reload_end()));
             self.stats.restart_accepted(number);
         }
         match reaction {
             RestartFault::Obey | RestartFault::AnswerOnly | RestartFault::NeverReturn => {
-                self.answer(number, b"ok ".to_vec())
+                self.reply(number, b"ok ".to_vec())
             }
             RestartFault::Ignore | RestartFault::ObeySilently => {}
             RestartFault::Die => self.end(),
         }
     }
 
-    fn answer(&mut self, number: &str, body: Vec<u8>) {
+    fn reply(&mut self, number: &str, body: Vec<u8>) {
         if body.starts_with(b"err ") {
             self.stats.add(Count::ErrAnswers);
         }
-        self.send_answer(number, &body);
+        self.send_reply(number, &body);
         if self.config.transport == Transport::Udp {
             self.process.requests.await_ack(number.to_owned(), body, self.now);
         }
     }
 
-    fn send_answer(&mut self, number: &str, body: &[u8]) {
+    fn send_reply(&mut self, number: &str, body: &[u8]) {
         let number = RequestNumber::new(number).expect("it was one when it came");
         self.process.sent_message();
-        self.say(&FromAgent::Reply { number, body });
+        self.send_message(&FromAgent::Reply { number, body });
     }
 
     /// Sends an event.
     pub(super) fn report(&mut self, text: &str) {
         self.stats.add(Count::Events);
         self.process.sent_message();
-        self.say(&FromAgent::Event(Event { queue: b'1', text: text.as_bytes() }));
+        self.send_message(&FromAgent::Event(Event { queue: b'1', text: text.as_bytes() }));
     }
 
     /// Sends bytes that are not a valid message.

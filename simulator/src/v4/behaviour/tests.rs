@@ -1,9 +1,9 @@
 //! Tests of the behaviour with virtual managers and a virtual clock, without sockets.
 
-mod failing_over;
+mod failover;
 mod files;
-mod migrating;
-mod offending;
+mod injected_faults;
+mod migration;
 mod requests;
 mod versions;
 mod virtual_servers;

@@ -18,7 +18,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(50);
 /// Starts an agent that connects to one node first and knows the others.
 pub(crate) fn agent_at(cluster: &Cluster, node: usize, identity: ClientKeyLine, transport: Transport) -> Agent {
     let servers = cluster.layouts().map(|layout| layout.channel.to_string()).collect();
-    let config = AgentConfig { pace: QUICK, transport, ..AgentConfig::new(servers) };
+    let config = AgentConfig { timings: QUICK, transport, ..AgentConfig::new(servers) };
     Agent::start(Arc::new(config), identity, node, None)
 }
 
@@ -81,7 +81,7 @@ async fn agent_query_fails_fast_if_the_owner_dies() {
     let (owner, other) = ((leader + 1) % 3, (leader + 2) % 3);
     let agent = agent_at(&cluster, owner, identity, Transport::Tcp);
     owner_of(cluster.api(other), &agent, &names[owner..=owner]).await;
-    agent.set_quirks(InjectedFaults { never_answers: true, ..InjectedFaults::default() });
+    agent.set_faults(InjectedFaults { never_answers: true, ..InjectedFaults::default() });
 
     let (api, path) = (cluster.api(other).clone(), format!("/agents/{}/config/agent/client", agent.identity().id));
     let pending = tokio::spawn(async move { (api.get(&path).await.expect("the node responds"), Instant::now()) });
@@ -97,7 +97,7 @@ async fn agent_query_fails_fast_if_the_owner_dies() {
     assert!(elapsed < REQUEST_TIMEOUT / 2, "{elapsed:?}");
     assert_eq!(agent.stats().get(Count::Requests), 1, "the agent must receive one request");
 
-    agent.set_quirks(InjectedFaults::default());
+    agent.set_faults(InjectedFaults::default());
     let left: Vec<String> = [leader, other].map(|node| names[node].clone()).to_vec();
     owner_of(cluster.api(other), &agent, &left).await;
     for node in [leader, other] {

@@ -25,8 +25,8 @@ async fn concurrent_enrollments_reach_every_node() {
     assert_eq!(ids.len(), AGENTS, "duplicate agent ids");
     // Each agent connects to each node at once, without a retry.
     for layout in cluster.layouts() {
-        let pace = AgentTimings { handshake: DEADLINE, ..QUICK };
-        let config = AgentConfig { pace, ..AgentConfig::new(vec![layout.channel.to_string()]) };
+        let timings = AgentTimings { handshake: DEADLINE, ..QUICK };
+        let config = AgentConfig { timings, ..AgentConfig::new(vec![layout.channel.to_string()]) };
         let fleet = Fleet::launch(Arc::new(config), identities.clone());
         let all = timeout(DEADLINE, fleet.all_online()).await;
         let counts = [Count::Accepted, Count::HandshakeFailures, Count::ConnectFailures, Count::Undecryptable]

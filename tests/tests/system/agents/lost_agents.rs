@@ -64,7 +64,7 @@ async fn lost_agent_is_disconnected_early_but_moving_agent_is_not() {
     all_active(cluster.api(0), &fleet, None).await;
 
     let id = gone.id.clone();
-    let agent = Agent::start(Arc::new(AgentConfig { pace: QUICK, ..(*config).clone() }), gone, 0, None);
+    let agent = Agent::start(Arc::new(AgentConfig { timings: QUICK, ..(*config).clone() }), gone, 0, None);
     until("the agent is active", DEADLINE, async || {
         let history = history(cluster.api(0), &id).await?;
         if history.last().is_some_and(|last| last["status"] == "active") { Ok(()) } else { Err(format!("{history:?}")) }

@@ -70,7 +70,7 @@ struct Fleets {
 impl Fleets {
     async fn start(cluster: &Cluster, size: Size) -> Self {
         let usual = fleet_config(cluster, QUICK);
-        let without_version = Arc::new(AgentConfig { tells_version: false, ..AgentConfig::clone(&usual) });
+        let without_version = Arc::new(AgentConfig { reports_version: false, ..AgentConfig::clone(&usual) });
         let identities = enroll(cluster, "mover", size.movers).await;
         let movers = Fleet::of(identities.into_iter().enumerate().map(|(index, identity)| {
             let config = if index % WITHOUT_VERSION == 0 { &without_version } else { &usual };

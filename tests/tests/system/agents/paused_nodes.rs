@@ -52,13 +52,13 @@ async fn resumed_node_does_not_reclaim_an_agent_that_moved() {
     let (previous, next) = ((leader + 1) % 3, (leader + 2) % 3);
     let servers = [previous, next].map(|node| cluster.node(node).layout().channel.to_string()).to_vec();
     // The agent leaves the paused node before the lease of the node expires, and it leaves no node that is only busy.
-    let pace = AgentTimings {
+    let timings = AgentTimings {
         notify: Duration::from_millis(300),
-        silence: Duration::from_secs(3),
+        time_reconnect: Duration::from_secs(3),
         handshake: Duration::from_secs(1),
         ..QUICK
     };
-    let config = AgentConfig { pace, transport: Transport::Udp, ..AgentConfig::new(servers) };
+    let config = AgentConfig { timings, transport: Transport::Udp, ..AgentConfig::new(servers) };
     let agent = Agent::start(Arc::new(config), identity, 0, None);
     active_on(&cluster, previous, previous, &agent).await;
     let before = metric(cluster.api(previous), &STARTUPS).await.expect("the node responds");

@@ -19,10 +19,10 @@ const ALL_FINAL: Duration = Duration::from_secs(200);
 
 /// Timings of agents that notice a silent node within seconds. Over UDP there is no other sign of its end.
 const RESPONSIVE: AgentTimings =
-    AgentTimings { silence: Duration::from_secs(6), handshake: Duration::from_secs(3), ..QUICK };
+    AgentTimings { time_reconnect: Duration::from_secs(6), handshake: Duration::from_secs(3), ..QUICK };
 
 /// Starts one agent for each version, transport and cipher. They are spread over the nodes.
-async fn launch_all_versions(cluster: &Cluster, prefix: &str, pace: AgentTimings) -> Fleet {
+async fn launch_all_versions(cluster: &Cluster, prefix: &str, timings: AgentTimings) -> Fleet {
     let enrollments = cluster.layouts().map(|layout| layout.enrollment.to_string()).collect();
     let enroller = Enroller::new(enrollments).with_releases(Release::LANDMARKS.to_vec());
     let mut configs = Vec::new();
@@ -34,7 +34,7 @@ async fn launch_all_versions(cluster: &Cluster, prefix: &str, pace: AgentTimings
                     transport,
                     method,
                     enroller: Some(enroller.clone()),
-                    ..(*fleet_config(cluster, pace)).clone()
+                    ..(*fleet_config(cluster, timings)).clone()
                 };
                 configs.push(config);
             }
@@ -211,8 +211,8 @@ async fn agents_of_a_killed_node_move_without_a_double_restart() {
     let _lock = MachineLock::shared().await;
     let mut cluster = Cluster::start(PROGRAM, Settings::new()).await;
     // The long reaction time allows the test to kill the node between the command and its effect.
-    let pace = AgentTimings { reaction: Duration::from_secs(4), ..RESPONSIVE };
-    let fleet = launch_all_versions(&cluster, "orphan", pace).await;
+    let timings = AgentTimings { reaction: Duration::from_secs(4), ..RESPONSIVE };
+    let fleet = launch_all_versions(&cluster, "orphan", timings).await;
     all_active(cluster.api(0), &fleet).await;
     let (victim, witness) = (1, 2);
     let orphans: Vec<&Agent> = fleet.agents().iter().filter(|agent| agent.stats().server() == Some(victim)).collect();

@@ -104,7 +104,7 @@ async fn lost_node_causes_one_signed_message_per_receiver() {
     // These agents know no other node.
     let identities = enroll(&cluster, "agent", 20).await;
     let servers = vec![cluster.node(lost).layout().channel.to_string()];
-    let fleet = Fleet::launch(Arc::new(AgentConfig { pace: QUICK, ..AgentConfig::new(servers) }), identities);
+    let fleet = Fleet::launch(Arc::new(AgentConfig { timings: QUICK, ..AgentConfig::new(servers) }), identities);
     timeout(DEADLINE, fleet.all_online()).await.expect("all agents are connected");
     // The log contains their sessions a moment later.
     until("all agents are active", DEADLINE, async || {

@@ -214,7 +214,7 @@ async fn drained_node_moves_its_agents_and_accepts_no_new_ones() {
 /// Moves agents back to the second node, which has none. Agents that know only the third node stay there.
 async fn get_back(cluster: &Cluster) {
     let third = cluster.node(2).layout().channel.to_string();
-    let config = AgentConfig { pace: QUICK, ..AgentConfig::new(vec![third]) };
+    let config = AgentConfig { timings: QUICK, ..AgentConfig::new(vec![third]) };
     let fixed = Fleet::launch(Arc::new(config), enroll(cluster, "fixed", FIXED).await);
     let agents = async |arguments: &[&str]| -> Vec<usize> {
         let table = done(cluster, 0, arguments).await;

@@ -68,8 +68,8 @@ async fn minority_node_refuses_quorum_requests_and_keeps_agents() {
     // The remaining node is the leader, so it has to notice that it has lost its quorum.
     let (alone, _) = cluster.leader().await;
     let layout = cluster.node(alone).layout().clone();
-    let pace = AgentTimings { notify: Duration::from_millis(500), ..QUICK };
-    let config = Arc::new(AgentConfig { pace, ..AgentConfig::new(vec![layout.channel.to_string()]) });
+    let timings = AgentTimings { notify: Duration::from_millis(500), ..QUICK };
+    let config = Arc::new(AgentConfig { timings, ..AgentConfig::new(vec![layout.channel.to_string()]) });
     let newcomer = identities.pop().expect("there are five agents");
     let agents: Vec<Agent> =
         identities.into_iter().map(|identity| Agent::start(config.clone(), identity, 0, None)).collect();

@@ -20,7 +20,7 @@ async fn agent_of(
     change: impl FnOnce(&mut AgentConfig),
 ) -> Agent {
     let servers = vec![cluster.node(node).layout().channel.to_string()];
-    let mut config = AgentConfig { pace: QUICK, ..AgentConfig::new(servers) };
+    let mut config = AgentConfig { timings: QUICK, ..AgentConfig::new(servers) };
     change(&mut config);
     let agent = Agent::start(Arc::new(config), identity, 0, None);
     active(cluster.api(node), &agent).await;
@@ -88,7 +88,7 @@ async fn concurrent_restarts_of_one_agent_are_coalesced() {
     // The agent waits longer before its restart than all commands take. It would not receive further commands after its
     // disconnection.
     let reaction = Duration::from_secs(5);
-    let agent = agent_of(&cluster, 0, identity, |config| config.pace.reaction = reaction).await;
+    let agent = agent_of(&cluster, 0, identity, |config| config.timings.reaction = reaction).await;
     let path = format!("/agents/{}/restart", agent.identity().id);
 
     let began = Instant::now();
@@ -124,8 +124,9 @@ async fn active_agent_without_a_version_is_restarted() {
     let cluster = Cluster::start(PROGRAM, Settings::new()).await;
     let identity = enroll(&cluster, "silent", 1).await.remove(0);
     let agent = agent_of(&cluster, 0, identity, |config| {
-        config.tells_version = false;
-        config.pace = AgentTimings { notify: Duration::from_secs(3_600), silence: Duration::from_secs(7_200), ..QUICK };
+        config.reports_version = false;
+        config.timings =
+            AgentTimings { notify: Duration::from_secs(3_600), time_reconnect: Duration::from_secs(7_200), ..QUICK };
     })
     .await;
     let listed = cluster.any().get(&format!("/agents?agents_list={}", agent.identity().id)).await;
@@ -148,7 +149,7 @@ async fn restart_falls_back_to_an_active_response() {
     let cluster = Cluster::start(PROGRAM, Settings::new()).await;
     let identity = enroll(&cluster, "deaf", 1).await.remove(0);
     let agent = agent_of(&cluster, 0, identity, |config| config.has_ar_conf = true).await;
-    agent.set_quirks(InjectedFaults { refuse_restarts: u32::MAX, ..InjectedFaults::default() });
+    agent.set_faults(InjectedFaults { refuse_restarts: u32::MAX, ..InjectedFaults::default() });
     let response = cluster.any().put(&format!("/agents/{}/restart", agent.identity().id)).await;
     let response = response.expect("the node responds");
     let command = response.command.unwrap_or_else(|| panic!("{response:?}"));

@@ -44,7 +44,7 @@ mod slow {
             let enroller = Enroller::new(pods.addresses(1515)).with_password(Some(PASSWORD.to_owned()));
             let identities = enroll_with(&enroller, "agent", AGENTS).await;
             let names: Vec<String> = identities.iter().map(|identity| identity.name.to_string()).collect();
-            let config = AgentConfig { pace: QUICK, ..AgentConfig::new(pods.addresses(1514)) };
+            let config = AgentConfig { timings: QUICK, ..AgentConfig::new(pods.addresses(1514)) };
             let _fleet = Fleet::launch(Arc::new(config), identities);
             until_agents_connected(&pods).await;
 

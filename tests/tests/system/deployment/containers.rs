@@ -66,7 +66,7 @@ mod slow {
                     // Each agent starts at another node and knows all nodes.
                     let mut servers = of_all(1514);
                     servers.rotate_left(number % 3);
-                    let config = AgentConfig { pace: QUICK, ..AgentConfig::new(servers) };
+                    let config = AgentConfig { timings: QUICK, ..AgentConfig::new(servers) };
                     Agent::start(Arc::new(config), identity.expect("the enrollment succeeds"), 0, None)
                 })
                 .collect();

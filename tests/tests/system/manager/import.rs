@@ -136,8 +136,8 @@ async fn all_connect(cluster: &Cluster, first: usize, identities: &[ClientKeyLin
     let mut nodes: Vec<&NodeLayout> = cluster.layouts().collect();
     nodes.rotate_left(first);
     let servers = nodes.iter().map(|layout| layout.channel.to_string()).collect();
-    let pace = AgentTimings { handshake: DEADLINE, ..QUICK };
-    let config = Arc::new(AgentConfig { pace, ..AgentConfig::new(servers) });
+    let timings = AgentTimings { handshake: DEADLINE, ..QUICK };
+    let config = Arc::new(AgentConfig { timings, ..AgentConfig::new(servers) });
     let (mut connected, mut reported_at) = (0, Instant::now());
     for some in identities.chunks(AT_ONCE) {
         let fleet = Fleet::launch(config.clone(), some.to_vec());

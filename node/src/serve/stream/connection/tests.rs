@@ -46,14 +46,14 @@ fn after_a_broken_connection_the_last_records_are_repeated() {
     assert!(target.is_current().unwrap());
     drop(receiver);
     while target.is_current().is_ok() {
-        thread::yield_now(); // the end arrives after a moment
+        thread::yield_now(); // the end arrives shortly afterwards
     }
     assert_eq!(target.close(at("8")), at("5"));
     assert_eq!(target.close(at("5")), at("5"), "the next connection failed");
 }
 
 #[test]
-fn records_count_as_received_after_a_while() {
+fn records_count_as_received_after_a_delay() {
     let begin = Instant::now();
     let mut sent = SentRecords::new(at("5"), None, begin);
     let mut received = Vec::new();
@@ -100,7 +100,7 @@ fn the_stream_continues_if_each_connection_ends_after_some_seconds() {
 }
 
 #[test]
-fn a_record_that_is_too_long_for_receivers_is_sent_without_its_content() {
+fn oversized_record_is_sent_without_its_content() {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let mut target = target(&listener, None);
     target.open(None).unwrap();
@@ -112,14 +112,14 @@ fn a_record_that_is_too_long_for_receivers_is_sent_without_its_content() {
 }
 
 #[test]
-fn a_receiver_with_tls_gets_the_records_and_an_orderly_end() {
+fn tls_receiver_gets_the_records_and_a_clean_close() {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let pair = Pair::self_signed(&["127.0.0.1".to_owned()]).unwrap();
     let tls = client_config(&pair.certificate, None).unwrap();
     let other = client_config(&Pair::self_signed(&["127.0.0.1".to_owned()]).unwrap().certificate, None).unwrap();
     let identity = pair.identity().unwrap().into_resolver();
     let config = Arc::new(ServerConfig::builder().with_no_client_auth().with_cert_resolver(identity));
-    let mut stranger = target(&listener, Some(Arc::new(other)));
+    let mut untrusting = target(&listener, Some(Arc::new(other)));
     let mut target = target(&listener, Some(Arc::new(tls)));
     let receiving = thread::spawn(move || {
         let accept = || StreamOwned::new(ServerConnection::new(config.clone()).unwrap(), listener.accept().unwrap().0);
@@ -127,8 +127,8 @@ fn a_receiver_with_tls_gets_the_records_and_an_orderly_end() {
         let mut stream = accept();
         (message(&mut stream), stream.read(&mut [0]).unwrap())
     });
-    let error = stranger.open(None).unwrap_err().to_string();
-    assert!(error.starts_with(&stranger.address) && error.contains(": set stream.ca to it"), "{error}");
+    let error = untrusting.open(None).unwrap_err().to_string();
+    assert!(error.starts_with(&untrusting.address) && error.contains(": set stream.ca to it"), "{error}");
     target.open(None).unwrap();
     target.send(&[record("7")]).unwrap();
     assert!(target.is_current().unwrap());

@@ -5,115 +5,115 @@ use std::time::Duration;
 use md5::{Digest, Md5};
 use muster_wazuh::v4::{Keepalive, RequestNumber, ToAgent};
 
-use super::virtual_servers::{Deed, Stage, config};
+use super::virtual_servers::{AgentAction, Harness, config};
 use crate::{Count, InjectedFaults};
 
 const BUNDLE: &str =
     "#web\n!31 ar.conf\nrestart-wazuh0 - restart-wazuh\n!30 agent.conf\n<agent_config></agent_config>\n";
 
-fn begun(version: &str) -> Stage {
-    let mut stage = Stage::new(config(version, 1));
-    stage.pass(Duration::from_secs(25));
-    stage.timed();
-    stage
+fn begun(version: &str) -> Harness {
+    let mut harness = Harness::new(config(version, 1));
+    harness.pass(Duration::from_secs(25));
+    harness.timed();
+    harness
 }
 
-fn sum(bundle: &str) -> String {
+fn checksum(bundle: &str) -> String {
     hex::encode(Md5::digest(bundle))
 }
 
-fn push(stage: &mut Stage, bundle: &str) {
-    stage.tell(&ToAgent::FileOpen { md5: &sum(bundle), name: "merged.mg" });
+fn push(harness: &mut Harness, bundle: &str) {
+    harness.deliver(&ToAgent::FileOpen { md5: &checksum(bundle), name: "merged.mg" });
     for piece in bundle.as_bytes().chunks(20) {
-        stage.tell(&ToAgent::Content(piece));
+        harness.deliver(&ToAgent::Content(piece));
     }
-    stage.tell(&ToAgent::FileClose);
+    harness.deliver(&ToAgent::FileClose);
 }
 
 /// Returns the checksums in the keepalives of the next seconds.
-fn reports(stage: &mut Stage, seconds: u64) -> Vec<String> {
-    stage.pass(Duration::from_secs(seconds));
-    let sum = |(_, deed)| match deed {
-        Deed::Said(text) => Keepalive::parse(text.strip_prefix(b"#!-Linux")?).ok()?.merged_sum,
+fn reports(harness: &mut Harness, seconds: u64) -> Vec<String> {
+    harness.pass(Duration::from_secs(seconds));
+    let checksum = |(_, action)| match action {
+        AgentAction::Sent(text) => Keepalive::parse(text.strip_prefix(b"#!-Linux")?).ok()?.merged_sum,
         _ => None,
     };
-    stage.timed().into_iter().filter_map(sum).collect()
+    harness.timed().into_iter().filter_map(checksum).collect()
 }
 
 #[test]
-fn new_files_reload_an_agent_since_4_14_and_its_connection_lives_on() {
-    let mut stage = begun("4.14");
-    push(&mut stage, BUNDLE);
-    assert_eq!(reports(&mut stage, 20), [sum(BUNDLE)]);
+fn new_files_reload_a_4_14_agent_without_a_reconnect() {
+    let mut harness = begun("4.14");
+    push(&mut harness, BUNDLE);
+    assert_eq!(reports(&mut harness, 20), [checksum(BUNDLE)]);
     let counts =
-        [Count::PushesTaken, Count::Reloads, Count::SelfRestarts, Count::Connects].map(|count| stage.count(count));
+        [Count::PushesTaken, Count::Reloads, Count::SelfRestarts, Count::Connects].map(|count| harness.count(count));
     assert_eq!(counts, [1, 1, 0, 1]);
 }
 
 #[test]
 fn new_files_restart_an_agent_before_4_14() {
     for version in ["3.13", "4.1", "4.3", "4.12"] {
-        let mut stage = begun(version);
-        push(&mut stage, BUNDLE);
-        assert_eq!(reports(&mut stage, 10)[0], sum(BUNDLE), "{version}");
+        let mut harness = begun(version);
+        push(&mut harness, BUNDLE);
+        assert_eq!(reports(&mut harness, 10)[0], checksum(BUNDLE), "{version}");
         let counts = [Count::Reloads, Count::SelfRestarts, Count::RestartsDone, Count::StartedEvents];
-        assert_eq!(counts.map(|count| stage.count(count)), [0, 1, 0, 2], "{version}");
+        assert_eq!(counts.map(|count| harness.count(count)), [0, 1, 0, 2], "{version}");
     }
 }
 
 #[test]
-fn during_a_reload_com_is_away_and_commands_for_active_response_are_lost() {
+fn reload_refuses_com_requests_and_loses_active_responses() {
     let number = |word| RequestNumber::new(word).unwrap();
-    let mut stage = begun("4.14");
-    push(&mut stage, BUNDLE);
-    stage.pass(Duration::from_secs(3));
-    stage.tell(&ToAgent::restart(number("a1")));
-    stage.tell(&ToAgent::EXECD_RESTART);
-    assert!(stage.said().contains(&"#!-req a1 err Connection refused".to_owned()));
-    assert_eq!(stage.count(Count::ResponsesLost), 1);
-    stage.pass(Duration::from_secs(3));
+    let mut harness = begun("4.14");
+    push(&mut harness, BUNDLE);
+    harness.pass(Duration::from_secs(3));
+    harness.deliver(&ToAgent::restart(number("a1")));
+    harness.deliver(&ToAgent::EXECD_RESTART);
+    assert!(harness.sent_texts().contains(&"#!-req a1 err Connection refused".to_owned()));
+    assert_eq!(harness.count(Count::ResponsesLost), 1);
+    harness.pass(Duration::from_secs(3));
     // The restart is accepted, but waits for the end of the reload.
-    stage.tell(&ToAgent::restart(number("a2")));
-    stage.pass(Duration::from_millis(3_900));
-    assert_eq!((stage.count(Count::Shutdowns), stage.count(Count::RestartsReceived)), (0, 2));
-    stage.pass(Duration::from_secs(10));
-    assert_eq!((stage.count(Count::Shutdowns), stage.count(Count::RestartsDone)), (1, 1));
+    harness.deliver(&ToAgent::restart(number("a2")));
+    harness.pass(Duration::from_millis(3_900));
+    assert_eq!((harness.count(Count::Shutdowns), harness.count(Count::RestartsReceived)), (0, 2));
+    harness.pass(Duration::from_secs(10));
+    assert_eq!((harness.count(Count::Shutdowns), harness.count(Count::RestartsDone)), (1, 1));
     // `ar.conf` was part of the group files.
-    stage.pass(Duration::from_secs(6));
-    stage.tell(&ToAgent::EXECD_RESTART);
-    stage.pass(Duration::from_secs(10));
-    assert_eq!(stage.count(Count::RestartsByExecd), 1);
+    harness.pass(Duration::from_secs(6));
+    harness.deliver(&ToAgent::EXECD_RESTART);
+    harness.pass(Duration::from_secs(10));
+    assert_eq!(harness.count(Count::RestartsByExecd), 1);
 }
 
 #[test]
-fn files_that_are_not_what_was_announced_are_refused_silently() {
-    let mut stage = begun("4.14");
-    push(&mut stage, BUNDLE);
-    reports(&mut stage, 20);
-    stage.tell(&ToAgent::FileOpen { md5: &sum("other"), name: "merged.mg" });
-    stage.tell(&ToAgent::Content(BUNDLE.as_bytes()));
-    stage.tell(&ToAgent::FileClose);
-    assert!(stage.said().is_empty());
-    assert_eq!(reports(&mut stage, 40), [sum(BUNDLE), "x".to_owned()]);
-    assert_eq!((stage.count(Count::PushesRefused), stage.count(Count::Reloads)), (1, 1));
+fn files_with_a_wrong_checksum_are_refused_silently() {
+    let mut harness = begun("4.14");
+    push(&mut harness, BUNDLE);
+    reports(&mut harness, 20);
+    harness.deliver(&ToAgent::FileOpen { md5: &checksum("other"), name: "merged.mg" });
+    harness.deliver(&ToAgent::Content(BUNDLE.as_bytes()));
+    harness.deliver(&ToAgent::FileClose);
+    assert!(harness.sent_texts().is_empty());
+    assert_eq!(reports(&mut harness, 40), [checksum(BUNDLE), "x".to_owned()]);
+    assert_eq!((harness.count(Count::PushesRefused), harness.count(Count::Reloads)), (1, 1));
 }
 
 #[test]
-fn acks_and_requests_may_come_between_the_pieces_and_unknown_control_may_not() {
+fn push_survives_acks_and_requests_but_no_unknown_message() {
     for (between, taken) in [
         (ToAgent::Ack, 1),
         (ToAgent::state_query(RequestNumber::new("q1").unwrap()), 1),
         (ToAgent::Other(b"#!-syscheck x"), 1),
         (ToAgent::Other(b"#!-unheard of"), 0),
     ] {
-        let mut stage = begun("4.14");
-        stage.tell(&ToAgent::FileOpen { md5: &sum(BUNDLE), name: "merged.mg" });
-        stage.tell(&ToAgent::Content(&BUNDLE.as_bytes()[..20]));
-        stage.tell(&between);
-        stage.tell(&ToAgent::Content(&BUNDLE.as_bytes()[20..]));
-        stage.tell(&ToAgent::FileClose);
+        let mut harness = begun("4.14");
+        harness.deliver(&ToAgent::FileOpen { md5: &checksum(BUNDLE), name: "merged.mg" });
+        harness.deliver(&ToAgent::Content(&BUNDLE.as_bytes()[..20]));
+        harness.deliver(&between);
+        harness.deliver(&ToAgent::Content(&BUNDLE.as_bytes()[20..]));
+        harness.deliver(&ToAgent::FileClose);
         assert_eq!(
-            (stage.count(Count::PushesTaken), stage.count(Count::PushesRefused)),
+            (harness.count(Count::PushesTaken), harness.count(Count::PushesRefused)),
             (taken, 1 - taken),
             "{between:?}"
         );
@@ -122,18 +122,20 @@ fn acks_and_requests_may_come_between_the_pieces_and_unknown_control_may_not() {
 
 #[test]
 fn files_without_a_configuration_are_stored_and_reported_as_invalid() {
-    let mut stage = begun("4.14");
-    push(&mut stage, "#web\n!5 a.txt\nhello");
-    assert!(stage.said().iter().any(|text| text.starts_with("1:wazuh-agent:wazuh: Invalid remote configuration")));
-    assert_eq!((stage.count(Count::PushesTaken), stage.count(Count::Reloads)), (1, 0));
+    let mut harness = begun("4.14");
+    push(&mut harness, "#web\n!5 a.txt\nhello");
+    assert!(
+        harness.sent_texts().iter().any(|text| text.starts_with("1:wazuh-agent:wazuh: Invalid remote configuration"))
+    );
+    assert_eq!((harness.count(Count::PushesTaken), harness.count(Count::Reloads)), (1, 0));
 }
 
 #[test]
-fn an_agent_that_can_not_store_files_goes_on_reporting_none() {
-    let quirks = InjectedFaults { rejects_files: true, ..InjectedFaults::default() };
-    let mut stage = Stage::with_quirks(config("4.14", 1), quirks);
-    stage.pass(Duration::from_secs(25));
-    stage.timed();
-    push(&mut stage, BUNDLE);
-    assert_eq!(reports(&mut stage, 40), ["x", "x"]);
+fn agent_that_cannot_store_files_reports_no_checksum() {
+    let faults = InjectedFaults { rejects_files: true, ..InjectedFaults::default() };
+    let mut harness = Harness::with_faults(config("4.14", 1), faults);
+    harness.pass(Duration::from_secs(25));
+    harness.timed();
+    push(&mut harness, BUNDLE);
+    assert_eq!(reports(&mut harness, 40), ["x", "x"]);
 }

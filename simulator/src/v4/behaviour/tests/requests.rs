@@ -4,102 +4,102 @@ use std::time::Duration;
 
 use muster_wazuh::v4::{RequestNumber, ToAgent};
 
-use super::virtual_servers::{Stage, config};
-use crate::{AgentConfig, Count, InjectedFaults, Order, Transport};
+use super::virtual_servers::{Harness, config};
+use crate::{AgentConfig, Count, InjectedFaults, OperatorAction, Transport};
 
 fn number(word: &str) -> RequestNumber<'_> {
     RequestNumber::new(word).unwrap()
 }
 
-fn udp() -> Stage {
-    let mut stage = Stage::new(AgentConfig { transport: Transport::Udp, ..config("4.14", 1) });
-    stage.pass(Duration::from_secs(6));
-    stage.said();
-    stage
+fn udp() -> Harness {
+    let mut harness = Harness::new(AgentConfig { transport: Transport::Udp, ..config("4.14", 1) });
+    harness.pass(Duration::from_secs(6));
+    harness.sent_texts();
+    harness
 }
 
-fn answers(stage: &mut Stage) -> Vec<String> {
-    stage.said().iter().filter_map(|text| text.strip_prefix("#!-req ")).map(str::to_owned).collect()
+fn replies(harness: &mut Harness) -> Vec<String> {
+    harness.sent_texts().iter().filter_map(|text| text.strip_prefix("#!-req ")).map(str::to_owned).collect()
 }
 
 #[test]
-fn over_udp_a_request_is_acked_and_its_answer_sent_four_times_in_all() {
-    let mut stage = udp();
-    stage.tell(&ToAgent::restart(number("a1")));
-    assert_eq!(answers(&mut stage), ["a1 ack", "a1 ok "]);
+fn udp_request_is_acked_and_its_reply_sent_four_times() {
+    let mut harness = udp();
+    harness.deliver(&ToAgent::restart(number("a1")));
+    assert_eq!(replies(&mut harness), ["a1 ack", "a1 ok "]);
     // Use another request, because a restart would end the process.
-    stage = udp();
-    stage.tell(&ToAgent::Request { number: number("a1"), component: "com", command: b"fly" });
-    stage.pass(Duration::from_secs(10));
-    let told = answers(&mut stage);
-    assert_eq!(told[0], "a1 ack");
-    assert_eq!(told[1..], ["a1 err Unrecognized command"; 4]);
+    harness = udp();
+    harness.deliver(&ToAgent::Request { number: number("a1"), component: "com", command: b"fly" });
+    harness.pass(Duration::from_secs(10));
+    let reported = replies(&mut harness);
+    assert_eq!(reported[0], "a1 ack");
+    assert_eq!(reported[1..], ["a1 err Unrecognized command"; 4]);
 }
 
 #[test]
-fn over_udp_no_other_request_is_served_until_the_answer_is_acked() {
-    let mut stage = udp();
+fn udp_requests_wait_until_the_last_reply_is_acked() {
+    let mut harness = udp();
     for word in ["a1", "a2"] {
-        stage.tell(&ToAgent::Request { number: number(word), component: "com", command: b"fly" });
+        harness.deliver(&ToAgent::Request { number: number(word), component: "com", command: b"fly" });
     }
-    assert_eq!(answers(&mut stage), ["a1 ack", "a1 err Unrecognized command", "a2 ack"]);
-    stage.tell(&ToAgent::RequestAck(number("a1")));
-    assert_eq!(answers(&mut stage), ["a2 err Unrecognized command"]);
+    assert_eq!(replies(&mut harness), ["a1 ack", "a1 err Unrecognized command", "a2 ack"]);
+    harness.deliver(&ToAgent::RequestAck(number("a1")));
+    assert_eq!(replies(&mut harness), ["a2 err Unrecognized command"]);
 }
 
 #[test]
-fn over_udp_a_number_is_carried_out_once_while_pending_and_again_afterwards() {
-    let mut stage = udp();
+fn udp_request_is_deduplicated_only_while_pending() {
+    let mut harness = udp();
     for _ in 0..3 {
-        stage.tell(&ToAgent::restart(number("a1")));
+        harness.deliver(&ToAgent::restart(number("a1")));
     }
-    assert_eq!((stage.count(Count::RestartsReceived), stage.count(Count::RequestsRepeated)), (1, 2));
-    stage.tell(&ToAgent::RequestAck(number("a1")));
-    stage.tell(&ToAgent::restart(number("a1")));
-    assert_eq!((stage.count(Count::RestartsReceived), stage.count(Count::RestartsDoubled)), (2, 1));
-    stage.pass(Duration::from_secs(60));
-    assert_eq!(stage.count(Count::RestartsDone), 2);
+    assert_eq!((harness.count(Count::RestartsReceived), harness.count(Count::RequestsRepeated)), (1, 2));
+    harness.deliver(&ToAgent::RequestAck(number("a1")));
+    harness.deliver(&ToAgent::restart(number("a1")));
+    assert_eq!((harness.count(Count::RestartsReceived), harness.count(Count::RestartsDoubled)), (2, 1));
+    harness.pass(Duration::from_secs(60));
+    assert_eq!(harness.count(Count::RestartsDone), 2);
 }
 
 #[test]
-fn a_late_answer_goes_out_on_the_connection_of_its_time() {
+fn late_reply_uses_the_current_connection() {
     let late = InjectedFaults { answer_after: Duration::from_secs(3), ..InjectedFaults::default() };
-    let mut stage = Stage::with_quirks(config("4.14", 2), late);
-    stage.pass(Duration::from_secs(6));
-    stage.tell(&ToAgent::state_query(number("q1")));
-    stage.order(Order::MoveTo(1));
-    stage.said();
-    stage.pass(Duration::from_millis(2_999));
-    assert!(answers(&mut stage).is_empty());
-    stage.pass(Duration::from_millis(1));
-    assert!(answers(&mut stage)[0].starts_with("q1 {"));
-    assert_eq!(stage.count(Count::LateAnswers), 1);
+    let mut harness = Harness::with_faults(config("4.14", 2), late);
+    harness.pass(Duration::from_secs(6));
+    harness.deliver(&ToAgent::state_query(number("q1")));
+    harness.perform(OperatorAction::MoveTo(1));
+    harness.sent_texts();
+    harness.pass(Duration::from_millis(2_999));
+    assert!(replies(&mut harness).is_empty());
+    harness.pass(Duration::from_millis(1));
+    assert!(replies(&mut harness)[0].starts_with("q1 {"));
+    assert_eq!(harness.count(Count::LateAnswers), 1);
 }
 
 #[test]
-fn an_agent_that_never_answers_does_nothing_either() {
+fn agent_that_never_replies_executes_no_request() {
     let mute = InjectedFaults { never_answers: true, ..InjectedFaults::default() };
-    let mut stage = Stage::with_quirks(config("4.14", 1), mute);
-    stage.pass(Duration::from_secs(6));
-    stage.tell(&ToAgent::restart(number("a1")));
-    stage.pass(Duration::from_secs(60));
-    assert!(answers(&mut stage).is_empty());
-    assert_eq!((stage.count(Count::RestartsReceived), stage.count(Count::RestartsDone)), (1, 0));
+    let mut harness = Harness::with_faults(config("4.14", 1), mute);
+    harness.pass(Duration::from_secs(6));
+    harness.deliver(&ToAgent::restart(number("a1")));
+    harness.pass(Duration::from_secs(60));
+    assert!(replies(&mut harness).is_empty());
+    assert_eq!((harness.count(Count::RestartsReceived), harness.count(Count::RestartsDone)), (1, 0));
 }
 
 #[test]
 fn with_active_response_disabled_only_requests_restart() {
-    let quirks = InjectedFaults { active_response_disabled: true, ..InjectedFaults::default() };
-    let mut stage = Stage::with_quirks(AgentConfig { has_ar_conf: true, ..config("4.14", 1) }, quirks);
-    stage.pass(Duration::from_secs(6));
-    stage.tell(&ToAgent::EXECD_RESTART);
-    stage.pass(Duration::from_secs(30));
-    assert_eq!((stage.count(Count::RestartsDone), stage.count(Count::ResponsesIgnored)), (0, 1));
-    let asked = ToAgent::Request { number: number("q1"), component: "com", command: b"getconfig active-response" };
-    stage.said();
-    stage.tell(&asked);
-    assert_eq!(answers(&mut stage), [r#"q1 ok  {"active-response":{"disabled":"yes"}}"#]);
-    stage.tell(&ToAgent::restart(number("a1")));
-    stage.pass(Duration::from_secs(30));
-    assert_eq!(stage.count(Count::RestartsDone), 1);
+    let faults = InjectedFaults { active_response_disabled: true, ..InjectedFaults::default() };
+    let mut harness = Harness::with_faults(AgentConfig { has_ar_conf: true, ..config("4.14", 1) }, faults);
+    harness.pass(Duration::from_secs(6));
+    harness.deliver(&ToAgent::EXECD_RESTART);
+    harness.pass(Duration::from_secs(30));
+    assert_eq!((harness.count(Count::RestartsDone), harness.count(Count::ResponsesIgnored)), (0, 1));
+    let queued = ToAgent::Request { number: number("q1"), component: "com", command: b"getconfig active-response" };
+    harness.sent_texts();
+    harness.deliver(&queued);
+    assert_eq!(replies(&mut harness), [r#"q1 ok  {"active-response":{"disabled":"yes"}}"#]);
+    harness.deliver(&ToAgent::restart(number("a1")));
+    harness.pass(Duration::from_secs(30));
+    assert_eq!(harness.count(Count::RestartsDone), 1);
 }

@@ -8,7 +8,7 @@ use muster_wazuh::v4::envelope::Envelope;
 use muster_wazuh::v4::{Cipher, ClientKeyLine, FromAgent, SecureChannel, SenderCounter, ToAgent};
 
 use super::super::{Behaviour, Effect, Input};
-use crate::{AgentConfig, AgentStats, Count, InjectedFaults, Order, Release};
+use crate::{AgentConfig, AgentStats, Count, InjectedFaults, OperatorAction, Release};
 
 /// Start time of every test.
 const BEGINS: Duration = Duration::from_secs(1_764_000_000);
@@ -19,17 +19,17 @@ pub(super) enum Server {
     /// Acknowledges startup messages and keepalives.
     Acks,
     /// Accepts connections but sends nothing.
-    Mute,
+    Silent,
     /// Refuses connections.
     Refuses,
 }
 
 /// Recorded action of the agent.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Deed {
+pub(super) enum AgentAction {
     Connected(usize),
-    Said(Vec<u8>),
-    Nonsense,
+    Sent(Vec<u8>),
+    Undecryptable,
     Closed,
     Enrolled(usize),
     /// The agent continues with this version, in another protocol.
@@ -37,7 +37,7 @@ pub(super) enum Deed {
     Ended,
 }
 
-pub(super) struct Stage {
+pub(super) struct Harness {
     pub(super) servers: Vec<Server>,
     /// Whether agents of version 5.0 or later reach the nodes.
     pub(super) serves_https: bool,
@@ -46,7 +46,7 @@ pub(super) struct Stage {
     pub(super) stats: Arc<AgentStats>,
     agent: Behaviour,
     now: Duration,
-    deeds: Vec<(Duration, Deed)>,
+    actions: Vec<(Duration, AgentAction)>,
     method: Cipher,
     counter: SenderCounter,
 }
@@ -62,7 +62,7 @@ pub(super) fn config(version: &str, servers: usize) -> AgentConfig {
     AgentConfig { release, ..AgentConfig::new(servers) }
 }
 
-impl Stage {
+impl Harness {
     /// Starts an agent with servers that acknowledge its messages.
     pub(super) fn new(config: AgentConfig) -> Self {
         Self::after(Duration::ZERO, config)
@@ -73,18 +73,18 @@ impl Stage {
         let (servers, method, stats) = (vec![Server::Acks; config.servers.len()], config.method, AgentStats::new(None));
         let agent = Behaviour::new(Arc::new(config), identity(), 0, 7, BEGINS + delay, stats.clone());
         let counter = SenderCounter::starting_at(1);
-        let deeds = Vec::new();
-        let mut stage =
-            Self { servers, serves_https: false, grants: None, stats, agent, now: BEGINS, deeds, method, counter };
-        stage.pass(Duration::ZERO);
-        stage
+        let actions = Vec::new();
+        let mut harness =
+            Self { servers, serves_https: false, grants: None, stats, agent, now: BEGINS, actions, method, counter };
+        harness.pass(Duration::ZERO);
+        harness
     }
 
     /// Starts an agent with faults.
-    pub(super) fn with_quirks(config: AgentConfig, quirks: InjectedFaults) -> Self {
-        let mut stage = Self::new(config);
-        stage.order(Order::Quirks(quirks));
-        stage
+    pub(super) fn with_faults(config: AgentConfig, faults: InjectedFaults) -> Self {
+        let mut harness = Self::new(config);
+        harness.perform(OperatorAction::SetFaults(faults));
+        harness
     }
 
     /// Advances the clock.
@@ -100,8 +100,8 @@ impl Stage {
         self.now = end;
     }
 
-    pub(super) fn order(&mut self, order: Order) {
-        self.input(Input::Order(order));
+    pub(super) fn perform(&mut self, action: OperatorAction) {
+        self.input(Input::OperatorAction(action));
     }
 
     /// Closes the connection on the manager's side.
@@ -110,7 +110,7 @@ impl Stage {
     }
 
     /// Sends a message to the agent, unless the agent does not read.
-    pub(super) fn tell(&mut self, message: &ToAgent<'_>) {
+    pub(super) fn deliver(&mut self, message: &ToAgent<'_>) {
         if self.agent.listens() {
             let envelope = self.channel().seal(self.method, self.counter.next(), &message.encode()).unwrap();
             self.input(Input::Envelope(&envelope));
@@ -130,65 +130,67 @@ impl Stage {
     }
 
     fn take(&mut self, effect: Effect) {
-        let deed = |deed| (self.now - BEGINS, deed);
+        let action = |action| (self.now - BEGINS, action);
         match effect {
             Effect::Connect(server) => {
-                self.deeds.push(deed(Deed::Connected(server)));
+                self.actions.push(action(AgentAction::Connected(server)));
                 match self.servers[server] {
                     Server::Refuses => self.input(Input::Unreachable),
-                    Server::Acks | Server::Mute => self.input(Input::Connected(IpAddr::V4(Ipv4Addr::new(10, 0, 0, 1)))),
+                    Server::Acks | Server::Silent => {
+                        self.input(Input::Connected(IpAddr::V4(Ipv4Addr::new(10, 0, 0, 1))))
+                    }
                 }
             }
             Effect::Send(envelope) => {
                 let Ok(Envelope::Sealed(sealed)) = Envelope::parse(&envelope) else { panic!("{envelope:?}") };
                 let Ok(opened) = self.channel().open(&sealed) else {
-                    self.deeds.push(deed(Deed::Nonsense));
+                    self.actions.push(action(AgentAction::Undecryptable));
                     return;
                 };
-                self.deeds.push(deed(Deed::Said(opened.payload.clone())));
+                self.actions.push(action(AgentAction::Sent(opened.payload.clone())));
                 if FromAgent::decode(&opened.payload).wants_ack() && self.is_acked() {
-                    self.tell(&ToAgent::Ack);
+                    self.deliver(&ToAgent::Ack);
                 }
             }
-            Effect::SendRaw(_) => self.deeds.push(deed(Deed::Nonsense)),
-            Effect::Close => self.deeds.push(deed(Deed::Closed)),
+            Effect::SendRaw(_) => self.actions.push(action(AgentAction::Undecryptable)),
+            Effect::Close => self.actions.push(action(AgentAction::Closed)),
             Effect::Enroll(server, _) => {
-                self.deeds.push(deed(Deed::Enrolled(server)));
+                self.actions.push(action(AgentAction::Enrolled(server)));
                 let grants = self.grants.clone();
                 self.input(Input::Enrolled(grants));
             }
             Effect::Probe(release, _) => self.input(Input::Probed(release, self.serves_https)),
-            Effect::Migrate(release) => self.deeds.push(deed(Deed::Migrated(release))),
-            Effect::End => self.deeds.push(deed(Deed::Ended)),
+            Effect::Migrate(release) => self.actions.push(action(AgentAction::Migrated(release))),
+            Effect::End => self.actions.push(action(AgentAction::Ended)),
         }
     }
 
     fn is_acked(&self) -> bool {
-        let server = self.deeds.iter().rev().find_map(|(_, deed)| match deed {
-            Deed::Connected(server) => Some(*server),
+        let server = self.actions.iter().rev().find_map(|(_, action)| match action {
+            AgentAction::Connected(server) => Some(*server),
             _ => None,
         });
         server.is_some_and(|server| self.servers[server] == Server::Acks)
     }
 
     /// Returns and removes all recorded actions, with the time since the start.
-    pub(super) fn timed(&mut self) -> Vec<(Duration, Deed)> {
-        std::mem::take(&mut self.deeds)
+    pub(super) fn timed(&mut self) -> Vec<(Duration, AgentAction)> {
+        std::mem::take(&mut self.actions)
     }
 
     /// Returns the messages since the last call, and removes all recorded actions.
-    pub(super) fn said(&mut self) -> Vec<String> {
-        let said = |(_, deed)| match deed {
-            Deed::Said(payload) => Some(String::from_utf8(payload).unwrap()),
+    pub(super) fn sent_texts(&mut self) -> Vec<String> {
+        let sent_texts = |(_, action)| match action {
+            AgentAction::Sent(payload) => Some(String::from_utf8(payload).unwrap()),
             _ => None,
         };
-        self.timed().into_iter().filter_map(said).collect()
+        self.timed().into_iter().filter_map(sent_texts).collect()
     }
 
     /// Returns the times and servers of the connections since the last call, and removes all recorded actions.
     pub(super) fn connects(&mut self) -> Vec<(Duration, usize)> {
-        let connected = |(time, deed)| match deed {
-            Deed::Connected(server) => Some((time, server)),
+        let connected = |(time, action)| match action {
+            AgentAction::Connected(server) => Some((time, server)),
             _ => None,
         };
         self.timed().into_iter().filter_map(connected).collect()

@@ -14,10 +14,10 @@ async fn agent_and_manager() -> (Agent, FakeManager) {
 }
 
 #[tokio::test]
-async fn a_restart_is_answered_and_followed_by_shutdown_and_a_new_process() {
+async fn restart_causes_reply_shutdown_and_a_new_process() {
     let (agent, manager) = agent_and_manager().await;
     let mut peer = manager.new_process().await;
-    assert_eq!(peer.ask(ToAgent::restart(number("a1"))).await, b"ok ");
+    assert_eq!(peer.request(ToAgent::restart(number("a1"))).await, b"ok ");
     peer.expect_shutdown().await;
     manager.new_process().await;
     let stats = agent.stats();
@@ -27,14 +27,14 @@ async fn a_restart_is_answered_and_followed_by_shutdown_and_a_new_process() {
 }
 
 #[tokio::test]
-async fn restarts_queue_up_and_each_one_is_carried_out() {
+async fn queued_restarts_are_all_executed() {
     let manager = FakeManager::start().await;
     // Long enough for all three requests to reach the first process.
-    let pace = AgentTimings { settle: Duration::from_secs(1), ..QUICK };
-    let agent = Agent::start(config(&[&manager], pace), identity(), 0, None);
+    let timings = AgentTimings { settle: Duration::from_secs(1), ..QUICK };
+    let agent = Agent::start(config(&[&manager], timings), identity(), 0, None);
     let mut peer = manager.new_process().await;
     for word in ["a1", "a2", "a3"] {
-        assert_eq!(peer.ask(ToAgent::restart(number(word))).await, b"ok ");
+        assert_eq!(peer.request(ToAgent::restart(number(word))).await, b"ok ");
     }
     for _ in 0..3 {
         peer.expect_shutdown().await;
@@ -45,11 +45,11 @@ async fn restarts_queue_up_and_each_one_is_carried_out() {
 }
 
 #[tokio::test]
-async fn a_restart_is_carried_out_although_the_manager_is_gone() {
+async fn restart_is_executed_after_a_disconnect() {
     let (first, second) = (FakeManager::start().await, FakeManager::start().await);
     let agent = Agent::start(config(&[&first, &second], QUICK), identity(), 0, None);
     let mut peer = first.new_process().await;
-    assert_eq!(peer.ask(ToAgent::restart(number("a1"))).await, b"ok ");
+    assert_eq!(peer.request(ToAgent::restart(number("a1"))).await, b"ok ");
     drop((peer, first));
     second.new_process().await;
     assert_eq!(agent.stats().get(Count::RestartsReceived), 1);
@@ -60,26 +60,26 @@ async fn a_restart_is_carried_out_although_the_manager_is_gone() {
 async fn only_a_new_process_has_sent_no_keepalive() {
     let (agent, manager) = agent_and_manager().await;
     let mut peer = manager.new_process().await;
-    let state = AgentState::from_reply(&peer.ask(ToAgent::state_query(number("q1"))).await).unwrap();
+    let state = AgentState::from_reply(&peer.request(ToAgent::state_query(number("q1"))).await).unwrap();
     assert_eq!((state.msg_sent, state.has_sent_keepalive()), (2, false));
-    let state = AgentState::from_reply(&peer.ask(ToAgent::state_query(number("q2"))).await).unwrap();
+    let state = AgentState::from_reply(&peer.request(ToAgent::state_query(number("q2"))).await).unwrap();
     assert_eq!(state.msg_sent, 3);
-    peer.ask(ToAgent::restart(number("a1"))).await;
+    peer.request(ToAgent::restart(number("a1"))).await;
     peer.expect_shutdown().await;
     let mut peer = manager.new_process().await;
-    let state = AgentState::from_reply(&peer.ask(ToAgent::state_query(number("q3"))).await).unwrap();
+    let state = AgentState::from_reply(&peer.request(ToAgent::state_query(number("q3"))).await).unwrap();
     assert_eq!(state.msg_sent, 2);
     drop(agent);
 }
 
 #[tokio::test]
-async fn refused_restarts_are_answered_err_and_not_carried_out() {
+async fn refused_restart_gets_err_and_is_not_executed() {
     let (agent, manager) = agent_and_manager().await;
-    agent.set_quirks(InjectedFaults { refuse_restarts: 2, ..InjectedFaults::default() });
+    agent.set_faults(InjectedFaults { refuse_restarts: 2, ..InjectedFaults::default() });
     let mut peer = manager.new_process().await;
-    assert_eq!(peer.ask(ToAgent::restart(number("a1"))).await, b"err Connection refused");
-    assert_eq!(peer.ask(ToAgent::restart(number("a2"))).await, b"err Connection refused");
-    assert_eq!(peer.ask(ToAgent::restart(number("a3"))).await, b"ok ");
+    assert_eq!(peer.request(ToAgent::restart(number("a1"))).await, b"err Connection refused");
+    assert_eq!(peer.request(ToAgent::restart(number("a2"))).await, b"err Connection refused");
+    assert_eq!(peer.request(ToAgent::restart(number("a3"))).await, b"ok ");
     peer.expect_shutdown().await;
     manager.new_process().await;
     assert_eq!(agent.stats().get(Count::RestartsRefused), 2);
@@ -87,11 +87,11 @@ async fn refused_restarts_are_answered_err_and_not_carried_out() {
 }
 
 #[tokio::test]
-async fn an_ok_may_be_followed_by_nothing() {
+async fn fault_replies_ok_without_a_restart() {
     let (agent, manager) = agent_and_manager().await;
-    agent.set_quirks(InjectedFaults { on_restart: RestartFault::AnswerOnly, ..InjectedFaults::default() });
+    agent.set_faults(InjectedFaults { on_restart: RestartFault::AnswerOnly, ..InjectedFaults::default() });
     let mut peer = manager.new_process().await;
-    assert_eq!(peer.ask(ToAgent::restart(number("a1"))).await, b"ok ");
+    assert_eq!(peer.request(ToAgent::restart(number("a1"))).await, b"ok ");
     // The next shutdown belongs to this restart, on the same connection.
     agent.restart();
     peer.expect_shutdown().await;
@@ -101,16 +101,16 @@ async fn an_ok_may_be_followed_by_nothing() {
 }
 
 #[tokio::test]
-async fn a_restart_may_never_be_answered() {
+async fn fault_suppresses_the_reply_to_a_restart() {
     let (agent, manager) = agent_and_manager().await;
-    agent.set_quirks(InjectedFaults { on_restart: RestartFault::Ignore, ..InjectedFaults::default() });
+    agent.set_faults(InjectedFaults { on_restart: RestartFault::Ignore, ..InjectedFaults::default() });
     let mut peer = manager.new_process().await;
     peer.send(&ToAgent::restart(number("a1"))).await;
     // The reply belongs to the second request, so the first one had no reply.
-    assert!(peer.ask(ToAgent::state_query(number("q1"))).await.starts_with(b"{"));
+    assert!(peer.request(ToAgent::state_query(number("q1"))).await.starts_with(b"{"));
     assert_eq!(agent.stats().get(Count::RestartsReceived), 1);
 
-    agent.set_quirks(InjectedFaults { on_restart: RestartFault::ObeySilently, ..InjectedFaults::default() });
+    agent.set_faults(InjectedFaults { on_restart: RestartFault::ObeySilently, ..InjectedFaults::default() });
     peer.send(&ToAgent::restart(number("a2"))).await;
     peer.expect_shutdown().await;
     manager.new_process().await;
@@ -120,12 +120,12 @@ async fn a_restart_may_never_be_answered() {
 async fn a_lost_started_event_leaves_a_gap_in_the_counter() {
     let (agent, manager) = agent_and_manager().await;
     let mut peer = manager.new_process().await;
-    agent.set_quirks(InjectedFaults { lose_started: 1, ..InjectedFaults::default() });
-    peer.ask(ToAgent::restart(number("a1"))).await;
+    agent.set_faults(InjectedFaults { lose_started: 1, ..InjectedFaults::default() });
+    peer.request(ToAgent::restart(number("a1"))).await;
     peer.expect_shutdown().await;
     let mut peer = manager.session().await;
     let startup = peer.numbering.unwrap();
-    let state = AgentState::from_reply(&peer.ask(ToAgent::state_query(number("q1"))).await).unwrap();
+    let state = AgentState::from_reply(&peer.request(ToAgent::state_query(number("q1"))).await).unwrap();
     assert_eq!((state.msg_sent, state.has_sent_keepalive()), (2, false));
     let place = |numbering: Numbering| numbering.global * 9_997 + u64::from(numbering.local);
     assert_eq!(place(peer.numbering.unwrap()), place(startup) + 2);
@@ -134,20 +134,20 @@ async fn a_lost_started_event_leaves_a_gap_in_the_counter() {
 }
 
 #[tokio::test]
-async fn a_killed_process_says_no_shutdown() {
+async fn killed_process_sends_no_shutdown() {
     let (agent, manager) = agent_and_manager().await;
-    agent.set_quirks(InjectedFaults { omit_shutdown: true, ..InjectedFaults::default() });
+    agent.set_faults(InjectedFaults { omit_shutdown: true, ..InjectedFaults::default() });
     let mut peer = manager.new_process().await;
-    peer.ask(ToAgent::restart(number("a1"))).await;
+    peer.request(ToAgent::restart(number("a1"))).await;
     peer.expect_close().await;
     manager.new_process().await;
     assert_eq!(agent.stats().get(Count::Shutdowns), 0);
 }
 
 #[tokio::test]
-async fn an_agent_may_die_of_a_restart() {
+async fn fault_ends_the_agent_at_a_restart() {
     let (agent, manager) = agent_and_manager().await;
-    agent.set_quirks(InjectedFaults { on_restart: RestartFault::Die, ..InjectedFaults::default() });
+    agent.set_faults(InjectedFaults { on_restart: RestartFault::Die, ..InjectedFaults::default() });
     let mut peer = manager.new_process().await;
     peer.send(&ToAgent::restart(number("a1"))).await;
     peer.expect_close().await;
@@ -161,11 +161,11 @@ async fn an_agent_may_die_of_a_restart() {
 }
 
 #[tokio::test]
-async fn the_managers_execd_form_restarts_nobody_without_ar_conf() {
+async fn execd_restart_has_no_effect_without_ar_conf() {
     let (agent, manager) = agent_and_manager().await;
     let mut peer = manager.new_process().await;
     peer.send(&ToAgent::EXECD_RESTART).await;
-    peer.ask(ToAgent::state_query(number("q1"))).await;
+    peer.request(ToAgent::state_query(number("q1"))).await;
     assert_eq!(agent.stats().get(Count::RestartsReceived), 0);
     let direct = br#"{"version":1,"origin":{"name":"n1","module":"m"},"command":"restart-wazuh","parameters":{}}"#;
     peer.send(&ToAgent::Execd(direct)).await;
@@ -174,7 +174,7 @@ async fn the_managers_execd_form_restarts_nobody_without_ar_conf() {
 }
 
 #[tokio::test]
-async fn a_stopped_agent_says_its_shutdown() {
+async fn stopped_agent_sends_a_shutdown() {
     let (agent, manager) = agent_and_manager().await;
     let mut peer = manager.new_process().await;
     agent.send_event("1:/var/log/syslog:hello");

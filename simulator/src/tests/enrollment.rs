@@ -15,7 +15,7 @@ use crate::{EnrollError, Enroller};
 
 /// Starts a server that sends one response per connection. Returns the request lines, and whether each connection had a
 /// server name.
-async fn enrollment_server(answers: Vec<&'static str>) -> (String, tokio::task::JoinHandle<Vec<(String, bool)>>) {
+async fn enrollment_server(responses: Vec<&'static str>) -> (String, tokio::task::JoinHandle<Vec<(String, bool)>>) {
     let certified = rcgen::generate_simple_self_signed(["some-manager".to_owned()]).unwrap();
     let key = PrivateKeyDer::try_from(certified.signing_key.serialize_der()).unwrap();
     let config = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
@@ -29,7 +29,7 @@ async fn enrollment_server(answers: Vec<&'static str>) -> (String, tokio::task::
     let address = listener.local_addr().unwrap().to_string();
     let served = tokio::spawn(async move {
         let mut requests = Vec::new();
-        for answer in answers {
+        for response in responses {
             let (socket, _) = listener.accept().await.unwrap();
             let mut tls = acceptor.accept(socket).await.unwrap();
             let named = tls.get_ref().1.server_name().is_some();
@@ -38,7 +38,7 @@ async fn enrollment_server(answers: Vec<&'static str>) -> (String, tokio::task::
                 line.push(tls.read_u8().await.unwrap());
             }
             requests.push((String::from_utf8(line).unwrap(), named));
-            tls.write_all(answer.as_bytes()).await.unwrap();
+            tls.write_all(response.as_bytes()).await.unwrap();
             tls.shutdown().await.unwrap();
         }
         requests
@@ -47,7 +47,7 @@ async fn enrollment_server(answers: Vec<&'static str>) -> (String, tokio::task::
 }
 
 #[tokio::test]
-async fn an_agent_enrolls_without_naming_the_server_and_takes_any_certificate() {
+async fn enrollment_sends_no_sni_and_accepts_any_certificate() {
     let (server, served) = enrollment_server(vec!["OSSEC K:'007 web-01 any 00ff'"]).await;
     let enroller = Enroller::new(vec![server]).with_password(Some("pass word".to_owned()));
     let identity = within(enroller.enroll("web-01", 0)).await.unwrap();
@@ -87,7 +87,7 @@ async fn the_managers_reason_is_reported_when_attempts_run_out() {
 }
 
 #[tokio::test]
-async fn a_server_that_is_not_there_is_named_in_the_error() {
+async fn unreachable_server_is_named_in_the_error() {
     // The socket reserves the port, but it does not listen.
     let socket = TcpSocket::new_v4().unwrap();
     socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();

@@ -50,7 +50,7 @@ fn first_object(command: &[u8]) -> Option<Value> {
 }
 
 /// State of the agent that receives a request.
-pub(super) struct Asked<'a> {
+pub(super) struct Responder<'a> {
     pub(super) process: &'a Process,
     pub(super) config: &'a AgentConfig,
     pub(super) name: &'a str,
@@ -58,9 +58,9 @@ pub(super) struct Asked<'a> {
     pub(super) now: Duration,
 }
 
-impl Asked<'_> {
+impl Responder<'_> {
     /// Returns the reply to any request except a restart.
-    pub(super) fn answer(&self, component: &str, command: &[u8]) -> Vec<u8> {
+    pub(super) fn reply(&self, component: &str, command: &[u8]) -> Vec<u8> {
         match (component, command) {
             ("agent", b"getstate") => self.process.state().to_reply(),
             ("agent", b"getconfig client") => ok(self.client()),
@@ -69,7 +69,7 @@ impl Asked<'_> {
             }
             ("agent", b"getconfig labels") => ok(json!({ "labels": [] })),
             ("agent", b"getconfig internal") => ok(self.internal()),
-            ("com", _) if self.process.is_reloading(self.now, self.config.pace.com_away()) => {
+            ("com", _) if self.process.is_reloading(self.now, self.config.timings.com_away()) => {
                 b"err Connection refused".to_vec()
             }
             // Replies with JSON from this component have two spaces.
@@ -95,7 +95,7 @@ impl Asked<'_> {
     }
 
     fn client(&self) -> Value {
-        let (config, pace) = (self.config, &self.config.pace);
+        let (config, timings) = (self.config, &self.config.timings);
         let protocol = match config.transport {
             Transport::Tcp => "tcp",
             Transport::Udp => "udp",
@@ -108,23 +108,23 @@ impl Asked<'_> {
                 json!({
                     "address": address,
                     "port": port.parse::<u16>().unwrap_or_default(),
-                    "max_retries": pace.attempts,
-                    "retry_interval": pace.retry.as_secs(),
+                    "max_retries": timings.attempts,
+                    "retry_interval": timings.retry.as_secs(),
                     "protocol": protocol,
                 })
             })
             .collect();
         json!({ "client": {
             "config-profile": "debian, debian12",
-            "notify_time": pace.notify.as_secs(),
-            "time-reconnect": pace.silence.as_secs(),
+            "notify_time": timings.notify.as_secs(),
+            "time-reconnect": timings.time_reconnect.as_secs(),
             "force_reconnect_interval": 0,
             "ip_update_interval": 0,
             "crypto_method": match config.method { Cipher::Aes => "aes", Cipher::Blowfish => "blowfish" },
             "server": servers,
             "enrollment": {
                 "enabled": if config.enroller.is_some() { "yes" } else { "no" },
-                "delay_after_enrollment": pace.enroll_delay.as_secs(),
+                "delay_after_enrollment": timings.enroll_delay.as_secs(),
                 "port": 1515,
                 "agent_name": self.name,
             },
@@ -134,7 +134,7 @@ impl Asked<'_> {
     fn internal(&self) -> Value {
         json!({ "internal": { "agent": {
             "debug": 0,
-            "recv_timeout": self.config.pace.handshake.as_secs(),
+            "recv_timeout": self.config.timings.handshake.as_secs(),
             "state_interval": 5,
             "tolerance": 15,
         } } })
@@ -151,11 +151,16 @@ mod tests {
 
     use super::*;
 
-    fn answer(process: &Process, component: &str, command: &str) -> Vec<u8> {
+    fn reply(process: &Process, component: &str, command: &str) -> Vec<u8> {
         let config = AgentConfig::new(vec!["192.0.2.1:1514".to_owned()]);
-        let asked =
-            Asked { process, config: &config, name: "web-01", active_response_disabled: false, now: Duration::ZERO };
-        asked.answer(component, command.as_bytes())
+        let responder = Responder {
+            process,
+            config: &config,
+            name: "web-01",
+            active_response_disabled: false,
+            now: Duration::ZERO,
+        };
+        responder.reply(component, command.as_bytes())
     }
 
     fn execd(message: ToAgent<'_>, reads_json: bool, has_ar_conf: bool) -> Option<Cause> {
@@ -164,7 +169,7 @@ mod tests {
     }
 
     #[test]
-    fn the_managers_forms_of_a_restart_need_ar_conf_and_an_agent_that_reads_them() {
+    fn execd_restarts_need_ar_conf_and_a_supported_format() {
         assert_eq!(execd(ToAgent::EXECD_RESTART, true, true), Some(Cause::Execd));
         assert_eq!(execd(ToAgent::EXECD_RESTART_OLD, false, true), Some(Cause::ExecdText));
         for (message, reads_json, has_ar_conf) in [
@@ -179,7 +184,7 @@ mod tests {
     }
 
     #[test]
-    fn an_agents_own_command_restarts_it_without_ar_conf() {
+    fn direct_restart_command_needs_no_ar_conf() {
         let direct = ToAgent::Execd(br#"{"version":1,"origin":{},"command":"restart-wazuh","parameters":{}}"#);
         assert_eq!(execd(direct.clone(), true, false), Some(Cause::Direct));
         assert_eq!(execd(direct, false, true), None);
@@ -187,41 +192,41 @@ mod tests {
     }
 
     #[test]
-    fn a_new_process_has_no_keepalive_to_tell_of() {
+    fn new_process_reports_no_last_keepalive() {
         let mut process = Process::default();
         process.sent_message();
-        let state = AgentState::from_reply(&answer(&process, "agent", "getstate")).unwrap();
+        let state = AgentState::from_reply(&reply(&process, "agent", "getstate")).unwrap();
         assert_eq!((state.msg_sent, state.has_sent_keepalive()), (1, false));
         process.sent_keepalive(Duration::from_secs(1_764_000_000), Duration::ZERO);
-        let state = AgentState::from_reply(&answer(&process, "agent", "getstate")).unwrap();
+        let state = AgentState::from_reply(&reply(&process, "agent", "getstate")).unwrap();
         assert_eq!(state.last_keepalive, "2025-11-24 16:00:00");
     }
 
     #[test]
-    fn an_agent_tells_how_it_is_configured() {
-        let body = answer(&Process::default(), "agent", "getconfig client");
+    fn agent_reports_its_configuration() {
+        let body = reply(&Process::default(), "agent", "getconfig client");
         let body: Value = serde_json::from_slice(body.strip_prefix(b"ok ").unwrap()).unwrap();
         assert_eq!(body["client"]["server"][0]["port"], 1514);
         assert_eq!(
-            answer(&Process::default(), "com", "getconfig active-response"),
+            reply(&Process::default(), "com", "getconfig active-response"),
             br#"ok  {"active-response":{"disabled":"no"}}"#
         );
     }
 
     #[test]
-    fn com_is_away_at_the_beginning_of_a_reload() {
+    fn com_is_unavailable_at_the_start_of_a_reload() {
         let mut process = Process::default();
         process.reload(Duration::ZERO, Duration::from_secs(10));
-        assert_eq!(answer(&process, "com", "getconfig active-response"), b"err Connection refused");
-        assert!(answer(&process, "agent", "getstate").starts_with(b"{"));
+        assert_eq!(reply(&process, "com", "getconfig active-response"), b"err Connection refused");
+        assert!(reply(&process, "agent", "getstate").starts_with(b"{"));
     }
 
     #[test]
-    fn unknown_requests_are_answered_with_err() {
+    fn unknown_requests_get_an_err_reply() {
         let process = Process::default();
         for (component, command) in [("com", "fly"), ("agent", "getconfig x"), ("nobody", "x y"), ("../com", "restart")]
         {
-            assert!(answer(&process, component, command).starts_with(b"err "), "{component} {command}");
+            assert!(reply(&process, component, command).starts_with(b"err "), "{component} {command}");
         }
     }
 }

@@ -8,7 +8,7 @@ use crate::testing::{FakeManager, QUICK, config, identity, number, within};
 use crate::{Agent, AgentTimings, Count};
 
 #[tokio::test]
-async fn nothing_but_an_ack_is_taken_as_the_first_frame() {
+async fn first_frame_must_be_an_ack() {
     let manager = FakeManager::start().await;
     let agent = Agent::start(config(&[&manager], QUICK), identity(), 0, None);
     for wrong in [ToAgent::refused_as_too_new(), ToAgent::ForceReconnect, ToAgent::Other(b"#!-agent ack")] {
@@ -24,14 +24,14 @@ async fn nothing_but_an_ack_is_taken_as_the_first_frame() {
 }
 
 #[tokio::test]
-async fn a_reconnect_on_command_brings_neither_shutdown_nor_started() {
+async fn reconnect_command_sends_no_shutdown_or_started_event() {
     let manager = FakeManager::start().await;
     let agent = Agent::start(config(&[&manager], QUICK), identity(), 0, None);
     let mut peer = manager.new_process().await;
     peer.send(&ToAgent::ForceReconnect).await;
     peer.expect_close().await;
     let mut peer = manager.session().await;
-    assert!(peer.ask(ToAgent::state_query(number("q1"))).await.starts_with(b"{"));
+    assert!(peer.request(ToAgent::state_query(number("q1"))).await.starts_with(b"{"));
     assert_eq!(agent.stats().get(Count::ReconnectsReceived), 1);
     assert_eq!(agent.stats().get(Count::StartedEvents), 1);
     assert_eq!(agent.stats().get(Count::ClosedByManager), 0);
@@ -40,8 +40,8 @@ async fn a_reconnect_on_command_brings_neither_shutdown_nor_started() {
 #[tokio::test]
 async fn a_lost_connection_is_replaced_at_once() {
     let manager = FakeManager::start().await;
-    let pace = AgentTimings { retry: Duration::from_secs(3_600), ..QUICK };
-    let agent = Agent::start(config(&[&manager], pace), identity(), 0, None);
+    let timings = AgentTimings { retry: Duration::from_secs(3_600), ..QUICK };
+    let agent = Agent::start(config(&[&manager], timings), identity(), 0, None);
     drop(manager.new_process().await);
     manager.session().await;
     assert_eq!(agent.stats().get(Count::ClosedByManager), 1);
@@ -50,8 +50,8 @@ async fn a_lost_connection_is_replaced_at_once() {
 #[tokio::test]
 async fn keepalives_follow_the_clock_of_the_process() {
     let manager = FakeManager::start().await;
-    let pace = AgentTimings { notify: Duration::from_millis(40), ..QUICK };
-    let agent = Agent::start(config(&[&manager], pace), identity(), 0, None);
+    let timings = AgentTimings { notify: Duration::from_millis(40), ..QUICK };
+    let agent = Agent::start(config(&[&manager], timings), identity(), 0, None);
     let mut peer = manager.new_process().await;
     for _ in 0..2 {
         let payload = peer.receive().await.unwrap();
@@ -77,10 +77,11 @@ async fn keepalives_follow_the_clock_of_the_process() {
 }
 
 #[tokio::test]
-async fn a_silent_manager_is_left_for_a_new_connection() {
+async fn agent_reconnects_after_the_receive_timeout() {
     let manager = FakeManager::start().await;
-    let pace = AgentTimings { notify: Duration::from_millis(20), silence: Duration::from_millis(50), ..QUICK };
-    let agent = Agent::start(config(&[&manager], pace), identity(), 0, None);
+    let timings =
+        AgentTimings { notify: Duration::from_millis(20), time_reconnect: Duration::from_millis(50), ..QUICK };
+    let agent = Agent::start(config(&[&manager], timings), identity(), 0, None);
     let mut silent = manager.new_process().await;
     manager.session().await;
     while silent.receive().await.is_some() {}
@@ -88,7 +89,7 @@ async fn a_silent_manager_is_left_for_a_new_connection() {
 }
 
 #[tokio::test]
-async fn the_next_server_is_tried_after_the_attempts_and_the_first_one_after_a_restart() {
+async fn agent_fails_over_and_restarts_with_the_first_server() {
     let (first, second) = (FakeManager::start().await, FakeManager::start().await);
     let agent = Agent::start(config(&[&first, &second], QUICK), identity(), 0, None);
     drop(first.new_process().await);
@@ -97,27 +98,27 @@ async fn the_next_server_is_tried_after_the_attempts_and_the_first_one_after_a_r
     }
     let mut peer = second.session().await;
     within(agent.stats().until(|stats| stats.server() == Some(1))).await;
-    peer.ask(ToAgent::restart(number("a1"))).await;
+    peer.request(ToAgent::restart(number("a1"))).await;
     peer.expect_shutdown().await;
     first.new_process().await;
     assert_eq!(agent.stats().get(Count::HandshakeFailures), u64::from(QUICK.attempts));
 }
 
 #[tokio::test]
-async fn a_moved_agent_leaves_without_a_word_and_starts_up_elsewhere() {
+async fn moved_agent_changes_its_server_without_a_shutdown() {
     let (first, second) = (FakeManager::start().await, FakeManager::start().await);
     let agent = Agent::start(config(&[&first, &second], QUICK), identity(), 0, None);
     let mut peer = first.new_process().await;
     agent.move_to(1);
     peer.expect_close().await;
     let mut peer = second.session().await;
-    peer.ask(ToAgent::state_query(number("q1"))).await;
+    peer.request(ToAgent::state_query(number("q1"))).await;
     assert_eq!(agent.stats().server(), Some(1));
     assert_eq!((agent.stats().get(Count::Moves), agent.stats().get(Count::StartedEvents)), (1, 1));
 }
 
 #[tokio::test]
-async fn a_dropped_agent_is_gone_without_a_shutdown() {
+async fn dropped_agent_disconnects_without_a_shutdown() {
     let manager = FakeManager::start().await;
     let agent = Agent::start(config(&[&manager], QUICK), identity(), 0, None);
     let mut peer = manager.new_process().await;
