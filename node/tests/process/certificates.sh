@@ -20,6 +20,16 @@ sign_version_1() {
     openssl x509 -in "$1.pem" -noout -text | grep -q 'Version: 1'
 }
 
+# sign_expired FILE ISSUER: only `openssl ca` accepts dates in the past in all versions of OpenSSL 3.
+sign_expired() {
+    : > index.txt
+    echo 01 > serial.txt
+    printf '%s\n' '[ca]' 'default_ca = own' '[own]' 'database = index.txt' 'serial = serial.txt' 'new_certs_dir = .' \
+        'policy = names' '[names]' 'commonName = supplied' > ca.cnf
+    openssl ca -batch -notext -config ca.cnf -md sha256 -in host.csr -cert "$2.pem" -keyfile "$2.key" -extfile names.ext \
+        -startdate 20240101000000Z -enddate 20250101000000Z -out "$1.pem"
+}
+
 # issuer NAME ISSUER EXTENSIONS: also writes below-NAME.pem, a certificate of version 1, and its issuers in below-NAME.chain.
 issuer() {
     openssl req -new -nodes -newkey ec -pkeyopt ec_paramgen_curve:P-256 -keyout "$1.key" -out "$1.csr" -subj "/CN=$1"
@@ -45,7 +55,7 @@ sign_version_1 version-1 root
 sign_version_1 forged namesake
 sign_version_1 no-issuers issuing
 sign leaf issuing -extfile names.ext
-sign expired root -extfile names.ext -days -1
+sign_expired expired root
 sign expiring root -extfile names.ext -days 3
 sign server-only root -extfile server.ext
 sign cipher-only root -extfile cipher.ext
