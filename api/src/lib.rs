@@ -6,17 +6,25 @@
 //! Clients and nodes can have different versions. Therefore a response ignores unknown fields, and a field that an
 //! earlier release lacks has a default. The comments on types and fields are descriptions in the OpenAPI document.
 
+// A macro applies only to the modules after it.
 #[macro_use]
-mod operation; // first, because a macro applies only to the modules after it
+mod keyword;
+#[macro_use]
+mod operation;
 
 pub mod cluster;
 mod envelope;
+pub mod import;
+mod point_in_time;
 mod request;
+pub mod ruleset;
+pub mod security;
 mod timestamp;
 pub mod wazuh;
 
 pub use envelope::{Confirmation, Failure, FailureCause, ItemId, Items, ItemsData, Object};
 pub use operation::{Declaration, Operation, Raw};
+pub use point_in_time::{NotAPointInTime, PointInTime, parse_timestamp, timeframe, timeframe_with_unit};
 pub use request::Request;
 pub use timestamp::ApiTimestamp;
 

@@ -10,8 +10,8 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use clap::builder::PossibleValuesParser;
 use clap::{Args, Subcommand};
+use muster_api::PointInTime;
 use muster_control::{AuditObject, AuditResult, LogIndex, SelectorKind, Timestamp};
-use muster_http::PointInTime;
 use reqwest::{Method, StatusCode};
 use serde::Deserialize;
 use serde_json::Value;

@@ -26,8 +26,8 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use anyhow::Context;
+use muster_api::import::{AgentImportResult, ImportCommitResult, SecurityImport, SecurityImportResult};
 use muster_control::AgentId;
-use muster_http::{ImportAnswer, ImportCommitAnswer, SecurityImport, SecurityImportAnswer};
 
 pub use args::ImportArgs;
 
@@ -112,8 +112,8 @@ impl Found<'_> {
     }
 
     /// Adds the result of the commit. Returns whether the cluster applied the import.
-    fn judge(&mut self, answer: ImportCommitAnswer) -> bool {
-        let ImportCommitAnswer { stopped_by, agents, file, objects } = answer;
+    fn judge(&mut self, answer: ImportCommitResult) -> bool {
+        let ImportCommitResult { stopped_by, agents, file, objects } = answer;
         let is_taken = stopped_by.is_none();
         if let Some(report) = &mut self.agents {
             report.judge(is_taken, &agents);
@@ -157,7 +157,7 @@ async fn compare<'a>(
     let mut agents = Report::new(plan);
     let mut progress = Progress::new("compared", "agents", plan.agents.len());
     for batch in plan.batches(&BTreeSet::new(), true) {
-        let answer: ImportAnswer = client.post(PATH, &batch).await?;
+        let answer: AgentImportResult = client.post(PATH, &batch).await?;
         agents.compared(&answer);
         progress.add(batch.agents.len());
     }
@@ -169,7 +169,7 @@ async fn compare<'a>(
     if let Some(mut rights) = rights {
         rights.leave_out(&found.colliding());
         let import = SecurityImport { dry_run: true, ..permissions_of(&rights, args) };
-        let compared: SecurityImportAnswer = client.post(RIGHTS_PATH, &import).await?;
+        let compared: SecurityImportResult = client.post(RIGHTS_PATH, &import).await?;
         found.rights = Some(RightsReport::new(rights, compared));
     }
     Ok(found)
@@ -190,7 +190,7 @@ async fn take_over(
         return Ok(false);
     }
     // Without parts, the cluster has all files of the ruleset already.
-    let answer = if transfer.parts() == 0 { ImportCommitAnswer::default() } else { transfer.commit().await? };
+    let answer = if transfer.parts() == 0 { ImportCommitResult::default() } else { transfer.commit().await? };
     Ok(found.judge(answer))
 }
 

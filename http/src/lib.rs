@@ -56,19 +56,7 @@ pub use auth::token::{SigningKeyError, generate_signing_key};
 pub use config::{ApiConfig, EnrollmentLineWriter, ManagerSettings, RestartHandler, SecretText};
 pub use node_origin::{NodeOrigin, NotAnOrigin};
 pub use process_log::{LogLevel, LogLine, ProcessLog};
-pub use request::point_in_time::{NotAPointInTime, PointInTime};
-pub use routes::import::agent_types::{
-    IMPORT_LIMIT, ImportAgent, ImportAnswer, ImportBatch, ImportCommitAnswer, ImportConflict, ImportPast, ImportReport,
-};
-pub use routes::import::security_types::{
-    IMPORT_OBJECTS_LIMIT, ObjectConflict, PolicyImport, PolicyText, RoleImport, RuleImport, SecurityImport,
-    SecurityImportAnswer, UserImport,
-};
 pub use routes::openapi_document;
-pub use routes::ruleset::types::{
-    ChangeState, EditAction, FileEdit, LoadState, RulesetChangeInfo, RulesetEdits, RulesetFileInfo, RulesetHostInfo,
-    RulesetStatus,
-};
 pub use routes::watch::record_feed::RecordFeed;
 pub use routes::watch::records::{NotAPosition, Record, RecordBatch, RecordKind, RecordPosition};
 pub use tls::{TlsError, TlsIdentity};

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use muster_http::{ImportPast, ImportReport};
+use muster_api::import::{ImportPast, ImportReport};
 use rusqlite::types::ValueRef;
 use rusqlite::{Connection, Row};
 

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use muster_api::import::{IMPORT_LIMIT, ImportAgent, ImportBatch};
 use muster_control::{AgentId, GroupName};
-use muster_http::{IMPORT_LIMIT, ImportAgent, ImportBatch};
 use muster_wazuh::v4::{ClientKeyLine, KeyFile};
 
 use super::global_db::{GlobalDb, Known};

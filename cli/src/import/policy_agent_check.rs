@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use muster_api::import::PolicyImport;
 use muster_control::AgentId;
-use muster_http::PolicyImport;
 
 use super::plan::ImportPlan;
 use super::rbac_plan::RbacImportPlan;
@@ -97,7 +97,7 @@ fn parts(policy: &PolicyImport) -> impl Iterator<Item = &str> {
 
 #[cfg(test)]
 mod tests {
-    use muster_http::{PolicyText, RoleImport, SecurityImport, UserImport};
+    use muster_api::import::{PolicyText, RoleImport, SecurityImport, UserImport};
     use muster_wazuh::v4::KeyFile;
 
     use super::*;

@@ -7,8 +7,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use muster_api::import::{
+    IMPORT_OBJECTS_LIMIT, PolicyImport, PolicyText, RoleImport, RuleImport, SecurityImport, UserImport,
+};
 use muster_control::{Control, PolicyBody, PolicyId, RoleId, Security};
-use muster_http::{IMPORT_OBJECTS_LIMIT, PolicyImport, PolicyText, RoleImport, RuleImport, SecurityImport, UserImport};
 use muster_wazuh::password_hash::{is_imported_password, is_supported_hash};
 use muster_wazuh::role_rule::is_readable_rule;
 

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use muster_http::{ObjectConflict, SecurityImport, SecurityImportAnswer};
+use muster_api::import::{ObjectConflict, SecurityImport, SecurityImportResult};
 
 use super::rbac_plan::RbacImportPlan;
 
@@ -17,8 +17,8 @@ pub(super) struct RightsReport {
 
 impl RightsReport {
     /// Creates the report from the result of the comparison.
-    pub(super) fn new(plan: RbacImportPlan, compared: SecurityImportAnswer) -> Self {
-        let SecurityImportAnswer { added, unchanged, conflicts, .. } = compared;
+    pub(super) fn new(plan: RbacImportPlan, compared: SecurityImportResult) -> Self {
+        let SecurityImportResult { added, unchanged, conflicts, .. } = compared;
         Self { plan, written: false, added, unchanged, conflicts }
     }
 
@@ -49,7 +49,7 @@ impl fmt::Display for RightsReport {
         let Self { plan, written, added, unchanged, conflicts } = self;
         plan.conflicts.iter().try_for_each(|line| writeln!(f, "conflict: {line}"))?;
         for conflict in conflicts {
-            let name = name_of(&plan.import, &conflict.kind, conflict.id).unwrap_or("?");
+            let name = name_of(&plan.import, conflict.kind.as_str(), conflict.id).unwrap_or("?");
             writeln!(f, "conflict: {} {} ({name}): {}", conflict.kind, conflict.id, conflict.reason)?;
         }
         plan.remarks.iter().try_for_each(|line| writeln!(f, "note: {line}"))?;
@@ -90,9 +90,9 @@ mod tests {
     fn objects_that_collide_only_when_they_are_taken_over_are_not_counted_as_taken() {
         let remarks = vec!["role one-4x is a copy".to_owned()];
         let plan = RbacImportPlan { import: SecurityImport::default(), remarks, conflicts: vec!["role 1".to_owned()] };
-        let answer = |added, unchanged, conflicts| SecurityImportAnswer { written: true, added, unchanged, conflicts };
+        let answer = |added, unchanged, conflicts| SecurityImportResult { written: true, added, unchanged, conflicts };
         let mut report = RightsReport::new(plan, answer(3, 1, vec![]));
-        let late = ObjectConflict { kind: "user".to_owned(), id: 100, reason: "its name is taken".to_owned() };
+        let late = ObjectConflict { kind: "user".into(), id: 100, reason: "its name is taken".to_owned() };
         report.judge(true, vec![late]);
         assert_eq!(
             report.to_string(),

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
+use muster_api::import::{AgentImportResult, ImportConflict};
 use muster_control::AgentId;
-use muster_http::{ImportAnswer, ImportConflict};
 
 use super::plan::ImportPlan;
 
@@ -26,7 +26,7 @@ impl<'a> Report<'a> {
     }
 
     /// Adds the result of the comparison for one batch.
-    pub(super) fn compared(&mut self, answer: &ImportAnswer) {
+    pub(super) fn compared(&mut self, answer: &AgentImportResult) {
         self.registered += answer.added.len();
         self.unchanged += answer.unchanged;
         self.add_conflicts(&answer.conflicts);
@@ -84,9 +84,9 @@ mod tests {
 
     use super::*;
 
-    fn answer(added: &[&str], unchanged: usize, conflicts: &[&str]) -> ImportAnswer {
+    fn answer(added: &[&str], unchanged: usize, conflicts: &[&str]) -> AgentImportResult {
         let conflict = |id: &&str| ImportConflict { id: (*id).to_owned(), reason: "a node has this name".to_owned() };
-        ImportAnswer {
+        AgentImportResult {
             written: true,
             added: added.iter().map(|id| (*id).to_owned()).collect(),
             unchanged,

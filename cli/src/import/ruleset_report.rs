@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use muster_http::{EditAction, RulesetEdits};
+use muster_api::ruleset::{EditAction, RulesetEdits};
 
 use crate::ruleset::plan::{Parts, RulesetPlan};
 

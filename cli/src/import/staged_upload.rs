@@ -3,8 +3,9 @@
 use std::collections::BTreeSet;
 
 use anyhow::Context;
+use muster_api::import::{AgentImportResult, ImportCommitResult, SecurityImport, SecurityImportResult};
+use muster_api::ruleset::RulesetEdits;
 use muster_control::AgentId;
-use muster_http::{ImportAnswer, ImportCommitAnswer, RulesetEdits, SecurityImport, SecurityImportAnswer};
 use reqwest::Method;
 use serde_json::Value;
 
@@ -46,7 +47,7 @@ impl<'a> Transfer<'a> {
     pub(super) async fn add_agents(&mut self, plan: &ImportPlan, without: &BTreeSet<AgentId>) -> anyhow::Result<()> {
         let mut progress = Progress::new("sent", "agents", plan.agents.len().saturating_sub(without.len()));
         for batch in plan.batches(without, false) {
-            let _: ImportAnswer = self.client.post(&format!("{PATH}?{}", self.place()), &batch).await?;
+            let _: AgentImportResult = self.client.post(&format!("{PATH}?{}", self.place()), &batch).await?;
             self.parts += 1;
             progress.add(batch.agents.len());
         }
@@ -83,7 +84,7 @@ impl<'a> Transfer<'a> {
     /// # Errors
     /// Fails if the cluster does not store them.
     pub(super) async fn add_rights(&mut self, import: &SecurityImport) -> anyhow::Result<()> {
-        let _: SecurityImportAnswer = self.client.post(&format!("{RIGHTS_PATH}?{}", self.place()), import).await?;
+        let _: SecurityImportResult = self.client.post(&format!("{RIGHTS_PATH}?{}", self.place()), import).await?;
         self.parts += 1;
         Ok(())
     }
@@ -92,7 +93,7 @@ impl<'a> Transfer<'a> {
     ///
     /// # Errors
     /// Fails if it is unknown whether the cluster applied the import.
-    pub(super) async fn commit(self) -> anyhow::Result<ImportCommitAnswer> {
+    pub(super) async fn commit(self) -> anyhow::Result<ImportCommitResult> {
         let path = format!("/v1/imports/{}?parts={}", self.name, self.parts);
         let unknown =
             "the cluster applied the whole import or nothing; run the command again, existing data does not change";

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use muster_api::ruleset::{EditAction, FileEdit, RulesetEdits, RulesetStatus};
 use muster_control::{FileKind, RulesetFile, RulesetPath};
-use muster_http::{EditAction, FileEdit, RulesetEdits, RulesetStatus};
 
 use super::folder::LocalRuleset;
 
@@ -85,7 +85,7 @@ impl Parts {
 
 #[cfg(test)]
 mod tests {
-    use muster_http::RulesetFileInfo;
+    use muster_api::ruleset::RulesetFileInfo;
 
     use super::*;
 

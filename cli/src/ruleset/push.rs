@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use anyhow::Context as _;
 use clap::Args;
-use muster_http::{ChangeState, EditAction, RulesetChangeInfo, RulesetEdits};
+use muster_api::ruleset::{ChangeState, EditAction, RulesetChangeInfo, RulesetEdits};
 use reqwest::Method;
 use serde_json::{Value, json};
 use tokio::time::sleep;

@@ -3,8 +3,8 @@
 use std::time::{Duration, Instant};
 
 use clap::Args;
+use muster_api::ruleset::{LoadState, RulesetHostInfo, RulesetStatus};
 use muster_control::FileKind;
-use muster_http::{LoadState, RulesetHostInfo, RulesetStatus};
 use reqwest::Method;
 use serde_json::{Value, json};
 use tokio::time::sleep;

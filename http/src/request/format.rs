@@ -1,5 +1,6 @@
 //! Formats of parameter values (`docs/reference/wazuh-api.md`, section 1.4). A format applies to the whole value.
 
+pub(crate) use muster_api::{timeframe, timeframe_with_unit};
 use serde_json::{Value, json};
 
 use crate::openapi::schema::{flag, like, number, text};
@@ -134,26 +135,6 @@ pub(crate) fn boolean(text: &str) -> Option<bool> {
         "false" | "False" => Some(false),
         _ => None,
     }
-}
-
-/// Returns the seconds of a [`TIMEFRAME`], at most `u64::MAX`.
-pub(crate) fn timeframe(text: &str) -> Option<u64> {
-    let (digits, factor) = match text.as_bytes().last()? {
-        b'd' => (&text[..text.len() - 1], 86_400),
-        b'h' => (&text[..text.len() - 1], 3_600),
-        b'm' => (&text[..text.len() - 1], 60),
-        b's' => (&text[..text.len() - 1], 1),
-        _ => (text, 1),
-    };
-    if digits.is_empty() || !digits.bytes().all(|byte| byte.is_ascii_digit()) {
-        return None;
-    }
-    Some(digits.parse::<u64>().unwrap_or(u64::MAX).saturating_mul(factor))
-}
-
-/// Returns the seconds of a [`TIMEFRAME`] that has a unit.
-pub(crate) fn timeframe_with_unit(text: &str) -> Option<u64> {
-    timeframe(text).filter(|_| text.ends_with(['d', 'h', 'm', 's']))
 }
 
 fn is_version(text: &str) -> bool {

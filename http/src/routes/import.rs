@@ -1,15 +1,16 @@
 //! `POST /v1/import/agents` and `GET /v1/export/client-keys`: import of agents from a Wazuh manager, and export back to
 //! one.
 
-pub(crate) mod agent_types;
+mod agent_change;
 pub(crate) mod security;
-pub(crate) mod security_types;
+pub(crate) mod security_change;
 pub(crate) mod staging;
 
 use std::fmt::Write as _;
 use std::sync::Arc;
 
 use axum::extract::State;
+use muster_api::import::{AgentImportResult, ImportBatch};
 use muster_control::{
     Action, AgentId, Change, Control, ImportAgents, ImportPart, ImportVerdict, RefusedAgent, Resource,
 };
@@ -23,7 +24,7 @@ use crate::extract::write_context::WriteContext;
 use crate::request::params::{NoParams, Params};
 use crate::response::api_response::ApiResponse;
 use crate::response::problem::Problem;
-use crate::routes::import::agent_types::{ImportAnswer, ImportBatch, conflict};
+use agent_change::{batch_change, conflict};
 use staging::Place;
 
 /// Imports one batch of agents, or returns the dry run.
@@ -36,7 +37,7 @@ pub(in crate::routes) async fn import(
     let (through, groups, agents, removed) = (AgentId::MANAGER, Vec::new(), Vec::new(), Vec::new());
     let outline = Change::ImportAgents(ImportAgents { through, groups, agents, removed, skip_conflicts: false });
     let Json(batch) = upload.read(&app, &writer, outline).await?;
-    let import = batch.to_change().map_err(|error| Problem::schema(format!("body: {error}")))?;
+    let import = batch_change(&batch).map_err(|error| Problem::schema(format!("body: {error}")))?;
     if batch.dry_run {
         let caller = writer.read(&app).await?;
         caller.authorize(Action::AgentImport, Resource::Nothing)?;
@@ -45,11 +46,11 @@ pub(in crate::routes) async fn import(
     }
     if let Some(place) = place {
         let index = place.keep(&app, &writer, ImportPart::Agents(import)).await?;
-        return ApiResponse::json(index, &ImportAnswer::default());
+        return ApiResponse::json(index, &AgentImportResult::default());
     }
     let agents = import.agents.len();
     let (index, result) = app.propose_for_agents(&writer, Change::ImportAgents(import)).await?;
-    let mut answer = ImportAnswer {
+    let mut answer = AgentImportResult {
         written: result.refused.is_empty() || batch.skip_conflicts,
         added: result.done.iter().map(AgentId::to_string).collect(),
         unchanged: 0,
@@ -61,8 +62,8 @@ pub(in crate::routes) async fn import(
     ApiResponse::json(index, &answer)
 }
 
-fn foretold(control: &Control, import: &ImportAgents) -> ImportAnswer {
-    let mut answer = ImportAnswer::default();
+fn foretold(control: &Control, import: &ImportAgents) -> AgentImportResult {
+    let mut answer = AgentImportResult::default();
     for (agent, verdict) in import.agents.iter().zip(control.judge_import(import)) {
         match verdict {
             ImportVerdict::New => answer.added.push(agent.id.to_string()),

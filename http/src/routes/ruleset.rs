@@ -4,7 +4,6 @@ mod changes;
 mod file_json;
 mod file_params;
 pub(super) mod status;
-pub(crate) mod types;
 mod wazuh_files;
 
 use muster_control::FileKind;

@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
+use muster_api::ruleset::{EditAction, FileEdit, RulesetEdits};
 use muster_control::{
     Change, Generation, HostState, LogIndex, NodeId, Outcome, RulesetChange, RulesetHost, RulesetRefusal, Shared,
     ShortText, TrialReport, Verdict,
 };
-use muster_http::{ApiConfig, EditAction, FileEdit, RulesetEdits};
+use muster_http::ApiConfig;
 use serde_json::{Value, json};
 
 use crate::server::{Answer, Server, WAIT_TIMEOUT, config};

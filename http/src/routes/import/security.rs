@@ -3,10 +3,12 @@
 use std::sync::Arc;
 
 use axum::extract::State;
+use muster_api::import::{SecurityImport, SecurityImportResult};
 use muster_control::{Action, Change, ImportPart, ImportSecurity, Outcome, PerObject, Resource, SecurityChange};
 use muster_raft::{Proposed, View};
 use muster_wazuh::role_rule::is_readable_rule;
 
+use super::security_change::{linked_rules, object_conflict, security_change};
 use super::staging::Place;
 use crate::app::App;
 use crate::extract::body::Json;
@@ -16,7 +18,6 @@ use crate::extract::write_context::WriteContext;
 use crate::request::params::Params;
 use crate::response::api_response::ApiResponse;
 use crate::response::problem::Problem;
-use crate::routes::import::security_types::{ObjectConflict, SecurityImport, SecurityImportAnswer};
 
 /// Imports users, roles, policies and rules, or returns the dry run.
 pub(in crate::routes) async fn import(
@@ -28,7 +29,7 @@ pub(in crate::routes) async fn import(
     let (users, roles, policies, rules) = Default::default();
     let empty = ImportSecurity { users, roles, policies, rules, skip_conflicts: false, reserved_passwords: false };
     let Json(body) = upload.read(&app, &writer, Change::Security(SecurityChange::Import(empty))).await?;
-    let import = match body.to_change() {
+    let import = match security_change(&body) {
         Ok(import) => import,
         Err(error) => {
             let problem = Problem::schema(format!("body: {error}"));
@@ -45,7 +46,7 @@ pub(in crate::routes) async fn import(
     }
     if let Some(place) = place {
         let index = place.keep(&app, &writer, ImportPart::Security(import)).await?;
-        return ApiResponse::json(index, &SecurityImportAnswer::default());
+        return ApiResponse::json(index, &SecurityImportResult::default());
     }
     let change = Change::Security(SecurityChange::Import(import));
     let Proposed { index, outcome } = app.propose(&writer, change).await?;
@@ -61,7 +62,7 @@ pub(in crate::routes) async fn import(
 /// Rejects an import if a rule that gives a role is unreadable. Such a rule would match no login, so users would miss
 /// its role, and this role may be one that denies access.
 async fn refuse_unreadable(app: &App, writer: &WriteContext, body: &SecurityImport) -> Result<(), Problem> {
-    let linked = body.linked_rules();
+    let linked = linked_rules(body);
     if linked.is_empty() {
         return Ok(());
     }
@@ -78,11 +79,10 @@ async fn refuse_unreadable(app: &App, writer: &WriteContext, body: &SecurityImpo
     app.scan(caller.view.clone(), usize::MAX, look).await
 }
 
-fn answer(body: &SecurityImport, result: &PerObject, written: bool) -> SecurityImportAnswer {
-    let conflicts: Vec<_> =
-        result.refused.iter().map(|refused| ObjectConflict::new(refused.object, refused.refusal.to_string())).collect();
+fn answer(body: &SecurityImport, result: &PerObject, written: bool) -> SecurityImportResult {
+    let conflicts: Vec<_> = result.refused.iter().map(object_conflict).collect();
     let added = result.count as usize;
     let unchanged = body.len().saturating_sub(added + conflicts.len());
     let unchanged = if written || body.dry_run { unchanged } else { 0 };
-    SecurityImportAnswer { written, added, unchanged, conflicts }
+    SecurityImportResult { written, added, unchanged, conflicts }
 }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use axum::extract::State;
+use muster_api::import::ImportCommitResult;
 use muster_control::{Change, CommitImport, IdempotencyKey, ImportPart, LogIndex, Outcome, Shared, StageImport};
 use muster_raft::Proposed;
 
@@ -16,8 +17,8 @@ use crate::request::query::{Query, required};
 use crate::response::api_response::ApiResponse;
 use crate::response::envelope::Confirmation;
 use crate::response::problem::Problem;
-use crate::routes::import::agent_types::{ImportCommitAnswer, conflict};
-use crate::routes::import::security_types::ObjectConflict;
+use crate::routes::import::agent_change::conflict;
+use crate::routes::import::security_change::object_conflict;
 
 /// Import and part number of a request. The part has no effect before the import is committed.
 pub(in crate::routes) struct Place {
@@ -82,11 +83,11 @@ pub(in crate::routes) async fn commit(
         other => return Err(unexpected(other, index)),
     };
     let objects = result.objects.iter();
-    let answer = ImportCommitAnswer {
+    let answer = ImportCommitResult {
         stopped_by: result.stopped_by,
         agents: result.agents.iter().map(conflict).collect(),
         file: result.file.map(|refusal| refusal.to_string()),
-        objects: objects.map(|refused| ObjectConflict::new(refused.object, refused.refusal.to_string())).collect(),
+        objects: objects.map(object_conflict).collect(),
     };
     ApiResponse::json(index, &answer)
 }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::extract::State;
+use muster_api::ruleset::{ChangeState, RulesetChangeInfo, RulesetEdits};
 use muster_control::{
     Change, CommitImport, Control, FileContent, FileKind, IdempotencyKey, ImportPart, LogIndex, Outcome,
     ProposeRuleset, Refusal, RulesetChange, RulesetEdit, RulesetPath, RulesetRefusal,
@@ -12,7 +13,6 @@ use muster_raft::{Proposed, View};
 use tokio::time::{Instant, sleep};
 
 use super::status::reads_all;
-use super::types::{ChangeState, RulesetChangeInfo, RulesetEdits};
 use crate::app::App;
 use crate::extract::body::Json;
 use crate::extract::propose::unexpected;

@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use axum::extract::State;
+use muster_api::ruleset::{LoadState, RulesetFileInfo, RulesetHostInfo, RulesetStatus};
 use muster_control::{
     Action, Control, FileKind, HostState, InvalidRulesetPath, Node, Resource, RulesetFile, RulesetHost, RulesetPath,
 };
 use serde_json::Value;
 
-use super::types::{LoadState, RulesetFileInfo, RulesetHostInfo, RulesetStatus};
 use crate::app::App;
 use crate::extract::read_context::ReadContext;
 use crate::openapi::schema;

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use axum::extract::{FromRequest as _, Request, State};
 use axum::response::{IntoResponse as _, Response};
+use muster_api::ruleset::LoadState;
 use muster_control::{
     Action, Control, FileContent, FileKind, LogIndex, Outcome, ProposeRuleset, Refusal, Resource, RulesetEdit,
     RulesetFile, RulesetFiles, RulesetPath, RulesetRefusal, RulesetResult, ShortText, list_entry,
@@ -20,7 +21,6 @@ use super::changes::{outline, propose, unnamed, wait};
 use super::file_json;
 use super::file_params::{Described, Folder, FolderParams, ReadParams, UploadParams, not_read};
 use super::status::{hosts, load_state};
-use super::types::LoadState;
 use crate::app::App;
 use crate::extract::body::{NoBody, Raw};
 use crate::extract::propose::unexpected;
@@ -229,9 +229,10 @@ async fn change(
         hosts.all(|(node, host)| host.revision >= index || load_state(control, node, host) != LoadState::Loading)
     };
     caller.view = wait(app, Instant::now() + HOSTS_TIMEOUT, has_spread).await;
-    let is_behind =
-        |state, revision| state != LoadState::Loaded && (state != LoadState::Loading || revision < index.get());
-    let behind = hosts(&caller).into_iter().filter(|host| is_behind(host.state, host.revision));
+    let is_behind = |state: &LoadState, revision| {
+        *state != LoadState::Loaded && (*state != LoadState::Loading || revision < index.get())
+    };
+    let behind = hosts(&caller).into_iter().filter(|host| is_behind(&host.state, host.revision));
     messages.extend(
         behind.map(|host| format!("{} has not loaded the change: its state is {}", host.node, host.state.as_str())),
     );

@@ -4,6 +4,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use axum::extract::State;
+use muster_api::PointInTime;
 use muster_control::{Action, AuditObject, AuditRecord, AuditResult, Resource, SelectorKind, UserName};
 use muster_raft::View;
 use serde::{Serialize, Serializer};
@@ -15,7 +16,7 @@ use crate::list::{Overflow, Page};
 use crate::openapi::schema::like;
 use crate::request::format::{Format, NAMES};
 use crate::request::params::{FromQuery, Params, take_number};
-use crate::request::point_in_time::PointInTime;
+use crate::request::point_in_time;
 use crate::request::query::Query;
 use crate::response::api_response::ApiResponse;
 use crate::response::problem::Problem;
@@ -59,8 +60,8 @@ impl FromQuery for AuditParams {
         let user = user.map_err(|error: muster_control::InvalidText| Problem::schema(error.to_string()))?;
         Ok(Self {
             user,
-            since: PointInTime::take(query, "since")?,
-            until: PointInTime::take(query, "until")?,
+            since: point_in_time::take(query, "since")?,
+            until: point_in_time::take(query, "until")?,
             object: query.parsed("object", OBJECT, |text| Ok(text.parse::<AuditObject>().ok()))?.flatten(),
             actions: query.list("action", NAMES)?,
             results: query.words("result", AuditResult::WORDS)?,

@@ -132,7 +132,11 @@ async fn leader_that_is_killed_in_a_trial_keeps_no_bad_file() {
     let mut site = Site::start().await;
     site.cluster.transfer_leadership(0).await;
     site.analysisd(0).daemon().is_held = true;
-    let edit = muster_http::FileEdit::new(muster_http::EditAction::Replace, "rules/local.xml", Some(BAD.as_bytes()));
+    let edit = muster_api::ruleset::FileEdit::new(
+        muster_api::ruleset::EditAction::Replace,
+        "rules/local.xml",
+        Some(BAD.as_bytes()),
+    );
     let started = site.cluster.api(2).post("/v1/ruleset/changes", json!({"edits": [edit]})).await.expect("a response");
     until("the first host reloads", DEADLINE, async || {
         (site.analysisd(0).daemon().reloads == 1).then_some(()).ok_or(String::new())

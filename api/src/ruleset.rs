@@ -1,4 +1,4 @@
-//! Requests and responses of `/v1/ruleset`.
+//! Operations below `/v1/ruleset`: rules, decoders and lists.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -49,8 +49,11 @@ impl FileEdit {
         Self { action, path: path.to_owned(), content: content.map(|bytes| STANDARD.encode(bytes)) }
     }
 
-    /// Returns the edit for the log, or the reason why it is invalid.
-    pub(super) fn parse(&self) -> Result<RulesetEdit, String> {
+    /// Returns the edit for the log.
+    ///
+    /// # Errors
+    /// The reason why the edit is invalid.
+    pub fn parse(&self) -> Result<RulesetEdit, String> {
         let path = || self.path.parse::<RulesetPath>().map_err(|error| error.to_string());
         let decoded = self.content.as_ref().map(|text| STANDARD.decode(text)).transpose();
         let content = decoded.map_err(|_| "the content is not Base64")?.map(FileContent::new);
@@ -67,14 +70,16 @@ impl FileEdit {
     }
 }
 
-/// Response of `GET /v1/ruleset`.
-#[derive(Clone, Debug, Deserialize, Serialize)]
+/// The files of the ruleset, and what each host has loaded.
+#[derive(Clone, Debug, Deserialize, Serialize, JsonSchema)]
+#[schemars(rename = "Ruleset")]
 pub struct RulesetStatus {
     /// Id of the last change of the files. It is 0 before the first one.
     pub revision: u64,
     /// Id of the change that a host is trying.
     pub on_trial: Option<u64>,
     /// Folders of which the cluster has all files.
+    #[schemars(extend("items" = {"type": "string", "enum": ["decoders", "lists", "rules"]}))]
     pub taken_over: Vec<String>,
     /// The files that the caller may read.
     pub files: Vec<RulesetFileInfo>,
@@ -83,7 +88,7 @@ pub struct RulesetStatus {
 }
 
 /// A file of the ruleset.
-#[derive(Clone, Debug, Deserialize, Serialize)]
+#[derive(Clone, Debug, Deserialize, Serialize, JsonSchema)]
 pub struct RulesetFileInfo {
     /// Path below `etc`.
     pub path: String,
@@ -96,7 +101,7 @@ pub struct RulesetFileInfo {
 }
 
 /// A node beside a manager.
-#[derive(Clone, Debug, Deserialize, Serialize)]
+#[derive(Clone, Debug, Deserialize, Serialize, JsonSchema)]
 pub struct RulesetHostInfo {
     /// Name of the node.
     pub node: String,
@@ -108,40 +113,27 @@ pub struct RulesetHostInfo {
     pub messages: Vec<String>,
 }
 
-/// What became of the current revision on a host.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
-#[serde(rename_all = "snake_case")]
-pub enum LoadState {
-    /// The analysis daemon uses it.
-    Loaded,
-    /// The node has not reported on it yet.
-    Loading,
-    /// The node does not run.
-    Down,
-    /// The analysis daemon does not run.
-    Stopped,
-    /// The analysis daemon has refused it.
-    Refused,
-    /// The node cannot read or write the files.
-    Failed,
-}
-
-impl LoadState {
-    /// Returns the word of the API.
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Loaded => "loaded",
-            Self::Loading => "loading",
-            Self::Down => "down",
-            Self::Stopped => "stopped",
-            Self::Refused => "refused",
-            Self::Failed => "failed",
-        }
+keywords! {
+    /// What became of the current revision on a host.
+    LoadState {
+        /// The analysis daemon uses it.
+        Loaded = "loaded",
+        /// The node has not reported on it yet.
+        Loading = "loading",
+        /// The node does not run.
+        Down = "down",
+        /// The analysis daemon does not run.
+        Stopped = "stopped",
+        /// The analysis daemon has refused it.
+        Refused = "refused",
+        /// The node cannot read or write the files.
+        Failed = "failed",
     }
 }
 
 /// A change of the ruleset.
-#[derive(Clone, Debug, Deserialize, Serialize)]
+#[derive(Clone, Debug, Deserialize, Serialize, JsonSchema)]
+#[schemars(rename = "RulesetChange")]
 pub struct RulesetChangeInfo {
     /// Id of the change.
     pub change: u64,
@@ -155,14 +147,14 @@ pub struct RulesetChangeInfo {
     pub messages: Vec<String>,
 }
 
-/// State of a change.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
-#[serde(rename_all = "snake_case")]
-pub enum ChangeState {
-    /// A host is trying it.
-    Trying,
-    /// It is part of the ruleset.
-    Accepted,
-    /// It had no effect.
-    Refused,
+keywords! {
+    /// State of a change.
+    ChangeState {
+        /// A host is trying it.
+        Trying = "trying",
+        /// It is part of the ruleset.
+        Accepted = "accepted",
+        /// It had no effect.
+        Refused = "refused",
+    }
 }
