@@ -6,11 +6,27 @@ mod security;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::{Confirmation, Raw};
 pub use agents::{AgentImportResult, IMPORT_LIMIT, ImportAgent, ImportBatch, ImportConflict, ImportPast, ImportReport};
 pub use security::{
     IMPORT_OBJECTS_LIMIT, ObjectConflict, PolicyImport, PolicyText, RoleImport, RuleImport, SecurityImport,
     SecurityImportResult, UserImport,
 };
+
+operations! {
+    /// Imports agents of a Wazuh manager.
+    ImportAgents: POST "/v1/import/agents" with ImportBatch -> AgentImportResult { actions: &["agent:import"] };
+    /// Imports users, roles, policies and rules of a Wazuh manager.
+    ImportSecurity: POST "/v1/import/security" with SecurityImport -> SecurityImportResult {
+        actions: &["security:import"],
+    };
+    /// Commits all parts of an import, or none of them.
+    CommitImport(import): POST "/v1/imports/{import}" -> ImportCommitResult { actions: &["agent:import"] };
+    /// Discards the stored parts of an import.
+    DiscardImport(import): DELETE "/v1/imports/{import}" -> Confirmation { actions: &["agent:import"] };
+    /// Returns all agents with their keys, in the format of `client.keys`.
+    ExportClientKeys: GET "/v1/export/client-keys" -> Raw { actions: &["agent:export"], media_types: &["text/plain"] };
+}
 
 /// Result of an import in parts.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

@@ -12,14 +12,22 @@ mod keyword;
 #[macro_use]
 mod operation;
 
+pub mod agents;
+pub mod audit;
 pub mod cluster;
+pub mod commands;
 mod envelope;
+pub mod groups;
 pub mod import;
+pub mod notifications;
 mod point_in_time;
+pub mod probes;
+pub mod problems;
 mod request;
 pub mod ruleset;
 pub mod security;
 mod timestamp;
+pub mod watch;
 pub mod wazuh;
 
 pub use envelope::{Confirmation, Failure, FailureCause, ItemId, Items, ItemsData, Object};
@@ -30,5 +38,19 @@ pub use timestamp::ApiTimestamp;
 
 /// Returns the declarations of all operations.
 pub fn declarations() -> impl Iterator<Item = &'static Declaration> {
-    wazuh::declarations().chain([cluster::OPERATIONS].into_iter().flatten())
+    let own = [
+        agents::OPERATIONS,
+        audit::OPERATIONS,
+        cluster::OPERATIONS,
+        commands::OPERATIONS,
+        groups::OPERATIONS,
+        import::OPERATIONS,
+        notifications::OPERATIONS,
+        probes::OPERATIONS,
+        problems::OPERATIONS,
+        ruleset::OPERATIONS,
+        security::OPERATIONS,
+        watch::OPERATIONS,
+    ];
+    wazuh::declarations().chain(own.into_iter().flatten())
 }

@@ -6,6 +6,21 @@ use muster_control::{FileContent, FileKind, RulesetEdit, RulesetPath};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::{Confirmation, Raw};
+
+operations! {
+    /// Lists the rules, decoders and lists, and what each host has loaded.
+    GetRuleset: GET "/v1/ruleset" -> RulesetStatus;
+    /// Returns a file of the ruleset.
+    GetRulesetFile(path): GET "/v1/ruleset/files/{*path}" -> Raw { media_types: &["application/octet-stream"] };
+    /// Stores edits as a part of a change of the ruleset, or of an import.
+    StageRulesetEdits: POST "/v1/ruleset/parts" with RulesetEdits -> Confirmation;
+    /// Starts a change of the ruleset. One host tries it.
+    CreateRulesetChange: POST "/v1/ruleset/changes" with RulesetEdits -> RulesetChangeInfo { status: 202 };
+    /// Returns the result of a change of the ruleset.
+    GetRulesetChange(change): GET "/v1/ruleset/changes/{change}" -> RulesetChangeInfo;
+}
+
 /// Edits of the ruleset. They are applied together, or not at all.
 #[derive(Clone, Debug, Default, Deserialize, JsonSchema, Serialize)]
 #[serde(deny_unknown_fields)]

@@ -1,0 +1,202 @@
+//! Operations below `/v1/agents`: history, name, re-enrollment and retention of agents.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::commands::AgentDeliveries;
+use crate::{ApiTimestamp, Confirmation, Items};
+
+operations! {
+    /// Permits agents to enroll again and to keep their ids, groups and histories.
+    ApproveReenrollment: PUT "/v1/agents/reenrollment" -> Items<String> { actions: &["agent:create", "agent:delete"] };
+    /// Lists the policies that remove agents.
+    ListRetentionPolicies: GET "/v1/agents/retention" -> RetentionPolicies { actions: &["agent:read"] };
+    /// Returns a retention policy and the agents that it removes within 7 days.
+    GetRetentionPolicy(group_id): GET "/v1/agents/retention/{group_id}" -> RetentionPreview {
+        actions: &["agent:read"],
+    };
+    /// Sets a retention policy, or returns its preview.
+    SetRetentionPolicy(group_id): PUT "/v1/agents/retention/{group_id}" with NewPolicy -> SetRetentionResult {
+        actions: &["agent:delete"],
+    };
+    /// Removes a retention policy.
+    RemoveRetentionPolicy(group_id): DELETE "/v1/agents/retention/{group_id}" -> Confirmation {
+        actions: &["agent:delete"],
+    };
+    /// Lets a paused retention policy remove the agents that are due.
+    ConfirmRetentionPolicy(group_id): POST "/v1/agents/retention/{group_id}/confirm" -> Confirmation {
+        actions: &["agent:delete"],
+    };
+    /// Renames an agent.
+    RenameAgent(agent_id): PUT "/v1/agents/{agent_id}/name" with NewName -> Confirmation {
+        actions: &["agent:create", "agent:delete"],
+    };
+    /// Lists the changes of an agent's owner and status, oldest first.
+    GetAgentHistory(agent_id): GET "/v1/agents/{agent_id}/history" -> AgentHistory;
+    /// Lists what stored commands did to an agent, the newest command first.
+    ListAgentDeliveries(agent_id): GET "/v1/agents/{agent_id}/deliveries" -> AgentDeliveries;
+}
+
+/// A new name.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct NewName {
+    /// New name of the agent, at most 128 characters.
+    pub name: String,
+}
+
+/// The last changes of an agent's owner and status.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct AgentHistory {
+    /// Id of the agent.
+    pub agent: String,
+    /// The changes, oldest first.
+    pub history: Vec<AgentTransition>,
+    /// Whether the list starts with the registration of the agent.
+    pub complete: bool,
+    /// Problems of the agent.
+    #[serde(flatten)]
+    pub warnings: AgentWarnings,
+    /// Name in the agent's own key file, if it differs.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub own_name: Option<String>,
+    /// Time until which the agent may enroll again and keep its registration.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub may_enroll_until: Option<ApiTimestamp>,
+    /// Log index of the state that was read.
+    pub index: u64,
+}
+
+/// Owner and status of an agent from a log index on.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct AgentTransition {
+    /// Log index of the change.
+    pub index: u64,
+    /// Time of the change.
+    pub at: ApiTimestamp,
+    /// Connection status, such as `active`.
+    pub status: String,
+    /// Name of the node that owns the session.
+    pub node: Option<String>,
+    /// Epoch of the session.
+    pub epoch: u64,
+    /// Reason for the end of a session, such as `shutdown` or `node_lost`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub reason: Option<String>,
+}
+
+/// Problems of an agent for which Wazuh has no fields.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct AgentWarnings {
+    /// Another machine that uses the agent's key.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub key_conflict: Option<KeyConflict>,
+    /// Group files that the agent has and refused.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub refused_files: Option<RefusedFiles>,
+}
+
+/// Another machine that uses the key of an agent. Its connections are refused.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct KeyConflict {
+    /// Time of the first refused connection.
+    pub since: ApiTimestamp,
+    /// Time of the last refused connection.
+    pub last_refused_at: ApiTimestamp,
+    /// Address and port of the refused machine.
+    pub refused_peer: String,
+}
+
+/// Group files that an agent refused. It keeps its previous settings.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct RefusedFiles {
+    /// Part of the configuration that the agent refused.
+    pub part: String,
+    /// Checksum of the files.
+    pub sum: String,
+}
+
+/// A retention policy.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct NewPolicy {
+    /// Time since the disconnection after which an agent is removed, with a unit, such as `30d`. Default: disconnected
+    /// agents stay.
+    pub disconnected_for: Option<String>,
+    /// Time since the registration after which an agent that never connected is removed, with a unit, such as `7d`.
+    /// Default: these agents stay.
+    pub never_connected_for: Option<String>,
+    /// Share of all agents, in percent, from 1 to 100. If the policy would remove more agents, and more than 20, within
+    /// a day, it pauses until you confirm it. Default: 10.
+    pub max_percent: Option<u8>,
+}
+
+/// The retention policies.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct RetentionPolicies {
+    /// Policies for agents that the caller may read.
+    pub policies: Vec<RetentionPolicy>,
+    /// Time of the next check. Agents that are due are removed then.
+    pub next_check: Option<ApiTimestamp>,
+    /// Log index of the state that was read.
+    pub index: u64,
+}
+
+/// A policy, with the number of agents that it will remove. Only agents that the caller may read count.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct RetentionPolicy {
+    /// Group of the policy. `null` for the policy for all agents.
+    pub group: Option<String>,
+    /// Time since the disconnection after which an agent is removed, such as `30d`.
+    pub disconnected_for: Option<String>,
+    /// Time since the registration after which an agent that never connected is removed.
+    pub never_connected_for: Option<String>,
+    /// Share of all agents that the policy removes within a day without a confirmation, in percent.
+    pub max_percent: u8,
+    /// Time since which the policy waits for a confirmation.
+    pub paused_since: Option<ApiTimestamp>,
+    /// Number of agents whose time is over.
+    pub due: usize,
+    /// Number of agents whose time is over, or ends within 7 days.
+    pub due_within_7_days: usize,
+}
+
+/// A policy, and the agents that it removes within 7 days.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct RetentionPreview {
+    /// The policy.
+    pub policy: RetentionPolicy,
+    /// One page of the agents, in the order of their removal.
+    pub agents: Vec<DueAgent>,
+    /// Time until which no agent is removed, because all nodes started recently.
+    pub waits_until: Option<ApiTimestamp>,
+    /// Number of items on all pages.
+    pub total: usize,
+    /// Log index of the state that was read.
+    pub index: u64,
+}
+
+/// An agent that a policy will remove.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct DueAgent {
+    /// Id of the agent.
+    pub id: String,
+    /// Name of the agent.
+    pub name: String,
+    /// Connection status, such as `disconnected`.
+    pub status: String,
+    /// Time from which the agent is removed, unless the policy is paused. It has not passed: an agent whose time is
+    /// over is removed at the next check.
+    pub due_at: ApiTimestamp,
+}
+
+/// A confirmation, or the preview of a dry run.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(untagged)]
+#[schemars(inline)]
+pub enum SetRetentionResult {
+    /// Response with `dry_run=true`.
+    DryRun(RetentionPreview),
+    /// The policy is set.
+    Set(Confirmation),
+}

@@ -1,0 +1,260 @@
+//! Operations below `/v1/audit`: the audit log, its hash chain and its retention.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
+
+use crate::{ApiTimestamp, Confirmation};
+
+operations! {
+    /// Lists audit records of changes, logins and reads of keys, newest first.
+    ListAuditRecords: GET "/v1/audit" -> Audit;
+    /// Lists audit records in the order of their hash chain.
+    GetAuditChain: GET "/v1/audit/chain" -> AuditChain;
+    /// Returns how long audit records stay, and their size.
+    GetAuditRetention: GET "/v1/audit/retention" -> AuditRetention;
+    /// Sets how long audit records stay, and their largest size.
+    SetAuditRetention: PUT "/v1/audit/retention" with NewAuditRetention -> Confirmation;
+}
+
+/// Audit records.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct Audit {
+    /// One page of the records, newest first.
+    #[serde(rename = "deeds")]
+    pub records: Vec<AuditJson>,
+    /// Number of items on all pages.
+    pub total: usize,
+    /// Log index of the state that was read.
+    pub index: u64,
+}
+
+/// One page of the hash chain.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct AuditChain {
+    /// The records, in the order of their sequence numbers.
+    pub records: Vec<AuditJson>,
+    /// Sequence numbers on this page whose records the cluster has removed.
+    pub removed: Vec<RemovedRecords>,
+    /// Value of `after` for the next page. `null` on the last one.
+    pub next: Option<u64>,
+    /// Sequence number of the newest record.
+    pub last_sequence: u64,
+    /// Hash of the newest record.
+    pub last_hash: String,
+    /// Log index of the state that was read.
+    pub index: u64,
+}
+
+/// Consecutive audit records that the cluster has removed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct RemovedRecords {
+    /// First sequence number.
+    pub from: u64,
+    /// Last sequence number.
+    pub to: u64,
+}
+
+/// An [`AuditRecord`] in the exact JSON that the state machine writes. The hash of the record covers this text.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct AuditJson(Box<RawValue>);
+
+impl AuditJson {
+    /// Returns the JSON of a stored record.
+    ///
+    /// # Errors
+    /// If the state machine writes invalid JSON.
+    pub fn new(record: &muster_control::AuditRecord) -> serde_json::Result<Self> {
+        RawValue::from_string(record.to_json()).map(Self)
+    }
+
+    /// Returns the text.
+    pub fn as_str(&self) -> &str {
+        self.0.get()
+    }
+
+    /// Returns the fields of the record.
+    ///
+    /// # Errors
+    /// If the JSON is no audit record.
+    pub fn parse(&self) -> serde_json::Result<AuditRecord> {
+        serde_json::from_str(self.as_str())
+    }
+}
+
+impl JsonSchema for AuditJson {
+    fn inline_schema() -> bool {
+        true
+    }
+
+    fn schema_name() -> std::borrow::Cow<'static, str> {
+        "AuditJson".into()
+    }
+
+    fn json_schema(generator: &mut schemars::SchemaGenerator) -> schemars::Schema {
+        generator.subschema_for::<AuditRecord>()
+    }
+}
+
+/// A request of a user, with its result. Records of earlier versions do not have the optional fields.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct AuditRecord {
+    /// Log index of the record.
+    pub index: u64,
+    /// Time of the record.
+    pub at: ApiTimestamp,
+    /// Author of the request.
+    pub user: String,
+    /// Whether the user logged in with an authorization context.
+    pub run_as: bool,
+    /// Kind of the change, such as `remove_agents`.
+    pub change: String,
+    /// Description of the objects.
+    pub target: String,
+    /// Reason why the request had no effect.
+    pub refused: Option<String>,
+    /// Missing in records of earlier versions.
+    #[serde(flatten)]
+    pub details: Option<AuditDetails>,
+}
+
+/// Typed fields of a record, and its position in the hash chain.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[schemars(inline)]
+pub struct AuditDetails {
+    /// What the request did, as the parameter `action` names it.
+    pub action: String,
+    /// Result of the request.
+    pub result: AuditResult,
+    /// IP address of the client.
+    #[schemars(extend("nullable" = true))]
+    pub address: Option<String>,
+    /// The first objects of the request.
+    pub objects: Vec<AuditObject>,
+    /// Number of further objects.
+    pub more_objects: u64,
+    /// Ids of further agents, or ranges such as `004-017`.
+    pub more_agents: Vec<String>,
+    /// How the request selected its objects.
+    #[schemars(extend("nullable" = true))]
+    pub selector: Option<AuditSelector>,
+    /// Number of attempts that the record represents.
+    pub count: u64,
+    /// Time of the first of several attempts.
+    #[schemars(extend("nullable" = true))]
+    pub since: Option<ApiTimestamp>,
+    /// Number of the record in the hash chain.
+    pub sequence: u64,
+    /// Hash of the record before it.
+    pub previous: String,
+    /// SHA-256 of the record without this field.
+    pub hash: String,
+}
+
+keywords! {
+    /// Result of a request.
+    AuditResult {
+        /// It succeeded.
+        Done = "done",
+        /// It succeeded for some of the objects that it listed.
+        Partial = "partial",
+        /// It was refused.
+        Refused = "refused",
+        /// It was not refused, but changed nothing.
+        Unchanged = "unchanged",
+        /// The node did not learn the result.
+        Unknown = "unknown",
+    }
+}
+
+/// An object that an audit record names.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct AuditObject {
+    /// Kind of the object.
+    pub kind: AuditObjectKind,
+    /// Id of the object.
+    pub id: Option<String>,
+    /// Name of the object.
+    pub name: Option<String>,
+    /// Whether the request did not change this object.
+    pub skipped: bool,
+}
+
+keywords! {
+    /// Kind of an object that a record names.
+    AuditObjectKind {
+        /// An agent.
+        Agent = "agent",
+        /// A group.
+        Group = "group",
+        /// A user of the API.
+        User = "user",
+        /// A command.
+        Command = "command",
+        /// A node.
+        Node = "node",
+        /// A role.
+        Role = "role",
+        /// A policy.
+        Policy = "policy",
+        /// A rule that gives roles.
+        Rule = "rule",
+        /// A file.
+        File = "file",
+        /// An enrollment token.
+        Token = "token",
+    }
+}
+
+/// How a request selected its objects.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct AuditSelector {
+    /// Kind of the selector.
+    pub kind: SelectorKind,
+    /// Query by which the client selected the agents.
+    pub query: Option<String>,
+}
+
+keywords! {
+    /// Kind of a selector.
+    SelectorKind {
+        /// All objects for which the caller has the permission.
+        All = "all",
+        /// A list of objects.
+        List = "list",
+        /// The members of groups.
+        Group = "group",
+        /// The agents of nodes.
+        Node = "node",
+        /// The agents that match a query.
+        Filter = "filter",
+    }
+}
+
+/// Limits of the audit log, and its size.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct AuditRetention {
+    /// Age in days at which a record is removed.
+    pub days: u32,
+    /// Largest size of all records, in MiB.
+    pub size_mib: u32,
+    /// Size of all records, in bytes.
+    pub used_bytes: u64,
+    /// Number of records that were removed because of the size limit.
+    pub removed_early: u64,
+    /// Log index of the state that was read.
+    pub index: u64,
+}
+
+/// The body of `PUT /v1/audit/retention`. Only administrators can lower a value.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct NewAuditRetention {
+    /// Age in days at which a record is removed. Default: 90.
+    #[schemars(range(min = 1, max = 3650))]
+    pub days: u32,
+    /// Largest size of all records in the memory of each node, in MiB. Default: 128.
+    #[schemars(range(min = 8, max = 2048))]
+    pub size_mib: u32,
+}

@@ -1,0 +1,277 @@
+//! Operations below `/v1/commands`: commands, their rollouts and their deliveries.
+
+mod delivery;
+mod new_command;
+
+use std::collections::BTreeMap;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Deserializer, Serialize};
+
+use crate::{ApiTimestamp, Confirmation, Failure};
+pub use delivery::{
+    AgentDeliveries, AgentDelivery, CommandDeliveries, CommandDelivery, Delivery, DeliveryReason, Fallback, Stage,
+};
+pub use new_command::{FailureThreshold, NewCommand, NewCommandKind, Offline, PackageType, Targets, UpgradeTo};
+
+operations! {
+    /// Lists commands, newest first.
+    ListCommands: GET "/v1/commands" -> Commands;
+    /// Creates a command with an optional rollout plan, or returns its dry run.
+    CreateCommand: POST "/v1/commands" with NewCommand -> CreateCommandResult;
+    /// Returns a command and its delivery to each agent.
+    GetCommand(command_id): GET "/v1/commands/{command_id}" -> CommandDeliveries;
+    /// Pauses, resumes or cancels a command.
+    ControlCommand(command_id, steering): POST "/v1/commands/{command_id}/{steering}" -> Confirmation;
+}
+
+/// Stored commands.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Commands {
+    /// One page of the commands, newest first.
+    pub commands: Vec<Command>,
+    /// Number of items on all pages.
+    pub total: usize,
+    /// Log index of the state that was read.
+    pub index: u64,
+}
+
+/// A command without its deliveries. It counts only deliveries to agents that the caller may read.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Command {
+    /// Id of the command.
+    pub id: u64,
+    /// What the agents do.
+    pub kind: CommandKind,
+    /// Program of an active response, without its arguments.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub active_response: Option<String>,
+    /// Release that an upgrade installs.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub version: Option<String>,
+    /// Custom package that an upgrade installs.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub package: Option<String>,
+    /// How the request named the agents.
+    pub selector: CommandSelector,
+    /// User that requested the command, or analysis daemon that wrote it.
+    pub issuer: Option<String>,
+    /// Time at which the command was issued.
+    pub issued_at: ApiTimestamp,
+    /// Time at which unsent deliveries expire.
+    pub send_before: ApiTimestamp,
+    /// Log index of the last change.
+    pub revision: u64,
+    /// State of the rollout.
+    pub state: CommandState,
+    /// Cause that stopped the command.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub stopped_by: Option<StopCause>,
+    /// Whether all deliveries have ended.
+    pub finished: bool,
+    /// Rollout plan.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub rollout: Option<Rollout>,
+    /// Number of deliveries in progress, for a command with a rollout plan.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub in_flight: Option<usize>,
+    /// Number of failed deliveries, for a command with a rollout plan.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub failures: Option<usize>,
+    /// Number of deliveries.
+    pub deliveries: usize,
+    /// Number of deliveries in each stage.
+    #[schemars(with = "BTreeMap<String, u32>")]
+    pub stages: BTreeMap<Stage, u32>,
+}
+
+impl Command {
+    /// Returns the number of deliveries in a stage.
+    pub fn count(&self, stage: &Stage) -> u32 {
+        self.stages.get(stage).copied().unwrap_or(0)
+    }
+}
+
+keywords! {
+    /// Kind of a command.
+    CommandKind {
+        /// Restarts the agent's processes.
+        Restart = "restart",
+        /// Makes the agent connect again.
+        Reconnect = "reconnect",
+        /// Runs a program on the agent.
+        ActiveResponse = "active_response",
+        /// Installs a package on the agent.
+        Upgrade = "upgrade",
+    }
+}
+
+keywords! {
+    /// State of a command.
+    CommandState {
+        /// Deliveries are open.
+        Running = "running",
+        /// No further deliveries start until the command is resumed.
+        Paused = "paused",
+        /// No further deliveries start.
+        Stopped = "stopped",
+        /// All deliveries have ended.
+        Finished = "finished",
+    }
+}
+
+keywords! {
+    /// Cause that stopped a command.
+    StopCause {
+        /// The failure threshold was reached.
+        TooManyFailures = "too_many_failures",
+        /// A canary failed.
+        CanaryFailed = "canary_failed",
+        /// A user cancelled the command.
+        Cancelled = "cancelled",
+    }
+}
+
+/// Selector of a command. It has exactly one field. Groups and nodes that the caller may not read are left out.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct CommandSelector {
+    /// `true` for all agents.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub all: Option<bool>,
+    /// Number of listed agents. The deliveries contain their ids.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub agents: Option<usize>,
+    /// Number of agents that matched a query.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub among: Option<usize>,
+    /// Name of a group. `null` if the caller may not read it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, deserialize_with = "nullable")]
+    #[schemars(extend("nullable" = true))]
+    pub group: Option<Option<String>>,
+    /// Name of a node. `null` if the caller may not read it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, deserialize_with = "nullable")]
+    #[schemars(extend("nullable" = true))]
+    pub node: Option<Option<String>>,
+    /// Names of groups.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub groups: Option<Vec<String>>,
+    /// Names of nodes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub nodes: Option<Vec<String>>,
+}
+
+/// Reads a field for which `null` differs from a missing field.
+fn nullable<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Option<String>>, D::Error> {
+    Option::deserialize(deserializer).map(Some)
+}
+
+/// Rollout plan, with the field names of the request. The deadline is `send_before` of the command.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Rollout {
+    /// Maximum number of deliveries in progress at a time.
+    pub max_in_flight: Option<u32>,
+    /// Failures that stop the command.
+    pub stop_after_failures: Option<FailureThreshold>,
+    /// Number of agents that receive the command first.
+    pub canary: u32,
+    /// Time at which the command starts.
+    pub not_before: Option<ApiTimestamp>,
+    /// What happens to agents that are not connected.
+    pub offline: Offline,
+}
+
+/// The new command, or the result of a dry run.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(untagged)]
+#[schemars(inline)]
+pub enum CreateCommandResult {
+    /// The command is issued.
+    Issued(CommandIssued),
+    /// Response with `dry_run=true`.
+    DryRun(CommandDryRun),
+}
+
+/// The new command, and the listed agents that it does not reach.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct CommandIssued {
+    /// Id of the command.
+    pub command: u64,
+    /// Number of agents that the command reaches.
+    pub targets: usize,
+    /// Number of listed agents that the command does not reach.
+    pub total_failed_items: usize,
+    /// These agents, grouped by cause.
+    pub failed_items: Vec<Failure>,
+    /// Agents that cannot move, for an upgrade to Wazuh 5.x.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub obstacles: Option<Vec<Obstacle>>,
+    /// Log index of the change.
+    pub index: u64,
+}
+
+/// Agents that a command would reach, and listed agents that it would not. Agents that the caller may not read count
+/// only in `targets`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "CommandForetold")]
+pub struct CommandDryRun {
+    /// Number of agents that the command would reach.
+    pub targets: usize,
+    /// Number of connected targets.
+    pub connected: usize,
+    /// Targets by node.
+    pub nodes: Vec<TargetCount>,
+    /// Targets by group.
+    pub groups: Vec<TargetCount>,
+    /// Targets by version.
+    pub versions: Vec<TargetCount>,
+    /// Targets by operating system.
+    pub systems: Vec<TargetCount>,
+    /// Number of listed agents that the command would not reach.
+    pub total_failed_items: usize,
+    /// These agents, grouped by cause.
+    pub failed_items: Vec<Failure>,
+    /// Agents that cannot move, for an upgrade to Wazuh 5.x.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub obstacles: Option<Vec<Obstacle>>,
+    /// Log index of the state that was read.
+    pub index: u64,
+}
+
+/// Number of targets with the same value.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct TargetCount {
+    /// The value. `null` for agents without one.
+    pub name: Option<String>,
+    /// Number of agents.
+    pub agents: usize,
+}
+
+/// Agents that cannot move to Wazuh 5.x for the same reason. An agent can have several reasons.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Obstacle {
+    /// Description of the reason.
+    pub reason: String,
+    /// Ids of the agents.
+    pub agents: Vec<String>,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_hidden_group_differs_from_a_missing_one() {
+        for text in [r#"{"group":null}"#, r#"{"group":"web"}"#, r#"{"all":true}"#] {
+            let selector: CommandSelector = serde_json::from_str(text).unwrap();
+            assert_eq!(serde_json::to_string(&selector).unwrap(), text);
+        }
+    }
+
+    #[test]
+    fn stages_have_the_order_of_the_state_machine() {
+        let stages = muster_control::Stage::ALL.map(|stage| Stage::from(stage.as_str()));
+        assert!(stages.is_sorted() && !stages.iter().any(|stage| matches!(stage, Stage::Other(_))), "{stages:?}");
+    }
+}

@@ -1,0 +1,77 @@
+//! `GET /v1/problems`: conditions that need the attention of an operator.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+operations! {
+    /// Lists lost nodes, rejected group files, stopped commands, and agents with a problem, the most serious first.
+    ListProblems: GET "/v1/problems" -> Problems;
+}
+
+/// Current problems of the cluster and its agents.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Problems {
+    /// One page of the problems, the most serious first.
+    pub problems: Vec<ClusterProblem>,
+    /// Number of items on all pages.
+    pub total: usize,
+    /// Log index of the state that was read.
+    pub index: u64,
+}
+
+/// One problem, with the object that it concerns.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct ClusterProblem {
+    /// Kind of the problem.
+    pub kind: ProblemKind,
+    /// Name of the node.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub node: Option<String>,
+    /// Interface of the node to a Wazuh manager.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub interface: Option<String>,
+    /// Name of the group.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub group: Option<String>,
+    /// Id of the command.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub command: Option<u64>,
+    /// Id of the agent, or of the first of several agents.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub agent: Option<String>,
+    /// Description of the problem, as a sentence.
+    pub detail: String,
+}
+
+impl ClusterProblem {
+    /// Creates a problem without an object.
+    pub const fn new(kind: ProblemKind, detail: String) -> Self {
+        Self { kind, node: None, interface: None, group: None, command: None, agent: None, detail }
+    }
+}
+
+keywords! {
+    /// Kind of a problem.
+    ProblemKind {
+        /// A node has no lease.
+        LostNode = "lost_node",
+        /// The data directory of a node is an older copy.
+        RestoredNode = "restored_node",
+        /// A certificate of a node has expired, or expires soon.
+        ExpiringCertificate = "expiring_certificate",
+        /// Agents reject the `agent.conf` of a group.
+        RejectedFile = "rejected_file",
+        /// Failures have stopped a command.
+        StoppedCommand = "stopped_command",
+        /// Agents have refused their group files.
+        RefusedFiles = "refused_files",
+        /// Two machines use the key of an agent.
+        KeyConflict = "key_conflict",
+        /// Agents connect again and again.
+        FlappingAgent = "flapping_agent",
+        /// A retention policy waits for a confirmation.
+        PausedRetention = "paused_retention",
+        /// An interface of a node to a Wazuh manager has a fault.
+        ManagerInterface = "manager_interface",
+    }
+}
