@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 pub(crate) use muster_api::ItemId;
-use muster_api::{Failure, FailureCause, ItemId, Items, ItemsData};
+use muster_api::{Failure, FailureCause, Items, ItemsData};
 use muster_control::{AgentId, LogIndex, RefusedAgent};
 use serde::Serialize;
 use serde::ser::Serializer;
