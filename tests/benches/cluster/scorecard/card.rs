@@ -294,17 +294,20 @@ fn ms(time: Duration) -> f64 {
 }
 
 /// Sources of the measured program.
-const MEASURED: [&str; 12] = [
+const MEASURED: &[&str] = &[
     ":(top)Cargo.*",
+    ":(top)api",
+    ":(top)cli",
     ":(top)control",
-    ":(top)raft",
     ":(top)gateway",
     ":(top)http",
-    ":(top)wazuh",
     ":(top)manager",
     ":(top)node",
     ":(top)notify",
+    ":(top)raft",
+    ":(top)simulator",
     ":(top)spool",
+    ":(top)wazuh",
     ":(top,exclude)*/tests/*",
 ];
 
