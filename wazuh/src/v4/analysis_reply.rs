@@ -1,6 +1,8 @@
 //! Messages of the analysis daemon to agents (`docs/internals/agent-protocol.md`, section 4.9): their format, and which ones
 //! agents may receive.
 
+mod triggered_message;
+
 use super::from_agent::CONTROL;
 use super::inner::MAX_PAYLOAD;
 

@@ -1,9 +1,12 @@
 //! Keepalives (`docs/internals/agent-protocol.md`, section 4.4): the periodic report of an agent.
 
+mod operating_system;
+
 use std::borrow::Cow;
 use std::fmt::Write;
 
-use super::operating_system::{OperatingSystem, filled};
+pub use self::operating_system::OperatingSystem;
+use self::operating_system::filled;
 
 const AGENT_IP: &str = "#\"_agent_ip\":";
 

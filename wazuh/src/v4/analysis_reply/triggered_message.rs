@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use muster_control::{MessageFormat, ResponseName};
 use serde::Deserialize;
 
-use super::analysis_reply::{AnalysisMessage, InvalidAnalysisMessage};
+use super::{AnalysisMessage, InvalidAnalysisMessage};
 
 /// Name of an active response whose own name the API cannot show.
 const UNNAMED: &str = "unnamed";
