@@ -20,14 +20,14 @@ const MOVED: &[(&str, &str)] = &[
     ("muster_raft::leadership_transfer", "muster_raft::election::leadership_transfer"),
     ("muster_raft::periodic_tasks", "muster_raft::replica::periodic_tasks"),
     ("muster_raft::restore_guard", "muster_raft::peer::restore_guard"),
+    ("muster_raft::start", "muster_raft::replica::assembly"),
     ("muster_raft::start", "muster_raft::replica::start"),
 ];
 
 /// Returns the filter with the present path for each earlier one that it names.
 pub(super) fn with_present_paths(filter: Targets) -> Targets {
-    let moved = filter.iter().filter_map(|(target, level)| {
-        let present = MOVED.iter().find_map(|(earlier, present)| replace_prefix(target, earlier, present))?;
-        Some((present, level))
+    let moved = filter.iter().flat_map(|(target, level)| {
+        MOVED.iter().filter_map(move |(earlier, present)| Some((replace_prefix(target, earlier, present)?, level)))
     });
     // The filter itself comes last: if it names both paths, the present one counts.
     let targets = Targets::new().with_targets(moved).with_targets(filter.iter());
