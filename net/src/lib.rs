@@ -4,6 +4,7 @@
 //! [`ServerVerifier`] those of servers. All three accept certificates that OpenSSL accepts and rustls does not: see
 //! [`stand_in()`]. [`Balancers`] finds the address of a client behind a load balancer. [`ConnectionLimit`] and
 //! [`LogThrottle`] limit what unauthenticated clients can use up.
+//! [`host`] checks the host names that people write, and [`ephemeral_ports`] reads the range of outgoing ports.
 
 mod agent_verifier;
 mod authorities;
