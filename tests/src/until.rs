@@ -7,7 +7,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 /// Interval between two polls.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Polls `look` until it returns `Ok`. Its error describes what is still missing.
+/// Calls `poll` until it returns `Ok`. Its error describes what is still missing.
 ///
 /// # Panics
 /// If there is no `Ok` `within` this time. The message contains the last error.

@@ -24,11 +24,11 @@ const RESPONSIVE: AgentTimings =
 /// Starts one agent for each version, transport and cipher. They are spread over the nodes.
 async fn launch_all_versions(cluster: &Cluster, prefix: &str, timings: AgentTimings) -> Fleet {
     let enrollments = cluster.layouts().map(|layout| layout.enrollment.to_string()).collect();
-    let enroller = Enroller::new(enrollments).with_releases(Release::LANDMARKS.to_vec());
+    let enroller = Enroller::new(enrollments).with_releases(Release::REFERENCE_VERSIONS.to_vec());
     let mut configs = Vec::new();
     for method in [Cipher::Aes, Cipher::Blowfish] {
         for transport in [Transport::Tcp, Transport::Udp] {
-            for release in Release::LANDMARKS {
+            for release in Release::REFERENCE_VERSIONS {
                 let config = AgentConfig {
                     release,
                     transport,
@@ -51,7 +51,7 @@ async fn launch_all_versions(cluster: &Cluster, prefix: &str, timings: AgentTimi
 
 /// Describes an agent, for error messages.
 fn kind(number: usize) -> String {
-    let release = Release::LANDMARKS[number % 5].version();
+    let release = Release::REFERENCE_VERSIONS[number % 5].version();
     let transport = if (number / 5).is_multiple_of(2) { "TCP" } else { "UDP" };
     let cipher = if number < 10 { "AES" } else { "Blowfish" };
     format!("{release} over {transport} with {cipher}")
@@ -68,7 +68,7 @@ async fn all_active(api: &Api, fleet: &Fleet) -> BTreeMap<String, Value> {
             .collect();
         for (number, agent) in fleet.agents().iter().enumerate() {
             let seen = listed.get(agent.identity().name.as_str());
-            let version = format!("Wazuh {}", Release::LANDMARKS[number % 5].version());
+            let version = format!("Wazuh {}", Release::REFERENCE_VERSIONS[number % 5].version());
             if seen.is_none_or(|seen| seen["status"] != "active" || seen["version"] != version.as_str()) {
                 return Err(format!("{} is listed as {seen:?}", kind(number)));
             }
