@@ -21,7 +21,7 @@ use crate::auth::signing_key::replace_exposed;
 use crate::config::ApiConfig;
 use crate::routes::cluster::rolling_restart;
 use crate::routes::cluster::rolling_restart::RollingRestart;
-use crate::routes::proxy::NodeAnswers;
+use crate::routes::proxy::NodeRequestHandler;
 use crate::routes::router;
 use crate::server::connection_limit::{ConnectionLimiter, Deadline};
 use crate::server::parse_errors::ParseErrorAcceptor;
@@ -101,7 +101,7 @@ impl Api {
         let asked = [
             answered(replica.node_rpc().with_topic(NodeRpcTopic::Log), Arc::new(config.log.clone())),
             answered(rolling_restart::node_rpc(replica), Arc::new(restarts)),
-            answered(replica.node_rpc().with_topic(NodeRpcTopic::Api), Arc::new(NodeAnswers::new(app.clone()))),
+            answered(replica.node_rpc().with_topic(NodeRpcTopic::Api), Arc::new(NodeRequestHandler::new(app.clone()))),
         ];
         Ok(Self { servers, stopping: app.stopping.clone(), audit: Arc::clone(&app.audit), asked })
     }

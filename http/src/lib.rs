@@ -33,7 +33,6 @@ mod auth;
 mod config;
 mod extract;
 mod fair_queue;
-mod hex;
 mod limits;
 mod list;
 mod metrics;

@@ -4,6 +4,7 @@ pub(crate) mod api_response;
 pub(crate) mod envelope;
 pub(crate) mod error_code;
 pub(crate) mod file_body;
+pub(crate) mod forwardable;
 pub(crate) mod json_stream;
 pub(crate) mod pretty_json;
 pub(crate) mod problem;

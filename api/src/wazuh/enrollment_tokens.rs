@@ -1,7 +1,5 @@
 //! Tokens with which agents of Wazuh 5.x enroll.
 
-use std::fmt;
-
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -60,27 +58,16 @@ pub struct EnrollmentToken {
     pub max_uses: Option<u32>,
 }
 
-/// State of an enrollment token.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "snake_case")]
-#[schemars(inline)]
-pub enum EnrollmentTokenState {
-    /// Agents can enroll with the token.
-    Valid,
-    /// The validity has ended.
-    Expired,
-    /// A user revoked the token.
-    Revoked,
-    /// The token has reached its number of uses.
-    UsedUp,
-    /// Keyword of a later version.
-    #[serde(untagged)]
-    #[schemars(skip)]
-    Other(String),
-}
-
-impl fmt::Display for EnrollmentTokenState {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.serialize(f)
+keywords! {
+    /// State of an enrollment token.
+    EnrollmentTokenState {
+        /// Agents can enroll with the token.
+        Valid = "valid",
+        /// The validity has ended.
+        Expired = "expired",
+        /// A user revoked the token.
+        Revoked = "revoked",
+        /// The token has reached its number of uses.
+        UsedUp = "used_up",
     }
 }

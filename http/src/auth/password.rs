@@ -11,7 +11,6 @@ use muster_control::{ShortText, UserName};
 use muster_wazuh::password_hash::ImportedHash;
 
 use crate::fair_queue::FairQueue;
-use crate::hex::hex;
 use crate::response::problem::Problem;
 pub(crate) use work::ImportedWork;
 
@@ -65,7 +64,7 @@ impl Passwords {
     /// # Errors
     /// If the system provides no random numbers.
     pub(crate) fn new(at_once: usize) -> Result<Self, HashError> {
-        let password = hex(&rand::random::<[u8; 32]>());
+        let password = hex::encode(rand::random::<[u8; 32]>());
         Ok(Self { turns: FairQueue::new(at_once, at_once.div_ceil(2)), nobody: hash_password(&password)? })
     }
 

@@ -11,7 +11,7 @@ use axum::extract::{FromRequest, Request};
 use axum::http::{HeaderMap, header};
 use bytes::Bytes;
 use schemars::JsonSchema;
-use serde::de::{Deserialize, DeserializeOwned, Deserializer, IgnoredAny};
+use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::Value;
 
 use crate::app::App;
@@ -93,14 +93,6 @@ fn mismatch<T: DeserializeOwned>(body: &[u8], error: &serde_json::Error) -> Prob
         Some(wrong) if wrong.path().iter().len() > 0 => format!("body: {}: {}", wrong.path(), wrong.inner()),
         _ => format!("body: {error}"),
     })
-}
-
-/// Reads an optional field that must not be `null`.
-///
-/// # Errors
-/// If the value does not match the type.
-pub(crate) fn if_there<'de, T: Deserialize<'de>, D: Deserializer<'de>>(deserializer: D) -> Result<Option<T>, D::Error> {
-    T::deserialize(deserializer).map(Some)
 }
 
 impl FromRequest<Arc<App>> for NoBody {

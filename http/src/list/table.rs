@@ -98,11 +98,6 @@ impl<const N: usize> Table<N> {
         Listed { items: list.page.of(objects.into_iter()).collect(), total }
     }
 
-    /// Returns an object with all its fields.
-    pub(crate) fn whole(&self, record: Record<N>) -> Object<'_, N> {
-        Object { cells: self.0.iter().copied().zip(record).collect() }
-    }
-
     fn object(&self, record: Record<N>, list: &List<usize>, is_exact: bool) -> Object<'_, N> {
         let is_added = |index: usize| index == 0 && !list.distinct && !is_exact;
         let wanted =

@@ -7,6 +7,7 @@ use axum::extract::{Request, State};
 
 use super::Operation;
 use crate::response::api_response::ApiResponse;
+use crate::response::forwardable::Forwardable;
 use crate::response::problem::Problem;
 
 /// Handler parameter that describes what the operation accepts.
@@ -30,6 +31,8 @@ impl<T> Returns<T> for ApiResponse<T> {}
 
 impl<T> Returns<T> for Result<ApiResponse<T>, Problem> {}
 
+impl<T> Returns<T> for Result<Forwardable<T>, Problem> {}
+
 /// Handler function. `T` is the type by which axum identifies its parameters.
 pub(crate) trait DocumentedHandler<T> {
     /// Result of the function.
@@ -40,17 +43,17 @@ pub(crate) trait DocumentedHandler<T> {
 }
 
 macro_rules! handlers {
-    ($($taken:ident)*) => {
-        impl<F, A, M, $($taken,)*> DocumentedHandler<(M, $($taken,)*)> for F
+    ($($parameter:ident)*) => {
+        impl<F, A, M, $($parameter,)*> DocumentedHandler<(M, $($parameter,)*)> for F
         where
-            F: Fn($($taken,)*) -> A,
+            F: Fn($($parameter,)*) -> A,
             A: Future,
-            $($taken: DescribeOperation,)*
+            $($parameter: DescribeOperation,)*
         {
             type Output = A::Output;
 
             fn document(operation: &mut Operation) {
-                $($taken::document(operation);)*
+                $($parameter::document(operation);)*
             }
         }
     };

@@ -41,7 +41,7 @@ pub(crate) struct ParameterSpec {
 #[derive(Clone, Debug)]
 pub(crate) struct Parameter {
     pub(crate) place: ParameterLocation,
-    pub(crate) taken: ParameterSpec,
+    pub(crate) spec: ParameterSpec,
 }
 
 /// Request body.
@@ -95,14 +95,14 @@ impl Operation {
     }
 
     /// Adds a query parameter.
-    pub(crate) fn takes(&mut self, taken: ParameterSpec) {
-        self.parameters.push(Parameter { place: ParameterLocation::Query, taken });
+    pub(crate) fn takes(&mut self, spec: ParameterSpec) {
+        self.parameters.push(Parameter { place: ParameterLocation::Query, spec });
     }
 
     /// Adds an optional header.
     pub(crate) fn takes_header(&mut self, name: &str, schema: Value) {
-        let taken = ParameterSpec { name: name.to_owned(), schema, is_list: false, is_required: false };
-        self.parameters.push(Parameter { place: ParameterLocation::Header, taken });
+        let spec = ParameterSpec { name: name.to_owned(), schema, is_list: false, is_required: false };
+        self.parameters.push(Parameter { place: ParameterLocation::Header, spec });
     }
 
     /// Sets the request body.
@@ -118,8 +118,8 @@ impl Operation {
             match schema["enum"].as_array().map(Vec::as_slice) {
                 Some([Value::String(word)]) => self.path = self.path.replace(&format!("{{{name}}}"), word),
                 _ => {
-                    let taken = ParameterSpec { name, schema, is_list: false, is_required: true };
-                    self.parameters.push(Parameter { place: ParameterLocation::Path, taken });
+                    let spec = ParameterSpec { name, schema, is_list: false, is_required: true };
+                    self.parameters.push(Parameter { place: ParameterLocation::Path, spec });
                 }
             }
         }

@@ -44,7 +44,8 @@ pub(crate) fn of<T: JsonSchema>() -> Value {
         settings.inline_subschemas = true;
         settings.meta_schema = None;
     });
-    let mut schema = settings.into_generator().into_root_schema_for::<T>();
+    let mut schema =
+        settings.with_transform(RecursiveTransform(list_keywords)).into_generator().into_root_schema_for::<T>();
     schema.remove("title"); // The title is the name of the Rust type.
     schema.to_value()
 }
@@ -55,7 +56,22 @@ pub(crate) fn response_generator() -> SchemaGenerator {
         settings.definitions_path = "/components/schemas".into();
         settings.meta_schema = None;
     });
-    settings.with_transform(RecursiveTransform(describe_exactly)).into_generator()
+    settings
+        .with_transform(RecursiveTransform(list_keywords))
+        .with_transform(RecursiveTransform(describe_exactly))
+        .into_generator()
+}
+
+/// Describes an enum of keywords by their list. If its variants have comments, the derived schema has one alternative for
+/// each of them.
+fn list_keywords(schema: &mut Schema) {
+    let Some(Value::Array(variants)) = schema.get("oneOf") else { return };
+    let keywords: Option<Vec<Value>> =
+        variants.iter().map(|variant| variant.get("const").filter(|keyword| keyword.is_string()).cloned()).collect();
+    let Some(keywords) = keywords else { return };
+    schema.remove("oneOf");
+    schema.insert("type".to_owned(), "string".into());
+    schema.insert("enum".to_owned(), keywords.into());
 }
 
 /// Restricts a derived schema to what a node sends: no further fields, and no `null` in place of a missing field. Removes
@@ -103,8 +119,8 @@ fn remove_null(schema: &mut Map<String, Value>) {
 
 /// Returns a valid value for the schema of a parameter, in the form that it has in a request.
 pub(crate) fn example(schema: &Value) -> String {
-    let told = [&schema["examples"][0], &schema["enum"][0], &schema["minimum"]];
-    match told.into_iter().find(|value| !value.is_null()) {
+    let candidates = [&schema["examples"][0], &schema["enum"][0], &schema["minimum"]];
+    match candidates.into_iter().find(|value| !value.is_null()) {
         Some(Value::String(text)) => text.clone(),
         Some(value) => value.to_string(),
         None if schema["type"] == "boolean" => "true".to_owned(),
@@ -170,6 +186,11 @@ mod tests {
         let expected =
             json!({"type": "object", "properties": properties, "required": ["null"], "additionalProperties": false});
         assert_eq!(generator.take_definitions(true)["Sample"], expected);
+    }
+
+    #[test]
+    fn an_enum_with_comments_is_a_list_of_keywords() {
+        assert_eq!(of::<muster_api::wazuh::security::RbacMode>()["enum"], json!(["white", "black"]));
     }
 
     #[test]

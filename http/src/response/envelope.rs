@@ -28,13 +28,6 @@ struct BorrowedItems<'a, T> {
     failed_items: &'a FailedItems,
 }
 
-/// Form B: one object.
-#[derive(Serialize)]
-pub(crate) struct Object<T> {
-    data: T,
-    error: u8,
-}
-
 /// Form C: a confirmation.
 #[derive(Serialize)]
 pub(crate) struct Confirmation<T> {
@@ -105,12 +98,12 @@ pub(crate) fn agent_ids(ids: &[AgentId]) -> Vec<String> {
 
 impl<'a, T> ItemsResponse<'a, T> {
     /// Creates a response with `items`, which are a page of `total`.
-    pub(crate) fn new(items: T, total: usize, failures: &'a FailedItems, words: ResultMessages) -> Self {
+    pub(crate) fn new(items: T, total: usize, failures: &'a FailedItems, messages: ResultMessages) -> Self {
         let (error, message) = match (total, failures.len()) {
-            (0, 0) => (0, words.none),
-            (_, 0) => (0, words.all),
-            (0, _) => (1, words.none),
-            (_, _) => (2, words.some),
+            (0, 0) => (0, messages.none),
+            (_, 0) => (0, messages.all),
+            (0, _) => (1, messages.none),
+            (_, _) => (2, messages.some),
         };
         let data = BorrowedItems {
             affected_items: items,
@@ -122,29 +115,18 @@ impl<'a, T> ItemsResponse<'a, T> {
     }
 }
 
-/// First bytes of form A.
+/// First bytes of a body with items.
 const BEGIN: &[u8] = br#"{"data":{"affected_items":["#;
 
-impl ItemsResponse<'_, [(); 0]> {
+impl ResultMessages {
     /// Returns the bytes before and after the items, for items that are serialized while they are sent.
     ///
     /// # Errors
     /// If the serialization fails.
-    pub(crate) fn around(
-        total: usize,
-        failures: &FailedItems,
-        words: ResultMessages,
-    ) -> Result<(Vec<u8>, Vec<u8>), serde_json::Error> {
-        let mut begin = serde_json::to_vec(&ItemsResponse::new([(); 0], total, failures, words))?;
+    pub(crate) fn around(self, total: usize, failures: &FailedItems) -> Result<(Vec<u8>, Vec<u8>), serde_json::Error> {
+        let mut begin = serde_json::to_vec(&self.page(Vec::<()>::new(), total, failures))?;
         let end = begin.split_off(BEGIN.len());
         Ok((begin, end))
-    }
-}
-
-impl<T> Object<T> {
-    /// Creates a response with one object.
-    pub(crate) const fn new(data: T) -> Self {
-        Self { data, error: 0 }
     }
 }
 
@@ -296,31 +278,31 @@ mod tests {
 
     use super::*;
 
-    const WORDS: ResultMessages = ResultMessages { all: "all", some: "some", none: "none" };
+    const MESSAGES: ResultMessages = ResultMessages { all: "all", some: "some", none: "none" };
 
-    fn form_a(total: usize, failures: &FailedItems) -> serde_json::Value {
-        serde_json::to_value(ItemsResponse::new(Vec::<u8>::new(), total, failures, WORDS)).unwrap()
+    fn items_json(total: usize, failures: &FailedItems) -> serde_json::Value {
+        serde_json::to_value(MESSAGES.page(Vec::<u8>::new(), total, failures)).unwrap()
     }
 
     #[test]
-    fn error_tells_all_some_or_none() {
+    fn error_field_reports_all_some_or_none() {
         let (nothing, mut one) = (FailedItems::default(), FailedItems::default());
         one.add(ErrorCode::UnknownAgent, "999");
         for (total, failures, error, message) in
             [(0, &nothing, 0, "none"), (3, &nothing, 0, "all"), (3, &one, 2, "some"), (0, &one, 1, "none")]
         {
-            let body = form_a(total, failures);
+            let body = items_json(total, failures);
             assert_eq!((&body["error"], &body["message"]), (&error.into(), &message.into()));
         }
     }
 
     #[test]
-    fn an_answer_around_its_items_is_the_same_as_a_whole_one() {
+    fn a_streamed_response_equals_a_buffered_one() {
         let mut failures = FailedItems::default();
         failures.add(ErrorCode::UnknownAgent, "999");
-        let (begin, end) = ItemsResponse::around(7, &failures, WORDS).unwrap();
+        let (begin, end) = MESSAGES.around(7, &failures).unwrap();
         assert_eq!(begin, BEGIN);
-        let whole = serde_json::to_vec(&ItemsResponse::new(["001"], 7, &failures, WORDS)).unwrap();
+        let whole = serde_json::to_vec(&MESSAGES.page(vec!["001"], 7, &failures)).unwrap();
         assert_eq!([&begin[..], br#""001""#, &end].concat(), whole);
     }
 
@@ -335,7 +317,7 @@ mod tests {
         ] {
             failures.add(code, id);
         }
-        let body = form_a(0, &failures);
+        let body = items_json(0, &failures);
         assert_eq!(body["data"]["total_failed_items"], 4);
         assert_eq!(body["data"]["failed_items"][0]["error"]["code"], 1701);
         assert_eq!(body["data"]["failed_items"][0]["id"], serde_json::json!(["998", "99999999999999999999999"]));
@@ -347,7 +329,7 @@ mod tests {
         let mut failures = FailedItems::default();
         failures.add(ErrorCode::CannotMigrate, "001");
         failures.add_because(ErrorCode::CannotMigrate, "it is too old", "002");
-        let body = form_a(0, &failures);
+        let body = items_json(0, &failures);
         assert_eq!(body["data"]["total_failed_items"], 2);
         let failed = &body["data"]["failed_items"];
         assert_eq!(failed[0]["error"]["message"], ErrorCode::CannotMigrate.message());
@@ -362,10 +344,10 @@ mod tests {
     }
 
     #[test]
-    fn numbers_are_told_as_numbers() {
+    fn numeric_ids_stay_json_numbers() {
         let mut failures = FailedItems::default();
         [100, 9, 10].into_iter().for_each(|id| failures.add_item(ErrorCode::UnknownUser, id));
-        assert_eq!(form_a(0, &failures)["data"]["failed_items"][0]["id"], serde_json::json!([9, 10, 100]));
+        assert_eq!(items_json(0, &failures)["data"]["failed_items"][0]["id"], serde_json::json!([9, 10, 100]));
     }
 
     #[test]

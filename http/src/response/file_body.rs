@@ -65,7 +65,7 @@ mod tests {
     }
 
     #[test]
-    fn files_are_sent_as_the_state_has_them_and_not_copied() {
+    fn file_content_is_sent_without_a_copy() {
         let files = [&b"a"[..], b"", &[b'x'; CHUNK_BYTES + 1]].map(FileContent::new);
         let mut pieces = FileBody::new(files.to_vec());
         let whole: Vec<u8> = files.iter().flat_map(|file| file.iter().copied()).collect();

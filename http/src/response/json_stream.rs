@@ -78,7 +78,7 @@ mod tests {
     }
 
     #[test]
-    fn items_are_made_in_parts_when_they_are_asked_for() {
+    fn items_are_serialized_in_chunks_on_demand() {
         let mut made = JsonListStream::new(b"[".to_vec(), numbers(100_000), b"]".to_vec());
         let mut whole = Vec::new();
         while let Some(part) = next(&mut made) {
@@ -91,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn a_list_of_nothing_or_of_one_has_no_comma() {
+    fn a_list_with_at_most_one_item_has_no_comma() {
         for (count, expected) in [(0, &b"[]"[..]), (1, b"[0]"), (2, b"[0,1]")] {
             let mut made = JsonListStream::new(b"[".to_vec(), numbers(count), b"]".to_vec());
             assert_eq!(next(&mut made).unwrap(), expected);

@@ -378,7 +378,7 @@ mod tests {
     }
 
     #[test]
-    fn a_coded_problem_names_the_node_that_answered() {
+    fn a_coded_problem_names_the_responding_node() {
         let body = json(&Problem::refused(ErrorCode::GroupExists), false);
         assert_eq!(body["error"], 1711);
         assert_eq!(body["dapi_errors"]["node01"]["error"], ErrorCode::GroupExists.message());

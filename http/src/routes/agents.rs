@@ -30,9 +30,11 @@ use std::sync::Arc;
 use axum::extract::State;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use muster_api::wazuh::agents as api;
+use muster_api::wazuh::membership::AgentSync;
+use muster_api::{Confirmation, Items};
 use muster_control::{Action, Agent, AgentId, AuditSubject, Resource, SubjectKind};
 use muster_raft::View;
-use serde::Serialize;
 use serde_json::Value;
 
 use crate::app::App;
@@ -41,7 +43,7 @@ use crate::openapi::schema;
 use crate::request::params::{AgentList, AgentRef, FromQuery, NoParams, Params, PathParams, Segment};
 use crate::request::query::Query;
 use crate::response::api_response::ApiResponse;
-use crate::response::envelope::{Confirmation, FailedItems, Id, ItemsResponse, ResultMessages};
+use crate::response::envelope::{FailedItems, ResultMessages};
 use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
 use crate::routes::agents;
@@ -66,7 +68,7 @@ pub(super) async fn list(
     caller: ReadContext,
     State(app): State<Arc<App>>,
     Params(ListParams { source, params }): Params<ListParams>,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Items<api::Agent>>, Problem> {
     list_from(caller, &app, source, params).await
 }
 
@@ -83,7 +85,7 @@ pub(super) async fn no_group(
     caller: ReadContext,
     State(app): State<Arc<App>>,
     Params(WithoutGroup(params)): Params<WithoutGroup>,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Items<api::Agent>>, Problem> {
     list_from(caller, &app, Source::All, params.only(Only::WithoutGroup)).await
 }
 
@@ -100,7 +102,7 @@ pub(super) async fn outdated(
     caller: ReadContext,
     State(app): State<Arc<App>>,
     Params(Outdated(params)): Params<Outdated>,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Items<api::Agent>>, Problem> {
     let version = app.config().manager_version;
     list_from(caller, &app, Source::All, params.only(Only::OlderThan(version))).await
 }
@@ -111,7 +113,7 @@ pub(super) async fn list_from(
     app: &App,
     source: Source,
     params: AgentParams,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Items<api::Agent>>, Problem> {
     let scope = caller.scope(Action::AgentRead);
     let cost = params.cost(&source, &caller.view.control, &scope);
     let version = app.config().manager_version;
@@ -131,13 +133,8 @@ pub(super) async fn key(
     State(app): State<Arc<App>>,
     PathParams(agent): PathParams<AgentRef>,
     _: Params<NoParams>,
-) -> Result<ApiResponse, Problem> {
-    #[derive(Serialize)]
-    struct Key {
-        id: Id,
-        key: String,
-    }
-    const WORDS: ResultMessages = ResultMessages {
+) -> Result<ApiResponse<Items<api::AgentKey>>, Problem> {
+    const MESSAGES: ResultMessages = ResultMessages {
         all: "Obtained keys for all selected agents",
         some: "Some agent keys were not obtained",
         none: "No agent keys were obtained",
@@ -157,11 +154,10 @@ pub(super) async fn key(
     }
     match (&agent, caller.agent(&agent)) {
         (AgentRef::Id(AgentId::MANAGER), _) => failures.add(ErrorCode::Manager, AgentId::MANAGER),
-        (_, Some(record)) => keys.push(Key { id: Id(record.id), key: key_line(record) }),
+        (_, Some(record)) => keys.push(api::AgentKey { id: record.id.to_string(), key: key_line(record) }),
         (_, None) => failures.add(ErrorCode::UnknownAgent, agent),
     }
-    let total = keys.len();
-    ApiResponse::json(caller.view.index, &ItemsResponse::new(keys, total, &failures, WORDS))
+    ApiResponse::items(caller.view.index, keys, &failures, MESSAGES)
 }
 
 /// Last segment of the path `/agents/{agent_id}/group/is_sync`. Other methods have a group in its place.
@@ -183,38 +179,33 @@ pub(super) async fn is_sync(
     caller: ReadContext,
     State(app): State<Arc<App>>,
     _: Params<NoParams>,
-) -> Result<ApiResponse, Problem> {
-    #[derive(Serialize)]
-    struct Synced {
-        id: Id,
-        synced: bool,
-    }
-    const WORDS: ResultMessages = ResultMessages {
+) -> Result<ApiResponse<Items<AgentSync>>, Problem> {
+    const MESSAGES: ResultMessages = ResultMessages {
         all: "Sync info was returned for all selected agents",
         some: "Sync info was not returned for some agents",
         none: "No sync info was returned",
     };
     caller.need_agent(Action::AgentRead, &agent)?;
     let sums = App::bytes_cost(caller.view.control.unsummed_bytes());
-    let look = move |view: &View| {
-        let (mut synced, mut failures) = (None, FailedItems::default());
+    let read = move |view: &View| {
+        let (mut synced, mut failures) = (Vec::new(), FailedItems::default());
         match (&agent, agent.record(&view.control)) {
             (AgentRef::Id(AgentId::MANAGER), _) => failures.add(ErrorCode::Manager, &agent),
             (_, Some(record)) => {
-                synced = Some(Synced { id: Id(record.id), synced: view.control.is_synced(record) });
+                synced.push(AgentSync { id: record.id.to_string(), synced: view.control.is_synced(record) });
             }
             (_, None) => failures.add(ErrorCode::UnknownAgent, &agent),
         }
-        let synced: Vec<Synced> = synced.into_iter().collect();
-        let reply = ApiResponse::json(view.index, &ItemsResponse::new(&synced, synced.len(), &failures, WORDS))?;
-        Ok(reply.deprecated("</agents>; rel=\"Deprecated\""))
+
+        let response = ApiResponse::items(view.index, synced, &failures, MESSAGES)?;
+        Ok(response.deprecated("</agents>; rel=\"Deprecated\""))
     };
-    app.scan(caller.view, sums, look).await
+    app.scan(caller.view, sums, read).await
 }
 
 /// Checks whether the caller may uninstall agents. An agent sends this request before it is uninstalled from its host.
-pub(super) async fn uninstall(caller: ReadContext, _: Params<NoParams>) -> Result<ApiResponse, Problem> {
+pub(super) async fn uninstall(caller: ReadContext, _: Params<NoParams>) -> Result<ApiResponse<Confirmation>, Problem> {
     caller.authorize(Action::AgentUninstall, Resource::Nothing)?;
     // Clients compare this text (`docs/reference/wazuh-api.md`, section 1.13).
-    ApiResponse::json(caller.view.index, &Confirmation::new("User has permission to uninstall agents"))
+    ApiResponse::new(caller.view.index, &Confirmation::new("User has permission to uninstall agents"))
 }

@@ -24,8 +24,10 @@ pub(crate) mod version_check;
 use std::sync::Arc;
 
 use axum::extract::State;
+use muster_api::wazuh::Anything;
+use muster_api::wazuh::cluster::{ClusterNode, ClusterStatus, LocalNode, NodeType, YesNo};
+use muster_api::{Items, Object};
 use muster_control::{Action, Control, Node, NodeId, NodeName, Resource, Scope};
-use serde::Serialize;
 
 use crate::app::App;
 use crate::extract::read_context::ReadContext;
@@ -37,7 +39,7 @@ use crate::request::params::{FromQuery, NoParams, Params};
 use crate::request::permission_filter::permitted;
 use crate::request::query::Query;
 use crate::response::api_response::ApiResponse;
-use crate::response::envelope::{FailedItems, ItemsResponse, Object, ResultMessages};
+use crate::response::envelope::{FailedItems, ResultMessages};
 use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
 
@@ -57,30 +59,14 @@ const NODES: ResultMessages = ResultMessages {
     none: "No nodes information was returned",
 };
 
-/// Role of a node in the Wazuh API.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "lowercase")]
-enum NodeType {
-    Master,
-    Worker,
-}
-
-impl NodeType {
-    const fn as_str(self) -> &'static str {
-        match self {
-            Self::Master => "master",
-            Self::Worker => "worker",
-        }
-    }
-
-    fn of(node: NodeId, leader: Option<NodeId>) -> Self {
-        if leader == Some(node) { Self::Master } else { Self::Worker }
-    }
+/// Returns the role of a node in the Wazuh API.
+fn node_type(node: NodeId, leader: Option<NodeId>) -> NodeType {
+    if leader == Some(node) { NodeType::Master } else { NodeType::Worker }
 }
 
 /// Returns the nodes with their types: the leader first, then sorted by id.
 fn nodes_of(control: &Control, leader: Option<NodeId>) -> Vec<(&Node, NodeType)> {
-    let mut nodes: Vec<_> = control.nodes().map(|node| (node, NodeType::of(node.id, leader))).collect();
+    let mut nodes: Vec<_> = control.nodes().map(|node| (node, node_type(node.id, leader))).collect();
     nodes.sort_by_key(|(_, kind)| *kind != NodeType::Master);
     nodes
 }
@@ -98,7 +84,7 @@ fn readable(names: Vec<String>, scope: &Scope, failures: &mut FailedItems) -> Re
 ///
 /// # Errors
 /// If names are given and the caller has the permission for none of them.
-fn chosen<'a>(
+fn select_nodes<'a>(
     caller: &'a ReadContext,
     app: &App,
     action: Action,
@@ -113,12 +99,12 @@ fn chosen<'a>(
             failures.add(ErrorCode::UnknownNode, name);
         }
     }
-    let is_wanted = |node: &Node| {
+    let is_selected = |node: &Node| {
         scope.allows(Resource::Node(&node.name))
             && names.as_ref().is_none_or(|names| names.iter().any(|name| name == node.name.as_str()))
     };
     let mut nodes = nodes_of(control, app.replica().status().leader);
-    nodes.retain(|(node, _)| is_wanted(node));
+    nodes.retain(|(node, _)| is_selected(node));
     Ok(nodes)
 }
 
@@ -132,15 +118,19 @@ pub(super) fn named<'a>(
     action: Action,
     name: &str,
 ) -> Result<Option<&'a Node>, Problem> {
-    let nodes = chosen(caller, app, action, Some(vec![name.to_owned()]), &mut FailedItems::default())?;
+    let nodes = select_nodes(caller, app, action, Some(vec![name.to_owned()]), &mut FailedItems::default())?;
     Ok(nodes.first().map(|(node, _)| *node))
 }
 
 /// Returns the response for a request that failed for one node.
-pub(super) fn failed(caller: &ReadContext, code: ErrorCode, name: &str) -> Result<ApiResponse, Problem> {
+pub(super) fn failed(
+    caller: &ReadContext,
+    code: ErrorCode,
+    name: &str,
+) -> Result<ApiResponse<Items<Anything>>, Problem> {
     let mut failures = FailedItems::default();
     failures.add(code, name);
-    ApiResponse::json(caller.view.index, &ItemsResponse::new([0_u8; 0], 0, &failures, NODES))
+    ApiResponse::items(caller.view.index, Vec::new(), &failures, NODES)
 }
 
 /// Names of nodes in the query.
@@ -170,15 +160,10 @@ pub(super) async fn status(
     caller: ReadContext,
     State(app): State<Arc<App>>,
     _: Params<NoParams>,
-) -> Result<ApiResponse, Problem> {
-    #[derive(Serialize)]
-    struct ClusterStatus {
-        enabled: &'static str,
-        running: &'static str,
-    }
+) -> Result<ApiResponse<Object<ClusterStatus>>, Problem> {
     caller.authorize(Action::ClusterStatus, Resource::Nothing)?;
-    let running = if app.replica().status().leader.is_some() { "yes" } else { "no" };
-    ApiResponse::json(caller.view.index, &Object::new(ClusterStatus { enabled: "yes", running }))
+    let running = if app.replica().status().leader.is_some() { YesNo::Yes } else { YesNo::No };
+    ApiResponse::new(caller.view.index, &Object::new(ClusterStatus { enabled: YesNo::Yes, running }))
 }
 
 pub(super) struct NodesParams {
@@ -210,16 +195,16 @@ pub(super) async fn nodes(
     caller: ReadContext,
     State(app): State<Arc<App>>,
     Params(NodesParams { names, kind, list }): Params<NodesParams>,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Items<ClusterNode>>, Problem> {
     let mut failures = FailedItems::default();
-    let nodes = chosen(&caller, &app, Action::ClusterRead, names, &mut failures)?;
+    let nodes = select_nodes(&caller, &app, Action::ClusterRead, names, &mut failures)?;
     let nodes = nodes.into_iter().filter(|(_, of)| kind.is_none_or(|kind| kind == *of));
     let version = api_info::plain(app.config().manager_version);
     let records = nodes.map(|(node, kind)| {
         [node.name.as_str(), kind.as_str(), &version, host(node)].map(|text| Cell::Text(text.to_owned()))
     });
     let listed = TABLE.list(records, &list);
-    ApiResponse::json(caller.view.index, &ItemsResponse::new(&listed.items, listed.total, &failures, NODES))
+    ApiResponse::rows(caller.view.index, listed.items, listed.total, &failures, NODES)
 }
 
 /// Returns the name and the role of this node.
@@ -227,17 +212,10 @@ pub(super) async fn local_info(
     caller: ReadContext,
     State(app): State<Arc<App>>,
     _: Params<NoParams>,
-) -> Result<ApiResponse, Problem> {
-    #[derive(Serialize)]
-    struct LocalInfo<'a> {
-        node: &'a str,
-        cluster: &'a str,
-        #[serde(rename = "type")]
-        kind: NodeType,
-    }
+) -> Result<ApiResponse<Items<LocalNode>>, Problem> {
     let config = app.config();
     caller.authorize(Action::ClusterRead, Resource::Node(&config.node_name))?;
-    let kind = NodeType::of(app.replica().node_id(), app.replica().status().leader);
-    let info = [LocalInfo { node: config.node_name.as_str(), cluster: &config.cluster_name, kind }];
-    ApiResponse::json(caller.view.index, &ItemsResponse::new(info, 1, &FailedItems::default(), NODES))
+    let kind = node_type(app.replica().node_id(), app.replica().status().leader);
+    let info = vec![LocalNode { node: config.node_name.to_string(), cluster: config.cluster_name.clone(), kind }];
+    ApiResponse::items(caller.view.index, info, &FailedItems::default(), NODES)
 }

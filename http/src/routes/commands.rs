@@ -15,6 +15,7 @@ pub(crate) mod upgrades;
 use std::sync::Arc;
 
 use axum::extract::State;
+use muster_api::Items;
 use muster_control::{
     Action, ActiveResponse, Change, CommandKind, GroupName, IssueCommand, Issued, IssuedUnderKey, LogIndex, Outcome,
     Refusal, Selector, Shared,
@@ -28,7 +29,8 @@ use crate::extract::write_context::WriteContext;
 use crate::request::params::{AgentList, AgentRef, FromQuery, NoParams, NodeRef, Params, PathParams};
 use crate::request::query::Query;
 use crate::response::api_response::ApiResponse;
-use crate::response::envelope::{FailedItems, Ids, ItemsResponse, ResultMessages};
+use crate::response::envelope::agent_ids;
+use crate::response::envelope::{FailedItems, ResultMessages};
 use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
 use crate::routes::agents::selection::possible;
@@ -73,7 +75,7 @@ pub(super) async fn restart(
     State(app): State<Arc<App>>,
     Params(Targets(list)): Params<Targets>,
     _: NoBody,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Items<String>>, Problem> {
     to_agents(&app, &writer, (CommandKind::Restart.into(), RESTART), list).await
 }
 
@@ -84,7 +86,7 @@ pub(super) async fn restart_one(
     PathParams(agent): PathParams<AgentRef>,
     _: Params<NoParams>,
     _: NoBody,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Items<String>>, Problem> {
     to_agents(&app, &writer, (CommandKind::Restart.into(), RESTART), Some(AgentList::new([agent]))).await
 }
 
@@ -95,10 +97,10 @@ pub(super) async fn restart_group(
     PathParams(group): PathParams<GroupName>,
     _: Params<NoParams>,
     _: NoBody,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Items<String>>, Problem> {
     let Proposed { index, outcome } = issue(&app, &writer, CommandKind::Restart.into(), Selector::Group(group)).await?;
     match with_targets(&app, &writer, outcome).await? {
-        Outcome::Issued(issued) => answer(index, &issued, FailedItems::default(), RESTART),
+        Outcome::Issued(issued) => respond(index, &issued, FailedItems::default(), RESTART),
         other => Err(unexpected(other, index)),
     }
 }
@@ -110,11 +112,11 @@ pub(super) async fn restart_node(
     PathParams(NodeRef(name)): PathParams<NodeRef>,
     _: Params<NoParams>,
     _: NoBody,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Items<String>>, Problem> {
     let unknown = |index| {
         let mut failures = FailedItems::default();
         failures.add(ErrorCode::UnknownNode, &name);
-        ApiResponse::json(index, &ItemsResponse::new(Ids(&[]), 0, &failures, RESTART))
+        ApiResponse::items(index, Vec::new(), &failures, RESTART)
     };
     let Ok(node) = name.parse() else {
         let caller = writer.read(&app).await?;
@@ -125,7 +127,7 @@ pub(super) async fn restart_node(
     };
     let Proposed { index, outcome } = issue(&app, &writer, CommandKind::Restart.into(), Selector::Node(node)).await?;
     match with_targets(&app, &writer, outcome).await? {
-        Outcome::Issued(issued) => answer(index, &issued, FailedItems::default(), RESTART),
+        Outcome::Issued(issued) => respond(index, &issued, FailedItems::default(), RESTART),
         Outcome::Refused(Refusal::UnknownNode) => unknown(index),
         other => Err(unexpected(other, index)),
     }
@@ -137,7 +139,7 @@ pub(super) async fn reconnect(
     State(app): State<Arc<App>>,
     Params(Targets(list)): Params<Targets>,
     _: NoBody,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Items<String>>, Problem> {
     to_agents(&app, &writer, (CommandKind::Reconnect.into(), RECONNECT), list).await
 }
 
@@ -145,35 +147,35 @@ pub(super) async fn reconnect(
 pub(super) async fn to_agents(
     app: &App,
     writer: &WriteContext,
-    (order, words): (CommandSpec, ResultMessages),
+    (spec, messages): (CommandSpec, ResultMessages),
     list: Option<AgentList>,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Items<String>>, Problem> {
     let mut failures = FailedItems::default();
-    let action = order.kind.action();
+    let action = spec.kind.action();
     let selector = match list {
         None => Selector::All,
         Some(list) if list.ids.is_empty() => {
             let caller = writer.read(app).await?;
             let listed = list.permitted(&caller.view.control, &caller.scope(action), &mut failures)?;
             listed.beyond.iter().for_each(|id| failures.add(ErrorCode::UnknownAgent, id));
-            return ApiResponse::json(caller.view.index, &ItemsResponse::new(Ids(&[]), 0, &failures, words));
+            return ApiResponse::items(caller.view.index, Vec::new(), &failures, messages);
         }
         Some(list) => Selector::Agents(possible(app, writer, list, action, &mut failures).await?),
     };
     let is_implicit = selector == Selector::All;
-    let Proposed { index, outcome } = issue(app, writer, order, selector).await?;
+    let Proposed { index, outcome } = issue(app, writer, spec, selector).await?;
     match with_targets(app, writer, outcome).await? {
-        Outcome::Issued(issued) => answer(index, &issued, failures, words),
+        Outcome::Issued(issued) => respond(index, &issued, failures, messages),
         // The caller may command no agent, so "all" is an empty set.
         Outcome::Refused(Refusal::Denied(_)) if is_implicit => {
-            ApiResponse::json(index, &ItemsResponse::new(Ids(&[]), 0, &failures, words))
+            ApiResponse::items(index, Vec::new(), &failures, messages)
         }
         other => Err(unexpected(other, index)),
     }
 }
 
-async fn issue(app: &App, writer: &WriteContext, order: CommandSpec, selector: Selector) -> Result<Proposed, Problem> {
-    let CommandSpec { kind, active_response } = order;
+async fn issue(app: &App, writer: &WriteContext, spec: CommandSpec, selector: Selector) -> Result<Proposed, Problem> {
+    let CommandSpec { kind, active_response } = spec;
     let send_within = app.config().send_within.into();
     let issue = IssueCommand::new(kind, selector, Some(writer.user().clone()), send_within);
     app.propose(writer, Change::IssueCommand(IssueCommand { active_response, ..issue })).await
@@ -193,13 +195,12 @@ pub(super) async fn with_targets(app: &App, writer: &WriteContext, outcome: Outc
 }
 
 /// Returns the result for each agent, including those that failed before the command was issued.
-fn answer(
+fn respond(
     index: LogIndex,
     issued: &Issued,
     mut failures: FailedItems,
-    words: ResultMessages,
-) -> Result<ApiResponse, Problem> {
+    messages: ResultMessages,
+) -> Result<ApiResponse<Items<String>>, Problem> {
     failures.add_agents(&issued.refused);
-    let body = ItemsResponse::new(Ids(&issued.targets), issued.targets.len(), &failures, words);
-    Ok(ApiResponse::json(index, &body)?.with_command(issued.command))
+    Ok(ApiResponse::items(index, agent_ids(&issued.targets), &failures, messages)?.with_command(issued.command))
 }

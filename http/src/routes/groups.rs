@@ -11,22 +11,23 @@ pub(crate) mod membership;
 use std::sync::Arc;
 
 use axum::extract::State;
+use muster_api::wazuh::agents::Agent;
+use muster_api::wazuh::groups::{self as api, NewGroup};
+use muster_api::{Confirmation, Items};
 use muster_control::{Action, Change, Control, FilePath, Group, GroupName, RemoveGroups, Resource, Scope};
 use muster_raft::View;
-use schemars::JsonSchema;
-use serde::Deserialize;
 
 use crate::app::App;
 use crate::extract::body::{Json, NoBody};
 use crate::extract::read_context::ReadContext;
 use crate::list::Contains;
-use crate::list::table::{Cell, Object, Record, Table, TableList};
+use crate::list::table::{Cell, Record, Table, TableList};
 use crate::request::format;
 use crate::request::params::{FromQuery, NoParams, Params, PathParams, group_name};
 use crate::request::permission_filter::permitted;
 use crate::request::query::{Query, required};
 use crate::response::api_response::ApiResponse;
-use crate::response::envelope::{Confirmation, FailedItems, ItemsResponse, ResultMessages, Sequence};
+use crate::response::envelope::{FailedItems, ResultMessages};
 use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
 use crate::routes::agents;
@@ -62,23 +63,24 @@ impl FromQuery for ListParams {
 }
 
 fn record(control: &Control, group: &Group, hash: Checksum) -> Record<4> {
-    counted(control, &group.name, control.agents().group_len(&group.name), hash)
+    let api::Group { name, count, merged_sum, config_sum } =
+        counted(control, &group.name, control.agents().group_len(&group.name), hash);
+    let text = |text: Option<String>| text.map_or(Cell::Missing, Cell::Text);
+    [text(name), count.map_or(Cell::Missing, Cell::Number), text(merged_sum), text(config_sum)]
 }
 
-fn counted(control: &Control, name: &GroupName, members: usize, hash: Checksum) -> Record<4> {
-    let sum = |text: Option<String>| text.map_or(Cell::Missing, Cell::Text);
-    let configuration = control.files().get(name, &FilePath::agent_conf());
-    [
-        Cell::Text(name.to_string()),
-        Cell::Number(members),
-        sum(files::bundle(control, name).map(|bundle| hash.of_bundle(&bundle))),
-        sum(configuration.map(|file| hash.of_file(&file.content))),
-    ]
+fn counted(control: &Control, name: &GroupName, members: usize, hash: Checksum) -> api::Group {
+    api::Group {
+        name: Some(name.to_string()),
+        count: Some(members),
+        merged_sum: files::bundle(control, name).map(|bundle| hash.of_bundle(&bundle)),
+        config_sum: control.files().get(name, &FilePath::agent_conf()).map(|file| hash.of_file(&file.content)),
+    }
 }
 
 /// Returns a group as in lists, with the given number of members and the current checksums of its files.
-pub(super) fn object(control: &Control, name: &GroupName, members: usize) -> Object<'static, 4> {
-    TABLE.whole(counted(control, name, members, Checksum::Md5))
+pub(super) fn object(control: &Control, name: &GroupName, members: usize) -> api::Group {
+    counted(control, name, members, Checksum::Md5)
 }
 
 /// Returns the cost of computing the checksums of all groups, as a number of agents to scan.
@@ -97,9 +99,9 @@ fn in_order(mut groups: Vec<&Group>) -> impl Iterator<Item = &Group> {
 }
 
 /// Returns the groups that the caller may read, as in lists.
-pub(super) fn readable(control: &Control, scope: &Scope) -> Vec<Object<'static, 4>> {
+pub(super) fn readable(control: &Control, scope: &Scope) -> Vec<api::Group> {
     let groups = in_order(in_scope(control, scope));
-    groups.map(|group| TABLE.whole(record(control, group, Checksum::Md5))).collect()
+    groups.map(|group| object(control, &group.name, control.agents().group_len(&group.name))).collect()
 }
 
 /// Lists groups.
@@ -107,15 +109,15 @@ pub(super) async fn list(
     caller: ReadContext,
     State(app): State<Arc<App>>,
     Params(params): Params<ListParams>,
-) -> Result<ApiResponse, Problem> {
-    const WORDS: ResultMessages = ResultMessages {
+) -> Result<ApiResponse<Items<api::Group>>, Problem> {
+    const MESSAGES: ResultMessages = ResultMessages {
         all: "All selected groups information was returned",
         some: "Some groups information was not returned",
         none: "No groups information was returned",
     };
     let scope = caller.scope(Action::GroupRead);
     let cost = cost(&caller.view.control);
-    let look = move |view: &View| {
+    let read = move |view: &View| {
         let control = &view.control;
         let mut failures = FailedItems::default();
         let mut groups = match params.groups {
@@ -134,16 +136,9 @@ pub(super) async fn list(
         };
         groups.retain(|group| params.contains.as_ref().is_none_or(|text| text.is_in(group.name.as_str())));
         let listed = TABLE.list(in_order(groups).map(|group| record(control, group, params.hash)), &params.list);
-        ApiResponse::json(view.index, &ItemsResponse::new(&listed.items, listed.total, &failures, WORDS))
+        ApiResponse::rows(view.index, listed.items, listed.total, &failures, MESSAGES)
     };
-    app.scan(caller.view, cost, look).await
-}
-
-/// The body of `POST /groups`.
-#[derive(Debug, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub(super) struct NewGroup {
-    group_id: String,
+    app.scan(caller.view, cost, read).await
 }
 
 /// Creates a group.
@@ -152,7 +147,7 @@ pub(super) async fn create(
     State(app): State<Arc<App>>,
     _: Params<NoParams>,
     Json(NewGroup { group_id }): Json<NewGroup>,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Confirmation>, Problem> {
     if group_id.len() > NAME_LIMIT {
         let length = group_id.len();
         let detail = format!("body: group_id: has {length} characters, but a group name has at most {NAME_LIMIT}");
@@ -164,7 +159,7 @@ pub(super) async fn create(
         return Err(writer.denied_or(&app, Action::GroupCreate, problem).await);
     }
     let index = app.propose_whole(&writer, Change::CreateGroup(name)).await?;
-    ApiResponse::json(index, &Confirmation::new(format!("Group '{group_id}' created.")))
+    ApiResponse::new(index, &Confirmation::new(format!("Group '{group_id}' created.")))
 }
 
 /// Groups to remove. `None` selects all except the default group.
@@ -186,8 +181,8 @@ pub(super) async fn remove(
     State(app): State<Arc<App>>,
     Params(RemoveParams(groups)): Params<RemoveParams>,
     _: NoBody,
-) -> Result<ApiResponse, Problem> {
-    const WORDS: ResultMessages = ResultMessages {
+) -> Result<ApiResponse<Items<String>>, Problem> {
+    const MESSAGES: ResultMessages = ResultMessages {
         all: "All selected groups were deleted",
         some: "Some groups were not deleted",
         none: "No group was deleted",
@@ -199,8 +194,8 @@ pub(super) async fn remove(
     if is_implicit {
         failures.suppress(&[ErrorCode::UnknownGroup, ErrorCode::DefaultGroup]);
     }
-    let names = Sequence(outcome.done.iter().map(GroupName::as_str));
-    ApiResponse::json(index, &ItemsResponse::new(names, outcome.done.len(), &failures, WORDS))
+    let names = outcome.done.iter().map(GroupName::to_string).collect();
+    ApiResponse::items(index, names, &failures, MESSAGES)
 }
 
 pub(super) struct MembersParams(AgentParams);
@@ -218,7 +213,7 @@ pub(super) async fn agents(
     State(app): State<Arc<App>>,
     PathParams(group): PathParams<GroupName>,
     Params(MembersParams(params)): Params<MembersParams>,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Items<Agent>>, Problem> {
     caller.authorize(Action::GroupRead, Resource::Group(&group))?;
     caller.require_group(&group)?;
     agents::list_from(caller, &app, Source::Group(group), params).await

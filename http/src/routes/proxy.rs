@@ -1,10 +1,10 @@
-//! Operations that only one node or one upstream manager can answer.
+//! Operations that only one node or one upstream manager can handle.
 
-mod node_answers;
-mod own_answers;
+mod local;
+mod node_rpc;
 mod permissions;
 mod reply_memory;
 mod request;
 pub(crate) mod routes;
 
-pub(crate) use node_answers::NodeAnswers;
+pub(crate) use node_rpc::NodeRequestHandler;

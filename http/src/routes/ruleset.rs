@@ -6,28 +6,26 @@ mod file_params;
 pub(super) mod status;
 mod wazuh_files;
 
-use muster_control::FileKind;
+use muster_api::wazuh::ruleset as compatible;
 
-use crate::routes::openapi::registry::{PathRoutes, Routes, get, post};
-use file_params::{Decoders, Folder, Lists, Rules};
+use crate::routes::openapi::registry::{Routes, get, post};
+use file_params::{Decoders, Lists, Rules};
 
 /// Returns the routes.
 pub(super) fn router() -> Routes {
     Routes::default()
-        .route(&path_of(Rules::KIND), files::<Rules>())
-        .route(&path_of(Decoders::KIND), files::<Decoders>())
-        .route(&path_of(Lists::KIND), files::<Lists>())
+        .add_upstream(compatible::GetRuleFile, wazuh_files::read::<Rules>)
+        .add_upstream(compatible::UploadRuleFile, wazuh_files::upload::<Rules>)
+        .add_upstream(compatible::RemoveRuleFile, wazuh_files::delete::<Rules>)
+        .add_upstream(compatible::GetDecoderFile, wazuh_files::read::<Decoders>)
+        .add_upstream(compatible::UploadDecoderFile, wazuh_files::upload::<Decoders>)
+        .add_upstream(compatible::RemoveDecoderFile, wazuh_files::delete::<Decoders>)
+        .add_upstream(compatible::GetListFile, wazuh_files::read::<Lists>)
+        .add_upstream(compatible::UploadListFile, wazuh_files::upload::<Lists>)
+        .add_upstream(compatible::RemoveListFile, wazuh_files::delete::<Lists>)
         .route("/v1/ruleset", get(status::status))
         .route("/v1/ruleset/files/{*path}", get(status::file))
         .route("/v1/ruleset/parts", post(changes::stage))
         .route("/v1/ruleset/changes", post(changes::create))
         .route("/v1/ruleset/changes/{change}", get(changes::show))
-}
-
-fn path_of(kind: FileKind) -> String {
-    format!("/{}/files/{{filename}}", kind.folder())
-}
-
-fn files<F: Folder>() -> PathRoutes {
-    get(wazuh_files::read::<F>).put(wazuh_files::upload::<F>).delete(wazuh_files::delete::<F>).of_upstream()
 }

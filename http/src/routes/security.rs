@@ -22,6 +22,7 @@ pub(crate) mod signing_key;
 pub(crate) mod strict_permissions;
 mod users;
 
+use muster_api::{ItemId, Items};
 use muster_control::{
     Action, InvalidText, LogIndex, ObjectId, ObjectName, PerObject, Refusal, RefusedObject, SecurityChange,
     SecurityRefusal,
@@ -30,17 +31,17 @@ use muster_control::{
 use crate::app::App;
 use crate::extract::write_context::WriteContext;
 use crate::response::api_response::ApiResponse;
-use crate::response::envelope::{FailedItems, ItemId, ItemsResponse, ResultMessages, Sequence};
+use crate::response::envelope::{FailedItems, ResultMessages};
 use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
-use crate::routes::security::object_json::{Shown, number};
-use crate::routes::security::object_kind::{ObjectKind, ObjectOperation};
+use crate::routes::security::object_json::{ObjectType, number};
+use crate::routes::security::object_kind::ObjectOperation;
 
 pub(super) use catalog::{actions, resources};
 pub(super) use config::{change as change_config, reset as reset_config, show as show_config};
 pub(super) use links::{RolePolicies, RoleRules, UserRoles, link, unlink};
 pub(super) use me::{me, my_policies};
-pub(super) use objects::{Policies, Roles, Rules, Users, list, remove};
+pub(super) use objects::{list, remove};
 pub(super) use policies::{change as change_policy, create as create_policy};
 pub(super) use roles::{change as change_role, create as create_role};
 pub(super) use rules::{change as change_rule, create as create_rule};
@@ -95,22 +96,22 @@ fn is_of_object(refusal: Refusal) -> bool {
 }
 
 /// Proposes a change of one object and returns the result.
-async fn change_one(
+async fn change_one<T: ObjectType>(
     app: &App,
     writer: &WriteContext,
     change: SecurityChange,
     named: impl Into<ItemId>,
-    (kind, deed): (ObjectKind, ObjectOperation),
-) -> Result<ApiResponse, Problem> {
-    propose(app, writer, change, named, |_| false).await?.reply(kind.words(deed))
+    operation: ObjectOperation,
+) -> Result<ApiResponse<Items<T>>, Problem> {
+    propose(app, writer, change, named, |_| false).await?.respond(T::KIND.messages(operation))
 }
 
 impl Done {
     /// Returns the changed objects, sorted by id.
-    fn reply(mut self, words: ResultMessages) -> Result<ApiResponse, Problem> {
+    fn respond<T: ObjectType>(mut self, messages: ResultMessages) -> Result<ApiResponse<Items<T>>, Problem> {
         self.result.done.sort_by_key(|object| object.id());
-        let items = Sequence(self.result.done.iter().map(Shown));
-        ApiResponse::json(self.index, &ItemsResponse::new(items, self.result.count as usize, &self.failures, words))
+        let items = self.result.done.iter().filter_map(T::from_object).collect();
+        ApiResponse::new(self.index, &messages.page(items, self.result.count as usize, &self.failures))
     }
 
     /// Shows unknown rule ids as strings. Wazuh does so when rules are listed, and when they are unlinked from a role.

@@ -13,6 +13,7 @@ const MOVED: &[(&str, &str)] = &[
     ("muster_gateway::moves", "muster_gateway::v4::moves"),
     ("muster_gateway::relay", "muster_gateway::v4::relay"),
     ("muster_gateway::session", "muster_gateway::v4::session"),
+    ("muster_http::routes::proxy::own_answers", "muster_http::routes::proxy::local"),
     ("muster_https_gateway", "muster_gateway::v5"),
     ("muster_raft::bootstrap", "muster_raft::membership::bootstrap"),
     ("muster_raft::disk_space", "muster_raft::store::disk_space"),

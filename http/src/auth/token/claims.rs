@@ -6,7 +6,6 @@ use muster_control::{Author, Control, LogIndex, LoginId, RoleId, Timestamp, User
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-use crate::hex::hex;
 use crate::response::problem::Problem;
 
 /// Issuer in all tokens.
@@ -57,7 +56,7 @@ impl RunAs {
     /// Creates the context from its roles and content.
     pub(crate) fn new(roles: Vec<RoleId>, context: Map<String, Value>) -> Self {
         let sum = Blake2b::<U16>::digest(Value::Object(context).to_string());
-        Self { roles, context: hex(&sum) }
+        Self { roles, context: hex::encode(sum) }
     }
 }
 

@@ -19,7 +19,7 @@ enum Column {
     Node,
     /// The version without the name of the product, which all agents share.
     Version,
-    /// Name and version of the operating system, with a blank between them.
+    /// Name and version of the operating system, with a space between them.
     System,
 }
 

@@ -115,14 +115,14 @@ fn convert_times(data: &mut Map<String, Value>) {
 
 /// Converts `YYYY-MM-DD HH:MM:SS` to `YYYY-MM-DDTHH:MM:SSZ`. Agents do not report their time zone.
 fn api_time(time: &str) -> Option<String> {
-    let has_form = time.len() == 19
+    let has_format = time.len() == 19
         && time.bytes().enumerate().all(|(place, byte)| match place {
             4 | 7 => byte == b'-',
             10 => byte == b' ',
             13 | 16 => byte == b':',
             _ => byte.is_ascii_digit(),
         });
-    has_form.then(|| format!("{}Z", time.replace(' ', "T")))
+    has_format.then(|| format!("{}Z", time.replace(' ', "T")))
 }
 
 #[cfg(test)]
@@ -146,15 +146,15 @@ mod tests {
         assert!(!statistics.add(page(json!({"global": first}))), "the agent repeats the first page");
         let second = section("2026-12-23 17:22:54", json!([file("b", 2), file("c", 2)]));
         assert!(statistics.add(page(json!({"global": second}))));
-        let told = Value::Object(statistics.finish());
+        let merged = Value::Object(statistics.finish());
         let expected = json!({"start": "2026-12-23T17:20:54Z", "end": "2026-12-23T17:22:54Z",
             "files": [file("a", 1), file("b", 2), file("c", 2)]});
-        assert_eq!(told["global"], expected);
-        assert_eq!(told["interval"]["files"].as_array().map(Vec::len), Some(2));
+        assert_eq!(merged["global"], expected);
+        assert_eq!(merged["interval"]["files"].as_array().map(Vec::len), Some(2));
     }
 
     #[test]
-    fn other_texts_are_no_times() {
+    fn only_timestamps_are_converted() {
         assert_eq!(api_time("2026-12-23 17:20:54").as_deref(), Some("2026-12-23T17:20:54Z"));
         for text in ["", "2026-12-23T17:20:54Z", "2026-12-23 17:20:5x", "2026/12/23 17:20:54"] {
             assert_eq!(api_time(text), None, "{text}");

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use muster_control::{Agent, Control, OperatingSystem, Status};
 
-use super::row::told;
+use super::row::reported;
 
 /// Numbers of agents, and the agent that was registered last.
 pub(crate) struct AgentCounts<'a> {
@@ -35,9 +35,9 @@ pub(crate) struct System<'a> {
 impl<'a> System<'a> {
     fn of(system: &'a OperatingSystem) -> Self {
         Self {
-            platform: told(system.platform.as_ref()),
-            name: told(system.name.as_ref()),
-            version: told(system.version.as_ref()),
+            platform: reported(system.platform.as_ref()),
+            name: reported(system.name.as_ref()),
+            version: reported(system.version.as_ref()),
         }
     }
 }
@@ -56,34 +56,34 @@ impl<'a> AgentCounts<'a> {
 
     /// Returns the counts of all registered agents. The state already contains them.
     pub(crate) fn of_all(control: &'a Control) -> Self {
-        let (agents, mut tally) = (control.agents(), Self::empty());
+        let (agents, mut counts) = (control.agents(), Self::empty());
         let counters = agents.counters();
-        Status::ALL.into_iter().for_each(|status| tally.statuses[status as usize] = counters.status(status));
+        Status::ALL.into_iter().for_each(|status| counts.statuses[status as usize] = counters.status(status));
         for (owner, count) in counters.owners() {
-            add(&mut tally.nodes, owner.and_then(|owner| control.node(owner)).map(|node| node.name.as_str()), count);
+            add(&mut counts.nodes, owner.and_then(|owner| control.node(owner)).map(|node| node.name.as_str()), count);
         }
-        counters.versions().for_each(|(version, count)| add(&mut tally.versions, told(version), count));
-        counters.systems().for_each(|(system, count)| add(&mut tally.systems, System::of(system), count));
+        counters.versions().for_each(|(version, count)| add(&mut counts.versions, reported(version), count));
+        counters.systems().for_each(|(system, count)| add(&mut counts.systems, System::of(system), count));
         for (group, count) in agents.group_lens() {
-            add(&mut tally.groups, group.as_str(), u32::try_from(count).unwrap_or(u32::MAX));
+            add(&mut counts.groups, group.as_str(), u32::try_from(count).unwrap_or(u32::MAX));
         }
-        tally.newest = agents.newest().map(|agent| &**agent);
-        tally
+        counts.newest = agents.newest().map(|agent| &**agent);
+        counts
     }
 
     /// Counts the given agents.
     pub(crate) fn of(control: &'a Control, agents: impl Iterator<Item = &'a Agent>) -> Self {
-        let mut tally = Self::empty();
+        let mut counts = Self::empty();
         for agent in agents {
-            tally.statuses[agent.shown_status() as usize] += 1;
-            add(&mut tally.nodes, agent.owner.and_then(|owner| control.node(owner)).map(|node| node.name.as_str()), 1);
-            add(&mut tally.versions, told(agent.report.version.as_ref()), 1);
-            add(&mut tally.systems, System::of(&agent.report.os), 1);
-            agent.groups.iter().for_each(|group| add(&mut tally.groups, group.as_str(), 1));
+            counts.statuses[agent.shown_status() as usize] += 1;
+            add(&mut counts.nodes, agent.owner.and_then(|owner| control.node(owner)).map(|node| node.name.as_str()), 1);
+            add(&mut counts.versions, reported(agent.report.version.as_ref()), 1);
+            add(&mut counts.systems, System::of(&agent.report.os), 1);
+            agent.groups.iter().for_each(|group| add(&mut counts.groups, group.as_str(), 1));
             let is_newer = |newest: &&Agent| newest.registration() > agent.registration();
-            tally.newest = tally.newest.filter(is_newer).or(Some(agent));
+            counts.newest = counts.newest.filter(is_newer).or(Some(agent));
         }
-        tally
+        counts
     }
 
     /// Returns the number of agents with this status.
@@ -99,8 +99,8 @@ impl<'a> AgentCounts<'a> {
     /// Returns the number of agents by platform. Agents that reported none are left out.
     pub(crate) fn platforms(&self) -> BTreeMap<&'a str, u32> {
         let mut platforms = BTreeMap::new();
-        let told = self.systems.iter().filter_map(|(system, count)| system.platform.map(|name| (name, *count)));
-        told.for_each(|(platform, count)| add(&mut platforms, platform, count));
+        let reported = self.systems.iter().filter_map(|(system, count)| system.platform.map(|name| (name, *count)));
+        reported.for_each(|(platform, count)| add(&mut platforms, platform, count));
         platforms
     }
 }

@@ -61,7 +61,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_tells_agents_apart_is_as_small_for_all_fields_as_for_one() {
+    fn row_size_does_not_depend_on_the_fields() {
         assert!(size_of::<DistinctRow<'_>>() <= 5 * size_of::<usize>(), "{}", size_of::<DistinctRow<'_>>());
     }
 

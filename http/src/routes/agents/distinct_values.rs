@@ -3,14 +3,16 @@
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
+use muster_api::Items;
+use muster_api::wazuh::overview::AgentCombination;
 use muster_control::{AgentVersion, Scope};
 use muster_raft::View;
 
 use super::distinct_row::DistinctRow;
 use super::field::{Field, Fields};
 use super::filter::Filter;
-use super::list::wanted;
-use super::list_response::answer;
+use super::list::is_selected;
+use super::list_response::respond;
 use super::row::{Count, Item, Manager, Row};
 use super::sort_key::Key;
 use crate::list::{Overflow, Page, Search, Sort, select};
@@ -75,18 +77,18 @@ pub(crate) fn combinations(
     version: AgentVersion,
     params: &CombinationParams,
     scope: &Scope,
-    words: ResultMessages,
-) -> Result<ApiResponse, Problem> {
+    messages: ResultMessages,
+) -> Result<ApiResponse<Items<AgentCombination>>, Problem> {
     let control = &view.control;
     let manager = Manager::of(control, version);
     let agents = control.agents().iter().map(|agent| Row::Agent(agent, control));
     let rows = manager.iter().map(Row::Manager).chain(agents);
-    let wanted = wanted(control, scope, &params.filter, params.search.as_ref());
-    let told_apart_by = DistinctRow::order(&params.fields);
+    let is_selected = is_selected(control, scope, &params.filter, params.search.as_ref());
+    let compared = DistinctRow::order(&params.fields);
     let (mut places, mut combinations, mut total) = (BTreeMap::new(), Vec::<Combination<'_>>::new(), 0);
-    for row in rows.filter(|row| wanted(row)) {
+    for row in rows.filter(|row| is_selected(row)) {
         total += 1;
-        let place = *places.entry(DistinctRow::new(row, &told_apart_by)).or_insert(combinations.len());
+        let place = *places.entry(DistinctRow::new(row, &compared)).or_insert(combinations.len());
         match combinations.get_mut(place) {
             Some(known) => known.count = known.count.saturating_add(1),
             None => combinations.push(Combination { row, count: Count::MIN }),
@@ -106,5 +108,5 @@ pub(crate) fn combinations(
     let fields = Fields::of(&params.fields);
     let items = params.page.of(combinations.iter());
     let items = items.map(|combination| Item { row: combination.row, fields, count: Some(combination.count) });
-    answer(view, manager.as_ref(), items, fields, total, &FailedItems::default(), words)
+    respond(view, manager.as_ref(), items, fields, total, &FailedItems::default(), messages)
 }

@@ -3,13 +3,12 @@
 use std::sync::Arc;
 
 use axum::extract::State;
-use muster_api::ApiTimestamp;
+use muster_api::wazuh::enrollment_tokens::{self as api, EnrollmentTokenState, NewToken};
+use muster_api::{ApiTimestamp, Confirmation, Items, Object};
 use muster_control::{
     Action, Change, EnrollmentToken, EnrollmentTokenChange, EnrollmentTokenId, EnrollmentTokenRefusal,
     EnrollmentTokenSecret, Millis, NewEnrollmentToken, Refusal, Resource, Timestamp,
 };
-use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::app::App;
@@ -20,7 +19,7 @@ use crate::openapi::schema;
 use crate::request::format;
 use crate::request::params::{NoParams, Params, PathParams, Segment};
 use crate::response::api_response::ApiResponse;
-use crate::response::envelope::{Confirmation, FailedItems, ItemsResponse, Object, ResultMessages};
+use crate::response::envelope::{FailedItems, ResultMessages};
 use crate::response::problem::Problem;
 
 /// Default time for which a token is valid: one day.
@@ -29,48 +28,39 @@ const DEFAULT_VALIDITY: &str = "1d";
 /// Longest time for which a token is valid, in seconds: 365 days.
 const MAX_VALIDITY: u64 = 365 * 86_400;
 
-/// An enrollment token.
-#[derive(Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub(in crate::routes) struct NewToken {
-    /// Address at which agents reach the cluster, such as `wazuh.example.com`. The default port is 1517.
-    address: String,
-    /// Time for which agents can enroll with the token, at most `365d`. Default: `1d`.
-    valid_for: Option<String>,
-    /// Number of agents that can enroll with the token. Default: no limit.
-    max_uses: Option<u32>,
+/// Returns the token with a new id and a new secret.
+fn generate(body: &NewToken) -> Result<NewEnrollmentToken, Problem> {
+    let valid_for = format::timeframe(body.valid_for.as_deref().unwrap_or(DEFAULT_VALIDITY));
+    let Some(valid_for) = valid_for.filter(|secs| (1..=MAX_VALIDITY).contains(secs)) else {
+        return Err(Problem::schema("body: valid_for must be a duration such as 7d, 12h or 90m, at most 365d"));
+    };
+    if body.max_uses == Some(0) {
+        return Err(Problem::schema("body: max_uses must be at least 1"));
+    }
+    let mut id: [u8; 16] = rand::random();
+    id[0] &= 0x7f; // The text then begins with a letter, and no program takes it for an option.
+    Ok(NewEnrollmentToken {
+        id: EnrollmentTokenId::new(id),
+        secret: EnrollmentTokenSecret::new(rand::random()),
+        valid_for: Millis::from_secs(valid_for),
+        max_uses: body.max_uses,
+    })
 }
 
-impl NewToken {
-    /// Returns the token with a new id and a new secret.
-    fn generate(&self) -> Result<NewEnrollmentToken, Problem> {
-        let valid_for = format::timeframe(self.valid_for.as_deref().unwrap_or(DEFAULT_VALIDITY));
-        let Some(valid_for) = valid_for.filter(|secs| (1..=MAX_VALIDITY).contains(secs)) else {
-            return Err(Problem::schema("body: valid_for must be a duration such as 7d, 12h or 90m, at most 365d"));
-        };
-        if self.max_uses == Some(0) {
-            return Err(Problem::schema("body: max_uses must be at least 1"));
-        }
-        let mut id: [u8; 16] = rand::random();
-        id[0] &= 0x7f; // The text then begins with a letter, and no program takes it for an option.
-        Ok(NewEnrollmentToken {
-            id: EnrollmentTokenId::new(id),
-            secret: EnrollmentTokenSecret::new(rand::random()),
-            valid_for: Millis::from_secs(valid_for),
-            max_uses: self.max_uses,
-        })
-    }
-
-    /// Returns the line for the installers of agents.
-    fn line(&self, app: &App, id: EnrollmentTokenId, secret: EnrollmentTokenSecret) -> Result<String, Problem> {
-        let Some(lines) = &app.config().enrollment_lines else {
-            return Err(Problem::conflict(
-                "new agents cannot use a token of this node: set https_agents.listen, and a certificate whose authority \
-                 the node knows",
-            ));
-        };
-        lines.write(&self.address, id, secret).map_err(|reason| Problem::schema(format!("body: address: {reason}")))
-    }
+/// Returns the line for the installers of agents.
+fn installer_line(
+    body: &NewToken,
+    app: &App,
+    id: EnrollmentTokenId,
+    secret: EnrollmentTokenSecret,
+) -> Result<String, Problem> {
+    let Some(lines) = &app.config().enrollment_lines else {
+        return Err(Problem::conflict(
+            "new agents cannot use a token of this node: set https_agents.listen, and a certificate whose authority \
+             the node knows",
+        ));
+    };
+    lines.write(&body.address, id, secret).map_err(|reason| Problem::schema(format!("body: address: {reason}")))
 }
 
 /// Creates a token. Its secret is only in this response.
@@ -79,14 +69,9 @@ pub(in crate::routes) async fn create(
     State(app): State<Arc<App>>,
     _: Params<NoParams>,
     Json(body): Json<NewToken>,
-) -> Result<ApiResponse, Problem> {
-    #[derive(Serialize)]
-    struct Created {
-        id: String,
-        token: String,
-    }
+) -> Result<ApiResponse<Object<api::NewEnrollmentToken>>, Problem> {
     // The address is checked first, so that no token is created which agents cannot use.
-    let checked = body.generate().and_then(|new| Ok((body.line(&app, new.id, new.secret)?, new)));
+    let checked = generate(&body).and_then(|new| Ok((installer_line(&body, &app, new.id, new.secret)?, new)));
     let (mut line, new) = match checked {
         Ok(checked) => checked,
         Err(problem) => return Err(writer.denied_or(&app, Action::AgentCreate, problem).await),
@@ -99,40 +84,27 @@ pub(in crate::routes) async fn create(
         let view = writer.read(&app).await?.view;
         let created = view.control.enrollment_tokens().find(|token| token.created_in == index);
         let created = created.ok_or_else(|| Problem::from_refusal(Refusal::AnswerForgotten, view.index))?;
-        (id, line) = (created.id, body.line(&app, created.id, created.secret)?);
+        (id, line) = (created.id, installer_line(&body, &app, created.id, created.secret)?);
     }
-    ApiResponse::json(index, &Object::new(Created { id: id.to_string(), token: line }))
+    ApiResponse::new(index, &Object::new(api::NewEnrollmentToken { id: id.to_string(), token: line }))
 }
 
-/// A token in a list, without its secret.
-#[derive(Serialize)]
-struct Row {
-    id: String,
-    state: &'static str,
-    created_at: ApiTimestamp,
-    created_by: Option<String>,
-    expires_at: ApiTimestamp,
-    uses: u32,
-    max_uses: Option<u32>,
-}
-
-impl Row {
-    fn new(token: &EnrollmentToken, now: Timestamp) -> Self {
-        let state = match token.check(now) {
-            Ok(()) => "valid",
-            Err(EnrollmentTokenRefusal::Expired) => "expired",
-            Err(EnrollmentTokenRefusal::UsedUp) => "used_up",
-            Err(_) => "revoked",
-        };
-        Self {
-            id: token.id.to_string(),
-            state,
-            created_at: ApiTimestamp::offset(token.created_at),
-            created_by: token.author.as_ref().map(|author| author.user.to_string()),
-            expires_at: ApiTimestamp::offset(token.expires_at),
-            uses: token.uses,
-            max_uses: token.max_uses,
-        }
+/// Returns a token without its secret.
+fn listed(token: &EnrollmentToken, now: Timestamp) -> api::EnrollmentToken {
+    let state = match token.check(now) {
+        Ok(()) => EnrollmentTokenState::Valid,
+        Err(EnrollmentTokenRefusal::Expired) => EnrollmentTokenState::Expired,
+        Err(EnrollmentTokenRefusal::UsedUp) => EnrollmentTokenState::UsedUp,
+        Err(_) => EnrollmentTokenState::Revoked,
+    };
+    api::EnrollmentToken {
+        id: token.id.to_string(),
+        state,
+        created_at: ApiTimestamp::offset(token.created_at),
+        created_by: token.author.as_ref().map(|author| author.user.to_string()),
+        expires_at: ApiTimestamp::offset(token.expires_at),
+        uses: token.uses,
+        max_uses: token.max_uses,
     }
 }
 
@@ -141,8 +113,8 @@ pub(in crate::routes) async fn list(
     caller: ReadContext,
     State(app): State<Arc<App>>,
     _: Params<NoParams>,
-) -> Result<ApiResponse, Problem> {
-    const WORDS: ResultMessages = ResultMessages {
+) -> Result<ApiResponse<Items<api::EnrollmentToken>>, Problem> {
+    const MESSAGES: ResultMessages = ResultMessages {
         all: "All enrollment tokens were returned",
         some: "Some enrollment tokens were not returned",
         none: "There are no enrollment tokens",
@@ -151,8 +123,8 @@ pub(in crate::routes) async fn list(
     let mut tokens: Vec<_> = caller.view.control.enrollment_tokens().collect();
     tokens.sort_unstable_by_key(|token| std::cmp::Reverse(token.created_in));
     let now = app.replica().now();
-    let rows: Vec<_> = tokens.into_iter().map(|token| Row::new(token, now)).collect();
-    ApiResponse::json(caller.view.index, &ItemsResponse::new(&rows, rows.len(), &FailedItems::default(), WORDS))
+    let rows: Vec<_> = tokens.into_iter().map(|token| listed(token, now)).collect();
+    ApiResponse::items(caller.view.index, rows, &FailedItems::default(), MESSAGES)
 }
 
 impl Segment for EnrollmentTokenId {
@@ -172,9 +144,9 @@ pub(in crate::routes) async fn revoke(
     PathParams(id): PathParams<EnrollmentTokenId>,
     _: Params<NoParams>,
     _: NoBody,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Confirmation>, Problem> {
     let index = app.propose_whole(&writer, Change::EnrollmentToken(EnrollmentTokenChange::Revoke(id))).await?;
-    ApiResponse::json(index, &Confirmation::new("The enrollment token is revoked"))
+    ApiResponse::new(index, &Confirmation::new("The enrollment token is revoked"))
 }
 
 #[cfg(test)]
@@ -184,7 +156,7 @@ mod tests {
     use super::*;
 
     fn generate(body: Value) -> Option<NewEnrollmentToken> {
-        serde_json::from_value::<NewToken>(body).ok()?.generate().ok()
+        super::generate(&serde_json::from_value(body).ok()?).ok()
     }
 
     #[test]

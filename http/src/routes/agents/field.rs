@@ -1,7 +1,5 @@
 //! The fields of an agent object (`docs/reference/wazuh-api.md`, section 3.1).
 
-use serde_json::{Map, Value, json};
-
 use crate::list::query_language::FieldType;
 
 macro_rules! fields {
@@ -124,27 +122,6 @@ impl Field {
     }
 }
 
-/// Returns the schema of an agent object, in the notation of the OpenAPI document. All fields are optional, because
-/// they can be missing or left out by `select`. Combinations contain a placeholder for missing values.
-pub(crate) fn notation(is_combination: bool) -> Value {
-    let value = |field: Field| match field {
-        Field::Group => json!(["text"]),
-        Field::StatusCode => "number".into(),
-        Field::DateAdd | Field::LastKeepAlive | Field::DisconnectionTime if !is_combination => "moment".into(),
-        _ => "text".into(),
-    };
-    let (os, plain): (Vec<Field>, Vec<Field>) = Field::ALL.iter().partition(|field| field.os_leaf().is_some());
-    let leaves: Map<String, Value> =
-        os.into_iter().map(|field| (format!("{}?", field.os_leaf().unwrap_or_default()), value(field))).collect();
-    let mut agent: Map<String, Value> =
-        plain.into_iter().map(|field| (format!("{}?", field.name()), value(field))).collect();
-    agent.insert("os?".to_owned(), leaves.into());
-    if is_combination {
-        agent.insert("count".to_owned(), "number".into());
-    }
-    agent.into()
-}
-
 /// A set of fields.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Fields(u32);
@@ -191,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn a_set_contains_what_was_put_into_it() {
+    fn a_field_set_contains_the_added_fields() {
         let some = Fields::of(&[Field::OsArch, Field::Manager]).with(Field::Id);
         let contained: Vec<Field> = Field::ALL.iter().copied().filter(|field| some.contains(*field)).collect();
         assert_eq!(contained, [Field::OsArch, Field::Id, Field::Manager]);

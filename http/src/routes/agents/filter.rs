@@ -43,14 +43,14 @@ const TEXTS: [(&str, Field, Format); 9] = [
 
 /// Value of one of the [`TEXTS`].
 #[derive(Clone, Debug, PartialEq)]
-enum Wanted {
+enum TextCondition {
     /// This text, in lower case. ASCII letters match in upper and lower case.
     Text(String),
     /// Any spelling of this address.
     Address(Address),
 }
 
-impl Wanted {
+impl TextCondition {
     fn new(field: Field, text: &str) -> Self {
         match (field, Address::parse(text)) {
             (Field::Ip | Field::RegisterIp, Some(address)) => Self::Address(address),
@@ -61,7 +61,7 @@ impl Wanted {
 
     fn is(&self, text: &str) -> bool {
         match self {
-            Self::Text(wanted) => wanted.eq_ignore_ascii_case(text),
+            Self::Text(expected) => expected.eq_ignore_ascii_case(text),
             Self::Address(address) => address.is(text),
         }
     }
@@ -90,7 +90,7 @@ pub(crate) struct Filter {
     /// Whether the agent has the current files of its groups.
     synced: Option<String>,
     /// Fields with this value.
-    texts: Vec<(Field, Wanted)>,
+    texts: Vec<(Field, TextCondition)>,
     /// Text that a column contains.
     contained: Option<ColumnSearch>,
     /// Condition in the query language.
@@ -105,7 +105,7 @@ impl Filter {
     pub(crate) fn take(query: &mut Query) -> Result<Self, Problem> {
         let mut texts = Vec::new();
         for (name, field, format) in TEXTS {
-            texts.extend(query.parsed(name, format, |text| Ok((field, Wanted::new(field, text))))?);
+            texts.extend(query.parsed(name, format, |text| Ok((field, TextCondition::new(field, text))))?);
         }
         Ok(Self { group: query.lower_case("group", format::GROUP_NAME)?, texts, ..Self::take_conditions(query)? })
     }
@@ -161,9 +161,9 @@ impl Filter {
         self.only.is_none_or(|only| only.is_met_by(row))
             && self.statuses.as_ref().is_none_or(|statuses| has_status(row, statuses))
             && self.older_than.is_none_or(|span| is_older(row, span, now))
-            && self.synced.as_ref().is_none_or(|wanted| row.text(Field::GroupConfigStatus) == Some(wanted))
+            && self.synced.as_ref().is_none_or(|expected| row.text(Field::GroupConfigStatus) == Some(expected))
             && self.group.as_ref().is_none_or(|group| is_member(row, group))
-            && self.texts.iter().all(|(field, wanted)| row.text(*field).is_some_and(|text| wanted.is(text)))
+            && self.texts.iter().all(|(field, expected)| row.text(*field).is_some_and(|text| expected.is(text)))
             && self.contained.as_ref().is_none_or(|search| search.finds(row))
             && self.conditions.as_ref().is_none_or(|conditions| do_hold(conditions, row, now))
     }
@@ -204,8 +204,8 @@ impl Filter {
         Some(match &self.statuses {
             None => control.agents().len(),
             Some(statuses) => {
-                let wanted = Status::ALL.into_iter().filter(|status| statuses.contains(status));
-                wanted.map(|status| counters.status(status) as usize).sum()
+                let expected = Status::ALL.into_iter().filter(|status| statuses.contains(status));
+                expected.map(|status| counters.status(status) as usize).sum()
             }
         })
     }
@@ -217,7 +217,8 @@ impl Only {
             (_, Row::Manager(_)) => false,
             (Self::WithoutGroup, Row::Agent(agent, _)) => agent.groups.is_empty(),
             (Self::OlderThan(version), row) => {
-                let is_older = |told: &str| told.parse::<AgentVersion>().ok().is_none_or(|told| told < version);
+                let is_older =
+                    |reported: &str| reported.parse::<AgentVersion>().ok().is_none_or(|reported| reported < version);
                 row.text(Field::Version).is_some_and(is_older)
             }
         }
@@ -280,7 +281,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn versions_are_brought_to_the_stored_form() {
+    fn versions_are_normalized() {
         for text in ["4.9.0", "v4.9.0", "wazuh 4.9.0", "Wazuh v4.9.0"] {
             assert_eq!(version(text), "Wazuh v4.9.0", "{text}");
         }
@@ -294,7 +295,7 @@ mod tests {
     }
 
     #[test]
-    fn statuses_are_taken_in_either_case_and_no_other_word_is() {
+    fn only_known_statuses_parse_in_either_case() {
         let take = |raw| Filter::take_for_list(&mut Query::parse(Some(raw)).unwrap());
         assert_eq!(take("status=ACTIVE,pending").unwrap().statuses, Some(vec![Status::Active, Status::Pending]));
         for raw in ["status=gone", "status=all", "status=", "group=all", "name=a/b", "node_name=a b"] {

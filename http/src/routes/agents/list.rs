@@ -5,6 +5,8 @@ use std::collections::BTreeSet;
 use std::ops::Bound;
 use std::ops::Bound::{Excluded, Included, Unbounded};
 
+use muster_api::Items;
+use muster_api::wazuh::agents as api;
 use muster_control::{Agent, AgentId, AgentVersion, Control, GroupName, Scope};
 use muster_raft::View;
 use serde::Serialize;
@@ -12,7 +14,7 @@ use serde::Serialize;
 use super::distinct_row::DistinctRow;
 use super::field::{Field, Fields};
 use super::filter::{Filter, Only};
-use super::list_response::answer;
+use super::list_response::respond;
 use super::row::{Item, Manager, Row};
 use super::search::{AgentSearch, OWN_TEXTS};
 use super::sort_key::Key;
@@ -22,7 +24,7 @@ use crate::list::{List, Overflow, Page, Search, Sort, first_in_order};
 use crate::request::params::AgentList;
 use crate::request::query::Query;
 use crate::response::api_response::ApiResponse;
-use crate::response::envelope::{FailedItems, ResultMessages, Sequence};
+use crate::response::envelope::{FailedItems, ResultMessages};
 use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
 
@@ -86,7 +88,7 @@ pub(crate) enum Source {
     Group(GroupName),
 }
 
-const WORDS: ResultMessages = ResultMessages {
+const MESSAGES: ResultMessages = ResultMessages {
     all: "All selected agents information was returned",
     some: "Some agents information was not returned",
     none: "No agents information was returned",
@@ -102,13 +104,13 @@ pub(crate) fn list(
     source: &Source,
     params: &AgentParams,
     scope: &Scope,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Items<api::Agent>>, Problem> {
     let control = &view.control;
     let manager = Manager::of(control, version);
     let mut failures = FailedItems::default();
     let AgentParams { filter, list } = params;
     let sees_all = scope.has_all_agents();
-    let wanted = wanted(control, scope, filter, list.search.as_ref());
+    let is_selected = is_selected(control, scope, filter, list.search.as_ref());
     let fields = match (&list.select, list.distinct) {
         (None, _) => Fields::ALL,
         (Some(fields), true) => Fields::of(fields),
@@ -126,9 +128,9 @@ pub(crate) fn list(
             };
             if let (true, Some(in_order), Some(count)) = (is_cut, in_order, filter.count(control)) {
                 // Only the agents of the page are read.
-                let has_manager = manager_row.is_some_and(|row| wanted(&row));
+                let has_manager = manager_row.is_some_and(|row| is_selected(&row));
                 let rows = if filter.has_statuses() {
-                    list.page.of(in_order.filter(|row| wanted(row))).collect()
+                    list.page.of(in_order.filter(|row| is_selected(row))).collect()
                 } else {
                     list.page.of(in_order).collect()
                 };
@@ -146,7 +148,7 @@ pub(crate) fn list(
                 read.extend(list.search.iter().flat_map(|_| OWN_TEXTS));
                 read.sort_unstable();
                 read.dedup();
-                select(read_ahead(all(), &read).filter(|row| wanted(row)), list)
+                select(read_ahead(all(), &read).filter(|row| is_selected(row)), list)
             }
         }
         Source::Listed(ids) => {
@@ -160,19 +162,19 @@ pub(crate) fn list(
                 }
             }
             beyond.iter().for_each(|id| failures.add(ErrorCode::UnknownAgent, id));
-            select(rows.into_iter().filter(|row| wanted(row)), list)
+            select(rows.into_iter().filter(|row| is_selected(row)), list)
         }
         Source::Group(name) => {
             let members = control.agents().in_group(name).filter_map(|id| control.agents().get(id));
-            select(members.map(|agent| Row::Agent(agent, control)).filter(|row| wanted(row)), list)
+            select(members.map(|agent| Row::Agent(agent, control)).filter(|row| is_selected(row)), list)
         }
     };
     let items = rows.iter().map(|row| Item { row: *row, fields, count: None });
-    answer(view, manager.as_ref(), items, fields, total, &failures, WORDS)
+    respond(view, manager.as_ref(), items, fields, total, &failures, MESSAGES)
 }
 
 /// Returns a test for rows that the caller may read and that match the request.
-pub(super) fn wanted<'a>(
+pub(super) fn is_selected<'a>(
     control: &Control,
     scope: &'a Scope,
     filter: &'a Filter,
@@ -295,11 +297,6 @@ fn distinct<'a>(rows: impl Iterator<Item = Row<'a>>, list: &List<Field>) -> (Vec
 /// Returns an agent in the format of lists.
 pub(crate) fn one<'a>(control: &'a Control, agent: &'a Agent) -> impl Serialize + 'a {
     Item { row: Row::Agent(agent, control), fields: Fields::ALL, count: None }
-}
-
-/// Returns a list with this agent, or an empty list.
-pub(crate) fn whole<'a>(control: &'a Control, agent: Option<&'a Agent>) -> impl Serialize + 'a {
-    Sequence(agent.into_iter().map(|agent| one(control, agent)))
 }
 
 /// Splits the agents into those that match the filter and those that do not.

@@ -1,12 +1,14 @@
 //! Responses with agents. Short lists are serialized at once, long ones while they are sent.
 
+use muster_api::Items;
 use muster_control::AgentId;
 use muster_raft::View;
+use serde::Serialize;
 
 use super::field::Fields;
 use super::row::{Count, Item, Manager, Row};
 use crate::response::api_response::ApiResponse;
-use crate::response::envelope::{FailedItems, ItemsResponse, ResultMessages, Sequence};
+use crate::response::envelope::{FailedItems, ResultMessages};
 use crate::response::json_stream::JsonListStream;
 use crate::response::problem::Problem;
 
@@ -17,22 +19,22 @@ const WRITTEN_AT_ONCE: usize = 1_000;
 ///
 /// # Errors
 /// If the response cannot be serialized.
-pub(super) fn answer<'a>(
+pub(super) fn respond<'a, T: Serialize>(
     view: &View,
     manager: Option<&Manager>,
-    items: impl ExactSizeIterator<Item = Item<'a>> + Clone,
+    items: impl ExactSizeIterator<Item = Item<'a>>,
     fields: Fields,
     total: usize,
     failures: &FailedItems,
-    words: ResultMessages,
-) -> Result<ApiResponse, Problem> {
+    messages: ResultMessages,
+) -> Result<ApiResponse<Items<T>>, Problem> {
     if items.len() > WRITTEN_AT_ONCE {
         let ids = items.map(|item| (item.row.id(), item.count)).collect();
         let writer = writer(view.clone(), manager.cloned(), ids, fields);
-        let (begin, end) = ItemsResponse::around(total, failures, words).map_err(|error| Problem::internal(&error))?;
-        return Ok(ApiResponse::stream(view.index, JsonListStream::new(begin, writer, end)));
+        let (begin, end) = messages.around(total, failures).map_err(|error| Problem::internal(&error))?;
+        return Ok(ApiResponse::stream(view.index, JsonListStream::new(begin, writer, end)).described_as());
     }
-    ApiResponse::json(view.index, &ItemsResponse::new(Sequence(items), total, failures, words))
+    ApiResponse::rows(view.index, items.collect(), total, failures, messages)
 }
 
 /// Returns a function that writes one agent at a time, from this state view.

@@ -105,7 +105,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_neither_address_nor_network_is_refused() {
+    fn only_addresses_and_networks_are_accepted() {
         for text in
             ["bad", "", "10.0.0", "10.0.0.1/8", "10.0.0.0/33", "10.0.0.0/", "10.0.0.0/+8", "::1/64", "10.0.0.0/8/8"]
         {

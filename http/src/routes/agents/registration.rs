@@ -5,23 +5,23 @@ use std::sync::Arc;
 use axum::extract::State;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use muster_api::Object;
+use muster_api::wazuh::agents::AgentKey;
 use muster_control::{
     Action, AgentId, AgentName, Change, ClientKey, EnrollAgent, Force, Millis, Outcome, Refusal, RegisteredAddress,
 };
 use muster_raft::Proposed;
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 
 use crate::app::App;
 use crate::extract::body::{Json, NoBody};
 use crate::extract::propose::unexpected;
 use crate::extract::write_context::WriteContext;
-use crate::hex::hex;
 use crate::request::format;
 use crate::request::params::{FromQuery, NoParams, Params};
 use crate::request::query::{Query, required};
 use crate::response::api_response::ApiResponse;
-use crate::response::envelope::{Id, Object};
 use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
 use crate::routes::agents::registered_address;
@@ -142,7 +142,7 @@ pub(crate) async fn create(
     State(app): State<Arc<App>>,
     _: Params<NoParams>,
     Json(body): Json<NewAgent>,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Object<AgentKey>>, Problem> {
     let NewAgent { name, ip, force } = body;
     let checked = || {
         let name = agent_name(&name)?;
@@ -160,12 +160,12 @@ pub(crate) async fn insert(
     State(app): State<Arc<App>>,
     _: Params<NoParams>,
     Json(body): Json<ChosenAgent>,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Object<AgentKey>>, Problem> {
     let ChosenAgent { name, ip, id, key, force } = body;
     let checked = || {
         let (has_key, written_id) = (key.is_some(), id.as_deref());
-        let key = key.as_deref().map_or_else(|| Ok(fresh_key()), chosen_key)?;
-        let id = written_id.map(chosen_id).transpose()?;
+        let key = key.as_deref().map_or_else(|| Ok(fresh_key()), parse_key)?;
+        let id = written_id.map(parse_id).transpose()?;
         // With a key, the agent may have its key file already. Otherwise it gets its id from the response. An id that is in
         // use has a refusal with a code, however it is written.
         let is_free = |id: &AgentId| app.replica().view().control.agents().get(*id).is_none();
@@ -199,7 +199,7 @@ pub(crate) async fn insert_quick(
     State(app): State<Arc<App>>,
     Params(QuickParams(name)): Params<QuickParams>,
     _: NoBody,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Object<AgentKey>>, Problem> {
     register(&app, writer, agent_name(&name).map(|name| EnrollAgent::new(name, fresh_key()))).await
 }
 
@@ -209,7 +209,7 @@ async fn register(
     app: &App,
     writer: WriteContext,
     checked: Result<EnrollAgent, Problem>,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Object<AgentKey>>, Problem> {
     let enroll = match checked {
         Ok(enroll) => enroll,
         Err(problem) => return Err(writer.denied_or(app, Action::AgentCreate, problem).await),
@@ -226,13 +226,8 @@ async fn register(
         let forgotten = || Problem::from_refusal(Refusal::AnswerForgotten, view.index);
         key = view.control.agents().get(enrolled.agent).ok_or_else(forgotten)?.key.clone();
     }
-    #[derive(Serialize)]
-    struct Created {
-        id: Id,
-        key: String,
-    }
     let line = STANDARD.encode(format!("{} {name} {address} {key}", enrolled.agent));
-    ApiResponse::json(index, &Object::new(Created { id: Id(enrolled.agent), key: line }))
+    ApiResponse::new(index, &Object::new(AgentKey { id: enrolled.agent.to_string(), key: line }))
 }
 
 /// Parses the name of an agent.
@@ -247,12 +242,12 @@ pub(super) fn agent_name(text: &str) -> Result<AgentName, Problem> {
 }
 
 /// Parses an id that an agent can have.
-fn chosen_id(text: &str) -> Result<AgentId, Problem> {
+fn parse_id(text: &str) -> Result<AgentId, Problem> {
     let id = text.parse().ok().filter(|id| (format::AGENT_ID.accepts)(text) && *id != AgentId::MANAGER);
     id.filter(|id| *id <= AgentId::LAST).ok_or_else(|| Problem::schema("body: id: not a valid agent id"))
 }
 
-fn chosen_key(text: &str) -> Result<ClientKey, Problem> {
+fn parse_key(text: &str) -> Result<ClientKey, Problem> {
     let is_key = text.len() == 64 && text.bytes().all(|byte| byte.is_ascii_alphanumeric());
     let key = text.parse().ok().filter(|_| is_key);
     key.ok_or_else(|| Problem::schema("body: key: must be 64 letters and digits"))
@@ -270,7 +265,7 @@ fn registered_address(text: Option<&str>) -> Result<RegisteredAddress, Problem> 
 
 /// Returns 32 random bytes as 64 lower-case hex digits.
 fn fresh_key() -> ClientKey {
-    hex(&rand::random::<[u8; 32]>()).parse().expect("hex digits are valid in a key")
+    hex::encode(rand::random::<[u8; 32]>()).parse().expect("hex digits are valid in a key")
 }
 
 #[cfg(test)]
@@ -299,7 +294,7 @@ mod tests {
     }
 
     #[test]
-    fn a_force_with_anything_else_is_refused() {
+    fn invalid_force_options_are_refused() {
         for json in [
             serde_json::json!({"nope": 1}),
             serde_json::json!({"enabled": "yes"}),

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use axum::extract::State;
+use muster_api::Items;
 use muster_control::{Action, Change, Millis, RemoveAgents, Status};
 
 use crate::app::App;
@@ -11,11 +12,12 @@ use crate::extract::write_context::WriteContext;
 use crate::request::params::{AgentList, FromQuery, Params};
 use crate::request::query::{Query, required};
 use crate::response::api_response::ApiResponse;
-use crate::response::envelope::{Ids, ItemsResponse, ResultMessages};
+use crate::response::envelope::ResultMessages;
+use crate::response::envelope::agent_ids;
 use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
 use crate::routes::agents::filter::{Filter, STATUSES};
-use crate::routes::agents::selection::chosen;
+use crate::routes::agents::selection::select_agents;
 
 /// Default for `older_than`: only agents that were last seen at least 7 days ago are removed.
 const DEFAULT_AGE: Millis = Millis::from_secs(7 * 86_400);
@@ -23,7 +25,7 @@ const DEFAULT_AGE: Millis = Millis::from_secs(7 * 86_400);
 /// Errors that are left out if the request selects all agents.
 const SUPPRESSED: [ErrorCode; 3] = [ErrorCode::UnknownAgent, ErrorCode::Manager, ErrorCode::NotEligible];
 
-const WORDS: ResultMessages = ResultMessages {
+const MESSAGES: ResultMessages = ResultMessages {
     all: "All selected agents were deleted",
     some: "Some agents were not deleted",
     none: "No agents were deleted",
@@ -60,11 +62,11 @@ pub(crate) async fn remove(
     State(app): State<Arc<App>>,
     Params(params): Params<RemoveParams>,
     _: NoBody,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Items<String>>, Problem> {
     let RemoveParams { agents, filter, statuses, older_than } = params;
     let is_implicit = agents.is_none();
     let writer = writer.identified_by([]); // the state decides which agents match the filter
-    let (agents, mut failures) = chosen(&app, &writer, agents, filter, Action::AgentDelete).await?;
+    let (agents, mut failures) = select_agents(&app, &writer, agents, filter, Action::AgentDelete).await?;
     let change = Change::RemoveAgents(RemoveAgents { agents, statuses, older_than });
     let (index, outcome) = app.propose_for_agents(&writer, change).await?;
     failures.add_agents(&outcome.refused);
@@ -72,7 +74,7 @@ pub(crate) async fn remove(
     if is_implicit {
         failures.suppress(&SUPPRESSED);
     }
-    ApiResponse::json(index, &ItemsResponse::new(Ids(&removed), removed.len(), &failures, WORDS))
+    ApiResponse::items(index, agent_ids(&removed), &failures, MESSAGES)
 }
 
 #[cfg(test)]
@@ -81,7 +83,7 @@ mod tests {
     use crate::request::params::parse;
 
     #[test]
-    fn agents_and_status_are_required_and_the_age_is_seven_days_by_default() {
+    fn removal_requires_agents_and_status() {
         for raw in ["agents_list=001", "status=all", "agents_list=001&status=gone", "agents_list=001&status=all&q=id"] {
             assert!(parse::<RemoveParams>(Some(raw)).is_err(), "{raw}");
         }

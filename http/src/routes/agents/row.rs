@@ -3,6 +3,7 @@
 use std::num::NonZeroU32;
 
 use muster_api::ApiTimestamp;
+use muster_api::wazuh::agents as api;
 use muster_control::{
     Agent, AgentId, AgentVersion, Control, GroupName, Node, OperatingSystem, Resource, ShortText, Status, Timestamp,
 };
@@ -12,7 +13,7 @@ use super::field::{Field, Fields};
 use crate::list::query_language::{FieldSource, FieldValue};
 
 /// Placeholder for missing values in counts.
-pub(crate) const NOT_TOLD: &str = "N/A";
+pub(crate) const PLACEHOLDER: &str = "N/A";
 
 /// Last keepalive of agent 000, as clients expect it: the end of the year 9999.
 const NEVER_LATE: Timestamp = Timestamp::from_millis(253_402_300_799_000);
@@ -116,13 +117,54 @@ impl<'a> Row<'a> {
     }
 }
 
+impl From<Row<'_>> for api::Agent {
+    fn from(row: Row<'_>) -> Self {
+        let text = |field| row.text(field).map(str::to_owned);
+        let timestamp =
+            |field| if let Value::At(at) = row.value(field) { Some(ApiTimestamp::offset(at)) } else { None };
+        let os = api::AgentOs {
+            arch: text(Field::OsArch),
+            build: text(Field::OsBuild),
+            codename: text(Field::OsCodename),
+            major: text(Field::OsMajor),
+            minor: text(Field::OsMinor),
+            name: text(Field::OsName),
+            platform: text(Field::OsPlatform),
+            uname: text(Field::OsUname),
+            version: text(Field::OsVersion),
+        };
+        Self {
+            os: (os != api::AgentOs::default()).then_some(os),
+            group: match row.value(Field::Group) {
+                Value::Groups(names) => Some(names.iter().map(GroupName::to_string).collect()),
+                _ => None,
+            },
+            ip: text(Field::Ip),
+            config_sum: text(Field::ConfigSum),
+            last_keep_alive: timestamp(Field::LastKeepAlive),
+            status: text(Field::Status),
+            group_config_status: text(Field::GroupConfigStatus),
+            status_code: if let Value::Number(code) = row.value(Field::StatusCode) { Some(code) } else { None },
+            merged_sum: text(Field::MergedSum),
+            date_add: timestamp(Field::DateAdd),
+            register_ip: text(Field::RegisterIp),
+            id: Some(row.id().to_string()),
+            disconnection_time: timestamp(Field::DisconnectionTime),
+            node_name: text(Field::NodeName),
+            version: text(Field::Version),
+            name: text(Field::Name),
+            manager: text(Field::Manager),
+        }
+    }
+}
+
 impl FieldSource<Field> for Row<'_> {
     fn any(&self, field: Field, mut holds: impl FnMut(FieldValue<'_>) -> bool) -> bool {
         match self.value(field) {
             Value::Missing => false,
             Value::Id(id) => holds(FieldValue::Number(id.get().into())),
             Value::Number(number) => holds(FieldValue::Number(number.into())),
-            Value::At(stamp) => holds(FieldValue::At(stamp)),
+            Value::At(at) => holds(FieldValue::At(at)),
             Value::Text(text) => holds(FieldValue::Text(text)),
             Value::Groups(names) => names.iter().any(|name| holds(FieldValue::Text(name.as_str()))),
         }
@@ -232,26 +274,26 @@ fn host(peer: &str) -> &str {
     host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host)
 }
 
-fn text(label: &Option<ShortText>) -> Value<'_> {
-    told(label.as_ref()).map_or(Value::Missing, Value::Text)
+fn text(text: &Option<ShortText>) -> Value<'_> {
+    reported(text.as_ref()).map_or(Value::Missing, Value::Text)
 }
 
 /// Returns a text that an agent reported, unless it is missing or empty.
-pub(super) fn told(label: Option<&ShortText>) -> Option<&str> {
-    label.map(ShortText::as_str).filter(|text| !text.is_empty())
+pub(super) fn reported(text: Option<&ShortText>) -> Option<&str> {
+    text.map(ShortText::as_str).filter(|text| !text.is_empty())
 }
 
 /// A field value for serialization.
-struct Told<'a>(Field, Value<'a>);
+struct JsonValue<'a>(Field, Value<'a>);
 
-impl Serialize for Told<'_> {
+impl Serialize for JsonValue<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         match (self.1, self.0) {
-            (Value::Missing, Field::Group) => serializer.collect_seq([NOT_TOLD]),
-            (Value::Missing, _) => serializer.serialize_str(NOT_TOLD),
+            (Value::Missing, Field::Group) => serializer.collect_seq([PLACEHOLDER]),
+            (Value::Missing, _) => serializer.serialize_str(PLACEHOLDER),
             (Value::Id(id), _) => serializer.collect_str(&id),
             (Value::Number(number), _) => serializer.serialize_u8(number),
-            (Value::At(stamp), _) => serializer.collect_str(&ApiTimestamp::offset(stamp)),
+            (Value::At(at), _) => serializer.collect_str(&ApiTimestamp::offset(at)),
             (Value::Text(text), _) => serializer.serialize_str(text),
             (Value::Groups(names), _) => serializer.collect_seq(names.iter().map(GroupName::as_str)),
         }
@@ -273,8 +315,8 @@ pub(crate) struct Item<'a> {
 
 impl Item<'_> {
     fn values(&self) -> impl Iterator<Item = (Field, Value<'_>)> {
-        let wanted = Field::ALL.iter().copied().filter(|field| self.fields.contains(*field));
-        wanted
+        let selected = Field::ALL.iter().copied().filter(|field| self.fields.contains(*field));
+        selected
             .map(|field| (field, self.row.value(field)))
             .filter(|(_, value)| self.count.is_some() || *value != Value::Missing)
     }
@@ -288,7 +330,7 @@ impl Serialize for Item<'_> {
             map.serialize_entry("os", &Os(self))?;
         }
         for (field, value) in values.filter(|(field, _)| field.os_leaf().is_none()) {
-            map.serialize_entry(field.name(), &Told(field, value))?;
+            map.serialize_entry(field.name(), &JsonValue(field, value))?;
         }
         if let Some(count) = self.count {
             map.serialize_entry("count", &count)?;
@@ -302,7 +344,8 @@ struct Os<'a>(&'a Item<'a>);
 
 impl Serialize for Os<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let leaves = self.0.values().map_while(|(field, value)| field.os_leaf().map(|leaf| (leaf, Told(field, value))));
+        let leaves =
+            self.0.values().map_while(|(field, value)| field.os_leaf().map(|leaf| (leaf, JsonValue(field, value))));
         serializer.collect_map(leaves)
     }
 }
@@ -340,7 +383,7 @@ mod tests {
     }
 
     #[test]
-    fn agent_000_is_written_as_clients_know_it() {
+    fn agent_000_has_the_format_of_wazuh() {
         let os = OperatingSystem { platform: Some(ShortText::truncated("debian")), ..OperatingSystem::default() };
         let manager = manager(Some(NodeSystem { os, uname: Some(ShortText::truncated("Linux |siem |6.1")) }));
         let item = Item { row: Row::Manager(&manager), fields: Fields::ALL, count: None };

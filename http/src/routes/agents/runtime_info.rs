@@ -5,6 +5,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use axum::extract::State;
+use muster_api::wazuh::Anything;
+use muster_api::{Items, Object};
 use muster_control::{Action, Agent, AgentId, Status};
 use serde_json::{Map, Value};
 
@@ -16,56 +18,56 @@ use crate::request::format::Format;
 use crate::request::params::{AgentRef, FromQuery, NoParams, Params, PathParams, Segment};
 use crate::request::query::Query;
 use crate::response::api_response::ApiResponse;
-use crate::response::envelope::{FailedItems, ItemsResponse, Object, ResultMessages};
+use crate::response::envelope::{FailedItems, ResultMessages};
 use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
 use crate::routes::agents::component_statistics;
 use crate::routes::agents::sort_key::numbers;
 
 /// First agent version that reports its configuration.
-const TELLS_CONFIGURATION: [u32; 3] = [3, 7, 0];
+const CONFIGURATION_SINCE: [u32; 3] = [3, 7, 0];
 
 /// First agent version that reports its statistics.
-const TELLS_STATISTICS: [u32; 3] = [4, 2, 0];
+const STATISTICS_SINCE: [u32; 3] = [4, 2, 0];
 
 /// A component of agents or managers, with its configuration sections.
 struct Component {
     name: &'static str,
-    has: Has,
+    runs_on: RunsOn,
     sections: &'static [&'static str],
 }
 
 /// Where a component runs.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Has {
+enum RunsOn {
     Agents,
     Managers,
     Both,
 }
 
-const fn component(name: &'static str, has: Has, sections: &'static [&'static str]) -> Component {
-    Component { name, has, sections }
+const fn component(name: &'static str, runs_on: RunsOn, sections: &'static [&'static str]) -> Component {
+    Component { name, runs_on, sections }
 }
 
 static COMPONENTS: [Component; 14] = [
-    component("agent", Has::Agents, &["client", "buffer", "labels", "internal", "anti_tampering"]),
-    component("agentless", Has::Managers, &["agentless"]),
+    component("agent", RunsOn::Agents, &["client", "buffer", "labels", "internal", "anti_tampering"]),
+    component("agentless", RunsOn::Managers, &["agentless"]),
     component(
         "analysis",
-        Has::Managers,
+        RunsOn::Managers,
         &["global", "active_response", "alerts", "command", "rules", "decoders", "internal", "rule_test"],
     ),
-    component("auth", Has::Managers, &["auth"]),
-    component("com", Has::Both, &["active-response", "logging", "internal", "cluster"]),
-    component("csyslog", Has::Managers, &["csyslog"]),
-    component("integrator", Has::Managers, &["integration"]),
-    component("logcollector", Has::Both, &["localfile", "socket", "internal"]),
-    component("mail", Has::Managers, &["global", "alerts", "internal"]),
-    component("monitor", Has::Managers, &["global", "internal", "reports"]),
-    component("request", Has::Managers, &["global", "remote", "internal"]),
-    component("syscheck", Has::Both, &["syscheck", "rootcheck", "internal"]),
-    component("wazuh-db", Has::Managers, &["wdb", "internal"]),
-    component("wmodules", Has::Both, &["wmodules"]),
+    component("auth", RunsOn::Managers, &["auth"]),
+    component("com", RunsOn::Both, &["active-response", "logging", "internal", "cluster"]),
+    component("csyslog", RunsOn::Managers, &["csyslog"]),
+    component("integrator", RunsOn::Managers, &["integration"]),
+    component("logcollector", RunsOn::Both, &["localfile", "socket", "internal"]),
+    component("mail", RunsOn::Managers, &["global", "alerts", "internal"]),
+    component("monitor", RunsOn::Managers, &["global", "internal", "reports"]),
+    component("request", RunsOn::Managers, &["global", "remote", "internal"]),
+    component("syscheck", RunsOn::Both, &["syscheck", "rootcheck", "internal"]),
+    component("wazuh-db", RunsOn::Managers, &["wdb", "internal"]),
+    component("wmodules", RunsOn::Both, &["wmodules"]),
 ];
 
 /// One of [`COMPONENTS`]. Upper and lower case are equal, as in all parameters with these names.
@@ -106,13 +108,13 @@ impl Segment for SectionRef {
 pub(crate) fn manager_section(component: &str, section: &str) -> Result<(&'static str, &'static str), Problem> {
     let (ComponentRef(component), SectionRef(section)) = (ComponentRef::parse(component)?, SectionRef::parse(section)?);
     match () {
-        () if component.has == Has::Agents => Err(Problem::refused(ErrorCode::NoConfiguration)),
+        () if component.runs_on == RunsOn::Agents => Err(Problem::refused(ErrorCode::NoConfiguration)),
         () if component.sections.contains(&section) => Ok((component.name, section)),
-        () => Err(unlike(component, section)),
+        () => Err(wrong_section(component, section)),
     }
 }
 
-fn unlike(component: &Component, section: &str) -> Problem {
+fn wrong_section(component: &Component, section: &str) -> Problem {
     let (code, known) = (ErrorCode::ConfigurationName, component.sections.join(", "));
     Problem::refused_for(code, format!("{}: '{}' has {known}, not {section}", code.message(), component.name))
 }
@@ -123,43 +125,43 @@ pub(crate) async fn configuration(
     State(app): State<Arc<App>>,
     PathParams((agent, ComponentRef(component), SectionRef(section))): PathParams<(AgentRef, ComponentRef, SectionRef)>,
     _: Params<NoParams>,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Object<Anything>>, Problem> {
     caller.need_agent(Action::AgentRead, &agent)?;
     caller.require_linearizable()?;
     if !component.sections.contains(&section) {
-        return Err(unlike(component, section));
+        return Err(wrong_section(component, section));
     }
     let index = caller.view.index;
-    let given = async {
+    let reply = async {
         if agent == AgentRef::Id(AgentId::MANAGER) {
-            return Err(match component.has {
-                Has::Agents => Problem::refused(ErrorCode::NoConfiguration),
+            return Err(match component.runs_on {
+                RunsOn::Agents => Problem::refused(ErrorCode::NoConfiguration),
                 // muster has no manager daemons that could report their configuration.
-                Has::Managers | Has::Both => absent(component, "muster, which agent 000 represents, has"),
+                RunsOn::Managers | RunsOn::Both => absent(component, "muster, which agent 000 represents, has"),
             });
         }
         let record = caller.agent(&agent).ok_or(AgentQueryError::UnknownAgent)?;
         if record.status != Status::Active {
             return Err(AgentQueryError::NotActive.into());
         }
-        if is_older_than(record, TELLS_CONFIGURATION) {
+        if is_older_than(record, CONFIGURATION_SINCE) {
             return Err(Problem::failed(ErrorCode::AgentTooOld));
         }
-        if component.has == Has::Managers {
+        if component.runs_on == RunsOn::Managers {
             return Err(absent(component, "agents have"));
         }
-        let question = ComponentQuery { component: component.name, section: Some(section), is_next_page: false };
-        Ok(app.ask(record.id, question).await?)
+        let query = ComponentQuery { component: component.name, section: Some(section), is_next_page: false };
+        Ok(app.ask(record.id, query).await?)
     };
-    let given = given.await.map_err(|problem| problem.at(index))?;
-    let given = if given.is_empty() { Some(Map::new()) } else { serde_json::from_slice(&given).ok() };
-    let given: Map<String, Value> = given.ok_or_else(|| Problem::refused(ErrorCode::NoAnswer).at(index))?;
-    ApiResponse::json(index, &Object::new(given))
+    let reply = reply.await.map_err(|problem| problem.at(index))?;
+    let reply = if reply.is_empty() { Some(Map::new()) } else { serde_json::from_slice(&reply).ok() };
+    let reply: Map<String, Value> = reply.ok_or_else(|| Problem::refused(ErrorCode::NoAnswer).at(index))?;
+    ApiResponse::new(index, &Object::new(reply.into()))
 }
 
-fn absent(component: &Component, who: &str) -> Problem {
+fn absent(component: &Component, subject: &str) -> Problem {
     let code = ErrorCode::ComponentUnreachable;
-    Problem::refused_for(code, format!("{}: {who} no '{}'", code.message(), component.name))
+    Problem::refused_for(code, format!("{}: {subject} no '{}'", code.message(), component.name))
 }
 
 /// Components that report statistics.
@@ -189,8 +191,8 @@ pub(crate) async fn statistics(
     State(app): State<Arc<App>>,
     PathParams((agent, of)): PathParams<(AgentRef, StatisticsOf)>,
     _: Params<NoParams>,
-) -> Result<ApiResponse, Problem> {
-    const WORDS: ResultMessages = ResultMessages {
+) -> Result<ApiResponse<Items<Anything>>, Problem> {
+    const MESSAGES: ResultMessages = ResultMessages {
         all: "Statistical information for each agent was returned",
         some: "Statistical information for some agents was not returned",
         none: "No statistical information was returned",
@@ -198,44 +200,43 @@ pub(crate) async fn statistics(
     caller.need_agent(Action::AgentRead, &agent)?;
     caller.require_linearizable()?;
     let (mut items, mut failures) = (Vec::new(), FailedItems::default());
-    let told = match (&agent, caller.agent(&agent)) {
+    let reported = match (&agent, caller.agent(&agent)) {
         (AgentRef::Id(AgentId::MANAGER), _) => Err(match of {
             StatisticsOf::Agent => ErrorCode::NotOfManager,
             StatisticsOf::Logcollector => ErrorCode::ComponentUnreachable,
         }),
         (_, None) => Err(ErrorCode::UnknownAgent),
-        (_, Some(record)) => match may_tell_statistics(record) {
+        (_, Some(record)) => match check_statistics_support(record) {
             Ok(()) => {
                 let component = match of {
                     StatisticsOf::Agent => "agent",
                     StatisticsOf::Logcollector => "logcollector",
                 };
-                let told = component_statistics::request(&app, record.id, component).await;
-                told.map_err(|problem| problem.at(caller.view.index))?
+                let reported = component_statistics::request(&app, record.id, component).await;
+                reported.map_err(|problem| problem.at(caller.view.index))?
             }
             Err(code) => Err(code),
         },
     };
-    match told {
-        Ok(state) => items.push(state),
+    match reported {
+        Ok(state) => items.push(state.into()),
         Err(code) => failures.add(code, agent),
     }
-    let total = items.len();
-    ApiResponse::json(caller.view.index, &ItemsResponse::new(items, total, &failures, WORDS))
+    ApiResponse::items(caller.view.index, items, &failures, MESSAGES)
 }
 
-fn may_tell_statistics(record: &Agent) -> Result<(), ErrorCode> {
+fn check_statistics_support(record: &Agent) -> Result<(), ErrorCode> {
     match () {
         () if record.status != Status::Active => Err(ErrorCode::NotActive),
         () if record.report.version.is_none() => Err(ErrorCode::UnknownVersion),
-        () if is_older_than(record, TELLS_STATISTICS) => Err(ErrorCode::AgentTooOld),
+        () if is_older_than(record, STATISTICS_SINCE) => Err(ErrorCode::AgentTooOld),
         () => Ok(()),
     }
 }
 
 /// Checks whether an agent reported an earlier version. Agents without a reported version are accepted.
 fn is_older_than(record: &Agent, version: [u32; 3]) -> bool {
-    record.report.version.as_ref().is_some_and(|told| numbers(told.as_str()) < version)
+    record.report.version.as_ref().is_some_and(|reported| numbers(reported.as_str()) < version)
 }
 
 /// Parses `daemons_list`. The names are checked, but have no effect.
@@ -257,8 +258,8 @@ pub(crate) async fn daemons(
     caller: ReadContext,
     PathParams(agent): PathParams<AgentRef>,
     _: Params<DaemonParams>,
-) -> Result<ApiResponse, Problem> {
-    const WORDS: ResultMessages = ResultMessages {
+) -> Result<ApiResponse<Items<Anything>>, Problem> {
+    const MESSAGES: ResultMessages = ResultMessages {
         all: "Statistical information for each daemon was returned",
         some: "Statistical information for some daemons was not returned",
         none: "No statistical information was returned",
@@ -272,7 +273,7 @@ pub(crate) async fn daemons(
     };
     let mut failures = FailedItems::default();
     failures.add(code, agent);
-    ApiResponse::json(caller.view.index, &ItemsResponse::new([0_u8; 0], 0, &failures, WORDS))
+    ApiResponse::items(caller.view.index, Vec::new(), &failures, MESSAGES)
 }
 
 #[cfg(test)]

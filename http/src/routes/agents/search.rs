@@ -52,7 +52,7 @@ impl<'a> AgentSearch<'a> {
             Value::Missing => false,
             Value::Id(id) => self.search.number() == Some(id.get().into()),
             Value::Number(number) => self.search.is_in_number(number.into()),
-            Value::At(stamp) => self.search.is_in_number(stamp.as_secs()),
+            Value::At(at) => self.search.is_in_number(at.as_secs()),
             Value::Text(text) => self.texts.of(text.as_bytes(), || self.search.is_in(text)),
             Value::Groups(names) => self.groups.of(names, || self.search.is_in(&joined(names))),
         }

@@ -20,7 +20,7 @@ use crate::routes::agents::filter::Filter;
 ///
 /// # Errors
 /// If the caller lacks the permission for all listed agents, or if the state cannot be read.
-pub(crate) async fn chosen(
+pub(crate) async fn select_agents(
     app: &App,
     writer: &WriteContext,
     list: Option<AgentList>,

@@ -54,7 +54,7 @@ impl<'a> Key<'a> {
             Value::Missing => Self::Missing,
             Value::Id(id) => Self::Number(id.get().into()),
             Value::Number(number) => Self::Number(number.into()),
-            Value::At(stamp) => Self::Number(stamp.as_secs()),
+            Value::At(at) => Self::Number(at.as_secs()),
             Value::Text(text) => Self::Text(text),
             Value::Groups(names) => Self::Groups(names),
         }

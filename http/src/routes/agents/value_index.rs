@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use muster_control::Control;
 
 use super::field::Field;
-use super::row::{Row, Value, system_value, told};
+use super::row::{Row, Value, reported, system_value};
 use super::sort_key::Key;
 use crate::list::{Page, Sort};
 
@@ -59,7 +59,7 @@ fn counted(control: &Control, field: Field) -> Option<Vec<(Value<'_>, u32)>> {
         Field::Version => Some(
             counters
                 .versions()
-                .map(|(version, count)| (told(version).map_or(Value::Missing, Value::Text), count))
+                .map(|(version, count)| (reported(version).map_or(Value::Missing, Value::Text), count))
                 .collect(),
         ),
         Field::OsArch

@@ -2,8 +2,6 @@
 
 use sha2::{Digest as _, Sha256};
 
-use crate::hex::hex;
-
 /// Returns a UUID (version 8) that is derived from the cluster's name. It is the same on all nodes.
 pub(crate) fn uuid(cluster_name: &str) -> String {
     let sum = Sha256::digest(format!("muster cluster {cluster_name}"));
@@ -11,7 +9,7 @@ pub(crate) fn uuid(cluster_name: &str) -> String {
     bytes.copy_from_slice(&sum[..16]);
     bytes[6] = bytes[6] & 0x0f | 0x80;
     bytes[8] = bytes[8] & 0x3f | 0x80;
-    let digits = hex(&bytes);
+    let digits = hex::encode(bytes);
     [&digits[..8], &digits[8..12], &digits[12..16], &digits[16..20], &digits[20..]].join("-")
 }
 
@@ -20,7 +18,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_cluster_has_one_uuid_and_another_one_another() {
+    fn the_uuid_depends_on_the_cluster_name() {
         assert_eq!(uuid("wazuh"), uuid("wazuh"));
         assert_ne!(uuid("wazuh"), uuid("wazuh2"));
         let parts = uuid("wazuh").split('-').map(str::len).collect::<Vec<_>>();

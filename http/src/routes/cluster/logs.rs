@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use axum::extract::State;
-use muster_api::ApiTimestamp;
+use muster_api::wazuh::manager::{self as api, LevelCounts, LogCounts};
+use muster_api::{ApiTimestamp, Items};
 use muster_control::Action;
-use serde::Serialize;
 use serde_json::json;
 use tokio::time::Instant;
 
-use super::chosen;
+use super::select_nodes;
 use crate::app::App;
 use crate::extract::read_context::ReadContext;
 use crate::list::json_objects::ObjectList;
@@ -20,14 +20,14 @@ use crate::request::format;
 use crate::request::params::{FromQuery, NoParams, NodeRef, Params, PathParams};
 use crate::request::query::Query;
 use crate::response::api_response::ApiResponse;
-use crate::response::envelope::{FailedItems, ItemsResponse, ResultMessages};
+use crate::response::envelope::{FailedItems, ResultMessages};
 use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
 
 /// Maximum number of lines in a response.
 const MAX_LIMIT: usize = 500;
 
-const WORDS: ResultMessages = ResultMessages {
+const MESSAGES: ResultMessages = ResultMessages {
     all: "The log was read",
     some: "Some of the log could not be read",
     none: "There is no such line in the log, or it could not be read",
@@ -77,7 +77,7 @@ pub(in crate::routes) async fn node_logs(
     State(app): State<Arc<App>>,
     PathParams(NodeRef(name)): PathParams<NodeRef>,
     Params(params): Params<LogParams>,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Items<api::LogLine>>, Problem> {
     list(&caller, &app, name, &params).await
 }
 
@@ -86,7 +86,7 @@ pub(in crate::routes) async fn local_node_logs(
     caller: ReadContext,
     State(app): State<Arc<App>>,
     Params(params): Params<LogParams>,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Items<api::LogLine>>, Problem> {
     list(&caller, &app, app.config().node_name.to_string(), &params).await
 }
 
@@ -96,7 +96,7 @@ pub(in crate::routes) async fn node_logs_summary(
     State(app): State<Arc<App>>,
     PathParams(NodeRef(name)): PathParams<NodeRef>,
     _: Params<NoParams>,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Items<LogCounts>>, Problem> {
     summarize(&caller, &app, name).await
 }
 
@@ -105,11 +105,16 @@ pub(in crate::routes) async fn local_node_logs_summary(
     caller: ReadContext,
     State(app): State<Arc<App>>,
     _: Params<NoParams>,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Items<LogCounts>>, Problem> {
     summarize(&caller, &app, app.config().node_name.to_string()).await
 }
 
-async fn list(caller: &ReadContext, app: &App, name: String, params: &LogParams) -> Result<ApiResponse, Problem> {
+async fn list(
+    caller: &ReadContext,
+    app: &App,
+    name: String,
+    params: &LogParams,
+) -> Result<ApiResponse<Items<api::LogLine>>, Problem> {
     let mut failures = FailedItems::default();
     let lines = lines(caller, app, name, &mut failures).await?;
     let objects = lines.iter().filter(|line| params.wants(line)).map(|line| {
@@ -121,22 +126,13 @@ async fn list(caller: &ReadContext, app: &App, name: String, params: &LogParams)
         })
     });
     let listed = params.list.list(objects)?;
-    ApiResponse::json(caller.view.index, &ItemsResponse::new(&listed.items, listed.total, &failures, WORDS))
+    ApiResponse::rows(caller.view.index, listed.items, listed.total, &failures, MESSAGES)
 }
 
-async fn summarize(caller: &ReadContext, app: &App, name: String) -> Result<ApiResponse, Problem> {
-    #[derive(Default, Serialize)]
-    struct Counts {
-        all: usize,
-        critical: usize,
-        debug: usize,
-        error: usize,
-        info: usize,
-        warning: usize,
-    }
+async fn summarize(caller: &ReadContext, app: &App, name: String) -> Result<ApiResponse<Items<LogCounts>>, Problem> {
     let mut failures = FailedItems::default();
     let lines = lines(caller, app, name, &mut failures).await?;
-    let mut by_tag: BTreeMap<&str, Counts> = BTreeMap::new();
+    let mut by_tag: BTreeMap<&str, LevelCounts> = BTreeMap::new();
     for line in &lines {
         let counts = by_tag.entry(&line.tag).or_default();
         counts.all += 1;
@@ -147,8 +143,9 @@ async fn summarize(caller: &ReadContext, app: &App, name: String) -> Result<ApiR
             LogLevel::Debug | LogLevel::Debug2 => &mut counts.debug,
         } += 1;
     }
-    let items: Vec<_> = by_tag.into_iter().map(|(tag, counts)| BTreeMap::from([(tag, counts)])).collect();
-    ApiResponse::json(caller.view.index, &ItemsResponse::new(&items, items.len(), &failures, WORDS))
+    let items: Vec<_> =
+        by_tag.into_iter().map(|(tag, counts)| LogCounts(BTreeMap::from([(tag.to_owned(), counts)]))).collect();
+    ApiResponse::items(caller.view.index, items, &failures, MESSAGES)
 }
 
 /// Requests the log lines from the node.
@@ -158,7 +155,7 @@ async fn lines(
     name: String,
     failures: &mut FailedItems,
 ) -> Result<Vec<LogLine>, Problem> {
-    let nodes = chosen(caller, app, Action::ClusterRead, Some(vec![name]), failures)?;
+    let nodes = select_nodes(caller, app, Action::ClusterRead, Some(vec![name]), failures)?;
     let Some((id, name)) = nodes.first().map(|(node, _)| (node.id, &node.name)) else { return Ok(Vec::new()) };
     let deadline = Instant::now() + app.config().request_timeout;
     let busy = || Problem::unavailable("too many requests to other nodes in progress");

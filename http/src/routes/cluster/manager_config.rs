@@ -6,7 +6,7 @@ use std::time::Duration;
 use muster_control::Control;
 use serde_json::{Map, Value, json};
 
-use super::node_config::LocalConfig;
+use super::node_config::cluster_settings;
 use crate::app::App;
 use crate::config::ManagerSettings;
 use crate::response::error_code::ErrorCode;
@@ -29,39 +29,39 @@ pub(crate) fn section(
         ("request", "remote") => json!({"remote": [remote(settings)]}),
         ("request" | "monitor", "global") => json!({"global": global(settings)}),
         ("auth", _) => {
-            let mut told = json!({"auth": auth(settings)});
+            let mut content = json!({"auth": auth(settings)});
             if let Some(password) = &settings.enrollment_password {
-                told["authd.pass"] = if sees_secrets { password.reveal() } else { "*****" }.into();
+                content["authd.pass"] = if sees_secrets { password.reveal() } else { "*****" }.into();
             }
-            told
+            content
         }
         ("com", "active-response") => json!({"active-response": active_response()}),
         ("com", "logging") => json!({"logging": logging(settings)}),
-        ("com", "cluster") => json!({"cluster": LocalConfig::new(app, control)}),
+        ("com", "cluster") => json!({"cluster": cluster_settings(app, control)}),
         ("com" | "monitor" | "request" | "wazuh-db", _) => json!({}),
         _ => return None,
     })
 }
 
-/// Returns all settings, as the configuration file of a Wazuh manager would contain them. `wanted` selects one section, and
+/// Returns all settings, as the configuration file of a Wazuh manager would contain them. `selection` selects one section, and
 /// one field of it.
 ///
 /// # Errors
 /// If there is no such section or field.
-pub(crate) fn whole(app: &App, control: &Control, wanted: (Option<&str>, Option<&str>)) -> Result<Value, ErrorCode> {
+pub(crate) fn whole(app: &App, control: &Control, selection: (Option<&str>, Option<&str>)) -> Result<Value, ErrorCode> {
     let settings = &app.config().manager;
     let mut sections = json!({
         "global": global(settings),
         "remote": [remote(settings)],
         "auth": auth(settings),
-        "cluster": LocalConfig::new(app, control),
+        "cluster": cluster_settings(app, control),
         "active-response": active_response(),
         "logging": logging(settings),
     });
-    let (Some(section), field) = wanted else { return Ok(sections) };
-    let told = sections.get_mut(section).map(Value::take).ok_or(ErrorCode::NoSection)?;
-    let Some(field) = field else { return Ok(json!({section: told})) };
-    let place = if told.is_array() { &told[0] } else { &told };
+    let (Some(section), field) = selection else { return Ok(sections) };
+    let content = sections.get_mut(section).map(Value::take).ok_or(ErrorCode::NoSection)?;
+    let Some(field) = field else { return Ok(json!({section: content})) };
+    let place = if content.is_array() { &content[0] } else { &content };
     let value = place.get(field).ok_or(ErrorCode::NoField)?;
     Ok(json!({section: {field: value}}))
 }
@@ -113,8 +113,8 @@ const fn yes_no(flag: bool) -> &'static str {
     if flag { "yes" } else { "no" }
 }
 
-fn seconds(span: Duration) -> String {
-    format!("{}s", span.as_secs())
+fn seconds(duration: Duration) -> String {
+    format!("{}s", duration.as_secs())
 }
 
 fn remote(settings: &ManagerSettings) -> Value {
@@ -140,7 +140,7 @@ fn global(settings: &ManagerSettings) -> Value {
 
 fn auth(settings: &ManagerSettings) -> Value {
     let force = &settings.force;
-    let disconnected_for = Duration::from_millis(force.disconnected_for.map_or(0, |span| span.get()));
+    let disconnected_for = Duration::from_millis(force.disconnected_for.map_or(0, |duration| duration.get()));
     json!({
         "disabled": "no",
         "remote_enrollment": "yes",

@@ -3,16 +3,17 @@
 use std::sync::Arc;
 
 use axum::extract::State;
+use muster_api::Items;
+use muster_api::wazuh::manager::{DaemonState, NodeDaemons, NodeInfo};
 use muster_control::{Action, Node};
 use serde::Serialize;
-use serde_json::{Map, Value};
 
-use super::{NODES, chosen};
+use super::{NODES, select_nodes};
 use crate::app::App;
 use crate::extract::read_context::ReadContext;
 use crate::request::params::{NoParams, NodeRef, Params, PathParams};
 use crate::response::api_response::ApiResponse;
-use crate::response::envelope::{FailedItems, ItemsResponse};
+use crate::response::envelope::FailedItems;
 use crate::response::problem::Problem;
 use crate::routes::cluster::cluster_uuid;
 
@@ -53,27 +54,13 @@ pub(super) fn is_up(node: &Node) -> bool {
     node.lease_until.is_some()
 }
 
-#[derive(Serialize)]
-struct Info {
-    path: &'static str,
-    version: String,
-    #[serde(rename = "type")]
-    kind: &'static str,
-    max_agents: &'static str,
-    openssl_support: &'static str,
-    tz_offset: &'static str,
-    tz_name: &'static str,
-    /// UUID of the cluster. Wazuh's workers have none, but the dashboard rejects logins at a node without it.
-    uuid: String,
-}
-
 /// Returns the state of the daemons of a node.
 pub(in crate::routes) async fn node_status(
     caller: ReadContext,
     State(app): State<Arc<App>>,
     PathParams(NodeRef(name)): PathParams<NodeRef>,
     _: Params<NoParams>,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Items<NodeDaemons>>, Problem> {
     status(&caller, &app, name)
 }
 
@@ -82,7 +69,7 @@ pub(in crate::routes) async fn local_node_status(
     caller: ReadContext,
     State(app): State<Arc<App>>,
     _: Params<NoParams>,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Items<NodeDaemons>>, Problem> {
     status(&caller, &app, app.config().node_name.to_string())
 }
 
@@ -92,7 +79,7 @@ pub(in crate::routes) async fn node_info(
     State(app): State<Arc<App>>,
     PathParams(NodeRef(name)): PathParams<NodeRef>,
     _: Params<NoParams>,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Items<NodeInfo>>, Problem> {
     info(&caller, &app, name)
 }
 
@@ -101,39 +88,40 @@ pub(in crate::routes) async fn local_node_info(
     caller: ReadContext,
     State(app): State<Arc<App>>,
     _: Params<NoParams>,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Items<NodeInfo>>, Problem> {
     info(&caller, &app, app.config().node_name.to_string())
 }
 
-fn status(caller: &ReadContext, app: &App, name: String) -> Result<ApiResponse, Problem> {
+fn status(caller: &ReadContext, app: &App, name: String) -> Result<ApiResponse<Items<NodeDaemons>>, Problem> {
     one(caller, app, name, |node| {
-        let state = |part| if part != Part::Absent && is_up(node) { "running" } else { "stopped" };
-        DAEMONS.iter().map(|(daemon, part)| ((*daemon).to_owned(), state(*part).into())).collect::<Map<String, Value>>()
+        let state =
+            |part| if part != Part::Absent && is_up(node) { DaemonState::Running } else { DaemonState::Stopped };
+        NodeDaemons(DAEMONS.iter().map(|(daemon, part)| ((*daemon).to_owned(), state(*part))).collect())
     })
 }
 
-fn info(caller: &ReadContext, app: &App, name: String) -> Result<ApiResponse, Problem> {
-    one(caller, app, name, |_| Info {
-        path: "/",
+fn info(caller: &ReadContext, app: &App, name: String) -> Result<ApiResponse<Items<NodeInfo>>, Problem> {
+    one(caller, app, name, |_| NodeInfo {
+        path: "/".to_owned(),
         version: app.config().manager_version.to_string(),
-        kind: "server",
-        max_agents: "unlimited",
-        openssl_support: "yes",
-        tz_offset: "+0000",
-        tz_name: "UTC",
-        uuid: cluster_uuid::uuid(&app.config().cluster_name),
+        kind: "server".to_owned(),
+        max_agents: "unlimited".to_owned(),
+        openssl_support: "yes".to_owned(),
+        tz_offset: "+0000".to_owned(),
+        tz_name: "UTC".to_owned(),
+        uuid: Some(cluster_uuid::uuid(&app.config().cluster_name)),
     })
 }
 
-/// Returns the result of `tell` for one node. An unknown node becomes a failure.
+/// Returns the result of `describe` for one node. An unknown node becomes a failure.
 fn one<T: Serialize>(
     caller: &ReadContext,
     app: &App,
     name: String,
-    tell: impl Fn(&Node) -> T,
-) -> Result<ApiResponse, Problem> {
+    describe: impl Fn(&Node) -> T,
+) -> Result<ApiResponse<Items<T>>, Problem> {
     let mut failures = FailedItems::default();
-    let nodes = chosen(caller, app, Action::ClusterRead, Some(vec![name]), &mut failures)?;
-    let told: Vec<T> = nodes.into_iter().map(|(node, _)| tell(node)).collect();
-    ApiResponse::json(caller.view.index, &ItemsResponse::new(&told, told.len(), &failures, NODES))
+    let nodes = select_nodes(caller, app, Action::ClusterRead, Some(vec![name]), &mut failures)?;
+    let items: Vec<T> = nodes.into_iter().map(|(node, _)| describe(node)).collect();
+    ApiResponse::items(caller.view.index, items, &failures, NODES)
 }

@@ -1,7 +1,7 @@
-//! Requests of clients that one certain node has to answer. The replicated state contains neither the settings nor the
+//! Requests of clients that one certain node has to handle. The replicated state contains neither the settings nor the
 //! statistics of nodes, and each node has its own upstream manager.
 //!
-//! The node that the client asked checks the permissions and sends the request. A reply can be longer than a message
+//! The node that receives the request checks the permissions and forwards it. A reply can be longer than a message
 //! between nodes, so it is sent in parts.
 
 use axum::body::Body;
@@ -80,7 +80,7 @@ pub(crate) fn split<T: for<'a> Deserialize<'a>>(message: &Bytes) -> Option<(T, B
     Some((serde_json::from_slice(&message[..end]).ok()?, message.slice(end + 1..)))
 }
 
-/// Returns the time until which a node can answer. It may wait for its upstream manager, whose timeout must come first.
+/// Returns the time until which a node can reply. It may wait for its upstream manager, whose timeout must come first.
 pub(crate) fn deadline(config: &ApiConfig) -> Instant {
     let timeout = config.upstream.as_ref().map_or(config.request_timeout, |upstream| upstream.timeout);
     Instant::now() + timeout.max(config.request_timeout) + config.request_timeout / 2
@@ -170,8 +170,8 @@ mod tests {
     fn a_message_is_a_line_and_a_body() {
         let body = Bytes::from_static(b"a\nb\0\xff");
         let message = NodeMessage::Continue { reply: 7, from: 3 };
-        let (told, rest): (NodeMessage, Bytes) = split(&joined(&message, &body)).unwrap();
-        assert!(matches!(told, NodeMessage::Continue { reply: 7, from: 3 }) && rest == body);
+        let (head, rest): (NodeMessage, Bytes) = split(&joined(&message, &body)).unwrap();
+        assert!(matches!(head, NodeMessage::Continue { reply: 7, from: 3 }) && rest == body);
         for malformed in ["", "{}", "{}\n", "nothing\n"] {
             assert!(split::<NodeMessage>(&Bytes::from_static(malformed.as_bytes())).is_none(), "{malformed:?}");
         }

@@ -55,9 +55,9 @@ impl MetricValues {
     fn sum(&self, name: &str, labels: &[&str]) -> u64 {
         let value = |line: &str| {
             let (label, value) = line.strip_prefix(name)?.rsplit_once(' ')?;
-            let is_wanted =
-                labels.is_empty() || labels.iter().any(|wanted| label.ends_with(&format!("=\"{wanted}\"}}")));
-            if is_wanted && (label.is_empty() || label.starts_with('{')) { value.parse::<u64>().ok() } else { None }
+            let is_selected =
+                labels.is_empty() || labels.iter().any(|selected| label.ends_with(&format!("=\"{selected}\"}}")));
+            if is_selected && (label.is_empty() || label.starts_with('{')) { value.parse::<u64>().ok() } else { None }
         };
         self.0.lines().filter_map(value).sum()
     }
@@ -69,7 +69,7 @@ struct Received {
     keepalives: u64,
     startups: u64,
     shutdowns: u64,
-    answers: u64,
+    replies: u64,
     discarded: u64,
     connections: u64,
 }
@@ -83,14 +83,14 @@ impl Received {
             keepalives: messages(&["keepalive"]),
             startups: messages(&["startup"]),
             shutdowns: messages(&["shutdown"]),
-            answers: messages(&["answer"]),
+            replies: messages(&["answer"]),
             discarded: values.sum("muster_agent_events_dropped_total", &[]),
             connections: values.sum("muster_agent_connections", &[]),
         })
     }
 
     fn control(&self) -> u64 {
-        self.keepalives + self.startups + self.shutdowns + self.answers
+        self.keepalives + self.startups + self.shutdowns + self.replies
     }
 }
 
@@ -124,7 +124,7 @@ pub(crate) fn receiver(app: &App, control: &Control) -> Result<DaemonStatistics,
                         "keepalive": received.keepalives,
                         "startup": received.startups,
                         "shutdown": received.shutdowns,
-                        "request": received.answers,
+                        "request": received.replies,
                     },
                     "discarded": received.discarded,
                 },

@@ -4,35 +4,30 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use futures_util::future::join_all;
+use muster_api::Items;
+use muster_api::wazuh::cluster::NodeReload;
 use muster_control::{Action, Resource};
-use serde::Serialize;
 use serde_json::Value;
 
 use super::node_request::{NodeRequest, deadline};
-use super::{NodesList, chosen, readable};
+use super::{NodesList, readable, select_nodes};
 use crate::app::App;
 use crate::extract::body::NoBody;
 use crate::extract::write_context::WriteContext;
 use crate::request::params::Params;
 use crate::response::api_response::ApiResponse;
-use crate::response::envelope::{FailedItems, ItemsResponse, ResultMessages};
+use crate::response::envelope::{FailedItems, ResultMessages};
 use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
 
 /// Path of the request to one node.
 pub(crate) const RELOAD: &str = "/manager/analysisd/reload";
 
-const WORDS: ResultMessages = ResultMessages {
+const MESSAGES: ResultMessages = ResultMessages {
     all: "The ruleset was reloaded on all selected nodes",
     some: "The ruleset was not reloaded on some nodes",
     none: "The ruleset was not reloaded on any node",
 };
-
-#[derive(Serialize)]
-struct Reloaded<'a> {
-    name: &'a str,
-    msg: String,
-}
 
 /// Requests the reload from all nodes, or from the listed ones.
 pub(in crate::routes) async fn reload(
@@ -40,32 +35,35 @@ pub(in crate::routes) async fn reload(
     State(app): State<Arc<App>>,
     Params(NodesList(names)): Params<NodesList>,
     _: NoBody,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Items<NodeReload>>, Problem> {
     writer.refuse_key()?;
     let caller = writer.read(&app).await?;
     let (is_implicit, mut failures) = (names.is_none(), FailedItems::default());
     let may_read = caller.scope(Action::ClusterRead);
     let names = names.map(|names| readable(names, &may_read, &mut failures)).transpose()?;
-    let mut nodes = chosen(&caller, &app, Action::ClusterRestart, names, &mut failures)?;
+    let mut nodes = select_nodes(&caller, &app, Action::ClusterRestart, names, &mut failures)?;
     nodes.retain(|(node, _)| may_read.allows(Resource::Node(&node.name)));
     if is_implicit && nodes.is_empty() {
         return Err(Problem::denied(Action::ClusterRestart).at(caller.view.index));
     }
     let deadline = deadline(app.config());
-    let asked = join_all(nodes.iter().map(|(node, _)| {
+    let replies = join_all(nodes.iter().map(|(node, _)| {
         let (method, path, user) = ("PUT".to_owned(), RELOAD.to_owned(), writer.user().to_string());
         NodeRequest { method, path, user, ..NodeRequest::default() }.send(&app, node.id, deadline)
     }));
     let mut reloaded = Vec::new();
-    for (reply, (node, _)) in asked.await.into_iter().zip(&nodes) {
+    for (reply, (node, _)) in replies.await.into_iter().zip(&nodes) {
         let body: Option<Value> = reply.ok().and_then(|reply| serde_json::from_slice(&reply.body).ok());
         match body.filter(|body| body["error"] == 0) {
             Some(body) => {
-                let told = body.pointer("/data/affected_items/0/msg").unwrap_or(&body["message"]);
-                reloaded.push(Reloaded { name: node.name.as_str(), msg: told.as_str().unwrap_or_default().to_owned() });
+                let message = body.pointer("/data/affected_items/0/msg").unwrap_or(&body["message"]);
+                reloaded.push(NodeReload {
+                    name: node.name.to_string(),
+                    msg: message.as_str().unwrap_or_default().to_owned(),
+                });
             }
             None => failures.add(ErrorCode::NotReloaded, &node.name),
         }
     }
-    ApiResponse::json(caller.view.index, &ItemsResponse::new(&reloaded, reloaded.len(), &failures, WORDS))
+    ApiResponse::items(caller.view.index, reloaded, &failures, MESSAGES)
 }

@@ -4,11 +4,12 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use axum::extract::State;
+use muster_api::Items;
 use muster_control::{Action, Change, FeatureLevel, MaintainNodes, MaintenanceStep, Node, NodeId, Resource};
 use tokio::time::Instant;
 
 use super::node_info::is_up;
-use super::{chosen, readable};
+use super::{readable, select_nodes};
 use crate::app::App;
 use crate::extract::body::NoBody;
 use crate::extract::write_context::WriteContext;
@@ -16,12 +17,12 @@ use crate::request::format;
 use crate::request::params::{Common, FromQuery, OnlyPretty, Params};
 use crate::request::query::Query;
 use crate::response::api_response::ApiResponse;
-use crate::response::envelope::{FailedItems, ItemsResponse, ResultMessages};
+use crate::response::envelope::{FailedItems, ResultMessages};
 use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
 use crate::routes::cluster::rolling_restart;
 
-const WORDS: ResultMessages = ResultMessages {
+const MESSAGES: ResultMessages = ResultMessages {
     all: "All selected nodes restart, one after the other",
     some: "Some nodes do not restart",
     none: "No node restarts",
@@ -43,7 +44,7 @@ pub(in crate::routes) async fn restart_nodes(
     State(app): State<Arc<App>>,
     Params(RestartParams(names)): Params<RestartParams>,
     _: NoBody,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Items<String>>, Problem> {
     restart(&writer, &app, names).await
 }
 
@@ -53,13 +54,17 @@ pub(in crate::routes) async fn restart_local_node(
     State(app): State<Arc<App>>,
     _: Params<OnlyPretty>,
     _: NoBody,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Items<String>>, Problem> {
     restart(&writer, &app, Some(vec![app.config().node_name.to_string()])).await
 }
 
 /// Orders a rolling restart and returns before it ends. The response lists the nodes that the caller may not restart, so
 /// the permission is also checked here, on a linearizable read.
-async fn restart(writer: &WriteContext, app: &App, names: Option<Vec<String>>) -> Result<ApiResponse, Problem> {
+async fn restart(
+    writer: &WriteContext,
+    app: &App,
+    names: Option<Vec<String>>,
+) -> Result<ApiResponse<Items<String>>, Problem> {
     writer.refuse_key()?;
     let caller = writer.read(app).await?;
     let index = caller.view.index;
@@ -67,7 +72,7 @@ async fn restart(writer: &WriteContext, app: &App, names: Option<Vec<String>>) -
     let may_read = caller.scope(Action::ClusterRead);
     let names = names.map(|names| readable(names, &may_read, &mut failures)).transpose();
     let names = names.map_err(|problem| problem.at(index))?;
-    let nodes = chosen(&caller, app, Action::ClusterRestart, names, &mut failures);
+    let nodes = select_nodes(&caller, app, Action::ClusterRestart, names, &mut failures);
     let mut nodes = nodes.map_err(|problem| problem.at(index))?;
     nodes.retain(|(node, _)| may_read.allows(Resource::Node(&node.name)));
     if is_implicit && nodes.is_empty() {
@@ -90,8 +95,8 @@ async fn restart(writer: &WriteContext, app: &App, names: Option<Vec<String>>) -
             rolling_restart::restart_without_log(app.replica(), nodes).await?;
         }
     }
-    let names: Vec<&str> = up.iter().map(|node| node.name.as_str()).collect();
-    ApiResponse::json(index, &ItemsResponse::new(&names, names.len(), &failures, WORDS)).map(ApiResponse::accepted)
+    let names = up.iter().map(|node| node.name.to_string()).collect();
+    ApiResponse::items(index, names, &failures, MESSAGES).map(ApiResponse::accepted)
 }
 
 /// Returns the response if a node that does not run prevents the restart of the others.

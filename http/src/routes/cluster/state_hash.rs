@@ -9,7 +9,6 @@ use serde::Serialize;
 
 use crate::app::App;
 use crate::extract::read_context::ReadContext;
-use crate::hex::hex;
 use crate::request::params::{NoParams, Params};
 use crate::response::api_response::ApiResponse;
 use crate::response::problem::Problem;
@@ -34,7 +33,7 @@ pub(in crate::routes) async fn state(
     let (view, node_id) = (app.replica().view(), app.replica().node_id().get());
     let agents = view.control.agents().len();
     let hash = move |view: &View| {
-        let (index, sha256) = (view.index, hex(&view.state_hash()));
+        let (index, sha256) = (view.index, hex::encode(view.state_hash()));
         ApiResponse::json(index, &StateHash { node_id, index: index.get(), sha256 })
     };
     app.scan(view, agents, hash).await

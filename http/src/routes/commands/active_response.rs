@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use axum::extract::State;
+use muster_api::Items;
 use muster_control::{ActiveResponse, AlertText, CommandKind, InvalidText, ResponseName, Shared, ShortText};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -17,7 +18,7 @@ use crate::response::api_response::ApiResponse;
 use crate::response::envelope::ResultMessages;
 use crate::response::problem::Problem;
 
-const WORDS: ResultMessages = ResultMessages {
+const MESSAGES: ResultMessages = ResultMessages {
     all: "Active response command was sent to all agents",
     some: "Active response command was not sent to some agents",
     none: "Active response command was not sent to any agent",
@@ -53,10 +54,10 @@ pub(crate) async fn run(
     State(app): State<Arc<App>>,
     Params(Targets(list)): Params<Targets>,
     Json(body): Json<Body>,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Items<String>>, Problem> {
     let active_response = Some(Shared::new(response(body)?));
-    let order = CommandSpec { kind: CommandKind::ActiveResponse, active_response };
-    to_agents(&app, &writer, (order, WORDS), list).await
+    let spec = CommandSpec { kind: CommandKind::ActiveResponse, active_response };
+    to_agents(&app, &writer, (spec, MESSAGES), list).await
 }
 
 /// Checks the request and converts it.
@@ -103,7 +104,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_agents_can_be_told_is_taken() {
+    fn commands_that_agents_cannot_parse_are_refused() {
         let whole = r#"{"command": "!x", "arguments": ["-", "a b"], "alert": {"data": {"a": [1]}}}"#;
         let response = read(whole).unwrap();
         assert_eq!(response.arguments.len(), 2);
@@ -127,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn what_the_log_carries_is_bounded() {
+    fn arguments_and_alert_have_a_size_limit() {
         let of = |arguments: usize, bytes: usize| {
             let arguments = vec!["x".repeat(bytes); arguments];
             response(Body { command: "!x".to_owned(), arguments, alert: None })

@@ -1,5 +1,6 @@
 //! Upgrades in the form of Wazuh tasks: one task for each agent (`docs/reference/wazuh-api.md`, sections 2.11 and 2.12).
 
+use muster_api::wazuh::upgrades::UpgradeCommand;
 use muster_control::{AgentId, CommandHead, Control, Delivery, Reason, Stage, StopCause, Timestamp, Upgrade};
 
 use crate::routes::agents::row::node_name;
@@ -57,11 +58,11 @@ impl<'a> Task<'a> {
         upgrades.map(|command| command.deliveries.len()).sum()
     }
 
-    /// Returns the name of the Wazuh command.
-    pub(crate) fn command(&self) -> &'static str {
+    /// Returns the kind of the upgrade.
+    pub(crate) fn command(&self) -> UpgradeCommand {
         match self.head.upgrade.as_deref() {
-            Some(Upgrade::File(_)) => "upgrade_custom",
-            Some(Upgrade::Release(_)) | None => "upgrade",
+            Some(Upgrade::File(_)) => UpgradeCommand::UpgradeCustom,
+            Some(Upgrade::Release(_)) | None => UpgradeCommand::Upgrade,
         }
     }
 

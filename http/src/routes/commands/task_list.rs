@@ -1,6 +1,7 @@
 //! Lists of tasks: filter, search, sort, page and JSON representation.
 
-use muster_api::ApiTimestamp;
+use muster_api::wazuh::upgrades as api;
+use muster_api::{ApiTimestamp, Items};
 use muster_control::Timestamp;
 use muster_raft::View;
 use serde::ser::{Serialize, SerializeMap, Serializer};
@@ -12,10 +13,10 @@ use crate::request::format;
 use crate::request::params::{AgentList, take_numbers};
 use crate::request::query::Query;
 use crate::response::api_response::ApiResponse;
-use crate::response::envelope::{FailedItems, Id, ItemsResponse, ResultMessages};
+use crate::response::envelope::{FailedItems, ResultMessages};
 use crate::response::problem::Problem;
 
-const WORDS: ResultMessages = ResultMessages {
+const MESSAGES: ResultMessages = ResultMessages {
     all: "All specified task's status were returned",
     some: "Some status were not returned",
     none: "No status was returned",
@@ -82,7 +83,7 @@ impl TaskParams {
         })
     }
 
-    fn is_wanted(&self, task: &Task<'_>, now: Timestamp) -> bool {
+    fn is_selected(&self, task: &Task<'_>, now: Timestamp) -> bool {
         let is_found = |search: &Search| FIELDS.iter().any(|(_, field, _)| contains(search, task.fact(*field)));
         self.tasks.as_ref().is_none_or(|ids| ids.contains(&task.id))
             && self.agents.as_ref().is_none_or(|agents| agents.ids.binary_search(&task.agent).is_ok())
@@ -96,11 +97,11 @@ impl TaskParams {
 ///
 /// # Errors
 /// If the response cannot be serialized.
-pub(crate) fn list(view: &View, params: &TaskParams) -> Result<ApiResponse, Problem> {
+pub(crate) fn list(view: &View, params: &TaskParams) -> Result<ApiResponse<Items<api::Task>>, Problem> {
     let now = view.control.clock();
-    let wanted = Task::all(&view.control).filter(|task| params.is_wanted(task, now));
+    let selected = Task::all(&view.control).filter(|task| params.is_selected(task, now));
     let list = &params.list;
-    let (tasks, total) = first_in_order(wanted, list.page.end(), |left, right| {
+    let (tasks, total) = first_in_order(selected, list.page.end(), |left, right| {
         let order = list.sort.as_ref().map(|sort| {
             let by = |field: &Field| left.key(*field).cmp(&right.key(*field));
             let order = sort.fields.iter().map(by).find(|order| order.is_ne()).unwrap_or(std::cmp::Ordering::Equal);
@@ -109,14 +110,14 @@ pub(crate) fn list(view: &View, params: &TaskParams) -> Result<ApiResponse, Prob
         order.unwrap_or(std::cmp::Ordering::Equal).then(left.id.cmp(&right.id))
     });
     let rows: Vec<Row<'_>> = list.page.of(tasks.into_iter()).map(|task| Row(task, list.select.as_deref())).collect();
-    ApiResponse::json(view.index, &ItemsResponse::new(rows, total, &FailedItems::default(), WORDS))
+    ApiResponse::rows(view.index, rows, total, &FailedItems::default(), MESSAGES)
 }
 
 fn contains(search: &Search, fact: Option<FieldValue<'_>>) -> bool {
     match fact {
         None => false,
         Some(FieldValue::Number(number)) => search.is_numeric() && search.is_in(&number.to_string()),
-        Some(FieldValue::At(stamp)) => search.is_numeric() && search.is_in(&stamp.as_secs().to_string()),
+        Some(FieldValue::At(at)) => search.is_numeric() && search.is_in(&at.as_secs().to_string()),
         Some(FieldValue::Text(text)) => search.is_in(text),
     }
 }
@@ -128,7 +129,7 @@ impl<'a> Task<'a> {
             Field::Agent => Some(FieldValue::Number(self.agent.get().into())),
             Field::Node => self.node.map(FieldValue::Text),
             Field::Module => Some(FieldValue::Text(MODULE)),
-            Field::Command => Some(FieldValue::Text(self.command())),
+            Field::Command => Some(FieldValue::Text(self.command().as_str())),
             Field::Status => Some(FieldValue::Text(self.progress().as_str())),
             Field::Error => self.error().map(FieldValue::Text),
             Field::CreatedAt => Some(FieldValue::At(self.created_at())),
@@ -140,7 +141,7 @@ impl<'a> Task<'a> {
     fn key(&self, field: Field) -> Option<(u64, &'a str)> {
         self.fact(field).map(|fact| match fact {
             FieldValue::Number(number) => (number, ""),
-            FieldValue::At(stamp) => (stamp.as_millis(), ""),
+            FieldValue::At(at) => (at.as_millis(), ""),
             FieldValue::Text(text) => (0, text),
         })
     }
@@ -165,9 +166,9 @@ impl Serialize for Row<'_> {
             }
             match task.fact(field) {
                 None => {}
-                Some(_) if field == Field::Agent => map.serialize_entry(name, &Id(task.agent))?,
+                Some(_) if field == Field::Agent => map.serialize_entry(name, &task.agent.to_string())?,
                 Some(FieldValue::Number(number)) => map.serialize_entry(name, &number)?,
-                Some(FieldValue::At(stamp)) => map.serialize_entry(name, &ApiTimestamp::seconds(stamp))?,
+                Some(FieldValue::At(at)) => map.serialize_entry(name, &ApiTimestamp::seconds(at))?,
                 Some(FieldValue::Text(text)) => map.serialize_entry(name, text)?,
             }
         }
@@ -185,7 +186,7 @@ mod tests {
     }
 
     #[test]
-    fn fields_are_known_by_their_names_and_by_no_others() {
+    fn unknown_task_fields_are_refused() {
         for (name, _, _) in FIELDS {
             assert!(take(&format!("sort=-{name}&select={name}&q={name}=1")).is_ok(), "{name}");
         }
@@ -195,7 +196,7 @@ mod tests {
     }
 
     #[test]
-    fn every_word_of_a_status_can_be_asked_for() {
+    fn every_task_status_is_a_valid_filter() {
         for progress in Progress::ALL {
             let raw = format!("status={}", progress.as_str().replace(' ', "%20"));
             assert_eq!(take(&raw).unwrap().texts, [(Field::Status, progress.as_str().to_owned())]);

@@ -3,6 +3,8 @@
 use std::sync::Arc;
 
 use axum::extract::State;
+use muster_api::Items;
+use muster_api::wazuh::upgrades as api;
 use muster_control::{Action, Resource};
 
 use crate::app::App;
@@ -25,7 +27,7 @@ pub(crate) async fn status(
     caller: ReadContext,
     State(app): State<Arc<App>>,
     Params(params): Params<TaskParams>,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Items<api::Task>>, Problem> {
     caller.authorize(Action::TaskStatus, Resource::Nothing)?;
     let cost = Task::count(&caller.view.control);
     app.scan(caller.view, cost, move |view| crate::routes::commands::task_list::list(view, &params)).await

@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use axum::extract::State;
-use muster_api::ApiTimestamp;
+use muster_api::wazuh::upgrades::{UpgradeResult, UpgradeTask};
+use muster_api::{ApiTimestamp, Items};
 use muster_control::{
     Action, AgentId, AgentSet, AgentVersion, Change, CommandKind, IssueCommand, Millis, Offline, Outcome, PackageFile,
     PackageKind, Refusal, Release, Selector, Shared, ShortText, Status, Upgrade,
 };
 use muster_raft::{Proposed, View};
-use serde::Serialize;
 
 use crate::app::App;
 use crate::extract::body::NoBody;
@@ -21,12 +21,12 @@ use crate::request::format;
 use crate::request::params::{AgentList, FromQuery, Params};
 use crate::request::query::{Query, required};
 use crate::response::api_response::ApiResponse;
-use crate::response::envelope::{FailedItems, Id, ItemsResponse, ResultMessages};
+use crate::response::envelope::{FailedItems, ResultMessages};
 use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
 use crate::routes::agents;
 use crate::routes::agents::filter::Filter;
-use crate::routes::agents::selection::chosen;
+use crate::routes::agents::selection::select_agents;
 use crate::routes::commands::task::{MODULE, Task};
 use crate::routes::commands::{migration, with_targets};
 
@@ -59,7 +59,7 @@ pub(crate) struct UpgradeParams<const CUSTOM: bool> {
 
 /// Package of an upgrade.
 enum Package {
-    Release(WantedRelease),
+    Release(RequestedRelease),
     /// A custom package. `force` skips the checks of nodes and group files before an upgrade to Wazuh 5.x.
     File {
         file: PackageFile,
@@ -80,14 +80,14 @@ impl<const CUSTOM: bool> FromQuery for UpgradeParams<CUSTOM> {
 }
 
 /// Release that a request selects.
-pub(crate) struct WantedRelease {
+pub(crate) struct RequestedRelease {
     /// Default: the version of the manager.
     version: Option<AgentVersion>,
     force: bool,
     kind: Option<PackageKind>,
 }
 
-fn release(query: &mut Query) -> Result<WantedRelease, Problem> {
+fn release(query: &mut Query) -> Result<RequestedRelease, Problem> {
     query.flag("use_http")?; // the URL of the repository contains the protocol
     if query.maybe_empty("wpk_repo")?.is_some() {
         let detail =
@@ -96,16 +96,16 @@ fn release(query: &mut Query) -> Result<WantedRelease, Problem> {
     }
     let force = query.flag("force")?;
     let kind = query.word("package_type", &[("deb", PackageKind::Deb), ("rpm", PackageKind::Rpm)])?;
-    Ok(WantedRelease { version: query.parsed("upgrade_version", format::VERSION, version)?, force, kind })
+    Ok(RequestedRelease { version: query.parsed("upgrade_version", format::VERSION, version)?, force, kind })
 }
 
-impl WantedRelease {
+impl RequestedRelease {
     /// Parses a version in any [spelling](crate::request::format::VERSION).
     ///
     /// # Errors
     /// If a number of the version is too large.
-    pub(crate) fn new(wanted: Option<&str>, force: bool, kind: Option<PackageKind>) -> Result<Self, Problem> {
-        Ok(Self { version: wanted.map(version).transpose()?, force, kind })
+    pub(crate) fn new(requested: Option<&str>, force: bool, kind: Option<PackageKind>) -> Result<Self, Problem> {
+        Ok(Self { version: requested.map(version).transpose()?, force, kind })
     }
 
     /// Returns the release.
@@ -121,14 +121,14 @@ impl WantedRelease {
         Ok(Release { version: ShortText::truncated(&version.to_string()), force, kind })
     }
 
-    /// Like [`WantedRelease::under`], but accepts all releases of Wazuh 5.x. Nodes serve their agents on a port of its
+    /// Like [`RequestedRelease::under`], but accepts all releases of Wazuh 5.x. Nodes serve their agents on a port of its
     /// own, whatever the version of the manager is. Without `force`, the agents must be checked for this upgrade.
     ///
     /// # Errors
-    /// The same as for [`WantedRelease::under`].
+    /// The same as for [`RequestedRelease::under`].
     pub(crate) fn under_or_wazuh_5(self, manager: AgentVersion) -> Result<Release, Problem> {
-        let wanted = self.version.filter(|version| version.major == 5);
-        self.under(wanted.map_or(manager, |version| version.max(manager)))
+        let requested = self.version.filter(|version| version.major == 5);
+        self.under(requested.map_or(manager, |version| version.max(manager)))
     }
 }
 
@@ -153,23 +153,18 @@ pub(crate) async fn upgrade<const CUSTOM: bool>(
     State(app): State<Arc<App>>,
     Params(params): Params<UpgradeParams<CUSTOM>>,
     _: NoBody,
-) -> Result<ApiResponse, Problem> {
-    #[derive(Serialize)]
-    struct Created {
-        agent: Id,
-        task_id: u64,
-    }
+) -> Result<ApiResponse<Items<UpgradeTask>>, Problem> {
     let UpgradeParams { agents, filter, package } = params;
     let writer = writer.identified_by([]); // the state decides which agents match the filter
     let (upgrade, is_forced) = match package {
-        Package::Release(wanted) => {
-            let is_forced = wanted.force;
-            (Upgrade::Release(wanted.under_or_wazuh_5(app.config().manager_version)?), is_forced)
+        Package::Release(requested) => {
+            let is_forced = requested.force;
+            (Upgrade::Release(requested.under_or_wazuh_5(app.config().manager_version)?), is_forced)
         }
         Package::File { file, force } => (Upgrade::File(file), force),
     };
     let is_implicit = agents.is_none();
-    let (set, mut failures) = chosen(&app, &writer, agents, filter, Action::AgentUpgrade).await?;
+    let (set, mut failures) = select_agents(&app, &writer, agents, filter, Action::AgentUpgrade).await?;
     if is_implicit {
         failures.suppress(&SUPPRESSED);
     }
@@ -178,7 +173,7 @@ pub(crate) async fn upgrade<const CUSTOM: bool>(
         // With an idempotency key, an earlier request may have upgraded agents that no longer match the filter.
         AgentSet::Only(ids) | AgentSet::Among(ids) if ids.is_empty() && writer.key().is_none() => {
             let index = writer.read(&app).await?.view.index;
-            return ApiResponse::json(index, &ItemsResponse::new([(); 0], 0, &failures, UPGRADE));
+            return ApiResponse::items(index, Vec::new(), &failures, UPGRADE);
         }
         AgentSet::Only(ids) => Selector::Agents(ids),
         AgentSet::Among(ids) => Selector::Among(ids),
@@ -199,7 +194,7 @@ pub(crate) async fn upgrade<const CUSTOM: bool>(
         Outcome::Issued(issued) => issued,
         // The caller may upgrade no agent, so "all" is an empty set.
         Outcome::Refused(Refusal::Denied(_)) if is_implicit => {
-            return ApiResponse::json(index, &ItemsResponse::new([(); 0], 0, &failures, UPGRADE));
+            return ApiResponse::items(index, Vec::new(), &failures, UPGRADE);
         }
         other => return Err(unexpected(other, index)),
     };
@@ -214,9 +209,8 @@ pub(crate) async fn upgrade<const CUSTOM: bool>(
         }
     }
     let tasks = issued.targets.iter().zip(issued.first_task.unwrap_or_default()..);
-    let created: Vec<Created> = tasks.map(|(agent, task_id)| Created { agent: Id(*agent), task_id }).collect();
-    let total = created.len();
-    Ok(ApiResponse::json(index, &ItemsResponse::new(created, total, &failures, UPGRADE))?.with_command(issued.command))
+    let created = tasks.map(|(agent, task_id)| UpgradeTask { agent: agent.to_string(), task_id }).collect();
+    Ok(ApiResponse::items(index, created, &failures, UPGRADE)?.with_command(issued.command))
 }
 
 /// Selection of the agents.
@@ -236,10 +230,10 @@ pub(crate) async fn result(
     caller: ReadContext,
     State(app): State<Arc<App>>,
     Params(params): Params<ResultParams>,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Items<UpgradeResult>>, Problem> {
     let scope = caller.scope(Action::AgentUpgrade);
     let cost = Task::count(&caller.view.control).saturating_add(caller.view.control.agents().len());
-    let look = move |view: &View| {
+    let read = move |view: &View| {
         let control = &view.control;
         let mut failures = FailedItems::default();
         let listed = match &params.agents {
@@ -269,43 +263,24 @@ pub(crate) async fn result(
                 failures.add(if is_active { ErrorCode::NoTask } else { ErrorCode::NotActive }, id);
             }
         }
-        let results: Vec<UpgradeResult<'_>> = met.iter().filter_map(|id| last.get(id)).map(UpgradeResult::of).collect();
-        let total = results.len();
-        ApiResponse::json(view.index, &ItemsResponse::new(results, total, &failures, RESULT))
+        let results = met.iter().filter_map(|id| last.get(id)).map(upgrade_result).collect();
+        ApiResponse::items(view.index, results, &failures, RESULT)
     };
-    app.scan(caller.view, cost, look).await
+    app.scan(caller.view, cost, read).await
 }
 
-#[derive(Serialize)]
-struct UpgradeResult<'a> {
-    message: &'static str,
-    agent: Id,
-    task_id: u64,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    node: Option<&'a str>,
-    module: &'static str,
-    command: &'static str,
-    status: &'static str,
-    create_time: ApiTimestamp,
-    update_time: ApiTimestamp,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    error_msg: Option<&'a str>,
-}
-
-impl<'a> UpgradeResult<'a> {
-    fn of(task: &Task<'a>) -> Self {
-        Self {
-            message: "Success",
-            agent: Id(task.agent),
-            task_id: task.id,
-            node: task.node,
-            module: MODULE,
-            command: task.command(),
-            status: task.progress().of_upgrade(),
-            create_time: ApiTimestamp::seconds(task.created_at()),
-            update_time: ApiTimestamp::seconds(task.updated_at()),
-            error_msg: task.error(),
-        }
+fn upgrade_result(task: &Task<'_>) -> UpgradeResult {
+    UpgradeResult {
+        message: "Success".to_owned(),
+        agent: task.agent.to_string(),
+        task_id: task.id,
+        node: task.node.map(str::to_owned),
+        module: MODULE.to_owned(),
+        command: task.command(),
+        status: task.progress().of_upgrade().to_owned(),
+        create_time: ApiTimestamp::seconds(task.created_at()),
+        update_time: ApiTimestamp::seconds(task.updated_at()),
+        error_msg: task.error().map(str::to_owned),
     }
 }
 
@@ -318,13 +293,13 @@ mod tests {
 
     fn upgrade<const CUSTOM: bool>(raw: &str) -> Result<Upgrade, Problem> {
         match parse::<UpgradeParams<CUSTOM>>(Some(raw))?.package {
-            Package::Release(wanted) => wanted.under(MANAGER).map(Upgrade::Release),
+            Package::Release(requested) => requested.under(MANAGER).map(Upgrade::Release),
             Package::File { file, .. } => Ok(Upgrade::File(file)),
         }
     }
 
     #[test]
-    fn without_a_version_agents_get_that_of_the_manager_and_a_newer_one_only_if_forced() {
+    fn a_version_above_the_manager_requires_force() {
         let release =
             |text: &str, force| Upgrade::Release(Release { version: ShortText::truncated(text), force, kind: None });
         assert_eq!(upgrade::<false>("agents_list=all").unwrap(), release("v4.14.7", false));
@@ -342,7 +317,7 @@ mod tests {
     }
 
     #[test]
-    fn a_package_is_known_by_its_name_wherever_it_was() {
+    fn a_package_path_is_reduced_to_its_file_name() {
         let file = |installer: Option<&str>| {
             let installer = installer.map(ShortText::truncated);
             Upgrade::File(PackageFile { name: ShortText::truncated("a.wpk"), installer })

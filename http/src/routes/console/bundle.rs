@@ -9,8 +9,6 @@ use flate2::Compression;
 use flate2::write::GzEncoder;
 use sha2::{Digest as _, Sha256};
 
-use crate::hex::hex;
-
 const PAGE: &str = include_str!("../../../../console/index.html");
 
 /// Files that the page loads. Their names contain a checksum, so browsers can store them forever.
@@ -79,7 +77,7 @@ impl BundleFile {
 }
 
 fn checksum(content: &[u8]) -> String {
-    hex(&Sha256::digest(content)[..8])
+    hex::encode(&Sha256::digest(content)[..8])
 }
 
 fn accepts_gzip(headers: &HeaderMap) -> bool {

@@ -3,7 +3,6 @@
 use muster_control::{Bundle, FileContent};
 use sha2::Digest;
 
-use crate::hex::hex;
 use crate::request::query::Query;
 use crate::response::problem::Problem;
 
@@ -83,7 +82,7 @@ impl Checksum {
 fn sum<D: Digest, P: AsRef<[u8]>>(pieces: &[P]) -> String {
     let mut digest = D::new();
     pieces.iter().for_each(|piece| digest.update(piece));
-    hex(&digest.finalize())
+    hex::encode(digest.finalize())
 }
 
 #[cfg(test)]
@@ -91,7 +90,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_kind_has_its_own_length_and_known_sum_of_abc() {
+    fn each_algorithm_matches_its_test_vector() {
         let sums = Checksum::WORDS.map(|(word, kind)| (word, kind.of(&[b"a".as_slice(), b"bc"])));
         for (word, start, digits) in [
             ("md5", "900150983cd24fb0", 32),

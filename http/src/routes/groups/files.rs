@@ -3,11 +3,13 @@
 use std::sync::Arc;
 
 use axum::extract::State;
+use muster_api::wazuh::Anything;
+use muster_api::wazuh::groups::{ConfigurationBlock, GroupConfiguration, GroupFile};
+use muster_api::{Confirmation, Items, Object};
 use muster_control::{
     Action, Bundle, Change, Control, FileContent, FilePath, GroupName, PutGroupFile, Resource, Shared,
 };
 use muster_raft::View;
-use serde::Serialize;
 use serde_json::Value;
 
 use crate::app::App;
@@ -20,7 +22,7 @@ use crate::list::{Overflow, Page};
 use crate::request::params::{FromQuery, NoParams, Params, PathParams, Segment};
 use crate::request::query::Query;
 use crate::response::api_response::ApiResponse;
-use crate::response::envelope::{Confirmation, FailedItems, ItemsResponse, Object, ResultMessages};
+use crate::response::envelope::{FailedItems, ResultMessages};
 use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
 use crate::routes::groups::agent_conf;
@@ -47,19 +49,15 @@ fn content(view: &View, group: &GroupName, path: &FilePath) -> Result<FileConten
     file.ok_or_else(|| Problem::refused(ErrorCode::UnknownFile).at(view.index))
 }
 
-/// The configuration as JSON objects.
-#[derive(Serialize)]
-struct Blocks {
-    total_affected_items: usize,
-    affected_items: Vec<Value>,
-}
-
-impl Blocks {
-    fn read(content: &[u8], page: Page) -> Result<Self, Problem> {
-        let blocks = agent_conf::blocks(content)?;
-        let total_affected_items = blocks.len();
-        Ok(Self { total_affected_items, affected_items: page.of(blocks.into_iter()).collect() })
-    }
+/// Parses a configuration, and returns one page of its blocks.
+fn parse_blocks(content: &[u8], page: Page) -> Result<GroupConfiguration, Problem> {
+    let blocks = agent_conf::blocks(content)?;
+    let total_affected_items = blocks.len();
+    let block = |mut block: Value| ConfigurationBlock {
+        config: Anything(block["config"].take()),
+        filters: Anything(block["filters"].take()),
+    };
+    Ok(GroupConfiguration { total_affected_items, affected_items: page.of(blocks.into_iter()).map(block).collect() })
 }
 
 pub(crate) struct PageParams(Page);
@@ -76,7 +74,7 @@ pub(crate) async fn configuration(
     State(app): State<Arc<App>>,
     PathParams(group): PathParams<GroupName>,
     Params(PageParams(page)): Params<PageParams>,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Object<GroupConfiguration>>, Problem> {
     caller.require_linearizable()?;
     caller.authorize(Action::GroupRead, Resource::Group(&group))?;
     caller.require_group(&group)?;
@@ -84,8 +82,8 @@ pub(crate) async fn configuration(
     let cost = agent_conf::cost(stored.map_or(0, |file| file.content.len()));
     let read = move |view: &View| {
         let content = content(view, &group, &FilePath::agent_conf())?;
-        let blocks = Blocks::read(&content, page).map_err(|problem| problem.at(view.index))?;
-        ApiResponse::json(view.index, &Object::new(blocks))
+        let blocks = parse_blocks(&content, page).map_err(|problem| problem.at(view.index))?;
+        ApiResponse::new(view.index, &Object::new(blocks))
     };
     app.scan(caller.view, cost, read).await
 }
@@ -98,7 +96,7 @@ pub(crate) async fn configure(
     _: Params<NoParams>,
     check: ConfigurationCheck,
     upload: Upload<Xml>,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Confirmation>, Problem> {
     let (path, content) = (FilePath::agent_conf(), FileContent::default());
     let outline = Change::PutGroupFile(PutGroupFile { group: group.clone(), path, content, keep: false });
     let Xml(text) = upload.read(&app, &writer, outline).await?;
@@ -107,7 +105,7 @@ pub(crate) async fn configure(
     let put = PutGroupFile { group, path: FilePath::agent_conf(), content: checked.content, keep: false };
     let index = app.propose_whole(&writer, Change::PutGroupFile(put)).await?;
     let confirmation = Confirmation::new("Agent configuration was successfully updated");
-    ApiResponse::json(index, &confirmation.with_warnings(checked.warnings))
+    ApiResponse::new(index, &confirmation.with_warnings(checked.warnings))
 }
 
 pub(crate) struct FilesParams {
@@ -127,8 +125,8 @@ pub(crate) async fn files(
     State(app): State<Arc<App>>,
     PathParams(group): PathParams<GroupName>,
     Params(FilesParams { hash, list }): Params<FilesParams>,
-) -> Result<ApiResponse, Problem> {
-    const WORDS: ResultMessages = ResultMessages {
+) -> Result<ApiResponse<Items<GroupFile>>, Problem> {
+    const MESSAGES: ResultMessages = ResultMessages {
         all: "All selected groups files were returned",
         some: "Some groups files were not returned",
         none: "No group files were returned",
@@ -137,10 +135,10 @@ pub(crate) async fn files(
     if caller.view.control.group(&group).is_none() {
         let mut failures = FailedItems::default();
         failures.add(ErrorCode::UnknownGroup, &group);
-        return ApiResponse::json(caller.view.index, &ItemsResponse::new(Vec::<()>::new(), 0, &failures, WORDS));
+        return ApiResponse::items(caller.view.index, Vec::new(), &failures, MESSAGES);
     }
     let cost = cost(&caller.view.control, &group).saturating_mul(2);
-    let look = move |view: &View| {
+    let read = move |view: &View| {
         let control = &view.control;
         let mut files = vec![(MADE[0].to_owned(), hash.of_file(control.ar_conf()))];
         files.extend(bundle(control, &group).map(|bundle| (MADE[1].to_owned(), hash.of_bundle(&bundle))));
@@ -148,9 +146,9 @@ pub(crate) async fn files(
         files.sort_by_cached_key(|(name, _)| (name.to_lowercase(), name.clone()));
         let records = files.into_iter().map(|(name, sum)| [Cell::Text(name), Cell::Text(sum)]);
         let listed = TABLE.list(records, &list);
-        ApiResponse::json(view.index, &ItemsResponse::new(&listed.items, listed.total, &FailedItems::default(), WORDS))
+        ApiResponse::rows(view.index, listed.items, listed.total, &FailedItems::default(), MESSAGES)
     };
-    app.scan(caller.view, cost, look).await
+    app.scan(caller.view, cost, read).await
 }
 
 /// A file in a path: a file of the group, or a generated one.
@@ -210,7 +208,7 @@ pub(crate) async fn file(
     State(app): State<Arc<App>>,
     PathParams((group, name)): PathParams<(GroupName, FileRef)>,
     Params(FileParams { file_type, raw }): Params<FileParams>,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Object<GroupConfiguration>>, Problem> {
     caller.require_linearizable()?;
     caller.authorize(Action::GroupRead, Resource::Group(&group))?;
     caller.require_group(&group)?;
@@ -224,7 +222,7 @@ pub(crate) async fn file(
             FileRef::Made(_) => bundle(&view.control, &group).ok_or_else(|| refused(ErrorCode::UnknownFile))?.pieces(),
         };
         if raw {
-            return Ok(ApiResponse::files(view.index, media_type(&name, &pieces), pieces));
+            return Ok(ApiResponse::files(view.index, media_type(&name, &pieces), pieces).described_as());
         }
         if file_type == FileType::Opaque {
             let detail = "muster cannot parse files of this type: use raw=true";
@@ -232,12 +230,12 @@ pub(crate) async fn file(
         }
         let all = Page { offset: 0, limit: usize::MAX };
         let bytes = pieces.iter().map(|piece| &piece[..]).collect::<Vec<_>>().concat();
-        let blocks = Blocks::read(&bytes, all).map_err(|problem| problem.at(view.index))?;
+        let blocks = parse_blocks(&bytes, all).map_err(|problem| problem.at(view.index))?;
         if blocks.total_affected_items == 0 && !name.is_agent_conf() {
             let detail = "the file has no agent_config element";
             return Err(Problem::refused_for(ErrorCode::Unreadable, detail).at(view.index));
         }
-        ApiResponse::json(view.index, &Object::new(blocks))
+        ApiResponse::new(view.index, &Object::new(blocks))
     };
     app.scan(caller.view, cost, read).await
 }

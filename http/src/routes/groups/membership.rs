@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use axum::extract::State;
+use muster_api::{Confirmation, Items};
 use muster_control::{
     Action, AgentId, AgentSet, AssignGroup, Change, GroupName, LeaveGroups, RefusedAgent, UnassignGroup,
 };
@@ -14,7 +15,8 @@ use crate::request::format;
 use crate::request::params::{AgentList, AgentRef, FromQuery, NoParams, Params, PathParams, group_name};
 use crate::request::query::{Query, required};
 use crate::response::api_response::ApiResponse;
-use crate::response::envelope::{Confirmation, FailedItems, Ids, ItemsResponse, ResultMessages, Sequence};
+use crate::response::envelope::agent_ids;
+use crate::response::envelope::{FailedItems, ResultMessages};
 use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
 use crate::routes::agents::selection::possible;
@@ -60,7 +62,7 @@ pub(crate) async fn assign(
     State(app): State<Arc<App>>,
     Params(params): Params<AssignParams>,
     _: NoBody,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Items<String>>, Problem> {
     let AssignParams { group, agents, replace } = params;
     let hidden: &[ErrorCode] = match agents {
         None => &[ErrorCode::UnknownAgent, ErrorCode::Manager, ErrorCode::AlreadyMember, ErrorCode::GroupsProtected],
@@ -87,7 +89,7 @@ pub(crate) async fn assign_one(
     PathParams((agent, group)): PathParams<(AgentRef, GroupName)>,
     Params(AssignOneParams { replace }): Params<AssignOneParams>,
     _: NoBody,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Items<String>>, Problem> {
     let change = |agents| Change::AssignGroup(AssignGroup { agents, group, replace });
     for_agents(&app, &writer, Some(AgentList::new([agent])), change, &[], ASSIGN).await
 }
@@ -111,7 +113,7 @@ pub(crate) async fn unassign(
     State(app): State<Arc<App>>,
     Params(UnassignParams { group, agents }): Params<UnassignParams>,
     _: NoBody,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Items<String>>, Problem> {
     let hidden: &[ErrorCode] = match agents {
         None => &[ErrorCode::UnknownAgent, ErrorCode::Manager, ErrorCode::NotMember],
         Some(_) => &[],
@@ -127,8 +129,8 @@ async fn for_agents(
     agents: Option<AgentList>,
     change: impl FnOnce(AgentSet) -> Change,
     hidden: &[ErrorCode],
-    words: ResultMessages,
-) -> Result<ApiResponse, Problem> {
+    messages: ResultMessages,
+) -> Result<ApiResponse<Items<String>>, Problem> {
     let mut failures = FailedItems::default();
     let set = match agents {
         None => AgentSet::All,
@@ -137,7 +139,7 @@ async fn for_agents(
     let (index, outcome) = app.propose_for_agents(writer, change(set)).await?;
     failures.add_agents(&outcome.refused);
     failures.suppress(hidden);
-    ApiResponse::json(index, &ItemsResponse::new(Ids(&outcome.done), outcome.done.len(), &failures, words))
+    ApiResponse::items(index, agent_ids(&outcome.done), &failures, messages)
 }
 
 pub(crate) struct LeaveParams {
@@ -159,7 +161,7 @@ pub(crate) async fn leave(
     PathParams(agent): PathParams<AgentRef>,
     Params(LeaveParams { groups }): Params<LeaveParams>,
     _: NoBody,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Items<String>>, Problem> {
     let agent = existing(&app, &writer, agent).await?;
     let hidden: &[ErrorCode] = match groups {
         None => &[ErrorCode::UnknownGroup, ErrorCode::NotMember, ErrorCode::OnlyDefault],
@@ -169,9 +171,9 @@ pub(crate) async fn leave(
     let mut failures = FailedItems::default();
     outcome.refused.iter().for_each(|refused| failures.add(ErrorCode::from(refused.refusal), &refused.group));
     failures.suppress(hidden);
-    let mut left: Vec<&str> = outcome.done.iter().map(GroupName::as_str).collect();
+    let mut left: Vec<String> = outcome.done.iter().map(GroupName::to_string).collect();
     left.sort_unstable();
-    ApiResponse::json(index, &ItemsResponse::new(Sequence(left.iter()), left.len(), &failures, LEAVE))
+    ApiResponse::items(index, left, &failures, LEAVE)
 }
 
 /// Removes an agent from a group.
@@ -181,7 +183,7 @@ pub(crate) async fn unassign_one(
     PathParams((agent, group)): PathParams<(AgentRef, GroupName)>,
     _: Params<NoParams>,
     _: NoBody,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Confirmation>, Problem> {
     let agent = existing(&app, &writer, agent).await?;
     let change = UnassignGroup { agents: AgentSet::Only(vec![agent]), group: group.clone() };
     let (index, outcome) = app.propose_for_agents(&writer, Change::UnassignGroup(change)).await?;
@@ -190,7 +192,7 @@ pub(crate) async fn unassign_one(
     }
     // Clients compare this text (`docs/reference/wazuh-api.md`, section 1.13).
     let fall_back = if outcome.fell_back.contains(&agent) { " Agent reassigned to group default." } else { "" };
-    ApiResponse::json(index, &Confirmation::new(format!("Agent '{agent}' removed from '{group}'.{fall_back}")))
+    ApiResponse::new(index, &Confirmation::new(format!("Agent '{agent}' removed from '{group}'.{fall_back}")))
 }
 
 /// Returns the agent's id, if an agent can have it. Callers without any permission for agents cannot find out which ids

@@ -161,19 +161,19 @@ fn success(operation: &Operation, content: Value) -> Value {
 }
 
 fn parameter(parameter: &Parameter) -> Value {
-    let Parameter { place, taken } = parameter;
+    let Parameter { place, spec } = parameter;
     let place = match place {
         ParameterLocation::Path => "path",
         ParameterLocation::Query => "query",
         ParameterLocation::Header => "header",
     };
-    let mut told = json!({"name": taken.name, "in": place, "required": taken.is_required, "schema": taken.schema});
-    if taken.is_list {
-        told["schema"] = json!({"type": "array", "items": taken.schema, "minItems": 1});
+    let mut told = json!({"name": spec.name, "in": place, "required": spec.is_required, "schema": spec.schema});
+    if spec.is_list {
+        told["schema"] = json!({"type": "array", "items": spec.schema, "minItems": 1});
         told["style"] = "form".into();
         told["explode"] = false.into();
     }
-    if let Some(about) = parameters::about(&taken.name) {
+    if let Some(about) = parameters::about(&spec.name) {
         told["description"] = about.into();
     }
     told

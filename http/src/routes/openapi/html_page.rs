@@ -106,7 +106,7 @@ fn curl(method: &str, path: &str, operation: &Value) -> String {
             query.push(format!("{name}={example}"));
         }
     }
-    let who = match &operation["security"][0] {
+    let credentials = match &operation["security"][0] {
         Value::Object(scheme) if scheme.contains_key("token") => " -H \"Authorization: Bearer $TOKEN\"",
         Value::Object(_) => " -u \"$USER:$PASSWORD\"",
         _ => "",
@@ -114,7 +114,7 @@ fn curl(method: &str, path: &str, operation: &Value) -> String {
     let body = fields(&operation["requestBody"]["content"]).next();
     let body = body.map(|(media_type, _)| format!(" -H \"Content-Type: {media_type}\" --data-binary @body"));
     let query = if query.is_empty() { query.concat() } else { format!("?{}", query.join("&")) };
-    format!("curl -X {method}{who}{} \"https://$NODE:55000{path}{query}\"", body.unwrap_or_default())
+    format!("curl -X {method}{credentials}{} \"https://$NODE:55000{path}{query}\"", body.unwrap_or_default())
 }
 
 /// A schema in a short notation, at a nesting depth.

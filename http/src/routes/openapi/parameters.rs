@@ -170,9 +170,9 @@ mod tests {
         let document: serde_json::Value = serde_json::from_str(&crate::openapi_document()).unwrap();
         let methods =
             document["paths"].as_object().unwrap().values().flat_map(|path| path.as_object().unwrap().values());
-        let taken = methods.flat_map(|operation| operation["parameters"].as_array().unwrap());
-        let taken: BTreeSet<&str> = taken.map(|parameter| parameter["name"].as_str().unwrap()).collect();
-        let told: BTreeSet<&str> = PARAMETERS.iter().map(|(name, _)| *name).collect();
-        assert_eq!(told, taken);
+        let used = methods.flat_map(|operation| operation["parameters"].as_array().unwrap());
+        let used: BTreeSet<&str> = used.map(|parameter| parameter["name"].as_str().unwrap()).collect();
+        let described: BTreeSet<&str> = PARAMETERS.iter().map(|(name, _)| *name).collect();
+        assert_eq!(described, used);
     }
 }

@@ -7,7 +7,9 @@ use axum::http::Method;
 use axum::routing::{MethodFilter, MethodRouter};
 use axum::{Extension, Router};
 use bytes::Bytes;
-use muster_api::Declaration;
+use muster_api::wazuh::Anything;
+use muster_api::wazuh::about::{GetOpenApiDocument, GetOpenApiPage};
+use muster_api::{Declaration, Raw};
 
 use super::{document, html_page};
 use crate::app::App;
@@ -16,17 +18,15 @@ use crate::openapi::handler::{DocumentedHandler, Returns};
 use crate::response::api_response::ApiResponse;
 
 /// Describes an operation by the types of its handler.
-type Tell = fn(&mut Operation);
+type Describe = fn(&mut Operation);
 
 /// The operations of one path.
 #[derive(Clone)]
 pub(crate) struct PathRoutes {
     methods: MethodRouter<Arc<App>>,
-    told: Vec<(&'static str, Tell)>,
+    descriptions: Vec<(&'static str, Describe)>,
     /// Missing part of Wazuh that the operations require.
     part: Option<&'static str>,
-    /// Whether an upstream manager answers if there is one.
-    is_of_upstream: bool,
 }
 
 /// A router, and the descriptions of its operations.
@@ -40,12 +40,12 @@ pub(crate) struct Routes {
 pub(crate) struct DocumentedRoute {
     method: &'static str,
     path: String,
-    tell: Tell,
+    describe: Describe,
     /// Missing for operations that muster only forwards.
     pub(crate) declaration: Option<Declaration>,
     /// Missing part of Wazuh that the operation requires.
     pub(crate) part: Option<&'static str>,
-    /// Whether an upstream manager answers if there is one.
+    /// Whether an upstream manager responds if there is one.
     pub(crate) is_of_upstream: bool,
 }
 
@@ -62,7 +62,7 @@ macro_rules! methods {
                 T: 'static,
             {
                 let methods = MethodRouter::new();
-                PathRoutes { methods, told: Vec::new(), part: None, is_of_upstream: false }.$method(handler)
+                PathRoutes { methods, descriptions: Vec::new(), part: None }.$method(handler)
             }
         )*
 
@@ -74,7 +74,7 @@ macro_rules! methods {
                     H: Handler<T, Arc<App>> + DocumentedHandler<T>,
                     T: 'static,
                 {
-                    self.told.push(($name, H::document));
+                    self.descriptions.push(($name, H::document));
                     Self { methods: self.methods.$method(handler), ..self }
                 }
             )*
@@ -94,11 +94,6 @@ impl PathRoutes {
     pub(crate) fn of_absent(self, part: &'static str) -> Self {
         Self { part: Some(part), ..self }
     }
-
-    /// Marks the operations as answered by the upstream manager of the node, if there is one.
-    pub(crate) fn of_upstream(self) -> Self {
-        Self { is_of_upstream: true, ..self }
-    }
 }
 
 impl Routes {
@@ -110,6 +105,18 @@ impl Routes {
         T: 'static,
     {
         self.add_at(O::DECLARATION.path, operation, handler)
+    }
+
+    /// Adds a declared operation that a node forwards to its upstream manager, if it has one.
+    pub(crate) fn add_upstream<O, H, T>(self, operation: O, handler: H) -> Self
+    where
+        O: muster_api::Operation,
+        H: Handler<T, Arc<App>> + DocumentedHandler<T, Output: Returns<O::Response>>,
+        T: 'static,
+    {
+        let mut routes = self.add(operation, handler);
+        routes.registered.last_mut().expect("a route was added").is_of_upstream = true;
+        routes
     }
 
     /// Adds a declared operation at a route that has a variable in place of a fixed segment of its path.
@@ -124,7 +131,7 @@ impl Routes {
         self.registered.push(DocumentedRoute {
             method: declaration.method,
             path: path.to_owned(),
-            tell: H::document,
+            describe: H::document,
             declaration: Some(declaration),
             part: None,
             is_of_upstream: false,
@@ -147,29 +154,26 @@ impl Routes {
 
     /// Adds the routes for the document and its HTML page. Returns the router and the lazily rendered document.
     pub(crate) fn published(mut self) -> (Router<Arc<App>>, RenderedDocument) {
-        let [json, html] = [("/openapi.json", get(tell_document)), ("/docs", get(tell_page))];
-        [&json, &html].into_iter().for_each(|(path, on)| self.register(path, on));
+        let own = Self::default().add(GetOpenApiDocument, serve_document).add(GetOpenApiPage, serve_page);
+        self.registered.extend(own.registered);
         let publish = move || {
             let document = document::of(&self.registered);
             [document.to_string().into(), html_page::of(&document).into()]
         };
         let published: RenderedDocument = Arc::new(LazyLock::new(Box::new(publish)));
-        let router = [json, html].into_iter().fold(self.router, |router, (path, on)| {
-            router.route(path, on.methods.layer(Extension(Arc::clone(&published))))
-        });
-        (router, published)
+        (self.router.merge(own.router.route_layer(Extension(Arc::clone(&published)))), published)
     }
 
     fn register(&mut self, path: &str, on: &PathRoutes) {
-        let registered = |(method, tell): &(&'static str, Tell)| DocumentedRoute {
+        let registered = |(method, describe): &(&'static str, Describe)| DocumentedRoute {
             method,
             path: path.to_owned(),
-            tell: *tell,
+            describe: *describe,
             declaration: None,
             part: on.part,
-            is_of_upstream: on.is_of_upstream,
+            is_of_upstream: false,
         };
-        self.registered.extend(on.told.iter().map(registered));
+        self.registered.extend(on.descriptions.iter().map(registered));
     }
 }
 
@@ -177,18 +181,18 @@ impl DocumentedRoute {
     /// Returns the description of the operation.
     pub(crate) fn operation(&self) -> Operation {
         let mut operation = Operation::new(self.method, &self.path);
-        (self.tell)(&mut operation);
+        (self.describe)(&mut operation);
         operation.complete();
         operation
     }
 }
 
 /// Returns the OpenAPI document.
-async fn tell_document(Extension(published): Extension<RenderedDocument>) -> ApiResponse {
-    ApiResponse::text(None, "application/json", published[0].clone())
+async fn serve_document(Extension(published): Extension<RenderedDocument>) -> ApiResponse<Anything> {
+    ApiResponse::text(None, "application/json", published[0].clone()).described_as()
 }
 
 /// Returns the OpenAPI document as an HTML page.
-async fn tell_page(Extension(published): Extension<RenderedDocument>) -> ApiResponse {
-    ApiResponse::text(None, "text/html; charset=utf-8", published[1].clone())
+async fn serve_page(Extension(published): Extension<RenderedDocument>) -> ApiResponse<Raw> {
+    ApiResponse::text(None, "text/html; charset=utf-8", published[1].clone()).described_as()
 }

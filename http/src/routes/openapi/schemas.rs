@@ -34,19 +34,6 @@ pub(crate) fn schemas() -> Map<String, Value> {
 
 fn common() -> Value {
     json!({
-        "Api": {
-            "title": "text",
-            "api_version": "text",
-            "revision": "text",
-            "license_name": "text",
-            "license_url": "text",
-            "hostname": "text",
-            "timestamp": "moment",
-        },
-        "Failure": {
-            "error": {"code": "number", "message": "text", "remediation?": "text"},
-            "id": ["number or text"],
-        },
         "Problem": {
             "type?": "text",
             "title": "text",
@@ -58,17 +45,6 @@ fn common() -> Value {
             "dapi_errors?": {"*": {"error": "text"}},
             "error?": "number",
         },
-        "Confirmation": {"message": "text", "error": "number"},
         "Verdict": {"status": "text"},
-        "UpdateCheck": {
-            "uuid": "text",
-            "current_version": "text",
-            "update_check": "flag",
-            "last_check_date": "text",
-            "last_available_major": "Anything",
-            "last_available_minor": "Anything",
-            "last_available_patch": "Anything",
-        },
-        "Anything": {"*": "any"},
     })
 }

@@ -1,8 +1,10 @@
-//! Permissions for operations that a node or its upstream manager answers.
+//! Permissions for operations that a node or its upstream manager handles.
 //!
 //! The manager knows only one user, which is muster. Therefore muster checks all permissions against the committed
 //! state. A caller needs the permission for all objects that an operation can affect.
 
+use muster_api::Items;
+use muster_api::wazuh::Anything;
 use muster_control::{Action, AgentId, FileKind, Node, Resource};
 
 use crate::app::App;
@@ -14,22 +16,26 @@ use crate::response::problem::Problem;
 use crate::routes::cluster;
 use crate::routes::security::permission_catalog::Operation;
 
-/// Node that has to answer an operation.
+/// Node that has to handle an operation.
 pub(super) enum Place<'a> {
     /// This node.
     Here,
     /// Another node: the one in the path, or the owner of the agent in the path.
     There(&'a Node),
     /// None, because the node in the path is unknown.
-    Nowhere(ApiResponse),
+    Nowhere(ApiResponse<Items<Anything>>),
 }
 
 /// Checks that the caller has the permission for all objects that the operation can affect. Returns the node that has to
-/// answer.
+/// handle it.
 ///
 /// # Errors
 /// If the caller lacks a permission.
-pub(super) fn judge<'a>(app: &App, caller: &'a ReadContext, operation: &Operation<'_>) -> Result<Place<'a>, Problem> {
+pub(super) fn authorize<'a>(
+    app: &App,
+    caller: &'a ReadContext,
+    operation: &Operation<'_>,
+) -> Result<Place<'a>, Problem> {
     let mut place = Place::Here;
     for &(word, kind) in &operation.needs {
         // In a cluster, permissions for the manager apply to the node that handles the request (`docs/reference/wazuh-api.md`,
@@ -53,9 +59,9 @@ pub(super) fn judge<'a>(app: &App, caller: &'a ReadContext, operation: &Operatio
                 caller.need_agent(action, &agent)?;
                 place = place_of(app, caller, &agent)?;
             }
-            "decoder:file" => need_files(caller, action, FileKind::Decoders, operation)?,
-            "list:file" => need_files(caller, action, FileKind::Lists, operation)?,
-            "rule:file" => need_files(caller, action, FileKind::Rules, operation)?,
+            "decoder:file" => authorize_files(caller, action, FileKind::Decoders, operation)?,
+            "list:file" => authorize_files(caller, action, FileKind::Lists, operation)?,
+            "rule:file" => authorize_files(caller, action, FileKind::Rules, operation)?,
             _ => caller.authorize(action, Resource::Nothing)?,
         }
     }
@@ -78,7 +84,12 @@ fn place_of<'a>(app: &App, caller: &'a ReadContext, agent: &AgentRef) -> Result<
 
 /// Checks the permission for the file in the path. Without one, the caller needs the permission for all files, because
 /// only the manager knows which files the response contains.
-fn need_files(caller: &ReadContext, action: Action, kind: FileKind, operation: &Operation<'_>) -> Result<(), Problem> {
+fn authorize_files(
+    caller: &ReadContext,
+    action: Action,
+    kind: FileKind,
+    operation: &Operation<'_>,
+) -> Result<(), Problem> {
     match operation.variable("filename") {
         Some(name) => caller.authorize(action, Resource::File(kind, name)),
         None if caller.scope(action).has_all_files(kind) => Ok(()),

@@ -62,7 +62,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn long_replies_share_a_limited_memory_and_short_ones_need_none() {
+    async fn only_long_replies_count_against_the_memory_limit() {
         let memory = ReplyMemory::default();
         let mut held = Vec::new();
         for user in ["anna", "boris"] {

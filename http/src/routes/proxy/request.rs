@@ -1,4 +1,4 @@
-//! Handles a request of a client: checks the permissions, and lets the right node answer.
+//! Handles a request of a client: checks the permissions, and sends it to the right node.
 //!
 //! muster handles only operations in the permission catalog. Paths may contain only plain segments, so that muster and an
 //! upstream manager read them in the same way.
@@ -10,8 +10,8 @@ use axum::http::{Method, header};
 use axum::response::{IntoResponse as _, Response};
 use muster_control::{Action, Resource};
 
-use super::own_answers::answer_here;
-use super::permissions::{Place, judge};
+use super::local::handle_locally;
+use super::permissions::{Place, authorize};
 use crate::app::App;
 use crate::extract::body::Raw;
 use crate::extract::read_context::ReadContext;
@@ -32,8 +32,8 @@ const METHODS: [&str; 4] = ["GET", "POST", "PUT", "DELETE"];
 /// connection to agents.
 ///
 /// # Errors
-/// If the caller lacks a permission, or if no node can answer.
-pub(super) async fn answer(
+/// If the caller lacks a permission, or if no node can respond.
+pub(super) async fn handle(
     app: &Arc<App>,
     caller: &ReadContext,
     request: Request,
@@ -46,7 +46,7 @@ pub(super) async fn answer(
     let method = request.method().clone();
     let as_known = if method == Method::HEAD { "GET" } else { method.as_str() };
     if !is_of_manager {
-        // muster has no permission to start scans. Callers who cannot read the results cannot start one.
+        // muster has no permission to start scans. Callers that cannot read the results cannot start one.
         let read = Action::called(&format!("{}:read", segments[0])).ok_or_else(Problem::no_route)?;
         let has_none = caller.scope(read).has_no_agent();
         let problem = if has_none { Problem::denied(read) } else { Problem::absent(part) };
@@ -57,13 +57,13 @@ pub(super) async fn answer(
         return Err(if is_path { Problem::method() } else { Problem::no_route() });
     };
     caller.require_linearizable()?;
-    let place = judge(app, caller, &operation)?;
+    let place = authorize(app, caller, &operation)?;
     // An upload that can overwrite a file requires the permission to remove it.
     if method == Method::PUT
         && overwrites(query.as_deref())?
         && let Some(removal) = Operation::find("DELETE", &segments)
     {
-        judge(app, caller, &removal)?;
+        authorize(app, caller, &removal)?;
     }
     if !method.is_safe() {
         refuse_key(request.headers())?;
@@ -79,7 +79,7 @@ pub(super) async fn answer(
     };
     let target = if let Place::There(node) = &place { &node.name } else { &app.config().node_name };
     let media_type = request.headers().get(header::CONTENT_TYPE).and_then(|value| value.to_str().ok());
-    let mut errand = NodeRequest {
+    let mut node_request = NodeRequest {
         method: method.to_string(),
         path,
         query,
@@ -92,17 +92,17 @@ pub(super) async fn answer(
     // A read needs no large body.
     let Raw(body) =
         if method.is_safe() { upload.read_unchecked(app).await? } else { upload.read_permitted(app).await? };
-    errand.body = body;
+    node_request.body = body;
     match place {
-        Place::Nowhere(answer) => Ok(answer.into_response()),
-        // Without an upstream manager, all nodes give the same answer about the analysis.
+        Place::Nowhere(response) => Ok(response.into_response()),
+        // Without an upstream manager, all nodes give the same response about the analysis.
         Place::There(node) if is_of_node || app.upstream.is_some() => {
-            match errand.forward(app, node, caller.view.index).await? {
+            match node_request.forward(app, node, caller.view.index).await? {
                 Ok(response) => Ok(response),
                 Err(code) => cluster::failed(caller, code, node.name.as_str()).map(ApiResponse::into_response),
             }
         }
-        Place::Here | Place::There(_) => answer_here(app, errand).await,
+        Place::Here | Place::There(_) => handle_locally(app, node_request).await,
     }
 }
 
@@ -130,7 +130,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_path_that_could_be_read_in_two_ways_is_not_passed_on() {
+    fn an_ambiguous_path_is_not_forwarded() {
         assert_eq!(plain_segments("/rules/files/a-b_1.xml").unwrap(), ["rules", "files", "a-b_1.xml"]);
         for path in [
             "/rules/..",
@@ -152,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn an_upload_overwrites_unless_it_says_that_it_does_not() {
+    fn overwrite_counts_as_set_unless_it_is_false() {
         for (query, expected) in [
             (None, false),
             (Some("pretty=true"), false),

@@ -1,16 +1,19 @@
-//! Routes of the operations that only one node or one upstream manager can answer. All of them require a token.
+//! Routes of the operations that only one node or one upstream manager can handle. All of them require a token.
 
 use std::pin::Pin;
 use std::sync::Arc;
 
 use axum::extract::{Request, State};
 use axum::response::Response;
+use muster_api::Operation;
+use muster_api::wazuh::{cluster, manager};
 
 use super::request;
 use crate::app::App;
 use crate::extract::read_context::ReadContext;
+use crate::response::forwardable::Forwardable;
 use crate::response::problem::Problem;
-use crate::routes::openapi::registry::{Routes, get, put};
+use crate::routes::openapi::registry::{Routes, get};
 
 /// Part of Wazuh that an operation belongs to.
 #[derive(Clone, Copy)]
@@ -41,57 +44,75 @@ const ANALYSIS: [&str; 11] = [
     "syscollector",
 ];
 
-/// Read operations on one node, below its path.
-const OF_NODE: [&str; 7] = [
-    "configuration/{component}/{configuration}",
-    "daemons/stats",
-    "stats",
-    "stats/hourly",
-    "stats/weekly",
-    "stats/analysisd",
-    "stats/remoted",
-];
-
 /// Components of which agents start a scan on request.
 const SCANNING: [&str; 2] = ["rootcheck", "syscheck"];
 
 /// Returns the routes.
 pub(crate) fn router() -> Routes {
-    let mut router = Routes::default().route("/manager/analysisd/reload", put(answer(ENGINE)).of_upstream());
-    for node in ["/cluster/{node_id}", "/manager"] {
-        let both = get(answer(ENGINE)).put(answer(ENGINE));
-        router = router.route(&format!("{node}/configuration"), both.of_upstream());
-        for path in OF_NODE {
-            router = router.route(&format!("{node}/{path}"), get(answer(ENGINE)).of_upstream());
-        }
-    }
+    let mut router = Routes::default()
+        .add_forwarded(manager::ReloadManager)
+        .add_forwarded(cluster::GetNodeConfiguration)
+        .add_forwarded(cluster::SetNodeConfiguration)
+        .add_forwarded(cluster::GetNodeSection)
+        .add_forwarded(cluster::GetNodeDaemonStatistics)
+        .add_forwarded(cluster::GetNodeStatistics)
+        .add_forwarded(cluster::GetNodeHourlyStatistics)
+        .add_forwarded(cluster::GetNodeWeeklyStatistics)
+        .add_forwarded(cluster::GetNodeAnalysisStatistics)
+        .add_forwarded(cluster::GetNodeReceiverStatistics)
+        .add_forwarded(manager::GetManagerConfiguration)
+        .add_forwarded(manager::SetManagerConfiguration)
+        .add_forwarded(manager::GetManagerSection)
+        .add_forwarded(manager::GetManagerDaemonStatistics)
+        .add_forwarded(manager::GetManagerStatistics)
+        .add_forwarded(manager::GetManagerHourlyStatistics)
+        .add_forwarded(manager::GetManagerWeeklyStatistics)
+        .add_forwarded(manager::GetManagerAnalysisStatistics)
+        .add_forwarded(manager::GetManagerReceiverStatistics);
     for part in ANALYSIS {
-        let all = get(answer(ENGINE)).post(answer(ENGINE)).delete(answer(ENGINE));
+        let all = get(handler(ENGINE)).post(handler(ENGINE)).delete(handler(ENGINE));
         let whole = if SCANNING.contains(&part) { SCANS } else { ENGINE };
         router = router
-            .route(&format!("/{part}"), all.clone().put(answer(whole)).of_absent(ENGINE.name))
-            .route(&format!("/{part}/{{*rest}}"), all.put(answer(ENGINE)).of_absent(ENGINE.name));
+            .route(&format!("/{part}"), all.clone().put(handler(whole)).of_absent(ENGINE.name))
+            .route(&format!("/{part}/{{*rest}}"), all.put(handler(ENGINE)).of_absent(ENGINE.name));
     }
     router
+}
+
+impl Routes {
+    /// Adds an operation that the node in its path handles, or the upstream manager of this node.
+    fn add_forwarded<O: Operation<Response: 'static>>(self, operation: O) -> Self {
+        self.add_upstream(operation, handle::<O::Response>)
+    }
+}
+
+async fn handle<T>(
+    State(app): State<Arc<App>>,
+    caller: ReadContext,
+    request: Request,
+) -> Result<Forwardable<T>, Problem> {
+    forward(&app, &caller, request).await
 }
 
 /// Handles an operation of the analysis engine that has a route of its own, but no result in the cluster.
 ///
 /// # Errors
-/// If the caller lacks a permission, or if no node can answer.
-pub(in crate::routes) async fn forward(
+/// If the caller lacks a permission, or if no node can respond.
+pub(in crate::routes) async fn forward<T>(
     app: &Arc<App>,
     caller: &ReadContext,
     request: Request,
-) -> Result<Response, Problem> {
-    request::answer(app, caller, request, ENGINE.is_of_manager, ENGINE.name).await
+) -> Result<Forwardable<T>, Problem> {
+    request::handle(app, caller, request, ENGINE.is_of_manager, ENGINE.name).await.map(Forwardable::forwarded)
 }
 
-type Answered = Pin<Box<dyn Future<Output = Result<Response, Problem>> + Send>>;
+type ResponseFuture = Pin<Box<dyn Future<Output = Result<Response, Problem>> + Send>>;
 
 /// Returns a handler for the operations of a part.
-fn answer(part: Part) -> impl Fn(State<Arc<App>>, ReadContext, Request) -> Answered + Clone + Send + Sync + 'static {
+fn handler(
+    part: Part,
+) -> impl Fn(State<Arc<App>>, ReadContext, Request) -> ResponseFuture + Clone + Send + Sync + 'static {
     move |State(app), caller, request| {
-        Box::pin(async move { request::answer(&app, &caller, request, part.is_of_manager, part.name).await })
+        Box::pin(async move { request::handle(&app, &caller, request, part.is_of_manager, part.name).await })
     }
 }

@@ -1,20 +1,21 @@
 //! Wazuh's operations for single rules, decoders and lists, such as `PUT /rules/files/{filename}`.
 //!
 //! If a node of the cluster runs beside a manager, changes go through the log. Otherwise the upstream manager gets them.
-//! It also answers for files that the cluster does not have, such as the default rules.
+//! It also serves files that the cluster does not have, such as the default rules.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use axum::extract::{FromRequest as _, Request, State};
-use axum::response::{IntoResponse as _, Response};
+use muster_api::Items;
 use muster_api::ruleset::LoadState;
+use muster_api::wazuh::ruleset::RulesetUpload;
 use muster_control::{
     Action, Control, FileContent, FileKind, LogIndex, Outcome, ProposeRuleset, Refusal, Resource, RulesetEdit,
     RulesetFile, RulesetFiles, RulesetPath, RulesetRefusal, RulesetResult, ShortText, list_entry,
 };
 use muster_raft::{Proposed, View};
-use serde::Serialize;
+use serde_json::Value;
 use tokio::time::Instant;
 
 use super::changes::{outline, propose, unnamed, wait};
@@ -29,8 +30,9 @@ use crate::extract::upload::Upload;
 use crate::extract::write_context::WriteContext;
 use crate::request::params::{Params, parse};
 use crate::response::api_response::ApiResponse;
-use crate::response::envelope::{FailedItems, ItemsResponse, ResultMessages};
+use crate::response::envelope::{FailedItems, ResultMessages};
 use crate::response::error_code::ErrorCode;
+use crate::response::forwardable::Forwardable;
 use crate::response::problem::Problem;
 use crate::routes::proxy::routes::forward;
 
@@ -40,11 +42,11 @@ const VERDICT_TIMEOUT: Duration = Duration::from_secs(60);
 /// Time for which it then waits until the other running hosts have loaded the change.
 const HOSTS_TIMEOUT: Duration = Duration::from_secs(10);
 
-const READ: ResultMessages = words("The file was returned", "No file was returned");
-const UPLOAD: ResultMessages = words("The file was uploaded", "The file was not uploaded");
-const DELETE: ResultMessages = words("The file was deleted", "The file was not deleted");
+const READ: ResultMessages = messages("The file was returned", "No file was returned");
+const UPLOAD: ResultMessages = messages("The file was uploaded", "The file was not uploaded");
+const DELETE: ResultMessages = messages("The file was deleted", "The file was not deleted");
 
-const fn words(all: &'static str, none: &'static str) -> ResultMessages {
+const fn messages(all: &'static str, none: &'static str) -> ResultMessages {
     ResultMessages { all, some: none, none }
 }
 
@@ -54,7 +56,7 @@ pub(super) async fn read<F: Folder>(
     caller: ReadContext,
     _: Described<Params<ReadParams<F>>>,
     request: Request,
-) -> Result<Response, Problem> {
+) -> Result<Forwardable<Items<Value>>, Problem> {
     let (name, files) = (file_name(&request), caller.view.control.ruleset().files());
     let is_own = has_hosts(&caller.view.control) || app.upstream.is_none();
     let params = parse::<ReadParams<F>>(request.uri().query()).ok().filter(|_| is_own);
@@ -78,8 +80,8 @@ pub(super) async fn read<F: Folder>(
     };
     let (index, content) = (caller.view.index, found.map(|file| file.content.clone()));
     let response = match content {
-        None => failed(index, missing, None, &name, READ),
-        Some(content) if raw => Ok(ApiResponse::files(index, media_type, vec![content])),
+        None => ApiResponse::new(index, &failure(missing, None, &name, READ)),
+        Some(content) if raw => Ok(ApiResponse::files(index, media_type, vec![content]).described_as()),
         Some(content) => {
             let cost = App::bytes_cost(content.len());
             let convert = move |_: &View| {
@@ -89,16 +91,14 @@ pub(super) async fn read<F: Folder>(
                 } else {
                     file_json::of_xml(&text)
                 } {
-                    Some(json) => {
-                        ApiResponse::json(index, &ItemsResponse::new([json], 1, &FailedItems::default(), READ))
-                    }
-                    None => failed(index, unreadable, None, &name, READ),
+                    Some(json) => ApiResponse::items(index, vec![json], &FailedItems::default(), READ),
+                    None => ApiResponse::new(index, &failure(unreadable, None, &name, READ)),
                 }
             };
             app.scan(caller.view.clone(), cost, convert).await
         }
     };
-    response.map(ApiResponse::into_response)
+    response.map(Forwardable::from)
 }
 
 /// Adds or replaces a file.
@@ -108,7 +108,7 @@ pub(super) async fn upload<F: Folder>(
     _: Described<Params<UploadParams<F>>>,
     _: Described<Raw>,
     request: Request,
-) -> Result<Response, Problem> {
+) -> Result<Forwardable<RulesetUpload>, Problem> {
     let caller = writer.read(&app).await?;
     if !has_hosts(&caller.view.control) {
         return forward(&app, &caller, request).await;
@@ -137,7 +137,7 @@ pub(super) async fn upload<F: Folder>(
         Ok(edit) => change(&app, &writer, caller, edit, &shown).await,
         Err((code, reason)) => failed(index, code, reason, &shown, UPLOAD),
     };
-    response.map(ApiResponse::into_response)
+    response.map(Forwardable::from)
 }
 
 /// Removes a file.
@@ -146,7 +146,7 @@ pub(super) async fn delete<F: Folder>(
     writer: WriteContext,
     _: Described<Params<FolderParams<F>>>,
     request: Request,
-) -> Result<Response, Problem> {
+) -> Result<Forwardable<RulesetUpload>, Problem> {
     let caller = writer.read(&app).await?;
     if !has_hosts(&caller.view.control) {
         return forward(&app, &caller, request).await;
@@ -157,7 +157,7 @@ pub(super) async fn delete<F: Folder>(
         Ok(path) => change(&app, &writer, caller, RulesetEdit::Delete(path), &shown).await,
         Err(code) => failed(caller.view.index, code, None, &shown, DELETE),
     };
-    response.map(ApiResponse::into_response)
+    response.map(Forwardable::from)
 }
 
 fn has_hosts(control: &Control) -> bool {
@@ -194,34 +194,40 @@ async fn change(
     mut caller: ReadContext,
     edit: RulesetEdit,
     shown: &str,
-) -> Result<ApiResponse, Problem> {
-    let words = if matches!(edit, RulesetEdit::Delete(_)) { DELETE } else { UPLOAD };
+) -> Result<ApiResponse<RulesetUpload>, Problem> {
+    let messages = if matches!(edit, RulesetEdit::Delete(_)) { DELETE } else { UPLOAD };
     let edits = ProposeRuleset { staged: None, edits: vec![edit.clone()], is_strict: true };
     let Proposed { index, outcome } = propose(app, writer, edits).await?;
     match outcome {
         Outcome::Done => {}
         Outcome::Refused(Refusal::Ruleset(refusal)) if refusal != RulesetRefusal::Busy => {
             let code = ErrorCode::from(refusal);
-            return failed(index, code, (code == ErrorCode::FileNotTaken).then(|| refusal.to_string()), shown, words);
+            return failed(
+                index,
+                code,
+                (code == ErrorCode::FileNotTaken).then(|| refusal.to_string()),
+                shown,
+                messages,
+            );
         }
         other => return Err(unexpected(other, index)),
     }
     let has_ended =
         |view: &View| view.index >= index && view.control.ruleset().trial().is_none_or(|trial| trial.change != index);
     let view = wait(app, Instant::now() + VERDICT_TIMEOUT, has_ended).await;
-    let RulesetResult { refusal, host, messages, .. } =
+    let RulesetResult { refusal, host, messages: warnings, .. } =
         view.control.ruleset().result(index).ok_or_else(Problem::outcome_unknown)?;
-    let mut messages: Vec<_> = messages.iter().map(ShortText::to_string).collect();
+    let mut warnings: Vec<_> = warnings.iter().map(ShortText::to_string).collect();
     if let Some(refusal) = refusal {
         let host = host.as_ref().filter(|host| caller.authorize(Action::ClusterRead, Resource::Node(host)).is_ok());
         let reason = format!(
             "{refusal}{}: {}",
             host.map(|host| format!(" on {host}")).unwrap_or_default(),
-            messages.join(" | ")
+            warnings.join(" | ")
         );
         return match refusal {
             RulesetRefusal::NoHost => Err(Problem::not_applied(reason).at(view.index)),
-            _ => failed(view.index, code_of(*refusal, &edit), Some(reason), shown, words),
+            _ => failed(view.index, code_of(*refusal, &edit), Some(reason), shown, messages),
         };
     }
     let has_spread = |View { control, .. }: &View| {
@@ -233,14 +239,11 @@ async fn change(
         *state != LoadState::Loaded && (*state != LoadState::Loading || revision < index.get())
     };
     let behind = hosts(&caller).into_iter().filter(|host| is_behind(&host.state, host.revision));
-    messages.extend(
+    warnings.extend(
         behind.map(|host| format!("{} has not loaded the change: its state is {}", host.node, host.state.as_str())),
     );
-    let none = FailedItems::default();
-    ApiResponse::json(
-        view.index,
-        &WithWarnings { response: ItemsResponse::new([shown], 1, &none, words), warnings: messages },
-    )
+    let items = messages.page(vec![shown.to_owned()], 1, &FailedItems::default());
+    ApiResponse::new(view.index, &RulesetUpload { items, warnings })
 }
 
 /// Returns the code for the verdict of a host.
@@ -253,25 +256,22 @@ fn code_of(refusal: RulesetRefusal, edit: &RulesetEdit) -> ErrorCode {
     }
 }
 
-#[derive(Serialize)]
-struct WithWarnings<T> {
-    #[serde(flatten)]
-    response: T,
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    warnings: Vec<String>,
-}
-
 fn failed(
     index: LogIndex,
     code: ErrorCode,
     reason: Option<String>,
     id: &str,
-    words: ResultMessages,
-) -> Result<ApiResponse, Problem> {
+    messages: ResultMessages,
+) -> Result<ApiResponse<RulesetUpload>, Problem> {
+    ApiResponse::new(index, &RulesetUpload { items: failure(code, reason, id, messages), warnings: Vec::new() })
+}
+
+/// Returns the body for a file that failed.
+fn failure<T>(code: ErrorCode, reason: Option<String>, id: &str, messages: ResultMessages) -> Items<T> {
     let mut failures = FailedItems::default();
     match reason {
         Some(reason) => failures.add_because(code, &reason, id),
         None => failures.add(code, id),
     }
-    ApiResponse::json(index, &ItemsResponse::new([0_u8; 0], 0, &failures, words))
+    messages.page(Vec::new(), 0, &failures)
 }

@@ -5,17 +5,16 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use axum::extract::State;
+use muster_api::wazuh::security::{NewConfig, SecurityConfiguration};
+use muster_api::{Confirmation, Object};
 use muster_control::{Action, Change, Configure, Millis, Mode, Reconfigure, Resource, SecurityChange};
-use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 
 use crate::app::App;
-use crate::extract::body::{Json, NoBody, if_there};
+use crate::extract::body::{Json, NoBody};
 use crate::extract::read_context::ReadContext;
 use crate::extract::write_context::WriteContext;
 use crate::request::params::{NoParams, Params};
 use crate::response::api_response::ApiResponse;
-use crate::response::envelope::{Confirmation, Object};
 use crate::response::problem::Problem;
 
 /// Accepted lifetimes of tokens, in seconds. Wazuh has no upper limit, but the expiry time must be a valid number.
@@ -26,44 +25,11 @@ pub(in crate::routes) async fn show(
     caller: ReadContext,
     State(app): State<Arc<App>>,
     _: Params<NoParams>,
-) -> Result<ApiResponse, Problem> {
-    #[derive(Serialize)]
-    struct Config {
-        auth_token_exp_timeout: u64,
-        rbac_mode: &'static str,
-    }
+) -> Result<ApiResponse<Object<SecurityConfiguration>>, Problem> {
     caller.authorize(Action::SecurityReadConfig, Resource::Nothing)?;
     let security = caller.view.control.security();
-    let (auth_token_exp_timeout, rbac_mode) = (app.tokens.lifetime(security), security.mode().as_str());
-    ApiResponse::json(caller.view.index, &Object::new(Config { auth_token_exp_timeout, rbac_mode }))
-}
-
-/// The body of `PUT /security/config`.
-#[derive(Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub(in crate::routes) struct NewConfig {
-    #[serde(default, deserialize_with = "if_there")]
-    #[schemars(with = "u64")]
-    auth_token_exp_timeout: Option<u64>,
-    #[serde(default, deserialize_with = "if_there")]
-    #[schemars(with = "ModeWord")]
-    rbac_mode: Option<ModeWord>,
-}
-
-#[derive(Clone, Copy, Deserialize, JsonSchema)]
-#[serde(rename_all = "lowercase")]
-enum ModeWord {
-    White,
-    Black,
-}
-
-impl From<ModeWord> for Mode {
-    fn from(word: ModeWord) -> Self {
-        match word {
-            ModeWord::White => Self::White,
-            ModeWord::Black => Self::Black,
-        }
-    }
+    let (auth_token_exp_timeout, rbac_mode) = (app.tokens.lifetime(security), security.mode().into());
+    ApiResponse::new(caller.view.index, &Object::new(SecurityConfiguration { auth_token_exp_timeout, rbac_mode }))
 }
 
 /// Changes the settings in the request. The other setting stays unchanged.
@@ -72,7 +38,7 @@ pub(in crate::routes) async fn change(
     State(app): State<Arc<App>>,
     _: Params<NoParams>,
     Json(NewConfig { auth_token_exp_timeout, rbac_mode }): Json<NewConfig>,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Confirmation>, Problem> {
     if auth_token_exp_timeout.is_none() && rbac_mode.is_none() {
         return Err(Problem::schema("body: requires auth_token_exp_timeout or rbac_mode"));
     }
@@ -83,7 +49,7 @@ pub(in crate::routes) async fn change(
     let token_lifetime = auth_token_exp_timeout.map(Millis::from_secs);
     let change = SecurityChange::Reconfigure(Reconfigure { mode: rbac_mode.map(Mode::from), token_lifetime });
     let index = app.propose_whole(&writer, Change::Security(change)).await?;
-    ApiResponse::json(index, &Confirmation::new("Configuration was successfully updated"))
+    ApiResponse::new(index, &Confirmation::new("Configuration was successfully updated"))
 }
 
 /// Sets the RBAC mode to `white`, and the lifetime of tokens to the value in the configuration of the nodes.
@@ -92,8 +58,8 @@ pub(in crate::routes) async fn reset(
     State(app): State<Arc<App>>,
     _: Params<NoParams>,
     _: NoBody,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Confirmation>, Problem> {
     let change = SecurityChange::Configure(Configure { mode: Mode::White, token_lifetime: None });
     let index = app.propose_whole(&writer, Change::Security(change)).await?;
-    ApiResponse::json(index, &Confirmation::new("Configuration was successfully restored"))
+    ApiResponse::new(index, &Confirmation::new("Configuration was successfully restored"))
 }

@@ -6,6 +6,8 @@ use std::marker::PhantomData;
 use std::sync::Arc;
 
 use axum::extract::State;
+use muster_api::Items;
+use muster_api::wazuh::security::{Role, User};
 use muster_control::{PolicyId, Refusal, RoleId, RuleId, SecurityChange, SecurityRefusal, UserId};
 
 use super::propose;
@@ -18,10 +20,14 @@ use crate::request::query::{Query, required};
 use crate::response::api_response::ApiResponse;
 use crate::response::envelope::ResultMessages;
 use crate::response::problem::Problem;
-use crate::routes::security::object_kind::{ObjectKind, words};
+use crate::routes::security::object_json::ObjectType;
+use crate::routes::security::object_kind::{ObjectKind, messages};
 
 /// A kind of link.
 pub(in crate::routes) trait OfLink: Send + 'static {
+    /// User or role that has the links.
+    type Owner: ObjectType;
+
     /// Kind of the objects that are linked to the user or role.
     const LINKED: ObjectKind;
     /// Whether the linked objects have an order.
@@ -44,10 +50,12 @@ pub(in crate::routes) struct RolePolicies;
 pub(in crate::routes) struct RoleRules;
 
 impl OfLink for UserRoles {
+    type Owner = User;
+
     const LINKED: ObjectKind = ObjectKind::Role;
     const IN_ORDER: bool = true;
-    const LINK: ResultMessages = words!("roles", "linked to the user");
-    const UNLINK: ResultMessages = words!("roles", "unlinked from the user");
+    const LINK: ResultMessages = messages!("roles", "linked to the user");
+    const UNLINK: ResultMessages = messages!("roles", "unlinked from the user");
 
     fn link(to: u64, ids: Vec<u64>, place: Option<u32>) -> SecurityChange {
         SecurityChange::LinkRoles(UserId::new(to), ids.into_iter().map(RoleId::new).collect(), place)
@@ -59,10 +67,12 @@ impl OfLink for UserRoles {
 }
 
 impl OfLink for RolePolicies {
+    type Owner = Role;
+
     const LINKED: ObjectKind = ObjectKind::Policy;
     const IN_ORDER: bool = true;
-    const LINK: ResultMessages = words!("policies", "linked to the role");
-    const UNLINK: ResultMessages = words!("policies", "unlinked from the role");
+    const LINK: ResultMessages = messages!("policies", "linked to the role");
+    const UNLINK: ResultMessages = messages!("policies", "unlinked from the role");
 
     fn link(to: u64, ids: Vec<u64>, place: Option<u32>) -> SecurityChange {
         SecurityChange::LinkPolicies(RoleId::new(to), ids.into_iter().map(PolicyId::new).collect(), place)
@@ -74,10 +84,12 @@ impl OfLink for RolePolicies {
 }
 
 impl OfLink for RoleRules {
+    type Owner = Role;
+
     const LINKED: ObjectKind = ObjectKind::Rule;
     const IN_ORDER: bool = false;
-    const LINK: ResultMessages = words!("rules", "linked to the role");
-    const UNLINK: ResultMessages = words!("rules", "unlinked from the role");
+    const LINK: ResultMessages = messages!("rules", "linked to the role");
+    const UNLINK: ResultMessages = messages!("rules", "unlinked from the role");
 
     fn link(to: u64, ids: Vec<u64>, _: Option<u32>) -> SecurityChange {
         SecurityChange::LinkRules(RoleId::new(to), ids.into_iter().map(RuleId::new).collect())
@@ -111,8 +123,8 @@ pub(in crate::routes) async fn link<L: OfLink>(
     PathParams(to): PathParams<u64>,
     Params(LinkParams { ids, place, .. }): Params<LinkParams<L>>,
     _: NoBody,
-) -> Result<ApiResponse, Problem> {
-    propose(&app, &writer, L::link(to, ids, place), to, |_| false).await?.reply(L::LINK)
+) -> Result<ApiResponse<Items<L::Owner>>, Problem> {
+    propose(&app, &writer, L::link(to, ids, place), to, |_| false).await?.respond(L::LINK)
 }
 
 pub(in crate::routes) struct UnlinkParams<L> {
@@ -133,8 +145,8 @@ pub(in crate::routes) async fn unlink<L: OfLink>(
     PathParams(from): PathParams<u64>,
     Params(UnlinkParams { ids, .. }): Params<UnlinkParams<L>>,
     _: NoBody,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Items<L::Owner>>, Problem> {
     let is_whole = |refusal| matches!(refusal, Refusal::UnknownUser | Refusal::Security(SecurityRefusal::UnknownRole));
     let done = propose(&app, &writer, L::unlink(from, ids), from, is_whole).await?;
-    done.with_unknown_rules_as_texts().reply(L::UNLINK)
+    done.with_unknown_rules_as_texts().respond(L::UNLINK)
 }

@@ -7,12 +7,13 @@ use std::time::Instant;
 use axum::Extension;
 use axum::extract::{FromRequest, FromRequestParts, Request, State};
 use axum::http::request::Parts;
+use muster_api::wazuh::login::Token;
+use muster_api::{Confirmation, Object};
 use muster_control::{
     AuditKind, AuditReport, AuditResult, Change, Control, FeatureLevel, Rehash, ReplacementCause, SecurityChange,
     ShortText, User, UserName,
 };
 use muster_raft::View;
-use serde::Serialize;
 use serde_json::{Map, Value};
 
 use crate::app::App;
@@ -30,7 +31,6 @@ use crate::request::consistency::{Consistency, consistency};
 use crate::request::params::{Common, FromQuery, Params, parse};
 use crate::request::query::Query;
 use crate::response::api_response::ApiResponse;
-use crate::response::envelope::{Confirmation, Object};
 use crate::response::problem::{Problem, ProblemKind};
 use crate::server::client_connection::ClientConnection;
 
@@ -117,7 +117,7 @@ impl DescribeOperation for Context {
 }
 
 /// Returns a token for a user name and a password.
-pub(crate) async fn log_in(State(app): State<Arc<App>>, log_in: LogIn) -> Result<ApiResponse, Problem> {
+pub(crate) async fn log_in(State(app): State<Arc<App>>, log_in: LogIn) -> Result<ApiResponse<Object<Token>>, Problem> {
     let (view, user) = identify(&app, &log_in).await?;
     // An error has a record too, because it reveals that the password is right.
     let response = parse(log_in.parts.uri.query()).and_then(|params| issue(&app, &view, &user, None, &params));
@@ -125,8 +125,11 @@ pub(crate) async fn log_in(State(app): State<Arc<App>>, log_in: LogIn) -> Result
 }
 
 /// Returns a token, like [`log_in`]. Older Wazuh clients use this operation.
-pub(crate) async fn log_in_deprecated(app: State<Arc<App>>, who: LogIn) -> Result<ApiResponse, Problem> {
-    Ok(log_in(app, who).await?.deprecated("</security/user/authenticate>; rel=\"Deprecated\""))
+pub(crate) async fn log_in_deprecated(
+    app: State<Arc<App>>,
+    request: LogIn,
+) -> Result<ApiResponse<Object<Token>>, Problem> {
+    Ok(log_in(app, request).await?.deprecated("</security/user/authenticate>; rel=\"Deprecated\""))
 }
 
 /// Returns a token with the roles that the rules give for the authorization context.
@@ -134,7 +137,7 @@ pub(crate) async fn run_as(
     State(app): State<Arc<App>>,
     log_in: LogIn,
     Context(request): Context,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Object<Token>>, Problem> {
     let (view, user) = identify(&app, &log_in).await?;
     let (response, person) = match issue_run_as(&app, &view, &user, &log_in, request).await {
         Ok((response, person)) => (Ok(response), person),
@@ -150,20 +153,20 @@ async fn issue_run_as(
     user: &User,
     log_in: &LogIn,
     request: Request,
-) -> Result<(ApiResponse, String), Problem> {
+) -> Result<(ApiResponse<Object<Token>>, String), Problem> {
     let params: LoginParams = parse(log_in.parts.uri.query())?;
     let context: Map<String, Value> = read_json(request, CONTEXT_LIMIT, Problem::context_too_large).await?;
     if !user.access.allow_run_as {
         return Err(Problem::run_as_refused().at(view.index));
     }
     let until = Instant::now() + app.config().request_timeout;
-    let (speaker, told) = (user.clone(), context.clone());
+    let (owned_user, owned_context) = (user.clone(), context.clone());
     // Runs outside the connection's thread, because the authors of the rules determine how long they take.
-    let look = move |view: &View| {
-        roles_for(view.control.security(), &speaker, &told, until)
+    let read = move |view: &View| {
+        roles_for(view.control.security(), &owned_user, &owned_context, until)
             .map_err(|error| Problem::unavailable(error.to_string()).at(view.index))
     };
-    let roles = app.scan(view.clone(), usize::MAX, look).await?;
+    let roles = app.scan(view.clone(), usize::MAX, read).await?;
     // The context can contain secrets. Only the name of the person is recorded, as the Wazuh dashboard sends it.
     let person = context.get("user_name").and_then(Value::as_str).unwrap_or_default().to_owned();
     Ok((issue(app, view, user, Some(RunAs::new(roles, context)), &params)?, person))
@@ -174,9 +177,9 @@ pub(crate) async fn log_out(
     writer: WriteContext,
     State(app): State<Arc<App>>,
     _: Params<NoneAtAll>,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Confirmation>, Problem> {
     let index = app.propose_whole(&writer, Change::RevokeTokens(writer.user().clone())).await?;
-    ApiResponse::json(index, &Confirmation::new(format!("User {} was successfully logged out", writer.user())))
+    ApiResponse::new(index, &Confirmation::new(format!("User {} was successfully logged out", writer.user())))
 }
 
 /// Revokes all tokens of all users. Also replaces the signing key, because it may be known to others.
@@ -185,7 +188,7 @@ pub(crate) async fn revoke_all(
     State(app): State<Arc<App>>,
     _: Params<NoneAtAll>,
     _: NoBody,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Confirmation>, Problem> {
     let has_level = |control: &Control| control.feature_level() >= FeatureLevel::SECURITY_HARDENING;
     // If members run an earlier version, only the tokens are revoked, and the key stays.
     let change = if has_level(&app.replica().view().control) || has_level(&writer.read(&app).await?.view.control) {
@@ -195,7 +198,7 @@ pub(crate) async fn revoke_all(
     };
     let writer = writer.identified_by([]); // the new key is random
     let index = app.propose_whole(&writer, change).await?;
-    ApiResponse::json(index, &Confirmation::new("Tokens were successfully revoked"))
+    ApiResponse::new(index, &Confirmation::new("Tokens were successfully revoked"))
 }
 
 /// Checks the user name and the password. Returns the user, and the state view that contains it.
@@ -220,20 +223,16 @@ fn issue(
     user: &User,
     on_behalf: Option<RunAs>,
     params: &LoginParams,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Object<Token>>, Problem> {
     let security = view.control.security();
     // Uses the cluster clock. The clock of this node could be ahead of the timestamp of a later revocation.
-    let carried = on_behalf.as_ref().map(|somebody| &*somebody.roles);
+    let carried = on_behalf.as_ref().map(|run_as| &*run_as.roles);
     let first = security.first_second(user, carried, view.control.clock());
     let token = app.tokens.issue(&view.control, user, on_behalf, first)?;
     if params.raw {
-        return Ok(ApiResponse::text(Some(view.index), "text/plain", token));
+        return Ok(ApiResponse::text(Some(view.index), "text/plain", token).described_as());
     }
-    #[derive(Serialize)]
-    struct Token {
-        token: String,
-    }
-    ApiResponse::json(view.index, &Object::new(Token { token }))
+    ApiResponse::new(view.index, &Object::new(Token { token }))
 }
 
 /// Checks the user name and the password. The check takes the same time for unknown users and wrong passwords.

@@ -4,103 +4,62 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use axum::extract::State;
-use muster_control::{Mode, Permissions, PolicyBody, Role, RuleText, Security};
+use muster_api::Items;
+use muster_api::wazuh::login::{Effect, EffectivePermissions, Effects, Me, MyPolicies, MyPolicy, MyRole, MyRule};
+use muster_control::{Role, Security};
 use muster_raft::View;
-use serde::Serialize;
-use serde::ser::{SerializeMap, Serializer};
 
 use crate::app::App;
 use crate::extract::read_context::ReadContext;
 use crate::request::params::{NoParams, OnlyPretty, Params};
 use crate::response::api_response::ApiResponse;
-use crate::response::envelope::{FailedItems, ItemsResponse, ResultMessages};
+use crate::response::envelope::{FailedItems, ResultMessages};
 use crate::response::problem::Problem;
-use crate::routes::security::object_json::Body;
+use crate::routes::security::object_json::{policy_text, rule_conditions};
 
-const WORDS: ResultMessages = ResultMessages {
+const MESSAGES: ResultMessages = ResultMessages {
     all: "Current user information was returned",
     some: "Current user information was not returned",
     none: "Current user information was not returned",
 };
 
-#[derive(Serialize)]
-struct Me<'a> {
-    id: u64,
-    username: &'a str,
-    allow_run_as: bool,
-    roles: Vec<OwnRole<'a>>,
-}
-
-#[derive(Serialize)]
-struct OwnRole<'a> {
-    id: u64,
-    name: &'a str,
-    policies: Vec<OwnPolicy<'a>>,
-    rules: Vec<OwnRule<'a>>,
-}
-
-#[derive(Serialize)]
-struct OwnPolicy<'a> {
-    id: u64,
-    name: &'a str,
-    policy: Body<'a, PolicyBody>,
-}
-
-#[derive(Serialize)]
-struct OwnRule<'a> {
-    id: u64,
-    name: &'a str,
-    rule: Body<'a, RuleText>,
-}
-
-impl<'a> OwnRole<'a> {
-    fn new(security: &'a Security, role: &'a Role) -> Self {
-        let policies = role.policies.iter().filter_map(|id| security.policy(*id));
-        let rules = role.rules.iter().filter_map(|id| security.rule(*id));
-        Self {
-            id: role.id.get(),
-            name: role.name.as_str(),
-            policies: policies
-                .map(|policy| OwnPolicy { id: policy.id.get(), name: policy.name.as_str(), policy: Body(&policy.body) })
-                .collect(),
-            rules: rules
-                .map(|rule| OwnRule { id: rule.id.get(), name: rule.name.as_str(), rule: Body(&rule.body) })
-                .collect(),
-        }
+fn my_role(security: &Security, role: &Role) -> MyRole {
+    let policies = role.policies.iter().filter_map(|id| security.policy(*id));
+    let rules = role.rules.iter().filter_map(|id| security.rule(*id));
+    MyRole {
+        id: role.id.get(),
+        name: role.name.to_string(),
+        policies: policies
+            .map(|policy| MyPolicy {
+                id: policy.id.get(),
+                name: policy.name.to_string(),
+                policy: policy_text(&policy.body),
+            })
+            .collect(),
+        rules: rules
+            .map(|rule| MyRule { id: rule.id.get(), name: rule.name.to_string(), rule: rule_conditions(&rule.body) })
+            .collect(),
     }
 }
 
 /// Returns the caller's user and the roles of its token.
-pub(in crate::routes) async fn me(caller: ReadContext, _: Params<NoParams>) -> Result<ApiResponse, Problem> {
+pub(in crate::routes) async fn me(caller: ReadContext, _: Params<NoParams>) -> Result<ApiResponse<Items<Me>>, Problem> {
     let security = caller.view.control.security();
     let author = caller.author();
     let user = security.user(&author.user).ok_or_else(Problem::invalid_token)?;
     let roles = author.run_as.as_ref().unwrap_or(&user.access.roles);
     let me = Me {
         id: user.id.get(),
-        username: user.name.as_str(),
+        username: user.name.to_string(),
         allow_run_as: user.access.allow_run_as,
-        roles: roles.iter().filter_map(|id| security.role(*id)).map(|role| OwnRole::new(security, role)).collect(),
+        roles: roles.iter().filter_map(|id| security.role(*id)).map(|role| my_role(security, role)).collect(),
     };
-    ApiResponse::json(caller.view.index, &ItemsResponse::new([me], 1, &FailedItems::default(), WORDS))
+    ApiResponse::items(caller.view.index, vec![me], &FailedItems::default(), MESSAGES)
 }
 
-/// Effective permissions of the caller, and the mode that applies where no policy matches.
-struct Spoken<'a>(&'a Permissions, Mode);
-
-impl Serialize for Spoken<'_> {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let said = self.0.spoken_of();
-        let mut data = serializer.serialize_map(None)?;
-        for (action, resources) in said {
-            let effect = |allows| if allows { "allow" } else { "deny" };
-            let effects: BTreeMap<_, _> =
-                resources.into_iter().map(|(resource, allows)| (resource, effect(allows))).collect();
-            data.serialize_entry(action, &effects)?;
-        }
-        data.serialize_entry("rbac_mode", self.1.as_str())?;
-        data.end()
-    }
+fn effects(resources: BTreeMap<&str, bool>) -> Effects {
+    let effect = |allows| if allows { Effect::Allow } else { Effect::Deny };
+    Effects(resources.into_iter().map(|(resource, allows)| (resource.to_owned(), effect(allows))).collect())
 }
 
 /// Returns the effective permissions of the caller, by action and resource.
@@ -108,19 +67,16 @@ pub(in crate::routes) async fn my_policies(
     caller: ReadContext,
     State(app): State<Arc<App>>,
     _: Params<OnlyPretty>,
-) -> Result<ApiResponse, Problem> {
-    #[derive(Serialize)]
-    struct Answer<'a> {
-        data: Spoken<'a>,
-        message: &'static str,
-        error: u8,
-    }
-    let rights = caller.rights().clone();
-    let cost = rights.spoken_pairs();
-    let look = move |view: &View| {
-        let data = Spoken(&rights, view.control.security().mode());
-        let message = "Current user processed policies information was returned";
-        ApiResponse::json(view.index, &Answer { data, message, error: 0 })
+) -> Result<ApiResponse<MyPolicies>, Problem> {
+    let permissions = caller.rights().clone();
+    let cost = permissions.spoken_pairs();
+    let read = move |view: &View| {
+        let actions =
+            permissions.spoken_of().into_iter().map(|(action, resources)| (action.to_owned(), effects(resources)));
+        let data =
+            EffectivePermissions { actions: actions.collect(), rbac_mode: view.control.security().mode().into() };
+        let message = "Current user processed policies information was returned".to_owned();
+        ApiResponse::new(view.index, &MyPolicies { data, message, error: 0 })
     };
-    app.scan(caller.view.clone(), cost, look).await
+    app.scan(caller.view.clone(), cost, read).await
 }

@@ -1,15 +1,112 @@
-//! JSON representation of users, roles, policies and rules.
+//! Users, roles, policies and rules in the types of the API.
 
-use muster_control::{ObjectId, PolicyBody, RuleText, SecurityObject};
+use muster_api::wazuh::Anything;
+use muster_api::wazuh::security::{Policy, PolicyText, Role, Rule, User};
+use muster_control::{
+    ObjectId, PolicyBody, PolicyId, RoleId, RuleId, RuleText, SecurityChange, SecurityObject, ShortText, UserId,
+};
 use serde::Serialize;
-use serde::ser::{Error as _, Serializer};
-use serde_json::Value;
+use serde::ser::Serializer;
 
-/// An object with its links.
+use super::object_kind::ObjectKind;
+
+/// Type that represents the objects of one kind.
+pub(in crate::routes) trait ObjectType: Serialize + Send + Sized + 'static {
+    const KIND: ObjectKind;
+
+    /// Converts an object with its links. Returns `None` for an object of another kind.
+    fn from_object(object: &SecurityObject) -> Option<Self>;
+
+    /// Returns the change that removes these objects. `None` selects all that can be removed.
+    fn removal(ids: Option<Vec<u64>>) -> SecurityChange;
+}
+
+impl ObjectType for User {
+    const KIND: ObjectKind = ObjectKind::User;
+
+    fn from_object(object: &SecurityObject) -> Option<Self> {
+        let SecurityObject::User { id, name, allow_run_as, roles } = object else { return None };
+        Some(Self {
+            id: Some(id.get()),
+            username: Some(name.to_string()),
+            allow_run_as: Some(*allow_run_as),
+            roles: Some(roles.iter().map(|id| id.get()).collect()),
+        })
+    }
+
+    fn removal(ids: Option<Vec<u64>>) -> SecurityChange {
+        SecurityChange::RemoveUsers(ids.map(|ids| ids.into_iter().map(UserId::new).collect()))
+    }
+}
+
+impl ObjectType for Role {
+    const KIND: ObjectKind = ObjectKind::Role;
+
+    fn from_object(object: &SecurityObject) -> Option<Self> {
+        let SecurityObject::Role { id, name, policies, users, rules } = object else { return None };
+        Some(Self {
+            id: Some(id.get()),
+            name: Some(name.to_string()),
+            policies: Some(policies.iter().map(|id| id.get()).collect()),
+            users: Some(users.iter().map(|id| id.get()).collect()),
+            rules: Some(rules.iter().map(|id| id.get()).collect()),
+        })
+    }
+
+    fn removal(ids: Option<Vec<u64>>) -> SecurityChange {
+        SecurityChange::RemoveRoles(ids.map(|ids| ids.into_iter().map(RoleId::new).collect()))
+    }
+}
+
+impl ObjectType for Policy {
+    const KIND: ObjectKind = ObjectKind::Policy;
+
+    fn from_object(object: &SecurityObject) -> Option<Self> {
+        let SecurityObject::Policy { id, name, body, roles } = object else { return None };
+        Some(Self {
+            id: Some(id.get()),
+            name: Some(name.to_string()),
+            policy: Some(policy_text(body)),
+            roles: Some(roles.iter().map(|id| id.get()).collect()),
+        })
+    }
+
+    fn removal(ids: Option<Vec<u64>>) -> SecurityChange {
+        SecurityChange::RemovePolicies(ids.map(|ids| ids.into_iter().map(PolicyId::new).collect()))
+    }
+}
+
+impl ObjectType for Rule {
+    const KIND: ObjectKind = ObjectKind::Rule;
+
+    fn from_object(object: &SecurityObject) -> Option<Self> {
+        let SecurityObject::Rule { id, name, body, roles } = object else { return None };
+        Some(Self {
+            id: Some(id.get()),
+            name: Some(name.to_string()),
+            rule: Some(rule_conditions(body)),
+            roles: Some(roles.iter().map(|id| id.get()).collect()),
+        })
+    }
+
+    fn removal(ids: Option<Vec<u64>>) -> SecurityChange {
+        SecurityChange::RemoveRules(ids.map(|ids| ids.into_iter().map(RuleId::new).collect()))
+    }
+}
+
+/// An object of any kind, with its links.
 pub(crate) struct Shown<'a>(pub(crate) &'a SecurityObject);
 
-/// Content of a policy, or conditions of a rule.
-pub(crate) struct Body<'a, T>(pub(crate) &'a T);
+impl Serialize for Shown<'_> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        match self.0 {
+            SecurityObject::User { .. } => User::from_object(self.0).serialize(serializer),
+            SecurityObject::Role { .. } => Role::from_object(self.0).serialize(serializer),
+            SecurityObject::Policy { .. } => Policy::from_object(self.0).serialize(serializer),
+            SecurityObject::Rule { .. } => Rule::from_object(self.0).serialize(serializer),
+        }
+    }
+}
 
 /// Returns the id of an object as a number.
 pub(crate) const fn number(object: ObjectId) -> u64 {
@@ -21,66 +118,17 @@ pub(crate) const fn number(object: ObjectId) -> u64 {
     }
 }
 
-impl Serialize for Shown<'_> {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        #[derive(Serialize)]
-        #[serde(untagged)]
-        enum Object<'a> {
-            User { id: u64, username: &'a str, allow_run_as: bool, roles: Vec<u64> },
-            Role { id: u64, name: &'a str, policies: Vec<u64>, users: Vec<u64>, rules: Vec<u64> },
-            Policy { id: u64, name: &'a str, policy: Body<'a, PolicyBody>, roles: Vec<u64> },
-            Rule { id: u64, name: &'a str, rule: Body<'a, RuleText>, roles: Vec<u64> },
-        }
-        macro_rules! numbers {
-            ($ids:expr) => {
-                $ids.iter().map(|id| id.get()).collect()
-            };
-        }
-        let object = match self.0 {
-            SecurityObject::User { id, name, allow_run_as, roles } => Object::User {
-                id: id.get(),
-                username: name.as_str(),
-                allow_run_as: *allow_run_as,
-                roles: numbers!(roles),
-            },
-            SecurityObject::Role { id, name, policies, users, rules } => Object::Role {
-                id: id.get(),
-                name: name.as_str(),
-                policies: numbers!(policies),
-                users: numbers!(users),
-                rules: numbers!(rules),
-            },
-            SecurityObject::Policy { id, name, body, roles } => {
-                Object::Policy { id: id.get(), name: name.as_str(), policy: Body(body), roles: numbers!(roles) }
-            }
-            SecurityObject::Rule { id, name, body, roles } => {
-                Object::Rule { id: id.get(), name: name.as_str(), rule: Body(body), roles: numbers!(roles) }
-            }
-        };
-        object.serialize(serializer)
+/// Returns the content of a policy.
+pub(super) fn policy_text(PolicyBody { actions, resources, effect }: &PolicyBody) -> PolicyText {
+    PolicyText {
+        actions: Some(actions.iter().map(ShortText::to_string).collect()),
+        resources: Some(resources.iter().map(ShortText::to_string).collect()),
+        effect: Some(effect.to_string()),
     }
 }
 
-impl Serialize for Body<'_, PolicyBody> {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        #[derive(Serialize)]
-        struct Said<'a> {
-            actions: Vec<&'a str>,
-            resources: Vec<&'a str>,
-            effect: &'a str,
-        }
-        let PolicyBody { actions, resources, effect } = self.0;
-        let said = Said {
-            actions: actions.iter().map(|action| action.as_str()).collect(),
-            resources: resources.iter().map(|resource| resource.as_str()).collect(),
-            effect: effect.as_str(),
-        };
-        said.serialize(serializer)
-    }
-}
-
-impl Serialize for Body<'_, RuleText> {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serde_json::from_str::<Value>(self.0.as_str()).map_err(S::Error::custom)?.serialize(serializer)
-    }
+/// Returns the conditions of a rule.
+pub(super) fn rule_conditions(text: &RuleText) -> Anything {
+    // Nodes store only JSON objects: see `rule_json.rs`.
+    Anything(serde_json::from_str(text.as_str()).unwrap_or_default())
 }

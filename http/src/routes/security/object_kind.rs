@@ -24,7 +24,7 @@ pub(crate) enum ObjectOperation {
 }
 
 /// Builds the messages for a request that succeeded for all, some or none of the objects.
-macro_rules! words {
+macro_rules! messages {
     ($objects:literal, $done:literal) => {
         $crate::response::envelope::ResultMessages {
             all: concat!("All specified ", $objects, " were ", $done),
@@ -34,15 +34,15 @@ macro_rules! words {
     };
 }
 
-pub(crate) use words;
+pub(crate) use messages;
 
-macro_rules! words_of {
-    ($deed:expr, $objects:literal) => {
-        match $deed {
-            ObjectOperation::List => words!($objects, "returned"),
-            ObjectOperation::Create => words!($objects, "created"),
-            ObjectOperation::Change => words!($objects, "updated"),
-            ObjectOperation::Remove => words!($objects, "deleted"),
+macro_rules! messages_of {
+    ($operation:expr, $objects:literal) => {
+        match $operation {
+            ObjectOperation::List => messages!($objects, "returned"),
+            ObjectOperation::Create => messages!($objects, "created"),
+            ObjectOperation::Change => messages!($objects, "updated"),
+            ObjectOperation::Remove => messages!($objects, "deleted"),
         }
     };
 }
@@ -97,12 +97,12 @@ impl ObjectKind {
     }
 
     /// Returns the result messages for an operation.
-    pub(crate) const fn words(self, deed: ObjectOperation) -> ResultMessages {
+    pub(crate) const fn messages(self, operation: ObjectOperation) -> ResultMessages {
         match self {
-            Self::User => words_of!(deed, "users"),
-            Self::Role => words_of!(deed, "roles"),
-            Self::Policy => words_of!(deed, "policies"),
-            Self::Rule => words_of!(deed, "rules"),
+            Self::User => messages_of!(operation, "users"),
+            Self::Role => messages_of!(operation, "roles"),
+            Self::Policy => messages_of!(operation, "policies"),
+            Self::Rule => messages_of!(operation, "rules"),
         }
     }
 

@@ -4,7 +4,8 @@ use std::marker::PhantomData;
 use std::sync::Arc;
 
 use axum::extract::State;
-use muster_control::{Action, ObjectId, SecurityChange};
+use muster_api::Items;
+use muster_control::{Action, ObjectId};
 use muster_raft::View;
 use serde_json::Value;
 
@@ -18,44 +19,11 @@ use crate::request::params::{FromQuery, Params, take_numbers, take_numbers_or_al
 use crate::request::permission_filter::permitted;
 use crate::request::query::Query;
 use crate::response::api_response::ApiResponse;
-use crate::response::envelope::{FailedItems, ItemsResponse};
+use crate::response::envelope::FailedItems;
 use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
-use crate::routes::security::object_json::Shown;
-use crate::routes::security::object_kind::{ObjectKind, ObjectOperation};
-
-/// Kind of the objects on a path.
-pub(in crate::routes) trait OfKind: Send + 'static {
-    const KIND: ObjectKind;
-
-    /// Returns the change that removes these objects. `None` selects all that can be removed.
-    fn remove(ids: Option<Vec<u64>>) -> SecurityChange;
-}
-
-macro_rules! kinds {
-    ($($path:ident, $kind:ident, $remove:ident, $id:ident;)*) => {
-        $(
-            #[doc = concat!("Objects of [`ObjectKind::", stringify!($kind), "`].")]
-            pub(in crate::routes) struct $path;
-
-            impl OfKind for $path {
-                const KIND: ObjectKind = ObjectKind::$kind;
-
-                fn remove(ids: Option<Vec<u64>>) -> SecurityChange {
-                    let ids = ids.map(|ids| ids.into_iter().map(muster_control::$id::new).collect());
-                    SecurityChange::$remove(ids)
-                }
-            }
-        )*
-    };
-}
-
-kinds! {
-    Users, User, RemoveUsers, UserId;
-    Roles, Role, RemoveRoles, RoleId;
-    Policies, Policy, RemovePolicies, PolicyId;
-    Rules, Rule, RemoveRules, RuleId;
-}
+use crate::routes::security::object_json::{ObjectType, number};
+use crate::routes::security::object_kind::ObjectOperation;
 
 pub(in crate::routes) struct ListParams<K> {
     ids: Option<Vec<u64>>,
@@ -63,7 +31,7 @@ pub(in crate::routes) struct ListParams<K> {
     kind: PhantomData<K>,
 }
 
-impl<K: OfKind> FromQuery for ListParams<K> {
+impl<K: ObjectType> FromQuery for ListParams<K> {
     fn take(query: &mut Query) -> Result<Self, Problem> {
         let ids = take_numbers(query, K::KIND.parameter())?;
         Ok(Self { ids, list: ObjectList::take(query, K::KIND.sortable())?, kind: PhantomData })
@@ -71,17 +39,17 @@ impl<K: OfKind> FromQuery for ListParams<K> {
 }
 
 /// Lists objects.
-pub(in crate::routes) async fn list<K: OfKind>(
+pub(in crate::routes) async fn list<K: ObjectType>(
     caller: ReadContext,
     State(app): State<Arc<App>>,
     Params(ListParams { ids, list, .. }): Params<ListParams<K>>,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Items<K>>, Problem> {
     let kind = K::KIND;
     let scope = caller.scope(Action::SecurityRead);
     let security = caller.view.control.security();
     // For each object, all objects that can be linked to it are searched.
     let cost = ids.as_ref().map_or_else(|| kind.all(security).len(), Vec::len).saturating_mul(security.roles().count());
-    let look = move |view: &View| {
+    let read = move |view: &View| {
         let security = view.control.security();
         let mut failures = FailedItems::default();
         let may = |id: ObjectId| scope.allows(id.into());
@@ -98,14 +66,14 @@ pub(in crate::routes) async fn list<K: OfKind>(
         wanted.retain(|id| {
             let is_known = known.binary_search(id).is_ok();
             if !is_known {
-                failures.add_item(kind.unknown(), crate::routes::security::object_json::number(*id));
+                failures.add_item(kind.unknown(), number(*id));
             }
             is_known
         });
         failures.as_texts(ErrorCode::UnknownRule);
         let made = |ids: Vec<ObjectId>| -> Result<Vec<Value>, Problem> {
             let objects = ids.into_iter().filter_map(|id| security.object(id));
-            let written = objects.map(|object| serde_json::to_value(Shown(&object)));
+            let written = objects.filter_map(|object| K::from_object(&object)).map(serde_json::to_value);
             written.collect::<Result<_, _>>().map_err(|error| Problem::internal(&error))
         };
         let (items, total) = match list.cut(wanted) {
@@ -115,9 +83,9 @@ pub(in crate::routes) async fn list<K: OfKind>(
                 (listed.items, listed.total)
             }
         };
-        ApiResponse::json(view.index, &ItemsResponse::new(&items, total, &failures, kind.words(ObjectOperation::List)))
+        ApiResponse::rows(view.index, items, total, &failures, kind.messages(ObjectOperation::List))
     };
-    app.scan(caller.view.clone(), cost, look).await
+    app.scan(caller.view.clone(), cost, read).await
 }
 
 pub(in crate::routes) struct RemoveParams<K> {
@@ -125,24 +93,24 @@ pub(in crate::routes) struct RemoveParams<K> {
     kind: PhantomData<K>,
 }
 
-impl<K: OfKind> FromQuery for RemoveParams<K> {
+impl<K: ObjectType> FromQuery for RemoveParams<K> {
     fn take(query: &mut Query) -> Result<Self, Problem> {
         Ok(Self { ids: take_numbers_or_all(query, K::KIND.parameter())?, kind: PhantomData })
     }
 }
 
 /// Removes objects and their links.
-pub(in crate::routes) async fn remove<K: OfKind>(
+pub(in crate::routes) async fn remove<K: ObjectType>(
     writer: WriteContext,
     State(app): State<Arc<App>>,
     Params(RemoveParams { ids, .. }): Params<RemoveParams<K>>,
     _: NoBody,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Items<K>>, Problem> {
     let is_implicit = ids.is_none();
     // Only a missing permission refuses the whole change.
-    let mut done = propose(&app, &writer, K::remove(ids), 0, |_| true).await?;
+    let mut done = propose(&app, &writer, K::removal(ids), 0, |_| true).await?;
     if is_implicit {
         done.failures.suppress(K::KIND.suppressed());
     }
-    done.reply(K::KIND.words(ObjectOperation::Remove))
+    done.respond(K::KIND.messages(ObjectOperation::Remove))
 }

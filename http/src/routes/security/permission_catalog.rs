@@ -9,7 +9,7 @@ mod endpoints;
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-use serde::Serialize;
+use muster_api::wazuh::catalog::{ActionEntry, PolicyExample, ResourceEntry};
 
 use actions::{ACTIONS, RESOURCES};
 use endpoints::UNDECLARED;
@@ -24,48 +24,34 @@ static ENDPOINTS: LazyLock<Vec<(String, &[&str])>> = LazyLock::new(|| {
 /// Resource name of actions that apply to no specific resource.
 const NOTHING: &str = "*:*";
 
-/// An action.
-#[derive(Debug, Serialize)]
-pub(crate) struct ActionEntry {
-    description: &'static str,
-    /// Kinds of resources that the action applies to.
-    resources: &'static [&'static str],
-    example: Example,
-    related_endpoints: Vec<&'static str>,
-}
-
-#[derive(Debug, Serialize)]
-struct Example {
-    actions: [&'static str; 1],
-    resources: Vec<&'static str>,
-    effect: &'static str,
-}
-
-/// A kind of resource.
-#[derive(Debug, Serialize)]
-pub(crate) struct ResourceEntry {
-    description: &'static str,
-}
-
 /// Returns the actions by name: all, or those that one operation requires. In the second case, the entries contain only
 /// this operation. Returns `None` if the operation is unknown.
-pub(crate) fn actions(endpoint: Option<&str>) -> Option<BTreeMap<&'static str, ActionEntry>> {
-    let needing = match endpoint {
+pub(crate) fn actions(endpoint: Option<&str>) -> Option<BTreeMap<String, ActionEntry>> {
+    let endpoints = match endpoint {
         None => ENDPOINTS.as_slice(),
         Some(name) => std::slice::from_ref(ENDPOINTS.iter().find(|(known, _)| *known == name)?),
     };
     let entries = ACTIONS.iter().map(|(name, description, resources)| {
         let related =
-            needing.iter().filter(|(_, actions)| actions.contains(name)).map(|(endpoint, _)| endpoint.as_str());
+            endpoints.iter().filter(|(_, actions)| actions.contains(name)).map(|(endpoint, _)| endpoint.clone());
         let examples = resources.iter().map(|kind| {
             let resource = RESOURCES.iter().find(|(known, ..)| known == kind);
-            resource.map_or("*:*:*", |(_, example, _)| *example)
+            resource.map_or("*:*:*", |(_, example, _)| *example).to_owned()
         });
-        let example = Example { actions: [name], resources: examples.collect(), effect: "allow" };
-        (*name, ActionEntry { description, resources, example, related_endpoints: related.collect() })
+        let entry = ActionEntry {
+            description: (*description).to_owned(),
+            resources: resources.iter().map(|kind| (*kind).to_owned()).collect(),
+            example: PolicyExample {
+                actions: vec![(*name).to_owned()],
+                resources: examples.collect(),
+                effect: "allow".to_owned(),
+            },
+            related_endpoints: related.collect(),
+        };
+        ((*name).to_owned(), entry)
     });
-    let is_wanted = |entry: &ActionEntry| endpoint.is_none() || !entry.related_endpoints.is_empty();
-    Some(entries.filter(|(_, entry)| is_wanted(entry)).collect())
+    let is_selected = |entry: &ActionEntry| endpoint.is_none() || !entry.related_endpoints.is_empty();
+    Some(entries.filter(|(_, entry)| is_selected(entry)).collect())
 }
 
 /// Returns the actions that an operation requires. The list is empty if it requires only a token, or none.
@@ -84,14 +70,14 @@ pub(crate) struct Operation<'a> {
 impl<'a> Operation<'a> {
     /// Returns the operation with this method and these path segments, or `None` if the catalog does not have it.
     pub(crate) fn find(method: &str, segments: &'a [&'a str]) -> Option<Self> {
-        let is_asked = |(name, _): &&(String, _)| {
+        let is_match = |(name, _): &&(String, _)| {
             let path = name.strip_prefix(method).and_then(|rest| rest.strip_prefix(" /"));
             path.is_some_and(|path| {
                 path.split('/').count() == segments.len()
-                    && path.split('/').zip(segments).all(|(known, asked)| known.starts_with('{') || known == *asked)
+                    && path.split('/').zip(segments).all(|(known, segment)| known.starts_with('{') || known == *segment)
             })
         };
-        let (name, actions) = ENDPOINTS.iter().find(is_asked)?;
+        let (name, actions) = ENDPOINTS.iter().find(is_match)?;
         let kind = |action: &&'static str| {
             let (_, _, kinds) = ACTIONS.iter().find(|(known, ..)| known == action)?;
             Some((*action, *kinds.first()?))
@@ -103,16 +89,17 @@ impl<'a> Operation<'a> {
     /// Returns the value of a path variable.
     pub(crate) fn variable(&self, name: &str) -> Option<&'a str> {
         let is_named = |known: &str| known.strip_prefix('{').and_then(|known| known.strip_suffix('}')) == Some(name);
-        self.path.split('/').zip(self.segments).find(|(known, _)| is_named(known)).map(|(_, asked)| *asked)
+        self.path.split('/').zip(self.segments).find(|(known, _)| is_named(known)).map(|(_, segment)| *segment)
     }
 }
 
 /// Returns the kinds of resources by name: all, or one. Returns `None` if the kind is unknown.
-pub(crate) fn resources(wanted: Option<&str>) -> Option<BTreeMap<&'static str, ResourceEntry>> {
-    let is_wanted = |name: &str| wanted.is_none_or(|wanted| wanted == name);
-    let entries = RESOURCES.iter().filter(|(name, ..)| is_wanted(name));
-    let entries: BTreeMap<_, _> =
-        entries.map(|(name, _, description)| (*name, ResourceEntry { description })).collect();
+pub(crate) fn resources(selected: Option<&str>) -> Option<BTreeMap<String, ResourceEntry>> {
+    let is_selected = |name: &str| selected.is_none_or(|selected| selected == name);
+    let entries = RESOURCES.iter().filter(|(name, ..)| is_selected(name));
+    let entries: BTreeMap<_, _> = entries
+        .map(|(name, _, description)| ((*name).to_owned(), ResourceEntry { description: (*description).to_owned() }))
+        .collect();
     (!entries.is_empty()).then_some(entries)
 }
 
@@ -125,33 +112,33 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_catalog_has_what_the_reserved_policies_speak_of() {
+    fn the_catalog_covers_the_reserved_policies() {
         let control = Control::default();
         let security = control.security();
-        let spoken: BTreeSet<&str> =
+        let used: BTreeSet<&str> =
             security.policies().flat_map(|policy| &policy.body.actions).map(|action| action.as_str()).collect();
         let known: BTreeSet<&str> = ACTIONS.iter().map(|(name, ..)| *name).collect();
         // Administrators have the newest action without a policy in the list.
-        assert_eq!(known, spoken.into_iter().chain(["cluster:snapshot"]).collect());
+        assert_eq!(known, used.into_iter().chain(["cluster:snapshot"]).collect());
         let own = ["agent:import", "agent:export", "security:import", "cluster:snapshot"];
         assert_eq!(known.len(), 54 + own.len(), "the actions of Wazuh and those of muster");
         for policy in security.policies() {
             for action in &policy.body.actions {
                 let (_, _, kinds) =
                     ACTIONS.iter().find(|(name, ..)| *name == action.as_str()).expect("the action is in the catalog");
-                let meant: Vec<_> = policy
+                let matching: Vec<_> = policy
                     .body
                     .resources
                     .iter()
                     .filter(|resource| kinds.iter().any(|kind| resource.as_str().starts_with(kind)))
                     .collect();
-                assert!(!meant.is_empty(), "{action} of {}", policy.name);
+                assert!(!matching.is_empty(), "{action} of {}", policy.name);
             }
         }
     }
 
     #[test]
-    fn an_operation_is_found_by_its_path_and_tells_what_it_is_done_to() {
+    fn an_operation_is_found_with_its_path_variables() {
         let found = |method, path: &str| {
             let segments: Vec<_> = path.split('/').collect();
             let operation = Operation::find(method, &segments)?;
@@ -166,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn names_are_there_once_and_in_order_and_every_need_is_an_action() {
+    fn catalog_entries_are_unique_and_consistent() {
         assert!(ACTIONS.is_sorted_by(|left, right| left.0 < right.0));
         assert!(RESOURCES.iter().any(|(name, ..)| *name == NOTHING) && RESOURCES.len() == 12);
         let endpoints: BTreeSet<&str> = ENDPOINTS.iter().map(|(name, _)| name.as_str()).collect();
@@ -183,9 +170,9 @@ mod tests {
     }
 
     #[test]
-    fn an_operation_tells_the_actions_it_needs_and_itself_alone() {
+    fn an_endpoint_filter_returns_only_its_actions() {
         let needed = actions(Some("PUT /agents/group/{group_id}/restart")).expect("the operation is in the catalog");
-        assert_eq!(needed.keys().copied().collect::<Vec<_>>(), ["agent:read", "agent:restart", "group:read"]);
+        assert_eq!(needed.keys().collect::<Vec<_>>(), ["agent:read", "agent:restart", "group:read"]);
         assert!(needed.values().all(|entry| entry.related_endpoints == ["PUT /agents/group/{group_id}/restart"]));
         assert_eq!(needed["agent:read"].example.resources, ["agent:id:001", "agent:group:web"]);
         assert!(actions(Some("PUT /nope")).is_none() && resources(Some("nope:id")).is_none());

@@ -3,30 +3,22 @@
 use std::sync::Arc;
 
 use axum::extract::State;
+use muster_api::wazuh::security::{ChangedPolicy, NewPolicy, Policy};
+use muster_api::{ItemId, Items};
 use muster_control::{Action, PerObject, PolicyBody, PolicyId, Resource, SecurityChange};
-use schemars::JsonSchema;
-use serde::Deserialize;
 use serde_json::{Map, Value};
 
 use super::{Done, change_one, named, object_name, propose};
 use crate::app::App;
-use crate::extract::body::{Json, if_there};
+use crate::extract::body::Json;
 use crate::extract::write_context::WriteContext;
 use crate::request::params::{NoParams, Params, PathParams};
 use crate::response::api_response::ApiResponse;
-use crate::response::envelope::{FailedItems, ItemId};
+use crate::response::envelope::FailedItems;
 use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
 use crate::routes::security::object_kind::{ObjectKind, ObjectOperation};
 use crate::routes::security::policy_json::{BadPolicy, read_policy};
-
-/// The body of `POST /security/policies`.
-#[derive(Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub(in crate::routes) struct NewPolicy {
-    name: String,
-    policy: Map<String, Value>,
-}
 
 /// Creates a policy.
 pub(in crate::routes) async fn create(
@@ -34,28 +26,16 @@ pub(in crate::routes) async fn create(
     State(app): State<Arc<App>>,
     _: Params<NoParams>,
     Json(NewPolicy { name, policy }): Json<NewPolicy>,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Items<Policy>>, Problem> {
     let object_name = object_name(&name)?;
     let needed = (Action::SecurityCreate, Resource::Nothing);
     match read(&app, &writer, &policy, needed, name.clone()).await? {
         Ok(body) => {
             let change = SecurityChange::CreatePolicy(object_name, body);
-            change_one(&app, &writer, change, name, (ObjectKind::Policy, ObjectOperation::Create)).await
+            change_one(&app, &writer, change, name, ObjectOperation::Create).await
         }
-        Err(malformed) => malformed.reply(ObjectKind::Policy.words(ObjectOperation::Create)),
+        Err(malformed) => malformed.respond(ObjectKind::Policy.messages(ObjectOperation::Create)),
     }
-}
-
-/// The body of `PUT /security/policies/{policy_id}`.
-#[derive(Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub(in crate::routes) struct ChangedPolicy {
-    #[serde(default, deserialize_with = "if_there")]
-    #[schemars(with = "String")]
-    name: Option<String>,
-    #[serde(default, deserialize_with = "if_there")]
-    #[schemars(with = "Map<String, Value>")]
-    policy: Option<Map<String, Value>>,
 }
 
 /// Changes the name or the content of a policy.
@@ -65,8 +45,8 @@ pub(in crate::routes) async fn change(
     PathParams(number): PathParams<u64>,
     _: Params<NoParams>,
     Json(ChangedPolicy { name, policy }): Json<ChangedPolicy>,
-) -> Result<ApiResponse, Problem> {
-    let (id, words) = (PolicyId::new(number), ObjectKind::Policy.words(ObjectOperation::Change));
+) -> Result<ApiResponse<Items<Policy>>, Problem> {
+    let (id, messages) = (PolicyId::new(number), ObjectKind::Policy.messages(ObjectOperation::Change));
     let name = name.map(|name| object_name(&name)).transpose()?;
     let is_something = name.is_some() || policy.is_some();
     named(&app, &writer, is_something.then_some(()), ObjectKind::Policy.id(number)).await?;
@@ -75,12 +55,12 @@ pub(in crate::routes) async fn change(
         None => None,
         Some(policy) => match read(&app, &writer, &policy, needed, number).await? {
             Ok(body) => Some(body),
-            Err(malformed) => return malformed.reply(words),
+            Err(malformed) => return malformed.respond(messages),
         },
     };
     let mut done = propose(&app, &writer, SecurityChange::ChangePolicy(id, name, body), number, |_| false).await?;
     done.failures.rename(ErrorCode::PolicyTaken, ErrorCode::PolicyTakenByOther);
-    done.reply(words)
+    done.respond(messages)
 }
 
 /// Parses a policy. If it is malformed, returns the response for it, but only to callers with the permission.

@@ -118,7 +118,7 @@ mod tests {
     }
 
     #[test]
-    fn what_no_operation_knows_is_taken() {
+    fn unknown_actions_and_resources_are_accepted() {
         let resources = ["*:*:*", "rule:file:0010-rules.xml", "nope:nope:*", "agent:id:001&agent:group:web"];
         assert!(read(&with(&["nope:nope", "active-response:command"], &resources)).is_ok());
         assert!(read(&with(&[], &[])).is_ok());
@@ -126,7 +126,7 @@ mod tests {
     }
 
     #[test]
-    fn malformed_policies_are_told_apart_from_requests_that_are_none() {
+    fn malformed_policies_differ_from_schema_errors() {
         let mut fourth = with(&["agent:read"], &["agent:id:*"]);
         fourth["name"] = json!("x");
         let long = format!("agent:id:{}", "x".repeat(1_024));

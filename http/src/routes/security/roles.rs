@@ -3,25 +3,18 @@
 use std::sync::Arc;
 
 use axum::extract::State;
+use muster_api::Items;
+use muster_api::wazuh::security::{ChangedRole, NewRole, Role};
 use muster_control::{RoleId, SecurityChange};
-use schemars::JsonSchema;
-use serde::Deserialize;
 
 use super::{change_one, named, object_name};
 use crate::app::App;
-use crate::extract::body::{Json, if_there};
+use crate::extract::body::Json;
 use crate::extract::write_context::WriteContext;
 use crate::request::params::{NoParams, Params, PathParams};
 use crate::response::api_response::ApiResponse;
 use crate::response::problem::Problem;
 use crate::routes::security::object_kind::{ObjectKind, ObjectOperation};
-
-/// The body of `POST /security/roles`.
-#[derive(Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub(in crate::routes) struct NewRole {
-    name: String,
-}
 
 /// Creates a role without policies and rules.
 pub(in crate::routes) async fn create(
@@ -29,18 +22,9 @@ pub(in crate::routes) async fn create(
     State(app): State<Arc<App>>,
     _: Params<NoParams>,
     Json(NewRole { name }): Json<NewRole>,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Items<Role>>, Problem> {
     let change = SecurityChange::CreateRole(object_name(&name)?);
-    change_one(&app, &writer, change, name, (ObjectKind::Role, ObjectOperation::Create)).await
-}
-
-/// The body of `PUT /security/roles/{role_id}`.
-#[derive(Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub(in crate::routes) struct ChangedRole {
-    #[serde(default, deserialize_with = "if_there")]
-    #[schemars(with = "String")]
-    name: Option<String>,
+    change_one(&app, &writer, change, name, ObjectOperation::Create).await
 }
 
 /// Renames a role.
@@ -50,8 +34,8 @@ pub(in crate::routes) async fn change(
     PathParams(number): PathParams<u64>,
     _: Params<NoParams>,
     Json(ChangedRole { name }): Json<ChangedRole>,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Items<Role>>, Problem> {
     let name = named(&app, &writer, name, ObjectKind::Role.id(number)).await?;
     let change = SecurityChange::RenameRole(RoleId::new(number), object_name(&name)?);
-    change_one(&app, &writer, change, number, (ObjectKind::Role, ObjectOperation::Change)).await
+    change_one(&app, &writer, change, number, ObjectOperation::Change).await
 }

@@ -3,14 +3,14 @@
 use std::sync::Arc;
 
 use axum::extract::State;
+use muster_api::Items;
+use muster_api::wazuh::security::{ChangedRule, NewRule, Rule};
 use muster_control::{InvalidText, RuleId, RuleText, SecurityChange};
-use schemars::JsonSchema;
-use serde::Deserialize;
 use serde_json::{Map, Value};
 
 use super::{change_one, named, object_name};
 use crate::app::App;
-use crate::extract::body::{Json, if_there};
+use crate::extract::body::Json;
 use crate::extract::write_context::WriteContext;
 use crate::request::params::{NoParams, Params, PathParams};
 use crate::response::api_response::ApiResponse;
@@ -18,35 +18,15 @@ use crate::response::problem::Problem;
 use crate::routes::security::object_kind::{ObjectKind, ObjectOperation};
 use crate::routes::security::rule_json::rule_text;
 
-/// The body of `POST /security/rules`.
-#[derive(Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub(in crate::routes) struct NewRule {
-    name: String,
-    rule: Map<String, Value>,
-}
-
 /// Creates a rule without roles.
 pub(in crate::routes) async fn create(
     writer: WriteContext,
     State(app): State<Arc<App>>,
     _: Params<NoParams>,
     Json(NewRule { name, rule }): Json<NewRule>,
-) -> Result<ApiResponse, Problem> {
-    let change = SecurityChange::CreateRule(object_name(&name)?, demand(rule)?);
-    change_one(&app, &writer, change, name, (ObjectKind::Rule, ObjectOperation::Create)).await
-}
-
-/// The body of `PUT /security/rules/{rule_id}`.
-#[derive(Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub(in crate::routes) struct ChangedRule {
-    #[serde(default, deserialize_with = "if_there")]
-    #[schemars(with = "String")]
-    name: Option<String>,
-    #[serde(default, deserialize_with = "if_there")]
-    #[schemars(with = "Map<String, Value>")]
-    rule: Option<Map<String, Value>>,
+) -> Result<ApiResponse<Items<Rule>>, Problem> {
+    let change = SecurityChange::CreateRule(object_name(&name)?, conditions(rule)?);
+    change_one(&app, &writer, change, name, ObjectOperation::Create).await
 }
 
 /// Changes the name or the conditions of a rule.
@@ -56,15 +36,15 @@ pub(in crate::routes) async fn change(
     PathParams(number): PathParams<u64>,
     _: Params<NoParams>,
     Json(ChangedRule { name, rule }): Json<ChangedRule>,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Items<Rule>>, Problem> {
     let name = name.map(|name| object_name(&name)).transpose()?;
-    let rule = rule.map(demand).transpose()?;
+    let rule = rule.map(conditions).transpose()?;
     let is_something = name.is_some() || rule.is_some();
     named(&app, &writer, is_something.then_some(()), ObjectKind::Rule.id(number)).await?;
     let change = SecurityChange::ChangeRule(RuleId::new(number), name, rule);
-    change_one(&app, &writer, change, number, (ObjectKind::Rule, ObjectOperation::Change)).await
+    change_one(&app, &writer, change, number, ObjectOperation::Change).await
 }
 
-fn demand(rule: Map<String, Value>) -> Result<RuleText, Problem> {
+fn conditions(rule: Map<String, Value>) -> Result<RuleText, Problem> {
     rule_text(rule).map_err(|error: InvalidText| Problem::schema(format!("body: rule: {error}")))
 }

@@ -16,7 +16,7 @@ use crate::request::params::{AgentList, AgentRef, Segment as _};
 use crate::response::problem::Problem;
 use crate::response::timestamp;
 use crate::routes::agents::filter::Filter;
-use crate::routes::commands::upgrades::WantedRelease;
+use crate::routes::commands::upgrades::RequestedRelease;
 
 /// Default time between the start of a command and its deadline: one hour.
 const SEND_WITHIN: Millis = Millis::from_secs(3_600);
@@ -97,7 +97,7 @@ impl UpgradeTo {
             Packed::Deb => PackageKind::Deb,
             Packed::Rpm => PackageKind::Rpm,
         });
-        WantedRelease::new(version, self.force, kind)?.under_or_wazuh_5(manager).map(Upgrade::Release)
+        RequestedRelease::new(version, self.force, kind)?.under_or_wazuh_5(manager).map(Upgrade::Release)
     }
 }
 

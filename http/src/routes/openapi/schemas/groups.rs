@@ -5,12 +5,6 @@ use serde_json::{Value, json};
 /// Returns the schemas by name.
 pub(super) fn schemas() -> Value {
     json!({
-        "Group": {"name?": "text", "count?": "number", "mergedSum?": "text", "configSum?": "text"},
-        "GroupFile": {"filename?": "text", "hash?": "text"},
-        "GroupConfiguration": {
-            "total_affected_items": "number",
-            "affected_items": [{"filters": "Anything", "config": "Anything"}],
-        },
         "ConfigurationFindings": {
             "accepted": "flag",
             "findings": [{

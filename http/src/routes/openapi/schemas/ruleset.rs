@@ -24,16 +24,5 @@ pub(super) fn schemas() -> Value {
             "reason": "text or null",
             "messages": ["text"],
         },
-        "RulesetUpload": {
-            "data": {
-                "affected_items": ["text"],
-                "total_affected_items": "number",
-                "total_failed_items": "number",
-                "failed_items": ["Failure"],
-            },
-            "message": "text",
-            "error": "number",
-            "warnings?": ["text"],
-        },
     })
 }

@@ -1,6 +1,6 @@
-//! Answers of this node about its settings, its statistics and the analysis of events.
+//! Responses of this node about its settings, its statistics and the analysis of events.
 //!
-//! If the node has an upstream manager, the manager answers. Otherwise, muster answers with its own settings and
+//! If the node has an upstream manager, the manager responds. Otherwise, muster responds with its own settings and
 //! statistics. It has no analysis engine, so there are no rules, scan results and other results of one. These lists are
 //! empty, and the message says why.
 
@@ -8,6 +8,8 @@ use std::sync::Arc;
 
 use axum::http::{HeaderValue, Method};
 use axum::response::{IntoResponse as _, Response};
+use muster_api::Items;
+use muster_api::wazuh::Anything;
 use muster_control::Action;
 use muster_raft::View;
 use serde::Serialize;
@@ -20,7 +22,7 @@ use crate::request::format::Format;
 use crate::request::params::{FromQuery, NoParams, parse};
 use crate::request::query::Query;
 use crate::response::api_response::ApiResponse;
-use crate::response::envelope::{FailedItems, ItemsResponse, ResultMessages};
+use crate::response::envelope::{FailedItems, ResultMessages};
 use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
 use crate::routes::agents::runtime_info::manager_section;
@@ -56,27 +58,27 @@ const RELOAD: ResultMessages = ResultMessages {
 /// Daemons of a Wazuh manager that have statistics.
 const DAEMONS: [&str; 3] = ["wazuh-remoted", "wazuh-analysisd", "wazuh-db"];
 
-/// Answers a request, after its permissions were checked.
+/// Handles a request, after its permissions were checked.
 ///
 /// # Errors
 /// If the request is invalid, or if the upstream manager does not respond.
-pub(super) async fn answer_here(app: &Arc<App>, errand: NodeRequest) -> Result<Response, Problem> {
+pub(super) async fn handle_locally(app: &Arc<App>, request: NodeRequest) -> Result<Response, Problem> {
     let view = app.replica().view();
-    if errand.path == API_CONFIG {
-        let (settings, failures) = ([api_settings(app.config())], FailedItems::default());
-        let response = ItemsResponse::new(&settings, 1, &failures, CONFIGURATION);
-        return ApiResponse::json(view.index, &response).map(ApiResponse::into_response);
+    if request.path == API_CONFIG {
+        let settings = vec![api_settings(app.config())];
+        return ApiResponse::items(view.index, settings, &FailedItems::default(), CONFIGURATION)
+            .map(ApiResponse::into_response);
     }
     match &app.upstream {
-        Some(upstream) => forward(upstream, errand).await,
-        None => own(app, &view, &errand).map(ApiResponse::into_response),
+        Some(upstream) => forward(upstream, request).await,
+        None => own(app, &view, &request).map(ApiResponse::into_response),
     }
 }
 
 /// Sends the request to the upstream manager. A manager shows secrets in its settings to users that may change them.
 /// muster is one user, so its callers need that permission.
-async fn forward(upstream: &Upstream, errand: NodeRequest) -> Result<Response, Problem> {
-    let NodeRequest { method, path, query, media_type, user, sees_secrets, body } = errand;
+async fn forward(upstream: &Upstream, request: NodeRequest) -> Result<Response, Problem> {
+    let NodeRequest { method, path, query, media_type, user, sees_secrets, body } = request;
     if path.starts_with("/manager/configuration") && !sees_secrets {
         return Err(Problem::denied(Action::ClusterUpdateConfig));
     }
@@ -89,63 +91,71 @@ async fn forward(upstream: &Upstream, errand: NodeRequest) -> Result<Response, P
     Ok(upstream.ask(&UpstreamRequest { user, method, path, query, media_type, body }).await?)
 }
 
-/// Answers for one node, without an upstream manager.
-struct OwnAnswer<'a> {
+/// Source of the responses of a node without an upstream manager.
+struct Responder<'a> {
     app: &'a App,
     view: &'a View,
     query: Option<&'a str>,
     sees_secrets: bool,
 }
 
-fn own(app: &App, view: &View, errand: &NodeRequest) -> Result<ApiResponse, Problem> {
-    let answer = OwnAnswer { app, view, query: errand.query.as_deref(), sees_secrets: errand.sees_secrets };
-    let segments: Vec<&str> = errand.path.trim_start_matches('/').split('/').collect();
-    match (errand.method == "PUT", &segments[..]) {
-        (true, ["manager", "configuration"]) => answer.fail(ErrorCode::NotWritable, CONFIGURATION),
-        (true, _) => answer.fail(ErrorCode::NotReloaded, RELOAD),
-        (false, ["manager", "configuration"]) => answer.configuration(),
-        (false, ["manager", "configuration", component, section]) => answer.section(component, section),
-        (false, ["manager", "daemons", "stats"]) => answer.daemons(),
-        (false, ["manager", "stats", rest @ ..]) => answer.statistics(rest),
-        (false, rest) => answer.analysis(rest),
+fn own(app: &App, view: &View, request: &NodeRequest) -> Result<ApiResponse<Items<Anything>>, Problem> {
+    let responder = Responder { app, view, query: request.query.as_deref(), sees_secrets: request.sees_secrets };
+    let segments: Vec<&str> = request.path.trim_start_matches('/').split('/').collect();
+    match (request.method == "PUT", &segments[..]) {
+        (true, ["manager", "configuration"]) => responder.fail(ErrorCode::NotWritable, CONFIGURATION),
+        (true, _) => responder.fail(ErrorCode::NotReloaded, RELOAD),
+        (false, ["manager", "configuration"]) => responder.configuration(),
+        (false, ["manager", "configuration", component, section]) => responder.section(component, section),
+        (false, ["manager", "daemons", "stats"]) => responder.daemons(),
+        (false, ["manager", "stats", rest @ ..]) => responder.statistics(rest),
+        (false, rest) => responder.analysis(rest),
     }
 }
 
-impl OwnAnswer<'_> {
-    fn items(&self, items: &[impl Serialize], words: ResultMessages) -> Result<ApiResponse, Problem> {
-        let failures = FailedItems::default();
-        ApiResponse::json(self.view.index, &ItemsResponse::new(items, items.len(), &failures, words))
+impl Responder<'_> {
+    fn items(
+        &self,
+        items: &[impl Serialize],
+        messages: ResultMessages,
+    ) -> Result<ApiResponse<Items<Anything>>, Problem> {
+        ApiResponse::rows(self.view.index, items.iter().collect(), items.len(), &FailedItems::default(), messages)
     }
 
     /// Returns a response without items, and this node as a failure.
-    fn fail(&self, code: ErrorCode, words: ResultMessages) -> Result<ApiResponse, Problem> {
-        self.fail_for(code, self.app.config().node_name.as_str(), words)
+    fn fail(&self, code: ErrorCode, messages: ResultMessages) -> Result<ApiResponse<Items<Anything>>, Problem> {
+        self.fail_for(code, self.app.config().node_name.as_str(), messages)
     }
 
-    fn fail_for(&self, code: ErrorCode, id: &str, words: ResultMessages) -> Result<ApiResponse, Problem> {
+    fn fail_for(
+        &self,
+        code: ErrorCode,
+        id: &str,
+        messages: ResultMessages,
+    ) -> Result<ApiResponse<Items<Anything>>, Problem> {
         let mut failures = FailedItems::default();
         failures.add(code, id);
-        ApiResponse::json(self.view.index, &ItemsResponse::new([0_u8; 0], 0, &failures, words))
+        ApiResponse::items(self.view.index, Vec::new(), &failures, messages)
     }
 
-    fn configuration(&self) -> Result<ApiResponse, Problem> {
+    fn configuration(&self) -> Result<ApiResponse<Items<Anything>>, Problem> {
         let ConfigurationParams { section, field, raw } = parse(self.query)?;
-        let wanted = (section.as_deref(), field.as_deref());
-        match manager_config::whole(self.app, &self.view.control, wanted) {
-            Ok(told) if raw => {
-                let text = manager_config::file(&told);
-                Ok(ApiResponse::text(Some(self.view.index), "application/xml; charset=utf-8", text))
+        let selected = (section.as_deref(), field.as_deref());
+        match manager_config::whole(self.app, &self.view.control, selected) {
+            Ok(settings) if raw => {
+                let text = manager_config::file(&settings);
+                Ok(ApiResponse::text(Some(self.view.index), "application/xml; charset=utf-8", text).described_as())
             }
-            Ok(told) => self.items(&[told], CONFIGURATION),
+            Ok(settings) => self.items(&[settings], CONFIGURATION),
             Err(code) => self.fail(code, CONFIGURATION),
         }
     }
 
-    fn section(&self, component: &str, section: &str) -> Result<ApiResponse, Problem> {
+    fn section(&self, component: &str, section: &str) -> Result<ApiResponse<Items<Anything>>, Problem> {
         let _: NoParams = parse(self.query)?;
         let place = manager_section(component, section)?;
         match manager_config::section(self.app, &self.view.control, place, self.sees_secrets) {
-            Some(told) => self.items(&[told], CONFIGURATION),
+            Some(settings) => self.items(&[settings], CONFIGURATION),
             None if self.has_analysis() => self.fail(ErrorCode::NoUpstream, CONFIGURATION),
             None => self.fail(ErrorCode::ComponentUnreachable, CONFIGURATION),
         }
@@ -157,20 +167,21 @@ impl OwnAnswer<'_> {
         self.app.config().manager.has_analysis
     }
 
-    fn daemons(&self) -> Result<ApiResponse, Problem> {
-        let DaemonParams(wanted) = parse(self.query)?;
-        let (mut told, mut failures) = (Vec::new(), FailedItems::default());
-        for daemon in wanted {
+    fn daemons(&self) -> Result<ApiResponse<Items<Anything>>, Problem> {
+        let DaemonParams(selected) = parse(self.query)?;
+        let (mut items, mut failures) = (Vec::new(), FailedItems::default());
+        for daemon in selected {
             if daemon == DAEMONS[0] {
-                told.push(node_statistics::receiver(self.app, &self.view.control)?);
+                items.push(node_statistics::receiver(self.app, &self.view.control)?);
             } else {
                 failures.add(ErrorCode::ComponentUnreachable, daemon);
             }
         }
-        ApiResponse::json(self.view.index, &ItemsResponse::new(&told, told.len(), &failures, STATISTICS))
+        let total = items.len();
+        ApiResponse::rows(self.view.index, items, total, &failures, STATISTICS)
     }
 
-    fn statistics(&self, of: &[&str]) -> Result<ApiResponse, Problem> {
+    fn statistics(&self, of: &[&str]) -> Result<ApiResponse<Items<Anything>>, Problem> {
         match of {
             [] => _ = parse::<DateParams>(self.query)?,
             _ => _ = parse::<NoParams>(self.query)?,
@@ -187,7 +198,7 @@ impl OwnAnswer<'_> {
 
     /// Returns the results of an analysis that does not exist: nothing. All parameters are accepted, because none of them
     /// changes this.
-    fn analysis(&self, segments: &[&str]) -> Result<ApiResponse, Problem> {
+    fn analysis(&self, segments: &[&str]) -> Result<ApiResponse<Items<Anything>>, Problem> {
         let agent = segments.get(1).filter(|segment| (format::AGENT_ID.accepts)(segment));
         match segments {
             _ if self.has_analysis() => {
@@ -223,8 +234,8 @@ impl FromQuery for DaemonParams {
             accepts: |text| DAEMONS.contains(&text),
             schema: || schema::words(DAEMONS),
         };
-        let wanted = query.list("daemons_list", DAEMON)?;
-        Ok(Self(wanted.unwrap_or_else(|| DAEMONS.map(str::to_owned).into())))
+        let selected = query.list("daemons_list", DAEMON)?;
+        Ok(Self(selected.unwrap_or_else(|| DAEMONS.map(str::to_owned).into())))
     }
 }
 

@@ -1,4 +1,4 @@
-//! Answers requests that other nodes received from their clients.
+//! Handles requests that other nodes received from their clients.
 
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -12,7 +12,7 @@ use bytes::Bytes;
 use muster_raft::NodeRpcHandler;
 use tokio::time::Instant;
 
-use super::own_answers::answer_here;
+use super::local::handle_locally;
 use super::reply_memory::{PART, ReplyMemory};
 use crate::app::App;
 use crate::limits::shares::Reservation;
@@ -20,12 +20,12 @@ use crate::response::problem::{PROBLEM_JSON, Problem, RequestInfo};
 use crate::routes::cluster::node_request::{NodeMessage, NodeRequest, ReplyHead, joined, split};
 use crate::upstream::Unmodified;
 
-/// Time after which a reply is removed if the other node does not ask for the next part.
+/// Time after which a reply is removed if the other node does not request the next part.
 const LIFETIME: Duration = Duration::from_secs(30);
 
 /// Handler for requests of other nodes. Cheap to clone.
 #[derive(Clone)]
-pub(crate) struct NodeAnswers {
+pub(crate) struct NodeRequestHandler {
     app: Arc<App>,
     stored: Arc<Mutex<BTreeMap<u64, Stored>>>,
     memory: ReplyMemory,
@@ -38,7 +38,7 @@ struct Stored {
     _memory: Reservation,
 }
 
-impl NodeAnswers {
+impl NodeRequestHandler {
     /// Creates the handler.
     pub(crate) fn new(app: Arc<App>) -> Self {
         Self { app, stored: Arc::default(), memory: ReplyMemory::default() }
@@ -53,11 +53,11 @@ impl NodeAnswers {
 
     async fn handle(&self, request: NodeRequest) -> Bytes {
         let user = request.user.clone();
-        let answered = match answer_here(&self.app, request).await {
+        let reply = match handle_locally(&self.app, request).await {
             Ok(response) => self.reply(&user, response).await,
             Err(problem) => Err(problem),
         };
-        answered.unwrap_or_else(|problem| self.refuse(&problem))
+        reply.unwrap_or_else(|problem| self.refuse(&problem))
     }
 
     /// Returns the first part of a response, and stores the whole body if it is longer.
@@ -102,11 +102,11 @@ impl NodeAnswers {
     }
 }
 
-impl NodeRpcHandler for NodeAnswers {
-    fn reply(&self, question: Bytes, _: Instant) -> Pin<Box<dyn Future<Output = Bytes> + Send>> {
+impl NodeRpcHandler for NodeRequestHandler {
+    fn reply(&self, message: Bytes, _: Instant) -> Pin<Box<dyn Future<Output = Bytes> + Send>> {
         let this = self.clone();
         Box::pin(async move {
-            match split(&question) {
+            match split(&message) {
                 Some((NodeMessage::Handle(request), body)) => this.handle(NodeRequest { body, ..request }).await,
                 Some((NodeMessage::Continue { reply, from }, _)) => this.proceed(reply, from),
                 None => this.refuse(&Problem::schema("unreadable request of another node")),
