@@ -13,7 +13,6 @@ mod kept_socket;
 mod lease;
 mod logging;
 mod manager;
-mod manager_settings;
 mod node;
 pub(crate) mod notify;
 mod open_file_limit;

@@ -1,5 +1,7 @@
 //! Connects the gateways with the Wazuh manager on this host.
 
+pub(super) mod settings;
+
 use std::convert::Infallible;
 use std::path::PathBuf;
 use std::sync::Arc;

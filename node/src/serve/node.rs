@@ -20,7 +20,7 @@ use super::kept_socket::KeptSocket;
 use super::lease::Lease;
 use super::manager::ManagerHost;
 use super::stream::Streams;
-use super::{cluster_init, manager_settings, port_check};
+use super::{cluster_init, manager, port_check};
 use crate::config::Config;
 use crate::failure::{Exit, Failure};
 use crate::metrics::register_certificates;
@@ -80,7 +80,7 @@ impl Node {
             notify,
             replica,
         } = Files::read(config)?;
-        let manager = manager_settings::of(config, &agents);
+        let manager = manager::settings::of(config, &agents);
         let enrollment_lines = https_agents.as_ref().map(HttpsAgents::enrollment_lines).transpose()?.flatten();
         let api = ApiConfig { upstream, manager, log, start_anew, enrollment_lines, ..config.api.clone() };
         let replica = match Replica::start_until(replica, stop.clone()).await {

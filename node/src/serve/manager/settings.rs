@@ -9,7 +9,7 @@ use tracing_subscriber::filter::LevelFilter;
 use crate::config::{Config, LogFormat};
 
 /// Returns the settings of this node. `agents` has the enrollment password, which can come from a file.
-pub(super) fn of(config: &Config, agents: &GatewayConfig) -> ManagerSettings {
+pub(crate) fn of(config: &Config, agents: &GatewayConfig) -> ManagerSettings {
     let GatewayConfig { enrollment, channel, .. } = agents;
     let password = enrollment.password.as_ref().map(|password| SecretText::from(password.reveal()));
     ManagerSettings {
