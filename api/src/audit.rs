@@ -258,3 +258,38 @@ pub struct NewAuditRetention {
     #[schemars(range(min = 8, max = 2048))]
     pub size_mib: u32,
 }
+
+#[cfg(test)]
+mod tests {
+    use muster_control::{LogIndex, ShortText, SubjectKind, Timestamp};
+
+    use super::*;
+
+    // `http/tests/api/audit_log.rs` compares records with details.
+    #[test]
+    fn a_record_without_details_matches_its_type() {
+        let record = muster_control::AuditRecord {
+            index: LogIndex::new(17),
+            at: Timestamp::from_millis(1_709_994_123_045),
+            user: "ops".parse().unwrap(),
+            is_run_as: true,
+            change: ShortText::truncated("remove_agents"),
+            target: ShortText::truncated("001"),
+            refusal: None,
+            details: None,
+        };
+        let json = AuditJson::new(&record).unwrap();
+        assert_eq!(serde_json::to_string(&json.parse().unwrap()).unwrap(), json.as_str());
+    }
+
+    #[test]
+    fn keywords_are_those_of_the_state_machine() {
+        fn assert_equal<K: JsonSchema, T>(stored: &[(&str, T)]) {
+            let stored: Vec<&str> = stored.iter().map(|(keyword, _)| *keyword).collect();
+            assert_eq!(schemars::schema_for!(K).as_value()["enum"], serde_json::json!(stored));
+        }
+        assert_equal::<AuditResult, _>(muster_control::AuditResult::WORDS);
+        assert_equal::<AuditObjectKind, _>(SubjectKind::WORDS);
+        assert_equal::<SelectorKind, _>(muster_control::SelectorKind::WORDS);
+    }
+}

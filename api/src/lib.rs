@@ -22,6 +22,7 @@ pub mod import;
 pub mod notifications;
 mod point_in_time;
 pub mod probes;
+mod problem_details;
 pub mod problems;
 mod request;
 pub mod ruleset;
@@ -33,6 +34,7 @@ pub mod wazuh;
 pub use envelope::{Confirmation, Failure, FailureCause, ItemId, Items, ItemsData, Object};
 pub use operation::{Declaration, Operation, Raw};
 pub use point_in_time::{NotAPointInTime, PointInTime, parse_timestamp, timeframe, timeframe_with_unit};
+pub use problem_details::{NodeError, ProblemDetails, Retry};
 pub use request::Request;
 pub use timestamp::ApiTimestamp;
 

@@ -13,7 +13,7 @@ use crate::wazuh::security::{Policy, Role, Rule, User};
 use crate::{ApiTimestamp, Raw};
 
 operations! {
-    /// Streams changes of the state as server-sent events.
+    /// Streams changes of the state as server-sent events. The schema `WatchEvent` describes them.
     Watch: GET "/v1/watch" -> Raw { media_types: &["text/event-stream"] };
 }
 

@@ -4,8 +4,8 @@
 //! collects the descriptions when it registers a route. Therefore every operation is documented, and every documented
 //! operation exists.
 //!
-//! `routes/openapi/operations.rs` adds what types cannot describe, such as summaries. Tests check that its table is
-//! complete, and that all responses match the document.
+//! The declaration in [`muster_api`] adds the summary and the response. Tests check that each declaration has a route,
+//! and that all responses match the document.
 
 pub(crate) mod handler;
 pub(crate) mod operation;

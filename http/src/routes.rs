@@ -13,6 +13,7 @@ mod overview;
 mod probes;
 mod problems;
 pub(crate) mod proxy;
+mod read_scopes;
 pub(crate) mod ruleset;
 mod security;
 pub(crate) mod watch;
@@ -25,7 +26,7 @@ use muster_api as api;
 use muster_api::wazuh;
 
 use crate::app::App;
-use crate::routes::openapi::registry::{Routes, get, post, put};
+use crate::routes::openapi::registry::Routes;
 use crate::server::middleware;
 use crate::server::open_request;
 use crate::server::request_target::without_last_slash;
@@ -124,55 +125,7 @@ fn operations() -> Routes {
         .add(wazuh::manager::ValidateManager, cluster::local_validation)
         .add(wazuh::manager::RestartManager, cluster::restart_local_node)
         .add(wazuh::manager::CheckForUpdates, cluster::version_check::check);
-    let own = Routes::default()
-        .route("/v1/commands", get(commands::status::commands).post(commands::rollout::create))
-        .route("/v1/commands/{command_id}", get(commands::status::command))
-        .route("/v1/commands/{command_id}/{steering}", post(commands::rollout::steer))
-        .route("/v1/agents/reenrollment", put(agents::reenrollment::approve))
-        .route("/v1/agents/retention", get(agents::retention::list))
-        .route(
-            "/v1/agents/retention/{group_id}",
-            get(agents::retention::show).put(agents::retention::set).delete(agents::retention::remove),
-        )
-        .route("/v1/agents/retention/{group_id}/confirm", post(agents::retention::confirm))
-        .route("/v1/agents/{agent_id}/name", put(agents::rename::rename))
-        .route("/v1/agents/{agent_id}/history", get(agents::history::history))
-        .route("/v1/agents/{agent_id}/deliveries", get(commands::agent_deliveries::deliveries))
-        .route("/v1/agent-conf/check", post(groups::configuration_check::check))
-        .route("/v1/problems", get(problems::problems))
-        .route("/v1/notifications", get(notifications::notifications))
-        .route("/v1/token", post(security::renewal::renew).delete(security::renewal::end))
-        .route("/v1/audit", get(security::audit::audit))
-        .route("/v1/audit/chain", get(security::audit::chain))
-        .route("/v1/audit/retention", get(security::audit_retention::show).put(security::audit_retention::change))
-        .route("/v1/security/config", get(security::strict_permissions::show).put(security::strict_permissions::change))
-        .route("/v1/watch", get(watch::watch))
-        .route("/v1/cluster", get(cluster::raft_status::cluster))
-        .route("/v1/cluster/state", get(cluster::state_hash::state))
-        .route("/v1/cluster/members", get(cluster::members::members))
-        .route("/v1/cluster/members/{node_id}", put(cluster::members::add).delete(cluster::members::remove))
-        .route("/v1/cluster/members/{node_id}/vote", put(cluster::members::promote))
-        .add(api::cluster::DrainNode, cluster::members::drain)
-        .add(api::cluster::EndDraining, cluster::members::fill)
-        .route("/v1/cluster/leader", put(cluster::members::transfer_leadership))
-        .add(api::cluster::Rebalance, cluster::members::rebalance)
-        .route("/v1/cluster/signing-key", post(security::signing_key::replace_signing_key))
-        .route("/v1/cluster/snapshot", get(cluster::snapshot::snapshot))
-        .route(
-            "/v1/groups/{group_id}/files/{*path}",
-            put(groups::file_upload::put_file).delete(groups::file_upload::remove_file),
-        )
-        .route("/v1/group-changes", get(groups::changes::changes))
-        .route("/v1/group-changes/{change}/undo", post(groups::changes::undo))
-        .route("/v1/import/agents", post(import::import))
-        .route("/v1/import/security", post(import::security::import))
-        .route("/v1/imports/{import}", post(import::staging::commit).delete(import::staging::discard))
-        .route("/v1/export/client-keys", get(import::client_keys));
-    let probes = Routes::default()
-        .route("/healthz", get(probes::healthz))
-        .route("/readyz", get(probes::readyz))
-        .route("/metrics", get(probes::metrics));
-    compatible.merge(proxy::routes::router()).merge(ruleset::router()).merge(own).merge(probes)
+    compatible.merge(proxy::routes::router()).merge(ruleset::router()).merge(own_operations())
 }
 
 /// Returns the routes for users, roles, policies and rules.
@@ -211,4 +164,63 @@ fn security() -> Routes {
         .add(wazuh::security::GetSecurityConfiguration, security::show_config)
         .add(wazuh::security::ChangeSecurityConfiguration, security::change_config)
         .add(wazuh::security::ResetSecurityConfiguration, security::reset_config)
+}
+
+/// Returns the operations below `/v1`, and the probes.
+fn own_operations() -> Routes {
+    Routes::default()
+        .add(api::commands::ListCommands, commands::status::commands)
+        .add(api::commands::CreateCommand, commands::rollout::create)
+        .add(api::commands::GetCommand, commands::status::command)
+        .add(api::commands::ControlCommand, commands::rollout::control)
+        .add(api::agents::ApproveReenrollment, agents::reenrollment::approve)
+        .add(api::agents::ListRetentionPolicies, agents::retention::list)
+        .add(api::agents::GetRetentionPolicy, agents::retention::show)
+        .add(api::agents::SetRetentionPolicy, agents::retention::set)
+        .add(api::agents::RemoveRetentionPolicy, agents::retention::remove)
+        .add(api::agents::ConfirmRetentionPolicy, agents::retention::confirm)
+        .add(api::agents::RenameAgent, agents::rename::rename)
+        .add(api::agents::GetAgentHistory, agents::history::history)
+        .add(api::agents::ListAgentDeliveries, commands::agent_deliveries::deliveries)
+        .add(api::problems::ListProblems, problems::problems)
+        .add(api::notifications::ListNotifications, notifications::notifications)
+        .add(api::security::RenewToken, security::renewal::renew)
+        .add(api::security::EndLogin, security::renewal::end)
+        .add(api::security::GetSecuritySettings, security::strict_permissions::show)
+        .add(api::security::SetSecuritySettings, security::strict_permissions::change)
+        .add(api::audit::ListAuditRecords, security::audit::audit)
+        .add(api::audit::GetAuditChain, security::audit::chain)
+        .add(api::audit::GetAuditRetention, security::audit_retention::show)
+        .add(api::audit::SetAuditRetention, security::audit_retention::change)
+        .add(api::watch::Watch, watch::watch)
+        .add(api::cluster::GetCluster, cluster::raft_status::cluster)
+        .add(api::cluster::GetStateHash, cluster::state_hash::state)
+        .add(api::cluster::GetMembers, cluster::members::members)
+        .add(api::cluster::AddMember, cluster::members::add)
+        .add(api::cluster::RemoveMember, cluster::members::remove)
+        .add(api::cluster::PromoteMember, cluster::members::promote)
+        .add(api::cluster::DrainNode, cluster::members::drain)
+        .add(api::cluster::EndDraining, cluster::members::end_draining)
+        .add(api::cluster::TransferLeadership, cluster::members::transfer_leadership)
+        .add(api::cluster::Rebalance, cluster::members::rebalance)
+        .add(api::cluster::ReplaceSigningKey, security::signing_key::replace_signing_key)
+        .add(api::cluster::GetSnapshot, cluster::snapshot::snapshot)
+        .add(api::groups::CheckAgentConf, groups::configuration_check::check)
+        .add(api::groups::PutGroupFile, groups::file_upload::put_file)
+        .add(api::groups::RemoveGroupFile, groups::file_upload::remove_file)
+        .add(api::groups::ListGroupChanges, groups::changes::changes)
+        .add(api::groups::UndoGroupChange, groups::changes::undo)
+        .add(api::ruleset::GetRuleset, ruleset::status::status)
+        .add(api::ruleset::GetRulesetFile, ruleset::status::file)
+        .add(api::ruleset::StageRulesetEdits, ruleset::changes::stage)
+        .add(api::ruleset::CreateRulesetChange, ruleset::changes::create)
+        .add(api::ruleset::GetRulesetChange, ruleset::changes::show)
+        .add(api::import::ImportAgents, import::import)
+        .add(api::import::ImportSecurity, import::security::import)
+        .add(api::import::CommitImport, import::staging::commit)
+        .add(api::import::DiscardImport, import::staging::discard)
+        .add(api::import::ExportClientKeys, import::client_keys)
+        .add(api::probes::CheckHealth, probes::healthz)
+        .add(api::probes::CheckReadiness, probes::readyz)
+        .add(api::probes::GetMetrics, probes::metrics)
 }

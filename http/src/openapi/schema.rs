@@ -79,6 +79,7 @@ fn list_keywords(schema: &mut Schema) {
 fn describe_exactly(schema: &mut Schema) {
     let Some(schema) = schema.as_object_mut() else { return };
     schema.remove("default");
+    schema.remove("nullable"); // the enclosing object has used it
     if schema.get("format").is_some_and(|format| format != "date-time") {
         schema.remove("format");
         schema.remove("maximum");
@@ -128,46 +129,6 @@ pub(crate) fn example(schema: &Value) -> String {
     }
 }
 
-/// Converts the short notation of response schemas to JSON schema.
-///
-/// `"text"`, `"number"`, `"flag"`, `"moment"` (a timestamp), `"null"` and `"any"` are types. `"white|black"` is one of
-/// two keywords, `"Agent"` refers to another schema, and `"number or null"` accepts both. `[x]` is a list. `{"*": x}`
-/// is an object with any keys. Any other object has exactly these keys; keys that end with `?` are optional.
-pub(crate) fn noted(notation: &Value) -> Value {
-    match notation {
-        Value::String(words) => match &words.split(" or ").map(named).collect::<Vec<_>>()[..] {
-            [one] => one.clone(),
-            several => json!({"anyOf": several}),
-        },
-        Value::Array(items) => json!({"type": "array", "items": items.first().map(noted)}),
-        Value::Object(fields) => match fields.get("*") {
-            Some(any) => json!({"type": "object", "additionalProperties": noted(any)}),
-            None => object(fields),
-        },
-        other => panic!("invalid notation: {other}"),
-    }
-}
-
-fn named(word: &str) -> Value {
-    match word {
-        "text" => json!({"type": "string"}),
-        "number" => json!({"type": "integer", "minimum": 0}),
-        "flag" => flag(),
-        "moment" => json!({"type": "string", "format": "date-time"}),
-        "null" => json!({"type": "null"}),
-        "any" => json!({}),
-        several if several.contains('|') => words(several.split('|')),
-        object => json!({"$ref": format!("#/components/schemas/{object}")}),
-    }
-}
-
-fn object(fields: &Map<String, Value>) -> Value {
-    let properties: Map<String, Value> =
-        fields.iter().map(|(name, field)| (name.trim_end_matches('?').to_owned(), noted(field))).collect();
-    let required: Vec<&String> = fields.keys().filter(|name| !name.ends_with('?')).collect();
-    json!({"type": "object", "properties": properties, "required": required, "additionalProperties": false})
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -191,16 +152,6 @@ mod tests {
     #[test]
     fn an_enum_with_comments_is_a_list_of_keywords() {
         assert_eq!(of::<muster_api::wazuh::security::RbacMode>()["enum"], json!(["white", "black"]));
-    }
-
-    #[test]
-    fn an_object_has_its_keys_and_no_others() {
-        let schema = noted(&json!({"id": "number", "name?": "text or null", "roles": ["Role"], "mode": "white|black"}));
-        assert_eq!(schema["required"], json!(["id", "mode", "roles"]));
-        assert_eq!(schema["additionalProperties"], false);
-        assert_eq!(schema["properties"]["name"], json!({"anyOf": [{"type": "string"}, {"type": "null"}]}));
-        assert_eq!(schema["properties"]["roles"]["items"]["$ref"], "#/components/schemas/Role");
-        assert_eq!(schema["properties"]["mode"]["enum"], json!(["white", "black"]));
     }
 
     #[test]

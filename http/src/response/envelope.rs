@@ -6,36 +6,10 @@ pub(crate) use muster_api::ItemId;
 use muster_api::{Failure, FailureCause, Items, ItemsData};
 use muster_control::{AgentId, LogIndex, RefusedAgent};
 use serde::Serialize;
-use serde::ser::Serializer;
 
 use crate::response::api_response::ApiResponse;
 use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
-
-/// Form A: affected items and failed items.
-#[derive(Serialize)]
-pub(crate) struct ItemsResponse<'a, T> {
-    data: BorrowedItems<'a, T>,
-    message: &'static str,
-    error: u8,
-}
-
-#[derive(Serialize)]
-struct BorrowedItems<'a, T> {
-    affected_items: T,
-    total_affected_items: usize,
-    total_failed_items: usize,
-    failed_items: &'a FailedItems,
-}
-
-/// Form C: a confirmation.
-#[derive(Serialize)]
-pub(crate) struct Confirmation<T> {
-    message: T,
-    error: u8,
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    warnings: Vec<String>,
-}
 
 /// Messages of an operation for its possible results.
 #[derive(Clone, Copy)]
@@ -96,25 +70,6 @@ pub(crate) fn agent_ids(ids: &[AgentId]) -> Vec<String> {
     ids.iter().map(AgentId::to_string).collect()
 }
 
-impl<'a, T> ItemsResponse<'a, T> {
-    /// Creates a response with `items`, which are a page of `total`.
-    pub(crate) fn new(items: T, total: usize, failures: &'a FailedItems, messages: ResultMessages) -> Self {
-        let (error, message) = match (total, failures.len()) {
-            (0, 0) => (0, messages.none),
-            (_, 0) => (0, messages.all),
-            (0, _) => (1, messages.none),
-            (_, _) => (2, messages.some),
-        };
-        let data = BorrowedItems {
-            affected_items: items,
-            total_affected_items: total,
-            total_failed_items: failures.len(),
-            failed_items: failures,
-        };
-        Self { data, message, error }
-    }
-}
-
 /// First bytes of a body with items.
 const BEGIN: &[u8] = br#"{"data":{"affected_items":["#;
 
@@ -127,18 +82,6 @@ impl ResultMessages {
         let mut begin = serde_json::to_vec(&self.page(Vec::<()>::new(), total, failures))?;
         let end = begin.split_off(BEGIN.len());
         Ok((begin, end))
-    }
-}
-
-impl<T> Confirmation<T> {
-    /// Creates a response with a message.
-    pub(crate) const fn new(message: T) -> Self {
-        Self { message, error: 0, warnings: Vec::new() }
-    }
-
-    /// Adds warnings. Only operations of muster and uploads of a configuration have them.
-    pub(crate) fn with_warnings(self, warnings: Vec<String>) -> Self {
-        Self { warnings, ..self }
     }
 }
 
@@ -216,12 +159,6 @@ impl FailedItems {
     }
 }
 
-impl Serialize for FailedItems {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        self.to_vec().serialize(serializer)
-    }
-}
-
 fn sorted(ids: &[ItemId]) -> Vec<&ItemId> {
     let mut sorted: Vec<&ItemId> = ids.iter().collect();
     let is_digits = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
@@ -238,38 +175,6 @@ fn sorted(ids: &[ItemId]) -> Vec<&ItemId> {
         sorted.sort_unstable();
     }
     sorted
-}
-
-/// Sequence whose items are created while it is serialized.
-pub(crate) struct Sequence<I>(pub(crate) I);
-
-impl<I> Serialize for Sequence<I>
-where
-    I: Iterator + Clone,
-    I::Item: Serialize,
-{
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.collect_seq(self.0.clone())
-    }
-}
-
-/// Agent ids in the format of the API.
-pub(crate) struct Ids<'a>(pub(crate) &'a [AgentId]);
-
-impl Serialize for Ids<'_> {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.collect_seq(self.0.iter().map(|id| Id(*id)))
-    }
-}
-
-/// Agent id in the format of the API.
-#[derive(Clone, Copy)]
-pub(crate) struct Id(pub(crate) AgentId);
-
-impl Serialize for Id {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.collect_str(&self.0)
-    }
 }
 
 #[cfg(test)]

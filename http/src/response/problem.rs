@@ -7,9 +7,8 @@ use std::time::Duration;
 
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
+use muster_api::{NodeError, ProblemDetails};
 use muster_control::{Action, LogIndex, Refusal};
-use serde::Serialize;
-use serde::ser::{SerializeMap, Serializer};
 
 use crate::response::error_code::ErrorCode;
 pub(crate) use kind::ProblemKind;
@@ -275,13 +274,31 @@ impl Problem {
     }
 
     /// Returns the response body.
-    pub(crate) fn body(&self, asked: &RequestInfo<'_>) -> Vec<u8> {
-        serde_json::to_vec(&Body { problem: self, asked }).expect("all keys are strings")
+    pub(crate) fn body(&self, request: &RequestInfo<'_>) -> Vec<u8> {
+        serde_json::to_vec(&self.details(request)).expect("all keys are strings")
+    }
+
+    fn details(&self, request: &RequestInfo<'_>) -> ProblemDetails {
+        let Self { kind, code, detail, .. } = self;
+        let has_own_fields = request.native || kind.is_own();
+        let names_node = !request.native && code.is_some_and(names_the_node);
+        ProblemDetails {
+            kind: has_own_fields.then(|| kind.name().to_owned()),
+            title: kind.title().to_owned(),
+            status: request.native.then(|| kind.status().as_u16()),
+            detail: detail.to_string(),
+            retry: has_own_fields.then(|| kind.retry().into()),
+            request_id: has_own_fields.then(|| format!("{:016x}", request.request_id)),
+            remediation: code.and_then(ErrorCode::remediation).map(str::to_owned),
+            dapi_errors: names_node
+                .then(|| [(request.node.to_owned(), NodeError { error: detail.to_string() })].into()),
+            error: code.map(ErrorCode::number),
+        }
     }
 
     /// Returns the complete response.
-    pub(crate) fn render(&self, asked: &RequestInfo<'_>) -> Response {
-        let mut response = (self.status(), self.body(asked)).into_response();
+    pub(crate) fn render(&self, request: &RequestInfo<'_>) -> Response {
+        let mut response = (self.status(), self.body(request)).into_response();
         let headers = response.headers_mut();
         headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(PROBLEM_JSON));
         if let Some(wait) = self.retry_after {
@@ -306,60 +323,10 @@ impl IntoResponse for Problem {
     }
 }
 
-struct Body<'a> {
-    problem: &'a Problem,
-    asked: &'a RequestInfo<'a>,
-}
-
-impl Serialize for Body<'_> {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let Problem { kind, code, detail, .. } = self.problem;
-        let mut map = serializer.serialize_map(None)?;
-        let native = self.asked.native;
-        if native || kind.is_own() {
-            map.serialize_entry("type", kind.name())?;
-        }
-        map.serialize_entry("title", kind.title())?;
-        if native {
-            map.serialize_entry("status", &kind.status().as_u16())?;
-        }
-        map.serialize_entry("detail", detail)?;
-        if native || kind.is_own() {
-            map.serialize_entry("retry", kind.retry())?;
-            map.serialize_entry("request_id", &format_args!("{:016x}", self.asked.request_id).to_string())?;
-        }
-        if let Some(code) = code {
-            if let Some(remediation) = code.remediation() {
-                map.serialize_entry("remediation", remediation)?;
-            }
-            if !native && names_the_node(*code) {
-                map.serialize_entry("dapi_errors", &NodeErrors { node: self.asked.node, detail })?;
-            }
-            map.serialize_entry("error", &code.number())?;
-        }
-        map.end()
-    }
-}
-
 /// Returns whether the response names the node. Errors before a node processes the request do not (`docs/reference/wazuh-api.md`,
 /// section 1.12).
 const fn names_the_node(code: ErrorCode) -> bool {
     !matches!(code, ErrorCode::Blocked | ErrorCode::RateLimit | ErrorCode::ContextTooLarge)
-}
-
-struct NodeErrors<'a> {
-    node: &'a str,
-    detail: &'a str,
-}
-
-impl Serialize for NodeErrors<'_> {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        #[derive(Serialize)]
-        struct NodeError<'a> {
-            error: &'a str,
-        }
-        serializer.collect_map([(self.node, NodeError { error: self.detail })])
-    }
 }
 
 #[cfg(test)]
@@ -367,8 +334,8 @@ mod tests {
     use super::*;
 
     pub(super) fn json(problem: &Problem, native: bool) -> serde_json::Value {
-        let asked = RequestInfo { native, node: "node01", request_id: 7 };
-        serde_json::to_value(Body { problem, asked: &asked }).unwrap()
+        let request = RequestInfo { native, node: "node01", request_id: 7 };
+        serde_json::to_value(problem.details(&request)).unwrap()
     }
 
     #[test]

@@ -23,7 +23,6 @@ pub(crate) mod search;
 pub(crate) mod selection;
 pub(crate) mod sort_key;
 pub(crate) mod value_index;
-pub(crate) mod warnings;
 
 use std::sync::Arc;
 

@@ -3,13 +3,14 @@
 
 mod agent_change;
 pub(crate) mod security;
-pub(crate) mod security_change;
+pub(super) mod security_change;
 pub(crate) mod staging;
 
 use std::fmt::Write as _;
 use std::sync::Arc;
 
 use axum::extract::State;
+use muster_api::Raw;
 use muster_api::import::{AgentImportResult, ImportBatch};
 use muster_control::{
     Action, AgentId, Change, Control, ImportAgents, ImportPart, ImportVerdict, RefusedAgent, Resource,
@@ -25,15 +26,15 @@ use crate::request::params::{NoParams, Params};
 use crate::response::api_response::ApiResponse;
 use crate::response::problem::Problem;
 use agent_change::{batch_change, conflict};
-use staging::Place;
+use staging::PartId;
 
 /// Imports one batch of agents, or returns the dry run.
 pub(in crate::routes) async fn import(
     writer: WriteContext,
     State(app): State<Arc<App>>,
-    Params(place): Params<Option<Place>>,
+    Params(part_id): Params<Option<PartId>>,
     upload: Upload<Json<ImportBatch>>,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<AgentImportResult>, Problem> {
     let (through, groups, agents, removed) = (AgentId::MANAGER, Vec::new(), Vec::new(), Vec::new());
     let outline = Change::ImportAgents(ImportAgents { through, groups, agents, removed, skip_conflicts: false });
     let Json(batch) = upload.read(&app, &writer, outline).await?;
@@ -42,38 +43,38 @@ pub(in crate::routes) async fn import(
         let caller = writer.read(&app).await?;
         caller.authorize(Action::AgentImport, Resource::Nothing)?;
         check_extended_name(import.extended_name(), caller.view.control.feature_level())?;
-        return ApiResponse::json(caller.view.index, &foretold(&caller.view.control, &import));
+        return ApiResponse::new(caller.view.index, &dry_run(&caller.view.control, &import));
     }
-    if let Some(place) = place {
-        let index = place.keep(&app, &writer, ImportPart::Agents(import)).await?;
-        return ApiResponse::json(index, &AgentImportResult::default());
+    if let Some(part_id) = part_id {
+        let index = part_id.store(&app, &writer, ImportPart::Agents(import)).await?;
+        return ApiResponse::new(index, &AgentImportResult::default());
     }
     let agents = import.agents.len();
     let (index, result) = app.propose_for_agents(&writer, Change::ImportAgents(import)).await?;
-    let mut answer = AgentImportResult {
+    let mut response = AgentImportResult {
         written: result.refused.is_empty() || batch.skip_conflicts,
         added: result.done.iter().map(AgentId::to_string).collect(),
         unchanged: 0,
         conflicts: result.refused.iter().map(conflict).collect(),
     };
-    if answer.written {
-        answer.unchanged = agents.saturating_sub(answer.added.len() + answer.conflicts.len());
+    if response.written {
+        response.unchanged = agents.saturating_sub(response.added.len() + response.conflicts.len());
     }
-    ApiResponse::json(index, &answer)
+    ApiResponse::new(index, &response)
 }
 
-fn foretold(control: &Control, import: &ImportAgents) -> AgentImportResult {
-    let mut answer = AgentImportResult::default();
+fn dry_run(control: &Control, import: &ImportAgents) -> AgentImportResult {
+    let mut response = AgentImportResult::default();
     for (agent, verdict) in import.agents.iter().zip(control.judge_import(import)) {
         match verdict {
-            ImportVerdict::New => answer.added.push(agent.id.to_string()),
-            ImportVerdict::Known => answer.unchanged += 1,
+            ImportVerdict::New => response.added.push(agent.id.to_string()),
+            ImportVerdict::Known => response.unchanged += 1,
             ImportVerdict::Conflict(refusal) => {
-                answer.conflicts.push(conflict(&RefusedAgent { agent: agent.id, refusal }));
+                response.conflicts.push(conflict(&RefusedAgent { agent: agent.id, refusal }));
             }
         }
     }
-    answer
+    response
 }
 
 /// Returns all agents with their keys at one log index, in the format of `client.keys`.
@@ -81,12 +82,12 @@ pub(in crate::routes) async fn client_keys(
     caller: ReadContext,
     State(app): State<Arc<App>>,
     _: Params<NoParams>,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Raw>, Problem> {
     let allowed = caller.authorize(Action::AgentExport, Resource::Nothing).and_then(|()| caller.require_linearizable());
     let agents = caller.view.control.agents().len();
     app.audited(caller.report("export_keys", &format!("all {agents} agents")), allowed).await?;
     let write = |view: &muster_raft::View| {
-        Ok(ApiResponse::text(Some(view.index), "text/plain; charset=utf-8", key_file(&view.control)))
+        Ok(ApiResponse::text(Some(view.index), "text/plain; charset=utf-8", key_file(&view.control)).described_as())
     };
     app.scan(caller.view, agents, write).await
 }

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use muster_api::ApiTimestamp;
+use muster_api::notifications::{self as api, NotificationState, Notifications, ReceiverFailure};
 use muster_control::{Action, Notification, NotificationKind, NotificationReceiver, Resource, Timestamp};
-use serde::Serialize;
 
 use crate::app::App;
 use crate::extract::read_context::ReadContext;
@@ -23,58 +23,27 @@ impl FromQuery for NotificationsParams {
     }
 }
 
-#[derive(Serialize)]
-struct Item<'a> {
-    id: String,
-    at: ApiTimestamp,
-    kind: &'static str,
-    /// Whether an operator has to act at once.
-    critical: bool,
-    title: &'a str,
-    detail: &'a str,
-    count: u32,
-    examples: Vec<&'a str>,
-    receivers: Vec<Receiver<'a>>,
-}
-
-#[derive(Serialize)]
-struct Receiver<'a> {
-    name: &'a str,
-    state: &'static str,
-    sent_at: Option<ApiTimestamp>,
-}
-
-/// A receiver that accepts no notifications, although some wait for it.
-#[derive(Serialize)]
-struct Failure<'a> {
-    receiver: &'a str,
-    since: ApiTimestamp,
-    error: &'a str,
-}
-
-impl<'a> Item<'a> {
-    fn new(notification: &'a Notification, cluster: &str, now: Timestamp) -> Self {
-        let text = &*notification.text;
-        let receiver = |receiver: &'a NotificationReceiver| Receiver {
-            name: receiver.name.as_str(),
-            state: match receiver.sent_at {
-                Some(_) => "sent",
-                None if notification.is_expired(now) => "expired",
-                None => "waiting",
-            },
-            sent_at: receiver.sent_at.map(ApiTimestamp::millis),
-        };
-        Self {
-            id: notification.full_id(cluster),
-            at: ApiTimestamp::millis(notification.at),
-            kind: text.kind.as_str(),
-            critical: text.is_critical,
-            title: text.title.as_str(),
-            detail: text.detail.as_str(),
-            count: text.count,
-            examples: text.examples.iter().map(|example| example.as_str()).collect(),
-            receivers: notification.receivers.iter().map(receiver).collect(),
-        }
+fn to_api(notification: &Notification, cluster: &str, now: Timestamp) -> api::Notification {
+    let text = &*notification.text;
+    let receiver = |receiver: &NotificationReceiver| api::NotificationReceiver {
+        name: receiver.name.to_string(),
+        state: match receiver.sent_at {
+            Some(_) => NotificationState::Sent,
+            None if notification.is_expired(now) => NotificationState::Expired,
+            None => NotificationState::Waiting,
+        },
+        sent_at: receiver.sent_at.map(ApiTimestamp::millis),
+    };
+    api::Notification {
+        id: notification.full_id(cluster),
+        at: ApiTimestamp::millis(notification.at),
+        kind: text.kind.as_str().to_owned(),
+        critical: text.is_critical,
+        title: text.title.to_string(),
+        detail: text.detail.to_string(),
+        count: text.count,
+        examples: text.examples.iter().map(ToString::to_string).collect(),
+        receivers: notification.receivers.iter().map(receiver).collect(),
     }
 }
 
@@ -84,36 +53,29 @@ pub(super) async fn notifications(
     caller: ReadContext,
     State(app): State<Arc<App>>,
     Params(NotificationsParams(page)): Params<NotificationsParams>,
-) -> Result<ApiResponse, Problem> {
-    #[derive(Serialize)]
-    struct Body<'a> {
-        notifications: Vec<Item<'a>>,
-        failures: Vec<Failure<'a>>,
-        total: usize,
-        index: u64,
-    }
+) -> Result<ApiResponse<Notifications>, Problem> {
     let (control, index) = (&caller.view.control, caller.view.index);
     caller.authorize(Action::ClusterRead, Resource::Node(&app.config().node_name))?;
     for node in control.nodes() {
         caller.authorize(Action::ClusterRead, Resource::Node(&node.name))?;
     }
-    let sees_agents = caller.scope(Action::AgentRead).has_all_agents();
+    let reads_agents = caller.scope(Action::AgentRead).has_all_agents();
     let is_readable = |notification: &&Notification| {
         let kind = notification.text.kind;
-        sees_agents || !(kind.is_about_agents() || kind == NotificationKind::StoppedCommand)
+        reads_agents || !(kind.is_about_agents() || kind == NotificationKind::StoppedCommand)
     };
     let found: Vec<_> = control.notifications().iter().rev().filter(is_readable).collect();
     let (total, cluster) = (found.len(), app.replica().cluster_id().as_str());
-    let notifications = page.of(found.into_iter()).map(|found| Item::new(found, cluster, control.clock())).collect();
+    let notifications = page.of(found.into_iter()).map(|found| to_api(found, cluster, control.clock())).collect();
     // The state also contains failures of receivers that are no longer configured.
     let is_used = |receiver: &str| {
         control.notifications().iter().any(|notification| notification.waits_for(receiver, control.clock()))
     };
     let failures = control.notifications().failures().filter(|(receiver, _)| is_used(receiver.as_str()));
-    let failures = failures.map(|(receiver, failure)| Failure {
-        receiver: receiver.as_str(),
+    let failures = failures.map(|(receiver, failure)| ReceiverFailure {
+        receiver: receiver.to_string(),
         since: ApiTimestamp::millis(failure.since),
-        error: failure.error.as_str(),
+        error: failure.error.to_string(),
     });
-    ApiResponse::json(index, &Body { notifications, failures: failures.collect(), total, index: index.get() })
+    ApiResponse::new(index, &Notifications { notifications, failures: failures.collect(), total, index: index.get() })
 }

@@ -1,4 +1,4 @@
-//! `GET /v1/problems`: what an operator should look at.
+//! `GET /v1/problems`: conditions that need the attention of an operator.
 
 mod certificates;
 mod flapping;
@@ -6,9 +6,9 @@ mod flapping;
 use std::sync::Arc;
 
 use axum::extract::State;
+use muster_api::problems::{ClusterProblem, ProblemKind, Problems};
 use muster_control::{Agent, Control, FilePath, NodeId, Resource, RolloutState, StopCause};
 use muster_raft::View;
-use serde::Serialize;
 
 use crate::app::App;
 use crate::extract::read_context::ReadContext;
@@ -16,12 +16,12 @@ use crate::list::{Overflow, Page};
 use crate::request::params::{FromQuery, Params};
 use crate::request::query::Query;
 use crate::response::api_response::ApiResponse;
-use crate::response::envelope::Id;
 use crate::response::problem::Problem;
 use crate::routes::agents::retention::is_visible;
-use crate::routes::commands::representation::{Head, Sight};
+use crate::routes::commands::representation::ReadableCommand;
 use crate::routes::groups::agent_conf;
 use crate::routes::groups::configuration_check::findings;
+use crate::routes::read_scopes::ReadScopes;
 
 /// Largest number of flapping agents that the list names.
 const NAMED_AGENTS: usize = 5;
@@ -34,62 +34,32 @@ impl FromQuery for ProblemsParams {
     }
 }
 
-/// One problem, with the object that it concerns.
-#[derive(Serialize)]
-struct Found {
-    kind: &'static str,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    node: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    interface: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    group: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    command: Option<u64>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    agent: Option<Id>,
-    /// Description of the problem, as a sentence.
-    detail: String,
-}
-
-impl Found {
-    fn new(kind: &'static str, detail: String) -> Self {
-        Self { kind, node: None, interface: None, group: None, command: None, agent: None, detail }
-    }
-}
-
 /// Lists the problems, the most serious first. Those that can concern many agents come last.
 pub(super) async fn problems(
     caller: ReadContext,
     State(app): State<Arc<App>>,
     Params(ProblemsParams(page)): Params<ProblemsParams>,
-) -> Result<ApiResponse, Problem> {
-    #[derive(Serialize)]
-    struct Body {
-        problems: Vec<Found>,
-        total: usize,
-        index: u64,
-    }
-    let sight = Sight::of(caller.rights());
+) -> Result<ApiResponse<Problems>, Problem> {
+    let scopes = ReadScopes::of(caller.rights());
     let cost = cost(&caller.view.control);
     let certificate_expiry = app.config().certificate_expiry;
     let restored = app.replica().status().restored;
     app.scan(caller.view, cost, move |view: &View| {
         let control = &*view.control;
-        let found = restored_nodes(control, &sight, &restored)
-            .chain(lost_nodes(control, &sight, &restored))
-            .chain(certificates::expiring(control, &sight, certificate_expiry))
-            .chain(manager_interfaces(control, &sight))
-            .chain(rejected_files(control, &sight))
-            .chain(stopped_commands(control, &sight))
-            .chain(paused_policies(control, &sight))
-            .chain(refused_files(control, &sight))
-            .chain(key_conflicts(control, &sight))
-            .chain(flapping_agents(control, &sight));
-        let found: Vec<Found> = found.collect();
+        let found = restored_nodes(control, &scopes, &restored)
+            .chain(lost_nodes(control, &scopes, &restored))
+            .chain(certificates::expiring(control, &scopes, certificate_expiry))
+            .chain(manager_interfaces(control, &scopes))
+            .chain(rejected_files(control, &scopes))
+            .chain(stopped_commands(control, &scopes))
+            .chain(paused_policies(control, &scopes))
+            .chain(refused_files(control, &scopes))
+            .chain(key_conflicts(control, &scopes))
+            .chain(flapping_agents(control, &scopes));
+        let found: Vec<ClusterProblem> = found.collect();
         let total = found.len();
         let problems = page.of(found.into_iter()).collect();
-        ApiResponse::json(view.index, &Body { problems, total, index: view.index.get() })
+        ApiResponse::new(view.index, &Problems { problems, total, index: view.index.get() })
     })
     .await
 }
@@ -105,59 +75,66 @@ fn cost(control: &Control) -> usize {
 /// Returns the nodes whose data directory is an older copy.
 fn restored_nodes<'a>(
     control: &'a Control,
-    sight: &'a Sight,
+    scopes: &'a ReadScopes,
     restored: &'a [NodeId],
-) -> impl Iterator<Item = Found> + 'a {
+) -> impl Iterator<Item = ClusterProblem> + 'a {
     let nodes = restored.iter().filter_map(|node| control.node(*node));
-    nodes.filter(|node| sight.nodes.allows(Resource::Node(&node.name))).map(|node| {
+    nodes.filter(|node| scopes.nodes.allows(Resource::Node(&node.name))).map(|node| {
         let detail = format!(
             "The data directory of node {} was restored from an older copy, so the node counts in no majority. Start a new node with cluster.join = true, then run: muster cluster replace --old {} --new ID --peer-address HOST:PORT",
             node.name, node.id
         );
-        Found { node: Some(node.name.to_string()), ..Found::new("restored_node", detail) }
+        ClusterProblem { node: Some(node.name.to_string()), ..ClusterProblem::new(ProblemKind::RestoredNode, detail) }
     })
 }
 
 /// Returns the other nodes without a lease: they are stopped, or the others cannot reach them.
-fn lost_nodes<'a>(control: &'a Control, sight: &'a Sight, restored: &'a [NodeId]) -> impl Iterator<Item = Found> + 'a {
+fn lost_nodes<'a>(
+    control: &'a Control,
+    scopes: &'a ReadScopes,
+    restored: &'a [NodeId],
+) -> impl Iterator<Item = ClusterProblem> + 'a {
     let lost = control.nodes().filter(|node| node.lease_until.is_none() && !restored.contains(&node.id));
-    lost.filter(|node| sight.nodes.allows(Resource::Node(&node.name))).map(|node| {
+    lost.filter(|node| scopes.nodes.allows(Resource::Node(&node.name))).map(|node| {
         let detail = format!(
             "Node {} does not run, or the other nodes cannot reach it. Start it, or check its network. If its disk is lost, replace it: muster cluster replace.",
             node.name
         );
-        Found { node: Some(node.name.to_string()), ..Found::new("lost_node", detail) }
+        ClusterProblem { node: Some(node.name.to_string()), ..ClusterProblem::new(ProblemKind::LostNode, detail) }
     })
 }
 
 /// Returns the faults that running nodes have reported of their interfaces to a Wazuh manager.
-fn manager_interfaces<'a>(control: &'a Control, sight: &'a Sight) -> impl Iterator<Item = Found> + 'a {
+fn manager_interfaces<'a>(control: &'a Control, scopes: &'a ReadScopes) -> impl Iterator<Item = ClusterProblem> + 'a {
     let running = control.nodes().filter(|node| node.lease_until.is_some());
-    running.filter(|node| sight.nodes.allows(Resource::Node(&node.name))).flat_map(|node| {
+    running.filter(|node| scopes.nodes.allows(Resource::Node(&node.name))).flat_map(|node| {
         let faults = control.notifications().node(node.id).and_then(|facts| facts.faults.as_deref());
-        faults.unwrap_or_default().iter().map(|fault| Found {
+        faults.unwrap_or_default().iter().map(|fault| ClusterProblem {
             node: Some(node.name.to_string()),
             interface: Some(fault.interface.to_string()),
-            ..Found::new("manager_interface", format!("Node {}: {}", node.name, fault.detail))
+            ..ClusterProblem::new(ProblemKind::ManagerInterface, format!("Node {}: {}", node.name, fault.detail))
         })
     })
 }
 
 /// Returns the groups whose `agent.conf` agents reject. Their members keep their old settings.
-fn rejected_files<'a>(control: &'a Control, sight: &'a Sight) -> impl Iterator<Item = Found> + 'a {
+fn rejected_files<'a>(control: &'a Control, scopes: &'a ReadScopes) -> impl Iterator<Item = ClusterProblem> + 'a {
     let path = FilePath::agent_conf();
-    let readable = control.groups().filter(|group| sight.groups.allows(Resource::Group(&group.name)));
+    let readable = control.groups().filter(|group| scopes.groups.allows(Resource::Group(&group.name)));
     readable.filter_map(move |group| {
         let file = control.files().get(&group.name, &path)?;
         let error = findings(&file.content).into_iter().find(|finding| finding.is_fatal)?;
         let detail =
             format!("Agents reject agent.conf of group {}: line {}, {}", group.name, error.line, error.message);
-        Some(Found { group: Some(group.name.to_string()), ..Found::new("rejected_file", detail) })
+        Some(ClusterProblem {
+            group: Some(group.name.to_string()),
+            ..ClusterProblem::new(ProblemKind::RejectedFile, detail)
+        })
     })
 }
 
 /// Returns the commands that failures have stopped since yesterday.
-fn stopped_commands<'a>(control: &'a Control, sight: &'a Sight) -> impl Iterator<Item = Found> + 'a {
+fn stopped_commands<'a>(control: &'a Control, scopes: &'a ReadScopes) -> impl Iterator<Item = ClusterProblem> + 'a {
     let stopped = control.commands().rev().filter(move |command| command.was_stopped_recently(control.clock()));
     stopped.filter_map(move |command| {
         let head = &command.head;
@@ -166,40 +143,46 @@ fn stopped_commands<'a>(control: &'a Control, sight: &'a Sight) -> impl Iterator
             RolloutState::Stopped(StopCause::Canary) => "a canary agent failed",
             _ => return None,
         };
-        Head::of(command, control, sight)?; // The caller may read at least one of the agents.
+        ReadableCommand::of(command, control, scopes)?; // The caller may read at least one of the agents.
         let detail =
             format!("Command {} ({}) stopped, because {cause}.", head.id, head.kind.as_str().replace('_', " "));
-        Some(Found { command: Some(head.id.get()), ..Found::new("stopped_command", detail) })
+        Some(ClusterProblem {
+            command: Some(head.id.get()),
+            ..ClusterProblem::new(ProblemKind::StoppedCommand, detail)
+        })
     })
 }
 
-fn readable_agents<'a>(control: &'a Control, sight: &'a Sight) -> impl Iterator<Item = &'a Agent> {
-    control.agents().iter().map(|agent| &**agent).filter(|agent| sight.agents.allows(agent.as_resource()))
+fn readable_agents<'a>(control: &'a Control, scopes: &'a ReadScopes) -> impl Iterator<Item = &'a Agent> {
+    control.agents().iter().map(|agent| &**agent).filter(|agent| scopes.agents.allows(agent.as_resource()))
 }
 
 /// Returns the agents that refused their group files. They are one problem, because it usually concerns a whole group.
-fn refused_files(control: &Control, sight: &Sight) -> Option<Found> {
-    let mut refusing = readable_agents(control, sight).filter_map(|agent| Some((agent, agent.report.refused()?)));
+fn refused_files(control: &Control, scopes: &ReadScopes) -> Option<ClusterProblem> {
+    let mut refusing = readable_agents(control, scopes).filter_map(|agent| Some((agent, agent.report.refused()?)));
     let (agent, refused) = refusing.next()?;
     let count = 1 + refusing.count();
     let example = format!("{} refused {}", agent.name, refused.part);
     let detail = format!("Agents that refused their group files: {count}. They keep their old settings. {example}.");
-    Some(Found { agent: Some(Id(agent.id)), ..Found::new("refused_files", detail) })
+    Some(ClusterProblem { agent: Some(agent.id.to_string()), ..ClusterProblem::new(ProblemKind::RefusedFiles, detail) })
 }
 
 /// Returns the agents whose key another machine uses too.
-fn key_conflicts<'a>(control: &'a Control, sight: &'a Sight) -> impl Iterator<Item = Found> + 'a {
-    readable_agents(control, sight).filter_map(|agent| {
+fn key_conflicts<'a>(control: &'a Control, scopes: &'a ReadScopes) -> impl Iterator<Item = ClusterProblem> + 'a {
+    readable_agents(control, scopes).filter_map(|agent| {
         let conflict = agent.key_conflict.as_deref().filter(|conflict| conflict.is_current(control.clock()))?;
         let detail =
             format!("The machine at {} uses the key of agent {} too. Enroll it again.", conflict.peer, agent.name);
-        Some(Found { agent: Some(Id(agent.id)), ..Found::new("key_conflict", detail) })
+        Some(ClusterProblem {
+            agent: Some(agent.id.to_string()),
+            ..ClusterProblem::new(ProblemKind::KeyConflict, detail)
+        })
     })
 }
 
 /// Returns the agents that connect again and again. They are one problem, because many of them usually have one cause.
-fn flapping_agents(control: &Control, sight: &Sight) -> Option<Found> {
-    let agents = flapping::flapping(control, readable_agents(control, sight));
+fn flapping_agents(control: &Control, scopes: &ReadScopes) -> Option<ClusterProblem> {
+    let agents = flapping::flapping(control, readable_agents(control, scopes));
     let first = agents.first()?;
     let detail = if agents.len() == 1 {
         format!("Agent {} connects again and again. Its ossec.log has the reason.", first.name)
@@ -209,19 +192,22 @@ fn flapping_agents(control: &Control, sight: &Sight) -> Option<Found> {
         let (count, names) = (agents.len(), names.join(", "));
         format!("{count} agents connect again and again: {names}{more}. Their ossec.log has the reason.")
     };
-    Some(Found { agent: Some(Id(first.id)), ..Found::new("flapping_agent", detail) })
+    Some(ClusterProblem {
+        agent: Some(first.id.to_string()),
+        ..ClusterProblem::new(ProblemKind::FlappingAgent, detail)
+    })
 }
 
 /// Returns the retention policies that wait for a confirmation.
-fn paused_policies<'a>(control: &'a Control, sight: &'a Sight) -> impl Iterator<Item = Found> + 'a {
+fn paused_policies<'a>(control: &'a Control, scopes: &'a ReadScopes) -> impl Iterator<Item = ClusterProblem> + 'a {
     let paused = control.retention().states().filter(|state| state.paused_since.is_some());
-    paused.filter(|state| is_visible(&state.policy, &sight.agents)).map(|state| {
+    paused.filter(|state| is_visible(&state.policy, &scopes.agents)).map(|state| {
         let group = state.policy.group.as_ref().map(ToString::to_string);
         let detail = format!(
             "The retention policy for {} is paused: it would remove too many agents, or the cluster was down for a day. Confirm or change it.",
             group.as_deref().unwrap_or("all agents")
         );
-        Found { group, ..Found::new("paused_retention", detail) }
+        ClusterProblem { group, ..ClusterProblem::new(ProblemKind::PausedRetention, detail) }
     })
 }
 
@@ -256,7 +242,7 @@ mod tests {
             cluster
         }
 
-        /// Starts a process of a node. The former process ends.
+        /// Starts a process of a node. The previous process ends.
         fn start(&mut self, node: u64, generation: u64) {
             self.apply(Change::RenewLease(RenewLease {
                 node: NodeId::new(node),
@@ -287,7 +273,7 @@ mod tests {
 
         /// Returns the description of the flapping agents.
         fn flapping(&self) -> Option<String> {
-            flapping_agents(&self.control, &Sight::of(&Permissions::default())).map(|problem| problem.detail)
+            flapping_agents(&self.control, &ReadScopes::of(&Permissions::default())).map(|problem| problem.detail)
         }
 
         fn apply(&mut self, change: Change) {
@@ -296,21 +282,21 @@ mod tests {
             self.control.apply(&Entry { index, stamp: self.now, change_id, fingerprint: 0, change });
         }
 
-        fn pass(&mut self, span: Millis) {
-            self.now = self.now.plus(span);
+        fn pass(&mut self, duration: Millis) {
+            self.now = self.now.plus(duration);
             self.apply(Change::Tick);
         }
 
         /// Returns the stopped commands that the API lists.
         fn stopped(&self) -> Vec<u64> {
-            let sight = Sight::of(&Permissions::default());
-            let found = stopped_commands(&self.control, &sight);
+            let scopes = ReadScopes::of(&Permissions::default());
+            let found = stopped_commands(&self.control, &scopes);
             found.filter_map(|problem| problem.command).collect()
         }
     }
 
     #[test]
-    fn agents_that_connect_again_and_again_are_one_problem() {
+    fn flapping_agents_are_one_problem() {
         let mut cluster = Cluster::new();
         assert_eq!(cluster.flapping(), None);
         (0..8).for_each(|_| cluster.connect(1, (1, 1)));
@@ -322,7 +308,7 @@ mod tests {
     }
 
     #[test]
-    fn an_agent_that_connects_again_after_a_command_is_not_flapping() {
+    fn a_reconnect_after_a_command_is_not_flapping() {
         let mut cluster = Cluster::new();
         let send_within = Millis::from_secs(60);
         cluster.apply(Change::IssueCommand(IssueCommand::new(CommandKind::Restart, Selector::All, None, send_within)));
@@ -334,13 +320,13 @@ mod tests {
             (0..8).for_each(|_| cluster.connect(agent, (1, 1)));
         }
         assert!(cluster.flapping().unwrap().starts_with("Agent next "), "only the other agent got the command");
-        [DAY, DAY, Millis::from_secs(1)].into_iter().for_each(|span| cluster.pass(span));
+        [DAY, DAY, Millis::from_secs(1)].into_iter().for_each(|duration| cluster.pass(duration));
         (0..8).for_each(|_| cluster.connect(1, (1, 1)));
         assert!(cluster.flapping().unwrap().starts_with("Agent canary "), "the command has ended");
     }
 
     #[test]
-    fn an_agent_that_connects_again_because_of_its_node_is_not_flapping() {
+    fn a_reconnect_caused_by_a_node_is_not_flapping() {
         let mut cluster = Cluster::new();
         cluster.start(1, 2);
         (0..7).for_each(|_| cluster.connect(1, (1, 2)));
@@ -351,7 +337,7 @@ mod tests {
         cluster.pass(DAY);
         cluster.start(2, 1);
         let move_around =
-            |cluster: &mut Cluster| (0..8).for_each(|turn| cluster.connect(1, (1 + turn % 2, 2 - turn % 2)));
+            |cluster: &mut Cluster| (0..8).for_each(|round| cluster.connect(1, (1 + round % 2, 2 - round % 2)));
         move_around(&mut cluster);
         assert_eq!(cluster.flapping(), None, "a node has just started");
         cluster.pass(DAY);
@@ -360,7 +346,7 @@ mod tests {
     }
 
     #[test]
-    fn a_rollout_that_stops_days_after_it_was_issued_is_a_problem_for_a_day() {
+    fn a_stopped_rollout_is_listed_for_a_day_after_its_stop() {
         let mut cluster = Cluster::new();
         let begin = cluster.now.plus(DAY).plus(DAY);
         let plan = RolloutPlan {

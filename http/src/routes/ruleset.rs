@@ -1,6 +1,6 @@
 //! Rules, decoders and lists: `/v1/ruleset`, and the operations of Wazuh for single files.
 
-mod changes;
+pub(super) mod changes;
 mod file_json;
 mod file_params;
 pub(super) mod status;
@@ -8,7 +8,7 @@ mod wazuh_files;
 
 use muster_api::wazuh::ruleset as compatible;
 
-use crate::routes::openapi::registry::{Routes, get, post};
+use crate::routes::openapi::registry::Routes;
 use file_params::{Decoders, Lists, Rules};
 
 /// Returns the routes.
@@ -23,9 +23,4 @@ pub(super) fn router() -> Routes {
         .add_upstream(compatible::GetListFile, wazuh_files::read::<Lists>)
         .add_upstream(compatible::UploadListFile, wazuh_files::upload::<Lists>)
         .add_upstream(compatible::RemoveListFile, wazuh_files::delete::<Lists>)
-        .route("/v1/ruleset", get(status::status))
-        .route("/v1/ruleset/files/{*path}", get(status::file))
-        .route("/v1/ruleset/parts", post(changes::stage))
-        .route("/v1/ruleset/changes", post(changes::create))
-        .route("/v1/ruleset/changes/{change}", get(changes::show))
 }

@@ -12,6 +12,7 @@ use std::sync::Arc;
 
 use axum::extract::{FromRequestParts, State};
 use axum::http::request::Parts;
+use muster_api::Raw;
 use muster_control::LogIndex;
 
 use crate::app::App;
@@ -23,7 +24,7 @@ use crate::request::params::{Common, FromQuery, Params};
 use crate::request::query::Query;
 use crate::response::api_response::ApiResponse;
 use crate::response::problem::{Problem, ProblemKind};
-use filter::Wanted;
+use filter::EventFilter;
 use stream::Watcher;
 
 /// Header in which a client that reconnects sends the id of the last event that it received.
@@ -31,7 +32,7 @@ const LAST_EVENT_ID: &str = "last-event-id";
 
 pub(in crate::routes) struct WatchParams {
     from: Option<LogIndex>,
-    wanted: Wanted,
+    filter: EventFilter,
 }
 
 impl FromQuery for WatchParams {
@@ -40,7 +41,7 @@ impl FromQuery for WatchParams {
     fn take(query: &mut Query) -> Result<Self, Problem> {
         let too_large = |_| Problem::schema("query parameter 'from' must fit in 64 bits");
         let from = query.parsed("from", format::NUMBER, |text| text.parse().map_err(too_large))?;
-        Ok(Self { from: from.map(LogIndex::new), wanted: Wanted::take(query)? })
+        Ok(Self { from: from.map(LogIndex::new), filter: EventFilter::take(query)? })
     }
 }
 
@@ -97,9 +98,9 @@ impl FromStr for EventPosition {
 }
 
 /// Position of the last event that the client received, if it reconnects.
-pub(in crate::routes) struct Last(Option<EventPosition>);
+pub(in crate::routes) struct LastEventId(Option<EventPosition>);
 
-impl FromRequestParts<Arc<App>> for Last {
+impl FromRequestParts<Arc<App>> for LastEventId {
     type Rejection = Problem;
 
     async fn from_request_parts(parts: &mut Parts, _: &Arc<App>) -> Result<Self, Problem> {
@@ -108,7 +109,7 @@ impl FromRequestParts<Arc<App>> for Last {
     }
 }
 
-impl DescribeOperation for Last {
+impl DescribeOperation for LastEventId {
     fn document(operation: &mut Operation) {
         operation.takes_header("Last-Event-ID", schema::like(r"^[0-9]{1,18}(\.[0-9]{1,18})?$", "17.2"));
         operation.may_fail(&[ProblemKind::Schema]);
@@ -121,21 +122,21 @@ impl DescribeOperation for Last {
 pub(in crate::routes) async fn watch(
     caller: ReadContext,
     State(app): State<Arc<App>>,
-    Last(last): Last,
-    Params(WatchParams { from, wanted }): Params<WatchParams>,
-) -> Result<ApiResponse, Problem> {
+    LastEventId(last): LastEventId,
+    Params(WatchParams { from, filter }): Params<WatchParams>,
+) -> Result<ApiResponse<Raw>, Problem> {
     caller.require_linearizable()?;
     let now = caller.view.index;
-    let place = last
+    let position = last
         .unwrap_or_else(|| EventPosition::whole(from.map_or(now, |from| LogIndex::new(from.get().saturating_sub(1)))));
-    if place.before() > now {
+    if position.before() > now {
         return Err(Problem::schema(format!("the newest log index is {}", now.get())).at(now));
     }
-    let turn = app.watchers.reserve(caller.author().user.as_str(), 1).map_err(|exceeded| match exceeded {
+    let reservation = app.watchers.reserve(caller.author().user.as_str(), 1).map_err(|exceeded| match exceeded {
         Exceeded::User => Problem::share_used(format!("one user may have {} watches", app.watchers.of_user())).at(now),
         Exceeded::Node => Problem::unavailable("too many clients use /v1/watch").at(now),
     })?;
-    Ok(ApiResponse::events(now, Watcher::new(app, &caller, wanted, place, turn).into_body()))
+    Ok(ApiResponse::events(now, Watcher::new(app, &caller, filter, position, reservation).into_body()).described_as())
 }
 
 #[cfg(test)]
@@ -143,7 +144,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_id_tells_an_entry_or_a_part_of_it() {
+    fn an_event_id_names_an_entry_or_a_part_of_it() {
         for text in ["0", "17", "17.2"] {
             assert_eq!(text.parse::<EventPosition>().unwrap().to_string(), text);
         }

@@ -2,6 +2,7 @@
 
 use std::net::Ipv4Addr;
 
+use muster_api::audit::AuditRecord;
 use muster_control::AuditHash;
 use serde_json::{Value, json};
 
@@ -10,7 +11,12 @@ use crate::server::{Answer, Server, USER, client_at, config, eventually};
 async fn records(server: &Server, query: &str) -> Vec<Value> {
     let answer = server.send(&format!("GET /v1/audit?{query}")).await;
     assert_eq!(answer.status, 200, "{answer:?}");
-    answer.json()["deeds"].as_array().unwrap().clone()
+    let records = answer.json()["deeds"].as_array().unwrap().clone();
+    for record in &records {
+        let typed: AuditRecord = serde_json::from_value(record.clone()).unwrap();
+        assert_eq!(&json!(typed), record, "the type of the API has the fields that the state machine writes");
+    }
+    records
 }
 
 /// Creates a user without roles, and returns its token.

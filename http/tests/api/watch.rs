@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use muster_api::watch::WatchEvent;
 use muster_control::{
     AgentId, Change, CommandId, CommandKind, IssueCommand, Millis, Outcome, Poll, PollKind, RecordPolls, Selector,
     Timestamp,
@@ -71,7 +72,11 @@ impl Watch {
                 let block = self.block().await.unwrap_or_else(|| panic!("the stream has ended"));
                 let field = |name: &str| block.lines().find_map(|line| line.strip_prefix(name)).map(str::to_owned);
                 if let (Some(id), Some(name), Some(data)) = (field("id: "), field("event: "), field("data: ")) {
-                    return Event { id, name, data: serde_json::from_str(&data).unwrap() };
+                    let data: Value = serde_json::from_str(&data).unwrap();
+                    let event = json!({"event": name, "data": data});
+                    let typed: WatchEvent = serde_json::from_value(event.clone()).unwrap();
+                    assert_eq!(json!(typed), event, "the type of the API has all fields of the event");
+                    return Event { id, name, data };
                 }
             }
         };

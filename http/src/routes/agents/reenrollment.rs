@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use axum::extract::State;
+use muster_api::Items;
 use muster_control::{Action, AgentSet, ApproveEnrollment, Change, Millis, RegisteredAddress};
 
 use crate::app::App;
@@ -13,7 +14,7 @@ use crate::request::format::Format;
 use crate::request::params::{AgentList, FromQuery, Params};
 use crate::request::query::{Query, required};
 use crate::response::api_response::ApiResponse;
-use crate::response::envelope::{FailedItems, Ids, ItemsResponse, ResultMessages};
+use crate::response::envelope::{FailedItems, ResultMessages, agent_ids};
 use crate::response::problem::Problem;
 use crate::routes::agents::registered_address::registered;
 use crate::routes::agents::selection::possible;
@@ -66,15 +67,15 @@ pub(in crate::routes) async fn approve(
     State(app): State<Arc<App>>,
     Params(ApproveParams { agents, valid_for, from }): Params<ApproveParams>,
     _: NoBody,
-) -> Result<ApiResponse, Problem> {
-    let words = if valid_for > Millis::new(0) { APPROVED } else { WITHDRAWN };
+) -> Result<ApiResponse<Items<String>>, Problem> {
+    let messages = if valid_for > Millis::new(0) { APPROVED } else { WITHDRAWN };
     let mut failures = FailedItems::default();
     let agents = AgentSet::Only(possible(&app, &writer, agents, Action::AgentDelete, &mut failures).await?);
     let change = Change::ApproveEnrollment(ApproveEnrollment { agents, valid_for, from });
     let (index, outcome) = app.propose_for_agents(&writer, change).await?;
     failures.add_agents(&outcome.refused);
     let approved = outcome.done;
-    ApiResponse::json(index, &ItemsResponse::new(Ids(&approved), approved.len(), &failures, words))
+    ApiResponse::items(index, agent_ids(&approved), &failures, messages)
 }
 
 #[cfg(test)]
@@ -83,7 +84,7 @@ mod tests {
     use crate::request::params::parse;
 
     #[test]
-    fn an_approval_is_valid_for_a_day_and_at_most_for_thirty() {
+    fn an_approval_lasts_one_day_by_default_and_30_at_most() {
         let valid_for = |raw: &str| parse::<ApproveParams>(Some(raw)).ok().map(|params| params.valid_for.get() / 1_000);
         assert_eq!(valid_for("agents_list=001"), Some(86_400));
         assert_eq!(valid_for("agents_list=001&valid_for=30d"), Some(30 * 86_400));

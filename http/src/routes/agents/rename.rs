@@ -3,27 +3,18 @@
 use std::sync::Arc;
 
 use axum::extract::State;
+use muster_api::Confirmation;
+use muster_api::agents::NewName;
 use muster_control::{Action, Change, RenameAgent};
-use schemars::JsonSchema;
-use serde::Deserialize;
 
 use crate::app::App;
 use crate::extract::body::Json;
 use crate::extract::write_context::WriteContext;
 use crate::request::params::{AgentRef, NoParams, Params, PathParams};
 use crate::response::api_response::ApiResponse;
-use crate::response::envelope::Confirmation;
 use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
 use crate::routes::agents::registration::agent_name;
-
-/// A new name.
-#[derive(Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub(in crate::routes) struct NewName {
-    /// New name of the agent, at most 128 characters.
-    name: String,
-}
 
 /// Renames an agent. The agent itself does not know its new name.
 pub(in crate::routes) async fn rename(
@@ -32,7 +23,7 @@ pub(in crate::routes) async fn rename(
     PathParams(agent): PathParams<AgentRef>,
     _: Params<NoParams>,
     Json(NewName { name }): Json<NewName>,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Confirmation>, Problem> {
     let checked = match (agent, agent_name(&name)) {
         (AgentRef::Id(agent), Ok(name)) => Ok(RenameAgent { agent, name }),
         (AgentRef::Beyond(_), Ok(_)) => Err(Problem::not_found(ErrorCode::UnknownAgent)),
@@ -44,5 +35,5 @@ pub(in crate::routes) async fn rename(
     };
     let done = format!("Agent {} is now {}", rename.agent, rename.name);
     let index = app.propose_whole(&writer, Change::RenameAgent(rename)).await?;
-    ApiResponse::json(index, &Confirmation::new(done))
+    ApiResponse::new(index, &Confirmation::new(done))
 }

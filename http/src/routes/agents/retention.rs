@@ -5,10 +5,10 @@ mod preview;
 use std::sync::Arc;
 
 use axum::extract::State;
+use muster_api::Confirmation;
+use muster_api::agents::{NewPolicy, RetentionPolicies, RetentionPreview, SetRetentionResult};
 use muster_control::{Action, AgentId, Change, GroupName, Millis, Resource, RetentionChange, RetentionPolicy, Scope};
 use muster_raft::View;
-use schemars::JsonSchema;
-use serde::Deserialize;
 use serde_json::Value;
 
 use crate::app::App;
@@ -20,7 +20,6 @@ use crate::request::format;
 use crate::request::params::{FromQuery, NoParams, Params, PathParams, Segment};
 use crate::request::query::Query;
 use crate::response::api_response::ApiResponse;
-use crate::response::envelope::Confirmation;
 use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
 
@@ -46,31 +45,14 @@ impl Segment for PolicyGroup {
     }
 }
 
-/// A retention policy.
-#[derive(Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub(in crate::routes) struct NewPolicy {
-    /// Time since the disconnection after which an agent is removed, with a unit, such as `30d`. Default: disconnected
-    /// agents stay.
-    disconnected_for: Option<String>,
-    /// Time since the registration after which an agent that never connected is removed, with a unit, such as `7d`.
-    /// Default: these agents stay.
-    never_connected_for: Option<String>,
-    /// Share of all agents, in percent, from 1 to 100. If the policy would remove more agents, and more than 20, within a
-    /// day, it pauses until you confirm it. Default: 10.
-    max_percent: Option<u8>,
-}
-
-impl NewPolicy {
-    fn read(self, group: Option<GroupName>) -> Result<RetentionPolicy, Problem> {
-        let max_percent = self.max_percent.unwrap_or(DEFAULT_PERCENT);
-        if !(1..=100).contains(&max_percent) {
-            return Err(Problem::schema("body: max_percent must be 1 to 100"));
-        }
-        let disconnected_for = limit("disconnected_for", self.disconnected_for.as_deref())?;
-        let never_connected_for = limit("never_connected_for", self.never_connected_for.as_deref())?;
-        Ok(RetentionPolicy { group, disconnected_for, never_connected_for, max_percent })
+fn to_policy(body: NewPolicy, group: Option<GroupName>) -> Result<RetentionPolicy, Problem> {
+    let max_percent = body.max_percent.unwrap_or(DEFAULT_PERCENT);
+    if !(1..=100).contains(&max_percent) {
+        return Err(Problem::schema("body: max_percent must be 1 to 100"));
     }
+    let disconnected_for = limit("disconnected_for", body.disconnected_for.as_deref())?;
+    let never_connected_for = limit("never_connected_for", body.never_connected_for.as_deref())?;
+    Ok(RetentionPolicy { group, disconnected_for, never_connected_for, max_percent })
 }
 
 fn limit(field: &str, text: Option<&str>) -> Result<Option<Millis>, Problem> {
@@ -130,10 +112,10 @@ pub(in crate::routes) async fn list(
     caller: ReadContext,
     State(app): State<Arc<App>>,
     _: Params<NoParams>,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<RetentionPolicies>, Problem> {
     let scope = preview::readable(&caller)?;
     let agents = caller.view.control.agents().len();
-    app.scan(caller.view, agents, move |view| preview::list(view, &scope)).await
+    app.scan(caller.view, agents, move |view| ApiResponse::new(view.index, &preview::list(view, &scope))).await
 }
 
 /// Shows a policy, and the agents that it will remove.
@@ -142,11 +124,12 @@ pub(in crate::routes) async fn show(
     State(app): State<Arc<App>>,
     PathParams(PolicyGroup(group)): PathParams<PolicyGroup>,
     Params(PreviewParams(page)): Params<PreviewParams>,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<RetentionPreview>, Problem> {
     let scope = preview::readable(&caller)?;
     let agents = caller.view.control.agents().len();
-    let look = move |view: &View| preview::show(view, None, group.as_ref(), &scope, page);
-    app.scan(caller.view, agents, look).await
+    let respond =
+        move |view: &View| ApiResponse::new(view.index, &preview::show(view, None, group.as_ref(), &scope, page)?);
+    app.scan(caller.view, agents, respond).await
 }
 
 /// Sets a policy, or shows which agents it would remove.
@@ -156,9 +139,9 @@ pub(in crate::routes) async fn set(
     PathParams(group): PathParams<PolicyGroup>,
     Params(SetParams { dry_run, page }): Params<SetParams>,
     Json(body): Json<NewPolicy>,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<SetRetentionResult>, Problem> {
     let name = group.name().to_owned();
-    let policy = match body.read(group.0) {
+    let policy = match to_policy(body, group.0) {
         Ok(policy) => policy,
         Err(problem) => {
             authorize(&writer.read(&app).await?)?;
@@ -168,7 +151,7 @@ pub(in crate::routes) async fn set(
     if !dry_run {
         let done = format!("The retention policy for {name} is set: it {}", effect(&policy));
         let index = app.propose_whole(&writer, Change::Retention(RetentionChange::Set(policy))).await?;
-        return ApiResponse::json(index, &Confirmation::new(done));
+        return ApiResponse::new(index, &SetRetentionResult::Set(Confirmation::new(done)));
     }
     let caller = writer.read(&app).await?;
     authorize(&caller)?;
@@ -177,14 +160,17 @@ pub(in crate::routes) async fn set(
     }
     let scope = preview::readable(&caller)?;
     let agents = caller.view.control.agents().len();
-    let look = move |view: &View| preview::show(view, Some(&policy), policy.group.as_ref(), &scope, page);
-    app.scan(caller.view, agents, look).await
+    let respond = move |view: &View| {
+        let preview = preview::show(view, Some(&policy), policy.group.as_ref(), &scope, page)?;
+        ApiResponse::new(view.index, &SetRetentionResult::DryRun(preview))
+    };
+    app.scan(caller.view, agents, respond).await
 }
 
 /// Checks that the caller may change policies. The state machine checks this again when it applies a change.
 fn authorize(caller: &ReadContext) -> Result<(), Problem> {
-    let may = caller.scope(Action::AgentDelete).has_all_agents();
-    if may { Ok(()) } else { Err(Problem::denied(Action::AgentDelete).at(caller.view.index)) }
+    let is_allowed = caller.scope(Action::AgentDelete).has_all_agents();
+    if is_allowed { Ok(()) } else { Err(Problem::denied(Action::AgentDelete).at(caller.view.index)) }
 }
 
 /// Removes a policy.
@@ -194,10 +180,10 @@ pub(in crate::routes) async fn remove(
     PathParams(group): PathParams<PolicyGroup>,
     _: Params<NoParams>,
     _: NoBody,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Confirmation>, Problem> {
     let done = format!("The retention policy for {} is removed", group.name());
     let index = app.propose_whole(&writer, Change::Retention(RetentionChange::Remove(group.0))).await?;
-    ApiResponse::json(index, &Confirmation::new(done))
+    ApiResponse::new(index, &Confirmation::new(done))
 }
 
 /// Lets a paused policy continue.
@@ -207,7 +193,7 @@ pub(in crate::routes) async fn confirm(
     PathParams(group): PathParams<PolicyGroup>,
     _: Params<NoParams>,
     _: NoBody,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Confirmation>, Problem> {
     let is_paused = {
         let view = writer.read(&app).await?.view;
         view.control.retention().get(group.0.as_ref()).is_some_and(|state| state.paused_since.is_some())
@@ -215,7 +201,7 @@ pub(in crate::routes) async fn confirm(
     let result = if is_paused { "continues" } else { "is not paused, so it needs no confirmation" };
     let done = format!("The retention policy for {} {result}", group.name());
     let index = app.propose_whole(&writer, Change::Retention(RetentionChange::Confirm(group.0))).await?;
-    ApiResponse::json(index, &Confirmation::new(done))
+    ApiResponse::new(index, &Confirmation::new(done))
 }
 
 #[cfg(test)]
@@ -225,11 +211,11 @@ mod tests {
     use super::*;
 
     fn read(body: Value) -> Option<RetentionPolicy> {
-        serde_json::from_value::<NewPolicy>(body).ok()?.read(None).ok()
+        to_policy(serde_json::from_value(body).ok()?, None).ok()
     }
 
     #[test]
-    fn a_policy_has_two_limits_and_a_share() {
+    fn a_policy_has_two_durations_and_a_percentage() {
         let policy = read(json!({"disconnected_for": "30d", "max_percent": 50})).unwrap();
         assert_eq!(policy.disconnected_for, Some(Millis::from_secs(30 * 86_400)));
         assert_eq!((policy.never_connected_for, policy.max_percent), (None, 50));
@@ -248,7 +234,7 @@ mod tests {
     }
 
     #[test]
-    fn the_effect_repeats_the_times() {
+    fn the_confirmation_names_the_durations() {
         let of = |body| effect(&read(body).unwrap());
         assert_eq!(of(json!({"disconnected_for": "48h"})), "removes agents that are disconnected for 2d");
         assert_eq!(

@@ -8,13 +8,13 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use muster_api::Confirmation;
+use muster_api::cluster::Members;
 use muster_control::{Action, Change, Control, DrainNode, LogIndex, MaintainNodes, MaintenanceStep, NodeId, Resource};
 use muster_raft::{Group, MembersChange};
-use serde::Serialize;
 use tokio::time::Instant;
 
 use super::membership_audit;
-use super::raft_status::Member;
+use super::raft_status::member_info;
 use crate::app::App;
 use crate::extract::body::NoBody;
 use crate::extract::read_context::ReadContext;
@@ -35,33 +35,15 @@ const PEER_ADDRESS: Format = Format {
     schema: || schema::like(r"^[A-Za-z0-9.:\[\]-]{1,250}:[1-9][0-9]{0,4}$", "192.0.2.4:1516"),
 };
 
-/// The members, as the leader knows them.
-#[derive(Serialize)]
-struct Members<'a> {
-    /// Log index of the entry that set the members.
-    set_at: u64,
-    leader: u64,
-    feature_level: u32,
-    /// Whether a membership change is in progress.
-    changing: bool,
-    /// Number of agents whose node ended a short time ago, and that are not connected again. Missing in the response to a
-    /// change.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    returning_agents: Option<usize>,
-    members: Vec<Member<'a>>,
-}
-
-impl<'a> Members<'a> {
-    fn new(control: &'a Control, group: &'a Group) -> Self {
-        let leader = Some(group.leader);
-        Self {
-            set_at: group.set_at.get(),
-            leader: group.leader.get(),
-            feature_level: control.feature_level().get(),
-            changing: group.is_changing,
-            returning_agents: None,
-            members: group.members.iter().map(|member| Member::new(control, member, leader)).collect(),
-        }
+fn to_api(control: &Control, group: &Group) -> Members {
+    let leader = Some(group.leader);
+    Members {
+        set_at: group.set_at.get(),
+        leader: group.leader.get(),
+        feature_level: control.feature_level().get(),
+        changing: group.is_changing,
+        returning_agents: None,
+        members: group.members.iter().map(|member| member_info(control, member, leader)).collect(),
     }
 }
 
@@ -70,7 +52,7 @@ pub(in crate::routes) async fn members(
     caller: ReadContext,
     State(app): State<Arc<App>>,
     _: Params<NoParams>,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Members>, Problem> {
     caller.authorize(Action::ClusterRead, Resource::Node(&app.config().node_name))?;
     let scope = caller.scope(Action::ClusterRead);
     let control = &caller.view.control;
@@ -80,7 +62,7 @@ pub(in crate::routes) async fn members(
         .members
         .retain(|member| control.node(member.node_id).is_none_or(|node| scope.allows(Resource::Node(&node.name))));
     let returning_agents = Some(control.returning_agents());
-    ApiResponse::json(caller.view.index, &Members { returning_agents, ..Members::new(control, &group) })
+    ApiResponse::new(caller.view.index, &Members { returning_agents, ..to_api(control, &group) })
 }
 
 /// Parses `set_at`: the log index of the entry that must have set the current members.
@@ -111,7 +93,7 @@ pub(in crate::routes) async fn add(
     PathParams(node): PathParams<u64>,
     Params(AddParams { peer_address: address, set_at }): Params<AddParams>,
     _: NoBody,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Members>, Problem> {
     if node == 0 {
         return Err(Problem::schema("node ids start at 1"));
     }
@@ -136,7 +118,7 @@ pub(in crate::routes) async fn promote(
     PathParams(node): PathParams<u64>,
     Params(PromoteParams { instead_of, set_at }): Params<PromoteParams>,
     _: NoBody,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Members>, Problem> {
     let new = NodeId::new(node);
     let promotion = instead_of.map_or(MembersChange::Promote(new), |old| MembersChange::Replace { old, new });
     change(&app, &writer, promotion, set_at).await
@@ -159,7 +141,7 @@ pub(in crate::routes) async fn remove(
     PathParams(node): PathParams<u64>,
     Params(RemoveParams { set_at }): Params<RemoveParams>,
     _: NoBody,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Members>, Problem> {
     change(&app, &writer, MembersChange::Remove(NodeId::new(node)), set_at).await
 }
 
@@ -180,7 +162,7 @@ pub(in crate::routes) async fn transfer_leadership(
     State(app): State<Arc<App>>,
     Params(LeaderParams { from, to }): Params<LeaderParams>,
     _: NoBody,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Members>, Problem> {
     let from = match (from, to) {
         // Names the current leader, so that a retry inside the cluster does not also remove the next leader from its
         // role. A repeated request of the client would.
@@ -205,7 +187,7 @@ pub(in crate::routes) async fn drain(
 }
 
 /// Ends the draining of a node.
-pub(in crate::routes) async fn fill(
+pub(in crate::routes) async fn end_draining(
     writer: WriteContext,
     State(app): State<Arc<App>>,
     PathParams(node): PathParams<u64>,
@@ -233,8 +215,8 @@ pub(in crate::routes) async fn rebalance(
     _: Params<NoParams>,
     _: NoBody,
 ) -> Result<ApiResponse<Confirmation>, Problem> {
-    let order = MaintainNodes { nodes: Vec::new(), step: MaintenanceStep::Rebalance };
-    let index = app.propose_whole(&writer, Change::MaintainNodes(order)).await?;
+    let maintenance = MaintainNodes { nodes: Vec::new(), step: MaintenanceStep::Rebalance };
+    let index = app.propose_whole(&writer, Change::MaintainNodes(maintenance)).await?;
     ApiResponse::new(index, &Confirmation::new("Nodes with too many agents move some of them to the others."))
 }
 
@@ -245,7 +227,7 @@ async fn change(
     writer: &WriteContext,
     change: MembersChange,
     set_at: Option<LogIndex>,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Members>, Problem> {
     let caller = writer.read(app).await?;
     let scope = caller.scope(Action::ClusterUpdateConfig);
     let names = caller.view.control.nodes().map(|node| &node.name).chain([&app.config().node_name]);
@@ -258,7 +240,7 @@ async fn change(
     let task = tokio::spawn(membership_audit::change(Arc::clone(app), caller.view, report, change, set_at));
     let group = task.await.unwrap_or_else(|error| Err(Problem::internal(&error)))?;
     let view = app.replica().view();
-    ApiResponse::json(view.index, &Members::new(&view.control, &group))
+    ApiResponse::new(view.index, &to_api(&view.control, &group))
 }
 
 #[cfg(test)]
@@ -266,7 +248,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_address_of_peers_has_a_host_and_a_port() {
+    fn a_peer_address_needs_a_host_and_a_port() {
         for (text, is_one) in [
             ("192.0.2.4:1516", true),
             ("[2001:db8::4]:1516", true),

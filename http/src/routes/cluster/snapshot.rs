@@ -8,6 +8,7 @@ use axum::body::Body;
 use axum::extract::State;
 use bytes::Bytes;
 use futures_util::stream;
+use muster_api::Raw;
 use muster_control::{Action, Resource};
 use muster_raft::SavedState;
 use tokio::sync::mpsc;
@@ -30,14 +31,14 @@ pub(in crate::routes) async fn snapshot(
     caller: ReadContext,
     State(app): State<Arc<App>>,
     _: Params<NoParams>,
-) -> Result<ApiResponse, Problem> {
-    let turn = caller.authorize(Action::ClusterSnapshot, Resource::Nothing).and_then(|()| {
+) -> Result<ApiResponse<Raw>, Problem> {
+    let permit = caller.authorize(Action::ClusterSnapshot, Resource::Nothing).and_then(|()| {
         caller.require_linearizable()?;
         // Each snapshot uses a thread until the client has received it.
-        let turn = Arc::clone(&app.saves).try_acquire_owned();
-        turn.map_err(|_| Problem::unavailable("this node is already sending another snapshot"))
+        let permit = Arc::clone(&app.saves).try_acquire_owned();
+        permit.map_err(|_| Problem::unavailable("this node is already sending another snapshot"))
     });
-    let turn = app.audited(caller.report("save_snapshot", ""), turn).await?;
+    let permit = app.audited(caller.report("save_snapshot", ""), permit).await?;
     // Reads again, so that the snapshot is the current state and contains its own audit record.
     let view = app.read(Consistency::Linearizable).await?;
     // The token or the permission may have ended meanwhile.
@@ -48,7 +49,7 @@ pub(in crate::routes) async fn snapshot(
     tracing::info!(user = %caller.author().user, log_index = index.get(), "sending a snapshot");
     let (parts, waiting) = mpsc::channel(PARTS_WAITING);
     tokio::task::spawn_blocking(move || {
-        let _turn = turn;
+        let _permit = permit;
         let mut into = BufWriter::with_capacity(PART_BYTES, Parts(parts.clone()));
         if let Err(error) = saved.write(&mut into) {
             tracing::debug!(%error, "snapshot transfer ended early");
@@ -56,7 +57,7 @@ pub(in crate::routes) async fn snapshot(
         }
     });
     let parts = stream::unfold(waiting, |mut waiting| async { Some((waiting.recv().await?, waiting)) });
-    Ok(ApiResponse::saved(index, Body::from_stream(parts)))
+    Ok(ApiResponse::saved(index, Body::from_stream(parts)).described_as())
 }
 
 /// Writer that sends its bytes to the connection.

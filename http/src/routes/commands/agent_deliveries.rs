@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use muster_api::ApiTimestamp;
+use muster_api::commands::{AgentDeliveries, AgentDelivery};
 use muster_control::{Action, AgentId, Command, Delivery};
 use muster_raft::View;
-use serde::Serialize;
 
 use crate::app::App;
 use crate::extract::read_context::ReadContext;
@@ -14,10 +14,10 @@ use crate::list::{Overflow, Page};
 use crate::request::params::{AgentRef, FromQuery, Params, PathParams};
 use crate::request::query::Query;
 use crate::response::api_response::ApiResponse;
-use crate::response::envelope::Id;
 use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
-use crate::routes::commands::representation::{Life, Sight, issuer};
+use crate::routes::commands::representation::{delivery_state, issuer};
+use crate::routes::read_scopes::ReadScopes;
 
 pub(in crate::routes) struct DeliveriesParams(Page);
 
@@ -33,50 +33,35 @@ pub(in crate::routes) async fn deliveries(
     State(app): State<Arc<App>>,
     PathParams(agent): PathParams<AgentRef>,
     Params(DeliveriesParams(page)): Params<DeliveriesParams>,
-) -> Result<ApiResponse, Problem> {
-    #[derive(Serialize)]
-    struct Body<'a> {
-        agent: Id,
-        deliveries: Vec<Told<'a>>,
-        total: usize,
-        index: u64,
-    }
+) -> Result<ApiResponse<AgentDeliveries>, Problem> {
     caller.need_agent(Action::AgentRead, &agent)?;
     let index = caller.view.index;
     let id = caller.agent(&agent).ok_or_else(|| Problem::not_found(ErrorCode::UnknownAgent).at(index))?.id;
     let cost = caller.view.control.commands().count();
-    let sight = Sight::of(caller.rights());
+    let scopes = ReadScopes::of(caller.rights());
     let list = move |view: &View| {
         let commands = view.control.commands().rev();
-        let found = commands.filter_map(|command| Some(Told::of(command, command.deliveries.get(&id)?, id, &sight)));
-        let found: Vec<Told<'_>> = found.collect();
+        let found: Vec<_> = commands.filter_map(|command| Some((command, command.deliveries.get(&id)?))).collect();
         let total = found.len();
-        let deliveries = page.of(found.into_iter()).collect();
-        ApiResponse::json(view.index, &Body { agent: Id(id), deliveries, total, index: view.index.get() })
+        let deliveries = page
+            .of(found.into_iter())
+            .map(|(command, delivery)| with_command(command, delivery, id, &scopes))
+            .collect();
+        ApiResponse::new(
+            view.index,
+            &AgentDeliveries { agent: id.to_string(), deliveries, total, index: view.index.get() },
+        )
     };
     app.scan(caller.view, cost, list).await
 }
 
-/// Delivery with its command.
-#[derive(Serialize)]
-struct Told<'a> {
-    command: u64,
-    kind: &'static str,
-    issuer: Option<&'a str>,
-    issued_at: ApiTimestamp,
-    #[serde(flatten)]
-    delivery: Life<'a>,
-}
-
-impl<'a> Told<'a> {
-    fn of(command: &'a Command, delivery: &'a Delivery, agent: AgentId, sight: &Sight) -> Self {
-        let head = &command.head;
-        Self {
-            command: head.id.get(),
-            kind: head.kind.as_str(),
-            issuer: issuer(command, sight),
-            issued_at: ApiTimestamp::millis(head.issued_at),
-            delivery: Life(agent, delivery),
-        }
+fn with_command(command: &Command, delivery: &Delivery, agent: AgentId, scopes: &ReadScopes) -> AgentDelivery {
+    let head = &command.head;
+    AgentDelivery {
+        command: head.id.get(),
+        kind: head.kind.as_str().into(),
+        issuer: issuer(command, scopes).map(str::to_owned),
+        issued_at: ApiTimestamp::millis(head.issued_at),
+        delivery: delivery_state(agent, delivery),
     }
 }

@@ -9,21 +9,20 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use muster_api::commands::Obstacle;
 use muster_control::{
     Action, Agent, AgentId, Control, FeatureLevel, FilePath, GroupName, IssueCommand, Node, NodeId, Offline, Refusal,
     Resource, Scope, Selector, Shared, ShortText, Status, Upgrade,
 };
 use muster_raft::{NotApplied, ProposeError, View};
 use muster_wazuh::agent_conf::{AgentConf, Finding, Severity};
-use serde::Serialize;
-use serde::ser::Serializer;
 use serde_json::Value;
 use tokio::time::timeout;
 
 use crate::agent_query::ComponentQuery;
 use crate::app::App;
 use crate::extract::write_context::WriteContext;
-use crate::response::envelope::{FailedItems, Ids};
+use crate::response::envelope::FailedItems;
 use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
 
@@ -312,14 +311,13 @@ impl Obstacles {
     }
 }
 
-impl Serialize for Obstacles {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        #[derive(Serialize)]
-        struct Obstacle<'a> {
-            reason: &'a str,
-            agents: Ids<'a>,
-        }
-        serializer.collect_seq(self.0.iter().map(|(reason, agents)| Obstacle { reason, agents: Ids(agents) }))
+impl From<Obstacles> for Vec<Obstacle> {
+    fn from(Obstacles(by_reason): Obstacles) -> Self {
+        let obstacle = |(reason, agents): (String, Vec<AgentId>)| Obstacle {
+            reason,
+            agents: agents.iter().map(AgentId::to_string).collect(),
+        };
+        by_reason.into_iter().map(obstacle).collect()
     }
 }
 

@@ -4,19 +4,19 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use muster_api::ApiTimestamp;
+use muster_api::commands::{CommandDeliveries, CommandDelivery, Commands};
 use muster_control::{AgentId, Command, CommandId, CommandKind, Control, Stage};
 use muster_raft::View;
-use serde::Serialize;
 
-use super::representation::{Head, Life, Sight, is_readable};
+use super::representation::{ReadableCommand, delivery_state, is_readable};
 use crate::app::App;
 use crate::extract::read_context::ReadContext;
 use crate::list::{Overflow, Page};
 use crate::request::params::{FromQuery, Params, PathParams};
 use crate::request::query::Query;
 use crate::response::api_response::ApiResponse;
-use crate::response::envelope::Sequence;
 use crate::response::problem::Problem;
+use crate::routes::read_scopes::ReadScopes;
 
 pub(in crate::routes) struct CommandsParams {
     kind: Option<CommandKind>,
@@ -42,26 +42,21 @@ pub(in crate::routes) async fn commands(
     caller: ReadContext,
     State(app): State<Arc<App>>,
     Params(params): Params<CommandsParams>,
-) -> Result<ApiResponse, Problem> {
-    #[derive(Serialize)]
-    struct Body<C> {
-        commands: C,
-        total: usize,
-        index: u64,
-    }
-    let sight = Sight::of(caller.rights());
+) -> Result<ApiResponse<Commands>, Problem> {
+    let scopes = ReadScopes::of(caller.rights());
     let deliveries = |command: &Arc<Command>| command.deliveries.len();
-    let cost = if sight.agents.has_all_agents() { 0 } else { caller.view.control.commands().map(deliveries).sum() };
+    let cost = if scopes.agents.has_all_agents() { 0 } else { caller.view.control.commands().map(deliveries).sum() };
     let list = move |view: &View| {
-        let wanted = |command: &&Arc<Command>| {
+        let is_selected = |command: &&Arc<Command>| {
             params.kind.is_none_or(|kind| command.head.kind == kind)
                 && params.finished.is_none_or(|finished| command.is_finished() == finished)
                 && params.triggered.is_none_or(|triggered| command.head.triggered.is_some() == triggered)
         };
-        let wanted = view.control.commands().rev().filter(wanted);
-        let found: Vec<Head<'_>> = wanted.filter_map(|command| Head::of(command, &view.control, &sight)).collect();
-        let commands = Sequence(params.page.of(found.iter()));
-        ApiResponse::json(view.index, &Body { commands, total: found.len(), index: view.index.get() })
+        let selected = view.control.commands().rev().filter(is_selected);
+        let found: Vec<ReadableCommand<'_>> =
+            selected.filter_map(|command| ReadableCommand::of(command, &view.control, &scopes)).collect();
+        let commands = params.page.of(found.iter()).map(ReadableCommand::to_api).collect();
+        ApiResponse::new(view.index, &Commands { commands, total: found.len(), index: view.index.get() })
     };
     app.scan(caller.view, cost, list).await
 }
@@ -78,16 +73,6 @@ impl FromQuery for CommandParams {
     }
 }
 
-/// Delivery to an agent, with its time limit.
-#[derive(Serialize)]
-struct TimedDelivery<'a> {
-    #[serde(flatten)]
-    delivery: Life<'a>,
-    /// End of the time for evidence, if the command was sent and the delivery has not ended.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    prove_by: Option<ApiTimestamp>,
-}
-
 /// Returns the end of the time for evidence. It is `None` if the agent's queue does not contain the command, or if it was
 /// not sent.
 fn prove_by(control: &Control, command: CommandId, agent: AgentId) -> Option<ApiTimestamp> {
@@ -102,34 +87,27 @@ pub(in crate::routes) async fn command(
     State(app): State<Arc<App>>,
     PathParams(id): PathParams<CommandId>,
     Params(CommandParams { stages, page }): Params<CommandParams>,
-) -> Result<ApiResponse, Problem> {
-    #[derive(Serialize)]
-    struct Body<'a, D> {
-        command: Head<'a>,
-        deliveries: D,
-        total: usize,
-        index: u64,
-    }
-    let sight = Sight::of(caller.rights());
+) -> Result<ApiResponse<CommandDeliveries>, Problem> {
+    let scopes = ReadScopes::of(caller.rights());
     let unknown = |index| Problem::unknown_command().at(index);
     let known = caller.view.control.command(id);
     let cost = known.ok_or_else(|| unknown(caller.view.index))?.deliveries.len();
     app.scan(caller.view, cost, move |view| {
         let Some(command) = view.control.command(id) else { return Err(Problem::internal(&"missing command")) };
-        let Some(head) = Head::of(command, &view.control, &sight) else { return Err(unknown(view.index)) };
-        let is_wanted = |stage: Stage| stages.as_ref().is_none_or(|stages| stages.contains(&stage));
-        let total = head.count(is_wanted);
-        let scope = &sight.agents;
-        let sees_all = scope.has_all_agents();
+        let Some(head) = ReadableCommand::of(command, &view.control, &scopes) else { return Err(unknown(view.index)) };
+        let is_selected = |stage: Stage| stages.as_ref().is_none_or(|stages| stages.contains(&stage));
+        let total = head.count(is_selected);
+        let scope = &scopes.agents;
+        let reads_all = scope.has_all_agents();
         let found = command.deliveries.iter().filter(|(agent, delivery)| {
-            is_wanted(delivery.stage) && (sees_all || is_readable(&view.control, scope, **agent))
+            is_selected(delivery.stage) && (reads_all || is_readable(&view.control, scope, **agent))
         });
-        let deliveries = page.of(found).map(|(agent, delivery)| TimedDelivery {
-            delivery: Life(*agent, delivery),
+        let deliveries = page.of(found).map(|(agent, delivery)| CommandDelivery {
+            delivery: delivery_state(*agent, delivery),
             prove_by: prove_by(&view.control, id, *agent),
         });
-        let deliveries: Vec<TimedDelivery<'_>> = deliveries.collect();
-        ApiResponse::json(view.index, &Body { command: head, deliveries, total, index: view.index.get() })
+        let (command, deliveries) = (head.to_api(), deliveries.collect());
+        ApiResponse::new(view.index, &CommandDeliveries { command, deliveries, total, index: view.index.get() })
     })
     .await
 }

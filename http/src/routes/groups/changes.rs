@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use axum::extract::State;
-use muster_api::ApiTimestamp;
+use muster_api::groups::{self as api, GroupChanges};
+use muster_api::{ApiTimestamp, Confirmation};
 use muster_control::{
     Action, AuditRecord, Change, Control, GroupName, LogIndex, Outcome, PerAgent, Resource, Timestamp,
 };
 use muster_raft::{Proposed, View};
-use serde::Serialize;
 
 use crate::app::App;
 use crate::extract::body::NoBody;
@@ -21,9 +21,8 @@ use crate::request::format;
 use crate::request::params::{FromQuery, NoParams, Params, PathParams, group_name};
 use crate::request::query::Query;
 use crate::response::api_response::ApiResponse;
-use crate::response::envelope::Confirmation;
 use crate::response::problem::Problem;
-use crate::routes::commands::representation::Sight;
+use crate::routes::read_scopes::ReadScopes;
 
 pub(in crate::routes) struct ChangesParams {
     /// Return only changes of this group.
@@ -44,27 +43,21 @@ pub(in crate::routes) async fn changes(
     caller: ReadContext,
     State(app): State<Arc<App>>,
     Params(ChangesParams { group, page }): Params<ChangesParams>,
-) -> Result<ApiResponse, Problem> {
-    #[derive(Serialize)]
-    struct Body<'a> {
-        changes: Vec<Told<'a>>,
-        total: usize,
-        index: u64,
-    }
-    let sight = Sight::of(caller.rights());
+) -> Result<ApiResponse<GroupChanges>, Problem> {
+    let scopes = ReadScopes::of(caller.rights());
     let reads_audit_log = caller.authorize(Action::SecurityReadConfig, Resource::Nothing).is_ok();
     let cost = caller.view.control.agents().len();
-    let look = move |view: &View| {
+    let respond = move |view: &View| {
         let control = &*view.control;
         let records = if reads_audit_log { control.audit_log() } else { Vec::new() };
-        let mut found = last_changes(control, &sight);
+        let mut found = last_changes(control, &scopes);
         found.retain(|_, change| group.as_ref().is_none_or(|group| change.concerns(group)));
         let total = found.len();
-        let newest_first = found.into_iter().rev().map(|(index, change)| Told::new(index, change, &records));
+        let newest_first = found.into_iter().rev().map(|(index, change)| to_api(index, change, &records));
         let changes = page.of(newest_first).collect();
-        ApiResponse::json(view.index, &Body { changes, total, index: view.index.get() })
+        ApiResponse::new(view.index, &GroupChanges { changes, total, index: view.index.get() })
     };
-    app.scan(caller.view, cost, look).await
+    app.scan(caller.view, cost, respond).await
 }
 
 /// Objects whose last change is one log entry.
@@ -73,7 +66,7 @@ struct GroupChange<'a> {
     at: Timestamp,
     /// Changed files, with their groups.
     files: Vec<(&'a GroupName, String)>,
-    /// Whether the former content of one of them is not stored.
+    /// Whether the previous content of one of them is not stored.
     is_incomplete: bool,
     /// Number of agents whose groups changed.
     agents: usize,
@@ -88,74 +81,55 @@ impl GroupChange<'_> {
 }
 
 /// Returns the last change of each file and of each agent's groups, by log index.
-fn last_changes<'a>(control: &'a Control, sight: &Sight) -> BTreeMap<LogIndex, GroupChange<'a>> {
+fn last_changes<'a>(control: &'a Control, scopes: &ReadScopes) -> BTreeMap<LogIndex, GroupChange<'a>> {
     let mut found: BTreeMap<LogIndex, GroupChange<'a>> = BTreeMap::new();
-    for group in control.groups().filter(|group| sight.groups.allows(Resource::Group(&group.name))) {
+    for group in control.groups().filter(|group| scopes.groups.allows(Resource::Group(&group.name))) {
         for file in control.files().of(&group.name) {
-            let Some(former) = &file.former else { continue };
+            let Some(previous) = &file.former else { continue };
             let change = found.entry(file.revision).or_default();
-            change.at = former.replaced_at;
-            change.is_incomplete |= former.content.is_none();
+            change.at = previous.replaced_at;
+            change.is_incomplete |= previous.content.is_none();
             change.files.push((&group.name, file.path.to_string()));
         }
     }
-    for agent in control.agents().iter().filter(|agent| sight.agents.allows(agent.as_resource())) {
-        let Some(former) = agent.former_groups.as_ref().filter(|former| former.groups != agent.groups) else {
+    for agent in control.agents().iter().filter(|agent| scopes.agents.allows(agent.as_resource())) {
+        let Some(previous) = agent.former_groups.as_ref().filter(|previous| previous.groups != agent.groups) else {
             continue;
         };
-        let change = found.entry(former.changed_by).or_default();
-        change.at = former.changed_at;
+        let change = found.entry(previous.changed_by).or_default();
+        change.at = previous.changed_at;
         change.agents += 1;
-        change.joined.extend(agent.groups.iter().filter(|group| !former.groups.contains(group)));
-        change.left.extend(former.groups.iter().filter(|group| !agent.groups.contains(group)));
+        change.joined.extend(agent.groups.iter().filter(|group| !previous.groups.contains(group)));
+        change.left.extend(previous.groups.iter().filter(|group| !agent.groups.contains(group)));
     }
     found
 }
 
-#[derive(Serialize)]
-struct Told<'a> {
-    /// Log index of the change. An audit record has the same index.
-    index: u64,
-    at: ApiTimestamp,
-    /// Author of the change, for callers that may read the audit log.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    user: Option<&'a str>,
-    /// Changed files, as `group/path`.
-    files: Vec<String>,
-    agents: usize,
-    joined: Vec<&'a str>,
-    left: Vec<&'a str>,
-    /// Whether the change can be undone. Otherwise, the former content of a file is not stored.
-    undoable: bool,
-}
-
-impl<'a> Told<'a> {
-    /// `records` are the audit records, the newest first. One log entry can have several, because retention policies also
-    /// remove agents with it.
-    fn new(index: LogIndex, change: GroupChange<'a>, records: &[&'a AuditRecord]) -> Self {
-        let first = records.partition_point(|record| record.index > index);
-        let mut of_entry = records[first..].iter().copied().take_while(|record| record.index == index);
-        Self {
-            index: index.get(),
-            at: ApiTimestamp::millis(change.at),
-            user: of_entry.find(|record| record.is_change_of_user()).map(|record| record.user.as_str()),
-            files: change.files.into_iter().map(|(group, path)| format!("{group}/{path}")).collect(),
-            agents: change.agents,
-            joined: change.joined.into_iter().map(GroupName::as_str).collect(),
-            left: change.left.into_iter().map(GroupName::as_str).collect(),
-            undoable: !change.is_incomplete,
-        }
+/// `records` are the audit records, the newest first. One log entry can have several, because retention policies also
+/// remove agents with it.
+fn to_api(index: LogIndex, change: GroupChange<'_>, records: &[&AuditRecord]) -> api::GroupChange {
+    let first = records.partition_point(|record| record.index > index);
+    let mut of_entry = records[first..].iter().copied().take_while(|record| record.index == index);
+    api::GroupChange {
+        index: index.get(),
+        at: ApiTimestamp::millis(change.at),
+        user: of_entry.find(|record| record.is_change_of_user()).map(|record| record.user.to_string()),
+        files: change.files.into_iter().map(|(group, path)| format!("{group}/{path}")).collect(),
+        agents: change.agents,
+        joined: change.joined.into_iter().map(GroupName::to_string).collect(),
+        left: change.left.into_iter().map(GroupName::to_string).collect(),
+        undoable: !change.is_incomplete,
     }
 }
 
-/// Restores the former files, or the former groups of the agents, that a change replaced.
+/// Restores the previous files, or the previous groups of the agents, that a change replaced.
 pub(in crate::routes) async fn undo(
     writer: WriteContext,
     State(app): State<Arc<App>>,
     PathParams(change): PathParams<u64>,
     _: Params<NoParams>,
     _: NoBody,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Confirmation>, Problem> {
     let change = Change::UndoGroupChange(LogIndex::new(change));
     let Proposed { index, outcome } = app.propose(&writer, change).await?;
     let message = match outcome {
@@ -170,7 +144,7 @@ pub(in crate::routes) async fn undo(
         },
         other => return Err(unexpected(other, index)),
     };
-    ApiResponse::json(index, &Confirmation::new(message))
+    ApiResponse::new(index, &Confirmation::new(message))
 }
 
 #[cfg(test)]
@@ -180,7 +154,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_author_of_a_change_is_a_user_and_no_policy_that_removed_agents_with_the_same_entry() {
+    fn a_retention_policy_is_not_the_author_of_a_change() {
         let record = |index, user: &str| AuditRecord {
             index: LogIndex::new(index),
             at: Timestamp::default(),
@@ -192,9 +166,8 @@ mod tests {
             details: None,
         };
         let [later, policy, ops] = [record(8, "other"), record(7, "retention@web"), record(7, "ops")];
-        let author = |index, records: &[&AuditRecord]| {
-            Told::new(LogIndex::new(index), GroupChange::default(), records).user.map(str::to_owned)
-        };
+        let author =
+            |index, records: &[&AuditRecord]| to_api(LogIndex::new(index), GroupChange::default(), records).user;
         for records in [[&later, &policy, &ops], [&later, &ops, &policy]] {
             assert_eq!(author(7, &records).as_deref(), Some("ops"));
         }

@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use axum::Extension;
 use axum::extract::State;
+use muster_api::groups::{ConfigurationFinding, ConfigurationFindings};
 use muster_control::{Action, Resource};
 use muster_raft::View;
 use muster_wazuh::agent_conf::{AgentConf, Severity};
-use serde::Serialize;
 
 use crate::app::App;
 use crate::extract::body::Raw;
@@ -22,30 +22,6 @@ use crate::server::open_request::OpenRequest;
 /// Memory for one parsed tag or attribute and its finding, in bytes.
 const MARKUP_BYTES: usize = 256;
 
-/// What agents would do with a configuration.
-#[derive(Serialize)]
-struct Checked {
-    /// Whether no agent rejects the file.
-    accepted: bool,
-    findings: Vec<Reported>,
-    index: u64,
-}
-
-/// Something that agents do not accept.
-#[derive(Debug, PartialEq, Eq, Serialize)]
-pub(in crate::routes) struct Reported {
-    /// Line of the file, from 1.
-    pub(in crate::routes) line: usize,
-    /// Section and option, such as `localfile/log_format`.
-    #[serde(skip_serializing_if = "String::is_empty")]
-    option: String,
-    pub(in crate::routes) message: String,
-    /// Effect on agents, as a sentence.
-    effect: String,
-    /// Whether agents reject the whole file.
-    pub(in crate::routes) is_fatal: bool,
-}
-
 /// Checks a configuration for agents, and stores nothing. It needs no permission, but callers that may configure no
 /// group have little memory for it.
 pub(in crate::routes) async fn check(
@@ -54,7 +30,7 @@ pub(in crate::routes) async fn check(
     _: Params<NoParams>,
     Extension(open): Extension<OpenRequest>,
     upload: Upload<Raw>,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<ConfigurationFindings>, Problem> {
     let scope = caller.scope(Action::GroupUpdateConfig);
     let may_configure = caller.view.control.groups().any(|group| scope.allows(Resource::Group(&group.name)));
     let Raw(text) =
@@ -65,29 +41,29 @@ pub(in crate::routes) async fn check(
     app.scan(caller.view, agent_conf::cost(text.len()), move |view: &View| {
         let findings = findings(&text);
         let accepted = !findings.iter().any(|finding| finding.is_fatal);
-        ApiResponse::json(view.index, &Checked { accepted, findings, index: view.index.get() })
+        ApiResponse::new(view.index, &ConfigurationFindings { accepted, findings, index: view.index.get() })
     })
     .await
 }
 
 /// Returns what agents do not accept in a file, in the order of the lines.
-pub(in crate::routes) fn findings(text: &[u8]) -> Vec<Reported> {
+pub(in crate::routes) fn findings(text: &[u8]) -> Vec<ConfigurationFinding> {
     let conf = match AgentConf::parse(text) {
         Ok(conf) => conf,
         Err(error) => {
             let (line, message, effect) = (error.line, error.cause.to_string(), Severity::Rejected.to_string());
-            return vec![Reported { line, option: String::new(), message, effect, is_fatal: true }];
+            return vec![ConfigurationFinding { line, option: None, message, effect, is_fatal: true }];
         }
     };
     let findings = conf.check();
-    let reported = findings.list().iter().map(|finding| Reported {
+    let reported = findings.list().iter().map(|finding| ConfigurationFinding {
         line: finding.line,
-        option: finding.option.clone(),
+        option: Some(finding.option.clone()).filter(|option| !option.is_empty()),
         message: finding.message.clone(),
         effect: finding.severity.to_string(),
         is_fatal: finding.severity >= Severity::Rejected,
     });
-    let mut reported: Vec<Reported> = reported.collect();
+    let mut reported: Vec<ConfigurationFinding> = reported.collect();
     reported.sort_by_key(|finding| finding.line);
     reported
 }

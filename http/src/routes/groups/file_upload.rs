@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use axum::extract::State;
+use muster_api::Confirmation;
 use muster_control::{Change, FileContent, FilePath, GroupName, ImportPart, PutGroupFile, RemoveGroupFile};
 
 use crate::app::App;
@@ -13,22 +14,21 @@ use crate::extract::write_context::WriteContext;
 use crate::request::params::{FromQuery, NoParams, Params, PathParams};
 use crate::request::query::Query;
 use crate::response::api_response::ApiResponse;
-use crate::response::envelope::Confirmation;
 use crate::response::problem::Problem;
 use crate::routes::groups::agent_conf::{
     CheckedConfiguration, ConfigurationBody, ConfigurationCheck, check_configuration, require_content,
 };
-use crate::routes::import::staging::Place;
+use crate::routes::import::staging::PartId;
 
 pub(in crate::routes) struct PutParams {
     /// Whether to reject the request if the file exists with other content.
     keep: bool,
-    place: Option<Place>,
+    part_id: Option<PartId>,
 }
 
 impl FromQuery for PutParams {
     fn take(query: &mut Query) -> Result<Self, Problem> {
-        Ok(Self { keep: query.flag("keep")?, place: FromQuery::take(query)? })
+        Ok(Self { keep: query.flag("keep")?, part_id: FromQuery::take(query)? })
     }
 }
 
@@ -37,13 +37,13 @@ pub(in crate::routes) async fn put_file(
     writer: WriteContext,
     State(app): State<Arc<App>>,
     PathParams((group, path)): PathParams<(GroupName, FilePath)>,
-    Params(PutParams { keep, place }): Params<PutParams>,
+    Params(PutParams { keep, part_id }): Params<PutParams>,
     check: ConfigurationCheck,
     upload: Upload<Raw>,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Confirmation>, Problem> {
     let empty = PutGroupFile { group: group.clone(), path: path.clone(), content: FileContent::default(), keep };
-    let outline = match &place {
-        Some(place) => place.staging(ImportPart::File(empty)),
+    let outline = match &part_id {
+        Some(part_id) => part_id.staging(ImportPart::File(empty)),
         None => Change::PutGroupFile(empty),
     };
     let Raw(bytes) = upload.read(&app, &writer, outline).await?;
@@ -53,19 +53,19 @@ pub(in crate::routes) async fn put_file(
         if !keep {
             require_content(&content)?;
         }
-        check_configuration(&writer, &app, &group, ConfigurationBody::File(content), check, place.is_none()).await?
+        check_configuration(&writer, &app, &group, ConfigurationBody::File(content), check, part_id.is_none()).await?
     } else {
         CheckedConfiguration { content, warnings: Vec::new() }
     };
     let message = format!("File '{path}' of group '{group}' was written.");
     let put = PutGroupFile { group, path, content, keep };
-    if let Some(place) = place {
+    if let Some(part_id) = part_id {
         let stored = Confirmation::new("The file is stored until the import is committed.");
-        let index = place.keep(&app, &writer, ImportPart::File(put)).await?;
-        return ApiResponse::json(index, &stored.with_warnings(warnings));
+        let index = part_id.store(&app, &writer, ImportPart::File(put)).await?;
+        return ApiResponse::new(index, &stored.with_warnings(warnings));
     }
     let index = app.propose_whole(&writer, Change::PutGroupFile(put)).await?;
-    ApiResponse::json(index, &Confirmation::new(message).with_warnings(warnings))
+    ApiResponse::new(index, &Confirmation::new(message).with_warnings(warnings))
 }
 
 /// Removes a file of a group.
@@ -75,8 +75,8 @@ pub(in crate::routes) async fn remove_file(
     PathParams((group, path)): PathParams<(GroupName, FilePath)>,
     _: Params<NoParams>,
     _: NoBody,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Confirmation>, Problem> {
     let message = format!("File '{path}' of group '{group}' was removed.");
     let index = app.propose_whole(&writer, Change::RemoveGroupFile(RemoveGroupFile { group, path })).await?;
-    ApiResponse::json(index, &Confirmation::new(message))
+    ApiResponse::new(index, &Confirmation::new(message))
 }

@@ -9,7 +9,7 @@ use muster_raft::{Proposed, View};
 use muster_wazuh::role_rule::is_readable_rule;
 
 use super::security_change::{linked_rules, object_conflict, security_change};
-use super::staging::Place;
+use super::staging::PartId;
 use crate::app::App;
 use crate::extract::body::Json;
 use crate::extract::propose::unexpected;
@@ -23,9 +23,9 @@ use crate::response::problem::Problem;
 pub(in crate::routes) async fn import(
     writer: WriteContext,
     State(app): State<Arc<App>>,
-    Params(place): Params<Option<Place>>,
+    Params(part_id): Params<Option<PartId>>,
     upload: Upload<Json<SecurityImport>>,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<SecurityImportResult>, Problem> {
     let (users, roles, policies, rules) = Default::default();
     let empty = ImportSecurity { users, roles, policies, rules, skip_conflicts: false, reserved_passwords: false };
     let Json(body) = upload.read(&app, &writer, Change::Security(SecurityChange::Import(empty))).await?;
@@ -42,18 +42,18 @@ pub(in crate::routes) async fn import(
         caller.authorize(Action::SecurityImport, Resource::Nothing)?;
         let control = &caller.view.control;
         let (_, result) = control.security().imported(&import, control.clock(), control.index());
-        return ApiResponse::json(caller.view.index, &answer(&body, &result, false));
+        return ApiResponse::new(caller.view.index, &response(&body, &result, false));
     }
-    if let Some(place) = place {
-        let index = place.keep(&app, &writer, ImportPart::Security(import)).await?;
-        return ApiResponse::json(index, &SecurityImportResult::default());
+    if let Some(part_id) = part_id {
+        let index = part_id.store(&app, &writer, ImportPart::Security(import)).await?;
+        return ApiResponse::new(index, &SecurityImportResult::default());
     }
     let change = Change::Security(SecurityChange::Import(import));
     let Proposed { index, outcome } = app.propose(&writer, change).await?;
     match outcome {
         Outcome::Security(result) => {
             let written = result.refused.is_empty() || body.skip_conflicts;
-            ApiResponse::json(index, &answer(&body, &result, written))
+            ApiResponse::new(index, &response(&body, &result, written))
         }
         other => Err(unexpected(other, index)),
     }
@@ -69,17 +69,17 @@ async fn refuse_unreadable(app: &App, writer: &WriteContext, body: &SecurityImpo
     let caller = writer.read(app).await?;
     caller.authorize(Action::SecurityImport, Resource::Nothing)?;
     // Runs outside the connection's thread, because the client determines the size of the rules.
-    let look = move |view: &View| match linked.iter().find(|rule| !is_readable_rule(&rule.rule)) {
+    let check = move |view: &View| match linked.iter().find(|rule| !is_readable_rule(&rule.rule)) {
         None => Ok(()),
         Some(rule) => {
             let problem = format!("body: rule {}: this rule gives a role, but muster cannot parse it", rule.id);
             Err(Problem::schema(problem).at(view.index))
         }
     };
-    app.scan(caller.view.clone(), usize::MAX, look).await
+    app.scan(caller.view.clone(), usize::MAX, check).await
 }
 
-fn answer(body: &SecurityImport, result: &PerObject, written: bool) -> SecurityImportResult {
+fn response(body: &SecurityImport, result: &PerObject, written: bool) -> SecurityImportResult {
     let conflicts: Vec<_> = result.refused.iter().map(object_conflict).collect();
     let added = result.count as usize;
     let unchanged = body.len().saturating_sub(added + conflicts.len());

@@ -136,7 +136,7 @@ mod tests {
     }
 
     #[test]
-    fn a_hash_that_no_login_can_be_compared_with_is_refused_and_not_repeated() {
+    fn an_unsupported_hash_is_refused_and_not_quoted() {
         let hex = "00".repeat(32);
         assert!(security_change(&user(&format!("pbkdf2:sha256:1000$salt${hex}"))).is_ok());
         for hash in
@@ -164,7 +164,7 @@ mod tests {
     }
 
     #[test]
-    fn a_policy_speaks_of_so_many_pairs() {
+    fn a_policy_has_at_most_65536_pairs() {
         let with = |actions: usize| {
             let (actions, resources) = (vec!["a:b".to_owned(); actions], vec!["a:b:c".to_owned(); 1_024]);
             let policy = PolicyText { actions, resources, effect: "allow".into() };
@@ -175,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn rules_that_demand_the_same_are_the_same_text() {
+    fn equal_rules_are_stored_as_the_same_text() {
         let rule = |text: &str| {
             let rule = serde_json::from_str(text).unwrap();
             imported_rule(&RuleImport { id: 100, name: "one".into(), rule }).unwrap().body

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use axum::extract::State;
+use muster_api::Confirmation;
 use muster_api::import::ImportCommitResult;
 use muster_control::{Change, CommitImport, IdempotencyKey, ImportPart, LogIndex, Outcome, Shared, StageImport};
 use muster_raft::Proposed;
@@ -15,33 +16,32 @@ use crate::request::format;
 use crate::request::params::{FromQuery, NoParams, Params, PathParams, take_number};
 use crate::request::query::{Query, required};
 use crate::response::api_response::ApiResponse;
-use crate::response::envelope::Confirmation;
 use crate::response::problem::Problem;
 use crate::routes::import::agent_change::conflict;
 use crate::routes::import::security_change::object_conflict;
 
 /// Import and part number of a request. The part has no effect before the import is committed.
-pub(in crate::routes) struct Place {
+pub(in crate::routes) struct PartId {
     pub(in crate::routes) import: IdempotencyKey,
     pub(in crate::routes) number: u32,
 }
 
-impl FromQuery for Option<Place> {
+impl FromQuery for Option<PartId> {
     fn take(query: &mut Query) -> Result<Self, Problem> {
         match (query.text("import", format::NAMES)?, take_count(query, "part")?) {
-            (Some(import), Some(number)) => Ok(Some(Place { import: IdempotencyKey::of(&import), number })),
+            (Some(import), Some(number)) => Ok(Some(PartId { import: IdempotencyKey::of(&import), number })),
             (None, None) => Ok(None),
             _ => Err(Problem::schema("query parameters 'import' and 'part' must be used together")),
         }
     }
 }
 
-impl Place {
+impl PartId {
     /// Stores a part of the import.
     ///
     /// # Errors
     /// If the part was not stored.
-    pub(crate) async fn keep(self, app: &App, writer: &WriteContext, part: ImportPart) -> Result<LogIndex, Problem> {
+    pub(crate) async fn store(self, app: &App, writer: &WriteContext, part: ImportPart) -> Result<LogIndex, Problem> {
         app.propose_whole(writer, self.staging(part)).await
     }
 
@@ -75,7 +75,7 @@ pub(in crate::routes) async fn commit(
     PathParams(import): PathParams<IdempotencyKey>,
     Params(CommitParams { parts }): Params<CommitParams>,
     _: NoBody,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<ImportCommitResult>, Problem> {
     let change = Change::CommitImport(CommitImport { import, parts });
     let Proposed { index, outcome } = app.propose(&writer, change).await?;
     let result = match outcome {
@@ -83,13 +83,13 @@ pub(in crate::routes) async fn commit(
         other => return Err(unexpected(other, index)),
     };
     let objects = result.objects.iter();
-    let answer = ImportCommitResult {
+    let response = ImportCommitResult {
         stopped_by: result.stopped_by,
         agents: result.agents.iter().map(conflict).collect(),
         file: result.file.map(|refusal| refusal.to_string()),
         objects: objects.map(object_conflict).collect(),
     };
-    ApiResponse::json(index, &answer)
+    ApiResponse::new(index, &response)
 }
 
 /// Discards the stored parts of an import.
@@ -99,7 +99,7 @@ pub(in crate::routes) async fn discard(
     PathParams(import): PathParams<IdempotencyKey>,
     _: Params<NoParams>,
     _: NoBody,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Confirmation>, Problem> {
     let index = app.propose_whole(&writer, Change::DiscardImport(import)).await?;
-    ApiResponse::json(index, &Confirmation::new("The parts of the import are discarded."))
+    ApiResponse::new(index, &Confirmation::new("The parts of the import are discarded."))
 }

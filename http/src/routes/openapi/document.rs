@@ -2,12 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use muster_api::Declaration;
+use muster_api::watch::WatchEvent;
+use muster_api::{Declaration, ProblemDetails};
 use schemars::SchemaGenerator;
 use serde_json::{Map, Value, json};
 
+use super::parameters;
 use super::registry::DocumentedRoute;
-use super::{operations, parameters, schemas};
 use crate::openapi::operation::{AuthRequirement, Operation, Parameter, ParameterLocation};
 use crate::openapi::schema;
 use crate::response::problem::ProblemKind;
@@ -63,8 +64,9 @@ pub(crate) fn of(registered: &[DocumentedRoute]) -> Value {
     }
     let problems: Map<String, Value> =
         problems.iter().map(|(status, titles)| (name_of(*status), problem(*status, titles))).collect();
-    let mut all_schemas = schemas::schemas();
-    all_schemas.extend(generator.take_definitions(true));
+    // No successful JSON response refers to these schemas.
+    generator.subschema_for::<ProblemDetails>();
+    generator.subschema_for::<WatchEvent>();
     json!({
         "openapi": "3.1.0",
         "info": {
@@ -76,7 +78,7 @@ pub(crate) fn of(registered: &[DocumentedRoute]) -> Value {
         "tags": TAGS.map(|(name, _, about)| json!({"name": name, "description": about})),
         "paths": paths,
         "components": {
-            "schemas": all_schemas,
+            "schemas": generator.take_definitions(true),
             "responses": problems,
             "securitySchemes": {
                 "token": {"type": "http", "scheme": "bearer", "bearerFormat": "JWT"},
@@ -92,7 +94,7 @@ fn described(operation: &Operation, registered: &DocumentedRoute, generator: &mu
     let refer =
         |status: &u16| (status.to_string(), json!({"$ref": format!("#/components/responses/{}", name_of(*status))}));
     let mut responses: Map<String, Value> = statuses.iter().map(refer).collect();
-    let mut told = json!({
+    let mut object = json!({
         "operationId": id(&name),
         "tags": [tag(&operation.path)],
         "parameters": operation.parameters.iter().map(parameter).collect::<Vec<_>>(),
@@ -106,39 +108,28 @@ fn described(operation: &Operation, registered: &DocumentedRoute, generator: &mu
         let about = "Response of the upstream manager, if the node has one.";
         responses.insert("default".to_owned(), json!({"description": about}));
     }
-    match (registered.part, operations::told(&name)) {
-        (Some(part), _) => {
-            told["summary"] = format!("Belongs to {part}, which muster does not have.").into();
-            told["tags"] = json!([ABSENT]);
-        }
-        (None, Some((summary, answer))) => {
-            told["summary"] = summary.into();
-            if answer.is_deprecated {
-                told["deprecated"] = true.into();
-            }
-            let status = if answer.is_early { "202" } else { "200" };
-            responses.insert(status.to_owned(), success(operation, answer.content()));
-        }
-        (None, None) => {} // a test reports missing summaries
+    if let Some(part) = registered.part {
+        object["summary"] = format!("Belongs to {part}, which muster does not have.").into();
+        object["tags"] = json!([ABSENT]);
     }
     if let Some(declaration) = &registered.declaration {
-        told["summary"] = declaration.summary().into();
+        object["summary"] = declaration.summary().into();
         if declaration.is_deprecated {
-            told["deprecated"] = true.into();
+            object["deprecated"] = true.into();
         }
         responses.insert(declaration.status.to_string(), success(operation, content(declaration, generator)));
     }
     if let needs @ [_, ..] = permission_catalog::needs(&name) {
         // In a cluster, permissions for a manager apply to the node.
         let needs = needs.join(" and ").replace("manager:", "cluster:");
-        told["description"] = format!("Required permissions: {needs}.").into();
+        object["description"] = format!("Required permissions: {needs}.").into();
     }
     if let Some(body) = &operation.body {
         let content = Map::from_iter([(body.media_type.to_owned(), json!({"schema": body.schema}))]);
-        told["requestBody"] = json!({"required": true, "content": content});
+        object["requestBody"] = json!({"required": true, "content": content});
     }
-    told["responses"] = responses.into();
-    told
+    object["responses"] = responses.into();
+    object
 }
 
 /// Returns the schema of a successful response for each media type.
@@ -152,12 +143,12 @@ fn content(declaration: &Declaration, generator: &mut SchemaGenerator) -> Value 
 }
 
 fn success(operation: &Operation, content: Value) -> Value {
-    let mut told = json!({"description": "Success.", "content": content});
+    let mut object = json!({"description": "Success.", "content": content});
     if operation.access != AuthRequirement::Open {
         let about = "Log index of the state that was read, or of the change.";
-        told["headers"] = json!({"Muster-Index": {"description": about, "schema": {"type": "integer"}}});
+        object["headers"] = json!({"Muster-Index": {"description": about, "schema": {"type": "integer"}}});
     }
-    told
+    object
 }
 
 fn parameter(parameter: &Parameter) -> Value {
@@ -167,33 +158,33 @@ fn parameter(parameter: &Parameter) -> Value {
         ParameterLocation::Query => "query",
         ParameterLocation::Header => "header",
     };
-    let mut told = json!({"name": spec.name, "in": place, "required": spec.is_required, "schema": spec.schema});
+    let mut object = json!({"name": spec.name, "in": place, "required": spec.is_required, "schema": spec.schema});
     if spec.is_list {
-        told["schema"] = json!({"type": "array", "items": spec.schema, "minItems": 1});
-        told["style"] = "form".into();
-        told["explode"] = false.into();
+        object["schema"] = json!({"type": "array", "items": spec.schema, "minItems": 1});
+        object["style"] = "form".into();
+        object["explode"] = false.into();
     }
     if let Some(about) = parameters::about(&spec.name) {
-        told["description"] = about.into();
+        object["description"] = about.into();
     }
-    told
+    object
 }
 
 fn problem(status: u16, titles: &BTreeSet<&str>) -> Value {
     let titles: Vec<&str> = titles.iter().map(|title| title.trim_end_matches('.')).collect();
-    let mut told = json!({
+    let mut object = json!({
         "description": titles.join(", or "),
         "content": {"application/problem+json": {"schema": {"$ref": "#/components/schemas/Problem"}}},
     });
     if [429, 503].contains(&status) {
         let about = "Seconds to wait before the client repeats the request.";
-        told["headers"] = json!({"Retry-After": {"description": about, "schema": {"type": "integer"}}});
+        object["headers"] = json!({"Retry-After": {"description": about, "schema": {"type": "integer"}}});
     }
     if status == 401 {
         let about = "Credentials that the operation requires.";
-        told["headers"] = json!({"WWW-Authenticate": {"description": about, "schema": {"type": "string"}}});
+        object["headers"] = json!({"WWW-Authenticate": {"description": about, "schema": {"type": "string"}}});
     }
-    told
+    object
 }
 
 fn name_of(status: u16) -> String {
@@ -209,4 +200,34 @@ fn id(name: &str) -> String {
 fn tag(path: &str) -> &'static str {
     let is_of = |(_, begins, _): &&(&str, &[&str], &str)| begins.iter().any(|begin| path.starts_with(begin));
     TAGS.iter().find(is_of).map_or(ABSENT, |(tag, ..)| tag)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn document() -> Value {
+        serde_json::from_str(&crate::openapi_document()).unwrap()
+    }
+
+    #[test]
+    fn each_declared_operation_has_exactly_one_route() {
+        let mut served = Vec::new();
+        for (path, methods) in document()["paths"].as_object().unwrap() {
+            let own = methods.as_object().unwrap().iter().filter(|(_, operation)| operation["tags"][0] != ABSENT);
+            served.extend(own.map(|(method, _)| format!("{} {path}", method.to_uppercase())));
+        }
+        let mut declared: Vec<_> = muster_api::declarations().map(Declaration::name).collect();
+        declared.sort();
+        served.sort();
+        assert_eq!(declared, served);
+    }
+
+    #[test]
+    fn no_two_types_share_a_schema_name() {
+        // The generator appends a number to the name of the second type.
+        for name in document()["components"]["schemas"].as_object().unwrap().keys() {
+            assert!(!name.ends_with(|c: char| c.is_ascii_digit()), "{name}");
+        }
+    }
 }

@@ -4,7 +4,7 @@ use std::sync::{Arc, LazyLock};
 
 use axum::handler::Handler;
 use axum::http::Method;
-use axum::routing::{MethodFilter, MethodRouter};
+use axum::routing::MethodFilter;
 use axum::{Extension, Router};
 use bytes::Bytes;
 use muster_api::wazuh::Anything;
@@ -19,15 +19,6 @@ use crate::response::api_response::ApiResponse;
 
 /// Describes an operation by the types of its handler.
 type Describe = fn(&mut Operation);
-
-/// The operations of one path.
-#[derive(Clone)]
-pub(crate) struct PathRoutes {
-    methods: MethodRouter<Arc<App>>,
-    descriptions: Vec<(&'static str, Describe)>,
-    /// Missing part of Wazuh that the operations require.
-    part: Option<&'static str>,
-}
 
 /// A router, and the descriptions of its operations.
 #[derive(Default)]
@@ -51,50 +42,6 @@ pub(crate) struct DocumentedRoute {
 
 /// The JSON document and the HTML page, rendered at the first request.
 pub(crate) type RenderedDocument = Arc<LazyLock<[Bytes; 2], Box<dyn FnOnce() -> [Bytes; 2] + Send>>>;
-
-macro_rules! methods {
-    ($($method:ident $name:literal;)*) => {
-        $(
-            #[doc = concat!("Handles `", $name, "`.")]
-            pub(crate) fn $method<H, T>(handler: H) -> PathRoutes
-            where
-                H: Handler<T, Arc<App>> + DocumentedHandler<T>,
-                T: 'static,
-            {
-                let methods = MethodRouter::new();
-                PathRoutes { methods, descriptions: Vec::new(), part: None }.$method(handler)
-            }
-        )*
-
-        impl PathRoutes {
-            $(
-                #[doc = concat!("Also handles `", $name, "` too.")]
-                pub(crate) fn $method<H, T>(mut self, handler: H) -> Self
-                where
-                    H: Handler<T, Arc<App>> + DocumentedHandler<T>,
-                    T: 'static,
-                {
-                    self.descriptions.push(($name, H::document));
-                    Self { methods: self.methods.$method(handler), ..self }
-                }
-            )*
-        }
-    };
-}
-
-methods! {
-    get "GET";
-    post "POST";
-    put "PUT";
-    delete "DELETE";
-}
-
-impl PathRoutes {
-    /// Marks the operations as unsupported, because they require this part of Wazuh.
-    pub(crate) fn of_absent(self, part: &'static str) -> Self {
-        Self { part: Some(part), ..self }
-    }
-}
 
 impl Routes {
     /// Adds a declared operation. The handler must return its response.
@@ -120,30 +67,48 @@ impl Routes {
     }
 
     /// Adds a declared operation at a route that has a variable in place of a fixed segment of its path.
-    pub(crate) fn add_at<O, H, T>(mut self, path: &str, _: O, handler: H) -> Self
+    pub(crate) fn add_at<O, H, T>(self, path: &str, _: O, handler: H) -> Self
     where
         O: muster_api::Operation,
         H: Handler<T, Arc<App>> + DocumentedHandler<T, Output: Returns<O::Response>>,
         T: 'static,
     {
-        let declaration = O::DECLARATION;
-        let method = declaration.method.parse::<Method>().ok().and_then(|method| MethodFilter::try_from(method).ok());
-        self.registered.push(DocumentedRoute {
-            method: declaration.method,
-            path: path.to_owned(),
-            describe: H::document,
-            declaration: Some(declaration),
-            part: None,
-            is_of_upstream: false,
-        });
-        let methods = axum::routing::on(method.expect("the declared method exists"), handler);
-        Self { router: self.router.route(path, methods), ..self }
+        self.register(O::DECLARATION.method, path, Some(O::DECLARATION), None, handler)
     }
 
-    /// Adds a path and its operations.
-    pub(crate) fn route(mut self, path: &str, on: PathRoutes) -> Self {
-        self.register(path, &on);
-        Self { router: self.router.route(path, on.methods), ..self }
+    /// Adds an operation that requires this part of Wazuh, which muster does not have.
+    pub(crate) fn add_absent<H, T>(self, method: &'static str, path: &str, part: &'static str, handler: H) -> Self
+    where
+        H: Handler<T, Arc<App>> + DocumentedHandler<T>,
+        T: 'static,
+    {
+        self.register(method, path, None, Some(part), handler)
+    }
+
+    fn register<H, T>(
+        mut self,
+        method: &'static str,
+        path: &str,
+        declaration: Option<Declaration>,
+        part: Option<&'static str>,
+        handler: H,
+    ) -> Self
+    where
+        H: Handler<T, Arc<App>> + DocumentedHandler<T>,
+        T: 'static,
+    {
+        let route = DocumentedRoute {
+            method,
+            path: path.to_owned(),
+            describe: H::document,
+            declaration,
+            part,
+            is_of_upstream: false,
+        };
+        self.registered.push(route);
+        let filter = method.parse::<Method>().ok().and_then(|method| MethodFilter::try_from(method).ok());
+        let methods = axum::routing::on(filter.expect("the method exists"), handler);
+        Self { router: self.router.route(path, methods), ..self }
     }
 
     /// Adds the routes of another table.
@@ -162,18 +127,6 @@ impl Routes {
         };
         let published: RenderedDocument = Arc::new(LazyLock::new(Box::new(publish)));
         (self.router.merge(own.router.route_layer(Extension(Arc::clone(&published)))), published)
-    }
-
-    fn register(&mut self, path: &str, on: &PathRoutes) {
-        let registered = |(method, describe): &(&'static str, Describe)| DocumentedRoute {
-            method,
-            path: path.to_owned(),
-            describe: *describe,
-            declaration: None,
-            part: on.part,
-            is_of_upstream: false,
-        };
-        self.registered.extend(on.descriptions.iter().map(registered));
     }
 }
 

@@ -10,9 +10,9 @@ const FLAPPING_WITHIN: Millis = Millis::from_secs(300);
 /// Agents also connect again after a command, and if their node stops, fails or moves them. Such a change has a known
 /// reason. While the history of an agent contains one, the agent is not flapping.
 pub(super) fn flapping<'a>(control: &Control, agents: impl Iterator<Item = &'a Agent>) -> Vec<&'a Agent> {
-    let restless = agents.filter_map(|agent| Some((agent, recent_changes(agent, control.clock())?)));
-    let restless: Vec<(&Agent, Vec<Transition>)> = restless.collect();
-    let Some(first) = restless.iter().map(|(_, changes)| changes[0].index).min() else { return Vec::new() };
+    let candidates = agents.filter_map(|agent| Some((agent, recent_changes(agent, control.clock())?)));
+    let candidates: Vec<(&Agent, Vec<Transition>)> = candidates.collect();
+    let Some(first) = candidates.iter().map(|(_, changes)| changes[0].index).min() else { return Vec::new() };
     let commands = control.commands().map(|command| &**command);
     // A delivery that ended since then has changed its command.
     let commands = commands.filter(|command| !command.is_finished() || command.head.revision >= first);
@@ -20,7 +20,7 @@ pub(super) fn flapping<'a>(control: &Control, agents: impl Iterator<Item = &'a A
     let is_flapping = |agent: &Agent, changes: &[Transition]| {
         !follows_command(agent, changes[0].at, &commands) && !follows_node(control, changes)
     };
-    restless.into_iter().filter(|(agent, changes)| is_flapping(agent, changes)).map(|(agent, _)| agent).collect()
+    candidates.into_iter().filter(|(agent, changes)| is_flapping(agent, changes)).map(|(agent, _)| agent).collect()
 }
 
 /// Returns the history of the agent if it is full and recent.

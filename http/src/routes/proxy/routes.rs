@@ -13,7 +13,7 @@ use crate::app::App;
 use crate::extract::read_context::ReadContext;
 use crate::response::forwardable::Forwardable;
 use crate::response::problem::Problem;
-use crate::routes::openapi::registry::{Routes, get};
+use crate::routes::openapi::registry::Routes;
 
 /// Part of Wazuh that an operation belongs to.
 #[derive(Clone, Copy)]
@@ -70,11 +70,11 @@ pub(crate) fn router() -> Routes {
         .add_forwarded(manager::GetManagerAnalysisStatistics)
         .add_forwarded(manager::GetManagerReceiverStatistics);
     for part in ANALYSIS {
-        let all = get(handler(ENGINE)).post(handler(ENGINE)).delete(handler(ENGINE));
-        let whole = if SCANNING.contains(&part) { SCANS } else { ENGINE };
-        router = router
-            .route(&format!("/{part}"), all.clone().put(handler(whole)).of_absent(ENGINE.name))
-            .route(&format!("/{part}/{{*rest}}"), all.put(handler(ENGINE)).of_absent(ENGINE.name));
+        for method in ["GET", "POST", "DELETE", "PUT"] {
+            let whole = if method == "PUT" && SCANNING.contains(&part) { SCANS } else { ENGINE };
+            router = router.add_absent(method, &format!("/{part}"), ENGINE.name, handler(whole));
+            router = router.add_absent(method, &format!("/{part}/{{*rest}}"), ENGINE.name, handler(ENGINE));
+        }
     }
     router
 }

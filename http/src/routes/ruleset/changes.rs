@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::extract::State;
+use muster_api::Confirmation;
 use muster_api::ruleset::{ChangeState, RulesetChangeInfo, RulesetEdits};
 use muster_control::{
     Change, CommitImport, Control, FileContent, FileKind, IdempotencyKey, ImportPart, LogIndex, Outcome,
@@ -23,18 +24,17 @@ use crate::request::format;
 use crate::request::params::{FromQuery, NoParams, Params, PathParams};
 use crate::request::query::{Query, required};
 use crate::response::api_response::ApiResponse;
-use crate::response::envelope::Confirmation;
 use crate::response::problem::Problem;
-use crate::routes::import::staging::{Place, take_count};
+use crate::routes::import::staging::{PartId, take_count};
 
 /// Time for which a change waits for the trials of others.
-const TURN_TIMEOUT: Duration = Duration::from_secs(20);
+const QUEUE_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Interval at which a waiting request checks the state of this node.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Parts that a change begins with.
-pub(super) struct Staged(Option<CommitImport>);
+pub(in crate::routes) struct Staged(Option<CommitImport>);
 
 impl FromQuery for Staged {
     fn take(query: &mut Query) -> Result<Self, Problem> {
@@ -46,35 +46,35 @@ impl FromQuery for Staged {
     }
 }
 
-/// Place of a part.
-pub(super) struct Part(Place);
+/// Import and number of a part.
+pub(in crate::routes) struct Part(PartId);
 
 impl FromQuery for Part {
     fn take(query: &mut Query) -> Result<Self, Problem> {
         let (import, number) = (query.text("import", format::NAMES)?, take_count(query, "part")?);
-        Ok(Self(Place { import: IdempotencyKey::of(&required("import", import)?), number: required("part", number)? }))
+        Ok(Self(PartId { import: IdempotencyKey::of(&required("import", import)?), number: required("part", number)? }))
     }
 }
 
 /// Stores edits as a part of a change or of an import.
-pub(super) async fn stage(
+pub(in crate::routes) async fn stage(
     writer: WriteContext,
     State(app): State<Arc<App>>,
-    Params(Part(place)): Params<Part>,
+    Params(Part(part_id)): Params<Part>,
     upload: Upload<Json<RulesetEdits>>,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Confirmation>, Problem> {
     let body = read(&app, &writer, upload).await?;
-    let index = place.keep(&app, &writer, ImportPart::Ruleset(parse(&body, false)?)).await?;
-    ApiResponse::json(index, &Confirmation::new("The edits are stored until they are committed."))
+    let index = part_id.store(&app, &writer, ImportPart::Ruleset(parse(&body, false)?)).await?;
+    ApiResponse::new(index, &Confirmation::new("The edits are stored until they are committed."))
 }
 
 /// Starts a change. It does not wait for the verdict.
-pub(super) async fn create(
+pub(in crate::routes) async fn create(
     writer: WriteContext,
     State(app): State<Arc<App>>,
     Params(Staged(staged)): Params<Staged>,
     upload: Upload<Json<RulesetEdits>>,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<RulesetChangeInfo>, Problem> {
     let body = read(&app, &writer, upload).await?;
     let edits = parse(&body, staged.is_some_and(|staged| staged.parts > 0))?;
     let Proposed { index, outcome } =
@@ -85,22 +85,22 @@ pub(super) async fn create(
     let view = app.replica().view_at(index, Instant::now() + app.config().request_timeout).await;
     let view = view.map_err(|_| Problem::outcome_unknown())?;
     let forgotten = || Problem::from_refusal(Refusal::AnswerForgotten, index);
-    Ok(ApiResponse::json(index, &info(&view.control, index).ok_or_else(forgotten)?)?.accepted())
+    Ok(ApiResponse::new(index, &info(&view.control, index).ok_or_else(forgotten)?)?.accepted())
 }
 
 /// Returns a change to its author, or to a caller who may read all files.
-pub(super) async fn show(
+pub(in crate::routes) async fn show(
     caller: ReadContext,
     PathParams(change): PathParams<u64>,
     _: Params<NoParams>,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<RulesetChangeInfo>, Problem> {
     let (change, View { index, control }) = (LogIndex::new(change), &caller.view);
     let trial = control.ruleset().trial().filter(|trial| trial.change == change);
     let author = trial.map(|trial| &trial.author).or(control.ruleset().result(change).map(|result| &result.author));
     let is_readable = author.is_some_and(|author| author.as_ref() == Some(&caller.author().user)) || reads_all(&caller);
     let unknown =
         || Problem::nothing_there("no change of the ruleset has this id, or it is not one of the last 32").at(*index);
-    ApiResponse::json(*index, &info(control, change).filter(|_| is_readable).ok_or_else(unknown)?)
+    ApiResponse::new(*index, &info(control, change).filter(|_| is_readable).ok_or_else(unknown)?)
 }
 
 /// Reads edits, if the caller may write or delete files of any kind. Only the body names the files, so the audit record
@@ -157,7 +157,7 @@ fn info(control: &Control, change: LogIndex) -> Option<RulesetChangeInfo> {
 /// # Errors
 /// Those of [`App::propose`].
 pub(super) async fn propose(app: &App, writer: &WriteContext, edits: ProposeRuleset) -> Result<Proposed, Problem> {
-    let (change, deadline) = (Change::Ruleset(RulesetChange::Propose(edits)), Instant::now() + TURN_TIMEOUT);
+    let (change, deadline) = (Change::Ruleset(RulesetChange::Propose(edits)), Instant::now() + QUEUE_TIMEOUT);
     let mut refused_at = LogIndex::default();
     loop {
         wait(app, deadline, |view| view.index >= refused_at && view.control.ruleset().trial().is_none()).await;

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use axum::extract::State;
+use muster_api::Raw;
 use muster_api::ruleset::{LoadState, RulesetFileInfo, RulesetHostInfo, RulesetStatus};
 use muster_control::{
     Action, Control, FileKind, HostState, InvalidRulesetPath, Node, Resource, RulesetFile, RulesetHost, RulesetPath,
@@ -17,11 +18,11 @@ use crate::response::api_response::ApiResponse;
 use crate::response::problem::Problem;
 
 /// Returns the files and the hosts that the caller may read.
-pub(super) async fn status(
+pub(in crate::routes) async fn status(
     caller: ReadContext,
     State(app): State<Arc<App>>,
     _: Params<NoParams>,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<RulesetStatus>, Problem> {
     let hosts = hosts(&caller);
     let scopes = FileKind::ALL.map(|kind| (kind, caller.scope(kind.read_action())));
     let bytes = caller.view.control.ruleset().files().iter().map(|file| file.content.len()).sum();
@@ -45,7 +46,7 @@ pub(super) async fn status(
             files: files.collect(),
             hosts,
         };
-        ApiResponse::json(view.index, &status)
+        ApiResponse::new(view.index, &status)
     })
     .await
 }
@@ -90,14 +91,14 @@ impl Segment for RulesetPath {
 }
 
 /// Returns the bytes of a file.
-pub(super) async fn file(
+pub(in crate::routes) async fn file(
     caller: ReadContext,
     PathParams(path): PathParams<RulesetPath>,
     _: Params<NoParams>,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Raw>, Problem> {
     caller.authorize(path.kind().read_action(), Resource::File(path.kind(), path.name()))?;
     caller.require_linearizable()?;
     let missing = || Problem::nothing_there("the ruleset has no such file").at(caller.view.index);
     let file = caller.view.control.ruleset().files().get(&path).ok_or_else(missing)?;
-    Ok(ApiResponse::files(caller.view.index, "application/octet-stream", vec![file.content.clone()]))
+    Ok(ApiResponse::files(caller.view.index, "application/octet-stream", vec![file.content.clone()]).described_as())
 }

@@ -5,10 +5,9 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use muster_api::PointInTime;
+use muster_api::audit::{Audit, AuditChain, AuditJson, RemovedRecords};
 use muster_control::{Action, AuditObject, AuditRecord, AuditResult, Resource, SelectorKind, UserName};
 use muster_raft::View;
-use serde::{Serialize, Serializer};
-use serde_json::value::RawValue;
 
 use crate::app::App;
 use crate::extract::read_context::ReadContext;
@@ -80,37 +79,31 @@ pub(in crate::routes) async fn audit(
     caller: ReadContext,
     State(app): State<Arc<App>>,
     Params(params): Params<AuditParams>,
-) -> Result<ApiResponse, Problem> {
-    #[derive(Serialize)]
-    struct Body<'a> {
-        deeds: Vec<AuditJson<'a>>,
-        total: usize,
-        index: u64,
-    }
+) -> Result<ApiResponse<Audit>, Problem> {
     caller.authorize(Action::SecurityReadConfig, Resource::Nothing)?;
     let AuditParams { user, since, until, object, actions, results, selector, address, page } = params;
-    let look = move |view: &View| {
+    let respond = move |view: &View| {
         let control = &view.control;
         let [since, until] = [since, until].map(|time| time.map(|time| time.seen_at(control.clock())));
         let object = object.map(|object| object.resolved_in(control));
-        let mut deeds = control.audit_log();
-        deeds.retain(|deed| {
-            user.as_ref().is_none_or(|user| deed.user == *user)
-                && since.is_none_or(|since| deed.at >= since)
-                && until.is_none_or(|until| deed.at < until)
-                && actions.as_ref().is_none_or(|actions| actions.iter().any(|action| action == deed.action()))
-                && results.as_ref().is_none_or(|results| results.contains(&deed.result()))
+        let mut records = control.audit_log();
+        records.retain(|record| {
+            user.as_ref().is_none_or(|user| record.user == *user)
+                && since.is_none_or(|since| record.at >= since)
+                && until.is_none_or(|until| record.at < until)
+                && actions.as_ref().is_none_or(|actions| actions.iter().any(|action| action == record.action()))
+                && results.as_ref().is_none_or(|results| results.contains(&record.result()))
                 && (selector.is_none()
-                    || selector == deed.facts().and_then(|facts| Some(facts.selector.as_ref()?.kind)))
+                    || selector == record.facts().and_then(|facts| Some(facts.selector.as_ref()?.kind)))
                 && (address.is_none()
-                    || address.as_deref() == deed.facts().and_then(|facts| Some(facts.address.as_ref()?.as_str())))
-                && object.as_ref().is_none_or(|object| object.is_in(deed))
+                    || address.as_deref() == record.facts().and_then(|facts| Some(facts.address.as_ref()?.as_str())))
+                && object.as_ref().is_none_or(|object| object.is_in(record))
         });
-        let total = deeds.len();
-        let deeds = page.of(deeds.into_iter()).map(AuditJson).collect();
-        ApiResponse::json(view.index, &Body { deeds, total, index: view.index.get() })
+        let total = records.len();
+        let records = to_json(page.of(records.into_iter()))?;
+        ApiResponse::new(view.index, &Audit { records, total, index: view.index.get() })
     };
-    app.scan(caller.view, COST, look).await
+    app.scan(caller.view, COST, respond).await
 }
 
 pub(in crate::routes) struct ChainParams {
@@ -129,44 +122,25 @@ pub(in crate::routes) async fn chain(
     caller: ReadContext,
     State(app): State<Arc<App>>,
     Params(ChainParams { after }): Params<ChainParams>,
-) -> Result<ApiResponse, Problem> {
-    #[derive(Serialize)]
-    struct Body<'a> {
-        records: Vec<AuditJson<'a>>,
-        removed: Vec<Removed>,
-        /// Value of `after` for the next page. It is `None` on the last one.
-        next: Option<u64>,
-        last_sequence: u64,
-        last_hash: String,
-        index: u64,
-    }
-    #[derive(Serialize)]
-    struct Removed {
-        from: u64,
-        to: u64,
-    }
+) -> Result<ApiResponse<AuditChain>, Problem> {
     caller.authorize(Action::SecurityReadConfig, Resource::Nothing)?;
-    let look = move |view: &View| {
+    let respond = move |view: &View| {
         let chain = view.control.audit_chain();
         let mut stored = chain.after(after);
-        let records: Vec<_> = stored.by_ref().take(CHAIN_PAGE).map(AuditJson).collect();
-        let next = stored.next().and(records.last()).and_then(|last| Some(last.0.details.as_ref()?.sequence));
+        let records: Vec<_> = stored.by_ref().take(CHAIN_PAGE).collect();
+        let next = stored.next().and(records.last()).and_then(|last| Some(last.details.as_ref()?.sequence));
         let removed = chain.removed_after(after).take_while(|(from, _)| next.is_none_or(|next| *from < next));
-        let removed = removed.map(|(from, to)| Removed { from, to }).collect();
+        let removed = removed.map(|(from, to)| RemovedRecords { from, to }).collect();
+        let records = to_json(records.into_iter())?;
         let (last_sequence, last_hash) = (chain.head().sequence, chain.head().hash.to_string());
-        ApiResponse::json(
+        ApiResponse::new(
             view.index,
-            &Body { records, removed, next, last_sequence, last_hash, index: view.index.get() },
+            &AuditChain { records, removed, next, last_sequence, last_hash, index: view.index.get() },
         )
     };
-    app.scan(caller.view, COST, look).await
+    app.scan(caller.view, COST, respond).await
 }
 
-/// An audit record in a response. The state machine writes the JSON, because the hash covers it.
-struct AuditJson<'a>(&'a AuditRecord);
-
-impl Serialize for AuditJson<'_> {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        RawValue::from_string(self.0.to_json()).map_err(serde::ser::Error::custom)?.serialize(serializer)
-    }
+fn to_json<'a>(records: impl Iterator<Item = &'a AuditRecord>) -> Result<Vec<AuditJson>, Problem> {
+    records.map(AuditJson::new).collect::<Result<_, _>>().map_err(|error| Problem::internal(&error))
 }

@@ -6,7 +6,6 @@ use muster_control::{
     ObjectId, PolicyBody, PolicyId, RoleId, RuleId, RuleText, SecurityChange, SecurityObject, ShortText, UserId,
 };
 use serde::Serialize;
-use serde::ser::Serializer;
 
 use super::object_kind::ObjectKind;
 
@@ -91,20 +90,6 @@ impl ObjectType for Rule {
 
     fn removal(ids: Option<Vec<u64>>) -> SecurityChange {
         SecurityChange::RemoveRules(ids.map(|ids| ids.into_iter().map(RuleId::new).collect()))
-    }
-}
-
-/// An object of any kind, with its links.
-pub(crate) struct Shown<'a>(pub(crate) &'a SecurityObject);
-
-impl Serialize for Shown<'_> {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        match self.0 {
-            SecurityObject::User { .. } => User::from_object(self.0).serialize(serializer),
-            SecurityObject::Role { .. } => Role::from_object(self.0).serialize(serializer),
-            SecurityObject::Policy { .. } => Policy::from_object(self.0).serialize(serializer),
-            SecurityObject::Rule { .. } => Rule::from_object(self.0).serialize(serializer),
-        }
     }
 }
 

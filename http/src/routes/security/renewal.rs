@@ -3,8 +3,9 @@
 use std::sync::Arc;
 
 use axum::extract::State;
+use muster_api::Confirmation;
+use muster_api::security::RenewedToken;
 use muster_control::{Change, EndLogin, Millis};
-use serde::Serialize;
 
 use crate::app::App;
 use crate::extract::body::NoBody;
@@ -12,7 +13,6 @@ use crate::extract::read_context::ReadContext;
 use crate::extract::write_context::WriteContext;
 use crate::request::params::{NoParams, Params};
 use crate::response::api_response::ApiResponse;
-use crate::response::envelope::Confirmation;
 use crate::response::problem::Problem;
 
 /// Returns a new token for the caller's login.
@@ -21,17 +21,12 @@ pub(in crate::routes) async fn renew(
     State(app): State<Arc<App>>,
     _: Params<NoParams>,
     _: NoBody,
-) -> Result<ApiResponse, Problem> {
-    #[derive(Serialize)]
-    struct Renewed {
-        token: String,
-        index: u64,
-    }
+) -> Result<ApiResponse<RenewedToken>, Problem> {
     caller.require_linearizable()?;
     let (control, index) = (&caller.view.control, caller.view.index);
     let token = app.tokens.renew(control, caller.claims(), control.clock().as_secs());
     let token = token.map_err(|problem| problem.at(index))?;
-    ApiResponse::json(index, &Renewed { token, index: index.get() })
+    ApiResponse::new(index, &RenewedToken { token, index: index.get() })
 }
 
 /// Ends the caller's login, with its earlier and renewed tokens. Other logins of the user stay valid.
@@ -40,10 +35,10 @@ pub(in crate::routes) async fn end(
     State(app): State<Arc<App>>,
     _: Params<NoParams>,
     _: NoBody,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Confirmation>, Problem> {
     let claims = writer.claims();
     let token_lifetime = Millis::from_secs(claims.exp.saturating_sub(claims.nbf));
     let end = EndLogin { user: writer.user().clone(), login: claims.login(), token_lifetime };
     let index = app.propose_whole(&writer, Change::EndLogin(end)).await?;
-    ApiResponse::json(index, &Confirmation::new("The login has ended"))
+    ApiResponse::new(index, &Confirmation::new("The login has ended"))
 }

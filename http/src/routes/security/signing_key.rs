@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use axum::extract::State;
+use muster_api::Confirmation;
 use muster_control::{Outcome, ReplacementCause};
 use muster_raft::Proposed;
 
@@ -13,7 +14,6 @@ use crate::extract::propose::unexpected;
 use crate::extract::write_context::WriteContext;
 use crate::request::params::{NoParams, Params};
 use crate::response::api_response::ApiResponse;
-use crate::response::envelope::Confirmation;
 use crate::response::problem::Problem;
 
 /// Request data for the comparison of requests with the same idempotency key. The change itself has a new signing key
@@ -26,12 +26,12 @@ pub(in crate::routes) async fn replace_signing_key(
     State(app): State<Arc<App>>,
     _: Params<NoParams>,
     _: NoBody,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Confirmation>, Problem> {
     let change = replacement(ReplacementCause::Request)?;
     let Proposed { index, outcome } = app.propose_for(&writer, REQUEST, change).await?;
     match outcome {
         Outcome::Done => {
-            ApiResponse::json(index, &Confirmation::new("The signing key was replaced. All users must log in again."))
+            ApiResponse::new(index, &Confirmation::new("The signing key was replaced. All users must log in again."))
         }
         other => Err(unexpected(other, index)),
     }

@@ -4,9 +4,9 @@
 use std::sync::Arc;
 
 use axum::extract::State;
+use muster_api::Confirmation;
+use muster_api::security::{NewConfig, SecuritySettings};
 use muster_control::{Action, Change, Resource, SecurityChange};
-use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 
 use crate::app::App;
 use crate::extract::body::Json;
@@ -14,28 +14,19 @@ use crate::extract::read_context::ReadContext;
 use crate::extract::write_context::WriteContext;
 use crate::request::params::{NoParams, Params};
 use crate::response::api_response::ApiResponse;
-use crate::response::envelope::Confirmation;
 use crate::response::problem::Problem;
 
 /// Returns the settings.
-pub(in crate::routes) async fn show(caller: ReadContext, _: Params<NoParams>) -> Result<ApiResponse, Problem> {
-    #[derive(Serialize)]
-    struct Config {
-        strict_permissions: bool,
-        index: u64,
-    }
+pub(in crate::routes) async fn show(
+    caller: ReadContext,
+    _: Params<NoParams>,
+) -> Result<ApiResponse<SecuritySettings>, Problem> {
     caller.authorize(Action::SecurityReadConfig, Resource::Nothing)?;
     let (index, security) = (caller.view.index, caller.view.control.security());
-    ApiResponse::json(index, &Config { strict_permissions: security.has_strict_permissions(), index: index.get() })
-}
-
-/// The body of `PUT /v1/security/config`.
-#[derive(Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub(in crate::routes) struct NewConfig {
-    /// Whether permissions are strict. The key of an agent then requires `agent:export`. Callers can then change only
-    /// users, roles, policies and rules with no more permissions than their own. Only administrators can turn this off.
-    strict_permissions: bool,
+    ApiResponse::new(
+        index,
+        &SecuritySettings { strict_permissions: security.has_strict_permissions(), index: index.get() },
+    )
 }
 
 /// Changes the settings.
@@ -44,9 +35,9 @@ pub(in crate::routes) async fn change(
     State(app): State<Arc<App>>,
     _: Params<NoParams>,
     Json(NewConfig { strict_permissions }): Json<NewConfig>,
-) -> Result<ApiResponse, Problem> {
+) -> Result<ApiResponse<Confirmation>, Problem> {
     let change = Change::Security(SecurityChange::SetStrictPermissions(strict_permissions));
     let index = app.propose_whole(&writer, change).await?;
     let state = if strict_permissions { "on" } else { "off" };
-    ApiResponse::json(index, &Confirmation::new(format!("Strict permissions are {state}")))
+    ApiResponse::new(index, &Confirmation::new(format!("Strict permissions are {state}")))
 }

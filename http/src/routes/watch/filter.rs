@@ -39,13 +39,13 @@ impl EventKind {
 /// Filter of a client. Each condition applies only to objects that have the property: agents, sessions and deliveries
 /// have an agent and groups, and groups have their name. All other objects pass.
 #[derive(Clone, Debug)]
-pub(super) struct Wanted {
+pub(super) struct EventFilter {
     kinds: Vec<EventKind>,
     agents: Option<Vec<AgentId>>,
     groups: Option<Vec<GroupName>>,
 }
 
-impl Wanted {
+impl EventFilter {
     /// Returns the filter that selects everything.
     pub(super) fn all() -> Self {
         Self { kinds: EventKind::ALL.to_vec(), agents: None, groups: None }
@@ -88,6 +88,6 @@ impl Wanted {
     }
 
     fn has_any(&self, groups: &[GroupName]) -> bool {
-        self.groups.as_ref().is_none_or(|wanted| groups.iter().any(|group| wanted.contains(group)))
+        self.groups.as_ref().is_none_or(|selected| groups.iter().any(|group| selected.contains(group)))
     }
 }

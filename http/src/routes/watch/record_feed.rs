@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep};
 
 use super::EventPosition;
 use super::event_data::{EventBuilder, Scopes};
-use super::filter::Wanted;
+use super::filter::EventFilter;
 use super::records::{Record, RecordBatch, RecordKind, RecordPosition};
 
 /// Number of records after which a batch ends. It can exceed this number by the objects of one step.
@@ -36,7 +36,7 @@ pub struct RecordFeed {
     changes: ChangeFeedReader,
     /// Entry whose events were returned in part.
     current: Option<EntryChanges>,
-    wanted: Wanted,
+    filter: EventFilter,
     scopes: Scopes,
     /// Whether the log is known to contain the position.
     is_checked: bool,
@@ -56,7 +56,7 @@ impl RecordFeed {
             kind,
             position,
             current: None,
-            wanted: Wanted::all(),
+            filter: EventFilter::all(),
             scopes: Scopes::of(&Permissions::default()), // the permissions of the cluster itself
             is_checked: false,
             reports_gaps: after.is_some(),
@@ -122,7 +122,7 @@ impl RecordFeed {
         self.reported = tail.displaced;
         let sent = RecordPosition(self.position);
         self.position = EventPosition::whole(view.index);
-        let ids = (0..tail.records.len()).map(|place| id(&tail.records, place));
+        let ids = (0..tail.records.len()).map(|offset| id(&tail.records, offset));
         for (id, record) in ids.zip(&tail.records) {
             if RecordPosition(id) <= sent {
                 continue; // the last batch ended within this entry
@@ -172,12 +172,12 @@ impl RecordFeed {
     /// Adds the events for the next objects of an entry.
     fn read(&mut self, entry: EntryChanges, records: &mut Vec<Record>) {
         let view = self.replica.view(); // contains the entry, because the change feed comes after the view
-        let builder = EventBuilder { control: &view.control, wanted: &self.wanted, scopes: &self.scopes };
+        let builder = EventBuilder { control: &view.control, filter: &self.filter, scopes: &self.scopes };
         let from = self.position.objects.filter(|_| self.position.index == entry.index).unwrap_or(0);
         let to = entry.objects.len().min(from + STEP_OBJECTS);
         for (number, object) in entry.objects.iter().enumerate().take(to).skip(from) {
             let position = EventPosition { index: entry.index, objects: Some(number + 1) };
-            match builder.tell(object) {
+            match builder.build(object) {
                 Ok(Some(event)) => records.push(Record::new(position, entry.at, event.kind.as_str(), &event.data)),
                 Ok(None) => {}
                 Err(error) => tracing::error!(%error, %position, "an event cannot be written as JSON"),
@@ -194,10 +194,10 @@ impl RecordFeed {
 
 /// Returns the id of one of these audit records, which are all records of their entries. Usually it is the log index. But
 /// retention policies add records to any entry, so an entry can have several ones: `17.1`, `17.2` and, for the last, `17`.
-fn id(records: &[&AuditRecord], place: usize) -> EventPosition {
-    let index = records[place].index;
-    let is_last = records.get(place + 1).is_none_or(|next| next.index != index);
-    let number = records[..=place].iter().rev().take_while(|record| record.index == index).count();
+fn id(records: &[&AuditRecord], offset: usize) -> EventPosition {
+    let index = records[offset].index;
+    let is_last = records.get(offset + 1).is_none_or(|next| next.index != index);
+    let number = records[..=offset].iter().rev().take_while(|record| record.index == index).count();
     EventPosition { index, objects: (!is_last).then_some(number) }
 }
 
@@ -221,7 +221,7 @@ mod tests {
         };
         let records = [16, 17, 17, 17, 18].map(record);
         let records: Vec<&AuditRecord> = records.iter().collect();
-        let ids: Vec<_> = (0..records.len()).map(|place| id(&records, place).to_string()).collect();
+        let ids: Vec<_> = (0..records.len()).map(|offset| id(&records, offset).to_string()).collect();
         assert_eq!(ids, ["16", "17.1", "17.2", "17", "18"], "the position 17 means after the whole entry");
     }
 }

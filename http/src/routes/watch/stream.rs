@@ -8,14 +8,15 @@ use std::time::Duration;
 use axum::body::Body;
 use bytes::Bytes;
 use futures_util::stream;
+use muster_api::watch::{EndReason, WatchEnd, WatchRevision};
 use muster_control::{LogIndex, ObjectChange, Security};
 use muster_raft::{ChangeFeedReader, EntryChanges, FeedItem, View};
-use serde_json::{Value, json};
+use serde::Serialize;
 use tokio::time::{Interval, MissedTickBehavior, interval};
 
 use super::EventPosition;
 use super::event_data::{EventBuilder, Scopes, cost};
-use super::filter::Wanted;
+use super::filter::EventFilter;
 use crate::app::App;
 use crate::auth::token::Claims;
 use crate::extract::read_context::ReadContext;
@@ -32,52 +33,52 @@ const BATCH_OBJECTS: usize = 500;
 /// A client of `/v1/watch`.
 pub(super) struct Watcher {
     app: Arc<App>,
-    follower: ChangeFeedReader,
+    changes: ChangeFeedReader,
     claims: Arc<Claims>,
-    wanted: Arc<Wanted>,
+    filter: Arc<EventFilter>,
     scopes: Scopes,
     /// Security state with which the token was last checked.
     security: Security,
     /// Position after the last event that was sent.
-    place: EventPosition,
+    position: EventPosition,
     /// Entry that is partly sent, and the number of its next object.
     current: Option<(EntryChanges, usize)>,
     heartbeat: Interval,
     state: State,
-    _turn: Reservation,
-    _under_way: InFlightGuard,
+    _reservation: Reservation,
+    _in_flight: InFlightGuard,
 }
 
 #[derive(PartialEq, Eq)]
 enum State {
     Starting,
-    Telling,
+    Streaming,
     Ended,
 }
 
 impl Watcher {
-    /// Creates the stream of a client that has received all events up to `place`.
+    /// Creates the stream of a client that has received all events up to `position`.
     pub(super) fn new(
         app: Arc<App>,
         caller: &ReadContext,
-        wanted: Wanted,
-        place: EventPosition,
-        turn: Reservation,
+        filter: EventFilter,
+        position: EventPosition,
+        reservation: Reservation,
     ) -> Self {
         let mut heartbeat = interval(HEARTBEAT);
         heartbeat.set_missed_tick_behavior(MissedTickBehavior::Delay);
         Self {
-            follower: app.replica().follow(place.before()),
+            changes: app.replica().follow(position.before()),
             claims: Arc::clone(caller.claims()),
-            wanted: Arc::new(wanted),
+            filter: Arc::new(filter),
             scopes: Scopes::of(caller.rights()),
             security: caller.view.control.security().clone(),
-            place,
+            position,
             current: None,
             heartbeat,
             state: State::Starting,
-            _turn: turn,
-            _under_way: InFlightGuard::new(&app.metrics.watchers),
+            _reservation: reservation,
+            _in_flight: InFlightGuard::new(&app.metrics.watchers),
             app,
         }
     }
@@ -94,116 +95,118 @@ impl Watcher {
     async fn next(&mut self) -> Option<Bytes> {
         match self.state {
             State::Starting => {
-                self.state = State::Telling;
-                return Some(self.event("start", json!({"revision": self.place.before().next().get()})));
+                self.state = State::Streaming;
+                return Some(self.event("start", &WatchRevision { revision: self.position.before().next().get() }));
             }
-            State::Telling => {}
+            State::Streaming => {}
             State::Ended => return None,
         }
         loop {
             let view = self.app.replica().view();
-            if let Err(reason) = self.admit(&view) {
+            if let Err(reason) = self.authorize(&view) {
                 return Some(self.end(reason));
             }
             if let Some((entry, from)) = self.current.take() {
-                match self.tell(view, entry, from).await {
-                    Ok(told) if told.is_empty() => continue,
-                    Ok(told) => return Some(told.into()),
-                    Err(_) => return Some(self.end("unavailable")),
+                match self.build_events(view, entry, from).await {
+                    Ok(events) if events.is_empty() => continue,
+                    Ok(events) => return Some(events.into()),
+                    Err(_) => return Some(self.end(EndReason::Unavailable)),
                 }
             }
-            let good_for = Duration::from_secs(self.claims.exp.saturating_sub(self.app.replica().now().as_secs()));
+            let lifetime = Duration::from_secs(self.claims.exp.saturating_sub(self.app.replica().now().as_secs()));
             tokio::select! {
                 biased;
-                () = self.app.stopping.cancelled() => return Some(self.end("node_stops")),
-                followed = self.follower.next() => match followed {
-                    None => return Some(self.end("node_stops")),
-                    Some(FeedItem::Nothing(index)) => self.place = EventPosition::whole(index),
+                () = self.app.stopping.cancelled() => return Some(self.end(EndReason::NodeStops)),
+                item = self.changes.next() => match item {
+                    None => return Some(self.end(EndReason::NodeStops)),
+                    Some(FeedItem::Nothing(index)) => self.position = EventPosition::whole(index),
                     Some(FeedItem::Gap(index)) => {
-                        self.place = EventPosition::whole(index);
-                        return Some(self.event("gap", json!({"revision": index.get()})));
+                        self.position = EventPosition::whole(index);
+                        return Some(self.event("gap", &WatchRevision { revision: index.get() }));
                     }
                     Some(FeedItem::Changed(entry)) => {
-                        let told = self.place.objects.filter(|_| self.place.index == entry.index);
-                        self.current = Some((entry, told.unwrap_or(0)));
+                        let sent = self.position.objects.filter(|_| self.position.index == entry.index);
+                        self.current = Some((entry, sent.unwrap_or(0)));
                     }
                 },
-                _ = self.heartbeat.tick() => return Some(format!(":\nid: {}\n\n", self.place).into()),
-                () = tokio::time::sleep(good_for) => {}
+                _ = self.heartbeat.tick() => return Some(format!(":\nid: {}\n\n", self.position).into()),
+                () = tokio::time::sleep(lifetime) => {}
             }
         }
     }
 
     /// Checks the token and the permissions of the client with the newest state.
-    fn admit(&mut self, view: &View) -> Result<(), &'static str> {
+    fn authorize(&mut self, view: &View) -> Result<(), EndReason> {
         if self.app.replica().now().as_secs() >= self.claims.exp {
-            return Err("token_expired");
+            return Err(EndReason::TokenExpired);
         }
         if self.claims.has_ended(&view.control) {
-            return Err("token_revoked");
+            return Err(EndReason::TokenRevoked);
         }
         let security = view.control.security();
         if !security.is_same(&self.security) {
-            let rights = self.app.tokens.admit(&self.claims, &view.control).map_err(|_| "token_revoked")?;
-            self.scopes = Scopes::of(&rights);
+            let permissions =
+                self.app.tokens.admit(&self.claims, &view.control).map_err(|_| EndReason::TokenRevoked)?;
+            self.scopes = Scopes::of(&permissions);
             self.security = security.clone();
         }
         Ok(())
     }
 
     /// Returns the events for the next objects of an entry.
-    async fn tell(&mut self, view: View, entry: EntryChanges, from: usize) -> Result<String, Problem> {
+    async fn build_events(&mut self, view: View, entry: EntryChanges, from: usize) -> Result<String, Problem> {
         let from = from.min(entry.objects.len());
         let to = entry.objects.len().min(from + BATCH_OBJECTS);
-        let (objects, wanted, scopes) = (Arc::clone(&entry.objects), Arc::clone(&self.wanted), self.scopes.clone());
+        let (objects, filter, scopes) = (Arc::clone(&entry.objects), Arc::clone(&self.filter), self.scopes.clone());
         let cost = cost(&view.control, &scopes, &objects[from..to]);
         let index = entry.index;
         let is_whole = to == objects.len();
-        let tell = move |view: &View| {
-            let teller = EventBuilder { control: &view.control, wanted: &wanted, scopes: &scopes };
-            write(&teller, index, &objects[..to], from, is_whole).map_err(|error| Problem::internal(&error))
+        let build_events = move |view: &View| {
+            let builder = EventBuilder { control: &view.control, filter: &filter, scopes: &scopes };
+            write(&builder, index, &objects[..to], from, is_whole).map_err(|error| Problem::internal(&error))
         };
-        let told = self.app.scan(view, cost, tell).await?;
-        self.place = if is_whole { EventPosition::whole(index) } else { EventPosition { index, objects: Some(to) } };
+        let events = self.app.scan(view, cost, build_events).await?;
+        self.position = if is_whole { EventPosition::whole(index) } else { EventPosition { index, objects: Some(to) } };
         self.current = (!is_whole).then_some((entry, to));
         tokio::task::yield_now().await; // lets other tasks run before the next part of a long entry
-        Ok(told)
+        Ok(events)
     }
 
-    fn event(&self, name: &str, data: Value) -> Bytes {
-        written(self.place, name, &data.to_string()).into()
+    fn event(&self, name: &str, data: &impl Serialize) -> Bytes {
+        format_event(self.position, name, &serde_json::to_string(data).expect("the data has no map")).into()
     }
 
-    fn end(&mut self, reason: &str) -> Bytes {
+    fn end(&mut self, reason: EndReason) -> Bytes {
         self.state = State::Ended;
-        self.event("end", json!({"reason": reason}))
+        self.event("end", &WatchEnd { reason })
     }
 }
 
 /// Returns the events for `objects`, starting at number `from`. If `is_whole` is true, they end the entry, and the last
 /// event has the index of the entry as its id.
 fn write(
-    teller: &EventBuilder<'_>,
+    builder: &EventBuilder<'_>,
     index: LogIndex,
     objects: &[ObjectChange],
     from: usize,
     is_whole: bool,
 ) -> serde_json::Result<String> {
-    let mut told = Vec::new();
+    let mut events = Vec::new();
     for (number, object) in objects.iter().enumerate().skip(from) {
-        told.extend(teller.tell(object)?.map(|told| (number + 1, told)));
+        events.extend(builder.build(object)?.map(|event| (number + 1, event)));
     }
-    let last = told.len();
+    let last = events.len();
     let mut text = String::new();
-    for (count, (number, told)) in told.into_iter().enumerate() {
+    for (count, (number, event)) in events.into_iter().enumerate() {
         let is_last = is_whole && count + 1 == last;
-        let place = if is_last { EventPosition::whole(index) } else { EventPosition { index, objects: Some(number) } };
-        text.push_str(&written(place, told.kind.as_str(), &told.data));
+        let position =
+            if is_last { EventPosition::whole(index) } else { EventPosition { index, objects: Some(number) } };
+        text.push_str(&format_event(position, event.kind.as_str(), &event.data));
     }
     Ok(text)
 }
 
-fn written(id: EventPosition, name: &str, data: &str) -> String {
+fn format_event(id: EventPosition, name: &str, data: &str) -> String {
     let mut text = String::with_capacity(data.len() + 64);
     write!(text, "id: {id}\nevent: {name}\ndata: {data}\n\n").expect("writing to a string cannot fail");
     text

@@ -3,47 +3,19 @@
 use std::collections::BTreeMap;
 
 use muster_api::ApiTimestamp;
+use muster_api::agents::{self as api, DueAgent, RetentionPolicies, RetentionPreview};
 use muster_control::{
     Action, Agent, Control, GroupName, Millis, Retention, RetentionPolicy, RetentionState, Scope, Timestamp,
 };
 use muster_raft::View;
-use serde::Serialize;
 
 use super::is_visible;
 use crate::extract::read_context::ReadContext;
 use crate::list::Page;
-use crate::response::api_response::ApiResponse;
-use crate::response::envelope::Id;
 use crate::response::problem::Problem;
 
 /// Time for which a preview looks ahead.
 const AHEAD: Millis = Millis::from_secs(7 * 86_400);
-
-/// A policy, with the number of agents that it will remove. Only agents that the caller may read count.
-#[derive(Serialize)]
-struct ShownPolicy<'a> {
-    /// `None` for the policy for all agents.
-    group: Option<&'a str>,
-    disconnected_for: Option<String>,
-    never_connected_for: Option<String>,
-    max_percent: u8,
-    paused_since: Option<ApiTimestamp>,
-    /// Agents whose time is over.
-    due: usize,
-    /// These agents, and those whose time ends within 7 days.
-    due_within_7_days: usize,
-}
-
-/// An agent that a policy will remove.
-#[derive(Serialize)]
-struct DueAgent<'a> {
-    id: Id,
-    name: &'a str,
-    status: &'static str,
-    /// Time from which the agent is removed, unless the policy is paused. It has not passed: an agent whose time is over
-    /// is removed at the next check.
-    due_at: ApiTimestamp,
-}
 
 /// Agents that one policy will remove, in the order of the time from which they are due.
 type Due<'a> = Vec<(Timestamp, &'a Agent)>;
@@ -71,38 +43,29 @@ fn due<'a>(control: &'a Control, retention: &Retention, scope: &Scope) -> BTreeM
     due
 }
 
-impl<'a> ShownPolicy<'a> {
-    fn new(state: &'a RetentionState, due: &[(Timestamp, &Agent)], now: Timestamp) -> Self {
-        let RetentionPolicy { group, disconnected_for, never_connected_for, max_percent } = &state.policy;
-        Self {
-            group: group.as_ref().map(GroupName::as_str),
-            disconnected_for: disconnected_for.map(Millis::to_short_text),
-            never_connected_for: never_connected_for.map(Millis::to_short_text),
-            max_percent: *max_percent,
-            paused_since: state.paused_since.map(ApiTimestamp::millis),
-            due: due.iter().filter(|(at, _)| *at <= now).count(),
-            due_within_7_days: due.len(),
-        }
+fn with_counts(state: &RetentionState, due: &[(Timestamp, &Agent)], now: Timestamp) -> api::RetentionPolicy {
+    let RetentionPolicy { group, disconnected_for, never_connected_for, max_percent } = &state.policy;
+    api::RetentionPolicy {
+        group: group.as_ref().map(GroupName::to_string),
+        disconnected_for: disconnected_for.map(Millis::to_short_text),
+        never_connected_for: never_connected_for.map(Millis::to_short_text),
+        max_percent: *max_percent,
+        paused_since: state.paused_since.map(ApiTimestamp::millis),
+        due: due.iter().filter(|(at, _)| *at <= now).count(),
+        due_within_7_days: due.len(),
     }
 }
 
 /// Lists the policies.
-pub(super) fn list(view: &View, scope: &Scope) -> Result<ApiResponse, Problem> {
-    #[derive(Serialize)]
-    struct Body<'a> {
-        policies: Vec<ShownPolicy<'a>>,
-        /// Time of the next check. Agents that are due are removed then.
-        next_check: Option<ApiTimestamp>,
-        index: u64,
-    }
+pub(super) fn list(view: &View, scope: &Scope) -> RetentionPolicies {
     let control = &*view.control;
     let retention = control.retention();
     let due = due(control, retention, scope);
     let due_for = |group: &Option<GroupName>| due.get(group).map(Vec::as_slice).unwrap_or_default();
     let states = retention.states().filter(|state| is_visible(&state.policy, scope));
-    let policies = states.map(|state| ShownPolicy::new(state, due_for(&state.policy.group), control.clock())).collect();
+    let policies = states.map(|state| with_counts(state, due_for(&state.policy.group), control.clock())).collect();
     let next_check = retention.next_check().map(ApiTimestamp::millis);
-    ApiResponse::json(view.index, &Body { policies, next_check, index: view.index.get() })
+    RetentionPolicies { policies, next_check, index: view.index.get() }
 }
 
 /// Shows the policy for a group and the agents that it will remove: the stored policy, or `instead`.
@@ -115,16 +78,7 @@ pub(super) fn show(
     group: Option<&GroupName>,
     scope: &Scope,
     page: Page,
-) -> Result<ApiResponse, Problem> {
-    #[derive(Serialize)]
-    struct Body<'a> {
-        policy: ShownPolicy<'a>,
-        agents: Vec<DueAgent<'a>>,
-        /// Time until which no agent is removed, because all nodes started recently.
-        waits_until: Option<ApiTimestamp>,
-        total: usize,
-        index: u64,
-    }
+) -> Result<RetentionPreview, Problem> {
     let control = &*view.control;
     let retention = instead.map_or_else(|| control.retention().clone(), |new| control.retention().with(new.clone()));
     let missing = || Problem::nothing_there("there is no such retention policy").at(view.index);
@@ -132,18 +86,18 @@ pub(super) fn show(
     let state = state.ok_or_else(missing)?;
     let due = due(control, &retention, scope).remove(&group.cloned()).unwrap_or_default();
     let now = control.clock();
-    let policy = ShownPolicy::new(state, &due, now);
+    let policy = with_counts(state, &due, now);
     let begins_at = control.removals_begin_at(now);
     // Another policy also changes the time of the next check.
     let next_check = retention.next_check().filter(|_| instead.is_none());
     let earliest = begins_at.max(next_check.unwrap_or(now)).max(now);
     let waits_until = Some(begins_at).filter(|begins_at| *begins_at > now).map(ApiTimestamp::millis);
     let agents = page.of(due.iter()).map(|(at, agent)| DueAgent {
-        id: Id(agent.id),
-        name: agent.name.as_str(),
-        status: agent.shown_status().as_str(),
+        id: agent.id.to_string(),
+        name: agent.name.to_string(),
+        status: agent.shown_status().as_str().to_owned(),
         due_at: ApiTimestamp::millis(earliest.max(*at)),
     });
     let (agents, total) = (agents.collect(), due.len());
-    ApiResponse::json(view.index, &Body { policy, agents, waits_until, total, index: view.index.get() })
+    Ok(RetentionPreview { policy, agents, waits_until, total, index: view.index.get() })
 }

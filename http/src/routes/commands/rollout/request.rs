@@ -1,15 +1,12 @@
-//! The body of `POST /v1/commands`.
+//! Converts the body of `POST /v1/commands` to a change.
 
 use std::collections::BTreeSet;
 
+use muster_api::commands::{self as api, NewCommand, NewCommandKind, PackageType, Targets, UpgradeTo};
 use muster_control::{
     AgentVersion, CommandKind, FailureThreshold, GroupName, IssueCommand, Millis, NodeName, Offline, PackageKind,
     RollOut, RolloutPlan, Selector, Shared, Timestamp, Upgrade, UserName,
 };
-use schemars::JsonSchema;
-use serde::de::{Deserializer, Error as _};
-use serde::{Deserialize, Serialize};
-use serde_json::Value;
 
 use crate::request::format;
 use crate::request::params::{AgentList, AgentRef, Segment as _};
@@ -30,111 +27,26 @@ const MAX_DURATION: Millis = Millis::from_secs(30 * 86_400);
 /// Maximum number of groups or nodes in a selector, including duplicates.
 const NAMES_LIMIT: usize = 1_000;
 
-/// A new command.
-//
-// Equal requests must have the same serialization, because it is compared for requests with the same idempotency key.
-#[derive(Deserialize, Serialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub(in crate::routes) struct Body {
-    kind: Kind,
-    selector: Targets,
-    /// Maximum number of deliveries in progress at a time. Default: no limit.
-    max_in_flight: Option<u32>,
-    /// Number of failed deliveries that stops the command, or their percentage, such as `"5%"`. Default: no limit.
-    stop_after_failures: Option<Bound>,
-    /// Number of agents that receive the command first. If one of them fails, the command stops. Default: none.
-    canary: Option<u32>,
-    /// Time at which the command starts. Default: at once.
-    not_before: Option<String>,
-    /// Time at which unsent deliveries expire, at most 30 days from now. Default: one hour after the start, or one day for
-    /// an upgrade to Wazuh 5.x.
-    deadline: Option<String>,
-    /// What happens to agents that are not connected: `fail` (default) leaves them out, `wait` waits for them until the
-    /// deadline.
-    #[serde(default, deserialize_with = "offline")]
-    offline: Option<Away>,
-    /// Release to install. Required for upgrades, and not allowed for other commands.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    upgrade: Option<UpgradeTo>,
-}
-
-#[derive(Clone, Copy, Deserialize, Serialize, JsonSchema)]
-#[serde(rename_all = "snake_case")]
-enum Kind {
-    Restart,
-    Reconnect,
-    Upgrade,
-}
-
-/// Release to install.
-#[derive(Deserialize, Serialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-struct UpgradeTo {
-    /// Version such as `v4.14.9`. Default: the version of the manager. For a version of Wazuh 5.x, the response lists the
-    /// agents that could not use the cluster afterwards, and the command leaves them out.
-    version: Option<String>,
-    /// Also upgrades agents that already have the version, and accepts a 4.x version newer than that of the manager.
-    #[serde(default)]
-    force: bool,
-    /// Package format of the installed agents.
-    package_type: Option<Packed>,
-}
-
-#[derive(Clone, Copy, Deserialize, Serialize, JsonSchema)]
-#[serde(rename_all = "snake_case")]
-enum Packed {
-    Deb,
-    Rpm,
-}
-
-impl UpgradeTo {
-    fn read(&self, manager: AgentVersion) -> Result<Upgrade, Problem> {
-        let version = self.version.as_deref();
-        if version.is_some_and(|text| !(format::VERSION.accepts)(text)) {
-            return Err(Problem::schema("upgrade.version must have the form v4.14.9"));
-        }
-        let kind = self.package_type.map(|packed| match packed {
-            Packed::Deb => PackageKind::Deb,
-            Packed::Rpm => PackageKind::Rpm,
-        });
-        RequestedRelease::new(version, self.force, kind)?.under_or_wazuh_5(manager).map(Upgrade::Release)
+fn release(upgrade: &UpgradeTo, manager: AgentVersion) -> Result<Upgrade, Problem> {
+    let version = upgrade.version.as_deref();
+    if version.is_some_and(|text| !(format::VERSION.accepts)(text)) {
+        return Err(Problem::schema("upgrade.version must have the form v4.14.9"));
     }
+    let kind = upgrade.package_type.map(|package_type| match package_type {
+        PackageType::Deb => PackageKind::Deb,
+        PackageType::Rpm => PackageKind::Rpm,
+    });
+    RequestedRelease::new(version, upgrade.force, kind)?.under_or_wazuh_5(manager).map(Upgrade::Release)
 }
 
-/// Selects the target agents. Exactly one field must be set.
-#[derive(Deserialize, Serialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-struct Targets {
-    /// `true` selects all agents.
-    all: Option<bool>,
-    /// Ids of agents.
-    agents: Option<Vec<String>>,
-    /// Names of groups. Selects their members.
-    groups: Option<Vec<String>>,
-    /// Names of nodes. Selects the agents that are connected to them.
-    nodes: Option<Vec<String>>,
-    /// Query in the language of the parameter `q` of `GET /agents`.
-    q: Option<String>,
-}
-
-/// A number of failures, or a percentage such as `"5%"`.
-#[derive(Deserialize, Serialize, JsonSchema)]
-#[serde(untagged, expecting = "stop_after_failures must be a number from 1, or a percentage from \"1%\" to \"100%\"")]
-enum Bound {
-    Count(u32),
-    Share(String),
-}
-
-impl Bound {
-    fn read(&self) -> Result<FailureThreshold, Problem> {
-        let bound = match self {
-            Self::Count(count) => Some(FailureThreshold::Count(*count)).filter(|_| *count > 0),
-            Self::Share(share) => percent(share).map(FailureThreshold::Percent),
-        };
-        let wrong =
-            || Problem::schema("stop_after_failures must be a number from 1, or a percentage from \"1%\" to \"100%\"");
-        bound.ok_or_else(wrong)
-    }
+fn failure_threshold(threshold: &api::FailureThreshold) -> Result<FailureThreshold, Problem> {
+    let parsed = match threshold {
+        api::FailureThreshold::Count(count) => Some(FailureThreshold::Count(*count)).filter(|_| *count > 0),
+        api::FailureThreshold::Percent(share) => percent(share).map(FailureThreshold::Percent),
+    };
+    let wrong =
+        || Problem::schema("stop_after_failures must be a number from 1, or a percentage from \"1%\" to \"100%\"");
+    parsed.ok_or_else(wrong)
 }
 
 fn percent(share: &str) -> Option<u8> {
@@ -142,107 +54,91 @@ fn percent(share: &str) -> Option<u8> {
     number.parse().ok().filter(|percent| (1..=100).contains(percent))
 }
 
-#[derive(Clone, Copy, Deserialize, Serialize, JsonSchema)]
-#[serde(rename_all = "snake_case")]
-enum Away {
-    Fail,
-    Wait,
-}
-
-/// Reads `offline`. Its name suggests a boolean, so the error names the keywords.
-fn offline<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Away>, D::Error> {
-    let value = Value::deserialize(deserializer)?;
-    let away = Option::<Away>::deserialize(&value);
-    away.map_err(|_| D::Error::custom(format_args!("expected \"fail\" or \"wait\", found {value}")))
-}
-
 /// Target agents of the request.
 pub(super) enum TargetSpec {
     /// A selector that is resolved when the change is applied.
-    There(Selector),
+    Selector(Selector),
     /// Listed agents. The list may contain ids that no agent can have.
     Listed(AgentList),
     /// Agents that match a query, and its text.
-    Like(Box<Filter>, String),
+    Query(Box<Filter>, String),
 }
 
-impl Body {
-    /// Converts the request to a change at the time `now`, for this version of the manager. The selector is resolved
-    /// later.
-    ///
-    /// # Errors
-    /// If the request is invalid.
-    pub(super) fn into_order(
-        self,
-        issuer: &UserName,
-        manager: AgentVersion,
-        now: Timestamp,
-    ) -> Result<(RollOut, TargetSpec), Problem> {
-        let (kind, upgrade) = match (self.kind, &self.upgrade) {
-            (Kind::Restart, None) => (CommandKind::Restart, None),
-            (Kind::Reconnect, None) => (CommandKind::Reconnect, None),
-            (Kind::Upgrade, Some(upgrade)) => (CommandKind::Upgrade, Some(Shared::new(upgrade.read(manager)?))),
-            _ => return Err(Problem::schema("upgrade is required for kind upgrade, and invalid otherwise")),
-        };
-        let migrates = upgrade.as_ref().is_some_and(|upgrade| upgrade.installs_wazuh_5());
-        let plan = self.plan(now, if migrates { MIGRATE_WITHIN } else { SEND_WITHIN })?;
-        let nobody = Selector::Agents(Vec::new());
-        let order = IssueCommand::new(kind, nobody, Some(issuer.clone()), plan.deadline.since(now));
-        Ok((RollOut { order: IssueCommand { upgrade, ..order }, plan }, self.selector.read()?))
-    }
-
-    fn plan(&self, now: Timestamp, send_within: Millis) -> Result<RolloutPlan, Problem> {
-        if self.max_in_flight == Some(0) || self.canary == Some(0) {
-            return Err(Problem::schema("max_in_flight and canary must be at least 1, or missing"));
+/// Converts the request to a change at the time `now`, for this version of the manager. The selector is resolved
+/// later.
+///
+/// # Errors
+/// If the request is invalid.
+pub(super) fn to_change(
+    body: NewCommand,
+    issuer: &UserName,
+    manager: AgentVersion,
+    now: Timestamp,
+) -> Result<(RollOut, TargetSpec), Problem> {
+    let (kind, upgrade) = match (body.kind, &body.upgrade) {
+        (NewCommandKind::Restart, None) => (CommandKind::Restart, None),
+        (NewCommandKind::Reconnect, None) => (CommandKind::Reconnect, None),
+        (NewCommandKind::Upgrade, Some(upgrade)) => {
+            (CommandKind::Upgrade, Some(Shared::new(release(upgrade, manager)?)))
         }
-        let not_before = self.not_before.as_deref().map(timestamp::read).transpose()?;
-        let deadline = self.deadline.as_deref().map(timestamp::read).transpose()?;
-        let deadline = deadline.unwrap_or(not_before.unwrap_or(now).max(now).plus(send_within));
-        // Whether the deadline has passed is checked when the change is applied. A client that repeats a request with
-        // its idempotency key then still receives the first result.
-        if not_before.is_some_and(|begin| deadline <= begin) {
-            return Err(Problem::schema("the deadline must be after not_before"));
-        }
-        if deadline.since(now).get() > MAX_DURATION.get() {
-            return Err(Problem::schema("the deadline must be at most 30 days from now"));
-        }
-        Ok(RolloutPlan {
-            max_in_flight: self.max_in_flight,
-            stop_after: self.stop_after_failures.as_ref().map(Bound::read).transpose()?,
-            canaries: self.canary.unwrap_or(0),
-            not_before,
-            deadline,
-            offline: match self.offline {
-                None | Some(Away::Fail) => Offline::Fail,
-                Some(Away::Wait) => Offline::Wait,
-            },
-        })
-    }
+        _ => return Err(Problem::schema("upgrade is required for kind upgrade, and invalid otherwise")),
+    };
+    let migrates = upgrade.as_ref().is_some_and(|upgrade| upgrade.installs_wazuh_5());
+    let plan = plan(&body, now, if migrates { MIGRATE_WITHIN } else { SEND_WITHIN })?;
+    let unresolved = Selector::Agents(Vec::new());
+    let order = IssueCommand::new(kind, unresolved, Some(issuer.clone()), plan.deadline.since(now));
+    Ok((RollOut { order: IssueCommand { upgrade, ..order }, plan }, targets(body.selector)?))
 }
 
-impl Targets {
-    fn read(self) -> Result<TargetSpec, Problem> {
-        let Self { all, agents, groups, nodes, q } = self;
-        match (all, agents, groups, nodes, q) {
-            (Some(true), None, None, None, None) => Ok(TargetSpec::There(Selector::All)),
-            (None, Some(agents), None, None, None) => {
-                let refs: Vec<AgentRef> =
-                    some(agents)?.iter().map(|id| AgentRef::parse(id)).collect::<Result<_, _>>()?;
-                Ok(TargetSpec::Listed(AgentList::new(refs)))
-            }
-            (None, None, Some(groups), None, None) => {
-                Ok(TargetSpec::There(Selector::Groups(names(groups, GroupName::parse)?)))
-            }
-            (None, None, None, Some(nodes), None) => Ok(TargetSpec::There(Selector::Nodes(names(nodes, node)?))),
-            (None, None, None, None, Some(query)) => Ok(TargetSpec::Like(Box::new(Filter::of_query(&query)?), query)),
-            _ => Err(Problem::schema(
-                "the selector must have exactly one of the fields all (true), agents, groups, nodes and q",
-            )),
+fn plan(body: &NewCommand, now: Timestamp, send_within: Millis) -> Result<RolloutPlan, Problem> {
+    if body.max_in_flight == Some(0) || body.canary == Some(0) {
+        return Err(Problem::schema("max_in_flight and canary must be at least 1, or missing"));
+    }
+    let not_before = body.not_before.as_deref().map(timestamp::read).transpose()?;
+    let deadline = body.deadline.as_deref().map(timestamp::read).transpose()?;
+    let deadline = deadline.unwrap_or(not_before.unwrap_or(now).max(now).plus(send_within));
+    // Whether the deadline has passed is checked when the change is applied. A client that repeats a request with
+    // its idempotency key then still receives the first result.
+    if not_before.is_some_and(|begin| deadline <= begin) {
+        return Err(Problem::schema("the deadline must be after not_before"));
+    }
+    if deadline.since(now).get() > MAX_DURATION.get() {
+        return Err(Problem::schema("the deadline must be at most 30 days from now"));
+    }
+    Ok(RolloutPlan {
+        max_in_flight: body.max_in_flight,
+        stop_after: body.stop_after_failures.as_ref().map(failure_threshold).transpose()?,
+        canaries: body.canary.unwrap_or(0),
+        not_before,
+        deadline,
+        offline: match body.offline {
+            Some(api::Offline::Wait) => Offline::Wait,
+            _ => Offline::Fail,
+        },
+    })
+}
+
+fn targets(selector: Targets) -> Result<TargetSpec, Problem> {
+    let Targets { all, agents, groups, nodes, q } = selector;
+    match (all, agents, groups, nodes, q) {
+        (Some(true), None, None, None, None) => Ok(TargetSpec::Selector(Selector::All)),
+        (None, Some(agents), None, None, None) => {
+            let refs: Vec<AgentRef> =
+                non_empty(agents)?.iter().map(|id| AgentRef::parse(id)).collect::<Result<_, _>>()?;
+            Ok(TargetSpec::Listed(AgentList::new(refs)))
         }
+        (None, None, Some(groups), None, None) => {
+            Ok(TargetSpec::Selector(Selector::Groups(names(groups, GroupName::parse)?)))
+        }
+        (None, None, None, Some(nodes), None) => Ok(TargetSpec::Selector(Selector::Nodes(names(nodes, node)?))),
+        (None, None, None, None, Some(query)) => Ok(TargetSpec::Query(Box::new(Filter::of_query(&query)?), query)),
+        _ => Err(Problem::schema(
+            "the selector must have exactly one of the fields all (true), agents, groups, nodes and q",
+        )),
     }
 }
 
-fn some(list: Vec<String>) -> Result<Vec<String>, Problem> {
+fn non_empty(list: Vec<String>) -> Result<Vec<String>, Problem> {
     if list.is_empty() { Err(Problem::schema("a list in the selector must not be empty")) } else { Ok(list) }
 }
 
@@ -251,7 +147,7 @@ fn names<T: Ord>(list: Vec<String>, parse: impl Fn(&str) -> Result<T, Problem>) 
     if list.len() > NAMES_LIMIT {
         return Err(Problem::schema("a selector may have at most 1000 groups or nodes"));
     }
-    let names: BTreeSet<T> = some(list)?.iter().map(|name| parse(name)).collect::<Result<_, _>>()?;
+    let names: BTreeSet<T> = non_empty(list)?.iter().map(|name| parse(name)).collect::<Result<_, _>>()?;
     Ok(names.into_iter().collect())
 }
 
@@ -262,7 +158,7 @@ fn node(name: &str) -> Result<NodeName, Problem> {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use serde_json::{Value, json};
 
     use super::*;
 
@@ -272,8 +168,8 @@ mod tests {
 
     fn read(body: Value) -> Option<RolloutPlan> {
         let issuer = "wazuh".parse().unwrap();
-        let body: Body = serde_json::from_value(body).ok()?;
-        body.into_order(&issuer, MANAGER, NOW).ok().map(|(roll_out, _)| roll_out.plan)
+        let body: NewCommand = serde_json::from_value(body).ok()?;
+        to_change(body, &issuer, MANAGER, NOW).ok().map(|(roll_out, _)| roll_out.plan)
     }
 
     fn with(name: &str, value: Value) -> Option<RolloutPlan> {
@@ -283,7 +179,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_said_bounds_nothing_for_an_hour() {
+    fn the_default_plan_has_no_limits_and_lasts_an_hour() {
         let plan = with("kind", json!("reconnect")).unwrap();
         let (max_in_flight, stop_after, not_before, offline) = (None, None, None, Offline::Fail);
         let deadline = NOW.plus(SEND_WITHIN);
@@ -291,18 +187,18 @@ mod tests {
     }
 
     #[test]
-    fn bounds_are_counts_or_shares() {
-        let bound = |value: Value| with("stop_after_failures", value).and_then(|plan| plan.stop_after);
-        assert_eq!(bound(json!(5)), Some(FailureThreshold::Count(5)));
-        assert_eq!(bound(json!("5%")), Some(FailureThreshold::Percent(5)));
+    fn a_failure_threshold_is_a_count_or_a_percentage() {
+        let threshold = |value: Value| with("stop_after_failures", value).and_then(|plan| plan.stop_after);
+        assert_eq!(threshold(json!(5)), Some(FailureThreshold::Count(5)));
+        assert_eq!(threshold(json!("5%")), Some(FailureThreshold::Percent(5)));
         for wrong in [json!(0), json!(-1), json!(1.5), json!("0%"), json!("101%"), json!("+5%"), json!("5"), json!([])]
         {
-            assert_eq!(bound(wrong.clone()), None, "{wrong}");
+            assert_eq!(threshold(wrong.clone()), None, "{wrong}");
         }
     }
 
     #[test]
-    fn a_window_ends_after_it_begins_and_within_thirty_days() {
+    fn the_deadline_is_after_the_start_and_within_30_days() {
         let window = |not_before: &str, deadline: &str| {
             let body =
                 json!({"kind": "restart", "selector": {"all": true}, "not_before": not_before, "deadline": deadline});
@@ -326,7 +222,7 @@ mod tests {
     }
 
     #[test]
-    fn a_selector_says_one_thing() {
+    fn a_selector_has_exactly_one_valid_field() {
         let selector = |value: Value| with("selector", value).is_some();
         for one in [
             json!({"agents": ["001", "99999999999"]}),
@@ -361,16 +257,16 @@ mod tests {
     }
 
     #[test]
-    fn a_name_counts_once_however_often_it_is_written() {
+    fn duplicate_names_in_a_selector_are_removed() {
         let named = json!({"kind": "restart", "selector": {"groups": ["b", "a", "b"]}});
-        let body: Body = serde_json::from_value(named).unwrap();
-        let meant = body.into_order(&"wazuh".parse().unwrap(), MANAGER, NOW).ok().map(|(_, meant)| meant);
+        let body: NewCommand = serde_json::from_value(named).unwrap();
+        let selection = to_change(body, &"wazuh".parse().unwrap(), MANAGER, NOW).ok().map(|(_, selection)| selection);
         let [a, b] = ["a", "b"].map(|name| GroupName::parse(name).ok().unwrap());
-        assert!(matches!(meant, Some(TargetSpec::There(Selector::Groups(groups))) if groups == [a, b]));
+        assert!(matches!(selection, Some(TargetSpec::Selector(Selector::Groups(groups))) if groups == [a, b]));
     }
 
     #[test]
-    fn what_to_upgrade_to_is_told_of_an_upgrade_alone() {
+    fn only_an_upgrade_names_a_release() {
         let read = |kind: &str, upgrade: Value| {
             let body = json!({"kind": kind, "selector": {"all": true}, "upgrade": upgrade});
             read(body).is_some()
@@ -389,7 +285,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_else_is_taken() {
+    fn invalid_and_unknown_fields_are_refused() {
         for (name, value) in [
             ("kind", json!("active_response")),
             ("kind", json!(null)),
@@ -405,7 +301,7 @@ mod tests {
         assert!(with("offline", json!("wait")).is_some_and(|plan| plan.offline == Offline::Wait));
         assert!(with("offline", json!(null)).is_some_and(|plan| plan.offline == Offline::Fail));
         let wrong = json!({"kind": "restart", "selector": {"all": true}, "offline": true});
-        let refusal = serde_json::from_value::<Body>(wrong).err().unwrap().to_string();
+        let refusal = serde_json::from_value::<NewCommand>(wrong).err().unwrap().to_string();
         assert!(refusal.contains("expected \"fail\" or \"wait\", found true"), "{refusal}");
         assert!(read(json!({"kind": "restart"})).is_none());
     }
