@@ -16,17 +16,18 @@ const HTTP: [&[&str]; 10] = [
     &["request"],
     &["openapi", "auth", "limits"],
     &["response", "config", "audit_reporter"],
-    &["upstream", "agent_query", "process_log", "pinned_views", "metrics", "tls", "hex", "node_origin"],
+    &["upstream", "agent_query", "process_log", "pinned_views", "metrics", "tls", "node_origin"],
     &["fair_queue"],
 ];
 
 /// Modules of `http/src/routes`, in the same order.
-const ROUTES: [&[&str]; 6] = [
+const ROUTES: [&[&str]; 7] = [
     &["ruleset"],
     &["console", "notifications", "overview", "problems", "watch", "proxy", "probes"],
     &["openapi"],
     &["groups"],
     &["cluster", "commands", "import"],
+    &["read_scopes"],
     &["agents", "security"],
 ];
 
