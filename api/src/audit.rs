@@ -265,7 +265,7 @@ mod tests {
 
     use super::*;
 
-    // `http/tests/api/audit_log.rs` compares records with details.
+    // `http/tests/api/events/audit_log.rs` compares records with details.
     #[test]
     fn a_record_without_details_matches_its_type() {
         let record = muster_control::AuditRecord {

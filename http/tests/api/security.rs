@@ -1,16 +1,22 @@
-//! Users, roles, policies, rules and their links.
+//! Logins, tokens and permissions, and the users, roles, policies and rules behind them.
 
 mod links;
 mod lists;
+pub(crate) mod login;
+mod logout;
 mod objects;
+mod permission_sets;
+pub(crate) mod permissions;
+mod run_as;
 mod settings;
+mod strict_permissions;
 mod tokens;
 mod users;
 mod wazuh_fixture;
 
 use serde_json::{Value, json};
 
-use crate::server::{Answer, Server};
+use crate::support::server::{Answer, Server};
 
 impl Server {
     /// Creates an object and returns its id.

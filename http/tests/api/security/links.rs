@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::{assert_fails, assert_refused, failed, total};
-use crate::server::{Answer, Server};
+use crate::support::server::{Answer, Server};
 
 /// Returns the links of the only object in a response.
 #[track_caller]

@@ -3,9 +3,9 @@
 use serde_json::json;
 
 use super::{assert_refused, failed, ids, total};
-use crate::recorded_samples::assert_like;
-use crate::rights::AGENT_001;
-use crate::server::Server;
+use crate::security::permissions::AGENT_001;
+use crate::support::recorded_samples::assert_like;
+use crate::support::server::Server;
 
 #[tokio::test]
 async fn every_cluster_has_the_objects_of_the_contract() {

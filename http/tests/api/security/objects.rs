@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::{assert_fails, assert_refused, failed, ids};
-use crate::server::Server;
+use crate::support::server::Server;
 
 #[tokio::test]
 async fn a_role_is_created_renamed_and_removed() {

@@ -3,8 +3,8 @@
 use serde_json::{Value, json};
 
 use super::assert_refused;
-use crate::server::Server;
-use crate::session::claims;
+use crate::security::login::claims;
+use crate::support::server::Server;
 
 #[tokio::test]
 async fn the_catalog_is_told_to_everybody_with_a_token() {
@@ -46,7 +46,7 @@ impl Server {
     async fn configured(&mut self, method: &str, body: Value) {
         let (request, before) = (self.request(method, "/security/config"), self.token.clone());
         let request = if body.is_null() { request } else { request.json(&body) };
-        let answer = crate::server::Answer::of(request).await;
+        let answer = crate::support::server::Answer::of(request).await;
         assert_eq!((answer.status.as_u16(), answer.error()), (200, 0), "{answer:?}");
         assert!(answer.json()["message"].is_string(), "{answer:?}");
         assert_eq!(self.send_as(&before, "GET /agents").await.status, 401, "all tokens are revoked");

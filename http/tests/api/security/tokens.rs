@@ -2,13 +2,14 @@
 
 use serde_json::{Value, json};
 
-use crate::server::{Answer, Server};
+use crate::support::server::{Answer, Server};
 
 #[tokio::test]
 async fn what_changes_the_rights_of_a_user_ends_its_tokens_at_once() {
     let server = Server::start().await;
-    let user =
-        server.create("/security/users", json!({"username": "operator", "password": crate::server::USER.1})).await;
+    let user = server
+        .create("/security/users", json!({"username": "operator", "password": crate::support::server::USER.1}))
+        .await;
     let role = server.role("ops").await;
     let policy = server.policy("ops", "allow", &["agent:read"], &["agent:id:*"]).await;
     let unlinked = server.policy("unlinked", "allow", &["agent:read"], &["agent:id:009"]).await;

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::{assert_fails, assert_refused, failed, ids};
-use crate::server::{Answer, Server, USER};
+use crate::support::server::{Answer, Server, USER};
 
 const PASSWORD: &str = "Other.Password.2";
 

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::{failed, ids};
-use crate::server::{Answer, Server, USER};
+use crate::support::server::{Answer, Server, USER};
 
 /// Role of the test user.
 const TESTING: u64 = 200;

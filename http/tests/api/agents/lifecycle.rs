@@ -1,0 +1,153 @@
+//! Changes of a registration: another name, another enrollment, and removal by a policy.
+
+use muster_control::{Change, EnrollAgent, EnrollAgents, EnrollmentAnswer, Outcome, ShortText};
+use serde_json::json;
+
+use crate::security::permissions::assert_denied;
+use crate::support::server::Server;
+
+#[tokio::test]
+async fn a_renamed_agent_has_the_new_name_everywhere_but_in_its_key() {
+    let server = Server::start().await;
+    let agent = server.never_connected("web-01").await;
+    server.never_connected("web-02").await;
+    let key = server.send("GET /agents/001/key").await.items();
+    let rename = async |agent: &str, name: &str| {
+        let answer = server.send_json(&format!("PUT /v1/agents/{agent}/name"), json!({"name": name})).await;
+        answer.status.as_u16()
+    };
+    assert_eq!(rename("001", "shop").await, 200);
+    let named = server.send("GET /agents?name=shop").await.items();
+    assert_eq!((named.len(), &named[0]["id"]), (1, &json!(agent.to_string())));
+    assert_eq!(server.send("GET /agents/001/key").await.items(), key);
+    assert_eq!(server.send("GET /v1/agents/001/history").await.json()["own_name"], "web-01");
+    for (agent, name, status) in
+        [("001", "web-02", 400), ("001", "node01", 400), ("001", "a b", 400), ("099", "x1", 404), ("000", "x1", 400)]
+    {
+        assert_eq!(rename(agent, name).await, status, "{agent} to {name}");
+    }
+    assert_eq!(rename("99999999999", "x1").await, 404);
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn an_approved_agent_keeps_its_registration_when_it_enrolls_again() {
+    let server = Server::start().await;
+    let agent = server.disconnected("web-01", 1).await;
+    let path = "/v1/agents/reenrollment?agents_list=001,099";
+    let approved = server.send(&format!("PUT {path}&valid_for=2h")).await;
+    assert_eq!((approved.items(), approved.failed()), (vec![json!("001")], vec![(1701, vec!["099".to_owned()])]));
+    let until = async || server.send("GET /v1/agents/001/history").await.json()["may_enroll_until"].clone();
+    assert!(until().await.is_string());
+    assert_eq!(server.send(&format!("PUT {path}&valid_for=0s")).await.items(), [json!("001")]);
+    assert!(until().await.is_null());
+
+    server.send(&format!("PUT {path}&address=10.0.0.0/24")).await;
+    let request = EnrollAgent {
+        registered_from: Some(ShortText::truncated("10.0.0.5")),
+        ..EnrollAgent::new("web-01".parse().unwrap(), "ab".repeat(32).parse().unwrap())
+    };
+    let outcome = server.propose(Change::EnrollAgents(EnrollAgents { enrollments: vec![request] })).await;
+    let Outcome::Enrollments(answers) = outcome else { panic!("{outcome:?}") };
+    assert!(
+        matches!(&answers[..], [EnrollmentAnswer::Continued(continued)] if continued.agent == agent),
+        "{answers:?}"
+    );
+    let used = &server.send("GET /v1/audit?object=agent%20001").await.json()["deeds"][0];
+    assert_eq!((&used["change"], &used["target"]), (&json!("reenroll_agent"), &json!("001 from 10.0.0.5")), "{used}");
+    for wrong in ["PUT /v1/agents/reenrollment", "PUT /v1/agents/reenrollment?agents_list=001&valid_for=31d"] {
+        assert_eq!(server.send(wrong).await.status, 400, "{wrong}");
+    }
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn a_policy_is_previewed_before_it_is_set_and_lists_what_it_will_remove() {
+    let server = Server::start().await;
+    server.group("web").await;
+    let agent = server.never_connected("web-01").await;
+    server.assign(agent, "web").await;
+    server.never_connected("db-01").await;
+    server.active("db-02", 1, "Wazuh v4.14.7").await;
+    let soon = || json!({"never_connected_for": "5d"});
+    let counts = |policy: &serde_json::Value| (policy["due"].as_u64(), policy["due_within_7_days"].as_u64());
+
+    let preview = server.send_json("PUT /v1/agents/retention/all?dry_run=true", soon()).await.json();
+    assert_eq!((counts(&preview["policy"]), &preview["total"]), ((Some(0), Some(2)), &json!(2)), "{preview}");
+    assert_eq!((&preview["agents"][0]["id"], &preview["agents"][0]["name"]), (&json!("001"), &json!("web-01")));
+    let short = json!({"never_connected_for": "1s"});
+    let waiting = server.send_json("PUT /v1/agents/retention/all?dry_run=true", short).await.json();
+    assert!(
+        waiting["waits_until"].is_null() && waiting["agents"][0]["due_at"].is_string(),
+        "no node was down: {waiting}"
+    );
+    assert_eq!(server.send("GET /v1/agents/retention").await.json()["policies"], json!([]));
+    assert_eq!(server.send("GET /v1/agents/retention/all").await.status, 404);
+
+    for (group, policy) in [("all", soon()), ("web", json!({}))] {
+        let answer = server.send_json(&format!("PUT /v1/agents/retention/{group}"), policy).await;
+        assert_eq!(answer.status, 200, "{answer:?}");
+    }
+    let without_unit = server.send_json("PUT /v1/agents/retention/all", json!({"never_connected_for": "5"})).await;
+    assert_eq!(without_unit.status, 400);
+    assert!(without_unit.json()["detail"].as_str().unwrap().contains("30d"), "{without_unit:?}");
+    let confirmed = server.send("POST /v1/agents/retention/all/confirm").await.json();
+    assert!(confirmed["message"].as_str().unwrap().contains("is not paused"), "{confirmed}");
+    let listed = server.send("GET /v1/agents/retention").await.json();
+    assert!(listed["next_check"].is_string(), "{listed}");
+    let policies = listed["policies"].as_array().unwrap();
+    let told: Vec<_> = policies.iter().map(|policy| (&policy["group"], counts(policy))).collect();
+    assert_eq!(told, [(&json!(null), (Some(0), Some(1))), (&json!("web"), (Some(0), Some(0)))]);
+    assert_eq!(server.send("GET /v1/agents/retention/all").await.json()["agents"][0]["name"], "db-01");
+
+    for (line, status) in [
+        ("POST /v1/agents/retention/all/confirm", 200),
+        ("DELETE /v1/agents/retention/web", 200),
+        ("DELETE /v1/agents/retention/web", 404),
+        ("POST /v1/agents/retention/web/confirm", 404),
+    ] {
+        assert_eq!(server.send(line).await.status, status, "{line}");
+    }
+    for path in ["/v1/agents/retention/nope", "/v1/agents/retention/nope?dry_run=true"] {
+        assert_eq!(server.send_json(&format!("PUT {path}"), soon()).await.status, 404, "{path}");
+    }
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn the_name_of_a_group_is_not_shown_to_callers_who_may_not_read_its_agents() {
+    let server = Server::start().await;
+    for group in ["web", "secret"] {
+        server.group(group).await;
+        let path = format!("PUT /v1/agents/retention/{group}");
+        assert_eq!(server.send_json(&path, json!({"never_connected_for": "5d"})).await.status, 200);
+    }
+    let reader = server.user_who("reader", &[("allow", &["agent:read"], &["agent:group:web"])]).await;
+    let listed = server.send_as(&reader, "GET /v1/agents/retention").await.json();
+    let groups: Vec<_> = listed["policies"].as_array().unwrap().iter().map(|policy| &policy["group"]).collect();
+    assert_eq!(groups, [&json!("web")]);
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn who_may_only_read_agents_changes_no_registration() {
+    let server = Server::start().await;
+    server.never_connected("web-01").await;
+    let reader = server.user_who("reader", &[("allow", &["agent:read"], &["agent:id:*"])]).await;
+    assert_eq!(server.send_as(&reader, "GET /v1/agents/retention").await.status, 200);
+    for (line, body) in [
+        ("PUT /v1/agents/001/name", json!({"name": "shop"})),
+        ("PUT /v1/agents/001/name", json!({"name": "a b"})),
+        ("PUT /v1/agents/retention/all", json!({"disconnected_for": "30d"})),
+        ("PUT /v1/agents/retention/all", json!({"disconnected_for": "soon"})),
+        ("PUT /v1/agents/retention/all?dry_run=true", json!({"disconnected_for": "30d"})),
+    ] {
+        assert_denied(&server.send_json_as(&reader, line, body).await, line);
+    }
+    for line in ["PUT /v1/agents/reenrollment?agents_list=001", "DELETE /v1/agents/retention/all"] {
+        assert_denied(&server.send_as(&reader, line).await, line);
+    }
+    let nobody = server.user_who("nobody", &[]).await;
+    assert_denied(&server.send_as(&nobody, "GET /v1/agents/retention").await, "no agents");
+    server.stop().await;
+}

@@ -1,0 +1,125 @@
+//! Operations under `/v1`, and the probes.
+
+use std::time::Duration;
+
+use muster_http::ApiConfig;
+use serde_json::json;
+
+use crate::support::server::{Answer, Server, config, eventually};
+
+#[tokio::test]
+async fn the_cluster_tells_members_leader_and_indexes() {
+    let server = Server::start().await;
+    let mut answer = server.send("GET /v1/cluster").await;
+    assert_eq!(answer.status, 200, "{answer:?}");
+    // The node is not ready while its reads take seconds.
+    eventually("the node is ready", async || {
+        answer = server.send("GET /v1/cluster").await;
+        answer.json()["local"]["ready"] == true
+    })
+    .await;
+    let cluster = answer.json();
+    let leads = server.leads();
+    let leader = if leads { 1 } else { 2 };
+    assert_eq!((&cluster["leader"], &cluster["name"]), (&json!(leader), &json!("wazuh")));
+    assert_eq!(cluster["index"].to_string(), answer.header("muster-index").unwrap());
+    let member = &cluster["members"][0];
+    assert_eq!((&member["name"], &member["voter"], &member["leader"]), (&json!("node01"), &json!(true), &json!(leads)));
+    assert_eq!(cluster["local"]["role"], if leads { "leader" } else { "follower" });
+    assert!(cluster["local"]["applied_index"].as_u64() >= cluster["index"].as_u64(), "{cluster}");
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn the_hash_of_the_state_changes_with_the_state() {
+    let server = Server::start().await;
+    let before = server.send("GET /v1/cluster/state").await.json();
+    assert_eq!(before["sha256"].as_str().map(str::len), Some(64), "{before}");
+    let created = server.send_json("POST /groups", json!({"group_id": "one-more"})).await;
+    assert_eq!(created.status, 200, "{created:?}");
+    let after = server.send("GET /v1/cluster/state").await;
+    assert_eq!(after.json()["index"].to_string(), after.header("muster-index").unwrap());
+    assert!(after.json()["index"].as_u64() > before["index"].as_u64(), "{before} {after:?}");
+    assert_ne!(after.json()["sha256"], before["sha256"]);
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn problems_under_v1_follow_rfc_9457() {
+    let server = Server::start().await;
+    let unknown = server.send("GET /v1/commands/999999").await;
+    assert_eq!((unknown.status.as_u16(), unknown.json()["status"].as_u64()), (404, Some(404)));
+    assert_eq!(unknown.json()["type"], "/problems/not-found");
+    assert_eq!(unknown.header("content-type").unwrap(), "application/problem+json; charset=utf-8");
+    assert_eq!(server.send("GET /v1/commands/x").await.json()["type"], "/problems/schema");
+    let nobody = Answer::of(server.bare("GET", "/v1/commands")).await;
+    assert_eq!((nobody.status.as_u16(), &nobody.json()["type"]), (401, &json!("/problems/unauthorized")));
+    assert_eq!(Answer::of(server.bare("GET", "/v1/nope")).await.json()["type"], "/problems/no-route");
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn probes_need_no_token_and_count_for_no_limit() {
+    let server = Server::start_with(ApiConfig { requests_per_minute: 10, ..config() }).await;
+    for _ in 0..20 {
+        assert_eq!(Answer::of(server.bare("GET", "/healthz")).await.json(), json!({"status": "ok"}));
+    }
+    // The node is not ready while its reads take seconds.
+    eventually("the node is ready", async || {
+        Answer::of(server.bare("GET", "/readyz")).await.json() == json!({"status": "ready"})
+    })
+    .await;
+    server.send("PUT /agents/restart").await;
+    server.view().await; // waits until the node has applied the changes that it counts
+    let metrics = Answer::of(server.bare("GET", "/metrics")).await;
+    assert_eq!(metrics.status, 200);
+    for line in [
+        "muster_http_requests_total{method=\"PUT\",route=\"/agents/restart\",status=\"200\"} 1",
+        "muster_http_logins_total{result=\"success\"} 1",
+        "muster_agents{status=\"active\"} 0",
+        &format!("muster_raft_is_leader {}", u8::from(server.leads())),
+        "muster_commands 1",
+        "muster_commands_stopped{cause=\"failures\"} 0",
+        "muster_raft_not_ready{reason=\"disk_full\"} 0",
+        "muster_raft_log_sync_seconds_bucket{le=\"+Inf\"} ",
+        "muster_disk_reserve_bytes 1048576",
+        "# EOF",
+    ] {
+        assert!(metrics.text.contains(line), "{line}\n{}", metrics.text);
+    }
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn without_a_quorum_reads_and_writes_say_so_in_time() {
+    let config = ApiConfig { request_timeout: Duration::from_secs(1), ..config() };
+    let server = Server::unfounded(config, 3).await;
+    for (line, kind) in [
+        ("GET /agents", "/problems/unavailable"),
+        ("PUT /agents/restart", "/problems/not-applied"),
+        ("GET /v1/cluster", "/problems/unavailable"),
+    ] {
+        let (method, path) = line.split_once(' ').unwrap();
+        let answer = Answer::of(server.bare(method, path).bearer_auth("x")).await;
+        assert_eq!(answer.status, 503, "{line}: {answer:?}");
+        assert_eq!(answer.json()["type"], kind);
+        assert_eq!(answer.header("retry-after").unwrap(), "1");
+        assert_eq!(answer.error(), 1017);
+    }
+    assert_eq!(Answer::of(server.bare("GET", "/healthz")).await.status, 200);
+    let ready = Answer::of(server.bare("GET", "/readyz")).await;
+    assert_eq!((ready.status.as_u16(), &ready.json()["type"]), (503, &json!("/problems/unavailable")));
+    let login = server.bare("POST", "/security/user/authenticate").basic_auth("wazuh", Some("x"));
+    assert_eq!(Answer::of(login).await.status, 503);
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn a_transfer_of_leadership_that_a_repetition_would_repeat_refuses_an_idempotency_key() {
+    let server = Server::start().await;
+    let request = server.request("PUT", "/v1/cluster/leader").header("idempotency-key", "once");
+    let answer = Answer::of(request).await;
+    assert_eq!(answer.status, 400, "{answer:?}");
+    assert!(answer.json()["detail"].as_str().unwrap().contains("idempotency-key"), "{answer:?}");
+    server.stop().await;
+}

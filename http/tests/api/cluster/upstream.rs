@@ -1,0 +1,333 @@
+//! The upstream manager: permissions of callers, forwarded requests, and errors of the manager.
+
+mod manager;
+
+use std::sync::atomic::Ordering::SeqCst;
+use std::time::{Duration, Instant};
+
+use muster_http::{Api, ApiConfig, StartError, TlsIdentity, UpstreamConfig};
+use prometheus_client::registry::Registry;
+use serde_json::json;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+
+pub(crate) use manager::nobody;
+use manager::{Manager, PART};
+
+use crate::protocol::limits::tls;
+use crate::protocol::shares::begin;
+use crate::security::permissions::{Said, assert_denied};
+use crate::support::server::{Answer, Server, WAIT_TIMEOUT, config, eventually};
+
+async fn before(upstream: UpstreamConfig) -> Server {
+    Server::start_with(ApiConfig { upstream: Some(upstream), ..config() }).await
+}
+
+#[track_caller]
+fn assert_problem(answer: &Answer, status: u16, kind: &str) {
+    assert_eq!((answer.status.as_u16(), &answer.json()["type"]), (status, &json!(kind)), "{answer:?}");
+    assert!(answer.header("content-type").unwrap().starts_with("application/problem+json"));
+}
+
+#[tokio::test]
+async fn a_manager_is_asked_as_muster_was_and_its_answer_comes_back_as_it_is() {
+    let manager = Manager::start().await;
+    let server = before(manager.config()).await;
+    let list = server.send("GET /rules?limit=3&q=id%3E5;level=3&pretty=true").await;
+    assert_eq!((list.status.as_u16(), &*list.text), (200, "{\n   \"data\": {}\n}"));
+    assert_eq!(list.header("content-type"), Some("application/json"));
+    assert_eq!((list.header("server"), list.header("cache-control")), (Some("Wazuh"), Some("no-store")));
+    let upload = server.request("PUT", "/rules/files/a.xml?overwrite=true");
+    let upload = upload.header("content-type", "application/octet-stream").header("cookie", "a=b").body("<group/>");
+    let upload = Answer::of(upload).await;
+    assert_eq!((upload.status.as_u16(), upload.header("content-type")), (418, Some("text/odd")));
+    assert_eq!(upload.text, "as it is");
+
+    let heard = std::mem::take(&mut *manager.desk.heard.lock().unwrap());
+    let lines: Vec<_> = heard.iter().map(|heard| &*heard.line).collect();
+    assert_eq!(lines, ["GET /rules?limit=3&q=id%3E5;level=3&pretty=true", "PUT /rules/files/a.xml?overwrite=true"]);
+    assert_eq!(&*heard[1].body, b"<group/>");
+    assert_eq!(heard[1].headers["content-type"], "application/octet-stream");
+    for heard in heard {
+        assert!(!format!("{heard:?}").contains(&server.token), "the caller's token left muster: {heard:?}");
+        assert!(!heard.headers.contains_key("cookie"), "{heard:?}");
+    }
+    assert_eq!(manager.desk.logins.load(SeqCst), 1, "one login for all");
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn a_long_answer_is_passed_on_part_by_part_and_made_no_faster_than_it_is_read() {
+    let manager = Manager::start().await;
+    let server = before(manager.config()).await;
+    manager.desk.parts.add_permits(1);
+    let mut response = server.request("GET", "/rules/files/long.xml").send().await.unwrap();
+    let mut first = 0;
+    while first < PART {
+        first += response.chunk().await.unwrap().unwrap().len();
+    }
+    assert_eq!(
+        (first, manager.desk.made.load(SeqCst)),
+        (PART, 1),
+        "the first part arrives before the second one exists"
+    );
+
+    const MANY: usize = 4096;
+    manager.desk.parts.add_permits(MANY);
+    let (mut seen, mut rests) = (0, 0);
+    eventually("without a reader, no more parts are created", async || {
+        let made = manager.desk.made.load(SeqCst);
+        rests = if made == seen { rests + 1 } else { 0 };
+        seen = made;
+        rests == 50
+    })
+    .await;
+    assert!(seen < MANY / 2, "{seen} parts of {MANY} were buffered without a reader");
+    drop(response);
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn a_token_is_renewed_before_it_ends_and_once_when_it_is_not_taken() {
+    let manager = Manager::start().await;
+    let server = before(manager.config()).await;
+    let desk = &manager.desk;
+    assert_eq!(server.send("GET /rules").await.status, 200);
+    desk.forgets.store(true, SeqCst);
+    assert_eq!(server.send("GET /rules").await.status, 200);
+    assert_eq!((desk.logins.load(SeqCst), desk.lines().len()), (2, 3), "the request is repeated with a new token");
+
+    desk.life.store(0, SeqCst);
+    desk.forgets.store(true, SeqCst);
+    for _ in 0..2 {
+        assert_eq!(server.send("GET /rules").await.status, 200);
+    }
+    assert_eq!((desk.logins.load(SeqCst), desk.lines().len()), (4, 3), "an expiring token is not sent");
+
+    desk.refuses.store(true, SeqCst);
+    for _ in 0..5 {
+        assert_problem(&server.send("GET /rules").await, 502, "/problems/upstream");
+    }
+    assert_eq!(desk.logins.load(SeqCst), 5, "a manager blocks users after too many failed logins");
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn whoever_may_not_is_refused_and_the_manager_hears_nothing_of_it() {
+    let manager = Manager::start().await;
+    let server = before(manager.config()).await;
+    server.group("web").await;
+    for name in ["agent1", "agent2"] {
+        server.silent(name, 1).await;
+    }
+    server.assign("001".parse().unwrap(), "web").await;
+    let said: &[Said<'_>] = &[
+        ("allow", &["rules:read", "rules:delete"], &["rule:file:mine.xml"]),
+        ("allow", &["rules:update", "task:status"], &["*:*:*"]),
+        ("allow", &["lists:read"], &["list:file:*", "list:file:open"]),
+        ("deny", &["lists:read"], &["list:file:secret"]),
+        ("allow", &["syscheck:read"], &["agent:group:web"]),
+        ("allow", &["cluster:read"], &["node:id:node01"]),
+    ];
+    let token = server.user_who("ops", said).await;
+    for line in [
+        "GET /rules",
+        "GET /rules/files",
+        "GET /rules/groups",
+        "GET /rules?filename=mine.xml",
+        "GET /rules/files/other.xml",
+        "DELETE /rules/files/other.xml",
+        "PUT /rules/files/other.xml?overwrite=true",
+        "GET /decoders",
+        "GET /decoders/files/mine.xml",
+        "GET /lists",
+        "GET /lists/files/secret",
+        "GET /syscheck/002",
+        "GET /syscheck/999",
+        "DELETE /syscheck/001",
+        "GET /syscollector/001/os",
+        "GET /mitre/groups",
+        "PUT /logtest",
+        "POST /events",
+        "PUT /manager/configuration",
+        "GET /manager/configuration",
+        "GET /cluster/node01/configuration/analysis/global",
+        "PUT /manager/analysisd/reload",
+        "GET /cluster/node02/configuration",
+    ] {
+        assert_denied(&server.send_as(&token, line).await, line);
+    }
+    assert_eq!(Answer::of(server.bare("GET", "/rules")).await.status, 401);
+    let stale = server.request("GET", "/rules").header("muster-consistency", "stale");
+    assert_eq!(Answer::of(stale).await.status, 400, "permissions require the current state");
+    assert_eq!((manager.desk.lines(), manager.desk.logins.load(SeqCst)), (vec![], 0));
+
+    let may = [
+        ("GET /rules/files/mine.xml", "GET /rules/files/mine.xml"),
+        ("PUT /rules/files/mine.xml?overwrite=true", "PUT /rules/files/mine.xml?overwrite=true"),
+        ("PUT /rules/files/other.xml", "PUT /rules/files/other.xml"),
+        ("GET /lists/files/open", "GET /lists/files/open"),
+        ("GET /syscheck/001/last_scan", "GET /syscheck/001/last_scan"),
+        ("GET /manager/stats/hourly", "GET /manager/stats/hourly"),
+        ("GET /cluster/node01/stats?date=2026-01-01", "GET /manager/stats?date=2026-01-01"),
+    ];
+    for (line, heard) in may {
+        assert_eq!(server.send_as(&token, line).await.status, 418, "{line}");
+        assert_eq!(manager.desk.lines(), [heard]);
+    }
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn what_another_node_knows_or_agents_have_to_do_is_not_asked_of_a_manager() {
+    let manager = Manager::start().await;
+    let server = before(manager.config()).await;
+    let of_node = async |name: &str| server.send(&format!("GET /cluster/{name}/configuration")).await.failed();
+    assert_eq!(of_node("node02").await, [(3099, vec!["node02".into()])]);
+    assert_eq!(of_node("nobody").await, [(1730, vec!["nobody".into()])]);
+    server.silent("agent1", 2).await;
+    assert_eq!(server.send("GET /syscheck/001").await.failed(), [(3099, vec!["node02".into()])]);
+    assert_eq!(server.send("GET /syscheck/002").await.status, 404, "managers still have data of removed agents");
+    for line in ["PUT /syscheck", "PUT /rootcheck"] {
+        assert_problem(&server.send(line).await, 501, "/problems/not-implemented");
+    }
+    assert_eq!(server.send("GET /rules/x").await.status, 404, "Wazuh has no such path");
+    assert_eq!(server.send("PUT /rules").await.status, 405);
+    assert_eq!(manager.desk.lines(), [""; 0]);
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn what_concerns_another_node_is_asked_of_the_manager_of_that_node() {
+    let (own, other) = (Manager::start().await, Manager::start().await);
+    let server = before(own.config()).await;
+    let api = server.start_other(ApiConfig { upstream: Some(other.config()), ..config() }).await;
+    server.silent("agent1", 2).await;
+    for (line, heard) in [
+        ("GET /cluster/node02/configuration?section=auth", "GET /manager/configuration?section=auth"),
+        ("GET /cluster/node02/stats/hourly", "GET /manager/stats/hourly"),
+        ("PUT /cluster/node02/configuration", "PUT /manager/configuration"),
+        ("GET /sca/001?limit=3", "GET /sca/001?limit=3"),
+    ] {
+        let answer = server.send(line).await;
+        assert_eq!((answer.status.as_u16(), &*answer.text), (418, "as it is"), "{line}: {answer:?}");
+        assert_eq!((other.desk.lines(), own.desk.lines()), (vec![heard.to_owned()], vec![]), "{line}");
+    }
+    // The reply is longer than a message between nodes.
+    let long = server.send("GET /syscheck/001?long=true").await;
+    assert_eq!((long.status.as_u16(), long.text.len()), (200, 9 * PART));
+
+    let reader = server.user_who("reader", &[("allow", &["cluster:read"], &["node:id:*"])]).await;
+    assert_denied(&server.send_as(&reader, "GET /cluster/node02/configuration").await, "it contains secrets");
+    other.desk.refuses.store(true, SeqCst);
+    other.desk.forgets.store(true, SeqCst);
+    assert_problem(&server.send("GET /cluster/node02/stats").await, 502, "/problems/upstream");
+    api.stop(Duration::from_millis(500)).await;
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn a_path_that_another_would_read_differently_never_reaches_the_manager() {
+    let manager = Manager::start().await;
+    let server = before(manager.config()).await;
+    for path in [
+        "/rules/../security/users",
+        "/rules/files/..",
+        "/rules/files/%2e%2e",
+        "/rules/files/.%2E/../../security/users",
+        "/rules/files/..%2f..%2fsecurity%2fusers",
+        "/rules//files",
+        "//rules",
+        "/rules/files/a.xml%00",
+        "/rules/files/a.xml%0d%0ax:y",
+        "/rules/files/a.xml;b",
+        "/rules\\..\\security",
+        "/cluster/%2e%2e/configuration",
+        "/syscheck/001%2flast_scan",
+    ] {
+        let mut stream = tls(&server).await;
+        let head = format!(
+            "GET {path} HTTP/1.1\r\nhost: x\r\nauthorization: Bearer {}\r\nconnection: close\r\n\r\n",
+            server.token
+        );
+        stream.write_all(head.as_bytes()).await.unwrap();
+        let mut answer = Vec::new();
+        _ = stream.read_to_end(&mut answer).await; // the connection may end without a TLS close message
+        let answer = String::from_utf8(answer).unwrap();
+        assert!(answer.starts_with("HTTP/1.1 40"), "{path}: {answer}");
+        assert_eq!(manager.desk.lines(), [""; 0], "{path}");
+    }
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn a_manager_that_hangs_is_told_in_time_and_holds_up_nobody_else() {
+    let manager = Manager::start().await;
+    let limits = UpstreamConfig { timeout: Duration::from_secs(5), max_requests: 1, ..manager.config() };
+    let server = before(limits).await;
+    assert_eq!(server.send("GET /rules").await.status, 200);
+    manager.desk.hangs.store(true, SeqCst);
+    let start = Instant::now();
+    let (first, second, other) =
+        tokio::join!(server.send("GET /rules"), server.send("GET /rules"), server.send("GET /agents"));
+    assert_eq!(other.status, 200);
+    let mut kinds = [&first, &second].map(|answer| answer.json()["type"].as_str().unwrap().to_owned());
+    kinds.sort();
+    // The second request started when the first one timed out, or it did not start at all.
+    assert!(kinds.iter().all(|kind| ["/problems/upstream-timeout", "/problems/unavailable"].contains(&&**kind)));
+    assert!(kinds.contains(&"/problems/upstream-timeout".to_owned()), "{kinds:?}");
+    assert_problem(&server.send("DELETE /rules/files/a.xml").await, 504, "/problems/outcome-unknown");
+    assert!(start.elapsed() < WAIT_TIMEOUT, "{:?}", start.elapsed());
+    manager.desk.hangs.store(false, SeqCst);
+    assert_eq!(server.send("GET /rules").await.status, 200, "no permit was lost");
+    assert_problem(&server.send("GET /mitre/tactics").await, 502, "/problems/upstream");
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn one_user_has_half_of_the_requests_to_the_manager() {
+    let manager = Manager::start().await;
+    let server = before(UpstreamConfig { timeout: WAIT_TIMEOUT * 10, max_requests: 2, ..manager.config() }).await;
+    let busy = server.log_in("other").await;
+    manager.desk.hangs.store(true, SeqCst);
+    let mut held = Vec::new();
+    for _ in 0..3 {
+        held.push(begin(&server, &busy, "GET /rules", "").await);
+    }
+    let has_heard = |count| manager.desk.heard.lock().unwrap().len() >= count;
+    eventually("the first request reaches the manager", async || has_heard(1)).await;
+    held.push(begin(&server, &server.token, "GET /decoders", "").await);
+    eventually("a second request reaches the manager", async || has_heard(2)).await;
+    assert_eq!(manager.desk.lines(), ["GET /rules", "GET /decoders"]);
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn nobody_there_and_somebody_else_there_are_told_apart() {
+    let (manager, other) = (Manager::start().await, Manager::start().await);
+    let stranger = UpstreamConfig { certificates_pem: other.certificate_pem.clone(), ..manager.config() };
+    for (upstream, word) in [(stranger, "upstream.ca"), (nobody(), "upstream.url")] {
+        let server = before(upstream).await;
+        let answer = server.send("GET /rules").await;
+        assert_problem(&answer, 502, "/problems/upstream");
+        assert!(answer.json()["detail"].as_str().unwrap().contains(word), "{answer:?}");
+        server.stop().await;
+    }
+    assert_eq!(manager.desk.logins.load(SeqCst), 0, "an unknown server receives no password");
+}
+
+#[tokio::test]
+async fn a_way_that_leads_nowhere_is_told_before_anything_listens() {
+    let manager = Manager::start().await;
+    let server = Server::start().await;
+    for upstream in [
+        UpstreamConfig { url: "http://127.0.0.1".to_owned(), ..manager.config() },
+        UpstreamConfig { certificates_pem: "no certificate".to_owned(), ..manager.config() },
+    ] {
+        let config = ApiConfig { upstream: Some(upstream), ..config() };
+        let identity = TlsIdentity::self_signed(vec![]).unwrap();
+        let started =
+            Api::start(config, server.replica().clone(), server.agents.clone(), &identity, Registry::default());
+        assert!(matches!(started, Err(StartError::Upstream(_))));
+    }
+    server.stop().await;
+}

@@ -1,0 +1,168 @@
+//! A mock of the API of a Wazuh manager.
+
+use std::convert::Infallible;
+use std::net::SocketAddr;
+use std::sync::atomic::Ordering::SeqCst;
+use std::sync::atomic::{AtomicBool, AtomicUsize};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use axum::body::Body;
+use axum::extract::{Request, State};
+use axum::http::{HeaderMap, StatusCode, header};
+use axum::response::{IntoResponse as _, Response};
+use axum_server::Handle;
+use axum_server::tls_rustls::RustlsConfig;
+use base64::Engine as _;
+use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
+use bytes::Bytes;
+use futures_util::stream;
+use muster_http::{TlsIdentity, UpstreamConfig};
+use serde_json::json;
+use tokio::sync::Semaphore;
+
+use crate::support::replicas::free_address;
+use crate::support::server::client;
+
+/// Size of one part of a long response, in bytes.
+pub(super) const PART: usize = 64 << 10;
+
+/// A mock of the manager's API, with TLS and login.
+pub(super) struct Manager {
+    address: SocketAddr,
+    pub(crate) certificate_pem: String,
+    pub(super) desk: Arc<Desk>,
+    handle: Handle<SocketAddr>,
+}
+
+/// Received requests and settings of the mock.
+pub(super) struct Desk {
+    pub(super) heard: Mutex<Vec<Heard>>,
+    pub(super) logins: AtomicUsize,
+    /// Lifetime in the tokens, in seconds.
+    pub(super) life: AtomicUsize,
+    /// Whether earlier tokens are rejected.
+    pub(super) forgets: AtomicBool,
+    /// Whether logins are rejected.
+    pub(super) refuses: AtomicBool,
+    /// Whether the manager does not respond.
+    pub(super) hangs: AtomicBool,
+    /// Permits for the parts of the long response.
+    pub(super) parts: Arc<Semaphore>,
+    pub(super) made: Arc<AtomicUsize>,
+}
+
+/// A received request.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct Heard {
+    pub(super) line: String,
+    pub(super) headers: HeaderMap,
+    pub(super) body: Bytes,
+}
+
+impl Desk {
+    fn new() -> Self {
+        Self {
+            heard: Mutex::default(),
+            logins: AtomicUsize::new(0),
+            life: AtomicUsize::new(900),
+            forgets: AtomicBool::new(false),
+            refuses: AtomicBool::new(false),
+            hangs: AtomicBool::new(false),
+            parts: Arc::new(Semaphore::new(0)),
+            made: Arc::default(),
+        }
+    }
+
+    fn token(&self) -> String {
+        let claims = json!({"nbf": 1_000, "exp": 1_000 + self.life.load(SeqCst)}).to_string();
+        format!("h.{}.{}", URL_SAFE_NO_PAD.encode(claims), self.logins.load(SeqCst))
+    }
+
+    pub(super) fn lines(&self) -> Vec<String> {
+        self.heard.lock().unwrap().drain(..).map(|heard| heard.line).collect()
+    }
+
+    fn log_in(&self, headers: &HeaderMap) -> Response {
+        self.logins.fetch_add(1, SeqCst);
+        let known = format!("Basic {}", STANDARD.encode("muster:Manager.Password.1"));
+        if headers[header::AUTHORIZATION] != known || self.refuses.load(SeqCst) {
+            return (StatusCode::UNAUTHORIZED, "{}").into_response();
+        }
+        self.forgets.store(false, SeqCst);
+        self.token().into_response()
+    }
+}
+
+async fn answer(State(desk): State<Arc<Desk>>, request: Request) -> Response {
+    let (parts, body) = request.into_parts();
+    if parts.uri.path() == "/security/user/authenticate" {
+        return desk.log_in(&parts.headers);
+    }
+    let body = axum::body::to_bytes(body, usize::MAX).await.unwrap();
+    let headers = parts.headers;
+    let is_known = headers[header::AUTHORIZATION] == format!("Bearer {}", desk.token());
+    desk.heard.lock().unwrap().push(Heard { line: format!("{} {}", parts.method, parts.uri), headers, body });
+    if desk.hangs.load(SeqCst) {
+        std::future::pending::<()>().await;
+    }
+    if !is_known || desk.forgets.load(SeqCst) {
+        return (StatusCode::UNAUTHORIZED, "{}").into_response();
+    }
+    match parts.uri.path() {
+        "/rules" => ([(header::CONTENT_TYPE, "application/json")], "{\n   \"data\": {}\n}").into_response(),
+        "/rules/files/long.xml" => long(&desk),
+        "/syscheck/001" if parts.uri.query() == Some("long=true") => vec![b'x'; 9 * PART].into_response(),
+        "/mitre/tactics" => (StatusCode::FOUND, [(header::LOCATION, "https://127.0.0.1/")]).into_response(),
+        _ => (StatusCode::IM_A_TEAPOT, [(header::CONTENT_TYPE, "text/odd")], "as it is").into_response(),
+    }
+}
+
+/// Returns a response in parts. Each part is created when it is read and permitted.
+fn long(desk: &Desk) -> Response {
+    let made = stream::unfold((desk.parts.clone(), desk.made.clone()), |(parts, made)| async {
+        parts.acquire().await.ok()?.forget();
+        made.fetch_add(1, SeqCst);
+        Some((Ok::<_, Infallible>(Bytes::from_static(&[b'x'; PART])), (parts, made)))
+    });
+    Body::from_stream(made).into_response()
+}
+
+impl Manager {
+    pub(super) async fn start() -> Self {
+        _ = client(); // installs the crypto provider for TLS
+        let identity = TlsIdentity::self_signed(vec!["127.0.0.1".into()]).unwrap();
+        let pem = |text: &str| text.as_bytes().to_vec();
+        let tls = RustlsConfig::from_pem(pem(&identity.certificate_pem), pem(&identity.key_pem)).await.unwrap();
+        let desk = Arc::new(Desk::new());
+        let service = axum::Router::new().fallback(answer).with_state(desk.clone()).into_make_service();
+        let handle = Handle::new();
+        let server = axum_server::bind_rustls("127.0.0.1:0".parse::<SocketAddr>().unwrap(), tls).handle(handle.clone());
+        tokio::spawn(server.serve(service));
+        let address = handle.listening().await.unwrap();
+        Self { address, certificate_pem: identity.certificate_pem, desk, handle }
+    }
+
+    pub(super) fn config(&self) -> UpstreamConfig {
+        let url = format!("https://{}", self.address);
+        UpstreamConfig { url, certificates_pem: self.certificate_pem.clone(), ..nobody() }
+    }
+}
+
+/// Returns the configuration for an address without a manager.
+pub(crate) fn nobody() -> UpstreamConfig {
+    UpstreamConfig {
+        url: format!("https://{}", free_address()),
+        user: "muster".to_owned(),
+        password: "Manager.Password.1".to_owned(),
+        certificates_pem: TlsIdentity::self_signed(vec![]).unwrap().certificate_pem,
+        timeout: Duration::from_secs(10),
+        max_requests: 4,
+    }
+}
+
+impl Drop for Manager {
+    fn drop(&mut self) {
+        self.handle.shutdown();
+    }
+}

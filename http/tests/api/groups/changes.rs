@@ -1,0 +1,53 @@
+//! Undo of changes of group files and memberships.
+
+use serde_json::{Value, json};
+
+use crate::support::server::{Answer, Server, config};
+
+async fn write(server: &Server, path: &str, text: &'static str) {
+    let answer = Answer::of(server.request("PUT", path).body(text)).await;
+    assert_eq!(answer.status, 200, "{answer:?}");
+}
+
+async fn last_changes(server: &Server, query: &str) -> Vec<Value> {
+    let told = server.send(&format!("GET /v1/group-changes{query}")).await.json();
+    let changes = told["changes"].as_array().unwrap().clone();
+    assert_eq!(told["total"], changes.len());
+    changes
+}
+
+async fn undo(server: &Server, change: &Value) -> Answer {
+    server.send(&format!("POST /v1/group-changes/{}/undo", change["index"])).await
+}
+
+#[tokio::test]
+async fn changes_of_groups_are_listed_newest_first_until_they_are_undone() {
+    let server = Server::quiet(config()).await;
+    for name in ["web", "db"] {
+        server.group(name).await;
+    }
+    let agent = server.active("web-01", 1, "Wazuh v4.14.7").await;
+    write(&server, "/v1/groups/db/files/rules.txt", "old").await;
+    assert_eq!(last_changes(&server, "").await, Vec::<Value>::new(), "a new file has no former version");
+    write(&server, "/v1/groups/db/files/rules.txt", "new").await;
+    server.assign(agent, "web").await;
+
+    let changes = last_changes(&server, "").await;
+    let [assigned, written] = &changes[..] else { panic!("{changes:?}") };
+    let audited = server.send("GET /v1/audit?limit=2").await.json();
+    assert_eq!([&assigned["index"], &written["index"]], [0, 1].map(|place| &audited["deeds"][place]["index"]));
+    assert_eq!((&assigned["agents"], &assigned["joined"], &assigned["left"]), (&json!(1), &json!(["web"]), &json!([])));
+    assert_eq!((&written["files"], &written["user"]), (&json!(["db/rules.txt"]), &json!("wazuh")));
+    assert_eq!(last_changes(&server, "?group=web").await, std::slice::from_ref(assigned));
+    assert_eq!(last_changes(&server, "?group=db").await, std::slice::from_ref(written));
+
+    for change in [assigned, written] {
+        assert_eq!(undo(&server, change).await.status, 200);
+        assert_eq!(undo(&server, change).await.status, 409, "it is not the last change any more");
+    }
+    assert_eq!(server.send("GET /groups/db/files/rules.txt?raw=true").await.text, "old");
+    assert_eq!(server.send("GET /agents?agents_list=001&select=group").await.items()[0]["group"], json!(["default"]));
+    let undone = last_changes(&server, "").await;
+    assert_eq!(undone.len(), 2, "an undo can be undone: {undone:?}");
+    server.stop().await;
+}

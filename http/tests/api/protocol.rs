@@ -1,0 +1,8 @@
+//! What applies to all operations: conventions, limits and the OpenAPI document.
+
+mod all_operations;
+mod balancers;
+mod conventions;
+pub(crate) mod limits;
+mod openapi;
+pub(crate) mod shares;

@@ -1,0 +1,119 @@
+//! Requests every operation of `docs/reference/wazuh-api-operations.md` and compares the responses with that table.
+
+use std::fmt::Write as _;
+use std::path::Path;
+
+use muster_http::ApiConfig;
+
+use crate::cluster::upstream::nobody;
+use crate::support::server::{Answer, Server, USER, config};
+
+/// Number, tier, method, path, permission and section of each operation. The section is one of `docs/reference/wazuh-api.md`.
+const INDEX: &str = include_str!("../../index.tsv");
+
+/// Values for path variables.
+const VARIABLES: [(&str, &str); 12] = [
+    ("agent_id", "001"),
+    ("component", "logcollector"),
+    ("configuration", "localfile"),
+    ("file_name", "agent.conf"),
+    ("group_id", "default"),
+    ("node_id", "node01"),
+    ("policy_id", "100"),
+    ("role_id", "100"),
+    ("rule_id", "100"),
+    ("user_id", "100"),
+    ("section", "client"),
+    ("path", "agent.conf"),
+];
+
+/// If this variable is set, the test writes the table into the document and does not compare it.
+const WRITE: &str = "MUSTER_WRITE_DOCS";
+
+struct Operation<'a> {
+    tier: &'a str,
+    method: &'a str,
+    path: &'a str,
+    permission: &'a str,
+    section: &'a str,
+}
+
+impl Operation<'_> {
+    fn filled_in(&self) -> String {
+        let fill = |path: String, (name, value): (&str, &str)| path.replace(&format!("{{{name}}}"), value);
+        let path = VARIABLES.into_iter().fold(self.path.to_owned(), fill);
+        assert!(!path.contains('{'), "{path}: no value for a variable");
+        path
+    }
+}
+
+fn operations() -> impl Iterator<Item = Operation<'static>> {
+    INDEX.lines().map(|line| {
+        let cells: Vec<_> = line.split('\t').collect();
+        let [_, tier, method, path, permission, section] = cells[..] else { panic!("{line}") };
+        Operation { tier, method, path, permission, section }
+    })
+}
+
+/// Returns how muster handles the operation: itself, through its upstream manager if it has one, or not at all.
+#[track_caller]
+fn verdict(operation: &Operation<'_>, answer: &Answer) -> &'static str {
+    let what = format!("{} {}: {answer:?}", operation.method, operation.path);
+    let is_unknown = answer.status == 405 || answer.status == 404 && answer.json()["title"] == "Not Found";
+    assert!(!is_unknown, "{what}");
+    assert!(![401, 500, 503].contains(&answer.status.as_u16()), "{what}");
+    match answer.status.as_u16() {
+        501 => {
+            assert_eq!(answer.json()["type"], "/problems/not-implemented", "{what}");
+            "501"
+        }
+        502 => {
+            assert_eq!(answer.json()["type"], "/problems/upstream", "{what}");
+            "manager"
+        }
+        _ => "yes",
+    }
+}
+
+#[tokio::test]
+async fn every_operation_of_the_contract_answers_or_says_that_it_is_absent_as_the_documents_tell() {
+    let server = Server::alone(ApiConfig { upstream: Some(nobody()), ..config() }).await;
+    let unbacked = Server::start().await;
+    let mut table =
+        String::from("| tier | operation | permission | section | answered |\n| --- | --- | --- | --- | --- |\n");
+    for operation in operations() {
+        let ask = async || {
+            let token = server.log_in("other").await; // some of the operations revoke it
+            Answer::of(server.bare(operation.method, &operation.filled_in()).bearer_auth(token)).await
+        };
+        let is_login = operation.path.starts_with("/security/user/authenticate") && operation.method != "DELETE";
+        let answer = if is_login {
+            let login = server.bare(operation.method, operation.path).basic_auth(USER.0, Some(USER.1));
+            Answer::of(login.json(&serde_json::json!({}))).await
+        } else {
+            ask().await
+        };
+        let verdict = verdict(&operation, &answer);
+        if verdict == "manager" {
+            let answer = unbacked.send(&format!("{} {}", operation.method, operation.filled_in())).await;
+            assert_eq!(answer.status, 200, "without an upstream manager, muster answers: {answer:?}");
+        }
+        let Operation { tier, method, path, permission, section } = operation;
+        writeln!(table, "| {tier} | `{method} {path}` | {permission} | {section} | {verdict} |").unwrap();
+    }
+    server.stop().await;
+    unbacked.stop().await;
+
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/reference/wazuh-api-operations.md");
+    let text = std::fs::read_to_string(&path).unwrap();
+    let begin = text.find("| tier |").unwrap_or(text.len());
+    let told = &text[begin..];
+    if std::env::var_os(WRITE).is_some() {
+        std::fs::write(&path, format!("{}{table}", &text[..begin])).unwrap();
+        return;
+    }
+    assert_eq!(
+        told, table,
+        "docs/reference/wazuh-api-operations.md is out of date: run this test with {WRITE}=1 and check the diff"
+    );
+}

@@ -1,0 +1,128 @@
+//! `/openapi.json` and `/docs`. `openapi_conformance.rs` compares the responses of all tests with the document.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+use std::time::Duration;
+
+use muster_http::ApiConfig;
+use serde_json::{Value, json};
+use tokio::process::Command;
+
+use crate::support::openapi_conformance::{DOCUMENT, paths_of};
+use crate::support::server::{Answer, Server, USER, config};
+
+/// Returns the path with example values for its variables.
+fn filled_in(path: &str, methods: &Value) -> String {
+    let parameters =
+        methods.as_object().unwrap().values().flat_map(|operation| operation["parameters"].as_array().unwrap());
+    let variables = parameters.filter(|parameter| parameter["in"] == "path");
+    variables.fold(path.to_owned(), |path, variable| {
+        let (name, schema) = (variable["name"].as_str().unwrap(), &variable["schema"]);
+        let value =
+            [&schema["examples"][0], &schema["enum"][0], &schema["minimum"]].into_iter().find(|it| !it.is_null());
+        let value = value.map_or("x".to_owned(), |value| value.as_str().map_or(value.to_string(), str::to_owned));
+        path.replace(&format!("{{{name}}}"), &value)
+    })
+}
+
+#[tokio::test]
+async fn the_document_has_the_paths_and_methods_that_are_served_and_no_others() {
+    let server = Server::start().await;
+    let told = Answer::of(server.bare("GET", "/openapi.json")).await;
+    assert_eq!(told.json(), *DOCUMENT);
+    for (path, methods) in DOCUMENT["paths"].as_object().unwrap() {
+        let path = filled_in(path, methods);
+        let answer = Answer::of(server.bare("PATCH", &path)).await;
+        assert_eq!(answer.status, 405, "{path}: {answer:?}");
+        let served: BTreeSet<String> = answer.header("allow").unwrap().split(',').map(str::to_lowercase).collect();
+        let documented: BTreeSet<String> = methods.as_object().unwrap().keys().cloned().collect();
+        assert!(documented.is_subset(&served), "{path} accepts {served:?}, not {documented:?}");
+        // One route can serve several documented paths.
+        let is_elsewhere = |method: &str| paths_of(&path).iter().any(|(_, methods)| methods[method].is_object());
+        for method in served.difference(&documented).filter(|method| *method != "head" && !is_elsewhere(method)) {
+            let answer = server.send(&format!("{} {path}", method.to_uppercase())).await;
+            assert_eq!((answer.status.as_u16(), answer.header("allow")), (405, Some("PUT,DELETE")), "{method} {path}");
+        }
+    }
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn the_page_shows_every_operation_and_needs_nothing_from_elsewhere() {
+    let server = Server::start().await;
+    let page = Answer::of(server.bare("GET", "/docs")).await;
+    assert_eq!((page.status.as_u16(), page.header("content-type")), (200, Some("text/html; charset=utf-8")));
+    for (path, methods) in DOCUMENT["paths"].as_object().unwrap() {
+        for (method, operation) in methods.as_object().unwrap() {
+            let id = operation["operationId"].as_str().unwrap();
+            assert_eq!(page.text.matches(&format!("id=\"{id}\"")).count(), 1, "{method} {path}");
+        }
+    }
+    for (name, _) in DOCUMENT["components"]["schemas"].as_object().unwrap() {
+        assert!(page.text.contains(&format!("id=\"schema-{name}\"")), "{name}");
+    }
+    for outside in ["<script", "src=", "@import", "url(", "href=\"http", "href=\"//"] {
+        assert!(!page.text.contains(outside), "{outside}");
+    }
+    server.stop().await;
+}
+
+/// Creates objects of each kind, so that some requests find their object.
+async fn populate(server: &Server) {
+    let active = server.active("active", 1, "Wazuh v4.14.7").await;
+    server.silent("silent", 2).await;
+    server.disconnected("disconnected", 1).await;
+    server.never_connected("new").await;
+    server.agents.answer(Ok(r#"{"error": 0, "data": {"status": "connected"}}"#));
+    server.group("web").await;
+    server.assign(active, "web").await;
+    let policy = json!({"actions": ["agent:read"], "resources": ["agent:group:web"], "effect": "allow"});
+    for (line, body) in [
+        ("PUT /v1/groups/web/files/rules.txt", json!({})),
+        ("POST /security/users", json!({"username": "auditor", "password": USER.1})),
+        ("POST /security/roles", json!({"name": "web"})),
+        ("POST /security/policies", json!({"name": "web", "policy": policy})),
+        ("POST /security/rules", json!({"name": "web", "rule": {"FIND": {"team": "web"}}})),
+        ("POST /v1/commands", json!({"kind": "restart", "selector": {"all": true}, "offline": "wait"})),
+    ] {
+        let answer = server.send_json(line, body).await;
+        assert_eq!(answer.status, 200, "{line}: {answer:?}");
+    }
+    let configured = server.request("PUT", "/groups/web/configuration").header("content-type", "application/xml");
+    let answer = Answer::of(configured.body("<agent_config><syscheck/></agent_config>")).await;
+    assert_eq!(answer.status, 200, "{answer:?}");
+}
+
+mod slow {
+    use super::*;
+
+    /// `tests/clients/schemathesis.toml` selects the checks, and explains which ones are off.
+    #[tokio::test(flavor = "multi_thread")]
+    async fn schemathesis_finds_no_error_or_undocumented_response() {
+        // Shorter than the timeout of schemathesis. Some requests wait for nodes that do not exist.
+        let server = Server::start_with(ApiConfig { request_timeout: Duration::from_secs(10), ..config() }).await;
+        populate(&server).await;
+        let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
+        let clients = root.join("tests/clients");
+        let installed =
+            Command::new(root.join("tools/python-clients")).arg(clients.join("schemathesis.txt")).output().await;
+        let installed = installed.unwrap();
+        assert!(installed.status.success(), "{}", String::from_utf8_lossy(&installed.stderr));
+        let packages = String::from_utf8(installed.stdout).unwrap();
+        let ended = Command::new("python3")
+            .args(["-W", "ignore", "-m", "schemathesis.cli", "--config-file"])
+            .arg(clients.join("schemathesis.toml"))
+            .args(["run", &server.url("/openapi.json")])
+            .env("PYTHONPATH", format!("{}:{}", packages.trim(), clients.display()))
+            .env("MUSTER_URL", server.url(""))
+            .envs([("MUSTER_USER", USER.0), ("MUSTER_PASSWORD", USER.1)])
+            .current_dir(server.directory())
+            .output()
+            .await
+            .unwrap();
+        let said = String::from_utf8_lossy(&ended.stdout);
+        assert!(ended.status.success(), "{said}{}", String::from_utf8_lossy(&ended.stderr));
+        println!("{said}");
+        server.stop().await;
+    }
+}

@@ -1,0 +1,225 @@
+//! Tokens with the roles that the rules give for an authorization context.
+
+use std::pin::pin;
+use std::time::{Duration, Instant};
+
+use muster_control::{
+    Change, ImportSecurity, ImportedRole, ImportedRule, Outcome, RoleId, RuleId, SecurityChange, SecurityObject, UserId,
+};
+use muster_http::ApiConfig;
+use serde_json::{Value, json};
+
+use crate::security::login::claims;
+use crate::support::recorded_samples::assert_like;
+use crate::support::server::{Answer, Server, USER, config};
+
+const RUN_AS: &str = "/security/user/authenticate/run_as";
+
+/// Second initial user. The built-in rules apply only to this user.
+const DASHBOARD: &str = "other";
+
+impl Server {
+    async fn run_as(&self, user: &str, context: &Value) -> Answer {
+        Answer::of(self.bare("POST", RUN_AS).basic_auth(user, Some(USER.1)).json(context)).await
+    }
+
+    /// Creates a rule that gives a role.
+    async fn rule(&self, name: &str, demand: &Value, role: u64) -> RuleId {
+        let change = SecurityChange::CreateRule(name.parse().unwrap(), demand.to_string().parse().unwrap());
+        let outcome = self.propose(Change::Security(change)).await;
+        let Outcome::Security(result) = &outcome else { panic!("{outcome:?}") };
+        let [SecurityObject::Rule { id, .. }] = result.done[..] else { panic!("{result:?}") };
+        let link = SecurityChange::LinkRules(RoleId::new(role), vec![id]);
+        assert!(matches!(self.propose(Change::Security(link)).await, Outcome::Security(result) if result.count == 1));
+        id
+    }
+}
+
+#[track_caller]
+fn roles(answer: &Answer) -> Vec<u64> {
+    assert_eq!(answer.status, 200, "{answer:?}");
+    let claims = claims(answer.json()["data"]["token"].as_str().unwrap());
+    claims["rbac_roles"].as_array().unwrap().iter().map(|role| role.as_u64().unwrap()).collect()
+}
+
+#[tokio::test]
+async fn rules_give_the_roles_of_whoever_a_user_logs_in_for() {
+    let server = Server::start().await;
+    server.rule("agents", &json!({"FIND": {"r'^group'": ["agents"]}}), 5).await;
+    server.rule("not-guests", &json!({"NOT": {"MATCH": {"guest": true}}}), 2).await;
+    server.rule("broken", &json!({"NOT": {"match": {"guest": true}}}), 7).await;
+    for (user, context, expected) in [
+        (USER.0, json!({}), vec![2]),
+        (USER.0, json!({"guest": true}), vec![]),
+        (USER.0, json!({"in": {"groups": ["web", "agents"]}}), vec![2, 5]),
+        (USER.0, json!({"username": "elastic", "guest": true}), vec![]),
+        (DASHBOARD, json!({"username": "elastic"}), vec![1, 2]),
+        (DASHBOARD, json!({"in": [{"user_name": "admin"}], "guest": true}), vec![1]),
+    ] {
+        assert_eq!(roles(&server.run_as(user, &context).await), expected, "{user}: {context}");
+    }
+    let answer = server.run_as(DASHBOARD, &json!({"user_name": "admin", "guest": true})).await;
+    assert_like("authenticate_post_ok", &answer, &[]);
+    let token = answer.json()["data"]["token"].as_str().unwrap().to_owned();
+    let told = claims(&token);
+    assert_eq!((&told["run_as"], &told["sub"]), (&json!(true), &json!(DASHBOARD)));
+    assert_eq!(told["hash_auth_context"].as_str().unwrap().len(), 32);
+    let agents = server.run_as(USER.0, &json!({"groups": ["agents"], "guest": true})).await.json();
+    let me = server.send_as(agents["data"]["token"].as_str().unwrap(), "GET /security/users/me").await;
+    let carried = (
+        &me.items()[0]["username"],
+        &me.items()[0]["roles"][0]["name"],
+        me.items()[0]["roles"].as_array().unwrap().len(),
+    );
+    assert_eq!(carried, (&json!(USER.0), &json!("agents_admin"), 1), "the roles of the token: {me:?}");
+    assert_eq!(server.send_json_as(&token, "POST /groups", json!({"group_id": "web"})).await.status, 200);
+    let nobody = server.run_as(USER.0, &json!({"guest": true})).await.json()["data"]["token"].clone();
+    let nobody = nobody.as_str().unwrap();
+    assert_eq!(server.send_json_as(nobody, "POST /groups", json!({"group_id": "db"})).await.status, 403);
+    assert_eq!(server.send_as(nobody, "GET /agents").await.items().len(), 0);
+    let raw = server.bare("POST", &format!("{RUN_AS}?raw=true")).basic_auth(USER.0, Some(USER.1)).json(&json!({}));
+    assert_like("authenticate_raw", &Answer::of(raw).await, &[]);
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn a_token_for_somebody_else_dies_with_what_gave_its_roles() {
+    let server = Server::start().await;
+    let rule = server.rule("agents", &json!({"MATCH": {"team": "agents"}}), 5).await;
+    let user = server.view().await.control.user(&USER.0.parse().unwrap()).unwrap().id;
+    for change in [
+        SecurityChange::UnlinkRules(RoleId::new(5), None),
+        SecurityChange::LinkRules(RoleId::new(5), vec![rule]),
+        SecurityChange::ChangeRule(rule, Some("renamed".parse().unwrap()), None),
+        SecurityChange::SetRunAs(user, true),
+        SecurityChange::RevokeAll,
+        SecurityChange::RemoveRules(Some(vec![rule])),
+    ] {
+        let answer = server.run_as(USER.0, &json!({"team": "agents"})).await.json();
+        let token = answer["data"]["token"].as_str().unwrap();
+        assert_eq!(server.send_as(token, "GET /agents").await.status, 200);
+        server.propose(Change::Security(change.clone())).await;
+        assert_eq!(server.send_as(token, "GET /agents").await.status, 401, "{change:?}");
+    }
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn patterns_that_explode_give_no_role_and_hold_up_nobody_for_long() {
+    let server = Server::start().await;
+    for (name, pattern) in [("nested", "(a+)+$"), ("alternatives", "(a|aa)+$"), ("huge", "((a{99}){99}){99}")] {
+        server.rule(name, &json!({"FIND": {"key": format!("r'{pattern}'")}}), 5).await;
+    }
+    let context = json!({"key": format!("{}!", "a".repeat(8_000))});
+    let start = Instant::now();
+    assert_eq!(roles(&server.run_as(USER.0, &context).await), [0_u64; 0]);
+    assert!(start.elapsed() < config().request_timeout, "{:?}", start.elapsed());
+    // As many patterns as fit into a rule, each with the maximum size, and the same patterns in a rule that gives no
+    // role.
+    let costly = |rule: &str| (0..400).map(|number| format!("r'[a-z]{{3000}}{rule}x{number}'")).collect::<Vec<_>>();
+    server.rule("costly", &json!({"FIND": {"key": costly("a")}}), 5).await;
+    server.rule("costly-keys", &json!({"NOT": {"FIND": {"r'[a-z]{2999}'": costly("b")}}}), 5).await;
+    // Fewer and smaller patterns that need many steps.
+    let again = |number: u32| json!({"MATCH": {"key": format!("r'(a|b)*c[a-z]{{300}}{number}'")}});
+    server.rule("worn", &json!({"NOT": {"OR": (0..30).map(again).collect::<Vec<_>>()}}), 5).await;
+    server.rule("good", &json!({"MATCH": {"r'^k'": "r'^a+'"}}), 2).await;
+    let start = Instant::now();
+    assert_eq!(
+        roles(&server.run_as(USER.0, &context).await),
+        [2],
+        "expensive rules give no role and do not affect other rules"
+    );
+    assert!(start.elapsed() < config().request_timeout, "{:?}", start.elapsed());
+    assert_eq!(roles(&server.run_as(USER.0, &json!({"key": "aa"})).await), [2, 5], "this context needs fewer steps");
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn rules_are_judged_for_so_long_and_nobody_else_waits_for_them() {
+    const PATIENCE: Duration = Duration::from_secs(6);
+    let server = Server::start_with(ApiConfig { request_timeout: PATIENCE, ..config() }).await;
+    assert_eq!(
+        server.many(2_100, "Wazuh v4.14.0").await,
+        2_100,
+        "more agents than a scan reads on the connection's thread"
+    );
+    let pattern = |rule: u64, number: u64| format!("r'[a-z]{{3000}}{rule}x{number}'");
+    let rule = |rule: u64| ImportedRule {
+        id: RuleId::new(rule),
+        name: format!("costly-{rule}").parse().unwrap(),
+        body: json!({"FIND": {"key": (0..8).map(|number| pattern(rule, number)).collect::<Vec<_>>()}})
+            .to_string()
+            .parse()
+            .unwrap(),
+    };
+    let ids = 100..2_000;
+    let role = ImportedRole {
+        id: RoleId::new(100),
+        name: "costly".parse().unwrap(),
+        policies: vec![],
+        rules: ids.clone().map(RuleId::new).collect(),
+    };
+    let import = ImportSecurity {
+        users: vec![],
+        roles: vec![role],
+        policies: vec![],
+        rules: ids.map(rule).collect(),
+        skip_conflicts: false,
+        reserved_passwords: false,
+    };
+    let outcome = server.propose(Change::Security(SecurityChange::Import(import))).await;
+    assert!(matches!(&outcome, Outcome::Security(result) if result.count == 1_901), "{outcome:?}");
+    let context = json!({"key": "a".repeat(8_000)});
+    let start = Instant::now();
+    let (mut since, mut answered) = (start, 0);
+    let given_up = {
+        let mut given_up = pin!(server.run_as(USER.0, &context));
+        loop {
+            tokio::select! {
+                biased;
+                given_up = &mut given_up => break given_up,
+                listed = server.send("GET /agents?limit=1") => {
+                    assert_eq!(listed.json()["data"]["total_affected_items"], 2_101, "{listed:?}");
+                    // By then, the password is checked, and the node evaluates the rules.
+                    answered += u32::from(since.duration_since(start) > PATIENCE / 2);
+                    since = Instant::now();
+                }
+            }
+        }
+    };
+    assert_eq!((given_up.status.as_u16(), given_up.error()), (503, 1017), "{given_up:?}");
+    assert!(answered > 0, "the other requests waited for the rules");
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn who_may_not_speak_for_others_is_told_so_after_its_password_and_its_body() {
+    let server = Server::start().await;
+    server.user_who("ops", &[]).await;
+    assert_like("run_as_refused", &server.run_as("ops", &json!({})).await, &[]);
+    let unknown = server.bare("POST", RUN_AS).basic_auth("ops", Some("wrong")).json(&json!([]));
+    assert_like("authenticate_bad_password", &Answer::of(unknown).await, &[]);
+    assert_eq!(server.run_as("ops", &json!([])).await.status, 400);
+    let none = SecurityChange::SetRunAs(UserId::new(1), false);
+    server.propose(Change::Security(none)).await;
+    assert_like("run_as_refused", &server.run_as(USER.0, &json!({})).await, &[]);
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn a_context_is_one_object_of_8_kib() {
+    let server = Server::start().await;
+    let large = |length: usize| json!({"key": "x".repeat(length - r#"{"key":""}"#.len())});
+    assert_eq!(roles(&server.run_as(USER.0, &large(8_192)).await), [0_u64; 0]);
+    assert_like("context_too_large", &server.run_as(USER.0, &large(8_193)).await, &[]);
+    for body in ["", "[]", "null", "\"x\"", "{", "{}{}", &"[".repeat(2_000)] {
+        let request = server.bare("POST", RUN_AS).basic_auth(USER.0, Some(USER.1)).body(body.to_owned());
+        let answer = Answer::of(request).await;
+        assert_eq!((answer.status.as_u16(), answer.json().get("error")), (400, None), "{body}: {answer:?}");
+    }
+    let text = server.bare("POST", RUN_AS).basic_auth(USER.0, Some(USER.1)).header("content-type", "text/plain");
+    assert_eq!(Answer::of(text.body("{}")).await.status, 415);
+    let unknown = server.bare("POST", &format!("{RUN_AS}?pretty=true")).basic_auth(USER.0, Some(USER.1));
+    assert_eq!(Answer::of(unknown.json(&json!({}))).await.status, 400);
+    server.stop().await;
+}

@@ -1,0 +1,97 @@
+//! Compares every request and response of the tests with the OpenAPI document.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, LazyLock, Mutex};
+
+use jsonschema::Validator;
+use reqwest::{Method, Request};
+use serde_json::{Value, json};
+
+use crate::support::server::Answer;
+
+/// The OpenAPI document.
+pub(crate) static DOCUMENT: LazyLock<Value> =
+    LazyLock::new(|| serde_json::from_str(&muster_http::openapi_document()).unwrap());
+
+/// Returns the documented paths that match a path, with their operations by method. Paths with the fewest variables
+/// come first.
+pub(crate) fn paths_of(path: &str) -> Vec<(&'static str, &'static Value)> {
+    let paths = DOCUMENT["paths"].as_object().unwrap().iter();
+    let mut found: Vec<_> = paths.filter(|(known, _)| is_of(path, known)).map(|(known, on)| (&known[..], on)).collect();
+    found.sort_by_key(|(known, _)| known.matches('{').count());
+    found
+}
+
+fn is_of(path: &str, known: &str) -> bool {
+    let takes_rest = known.ends_with("/{path}") || known.ends_with("/{rest}");
+    let known: Vec<&str> = known.split('/').collect();
+    let segments: Vec<&str> =
+        if takes_rest { path.splitn(known.len(), '/').collect() } else { path.split('/').collect() };
+    known.len() == segments.len()
+        && known
+            .iter()
+            .zip(segments)
+            .all(|(known, segment)| *known == segment || known.starts_with('{') && !segment.is_empty())
+}
+
+/// Checks that the document describes the response, and the body of a successful request.
+#[track_caller]
+pub(crate) fn check(request: &Request, answer: &Answer) {
+    let (method, path) = (request.method(), request.url().path());
+    // One slash at the end of the path has no effect.
+    let path = path.strip_suffix('/').filter(|path| !path.is_empty()).unwrap_or(path);
+    if *method == Method::HEAD {
+        return;
+    }
+    let operations = paths_of(path);
+    let method = method.as_str().to_lowercase();
+    let Some(operation) = operations.iter().map(|(_, on)| &on[&method]).find(|operation| operation.is_object()) else {
+        let expected = if operations.is_empty() { 404 } else { 405 };
+        assert!([401, 404, 417, 429, expected].contains(&answer.status.as_u16()), "{method} {path}: {answer:?}");
+        return;
+    };
+    let responses = &operation["responses"];
+    if responses["default"].is_object() {
+        return; // the upstream manager may have sent the response
+    }
+    let response = resolved(&responses[answer.status.as_str()]);
+    assert!(response.is_object(), "{method} {path}: this status is not documented: {answer:?}");
+    let media_type = answer.header("content-type").and_then(|value| value.split(';').next()).unwrap_or_default();
+    let content = &response["content"][media_type];
+    assert!(content.is_object(), "{method} {path}: this media type is not documented: {answer:?}");
+    if media_type.ends_with("json") {
+        conforms(&content["schema"], &answer.json(), &format!("response to {method} {path}"));
+    }
+    let known = |name: &str| operation["parameters"].as_array().unwrap().iter().any(|known| known["name"] == name);
+    let unknown = request.url().query_pairs().map(|(name, _)| name).find(|name| !known(name));
+    assert!(
+        !answer.status.is_success() || unknown.is_none(),
+        "{method} {path} accepts the undocumented parameter {unknown:?}"
+    );
+    let sent = request.body().and_then(|body| body.as_bytes()).and_then(|body| serde_json::from_slice(body).ok());
+    let taken = &operation["requestBody"]["content"]["application/json"]["schema"];
+    if let (true, Some(sent), true) = (answer.status.is_success(), sent, taken.is_object()) {
+        conforms(taken, &sent, &format!("body of {method} {path}"));
+    }
+}
+
+fn resolved(told: &'static Value) -> &'static Value {
+    let pointer = told["$ref"].as_str().and_then(|reference| reference.strip_prefix('#'));
+    pointer.map_or(told, |pointer| DOCUMENT.pointer(pointer).unwrap())
+}
+
+#[track_caller]
+fn conforms(schema: &Value, value: &Value, what: &str) {
+    static KNOWN: Mutex<BTreeMap<String, Arc<Validator>>> = Mutex::new(BTreeMap::new());
+    let validator = {
+        let mut known = KNOWN.lock().unwrap();
+        let validator = known.entry(schema.to_string()).or_insert_with(|| {
+            let schema = json!({"allOf": [schema], "components": {"schemas": DOCUMENT["components"]["schemas"]}});
+            Arc::new(jsonschema::validator_for(&schema).unwrap())
+        });
+        Arc::clone(validator)
+    };
+    let errors: Vec<String> =
+        validator.iter_errors(value).map(|error| format!("{}: {error}", error.instance_path())).collect();
+    assert!(errors.is_empty(), "{what} does not match the document: {errors:#?}: {value}");
+}
