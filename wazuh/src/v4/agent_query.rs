@@ -1,4 +1,25 @@
 //! Read-only requests to agents, and their replies (`docs/internals/agent-protocol.md`, section 4.6).
+//!
+//! Replies of a 4.14.7 agent:
+//!
+//! ```text
+//! agent getconfig client           ok {"client":{"notify_time":20,"server":[{"address":...}],...}}
+//! agent getconfig labels           ok {"labels":[]}                  also: buffer, internal
+//! agent getstate                   {"error":0,"data":{"status":"connected",...}}
+//! com getconfig active-response    ok  {"active-response":{"disabled":"no"}}
+//! logcollector getconfig localfile ok {"localfile":[...]}            without files: ok {}
+//! logcollector getstate            {"error":1,"data":{},"message":"Statistics unavailable"} in the first minute
+//! wmodules getconfig wmodules      ok {"wmodules":[...]}
+//! upgrade x                        {"error":2,"message":"Command not found","data":[]}
+//! com lock_restart                 err Invalid timeout
+//! unknown section                  err Could not get requested section
+//! unknown command                  err Unrecognized command
+//! missing component                err No such file or directory
+//! stopped component                err Connection refused
+//! ```
+//!
+//! Other errors are `err Too many requests`, `err Internal error` and `err Disconnected`. If a state contains
+//! `"remaining":true`, `getstate next` returns the next page. This is not confirmed with a real agent.
 
 use std::borrow::Cow;
 use std::fmt;

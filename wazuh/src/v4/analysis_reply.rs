@@ -1,5 +1,16 @@
 //! Messages of the analysis daemon to agents (`docs/internals/agent-protocol.md`, section 4.9): their format, and which ones
 //! agents may receive.
+//!
+//! A datagram may end with a NUL byte. It has three flags. The first is `A` for all agents. The second is `R` for the
+//! agent that caused the event, or `!` for a message that is no active response. The third is `S` for the agent with the
+//! id. Any other character, usually `N`, means none of these.
+//!
+//! ```text
+//! (local_source) [] NRN 001    or NNS 001       active response of a rule
+//! (msg_to_agent) [] N!S 001                     reply of the synchronization
+//! (msg_to_agent) [] N!S 001    or A!N (null)    syscheck restart, force_reconnect
+//! (msg_to_agent) [] NNS 001    or ANN (null)    active response or restart of an operator
+//! ```
 
 mod triggered_message;
 

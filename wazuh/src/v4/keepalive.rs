@@ -1,4 +1,14 @@
 //! Keepalives (`docs/internals/agent-protocol.md`, section 4.4): the periodic report of an agent.
+//!
+//! Wazuh parses each line by the first rule that fits (`keepalive_parsing` in the test vectors):
+//! 1. A line that starts with `#`, `!` or `"` is a label, except `#"_agent_ip":`, which older agents may omit. Labels
+//!    from the agent's own configuration and from a pushed `agent.conf` look the same.
+//! 2. A line with ` - ` has the uname before the first one. The version follows, up to ` / ` and the checksum of
+//!    `agent.conf`. Without the slash, the version starts at the word `Wazuh`.
+//! 3. If the second word starts with `merged.m`, the first word is the checksum of the group files.
+//!
+//! Agents before 4.0 append a line of random text without a line feed. Wazuh adds the system labels
+//! `_manager_hostname`, `_agent_ip`, `_node_name` and `_wazuh_version`.
 
 mod operating_system;
 

@@ -161,7 +161,7 @@ impl<'a> Event<'a> {
     /// failure.
     ///
     /// The names of the members are known, but not whether they are in an object of their own
-    /// (`docs/internals/agent-protocol-5.md`, section 12).
+    /// (`docs/internals/agent-protocol-5.md`, section 10).
     pub fn upgrade_result(&self) -> Option<Result<(), String>> {
         if self.location.iter().any(|byte| b"/\\".contains(byte)) {
             return None; // a log file may contain a copy of such an event

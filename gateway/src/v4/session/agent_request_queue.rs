@@ -43,7 +43,7 @@ struct Waiting {
 struct Sent {
     connection: ConnectionId,
     /// Request numbers, one for each attempt. An agent may execute a request twice if its number is repeated
-    /// (`docs/internals/agent-protocol.md`, section 12, trap 21).
+    /// (`docs/internals/agent-protocol.md`, section 4.6).
     numbers: Vec<QueryNumber>,
     /// Whether the agent confirmed the request.
     is_taken: bool,

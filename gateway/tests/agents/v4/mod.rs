@@ -1,4 +1,5 @@
-//! Tests with Wazuh 4.x agents. A name that starts with `trap_` has the number of a trap in
+//! Tests with Wazuh 4.x agents. A name that starts with `trap_` has the number of a trap in `traps.tsv`. Its
+//! columns are the number, the behaviour and the tests. Sections, and numbers with a dot, refer to
 //! `docs/internals/agent-protocol.md`.
 
 mod active_response;

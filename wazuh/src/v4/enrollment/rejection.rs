@@ -1,4 +1,6 @@
 //! Reasons for refusing an enrollment, with the texts of Wazuh (`docs/internals/agent-protocol.md`, section 1.8).
+//!
+//! Workers of a Wazuh cluster send short forms of the master's errors, such as `ERROR: Duplicate name`.
 
 use std::fmt;
 

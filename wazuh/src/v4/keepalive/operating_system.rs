@@ -1,4 +1,13 @@
 //! The operating system in the first part of a keepalive (`docs/internals/agent-protocol.md`, section 4.4).
+//!
+//! Agents send one of these formats:
+//!
+//! ```text
+//! sysname |nodename |release |version |machine [os_name|platform: os_version (codename)]
+//! sysname nodename release version machine
+//! Microsoft Windows ... [Ver: 10.0.17763.5329]
+//! Microsoft Windows ... [Ver: 10.0.20348.2227] |nodename |x86_64
+//! ```
 
 use muster_control::ShortText;
 
