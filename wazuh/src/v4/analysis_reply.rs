@@ -2,8 +2,8 @@
 //! agents may receive.
 //!
 //! A datagram may end with a NUL byte. It has three flags. The first is `A` for all agents. The second is `R` for the
-//! agent that caused the event, or `!` for a message that is no active response. The third is `S` for the agent with the
-//! id. Any other character, usually `N`, means none of these.
+//! agent that caused the event, or `!` for a message that is no active response. The third is `S` for the agent with
+//! the id. Any other character, usually `N`, means none of these.
 //!
 //! ```text
 //! (local_source) [] NRN 001    or NNS 001       active response of a rule

@@ -1,8 +1,8 @@
 //! Commands for the active response of agents, in both formats (`docs/internals/agent-protocol.md`, section 4.7).
 //!
-//! An agent silently ignores a JSON command without the number `version`, the object `origin`, the text `command` or the
-//! object `parameters`. The values in `origin` have no effect, and neither has text after the object. In the text format,
-//! at least two words must follow the name. Agents of version 4.2.0 or later log an error for it.
+//! An agent silently ignores a JSON command without the number `version`, the object `origin`, the text `command` or
+//! the object `parameters`. The values in `origin` have no effect, and neither has text after the object. In the text
+//! format, at least two words must follow the name. Agents of version 4.2.0 or later log an error for it.
 
 use serde_json::json;
 

@@ -1,11 +1,11 @@
 //! The request line that an agent sends (`docs/internals/agent-protocol.md`, section 1.3).
 //!
-//! An agent sends `G:` if groups are configured, `IP:` with `agent_address` or `use_source_ip`, and `K:` if it has a key,
-//! even one of another manager. The options of `agent-auth` are `-P` for the password, `-G` for groups, `-I` for an
-//! address and `-i` for `src`. Without a configured name, only `agent-auth` uses the host name `localhost`.
+//! An agent sends `G:` if groups are configured, `IP:` with `agent_address` or `use_source_ip`, and `K:` if it has a
+//! key, even one of another manager. The options of `agent-auth` are `-P` for the password, `-G` for groups, `-I` for
+//! an address and `-i` for `src`. Without a configured name, only `agent-auth` uses the host name `localhost`.
 //!
-//! Wazuh reads at most 128 bytes of `A:`, 2,048 of `V:`, 65,536 of `G:`, 46 of `IP:` and 40 of `K:`. It compares only the
-//! first three letters of an address with `src`.
+//! Wazuh reads at most 128 bytes of `A:`, 2,048 of `V:`, 65,536 of `G:`, 46 of `IP:` and 40 of `K:`. It compares only
+//! the first three letters of an address with `src`.
 
 use std::fmt;
 
