@@ -23,7 +23,7 @@ use prometheus_client::registry::Registry;
 use tokio::time::Instant;
 
 pub use self::config::{EventObserver, EventsConfig};
-pub(crate) use self::metrics::EventDropReason;
+pub(crate) use self::metrics::{EventDropReason, sample_metrics};
 use muster_wazuh::v4::{AddressPattern, Event, EventSource};
 
 use self::metrics::Metrics;

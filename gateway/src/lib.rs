@@ -11,3 +11,12 @@ pub mod packages;
 mod port;
 pub mod v4;
 pub mod v5;
+
+use prometheus_client::registry::Registry;
+
+/// Registers the metrics of this crate with a sample of each, for the reference. Metrics without a sample are not encoded.
+pub fn sample_metrics(registry: &mut Registry) {
+    events::sample_metrics(registry);
+    v4::sample_metrics(registry);
+    v5::sample_metrics(registry);
+}

@@ -24,4 +24,5 @@ pub use config::{
     SocketStore,
 };
 pub use gateway::{Gateway, StartError};
+pub(crate) use metrics::sample_metrics;
 pub use relay::{Relay, RelayError};

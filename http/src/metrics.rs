@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use axum::http::Method;
 use muster_control::{Control, RolloutState, Stage, Status, StopCause};
-use muster_raft::{Counters, NotReady, Replica, Role};
+use muster_raft::{NotReady, Replica, Role};
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeLabelSet, EncodeMetric, NoLabelSet};
 use prometheus_client::metrics::MetricType;
@@ -43,36 +43,6 @@ mod name {
     pub(super) const COMMANDS: &str = "muster_commands";
     pub(super) const STOPPED: &str = "muster_commands_stopped";
     pub(super) const DELIVERIES: &str = "muster_deliveries";
-
-    #[cfg(test)]
-    pub(super) const ALL: [&str; 26] = [
-        REQUESTS,
-        SECONDS,
-        IN_FLIGHT,
-        CONNECTIONS,
-        WATCHERS,
-        TURNED_AWAY,
-        LOGINS,
-        TERM,
-        IS_LEADER,
-        READY,
-        NOT_READY,
-        LAST_LOG,
-        COMMITTED,
-        APPLIED,
-        SNAPSHOT,
-        SYNCS,
-        DISK_FREE,
-        DISK_RESERVE,
-        CLOCK_AHEAD,
-        AGENTS,
-        OWNED,
-        RETURNING,
-        GROUPS,
-        COMMANDS,
-        STOPPED,
-        DELIVERIES,
-    ];
 }
 
 /// Metrics of the HTTP servers.
@@ -105,6 +75,10 @@ struct LoginLabels {
 impl Metrics {
     /// Registers the metrics of the API and of the replica.
     pub(crate) fn register(registry: &mut Registry, replica: Replica) -> Self {
+        Self::register_with(registry, Box::new(move || ReplicaValues::read(&replica)))
+    }
+
+    fn register_with(registry: &mut Registry, read: ReadValues) -> Self {
         let metrics = Self {
             requests: Family::default(),
             seconds: Histogram::new(exponential_buckets(0.000_25, 2.0, 16)),
@@ -125,7 +99,7 @@ impl Metrics {
             metrics.turned_away.clone(),
         );
         registry.register(name::LOGINS, "Logins", metrics.logins.clone());
-        registry.register_collector(Box::new(ReplicaMetrics { replica }));
+        registry.register_collector(Box::new(ReplicaMetrics { read }));
         metrics
     }
 
@@ -152,9 +126,93 @@ fn known(method: &Method) -> &'static str {
     KNOWN.iter().zip(NAMES).find(|(known, _)| *known == method).map_or("other", |(_, name)| name)
 }
 
+/// Registers the metrics of this crate with a sample of each, for the reference. Metrics without a sample are not encoded.
+pub fn sample_metrics(registry: &mut Registry) {
+    let read = || {
+        let one = || vec![("", 0)];
+        ReplicaValues {
+            not_ready: one(),
+            clock_ahead: Some(0.0),
+            agents: one(),
+            stopped: one(),
+            deliveries: one(),
+            ..ReplicaValues::default()
+        }
+    };
+    let metrics = Metrics::register_with(registry, Box::new(read));
+    metrics.answered(&Method::GET, None, 200, Duration::ZERO);
+    metrics.login(true);
+}
+
+/// Values of a gauge, each with the value of its label.
+type LabelledValues = Vec<(&'static str, u64)>;
+
+/// Values of the metrics of a replica at one time.
+#[derive(Default)]
+struct ReplicaValues {
+    term: u64,
+    is_leader: bool,
+    is_ready: bool,
+    last_log: u64,
+    committed: u64,
+    applied: u64,
+    snapshot: u64,
+    disk_free: u64,
+    disk_reserve: u64,
+    groups: u64,
+    commands: u64,
+    owned: u64,
+    returning: u64,
+    not_ready: LabelledValues,
+    clock_ahead: Option<f64>,
+    /// Upper limit of each range in seconds, and the number of synced writes in it.
+    sync_ranges: Vec<(f64, u64)>,
+    sync_time: Duration,
+    agents: LabelledValues,
+    stopped: LabelledValues,
+    deliveries: LabelledValues,
+}
+
+impl ReplicaValues {
+    fn read(replica: &Replica) -> Self {
+        let status = replica.status();
+        let control = replica.view().control;
+        let (agents, counters) = (control.agents().counters(), replica.counters());
+        let not_ready = NotReady::ALL.map(|reason| (reason.as_str(), u64::from(status.not_ready.contains(&reason))));
+        let deliveries = Stage::ALL.map(|stage| {
+            let count = control.commands().map(|command| u64::from(command.count(stage))).sum();
+            (stage.as_str(), count)
+        });
+        Self {
+            term: status.term,
+            is_leader: status.role == Role::Leader,
+            is_ready: status.is_ready(),
+            last_log: status.last_log.get(),
+            committed: status.committed.get(),
+            applied: status.applied.get(),
+            snapshot: status.snapshot.get(),
+            disk_free: status.free_disk_bytes,
+            disk_reserve: status.disk_reserve_bytes,
+            groups: control.groups().count() as u64,
+            commands: control.commands().count() as u64,
+            owned: agents.active_on(status.node_id).into(),
+            returning: control.returning_agents() as u64,
+            not_ready: not_ready.into(),
+            clock_ahead: status.clock_ahead,
+            sync_ranges: counters.log_sync_durations.ranges(),
+            sync_time: Duration::from_micros(counters.log_sync_micros.get()),
+            agents: Status::ALL.map(|status| (status.as_str(), u64::from(agents.status(status)))).into(),
+            stopped: stopped(&control).into(),
+            deliveries: deliveries.into(),
+        }
+    }
+}
+
+type ReadValues = Box<dyn Fn() -> ReplicaValues + Send + Sync>;
+
 /// Reads the state of the replica when the metrics are requested.
 struct ReplicaMetrics {
-    replica: Replica,
+    read: ReadValues,
 }
 
 impl fmt::Debug for ReplicaMetrics {
@@ -165,43 +223,40 @@ impl fmt::Debug for ReplicaMetrics {
 
 impl Collector for ReplicaMetrics {
     fn encode(&self, mut encoder: DescriptorEncoder) -> Result<(), fmt::Error> {
-        let status = self.replica.status();
-        let control = self.replica.view().control;
+        let values = (self.read)();
         let mut gauge = |name, help, value: u64| {
             let gauge = ConstGauge::new(i64::try_from(value).unwrap_or(i64::MAX));
             gauge.encode(encoder.encode_descriptor(name, help, None, gauge.metric_type())?)
         };
-        gauge(name::TERM, "Current term", status.term)?;
-        gauge(name::IS_LEADER, "1 if this node is the leader", (status.role == Role::Leader).into())?;
-        gauge(name::READY, "1 if this node is ready for requests", status.is_ready().into())?;
-        gauge(name::LAST_LOG, "Log index of the last entry", status.last_log.get())?;
-        gauge(name::COMMITTED, "Log index of the last committed entry", status.committed.get())?;
-        gauge(name::APPLIED, "Log index of the last applied entry", status.applied.get())?;
-        gauge(name::SNAPSHOT, "Log index of the newest snapshot", status.snapshot.get())?;
-        gauge(name::DISK_FREE, "Free space of the file system with the data directory", status.free_disk_bytes)?;
-        gauge(name::DISK_RESERVE, "Disk space that should stay free", status.disk_reserve_bytes)?;
-        gauge(name::GROUPS, "Groups", control.groups().count() as u64)?;
-        gauge(name::COMMANDS, "Stored commands", control.commands().count() as u64)?;
-        let counters = control.agents().counters();
-        gauge(name::OWNED, "Active agents of this node", counters.active_on(status.node_id).into())?;
-        let returning = control.returning_agents() as u64;
-        gauge(name::RETURNING, "Agents that lost their node and have to connect again", returning)?;
-        let reasons = NotReady::ALL.map(|reason| (reason.as_str(), u64::from(status.not_ready.contains(&reason))));
-        by_label(&mut encoder, name::NOT_READY, "1 for each reason why this node is not ready", "reason", &reasons)?;
-        if let Some(seconds) = status.clock_ahead {
+        gauge(name::TERM, "Current term", values.term)?;
+        gauge(name::IS_LEADER, "1 if this node is the leader", values.is_leader.into())?;
+        gauge(name::READY, "1 if this node is ready for requests", values.is_ready.into())?;
+        gauge(name::LAST_LOG, "Log index of the last entry", values.last_log)?;
+        gauge(name::COMMITTED, "Log index of the last committed entry", values.committed)?;
+        gauge(name::APPLIED, "Log index of the last applied entry", values.applied)?;
+        gauge(name::SNAPSHOT, "Log index of the newest snapshot", values.snapshot)?;
+        gauge(name::DISK_FREE, "Free space of the file system with the data directory", values.disk_free)?;
+        gauge(name::DISK_RESERVE, "Disk space that should stay free", values.disk_reserve)?;
+        gauge(name::GROUPS, "Groups", values.groups)?;
+        gauge(name::COMMANDS, "Stored commands", values.commands)?;
+        gauge(name::OWNED, "Active agents of this node", values.owned)?;
+        gauge(name::RETURNING, "Agents that lost their node and have to connect again", values.returning)?;
+        by_label(
+            &mut encoder,
+            name::NOT_READY,
+            "1 for each reason why this node is not ready",
+            "reason",
+            &values.not_ready,
+        )?;
+        if let Some(seconds) = values.clock_ahead {
             let gauge = ConstGauge::new(seconds);
             let help = "Time by which the clock of this node is ahead of the cluster clock";
             gauge.encode(encoder.encode_descriptor(name::CLOCK_AHEAD, help, None, gauge.metric_type())?)?;
         }
-        syncs(&mut encoder, &self.replica.counters())?;
-        let agents = Status::ALL.map(|status| (status.as_str(), u64::from(counters.status(status))));
-        by_label(&mut encoder, name::AGENTS, "Agents by status", "status", &agents)?;
-        by_label(&mut encoder, name::STOPPED, "Stored commands that stopped, by cause", "cause", &stopped(&control))?;
-        let deliveries = Stage::ALL.map(|stage| {
-            let count = control.commands().map(|command| u64::from(command.count(stage))).sum();
-            (stage.as_str(), count)
-        });
-        by_label(&mut encoder, name::DELIVERIES, "Stored deliveries by stage", "stage", &deliveries)
+        syncs(&mut encoder, &values)?;
+        by_label(&mut encoder, name::AGENTS, "Agents by status", "status", &values.agents)?;
+        by_label(&mut encoder, name::STOPPED, "Stored commands that stopped, by cause", "cause", &values.stopped)?;
+        by_label(&mut encoder, name::DELIVERIES, "Stored deliveries by stage", "stage", &values.deliveries)
     }
 }
 
@@ -215,13 +270,11 @@ fn stopped(control: &Control) -> [(&'static str, u64); 3] {
     })
 }
 
-fn syncs(encoder: &mut DescriptorEncoder<'_>, counters: &Counters) -> Result<(), fmt::Error> {
-    let ranges = counters.log_sync_durations.ranges();
-    let count: u64 = ranges.iter().map(|(_, count)| count).sum();
-    let seconds = Duration::from_micros(counters.log_sync_micros.get()).as_secs_f64();
+fn syncs(encoder: &mut DescriptorEncoder<'_>, values: &ReplicaValues) -> Result<(), fmt::Error> {
+    let count: u64 = values.sync_ranges.iter().map(|(_, count)| count).sum();
     let help = "Duration of synced writes of the log";
     let mut metric = encoder.encode_descriptor(name::SYNCS, help, None, MetricType::Histogram)?;
-    metric.encode_histogram::<NoLabelSet>(seconds, count, &ranges, None)
+    metric.encode_histogram::<NoLabelSet>(values.sync_time.as_secs_f64(), count, &values.sync_ranges, None)
 }
 
 fn by_label(
@@ -262,13 +315,4 @@ pub(crate) fn render(registry: &Registry) -> Result<String, fmt::Error> {
     let mut text = String::new();
     prometheus_client::encoding::text::encode(&mut text, registry)?;
     Ok(text)
-}
-
-#[cfg(test)]
-mod tests {
-    #[test]
-    fn names_are_unique() {
-        let names = std::collections::BTreeSet::from(super::name::ALL);
-        assert_eq!(names.len(), super::name::ALL.len());
-    }
 }

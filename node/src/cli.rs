@@ -1,6 +1,6 @@
 //! Definition of the command line. The doc comments are the `--help` texts.
 
-use clap::{Parser, Subcommand};
+use clap::{CommandFactory, Parser, Subcommand};
 use muster_cli::agents::AgentsCommand;
 use muster_cli::audit::AuditArgs;
 use muster_cli::cluster::ClusterCommand;
@@ -154,4 +154,9 @@ pub(crate) enum Command {
     Completion(CompletionArgs),
     /// Writes man pages.
     ManPages(ManPagesArgs),
+}
+
+/// Returns the definition of all commands and options. The reference of the command line is generated from it.
+pub fn command_line() -> clap::Command {
+    Cli::command()
 }

@@ -25,5 +25,7 @@ mod serve;
 mod snapshot;
 
 pub use certs::{Authority, CertError, Pair};
+pub use cli::command_line;
 pub use config::{Config, ConfigError};
+pub use metrics::sample_metrics;
 pub use run::main;

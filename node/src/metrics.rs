@@ -58,6 +58,25 @@ pub(crate) fn register_certificates(registry: &mut Registry, certificates: &[(&'
     registry.register(CERTIFICATE_EXPIRY, "Unix time at which a certificate expires", expiry);
 }
 
+/// Returns one sample of each metric that a node can have, in the OpenMetrics text format. The reference of the metrics
+/// is generated from it.
+pub fn sample_metrics() -> String {
+    let mut registry = Registry::default();
+    muster_http::sample_metrics(&mut registry);
+    muster_gateway::sample_metrics(&mut registry);
+    muster_manager::sample_metrics(&mut registry);
+    muster_notify::sample_metrics(&mut registry);
+    let streams = StreamMetrics::default();
+    streams.register(&mut registry);
+    streams.set_up("audit", true);
+    streams.written("audit", 0, 0);
+    streams.failed("audit");
+    register_certificates(&mut registry, &[("api", 0)]);
+    let mut text = String::new();
+    prometheus_client::encoding::text::encode(&mut text, &registry).expect("a string accepts all text");
+    text
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -30,5 +30,6 @@ mod time_format;
 pub use config::{
     Limits, MailConfig, MailEncryption, NotifyConfig, ReceiverAddress, ReceiverConfig, WebhookConfig, WebhookFormat,
 };
+pub use metrics::sample_metrics;
 pub use notifier::{Notifier, check_receivers, send_test};
 pub use receiver::ReceiverError;

@@ -41,6 +41,11 @@ impl Metrics {
     }
 }
 
+/// Registers the metrics of this crate with a sample of each, for the reference. Metrics without a sample are not encoded.
+pub fn sample_metrics(registry: &mut Registry) {
+    Metrics::register(registry, ["chat"].into_iter());
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

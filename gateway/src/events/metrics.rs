@@ -78,3 +78,8 @@ impl Metrics {
         self.dropped.get_or_create(&[("cause", cause)]).get()
     }
 }
+
+/// Registers the metrics with a sample of each.
+pub(crate) fn sample_metrics(registry: &mut Registry) {
+    Metrics::register(registry).count_dropped(EventDropReason::Busy, 0);
+}

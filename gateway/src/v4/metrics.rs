@@ -151,27 +151,14 @@ impl Metrics {
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use std::collections::BTreeSet;
-
-    use super::*;
-
-    #[test]
-    fn metric_names_are_unique() {
-        let mut registry = Registry::default();
-        let metrics = Metrics::register(&mut registry);
-        metrics.closed("peer");
-        metrics.datagram_dropped("repeated");
-        metrics.message("event");
-        metrics.reply_dropped("busy");
-        metrics.batch("seen", 2);
-        metrics.agent_request("answered");
-        metrics.enrollment("enrolled");
-        let mut text = String::new();
-        prometheus_client::encoding::text::encode(&mut text, &registry).unwrap();
-        let names: Vec<&str> = text.lines().filter_map(|line| line.strip_prefix("# HELP ")).collect();
-        let distinct: BTreeSet<&str> = names.iter().filter_map(|line| line.split(' ').next()).collect();
-        assert_eq!((names.len(), distinct.len()), (20, 20), "{text}");
-    }
+/// Registers the metrics with a sample of each.
+pub(crate) fn sample_metrics(registry: &mut Registry) {
+    let metrics = Metrics::register(registry);
+    metrics.closed("peer");
+    metrics.datagram_dropped("repeated");
+    metrics.message("event");
+    metrics.reply_dropped("busy");
+    metrics.batch("seen", 2);
+    metrics.agent_request("answered");
+    metrics.enrollment("enrolled");
 }

@@ -121,3 +121,11 @@ impl Metrics {
         self.requests.get_or_create(&[("route", route.map_or("unknown", Route::label)), ("result", result)]).inc();
     }
 }
+
+/// Registers the metrics with a sample of each.
+pub(crate) fn sample_metrics(registry: &mut Registry) {
+    let metrics = Metrics::register(registry);
+    metrics.closed("peer");
+    metrics.batch(BatchResult::Engine);
+    metrics.response(None, StatusCode::OK, None);
+}

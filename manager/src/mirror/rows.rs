@@ -6,8 +6,6 @@ use std::path::PathBuf;
 use std::time::{Duration, SystemTime};
 
 use muster_control::{AgentId, Control, GroupName, NodeId};
-use prometheus_client::metrics::counter::Counter;
-use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 use serde::Deserialize;
 use tokio::time::Instant;
@@ -16,6 +14,7 @@ use super::database::Database;
 use super::row;
 use super::row::Row;
 use crate::health::{Health, Interface};
+use crate::metrics::RowMetrics;
 
 /// Number of agents in one batch. Usual rows then fit into one reply.
 const BATCH: usize = 48;
@@ -64,8 +63,7 @@ pub(super) struct Rows {
     next_retry: Instant,
     failing_since: Option<Instant>,
     health: Health,
-    waiting_gauge: Gauge,
-    repaired: Counter,
+    metrics: RowMetrics,
 }
 
 /// State of the comparison of all agents.
@@ -92,10 +90,6 @@ impl Rows {
         health: Health,
         registry: &mut Registry,
     ) -> Self {
-        let (waiting_gauge, repaired) = (Gauge::default(), Counter::default());
-        let help = "Agents that wait to be compared with their row in global.db";
-        registry.register("muster_manager_rows_waiting", help, waiting_gauge.clone());
-        registry.register("muster_manager_rows_written", "Rows of agents written to global.db", repaired.clone());
         Self {
             socket,
             node,
@@ -109,8 +103,7 @@ impl Rows {
             next_retry: Instant::now(),
             failing_since: None,
             health,
-            waiting_gauge,
-            repaired,
+            metrics: RowMetrics::register(registry),
         }
     }
 
@@ -134,7 +127,7 @@ impl Rows {
             (Ok(()), None) => None,
         };
         self.report(fault);
-        self.waiting_gauge.set(i64::try_from(self.waiting.len()).unwrap_or(i64::MAX));
+        self.metrics.waiting.set(i64::try_from(self.waiting.len()).unwrap_or(i64::MAX));
         result.is_ok() && !self.waiting.is_empty()
     }
 
@@ -238,7 +231,7 @@ impl Rows {
                 (None, Some(_)) if knows_foreign && control.was_removed(*id) => row::removal(*id),
                 (None, _) => Vec::new(),
             };
-            self.repaired.inc_by(u64::from(!of_agent.is_empty()));
+            self.metrics.written.inc_by(u64::from(!of_agent.is_empty()));
             senders.extend(of_agent.iter().map(|_| *id));
             requests.extend(of_agent);
         }

@@ -6,22 +6,18 @@ use std::time::Duration;
 
 use muster_control::AgentId;
 use muster_spool::{AgentShare, AgentShares};
-use prometheus_client::metrics::counter::Counter;
-use prometheus_client::metrics::family::Family;
-use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
 use super::layout::Topic;
+use crate::metrics::InventoryMetrics;
 
 /// Memory that an event needs besides its bytes.
 const OVERHEAD: usize = 48;
 
 /// Memory for the events of one agent, in bytes: about 25,000 packages.
 const AGENT_CAPACITY: usize = 16 << 20;
-
-type Counters = Family<[(&'static str, &'static str); 1], Counter>;
 
 /// What became of an event.
 #[derive(Clone, Copy, Debug)]
@@ -40,9 +36,7 @@ pub(super) struct Backlog {
     /// Memory of each agent. `capacity` limits their sum.
     shares: AgentShares,
     state: watch::Sender<State>,
-    published: Counters,
-    dropped: Counters,
-    bytes: Gauge,
+    metrics: InventoryMetrics,
 }
 
 #[derive(Debug, Default)]
@@ -58,15 +52,9 @@ struct State {
 impl Backlog {
     /// Creates an empty backlog, and registers its metrics.
     pub(super) fn new(capacity: usize, registry: &mut Registry) -> Self {
-        let (published, dropped, bytes) = (Counters::default(), Counters::default(), Gauge::default());
-        let help = "Inventory messages that were written to the router of the manager, by topic";
-        registry.register("muster_manager_inventory_published", help, published.clone());
-        let help = "Inventory events that did not reach the router of the manager, by cause";
-        registry.register("muster_manager_inventory_dropped", help, dropped.clone());
-        let help = "Memory of the inventory events that wait for the router of the manager";
-        registry.register("muster_manager_inventory_backlog_bytes", help, bytes.clone());
+        let metrics = InventoryMetrics::register(registry);
         let shares = AgentShares::new(AGENT_CAPACITY, usize::MAX);
-        Self { capacity, shares, state: watch::Sender::default(), published, dropped, bytes }
+        Self { capacity, shares, state: watch::Sender::default(), metrics }
     }
 
     /// Adds an event, or drops it if the backlog is full or closed, or if the agent uses its whole share.
@@ -129,13 +117,13 @@ impl Backlog {
 
     fn set_bytes(&self, state: &mut State, bytes: usize) {
         state.bytes = bytes;
-        self.bytes.set(i64::try_from(bytes).unwrap_or(i64::MAX));
+        self.metrics.bytes.set(i64::try_from(bytes).unwrap_or(i64::MAX));
     }
 
     fn count(&self, outcome: Outcome) {
         match outcome {
-            Outcome::Published(topic) => _ = self.published.get_or_create(&[("topic", topic.as_str())]).inc(),
-            Outcome::Dropped(reason) => _ = self.dropped.get_or_create(&[("cause", reason)]).inc(),
+            Outcome::Published(topic) => self.metrics.published(topic.as_str()),
+            Outcome::Dropped(reason) => self.metrics.dropped(reason),
             Outcome::Skipped => {}
         }
     }

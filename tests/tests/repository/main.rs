@@ -1,10 +1,11 @@
-//! Checks of the repository as a whole: its structure, and the references from documents to tests.
+//! Checks of the repository as a whole: its structure, its generated files, and the references from documents to tests.
 
 #![expect(clippy::unwrap_used, reason = "a helper that fails ends its test")]
 
 mod crate_layers;
 mod doc_references;
 mod folder_sizes;
+mod golden;
 mod manifests;
 mod module_layers;
 mod workspace;
