@@ -46,7 +46,7 @@ export class Chromium {
             this.process.on("error", () => resolve());
         });
         void this.ended.then(() => {
-            for (const answer of this.waiting.values()) answer({ error: { message: `${program} does not run` } });
+            for (const respond of this.waiting.values()) respond({ error: { message: `${program} does not run` } });
         });
     }
 
@@ -54,7 +54,7 @@ export class Chromium {
     send(method: string, params: Params = {}, sessionId?: string): Promise<Params> {
         const id = ++this.lastId;
         return new Promise((resolve, reject) => {
-            const timer = setTimeout(() => reject(new Error(`${method}: no answer in time`)), TIMEOUT);
+            const timer = setTimeout(() => reject(new Error(`${method}: no response in time`)), TIMEOUT);
             this.waiting.set(id, (message) => {
                 clearTimeout(timer);
                 this.waiting.delete(id);

@@ -9,7 +9,7 @@ interface Place {
 }
 
 /** Time until something must be on the page. */
-const PATIENCE = 20_000;
+const TIMEOUT = 20_000;
 
 /** Elements that a person can use, by their role in a test. */
 const KINDS = {
@@ -81,8 +81,8 @@ export class Page {
     }
 
     /** Waits until an expression is true, and returns its value. */
-    async until<T>(what: string, expression: string, patience = PATIENCE): Promise<T> {
-        const end = Date.now() + patience;
+    async until<T>(what: string, expression: string, timeout = TIMEOUT): Promise<T> {
+        const end = Date.now() + timeout;
         for (;;) {
             const value = await this.evaluate<T>(expression).catch(() => undefined);
             if (value) return value;
@@ -95,8 +95,8 @@ export class Page {
     }
 
     /** Waits for a text on the page. */
-    async sees(text: string, patience = PATIENCE): Promise<void> {
-        await this.until(`the text "${text}"`, `document.body.innerText.includes(${JSON.stringify(text)})`, patience);
+    async sees(text: string, timeout = TIMEOUT): Promise<void> {
+        await this.until(`the text "${text}"`, `document.body.innerText.includes(${JSON.stringify(text)})`, timeout);
     }
 
     /** Waits for an element with this name, and returns its centre. It must not be covered. */

@@ -9,7 +9,7 @@ import { mkdirSync } from "node:fs";
 import { Chromium } from "./chromium";
 import { Page } from "./page";
 
-const { URL: url = "https://127.0.0.1:55000", PASSWORD: password = "", OUT: out = "/tmp/console", PAGES: wanted, COMMAND: command = "1" } = process.env;
+const { URL: url = "https://127.0.0.1:55000", PASSWORD: password = "", OUT: out = "/tmp/console", PAGES: selected, COMMAND: command = "1" } = process.env;
 
 const PAGES: Record<string, string> = {
     overview: "#/",
@@ -35,7 +35,7 @@ async function run(): Promise<void> {
         await page.screenshot(`${out}/login.png`);
         await page.logIn(url, "wazuh", password);
         for (const [name, hash] of Object.entries(PAGES)) {
-            if (wanted && !wanted.split(",").includes(name)) continue;
+            if (selected && !selected.split(",").includes(name)) continue;
             await page.evaluate(`location.hash = ${JSON.stringify(hash)}`);
             for (const [size, width, height] of [["wide", 1280, 800], ["phone", 390, 800]] as const) {
                 for (const scheme of ["light", "dark"] as const) {

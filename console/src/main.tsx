@@ -1,5 +1,5 @@
 import { h, options, render } from "preact";
-import { keepSession } from "./api/client";
+import { renewSession } from "./api/client";
 import { returnHome } from "./api/nodes";
 import { followPermissions } from "./api/permissions";
 import { replaceControls } from "./lib/direction";
@@ -9,7 +9,7 @@ options.vnode = replaceControls; // Preact calls it for every element
 
 const root = document.getElementById("console");
 if (root) {
-    keepSession();
+    renewSession();
     followPermissions();
     returnHome();
     render(<Shell />, root);

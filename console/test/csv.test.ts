@@ -12,6 +12,6 @@ test("no name of an agent becomes a formula", () => {
     deepEqual(["-5", "-1.5", "web-01", "10.0.0.1"].map(cell), ["-5", "-1.5", "web-01", "10.0.0.1"]);
 });
 
-test("no formula begins where another separator splits a text", () => {
+test("other separators cannot start a formula", () => {
     deepEqual([";=2+2", "a; @b\t+c\n-d", 'a;"=1', "a;b"].map(cell), [`";'=2+2"`, `"a;' @b\t'+c\n'-d"`, `"a;'""=1"`, '"a;b"']);
 });

@@ -1,5 +1,6 @@
 import { deepEqual, equal, throws } from "node:assert/strict";
 import { test } from "node:test";
+import type { AuditObject } from "../src/api/schema";
 import { sample } from "../src/lib/sample";
 import { permissionToUndo, undoRemoval } from "../src/lib/undo";
 import { lineErrors } from "../src/lib/agent_conf";
@@ -10,14 +11,14 @@ import { RequestCounter, refreshDelay, retryDelay, typingDelay } from "../src/li
 import { link, parseRoute } from "../src/lib/route";
 import { arrange, readWhole } from "../src/lib/whole_list";
 
-test("a part of a group is spread over it, and never empty", () => {
+test("a sample of agents is evenly spread and never empty", () => {
     deepEqual(sample([1, 2, 3, 4, 5, 6, 7, 8, 9, 10], 20), [1, 6]);
     deepEqual(sample([1, 2, 3], 1), [1]);
     deepEqual(sample([1, 2, 3], 100), [1, 2, 3]);
     deepEqual(sample([], 50), []);
 });
 
-test("an agent that is removed while the list is read hides no other one", async () => {
+test("paging skips no agent if another one is removed", async () => {
     const all = ["001", "002", "003", "004", "005"];
     let left = all;
     const counts: number[] = [];
@@ -31,12 +32,12 @@ test("an agent that is removed while the list is read hides no other one", async
     deepEqual(counts, [2, 4, 5]);
 });
 
-test("a whole list can have the order of another one", () => {
+test("a list can be sorted by a list of ids", () => {
     const agents = ["001", "002", "003", "004"].map((id) => ({ id }));
     deepEqual(arrange(agents, ["004", "002", "009", "001"]).map(({ id }) => id), ["004", "002", "001", "003"]);
 });
 
-test("a number that cannot be read does not mean all agents", () => {
+test("an invalid number does not select all agents", () => {
     deepEqual(["10", " 10 % ", "0.5", ""].map(typedPercentage), [10, 10, 0.5, 100]);
     for (const text of ["0", "101", "ten", "-5"]) throws(() => typedPercentage(text), /is not a percentage/);
     deepEqual(["5", " 0 ", ""].map(typedNumber), [5, 0, undefined]);
@@ -59,7 +60,7 @@ test("the undo of a removal restores the order of the groups", () => {
     ]);
 });
 
-test("only a change whose former state is stored has an undo", () => {
+test("an undo needs the stored previous state", () => {
     const change = { index: 1, at: "", files: [], agents: 1, joined: ["web"], left: [], undoable: true };
     equal(permissionToUndo(change), "agent:modify_group");
     equal(permissionToUndo({ ...change, files: ["web/agent.conf"] }), "group:update_config");
@@ -76,7 +77,7 @@ test("errors of agent.conf have the line that the node names", () => {
     deepEqual(lineErrors("the file is too large", ""), [{ line: 1, text: "the file is too large" }]);
 });
 
-test("one change is shown at once, constant changes stay below the request limit", () => {
+test("refreshes start at once and respect the request limit", () => {
     equal(refreshDelay(10_000, 0, 10), 60);
     equal(refreshDelay(10_000, 9_900, 10), 600);
     const counter = new RequestCounter();
@@ -104,7 +105,7 @@ test("a row changes if one of its columns does", () => {
     equal(isSameRow(columns, undefined, undefined), true);
 });
 
-test("each key searches at once, and a user who types without a break stays below the request limit", () => {
+test("searches start at once and respect the request limit", () => {
     equal(typingDelay(0), 0);
     const counter = new RequestCounter();
     let planned = Infinity;
@@ -116,7 +117,7 @@ test("each key searches at once, and a user who types without a break stays belo
     }
 });
 
-test("failed requests are repeated less and less often", () => {
+test("the retry delay grows with each failure", () => {
     deepEqual([0, 1, 2, 10].map(retryDelay), [1_000, 2_000, 4_000, 60_000]);
 });
 
@@ -128,7 +129,7 @@ test("the audit log can be filtered by object or by any text", () => {
 });
 
 test("typed audit records are found by their objects", () => {
-    const objects = [{ kind: "group", id: null, name: "db", skipped: false }, { kind: "agent", id: "005", name: "db-05", skipped: false }];
+    const objects: AuditObject[] = [{ kind: "group", id: null, name: "db", skipped: false }, { kind: "agent", id: "005", name: "db-05", skipped: false }];
     const words = { index: 1, at: "", user: "ops", run_as: false, change: "roll_out", target: "restart: 005 web", refused: null };
     const record = { ...words, action: "restart", address: "192.0.2.7", objects, more_agents: ["040", "042-500"], count: 3 };
     const filters = ["group db", "agent 5", "agent db-05", "agent 040", "agent 499", "db-0", "192.0.2.7"];
@@ -137,7 +138,7 @@ test("typed audit records are found by their objects", () => {
     deepEqual([names(record), outcome(record), outcome({ ...words, result: "unchanged" })], ["db-05", "done, 3 times", "nothing changed"]);
 });
 
-test("addresses of pages keep their filters", () => {
+test("the URL of a page contains its filters", () => {
     const address = link(["agents"], { q: "id=1;id>2", search: "ä b", status: "" });
     deepEqual(parseRoute(address), { path: ["agents"], query: { q: "id=1;id>2", search: "ä b" } });
     deepEqual(parseRoute("#/groups/a%2Fb"), { path: ["groups", "a/b"], query: {} });

@@ -8,26 +8,26 @@ test("filters become one query, with fields of the API", () => {
     equal(toQuery({ files: "not synced", version: "Wazuh v4.9.0" }), "version=Wazuh v4.9.0;group_config_status=not synced");
 });
 
-test("an own condition with OR keeps its meaning beside filters", () => {
+test("filters do not change a custom condition with OR", () => {
     equal(toQuery({ q: "id=1,id=2" }), "id=1,id=2");
     equal(toQuery({ group: "web", q: "id=1,id=2" }), "group=web;(id=1,id=2)");
     equal(toQuery({ group: "web", q: " lastKeepAlive>1d " }), "group=web;lastKeepAlive>1d");
 });
 
-test("any value can be a filter, and none changes the query", () => {
+test("filter values cannot change the query's structure", () => {
     const conditions = ["Größe 2", "Pop!_OS", "a`b", "all", "null"].map((value) => equals("f", value));
     deepEqual(conditions, ["f=Größe 2", "f=`Pop!_OS`", "f=`a``b`", "f=`all`", "f=`null`"]);
     equal(toQuery({ group: "web;id!=000", status: "active" }), "status=active;group=`web;id!=000`");
 });
 
-test("agent 000 never matches, whatever the condition is", () => {
+test("no condition matches agent 000", () => {
     equal(withoutManager(""), "id!=000");
     equal(withoutManager("group=web"), "id!=000;group=web");
     equal(withoutManager("id=1,id=2"), "id!=000;(id=1,id=2)");
     equal(withoutManager("name=`(`,id=0"), "id!=000;(name=`(`,id=0)");
 });
 
-test("the next part of a list begins after the last agent, whatever the condition is", () => {
+test("the next page starts after the last agent", () => {
     equal(after("017", ""), "id>017");
     equal(after("017", "id=1,id=2"), "id>017;(id=1,id=2)");
     equal(withoutManager(after("017", "id=1,id=2")), "id!=000;(id>017;(id=1,id=2))");

@@ -9,7 +9,7 @@ import { countedPart, describeGroupChange, isServedByAnyNode, warningsInWords, w
 const NOW = Date.parse("2026-01-02T12:00:00Z");
 const AGENT = { id: "001", name: "web-01", status: "disconnected", node_name: "node-2", disconnection_time: "2026-01-02T11:57:00Z" };
 
-test("each reason for a disconnect is a sentence that says what to do or what happened", () => {
+test("each disconnect reason has an explanation", () => {
     match(whyNotActive({ ...AGENT, status_code: 3 }, undefined, NOW), /announced its shutdown 3 min ago/);
     match(whyNotActive({ ...AGENT, status_code: 4 }, undefined, NOW), /silent 3 min ago: node-2 got no message/);
     match(whyNotActive({ ...AGENT, status_code: 4 }, "connection_lost", NOW), /disconnected 3 min ago: its connection to node-2 closed/);
@@ -33,8 +33,8 @@ test("each warning about an agent names the next step", () => {
     const [machine = "", files = ""] = warningsInWords({ key_conflict: conflict, refused_files: { part: "localfile", sum: "" } }, NOW);
     match(machine, /at 10\.0\.0\.9, uses the key .* Enroll it again/);
     match(files, /because of "localfile".* Correct this part/);
-    const [former = ""] = warningsInWords({ key_conflict: { ...conflict, last_refused_at: "2026-01-02T09:00:00Z" } }, NOW);
-    match(former, /has not tried to connect since: the last time was 3 h ago/);
+    const [earlier = ""] = warningsInWords({ key_conflict: { ...conflict, last_refused_at: "2026-01-02T09:00:00Z" } }, NOW);
+    match(earlier, /has not tried to connect since: the last time was 3 h ago/);
     equal(warningsInWords({}, NOW).length, 0);
 });
 
@@ -46,7 +46,7 @@ test("a change of groups is a sentence", () => {
     equal(describeGroupChange({ ...change, agents: 2, left: ["db"] }), "2 agents removed from db");
 });
 
-test("numbers that do not count all agents say so", () => {
+test("partial counts are marked as partial", () => {
     equal(countedPart(10_000, 12_345), "These numbers count only the first 10,000 of 12,345 agents.");
     equal(countedPart(10_000, 10_000), "");
 });
@@ -59,7 +59,7 @@ test("times, sizes and numbers are short", () => {
     equal(bytes(1536), "1.5 KiB");
 });
 
-test("events arrive whole, however the network cuts them", () => {
+test("events are parsed across chunk boundaries", () => {
     const parser = new EventParser();
     const text = 'id: 17.2\nevent: agent\ndata: {"id":"001"}\n\n:\nid: 18\n\n';
     const events = [...text].flatMap((character) => parser.push(character));
@@ -75,8 +75,8 @@ test("yesterday ends where today begins", () => {
     equal(new Date(rangeOf("yesterday", now).from).getDate(), 31);
 });
 
-test("a node is lost when the leader has not heard from it", () => {
-    const member = { node_id: 2, peer_address: "", voter: true, leader: false, lag: 0, last_contact_ms: 40 };
+test("a node without contact to the leader is lost", () => {
+    const member = { node_id: 2, peer_address: "", voter: true, leader: false, matched_index: 7, lag: 0, last_contact_ms: 40 };
     equal(memberState(member, true), "follower");
     equal(memberState({ ...member, last_contact_ms: 9_000 }, true), "lost");
     equal(memberState({ ...member, last_contact_ms: null, lease_until: null }, true), "lost");

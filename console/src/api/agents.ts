@@ -4,8 +4,9 @@ import type { Search } from "../lib/columns";
 import { after, withoutManager } from "../lib/query";
 import type { GroupStep } from "../lib/undo";
 import { readWhole } from "../lib/whole_list";
-import { change, get } from "./client";
-import type { Agent, FailedItem, Items } from "./types";
+import { change } from "./client";
+import { type Agent, type Page, readList } from "./lists";
+import type { Failure, Responses } from "./types";
 
 /** Agents that an action is for. */
 export interface Target {
@@ -36,9 +37,9 @@ function parameters({ q, search }: Pick<Target, "q" | "search">): Record<string,
 export async function page(
     target: Pick<Target, "q" | "search">,
     options: { offset: number; limit: number; select: string; sort?: string; signal?: AbortSignal; stale?: boolean },
-): Promise<Items<Agent>> {
+): Promise<Page<Agent>> {
     const { signal, stale = false, ...rest } = options;
-    return get<Items<Agent>>("/agents", { query: { ...parameters(target), ...rest }, stale, ...(signal ? { signal } : {}) });
+    return readList("GET /agents", { query: { ...parameters(target), ...rest }, stale, ...(signal ? { signal } : {}) });
 }
 
 /** Reads all agents of a target in the order of their ids, and reports the progress. */
@@ -47,13 +48,13 @@ export async function all(target: Target, select: string, progress?: (read: numb
         const found: Agent[] = [];
         for (const ids of parts(target.ids)) {
             const query = { agents_list: ids.join(","), select, limit: PER_REQUEST };
-            found.push(...(await get<Items<Agent>>("/agents", { query })).data.affected_items);
+            found.push(...(await readList("GET /agents", { query })).items);
         }
         return found;
     }
     const read = async (id: string) => {
-        const { data } = await page({ q: after(id, target.q), search: target.search }, { offset: 0, limit: PAGE, select });
-        return data.affected_items;
+        const { items } = await page({ q: after(id, target.q), search: target.search }, { offset: 0, limit: PAGE, select });
+        return items;
     };
     return readWhole(PAGE, read, progress);
 }
@@ -65,9 +66,9 @@ export async function all(target: Target, select: string, progress?: (read: numb
 export async function sortedIds(target: Pick<Target, "q" | "search">, sort: string): Promise<string[]> {
     let ids: string[] = [];
     for (let offset = 0; ; offset += PAGE_OF_IDS) {
-        const { data } = await page(target, { offset, limit: PAGE_OF_IDS, select: "id", sort });
-        ids = ids.concat(data.affected_items.map((agent) => agent.id));
-        if (data.affected_items.length < PAGE_OF_IDS) return ids;
+        const { items } = await page(target, { offset, limit: PAGE_OF_IDS, select: "id", sort });
+        ids = ids.concat(items.map((agent) => agent.id));
+        if (items.length < PAGE_OF_IDS) return ids;
     }
 }
 
@@ -78,10 +79,10 @@ function parts(ids: string[]): string[][] {
 
 export interface Result {
     done: string[];
-    failed: FailedItem[];
+    failed: Failure[];
 }
 
-async function each(ids: string[], send: (list: string) => Promise<Items<string>>): Promise<Result> {
+async function each(ids: string[], send: (list: string) => Promise<Responses["DELETE /agents"]>): Promise<Result> {
     const result: Result = { done: [], failed: [] };
     for (const part of parts(ids)) {
         const { data } = await send(part.join(","));
@@ -93,16 +94,16 @@ async function each(ids: string[], send: (list: string) => Promise<Items<string>
 
 export function assign(ids: string[], group: string, isOnly = false): Promise<Result> {
     const query = { group_id: group, force_single_group: isOnly || undefined };
-    return each(ids, (list) => change("PUT", "/agents/group", { query: { ...query, agents_list: list } }));
+    return each(ids, (list) => change("PUT /agents/group", { query: { ...query, agents_list: list } }));
 }
 
 export function unassign(ids: string[], group: string): Promise<Result> {
-    return each(ids, (list) => change("DELETE", "/agents/group", { query: { group_id: group, agents_list: list } }));
+    return each(ids, (list) => change("DELETE /agents/group", { query: { group_id: group, agents_list: list } }));
 }
 
 export function remove(ids: string[]): Promise<Result> {
     const query = { status: "all", older_than: "0s" };
-    return each(ids, (list) => change("DELETE", "/agents", { query: { ...query, agents_list: list } }));
+    return each(ids, (list) => change("DELETE /agents", { query: { ...query, agents_list: list } }));
 }
 
 /** Restores groups, in the order of the steps. */

@@ -2,13 +2,17 @@
 
 import { RequestCounter } from "../lib/pace";
 import { connection, NODES, responded, switchFrom, waitFor } from "./nodes";
+import { type Arguments, methodAndPath, type Operation, type Read, type Write } from "./operations";
 import { Problem, problemFrom, problemOf, reason } from "./problem";
+import type { Responses } from "./schema";
 import { begin, end, endInAllTabs, remaining, session } from "./session";
 
 type Value = string | number | boolean | undefined;
 type Query = Record<string, Value>;
 
-interface Options {
+export interface Options {
+    /** Values of the parameters in the path. */
+    path?: Record<string, string | number>;
     query?: Query;
     /** JSON body. */
     json?: unknown;
@@ -18,7 +22,7 @@ interface Options {
     signal?: AbortSignal;
     /** Reads the state of one node, also without a majority. */
     stale?: boolean;
-    /** Time until another node is tried, if the answer may take longer than usual. */
+    /** Time until another node is tried, if the response may take longer than usual. */
     timeout?: number;
     /** The request has another method than `GET`, but changes nothing. After an expired login, it is repeated. */
     isDryRun?: boolean;
@@ -52,20 +56,20 @@ function json<T>(response: Response): Promise<T> {
 }
 
 /** Reads JSON. Tries all nodes, and waits until one responds. */
-export function get<T>(path: string, options: Options = {}): Promise<T> {
-    return read(path, options, json<T>);
+export function get<O extends Read>(operation: O, ...[options]: Arguments<O, Options>): Promise<Responses[O]> {
+    return read(operation, options ?? {}, json<Responses[O]>);
 }
 
 /** Reads a file as text. */
-export function getText(path: string, options: Options = {}): Promise<string> {
-    return read(path, options, text);
+export function getText<O extends Read>(operation: O, ...[options]: Arguments<O, Options>): Promise<string> {
+    return read(operation, options ?? {}, text);
 }
 
-async function read<T>(path: string, options: Options, parse: Parse<T>): Promise<T> {
+async function read<T>(operation: Read, options: Options, parse: Parse<T>): Promise<T> {
     for (let attempt = 0; ; attempt += 1) {
         const node = connection.value.node;
         try {
-            const result = await send(node, "GET", path, options, options.timeout ?? READ_TIMEOUT, parse);
+            const result = await send(node, operation, options, options.timeout ?? READ_TIMEOUT, parse);
             responded(node);
             return result;
         } catch (error) {
@@ -85,7 +89,7 @@ async function read<T>(path: string, options: Options, parse: Parse<T>): Promise
                 responded(node);
                 throw problem;
             }
-            await pause(problem.status === 429 ? 5_000 : attempt < NODES.length ? 50 : 1_000, options.signal);
+            await sleep(problem.status === 429 ? 5_000 : attempt < NODES.length ? 50 : 1_000, options.signal);
         }
     }
 }
@@ -94,12 +98,13 @@ async function read<T>(path: string, options: Options, parse: Parse<T>): Promise
  * Sends a change. If the connection is lost, it is repeated on the next node: the idempotency key prevents a second
  * execution. It is not repeated after an expired login, because the user may log in hours later.
  */
-export async function change<T>(method: "POST" | "PUT" | "DELETE", path: string, options: Options = {}): Promise<T> {
+export async function change<O extends Write>(operation: O, ...[given]: Arguments<O, Options>): Promise<Responses[O]> {
+    const options: Options = given ?? {};
     const headers = { ...options.headers, "Idempotency-Key": newKey() };
     for (let attempt = 0; ; attempt += 1) {
         const node = connection.value.node;
         try {
-            const result = await send(node, method, path, { ...options, headers }, WRITE_TIMEOUT, json<T>);
+            const result = await send(node, operation, { ...options, headers }, WRITE_TIMEOUT, json<Responses[O]>);
             responded(node);
             return result;
         } catch (error) {
@@ -113,7 +118,7 @@ export async function change<T>(method: "POST" | "PUT" | "DELETE", path: string,
             if (problem.status === 401 && attempt === 0) throw new Problem("Nothing was changed, because your login had ended. Try again.", 401);
             const isOpen = problem.status === 0 || problem.status === 503 || problem.isUnknown;
             if (isOpen && attempt < 2 * NODES.length) {
-                await pause(attempt < NODES.length ? 200 : 1_000, options.signal);
+                await sleep(attempt < NODES.length ? 200 : 1_000, options.signal);
                 continue;
             }
             if (problem.status !== 0) throw problem;
@@ -127,14 +132,8 @@ function newKey(): string {
 }
 
 /** Sends a request to one node. A node may stop while it sends the body, so `parse` belongs to the request. */
-async function send<T>(
-    node: string,
-    method: string,
-    path: string,
-    options: Options,
-    timeout: number,
-    parse: Parse<T>,
-): Promise<T> {
+async function send<T>(node: string, operation: Operation, options: Options, timeout: number, parse: Parse<T>): Promise<T> {
+    const { method, path } = methodAndPath(operation, options.path);
     const headers: Record<string, string> = { ...options.headers };
     const current = headers.Authorization ? null : session.value;
     if (current) headers.Authorization = `Bearer ${current.token}`;
@@ -156,7 +155,7 @@ async function send<T>(
         const problem = await problemOf(response);
         if (response.status === 401 && current && session.value) {
             // Another tab may have renewed the token meanwhile.
-            if (session.value.token !== current.token) return await send(node, method, path, options, timeout, parse);
+            if (session.value.token !== current.token) return await send(node, operation, options, timeout, parse);
             end();
         }
         throw problem;
@@ -166,7 +165,7 @@ async function send<T>(
     }
 }
 
-export function pause(milliseconds: number, signal?: AbortSignal): Promise<void> {
+export function sleep(milliseconds: number, signal?: AbortSignal): Promise<void> {
     return new Promise((resolve, reject) => {
         const timer = setTimeout(resolve, milliseconds);
         signal?.addEventListener("abort", () => {
@@ -200,7 +199,7 @@ export async function logIn(user: string, password: string): Promise<void> {
         const node = connection.value.node;
         try {
             const options = { query: { raw: true }, headers: { Authorization: `Basic ${basic}` } };
-            const token = await send(node, "POST", "/security/user/authenticate", options, WRITE_TIMEOUT, text);
+            const token = await send(node, "POST /security/user/authenticate", options, WRITE_TIMEOUT, text);
             responded(node);
             begin(token);
             return;
@@ -213,7 +212,7 @@ export async function logIn(user: string, password: string): Promise<void> {
 }
 
 /**
- * Ends the login in the cluster, so that no copy of its token works. The page forgets the token first, because no node
+ * Ends the login in the cluster, so that no copy of its token works. The page removes the token first, because no node
  * may respond.
  */
 export function logOut(): void {
@@ -221,11 +220,11 @@ export function logOut(): void {
     endInAllTabs();
     if (!current) return;
     const headers = { Authorization: `Bearer ${current.token}` };
-    change("DELETE", "/v1/token", { headers }).catch((error) => console.debug("the login was not ended", reason(error)));
+    change("DELETE /v1/token", { headers }).catch((error) => console.debug("the login was not ended", reason(error)));
 }
 
 /** Renews the token when a third of its lifetime is left. */
-export function keepSession(): void {
+export function renewSession(): void {
     let isBusy = false;
     setInterval(async () => {
         const current = session.value;
@@ -235,7 +234,7 @@ export function keepSession(): void {
         if (left > (current.until - current.from) / 3) return;
         isBusy = true;
         try {
-            const renewed = await change<{ token: string }>("POST", "/v1/token");
+            const renewed = await change("POST /v1/token");
             if (session.value) begin(renewed.token);
         } catch (error) {
             // After the longest session, the user has to log in again. Until the token expires, the page works.

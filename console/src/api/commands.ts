@@ -4,12 +4,13 @@ import { typedNumber } from "../lib/numbers";
 import { sample } from "../lib/sample";
 import { all, Target } from "./agents";
 import { change } from "./client";
-import type { Agent, FailedItem } from "./types";
+import type { Agent } from "./lists";
+import type { CommandForetold, CommandIssued } from "./types";
 
 export type Kind = "restart" | "reconnect" | "upgrade";
 
 /** Settings of a command, as the user typed them. Empty texts mean the default. */
-export interface Plan {
+export interface Rollout {
     kind: Kind;
     canary: string;
     maxInFlight: string;
@@ -20,24 +21,11 @@ export interface Plan {
     version: string;
 }
 
-export const PLAN: Omit<Plan, "kind"> = {
+export const DEFAULT_ROLLOUT: Omit<Rollout, "kind"> = {
     canary: "", maxInFlight: "", stopAfter: "", share: "100", waits: false, version: "",
 };
 
-interface Share {
-    name: string | null;
-    agents: number;
-}
-
-export interface DryRun {
-    targets: number;
-    connected: number;
-    nodes: Share[];
-    groups: Share[];
-    versions: Share[];
-    total_failed_items: number;
-    failed_items: FailedItem[];
-}
+export type DryRun = Omit<CommandForetold, "index" | "systems">;
 
 type Body = Record<string, unknown>;
 
@@ -54,16 +42,16 @@ export function shareOf(agents: Agent[], share: number): Agent[] {
 }
 
 /** Returns the body of `POST /v1/commands`. */
-export function bodyOf(plan: Plan, selector: Body): Body {
-    const stop = plan.stopAfter.trim();
+export function bodyOf(rollout: Rollout, selector: Body): Body {
+    const stop = rollout.stopAfter.trim();
     return {
-        kind: plan.kind,
+        kind: rollout.kind,
         selector,
-        canary: typedNumber(plan.canary),
-        max_in_flight: typedNumber(plan.maxInFlight),
+        canary: typedNumber(rollout.canary),
+        max_in_flight: typedNumber(rollout.maxInFlight),
         stop_after_failures: stop.endsWith("%") ? stop : typedNumber(stop),
-        offline: plan.waits ? "wait" : undefined,
-        upgrade: plan.kind === "upgrade" ? { version: plan.version.trim() || undefined } : undefined,
+        offline: rollout.waits ? "wait" : undefined,
+        upgrade: rollout.kind === "upgrade" ? { version: rollout.version.trim() || undefined } : undefined,
     };
 }
 
@@ -76,14 +64,18 @@ export const NO_AGENTS: DryRun = {
     targets: 0, connected: 0, nodes: [], groups: [], versions: [], total_failed_items: 0, failed_items: [],
 };
 
-export function dryRun(body: Body, signal: AbortSignal): Promise<DryRun> {
-    return change("POST", "/v1/commands", { json: body, query: { dry_run: true }, signal, isDryRun: true });
+export async function dryRun(body: Body, signal: AbortSignal): Promise<DryRun> {
+    const result = await change("POST /v1/commands", { json: body, query: { dry_run: true }, signal, isDryRun: true });
+    if ("command" in result) throw new Error("The node started the command instead of a dry run.");
+    return result;
 }
 
-export function issue(body: Body): Promise<{ command: number; targets: number }> {
-    return change("POST", "/v1/commands", { json: body });
+export async function issue(body: Body): Promise<CommandIssued> {
+    const result = await change("POST /v1/commands", { json: body });
+    if ("command" in result) return result;
+    throw new Error("The node returned no command.");
 }
 
 export function steer(command: number, action: "pause" | "resume" | "cancel"): Promise<unknown> {
-    return change("POST", `/v1/commands/${command}/${action}`);
+    return change("POST /v1/commands/{command_id}/{steering}", { path: { command_id: command, steering: action } });
 }

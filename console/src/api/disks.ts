@@ -1,7 +1,8 @@
 /** Free disk space of the nodes. Each node knows only its own. */
 
-import { pause } from "./client";
+import { sleep } from "./client";
 import { NODES } from "./nodes";
+import type { Responses } from "./schema";
 import { session } from "./session";
 
 /** Time for which the values are used, and time to wait for a node. */
@@ -21,7 +22,7 @@ export async function freeDiskSpace(): Promise<Map<number, number>> {
     if (Date.now() - readAt >= LIFETIME) {
         readAt = Date.now();
         const all = NODES.map((node) => read(node).catch(() => known.delete(node)));
-        await Promise.race([pause(WAIT), Promise.all(all)]);
+        await Promise.race([sleep(WAIT), Promise.all(all)]);
     }
     return new Map(known.values());
 }
@@ -32,7 +33,7 @@ async function read(node: string): Promise<void> {
     const headers = { Authorization: `Bearer ${session.value?.token ?? ""}`, "Muster-Consistency": "stale" };
     try {
         const response = await fetch(`${node}/v1/cluster`, { headers, credentials: "omit", signal: aborter.signal });
-        const { local } = (await response.json()) as { local: { node_id: number; free_disk_bytes: number } };
+        const { local } = (await response.json()) as Responses["GET /v1/cluster"];
         known.set(node, [local.node_id, local.free_disk_bytes]);
     } finally {
         clearTimeout(timer);

@@ -7,7 +7,7 @@ import type { GroupChange } from "./types";
 /** Reads the latest changes, the newest first. Nodes of an earlier version do not store them. */
 export async function readGroupChanges(group: string | undefined, limit: number, signal: AbortSignal): Promise<GroupChange[]> {
     try {
-        return (await get<{ changes: GroupChange[] }>("/v1/group-changes", { query: { group, limit }, signal })).changes;
+        return (await get("GET /v1/group-changes", { query: { group, limit }, signal })).changes;
     } catch (error) {
         if (problemFrom(error).status === 404) return [];
         throw error;
@@ -16,5 +16,5 @@ export async function readGroupChanges(group: string | undefined, limit: number,
 
 /** Restores what a change replaced. Returns a sentence about the result. */
 export async function undoGroupChange(index: number): Promise<string> {
-    return (await change<{ message: string }>("POST", `/v1/group-changes/${index}/undo`)).message;
+    return (await change("POST /v1/group-changes/{change}/undo", { path: { change: index } })).message;
 }

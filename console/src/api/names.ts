@@ -1,7 +1,6 @@
 /** Names of agents for lists that have only their ids. */
 
-import { get } from "./client";
-import type { Agent, Items } from "./types";
+import { readList } from "./lists";
 
 /** Agents in one request. */
 const PER_REQUEST = 1_000;
@@ -15,9 +14,9 @@ export class Names {
         const missing = ids.filter((id) => !this.known.has(id)).slice(0, PER_REQUEST);
         if (missing.length === 0) return;
         const query = { agents_list: missing.join(","), select: "name", limit: PER_REQUEST };
-        const list = await get<Items<Agent>>("/agents", { query, signal });
+        const list = await readList("GET /agents", { query, signal });
         for (const id of missing) this.known.set(id, "");
-        for (const agent of list.data.affected_items) this.known.set(agent.id, agent.name);
+        for (const agent of list.items) this.known.set(agent.id, agent.name);
     }
 
     /** Returns the name of an agent, or its id if it was removed. */

@@ -57,7 +57,7 @@ const RETURN_INTERVAL = 10_000;
 export function returnHome(): void {
     setInterval(async () => {
         if (connection.value.node === HOME || document.hidden) return;
-        const isReady = await fetch(`${HOME}/readyz`, { credentials: "omit", cache: "no-store" }).then((answer) => answer.ok, () => false);
+        const isReady = await fetch(`${HOME}/readyz`, { credentials: "omit", cache: "no-store" }).then((response) => response.ok, () => false);
         if (isReady) connection.set({ state: "connected", node: HOME, detail: "" });
     }, RETURN_INTERVAL);
 }

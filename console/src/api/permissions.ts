@@ -2,16 +2,18 @@
 
 import { Observable } from "../lib/emitter";
 import { get } from "./client";
+import type { Effects } from "./schema";
 import { session } from "./session";
 
-type Policies = Record<string, Record<string, string>>;
+/** Effects on resources, by action. */
+type Policies = Record<string, Effects>;
 
 export const permissions = new Observable<{ policies: Policies; isBlack: boolean } | null>(null);
 
 /** Reads the permissions after each login. */
 export function followPermissions(): void {
     const read = async () => {
-        const { data } = await get<{ data: Policies & { rbac_mode?: unknown } }>("/security/users/me/policies");
+        const { data } = await get("GET /security/users/me/policies");
         const { rbac_mode: mode, ...policies } = data;
         permissions.set({ policies: policies as Policies, isBlack: mode === "black" });
     };

@@ -1,3 +1,5 @@
+import type { Problem as ProblemDetails } from "./schema";
+
 /** Error of a request, with the reason that the node returned. */
 export class Problem extends Error {
     constructor(
@@ -42,8 +44,8 @@ export function reason(error: unknown): string {
 export async function problemOf(response: Response): Promise<Problem> {
     const text = await response.text().catch(() => "");
     try {
-        const body = JSON.parse(text) as Record<string, unknown>;
-        const field = (name: string) => (typeof body[name] === "string" ? (body[name] as string) : "");
+        const body = JSON.parse(text) as Record<keyof ProblemDetails, unknown>;
+        const field = (name: keyof ProblemDetails) => (typeof body[name] === "string" ? (body[name] as string) : "");
         const code = typeof body.error === "number" ? body.error : 0;
         const detail = field("detail") || field("title") || `status ${response.status}`;
         return new Problem(detail, response.status, code, field("type"), field("remediation"));

@@ -21,21 +21,21 @@ const KEY = "muster-session";
 
 export const session = new Observable<Session | null>(stored());
 
-/** Tabs ask each other for the session, and answer with it. */
+/** A new tab requests the session, and the other tabs respond with it. */
 const tabs = new BroadcastChannel(KEY);
 
 tabs.onmessage = ({ data }: MessageEvent<Session | "ask" | "end">) => {
     if (data === "end") end(true);
     else if (data !== "ask") {
-        if (!session.value || session.value.from < data.from) keep(data);
+        if (!session.value || session.value.from < data.from) store(data);
     } else if (session.value) tabs.postMessage(session.value);
 };
 if (!session.value) tabs.postMessage("ask");
 
 function stored(): Session | null {
     try {
-        const kept = JSON.parse(sessionStorage.getItem(KEY) ?? "null") as Session | null;
-        return kept && remaining(kept) > 0 ? kept : null;
+        const saved = JSON.parse(sessionStorage.getItem(KEY) ?? "null") as Session | null;
+        return saved && remaining(saved) > 0 ? saved : null;
     } catch {
         return null;
     }
@@ -54,7 +54,7 @@ export function read(token: string, received = Date.now()): Session {
     return { token, user: claims.sub, from: claims.nbf * 1000, until: claims.exp * 1000, received };
 }
 
-function keep(next: Session): void {
+function store(next: Session): void {
     sessionStorage.setItem(KEY, JSON.stringify(next));
     session.set(next);
 }
@@ -62,7 +62,7 @@ function keep(next: Session): void {
 /** Starts or renews the session in all tabs. */
 export function begin(token: string): void {
     const next = read(token);
-    keep(next);
+    store(next);
     tabs.postMessage(next);
 }
 

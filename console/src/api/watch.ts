@@ -1,7 +1,7 @@
-/** Follows `/v1/watch` while the page is visible, and tells the parts of the page what changed. */
+/** Follows `/v1/watch` while the page is visible, and notifies the parts of the page of changes. */
 
 import { EventParser, ServerEvent } from "../lib/events";
-import { pause } from "./client";
+import { sleep } from "./client";
 import { connection, responded, switchFrom } from "./nodes";
 import { end, session } from "./session";
 
@@ -14,7 +14,7 @@ interface Follower {
 }
 
 /** Longest time without data. Nodes send a heartbeat every 15 s. */
-const SILENCE = 25_000;
+const IDLE_TIMEOUT = 25_000;
 
 const followers = new Set<Follower>();
 let current: { kinds: string; aborter: AbortController } | null = null;
@@ -31,16 +31,16 @@ export function follow(kinds: Kind[], notify: Follower["notify"]): () => void {
     };
 }
 
-let isPlanned = false;
+let isScheduled = false;
 
 /** Starts, changes or ends the stream, after the page has been rendered. */
 function adjust(): void {
-    if (isPlanned) return;
-    isPlanned = true;
+    if (isScheduled) return;
+    isScheduled = true;
     setTimeout(() => {
-        isPlanned = false;
-        const wanted = document.hidden || !session.value ? [] : [...followers].flatMap((follower) => follower.kinds);
-        const kinds = [...new Set(wanted)].sort().join(",");
+        isScheduled = false;
+        const followed = document.hidden || !session.value ? [] : [...followers].flatMap((follower) => follower.kinds);
+        const kinds = [...new Set(followed)].sort().join(",");
         if (kinds === (current?.kinds ?? "")) return;
         if (!kinds) lastId = ""; // The page may be hidden for hours. Then it reads its data again.
         current?.aborter.abort();
@@ -53,7 +53,7 @@ function adjust(): void {
 document.addEventListener("visibilitychange", adjust);
 session.follow(adjust);
 
-function tell(events: ServerEvent[] | null): void {
+function notifyFollowers(events: ServerEvent[] | null): void {
     for (const follower of [...followers]) {
         const own = events?.filter((event) => follower.kinds.includes(event.name as Kind)) ?? null;
         if (own === null || own.length > 0) follower.notify(own);
@@ -72,7 +72,7 @@ async function run(kinds: string, signal: AbortSignal): Promise<void> {
             switchFrom(node);
         }
         if (Date.now() - start > 10_000) attempt = 0;
-        await pause(Math.min(3_000, 100 * 2 ** attempt), signal).catch(() => undefined);
+        await sleep(Math.min(3_000, 100 * 2 ** attempt), signal).catch(() => undefined);
     }
 }
 
@@ -83,14 +83,14 @@ async function stream(node: string, kinds: string, signal: AbortSignal): Promise
     const aborter = new AbortController();
     const stop = () => aborter.abort();
     signal.addEventListener("abort", stop);
-    let timer = setTimeout(stop, SILENCE);
+    let timer = setTimeout(stop, IDLE_TIMEOUT);
     try {
         const init: RequestInit = { headers, credentials: "omit", cache: "no-store", signal: aborter.signal };
         const response = await fetch(`${node}/v1/watch?kinds=${kinds}`, init);
         if (response.status === 401) return end();
         if (!response.ok || !response.body) throw new Error(`status ${response.status}`);
         responded(node);
-        if (!lastId) tell(null); // Something may have changed since the page read its data.
+        if (!lastId) notifyFollowers(null); // Something may have changed since the page read its data.
         const reader = response.body.getReader();
         const decoder = new TextDecoder();
         const parser = new EventParser();
@@ -98,13 +98,13 @@ async function stream(node: string, kinds: string, signal: AbortSignal): Promise
             const { done, value } = await reader.read();
             if (done) throw new Error("the stream ended");
             clearTimeout(timer);
-            timer = setTimeout(stop, SILENCE);
+            timer = setTimeout(stop, IDLE_TIMEOUT);
             const events = parser.push(decoder.decode(value, { stream: true }));
             lastId = events[events.length - 1]?.id || lastId;
             // A node that has lost the others sends heartbeats, but no changes. The page notices it when it reads its data again.
             const isHeartbeat = events.some((event) => !event.name);
-            if (isHeartbeat || events.some((event) => event.name === "gap")) tell(null);
-            else tell(events);
+            if (isHeartbeat || events.some((event) => event.name === "gap")) notifyFollowers(null);
+            else notifyFollowers(events);
             if (isHeartbeat && connection.value.node !== node) return stop(); // The next stream is from the node that the page uses.
             const last = events.find((event) => event.name === "end");
             if (!last) continue;

@@ -1,6 +1,6 @@
 /** Columns of the agent list. */
 
-import type { Agent } from "../api/types";
+import type { Agent } from "../api/lists";
 import { isServedByAnyNode } from "./words";
 
 export interface Column {
@@ -83,8 +83,8 @@ const KEY = "muster-columns";
 /** Returns the columns that the user chose in this browser. */
 export function chosenColumns(): string[] {
     try {
-        const kept = JSON.parse(localStorage.getItem(KEY) ?? "null") as unknown;
-        if (Array.isArray(kept)) return kept.filter((id) => COLUMNS.some((column) => column.id === id)) as string[];
+        const saved = JSON.parse(localStorage.getItem(KEY) ?? "null") as unknown;
+        if (Array.isArray(saved)) return saved.filter((id) => COLUMNS.some((column) => column.id === id)) as string[];
     } catch {
         // The browser does not store anything, or something else.
     }

@@ -1,11 +1,11 @@
 /** State of a node in one word. */
 
-import type { Member } from "../api/types";
+import type { ClusterMember } from "../api/types";
 
 /** Time without contact to the leader after which a node counts as lost. */
 const LOST_AFTER = 5_000;
 
-export function memberState(member: Member, hasLeader: boolean): string {
+export function memberState(member: ClusterMember, hasLeader: boolean): string {
     if (hasLeader && isLost(member)) return "lost";
     if (member.leader) return "leader";
     if (member.draining_since) return "draining";
@@ -13,7 +13,7 @@ export function memberState(member: Member, hasLeader: boolean): string {
 }
 
 /** Whether the leader has not heard of the node, or its lease has ended. */
-export function isLost(member: Member): boolean {
+export function isLost(member: ClusterMember): boolean {
     if (member.leader) return false;
     return member.last_contact_ms === null ? member.lease_until === null : member.last_contact_ms > LOST_AFTER;
 }

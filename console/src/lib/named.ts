@@ -1,6 +1,7 @@
 /** Names of the agents that an action changes or skips. */
 
-import type { Agent, FailedItem } from "../api/types";
+import type { Agent } from "../api/lists";
+import type { Failure } from "../api/types";
 import { count } from "./time";
 
 export type Named = Pick<Agent, "id" | "name">;
@@ -12,7 +13,7 @@ export interface Skipped {
 }
 
 /** Splits the selected agents into those that an action reaches, and the others by reason. */
-export function split(selected: Named[], failed: FailedItem[]): { reached: Named[]; skipped: Skipped[] } {
+export function split(selected: Named[], failed: Failure[]): { reached: Named[]; skipped: Skipped[] } {
     const reasons = new Map<string, string>();
     for (const item of failed) for (const id of item.id) reasons.set(String(id), item.error.message);
     const skipped = [...new Set(reasons.values())].map((reason) => ({

@@ -1,6 +1,7 @@
 /** Codes of the API as sentences. */
 
-import type { Agent, AgentWarnings, Command, GroupChange } from "../api/types";
+import type { Agent } from "../api/lists";
+import type { AgentWarnings, Command, GroupChange } from "../api/types";
 import { ago, count, plural } from "./time";
 
 /**

@@ -3,7 +3,8 @@
 import { h } from "preact";
 import { get } from "../api/client";
 import { Problem } from "../api/problem";
-import type { Agent, AgentWarnings, Delivery, Items, Transition } from "../api/types";
+import { type Agent, readList } from "../api/lists";
+import type { AgentDelivery, AgentTransition, AgentWarnings } from "../api/types";
 import { link } from "../lib/route";
 import { duration } from "../lib/time";
 import { endInWords, isServedByAnyNode, reasonInWords, warningsInWords, whyNotActive } from "../lib/words";
@@ -12,33 +13,22 @@ import { LiveConfiguration } from "../ui/live_configuration";
 import { Live } from "../ui/live";
 import { Badge, Panel, Table, Time } from "../ui/parts";
 
-interface AgentDelivery extends Delivery {
-    command: number;
-    kind: string;
-    issuer: string | null;
-}
-
 interface Data {
     agent: Agent;
-    history: Transition[];
+    history: AgentTransition[];
     complete: boolean;
     warnings: AgentWarnings;
     deliveries: AgentDelivery[];
 }
 
-interface History extends AgentWarnings {
-    history: Transition[];
-    complete: boolean;
-}
-
 async function load(id: string, signal: AbortSignal): Promise<Data> {
-    const path = `/v1/agents/${encodeURIComponent(id)}`;
+    const path = { agent_id: id };
     const [list, history, commands] = await Promise.all([
-        get<Items<Agent>>("/agents", { query: { agents_list: id }, signal }),
-        get<History>(`${path}/history`, { signal }).catch(() => null),
-        get<{ deliveries: AgentDelivery[] }>(`${path}/deliveries`, { query: { limit: 20 }, signal }).catch(() => null),
+        readList("GET /agents", { query: { agents_list: id }, signal }),
+        get("GET /v1/agents/{agent_id}/history", { path, signal }).catch(() => null),
+        get("GET /v1/agents/{agent_id}/deliveries", { path, query: { limit: 20 }, signal }).catch(() => null),
     ]);
-    const agent = list.data.affected_items[0];
+    const agent = list.items[0];
     if (!agent) throw new Problem(`No agent has the id ${id}, or your roles do not show it.`, 404);
     return {
         agent,
@@ -137,10 +127,10 @@ function Owner({ agent }: { agent: Agent }): JSX.Element {
     return <a href={link(["agents"], { node: agent.node_name })}>{agent.node_name ?? ""}</a>;
 }
 
-function Timeline(props: { history: Transition[]; isComplete: boolean; isOnAnyNode: boolean }): JSX.Element {
+function Timeline(props: { history: AgentTransition[]; isComplete: boolean; isOnAnyNode: boolean }): JSX.Element {
     const entries = [...props.history].reverse();
     if (entries.length === 0) return <p class="quiet">No connection so far.</p>;
-    const place = ({ node, status }: Transition) =>
+    const place = ({ node, status }: AgentTransition) =>
         node ? `on ${node}` : props.isOnAnyNode && status !== "disconnected" ? "on any node" : "without a node";
     return (
         <ol class="timeline">

@@ -4,7 +4,7 @@ import { Component, h } from "preact";
 import { all, sortedIds, Target } from "../api/agents";
 import { requests } from "../api/client";
 import { reason } from "../api/problem";
-import type { Agent } from "../api/types";
+import type { Agent } from "../api/lists";
 import { COLUMNS, chosenColumns, Column, keepColumns, searchOf, selectOf } from "../lib/columns";
 import { line } from "../lib/csv";
 import { typingDelay } from "../lib/pace";

@@ -35,13 +35,13 @@ async function load(query: Record<string, string>, signal: AbortSignal): Promise
     const found: AuditRecord[] = [];
     for (let offset = 0; ; offset += PAGE) {
         const options = { query: { user: query.user, offset, limit: PAGE }, signal };
-        const { deeds, total } = await get<{ deeds: AuditRecord[]; total: number }>("/v1/audit", options);
-        const isWanted = (record: AuditRecord) => {
+        const { deeds: records, total } = await get("GET /v1/audit", options);
+        const matches = (record: AuditRecord) => {
             const at = Date.parse(record.at);
             return at >= from && at < until && concerns(record, query.object ?? "");
         };
-        found.push(...deeds.filter(isWanted));
-        const last = deeds[deeds.length - 1];
+        found.push(...records.filter(matches));
+        const last = records[records.length - 1];
         const isEnd = !last || Date.parse(last.at) < from || offset + PAGE >= total;
         if (isEnd || found.length >= SHOWN) return { records: found.slice(0, SHOWN), total: isEnd ? found.length : total, changes };
     }

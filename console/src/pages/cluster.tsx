@@ -6,7 +6,7 @@ import { freeDiskSpace } from "../api/disks";
 import { connection, host } from "../api/nodes";
 import { can } from "../api/permissions";
 import { session } from "../api/session";
-import type { Member } from "../api/types";
+import type { ClusterMember } from "../api/types";
 import { memberState } from "../lib/members";
 import { link } from "../lib/route";
 import { bytes, count, duration, plural } from "../lib/time";
@@ -16,7 +16,7 @@ import { Badge, Field, Panel, Table, Time, value } from "../ui/parts";
 import { download } from "./agents";
 
 export interface Cluster {
-    members: Member[];
+    members: ClusterMember[];
     /** Whether a leader answers. Without it, `members` is what one node knows. */
     hasLeader: boolean;
     changing: boolean;
@@ -27,14 +27,14 @@ export interface Cluster {
 
 /** Reads the members from the leader, or from the node in use if there is none. */
 export async function readCluster(signal: AbortSignal): Promise<Cluster> {
-    const known = await get<{ leader: number | null; members: Member[]; feature_level: number }>("/v1/cluster", { stale: true, signal });
+    const known = await get("GET /v1/cluster", { stale: true, signal });
     const disks = await freeDiskSpace();
     if (known.leader === null) return { ...known, hasLeader: false, changing: false, disks };
-    const list = await get<Omit<Cluster, "hasLeader" | "disks">>("/v1/cluster/members", { signal });
+    const list = await get("GET /v1/cluster/members", { signal });
     return { ...list, hasLeader: true, disks };
 }
 
-export function diskSpace(cluster: Cluster, member: Member): string {
+export function diskSpace(cluster: Cluster, member: ClusterMember): string {
     const free = cluster.disks.get(member.node_id);
     return free === undefined ? "–" : bytes(free);
 }
@@ -76,9 +76,9 @@ export class ClusterPage extends Component<{}, { saved: number | null }> {
         }
     }
 
-    private row(member: Member, cluster: Cluster): JSX.Element {
+    private row(member: ClusterMember, cluster: Cluster): JSX.Element {
         const name = member.name ?? `node ${member.node_id}`;
-        const path = `/v1/cluster/members/${member.node_id}`;
+        const path = { node_id: member.node_id };
         const mayChange = can("cluster:update_config") && cluster.hasLeader;
         const button = (label: string, question: string, done: string, request: () => Promise<unknown>, isBad = false) => (
             <button type="button" class={isBad ? "danger" : ""} onClick={() => void this.run(question, done, request)}>{label}</button>
@@ -98,13 +98,13 @@ export class ClusterPage extends Component<{}, { saved: number | null }> {
                     {mayChange
                         ? <span class="actions">
                             {member.voter && !member.leader
-                                ? button("Make leader", `Transfer the leadership to ${name}?`, `${name} becomes the leader.`, () => change("PUT", "/v1/cluster/leader", { query: { to: member.node_id } }))
+                                ? button("Make leader", `Transfer the leadership to ${name}?`, `${name} becomes the leader.`, () => change("PUT /v1/cluster/leader", { query: { to: member.node_id } }))
                                 : null}
                             {member.draining_since
-                                ? button("End draining", `Let ${name} accept agents again?`, `${name} accepts agents again.`, () => change("DELETE", `${path}/draining`))
-                                : button("Drain", `Move ${plural(member.active_agents ?? 0, "agent")} from ${name} to the other nodes? It accepts no new ones until you end the draining.`, `${name} is being drained.`, () => change("PUT", `${path}/draining`))}
-                            {member.voter ? null : button("Make voter", `Make ${name} a voter?`, `${name} becomes a voter.`, () => change("PUT", `${path}/vote`))}
-                            {member.leader ? null : button("Remove", `Remove ${name} from the cluster permanently? To come back, it has to join as a new node.`, `${name} is being removed.`, () => change("DELETE", path), true)}
+                                ? button("End draining", `Let ${name} accept agents again?`, `${name} accepts agents again.`, () => change("DELETE /v1/cluster/members/{node_id}/draining", { path }))
+                                : button("Drain", `Move ${plural(member.active_agents ?? 0, "agent")} from ${name} to the other nodes? It accepts no new ones until you end the draining.`, `${name} is being drained.`, () => change("PUT /v1/cluster/members/{node_id}/draining", { path }))}
+                            {member.voter ? null : button("Make voter", `Make ${name} a voter?`, `${name} becomes a voter.`, () => change("PUT /v1/cluster/members/{node_id}/vote", { path }))}
+                            {member.leader ? null : button("Remove", `Remove ${name} from the cluster permanently? To come back, it has to join as a new node.`, `${name} is being removed.`, () => change("DELETE /v1/cluster/members/{node_id}", { path }), true)}
                         </span>
                         : null}
                 </td>
@@ -150,17 +150,18 @@ export class ClusterPage extends Component<{}, { saved: number | null }> {
 }
 
 /** Adds a node, or replaces a lost one. */
-class NewMember extends Component<{ members: Member[] }, { id: string; address: string; old: string }> {
+class NewMember extends Component<{ members: ClusterMember[] }, { id: string; address: string; old: string }> {
     state = { id: "", address: "", old: "" };
 
     private async send(event: Event): Promise<void> {
         event.preventDefault();
         const { id, address, old } = this.state;
+        const path = { node_id: Number(id) };
         try {
-            await change("PUT", `/v1/cluster/members/${Number(id)}`, { query: { peer_address: address.trim() } });
+            await change("PUT /v1/cluster/members/{node_id}", { path, query: { peer_address: address.trim() } });
             notify(`Node ${id} joins as a learner.`);
             if (!old) return;
-            await change("PUT", `/v1/cluster/members/${Number(id)}/vote`, { query: { instead_of: old } });
+            await change("PUT /v1/cluster/members/{node_id}/vote", { path, query: { instead_of: old } });
             notify(`Node ${id} replaces node ${old}.`);
         } catch (error) {
             notifyFailure(error);

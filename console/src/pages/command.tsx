@@ -5,7 +5,7 @@ import { get } from "../api/client";
 import { steer } from "../api/commands";
 import { Names } from "../api/names";
 import { can } from "../api/permissions";
-import type { Command, Delivery } from "../api/types";
+import type { Command, CommandDeliveries } from "../api/types";
 import { link } from "../lib/route";
 import { count, plural } from "../lib/time";
 import { countedPart, describe, reasonInWords } from "../lib/words";
@@ -15,13 +15,9 @@ import { Badge, Panel, Table, Time, value } from "../ui/parts";
 import { Progress } from "./commands";
 
 /** A part of the deliveries, and the number of all that match. */
-interface Part {
-    deliveries: Delivery[];
-    total: number;
-}
+type Part = Pick<CommandDeliveries, "deliveries" | "total">;
 
-interface Data extends Part {
-    command: Command;
+interface Data extends CommandDeliveries {
     failures: Part;
 }
 
@@ -35,14 +31,14 @@ export class CommandPage extends Component<{ id: string }, { stage: string }> {
     private readonly names = new Names();
 
     private async load(signal: AbortSignal): Promise<Data> {
-        const path = `/v1/commands/${encodeURIComponent(this.props.id)}`;
-        const page = await get<Omit<Data, "failures">>(path, { query: { stage: this.state.stage, limit: SHOWN }, signal });
+        const path = { command_id: this.props.id };
+        const page = await get("GET /v1/commands/{command_id}", { path, query: { stage: this.state.stage, limit: SHOWN }, signal });
         await this.names.read(page.deliveries.map((delivery) => delivery.agent), signal);
         const { stages } = page.command;
         const hasFailures = ["failed", "unproven", "expired", "cancelled"].some((stage) => (stages[stage] ?? 0) > 0);
         if (!hasFailures) return { ...page, failures: { deliveries: [], total: 0 } };
         const query = { stage: "failed,unproven,expired,cancelled", limit: FAILURES };
-        const failures = await get<Part>(path, { query, signal });
+        const failures = await get("GET /v1/commands/{command_id}", { path, query, signal });
         await this.names.read(failures.deliveries.map((delivery) => delivery.agent), signal);
         return { ...page, failures };
     }

@@ -19,7 +19,7 @@ export class CommandsPage extends Component<{}, { kind: string; finished: string
     render(): JSX.Element {
         const { kind, finished, triggered } = this.state;
         const load = (signal: AbortSignal) =>
-            get<{ commands: Command[]; total: number }>("/v1/commands", { query: { kind, finished, triggered, limit: SHOWN }, signal });
+            get("GET /v1/commands", { query: { kind, finished, triggered, limit: SHOWN }, signal });
         const all = { ids: null, q: "", search: null, label: "all agents" };
         return (
             <div>

@@ -1,11 +1,11 @@
 /** One group: its agents, its files and the editor for `agent.conf`. */
 
 import { h } from "preact";
-import { get } from "../api/client";
 import { readGroupChanges } from "../api/group_changes";
 import { can } from "../api/permissions";
 import { Problem } from "../api/problem";
-import type { Agent, Group, GroupChange, Items } from "../api/types";
+import { type Group, type GroupFile, readList } from "../api/lists";
+import type { GroupChange } from "../api/types";
 import { equals } from "../lib/query";
 import { link } from "../lib/route";
 import { count, plural } from "../lib/time";
@@ -22,26 +22,25 @@ const CHANGES = 5;
 
 interface Data {
     group: Group;
-    files: { filename: string; hash: string }[];
+    files: GroupFile[];
     /** Members that do not have the current files yet, and those of them that are connected. */
     waiting: number;
     waitingActive: number;
 }
 
 async function load(name: string, signal: AbortSignal): Promise<Data> {
-    const path = `/groups/${encodeURIComponent(name)}`;
     const waiting = (more: string) =>
-        get<Items<Agent>>("/agents", { query: { q: `${equals("group", name)};group_config_status=not synced${more}`, limit: 1, select: "id" }, signal })
-            .then((list) => list.data.total_affected_items);
+        readList("GET /agents", { query: { q: `${equals("group", name)};group_config_status=not synced${more}`, limit: 1, select: "id" }, signal })
+            .then((list) => list.total);
     const [groups, files, all, active] = await Promise.all([
-        get<Items<Group>>("/groups", { query: { groups_list: name }, signal }),
-        get<Items<{ filename: string; hash: string }>>(`${path}/files`, { query: { limit: 1000 }, signal }),
+        readList("GET /groups", { query: { groups_list: name }, signal }),
+        readList("GET /groups/{group_id}/files", { path: { group_id: name }, query: { limit: 1000 }, signal }),
         waiting(""),
         waiting(";status=active"),
     ]);
-    const group = groups.data.affected_items[0];
+    const group = groups.items[0];
     if (!group) throw new Problem(`No group has the name ${name}, or your roles do not show it.`, 404);
-    return { group, files: files.data.affected_items, waiting: all, waitingActive: active };
+    return { group, files: files.items, waiting: all, waitingActive: active };
 }
 
 export function GroupPage(props: { name: string }): JSX.Element {

@@ -2,9 +2,9 @@
 
 import { Component, h } from "preact";
 import type { Target } from "../api/agents";
-import { change, get } from "../api/client";
+import { change } from "../api/client";
 import { can } from "../api/permissions";
-import type { Group, Items } from "../api/types";
+import { type Group, type Page, readList } from "../api/lists";
 import { equals } from "../lib/query";
 import { link } from "../lib/route";
 import { count, plural } from "../lib/time";
@@ -23,7 +23,7 @@ export class GroupsPage extends Component<{}, { search: string; name: string }> 
         event.preventDefault();
         const { name } = this.state;
         try {
-            await change("POST", "/groups", { json: { group_id: name } });
+            await change("POST /groups", { json: { group_id: name } });
             this.setState({ name: "" });
             location.hash = link(["groups", name]);
         } catch (error) {
@@ -35,7 +35,7 @@ export class GroupsPage extends Component<{}, { search: string; name: string }> 
         const { search, name } = this.state;
         const load = (signal: AbortSignal) => {
             const query = { limit: SHOWN, contains: search.trim() || undefined };
-            return get<Items<Group>>("/groups", { query, signal });
+            return readList("GET /groups", { query, signal });
         };
         return (
             <div>
@@ -55,10 +55,10 @@ export class GroupsPage extends Component<{}, { search: string; name: string }> 
                     id={search}
                     kinds={["group"]}
                     load={load}
-                    render={({ data }: Items<Group>) => (
+                    render={({ items, total }: Page<Group>) => (
                         <div>
-                            <Table label="Groups" head={["Group", "Agents", ""]} empty="No group matches." rows={data.affected_items.map(row)} />
-                            {data.total_affected_items > SHOWN ? <p class="quiet">{plural(data.total_affected_items - SHOWN, "more group")}: search for a name.</p> : null}
+                            <Table label="Groups" head={["Group", "Agents", ""]} empty="No group matches." rows={items.map(row)} />
+                            {total > SHOWN ? <p class="quiet">{plural(total - SHOWN, "more group")}: search for a name.</p> : null}
                         </div>
                     )}
                 />
@@ -89,7 +89,7 @@ export async function removeGroup(group: Group): Promise<void> {
     const question = `Remove group ${group.name} with its files? ${plural(group.count, "agent")} will leave it. You cannot undo this.`;
     if (!window.confirm(question)) return;
     try {
-        await change("DELETE", "/groups", { query: { groups_list: group.name } });
+        await change("DELETE /groups", { query: { groups_list: group.name } });
         notify(`Group ${group.name} removed.`);
         location.hash = link(["groups"]);
     } catch (error) {

@@ -3,7 +3,8 @@
 import { h } from "preact";
 import { get } from "../api/client";
 import { can } from "../api/permissions";
-import type { Agent, AuditRecord, Command, Items, Member } from "../api/types";
+import { readList } from "../api/lists";
+import type { AgentOverview, AuditRecord, ClusterMember, ClusterProblem, Command, Problems } from "../api/types";
 import { sentence } from "../lib/audit";
 import { memberState } from "../lib/members";
 import { link } from "../lib/route";
@@ -14,23 +15,12 @@ import { Badge, Panel, Shares, Table, Time } from "../ui/parts";
 import { Cluster, diskSpace, readCluster } from "./cluster";
 import { Progress } from "./commands";
 
-interface Agents {
-    agent_status: { connection: Record<string, number> };
-    agent_version: { version: string; count: number }[];
+interface Agents extends AgentOverview {
     /** Connected agents that do not have the current group files. */
     waiting: number;
 }
 
-interface Attention {
-    kind: string;
-    detail: string;
-    agent?: string;
-    group?: string;
-    command?: number;
-    node?: string;
-}
-
-const STATUSES = ["active", "pending", "disconnected", "never_connected"];
+const STATUSES = ["active", "pending", "disconnected", "never_connected"] as const;
 
 export function OverviewPage(): JSX.Element {
     return (
@@ -55,11 +45,11 @@ export function OverviewPage(): JSX.Element {
     );
 }
 
-function readProblems(signal: AbortSignal): Promise<{ problems: Attention[]; total: number }> {
-    return get("/v1/problems", { signal });
+function readProblems(signal: AbortSignal): Promise<Problems> {
+    return get("GET /v1/problems", { signal });
 }
 
-function problems({ problems: list, total }: { problems: Attention[]; total: number }): JSX.Element {
+function problems({ problems: list, total }: Problems): JSX.Element {
     if (list.length === 0) return <p class="fine" role="status">Nothing needs attention.</p>;
     return (
         <section class="attention" aria-label="Needs attention">
@@ -72,7 +62,7 @@ function problems({ problems: list, total }: { problems: Attention[]; total: num
     );
 }
 
-function targetOf(problem: Attention): string {
+function targetOf(problem: ClusterProblem): string {
     if (problem.agent) return link(["agents", problem.agent]);
     if (problem.group) return link(["groups", problem.group]);
     if (problem.command) return link(["commands", String(problem.command)]);
@@ -82,10 +72,10 @@ function targetOf(problem: Attention): string {
 async function readAgents(signal: AbortSignal): Promise<Agents> {
     const query = { q: "id!=000;status=active;group_config_status=not synced", select: "id", limit: 1 };
     const [overview, waiting] = await Promise.all([
-        get<{ data: Agents }>("/overview/agents", { signal }),
-        get<Items<Agent>>("/agents", { query, signal }),
+        get("GET /overview/agents", { signal }),
+        readList("GET /agents", { query, signal }),
     ]);
-    return { ...overview.data, waiting: waiting.data.total_affected_items };
+    return { ...overview.data, waiting: waiting.total };
 }
 
 function agents({ agent_status: status, agent_version: versions, waiting }: Agents): JSX.Element {
@@ -110,7 +100,7 @@ function agents({ agent_status: status, agent_version: versions, waiting }: Agen
 }
 
 function nodes(cluster: Cluster): JSX.Element {
-    const row = (member: Member) => {
+    const row = (member: ClusterMember) => {
         const name = member.name ?? `node ${member.node_id}`;
         return (
             <tr key={String(member.node_id)}>
@@ -132,7 +122,7 @@ function nodes(cluster: Cluster): JSX.Element {
 }
 
 async function readCommands(signal: AbortSignal): Promise<Command[]> {
-    return (await get<{ commands: Command[] }>("/v1/commands", { query: { triggered: false, limit: 4 }, signal })).commands;
+    return (await get("GET /v1/commands", { query: { triggered: false, limit: 4 }, signal })).commands;
 }
 
 function commands(list: Command[]): JSX.Element {
@@ -151,8 +141,8 @@ function commands(list: Command[]): JSX.Element {
 }
 
 async function readChanges(signal: AbortSignal): Promise<AuditRecord[]> {
-    const { deeds } = await get<{ deeds: AuditRecord[] }>("/v1/audit", { query: { limit: 200 }, signal });
-    return deeds.filter((record) => !["login", "end_login"].includes(record.change)).slice(0, 8);
+    const { deeds: records } = await get("GET /v1/audit", { query: { limit: 200 }, signal });
+    return records.filter((record) => !["login", "end_login"].includes(record.change)).slice(0, 8);
 }
 
 function changes(list: AuditRecord[]): JSX.Element {

@@ -1,24 +1,17 @@
 /** Users of the API and of this console, with their roles. */
 
 import { Component, h } from "preact";
-import { change, get } from "../api/client";
+import { change } from "../api/client";
 import { can } from "../api/permissions";
-import type { Items } from "../api/types";
+import { type Role, type User, readList } from "../api/lists";
+import type { Responses } from "../api/types";
 import { focusField } from "../ui/focus";
 import { Live } from "../ui/live";
 import { notify, notifyFailure } from "../ui/notices";
 import { Field, Panel, Table, value } from "../ui/parts";
 
-interface User {
-    id: number;
-    username: string;
-    roles: number[];
-}
-
-interface Role {
-    id: number;
-    name: string;
-}
+/** Response to a change of users. */
+type Changed = Responses["POST /security/users"];
 
 interface Data {
     users: User[];
@@ -27,14 +20,14 @@ interface Data {
 
 async function load(signal: AbortSignal): Promise<Data> {
     const [users, roles] = await Promise.all([
-        get<Items<User>>("/security/users", { query: { limit: 1000 }, signal }),
-        get<Items<Role>>("/security/roles", { query: { limit: 1000 }, signal }),
+        readList("GET /security/users", { query: { limit: 1000 }, signal }),
+        readList("GET /security/roles", { query: { limit: 1000 }, signal }),
     ]);
-    return { users: users.data.affected_items, roles: roles.data.affected_items };
+    return { users: users.items, roles: roles.items };
 }
 
 /** Returns the reason of a change that failed, although its status is 200. */
-function check<T>(result: Items<T>): T {
+function check(result: Changed): Changed["data"]["affected_items"][number] {
     const failure = result.data.failed_items[0];
     const item = result.data.affected_items[0];
     if (failure || !item) throw new Error(failure?.error.message ?? result.message);
@@ -78,7 +71,7 @@ function row(user: User, roles: Role[]): JSX.Element {
 async function removeUser(user: User): Promise<void> {
     if (!window.confirm(`Remove user ${user.username}? Their tokens end at once.`)) return;
     try {
-        check(await change<Items<User>>("DELETE", "/security/users", { query: { user_ids: user.id } }));
+        check(await change("DELETE /security/users", { query: { user_ids: user.id } }));
         notify(`User ${user.username} removed.`);
     } catch (error) {
         notifyFailure(error);
@@ -104,8 +97,8 @@ class NewUser extends Component<{ roles: Role[] }, State> {
         const id = this.props.roles.find((known) => known.name === role)?.id;
         try {
             const json = { username: name.trim(), password };
-            const user = check(await change<Items<User>>("POST", "/security/users", { json }));
-            if (id) check(await change<Items<User>>("POST", `/security/users/${user.id}/roles`, { query: { role_ids: id } }));
+            const user = check(await change("POST /security/users", { json }));
+            if (id) check(await change("POST /security/users/{user_id}/roles", { path: { user_id: String(user.id) }, query: { role_ids: id } }));
             this.setState({ name: "", password: "" });
             notify(`User ${name} added with the role ${role}.`);
         } catch (error) {

@@ -39,7 +39,7 @@ export class AgentFilters extends Component<Props, Choices> {
         const choose = (key: keyof AgentFilter, name: string, values: string[]) => (
             <select aria-label={name} class={filter[key] ? "set" : ""} value={filter[key] ?? ""} onChange={(event) => set({ ...this.props.filter, [key]: value(event) })}>
                 <option value="">{name}: any</option>
-                {withChosen(values, filter[key]).map((item) => <option key={item} value={item}>{item.replace(/_/g, " ")}</option>)}
+                {withSelected(values, filter[key]).map((item) => <option key={item} value={item}>{item.replace(/_/g, " ")}</option>)}
             </select>
         );
         const { group, node, version, os } = this.state;
@@ -66,18 +66,12 @@ export class AgentFilters extends Component<Props, Choices> {
 }
 
 /** A value of the address may be missing in the list, for example a group without agents. */
-function withChosen(values: string[], chosen: string | undefined): string[] {
-    return chosen && !values.includes(chosen) ? [chosen, ...values] : values;
+function withSelected(values: string[], selected: string | undefined): string[] {
+    return selected && !values.includes(selected) ? [selected, ...values] : values;
 }
 
 async function readChoices(): Promise<Choices> {
-    interface Overview {
-        nodes: { node_name: string }[];
-        groups: { name: string }[];
-        agent_os: { os: { platform?: string } }[];
-        agent_version: { version: string }[];
-    }
-    const { data } = await get<{ data: Overview }>("/overview/agents");
+    const { data } = await get("GET /overview/agents");
     const known = (values: (string | undefined)[]) =>
         [...new Set(values)].filter((item): item is string => Boolean(item) && item !== "N/A").sort();
     return {

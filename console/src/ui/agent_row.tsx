@@ -1,7 +1,7 @@
 /** One row of the list of agents. It is rendered only if something in it changed, because the list changes with each key. */
 
 import { Component, h } from "preact";
-import type { Agent } from "../api/types";
+import type { Agent } from "../api/lists";
 import { Column, isSameRow } from "../lib/columns";
 import { link } from "../lib/route";
 import { Badge, Time } from "./parts";

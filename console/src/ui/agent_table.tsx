@@ -4,7 +4,7 @@ import { Component, h } from "preact";
 import * as agents from "../api/agents";
 import { requests } from "../api/client";
 import { Problem, problemFrom } from "../api/problem";
-import type { Agent } from "../api/types";
+import type { Agent } from "../api/lists";
 import { follow } from "../api/watch";
 import { Column, searchOf, selectOf } from "../lib/columns";
 import { refreshDelay } from "../lib/pace";
@@ -79,8 +79,8 @@ export class AgentTable extends Component<Props, State> {
             async (offset, limit, signal) => {
                 const stale = isTyped && Date.now() - start < SETTLED;
                 const options = { offset, limit, select, signal, stale, ...(sort ? { sort } : {}) };
-                const { data } = await agents.page({ q, search: searchOf(search, columns) }, options);
-                return { rows: data.affected_items, total: data.total_affected_items };
+                const { items, total } = await agents.page({ q, search: searchOf(search, columns) }, options);
+                return { rows: items, total };
             },
             (error) => this.changed(rows, error ? problemFrom(error) : null),
         );
@@ -106,7 +106,7 @@ export class AgentTable extends Component<Props, State> {
         this.measure();
         this.rows.show(0, PAGE_ROWS);
         window.addEventListener("resize", this.resized);
-        this.end = follow(["agent", "session"], () => this.plan());
+        this.end = follow(["agent", "session"], () => this.scheduleRefresh());
     }
 
     componentWillReceiveProps(next: Props): void {
@@ -131,13 +131,13 @@ export class AgentTable extends Component<Props, State> {
         window.removeEventListener("resize", this.resized);
     }
 
-    private plan(): void {
+    private scheduleRefresh(): void {
         if (this.timer !== undefined) return;
         const now = Date.now();
         this.timer = window.setTimeout(() => {
             this.timer = undefined;
             this.lastRefresh = Date.now();
-            if (this.next) return this.plan(); // A refresh would delay the rows that are on their way.
+            if (this.next) return this.scheduleRefresh(); // A refresh would delay the rows that are on their way.
             const { from, to } = this.visible(this.state.top);
             void this.rows.refresh(from, to);
         }, refreshDelay(now, this.lastRefresh, requests.inLastMinute(now)));
@@ -145,7 +145,7 @@ export class AgentTable extends Component<Props, State> {
 
     private planIn(delay: number): void {
         window.clearTimeout(this.later);
-        this.later = window.setTimeout(() => this.plan(), delay);
+        this.later = window.setTimeout(() => this.scheduleRefresh(), delay);
     }
 
     private measure(): void {
@@ -204,7 +204,7 @@ export class AgentTable extends Component<Props, State> {
         const isBusy = this.next !== null || (total === null && !problem);
         return (
             <div class="agent-list" aria-busy={isBusy ? "true" : "false"}>
-                <div>{problem ? <Failure problem={problem} hasData={total !== null} retry={() => this.plan()} /> : null}</div>
+                <div>{problem ? <Failure problem={problem} hasData={total !== null} retry={() => this.scheduleRefresh()} /> : null}</div>
                 {problem && total === null ? null : total === 0
                     ? <p class="empty" role="status">No agent matches. Remove a filter, or add the column that has the text.</p>
                     : this.table(total)}

@@ -2,9 +2,9 @@
 
 import { Component, h } from "preact";
 import type { Target } from "../api/agents";
-import { agentsOf, bodyOf, DryRun, dryRun, issue, Kind, NO_AGENTS, Plan, PLAN, selectorOf, shareOf } from "../api/commands";
+import { agentsOf, bodyOf, DryRun, dryRun, issue, Kind, NO_AGENTS, Rollout, DEFAULT_ROLLOUT, selectorOf, shareOf } from "../api/commands";
 import { Problem, problemFrom } from "../api/problem";
-import type { Agent } from "../api/types";
+import type { Agent } from "../api/lists";
 import { split } from "../lib/named";
 import { typedPercentage } from "../lib/numbers";
 import { link } from "../lib/route";
@@ -21,7 +21,7 @@ interface Props {
 }
 
 interface State {
-    plan: Plan;
+    rollout: Rollout;
     result: DryRun | null;
     /** Agents of the dry run. */
     selected: Agent[];
@@ -37,7 +37,7 @@ const TYPING = 250;
 
 export class CommandDialog extends Component<Props, State> {
     state: State = {
-        plan: { ...PLAN, kind: this.props.kind },
+        rollout: { ...DEFAULT_ROLLOUT, kind: this.props.kind },
         result: null,
         selected: [],
         body: null,
@@ -58,9 +58,9 @@ export class CommandDialog extends Component<Props, State> {
         window.clearTimeout(this.timer);
     }
 
-    private set(change: Partial<Plan>): void {
-        this.aborter.abort(); // The dry run of the former plan must not allow to start the command.
-        this.setState({ plan: { ...this.state.plan, ...change }, result: null, body: null });
+    private set(change: Partial<Rollout>): void {
+        this.aborter.abort(); // The dry run of the previous rollout must not allow to start the command.
+        this.setState({ rollout: { ...this.state.rollout, ...change }, result: null, body: null });
         window.clearTimeout(this.timer);
         this.timer = window.setTimeout(() => void this.preview(), TYPING);
     }
@@ -68,16 +68,16 @@ export class CommandDialog extends Component<Props, State> {
     private async preview(): Promise<void> {
         this.aborter.abort();
         const { signal } = (this.aborter = new AbortController());
-        const { plan } = this.state;
+        const { rollout } = this.state;
         try {
             const { target } = this.props;
-            const share = typedPercentage(plan.share);
+            const share = typedPercentage(rollout.share);
             this.agents ??= await agentsOf(target);
             const selected = shareOf(this.agents, share);
-            const named = bodyOf(plan, selectorOf(selected));
+            const named = bodyOf(rollout, selectorOf(selected));
             const result = selected.length > 0 ? await dryRun(named, signal) : NO_AGENTS;
             // The list of commands and the audit log show the name of a whole group.
-            const body = target.group && share >= 100 ? bodyOf(plan, { groups: [target.group] }) : named;
+            const body = target.group && share >= 100 ? bodyOf(rollout, { groups: [target.group] }) : named;
             if (!signal.aborted) this.setState({ body, result, selected, problem: null });
         } catch (error) {
             if (signal.aborted) return;
@@ -101,11 +101,11 @@ export class CommandDialog extends Component<Props, State> {
 
     render(): JSX.Element {
         const { kind, target, close } = this.props;
-        const { plan, result, selected, problem, isSending } = this.state;
+        const { rollout, result, selected, problem, isSending } = this.state;
         const number = (label: string, hint: string, key: "canary" | "maxInFlight" | "stopAfter" | "share" | "version") => (
             <Field label={label} hint={hint}>
                 <input
-                    value={plan[key]}
+                    value={rollout[key]}
                     inputMode={key === "version" ? "text" : "numeric"}
                     name={key}
                     autofocus={key === "share"}
@@ -125,7 +125,7 @@ export class CommandDialog extends Component<Props, State> {
                         {number("Stop after failures", "A number, or a share such as 5%", "stopAfter")}
                     </div>
                     <label class="check-line">
-                        <input type="checkbox" checked={plan.waits} onChange={(event) => this.set({ waits: checked(event) })} />
+                        <input type="checkbox" checked={rollout.waits} onChange={(event) => this.set({ waits: checked(event) })} />
                         {" "}Also reach agents that connect within the next hour
                     </label>
                     <div class="dry-run">{problem ? <Failure problem={problem} /> : <Preview result={result} selected={selected} />}</div>

@@ -1,24 +1,15 @@
 /** Editor for the `agent.conf` of a group. It checks the text while the user types, and again when it is saved. */
 
 import { Component, h } from "preact";
-import { change, get, getText } from "../api/client";
+import { change, getText } from "../api/client";
 import { can } from "../api/permissions";
 import { problemFrom } from "../api/problem";
-import type { Group, Items } from "../api/types";
+import { readList } from "../api/lists";
+import type { ConfigurationFinding } from "../api/types";
 import { lineErrors } from "../lib/agent_conf";
 import { plural } from "../lib/time";
 import { notify } from "./notices";
 import { Panel, value } from "./parts";
-
-interface Finding {
-    line: number;
-    option?: string;
-    message: string;
-    /** Effect on the agents. */
-    effect: string;
-    /** Whether the file cannot be saved with it. */
-    is_fatal: boolean;
-}
 
 interface Props {
     group: string;
@@ -28,7 +19,7 @@ interface Props {
 interface State {
     saved: string;
     text: string;
-    findings: Finding[];
+    findings: ConfigurationFinding[];
     isChecked: boolean;
     isSaving: boolean;
     agents: number | null;
@@ -40,25 +31,20 @@ const LINE_HEIGHT = 19;
 /** Time without typing after which the text is checked. */
 const TYPING = 300;
 
-const EMPTY: Finding = {
+const EMPTY: ConfigurationFinding = {
     line: 0,
     message: "The file is empty. To remove all settings of the group, write <agent_config></agent_config>.",
     effect: "",
     is_fatal: true,
 };
 
-/** Returns the path of the file of a group. */
-function fileOf(group: string): string {
-    return `/groups/${encodeURIComponent(group)}/files/agent.conf`;
-}
-
 /** Reads the file of a group. A group without the file returns an empty text. */
 export async function readConfiguration(group: string, signal?: AbortSignal): Promise<string> {
     const options = signal ? { signal } : {};
-    const path = `/groups/${encodeURIComponent(group)}/files`;
-    const files = await get<Items<{ filename: string }>>(path, { query: { search: "agent.conf" }, ...options });
-    const isThere = files.data.affected_items.some((file) => file.filename === "agent.conf");
-    return isThere ? getText(fileOf(group), { query: { raw: true }, ...options }) : "";
+    const path = { group_id: group, file_name: "agent.conf" };
+    const files = await readList("GET /groups/{group_id}/files", { path, query: { search: "agent.conf" }, ...options });
+    const isThere = files.items.some((file) => file.filename === "agent.conf");
+    return isThere ? getText("GET /groups/{group_id}/files/{file_name}", { path, query: { raw: true }, ...options }) : "";
 }
 
 export class ConfigurationEditor extends Component<Props, State> {
@@ -94,9 +80,9 @@ export class ConfigurationEditor extends Component<Props, State> {
         if (!text.trim()) return this.setState({ findings: [EMPTY], isChecked: true });
         const body = new Blob([text], { type: "application/octet-stream" });
         try {
-            const checked = await change<{ findings: Finding[] }>("POST", "/v1/agent-conf/check", { body, signal, isDryRun: true });
-            const groups = await get<Items<Group>>("/groups", { query: { groups_list: this.props.group }, signal });
-            const agents = groups.data.affected_items[0]?.count ?? 0;
+            const checked = await change("POST /v1/agent-conf/check", { body, signal, isDryRun: true });
+            const groups = await readList("GET /groups", { query: { groups_list: this.props.group }, signal });
+            const agents = groups.items[0]?.count ?? 0;
             if (!signal.aborted) this.setState({ findings: checked.findings, isChecked: true, agents });
         } catch (error) {
             if (!signal.aborted) this.fail(error);
@@ -114,13 +100,13 @@ export class ConfigurationEditor extends Component<Props, State> {
 
     /** Writes the file. An empty text removes it: an undo may restore a group that had none. */
     private async write(text: string): Promise<void> {
-        const path = `/v1${fileOf(this.props.group)}`;
+        const path = { group_id: this.props.group, path: "agent.conf" };
         if (!text.trim()) {
-            await change("DELETE", path);
+            await change("DELETE /v1/groups/{group_id}/files/{path}", { path });
             return;
         }
         const body = new Blob([text], { type: "application/octet-stream" });
-        await change("PUT", path, { body });
+        await change("PUT /v1/groups/{group_id}/files/{path}", { path, body });
     }
 
     private async save(): Promise<void> {

@@ -2,9 +2,8 @@
 
 import { Component, h } from "preact";
 import { all, assign, restore, Result, Target, unassign } from "../api/agents";
-import { get } from "../api/client";
 import { Problem, problemFrom } from "../api/problem";
-import type { Agent, Group, Items } from "../api/types";
+import { type Agent, readList } from "../api/lists";
 import { firstNames, Named, split } from "../lib/named";
 import { plural } from "../lib/time";
 import { undoRemoval } from "../lib/undo";
@@ -38,8 +37,8 @@ export class GroupDialog extends Component<Props, State> {
 
     private async read(): Promise<void> {
         const before = await all(this.props.target, "id,name,group");
-        const groups = await get<Items<Group>>("/groups", { query: { select: "name", limit: 100_000 } });
-        this.setState({ before, groups: groups.data.affected_items.map((group) => group.name) });
+        const groups = await readList("GET /groups", { query: { select: "name", limit: 100_000 } });
+        this.setState({ before, groups: groups.items.map((group) => group.name) });
     }
 
     private fail(error: unknown): void {

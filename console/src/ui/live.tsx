@@ -42,12 +42,12 @@ export class Live<T> extends Component<Props<T>, State<T>> {
         this.ends = [
             follow(this.props.kinds, (events) => {
                 const { about = "" } = this.props;
-                if (!events || events.some((event) => event.data.includes(about))) this.plan();
+                if (!events || events.some((event) => event.data.includes(about))) this.scheduleRefresh();
             }),
         ];
         const { every } = this.props;
         if (every) {
-            const interval = window.setInterval(() => document.hidden || this.plan(), every);
+            const interval = window.setInterval(() => document.hidden || this.scheduleRefresh(), every);
             this.ends.push(() => window.clearInterval(interval));
         }
         void this.load();
@@ -63,7 +63,7 @@ export class Live<T> extends Component<Props<T>, State<T>> {
         this.aborter.abort();
     }
 
-    private plan(): void {
+    private scheduleRefresh(): void {
         this.isDirty = true;
         if (this.isBusy) return;
         const now = Date.now();
@@ -103,7 +103,7 @@ export class Live<T> extends Component<Props<T>, State<T>> {
             this.failures += 1;
         }
         this.isBusy = false;
-        if (this.isDirty) this.plan();
+        if (this.isDirty) this.scheduleRefresh();
     }
 
     /** The old data stays on the page when a refresh fails, with dialogs and everything that the user typed. */

@@ -31,7 +31,9 @@ export class LiveConfiguration extends Component<Props, State> {
         this.setState({ part, text: "", problem: null, isLoading: Boolean(part) });
         if (!part) return;
         try {
-            const { data } = await get<{ data: unknown }>(`/agents/${encodeURIComponent(this.props.agent)}/config/${part}`, { timeout: 15_000 });
+            const [component, configuration] = part.split("/");
+            const path = { agent_id: this.props.agent, component, configuration };
+            const { data } = await get("GET /agents/{agent_id}/config/{component}/{configuration}", { path, timeout: 15_000 });
             if (this.state.part === part) this.setState({ text: JSON.stringify(data, null, 2), isLoading: false });
         } catch (error) {
             const problem = problemFrom(error);

@@ -3,7 +3,7 @@
 import { Component, h } from "preact";
 import { all, remove, Target } from "../api/agents";
 import { Problem, problemFrom } from "../api/problem";
-import type { Agent } from "../api/types";
+import type { Agent } from "../api/lists";
 import { count, plural } from "../lib/time";
 import { AgentNames } from "./agent_names";
 import { Dialog } from "./dialog";

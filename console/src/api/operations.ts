@@ -1,0 +1,25 @@
+/** Operations of the API by method and path, such as `GET /v1/cluster`. The operation determines the type of the response. */
+
+import type { Responses } from "./schema";
+
+export type Operation = keyof Responses;
+
+/** Operations with the method `GET`, and all others. */
+export type Read = Extract<Operation, `GET ${string}`>;
+export type Write = Exclude<Operation, Read>;
+
+/** Names of the parameters in the path of an operation. */
+type PathParameter<O> = O extends `${string}{${infer Name}}${infer Rest}` ? Name | PathParameter<Rest> : never;
+
+type PathValues = Record<string, string | number>;
+
+/** Last argument of a request: its options, with a value for each parameter in the path. */
+export type Arguments<O, Options> = [PathParameter<O>] extends [never]
+    ? [options?: Options & { path?: never }]
+    : [options: Options & { path: Record<PathParameter<O>, string | number> }];
+
+/** Returns the method of an operation, and its path with these values. */
+export function methodAndPath(operation: Operation, values: PathValues = {}): { method: string; path: string } {
+    const [method, template] = operation.split(" ");
+    return { method, path: template.replace(/\{(\w+)\}/g, (_, name: string) => encodeURIComponent(values[name])) };
+}

@@ -1,0 +1,899 @@
+/** Types of the API. `tools/console` generates this file from `tests/golden/openapi.json`. Do not edit. */
+
+export type Actions = Record<string, { description: string; example: { actions: string[]; effect: string; resources: string[] }; related_endpoints: string[]; resources: string[] }>;
+
+export interface Agent {
+    configSum?: string;
+    dateAdd?: string;
+    disconnection_time?: string;
+    group?: string[];
+    group_config_status?: string;
+    id?: string;
+    ip?: string;
+    lastKeepAlive?: string;
+    manager?: string;
+    mergedSum?: string;
+    name?: string;
+    node_name?: string;
+    os?: { arch?: string; build?: string; codename?: string; major?: string; minor?: string; name?: string; platform?: string; uname?: string; version?: string };
+    registerIP?: string;
+    status?: string;
+    status_code?: number;
+    version?: string;
+}
+
+export interface AgentCombination {
+    configSum?: string;
+    count: number;
+    dateAdd?: string;
+    disconnection_time?: string;
+    group?: string[];
+    group_config_status?: string;
+    id?: string;
+    ip?: string;
+    lastKeepAlive?: string;
+    manager?: string;
+    mergedSum?: string;
+    name?: string;
+    node_name?: string;
+    os?: { arch?: string; build?: string; codename?: string; major?: string; minor?: string; name?: string; platform?: string; uname?: string; version?: string };
+    registerIP?: string;
+    status?: string;
+    status_code?: number;
+    version?: string;
+}
+
+export interface AgentDeliveries {
+    agent: string;
+    deliveries: { agent: string; answer?: string; attempts: number; command: number; epoch?: number; fell_back?: { answer?: string; reason: string }; form?: string; issued_at: string; issuer: string | null; kind: "restart" | "reconnect" | "active_response" | "upgrade"; reason?: string; revision: number; sent_at?: string; shares?: number; since: string; stage: string }[];
+    index: number;
+    total: number;
+}
+
+export interface AgentHistory {
+    agent: string;
+    complete: boolean;
+    history: { at: string; epoch: number; index: number; node: string | null; reason?: string; status: string }[];
+    index: number;
+    key_conflict?: { last_refused_at: string; refused_peer: string; since: string };
+    may_enroll_until?: string;
+    own_name?: string;
+    refused_files?: { part: string; sum: string };
+}
+
+export interface AgentImport {
+    added: string[];
+    conflicts: { id: string; reason: string }[];
+    unchanged: number;
+    written: boolean;
+}
+
+export interface AgentKey {
+    id: string;
+    key: string;
+}
+
+export interface AgentOverview {
+    agent_os: { count: number; os: { name: string; platform: string; version: string } }[];
+    agent_status: AgentStatusSummary;
+    agent_version: { count: number; version: string }[];
+    groups: Group[];
+    last_registered_agent: Agent[];
+    nodes: { count: number; node_name: string }[];
+}
+
+export interface AgentStatusSummary {
+    configuration: { not_synced: number; synced: number; total: number };
+    connection: { active: number; disconnected: number; never_connected: number; pending: number; total: number };
+}
+
+export interface AgentSummary {
+    groups: Record<string, number>;
+    os: Record<string, number>;
+    status: { active: number; disconnected: number; never_connected: number; pending: number };
+}
+
+export interface AgentSync {
+    id: string;
+    synced: boolean;
+}
+
+export type Anything = Record<string, unknown>;
+
+export interface Api {
+    api_version: string;
+    hostname: string;
+    license_name: string;
+    license_url: string;
+    revision: string;
+    timestamp: string;
+    title: string;
+}
+
+export interface ApiConfiguration {
+    node_api_config: { access: { block_time: number; max_login_attempts: number; max_request_per_minute: number }; authentication_pool_size: number; cors: Anything; drop_privileges: boolean; experimental_features: boolean; host: string[]; https: Anything; intervals: { request_timeout: number }; logs: Anything; max_upload_size: number; port: number; upload_configuration: Anything };
+    node_name: string;
+}
+
+export interface Audit {
+    deeds: AuditRecord[];
+    index: number;
+    total: number;
+}
+
+export interface AuditChain {
+    index: number;
+    last_hash: string;
+    last_sequence: number;
+    next: number | null;
+    records: AuditRecord[];
+    removed: { from: number; to: number }[];
+}
+
+export interface AuditObject {
+    id: string | null;
+    kind: "agent" | "group" | "user" | "command" | "node" | "role" | "policy" | "rule" | "file" | "token";
+    name: string | null;
+    skipped: boolean;
+}
+
+export interface AuditRecord {
+    action?: string;
+    address?: string | null;
+    at: string;
+    change: string;
+    count?: number;
+    hash?: string;
+    index: number;
+    more_agents?: string[];
+    more_objects?: number;
+    objects?: AuditObject[];
+    previous?: string;
+    refused: string | null;
+    result?: "done" | "partial" | "refused" | "unchanged" | "unknown";
+    run_as: boolean;
+    selector?: AuditSelector | null;
+    sequence?: number;
+    since?: string | null;
+    target: string;
+    user: string;
+}
+
+export interface AuditRetention {
+    days: number;
+    index: number;
+    removed_early: number;
+    size_mib: number;
+    used_bytes: number;
+}
+
+export interface AuditSelector {
+    kind: "all" | "list" | "group" | "node" | "filter";
+    query: string | null;
+}
+
+export interface Cluster {
+    clock: string;
+    feature_level: number;
+    index: number;
+    leader: number | null;
+    local: { applied_index: number; committed_index: number; free_disk_bytes: number; generation: number; last_log_index: number; node_id: number; not_ready: string[]; purged_index: number; ready: boolean; role: "leader" | "follower" | "candidate" | "learner" | "stopped"; snapshot_index: number };
+    members: ClusterMember[];
+    name: string;
+    term: number;
+}
+
+export interface ClusterMember {
+    active_agents?: number;
+    address?: string;
+    connected_agents?: number;
+    draining_since?: string;
+    generation?: number;
+    lag: number | null;
+    last_contact_ms: number | null;
+    leader: boolean;
+    lease_until?: string | null;
+    matched_index: number | null;
+    name?: string;
+    node_id: number;
+    outdated?: boolean;
+    peer_address: string;
+    rebalancing?: boolean;
+    restarting?: boolean;
+    started_at?: string;
+    surplus_agents?: number;
+    version?: string;
+    voter: boolean;
+}
+
+export interface ClusterNode {
+    ip?: string;
+    name?: string;
+    type?: "master" | "worker";
+    version?: string;
+}
+
+export interface ClusterStatus {
+    enabled: "yes" | "no";
+    running: "yes" | "no";
+}
+
+export interface Command {
+    active_response?: string;
+    deliveries: number;
+    failures?: number;
+    finished: boolean;
+    id: number;
+    in_flight?: number;
+    issued_at: string;
+    issuer: string | null;
+    kind: "restart" | "reconnect" | "active_response" | "upgrade";
+    package?: string;
+    revision: number;
+    rollout?: { canary: number; max_in_flight: number | null; not_before: string | null; offline: "fail" | "wait"; stop_after_failures: number | string | null };
+    selector: { agents?: number; all?: boolean; among?: number; group?: string | null; groups?: string[]; node?: string | null; nodes?: string[] };
+    send_before: string;
+    stages: Record<string, number>;
+    state: "running" | "paused" | "stopped" | "finished";
+    stopped_by?: "too_many_failures" | "canary_failed" | "cancelled";
+    version?: string;
+}
+
+export interface CommandDeliveries {
+    command: Command;
+    deliveries: Delivery[];
+    index: number;
+    total: number;
+}
+
+export interface CommandForetold {
+    connected: number;
+    failed_items: Failure[];
+    groups: { agents: number; name: string | null }[];
+    index: number;
+    nodes: { agents: number; name: string | null }[];
+    obstacles?: Obstacle[];
+    systems: { agents: number; name: string | null }[];
+    targets: number;
+    total_failed_items: number;
+    versions: { agents: number; name: string | null }[];
+}
+
+export interface CommandIssued {
+    command: number;
+    failed_items: Failure[];
+    index: number;
+    obstacles?: Obstacle[];
+    targets: number;
+    total_failed_items: number;
+}
+
+export interface Commands {
+    commands: Command[];
+    index: number;
+    total: number;
+}
+
+export interface ConfigurationFindings {
+    accepted: boolean;
+    findings: { effect: string; is_fatal: boolean; line: number; message: string; option?: string }[];
+    index: number;
+}
+
+export interface Confirmation {
+    error: number;
+    message: string;
+}
+
+export interface Delivery {
+    agent: string;
+    answer?: string;
+    attempts: number;
+    epoch?: number;
+    fell_back?: { answer?: string; reason: string };
+    form?: string;
+    prove_by?: string;
+    reason?: string;
+    revision: number;
+    sent_at?: string;
+    shares?: number;
+    since: string;
+    stage: string;
+}
+
+export type Effects = Record<string, "allow" | "deny">;
+
+export interface EnrollmentToken {
+    created_at: string;
+    created_by: string | null;
+    expires_at: string;
+    id: string;
+    max_uses: number | null;
+    state: "valid" | "expired" | "revoked" | "used_up";
+    uses: number;
+}
+
+export interface Failure {
+    error: { code: number; message: string; remediation?: string };
+    id: (number | string)[];
+}
+
+export interface Group {
+    configSum?: string;
+    count?: number;
+    mergedSum?: string;
+    name?: string;
+}
+
+export interface GroupChanges {
+    changes: { agents: number; at: string; files: string[]; index: number; joined: string[]; left: string[]; undoable: boolean; user?: string }[];
+    index: number;
+    total: number;
+}
+
+export interface GroupConfiguration {
+    affected_items: { config: Anything; filters: Anything }[];
+    total_affected_items: number;
+}
+
+export interface GroupFile {
+    filename?: string;
+    hash?: string;
+}
+
+export interface ImportCommit {
+    agents: { id: string; reason: string }[];
+    file: string | null;
+    objects: { id: number; kind: "user" | "role" | "policy" | "rule"; reason: string }[];
+    stopped_by: number | null;
+}
+
+export interface LocalConfiguration {
+    bind_addr: string;
+    disabled: boolean;
+    hidden: "yes" | "no";
+    key: string;
+    name: string;
+    node_name: string;
+    node_type: "master" | "worker";
+    nodes: string[];
+    port: number;
+}
+
+export interface LocalNode {
+    cluster: string;
+    node: string;
+    type: "master" | "worker";
+}
+
+export type LogCounts = Record<string, { all: number; critical: number; debug: number; error: number; info: number; warning: number }>;
+
+export interface LogLine {
+    description?: string;
+    level?: string;
+    tag?: string;
+    timestamp?: string;
+}
+
+export interface Me {
+    allow_run_as: boolean;
+    id: number;
+    roles: { id: number; name: string; policies: { id: number; name: string; policy: PolicyText }[]; rules: { id: number; name: string; rule: Anything }[] }[];
+    username: string;
+}
+
+export interface Members {
+    changing: boolean;
+    feature_level: number;
+    leader: number;
+    members: ClusterMember[];
+    returning_agents?: number;
+    set_at: number;
+}
+
+export interface MyPolicies {
+    data: Record<string, Effects | ("white" | "black")>;
+    error: number;
+    message: string;
+}
+
+export interface NewEnrollmentToken {
+    id: string;
+    token: string;
+}
+
+export type NodeDaemons = Record<string, "running" | "stopped">;
+
+export interface NodeHealth {
+    info: { ip: string; n_active_agents: number; name: string; type: "master" | "worker"; version: string };
+    status?: { last_check_integrity: { date_end_master: string; date_start_master: string }; last_keep_alive: string; last_sync_agentgroup: { date_end: string; date_start: string; n_synced_chunks: number }; last_sync_agentinfo: { date_end_master: string; date_start_master: string; n_synced_chunks: number }; last_sync_full_agentgroup: { date_end: string; date_start: string; n_synced_chunks: number }; last_sync_integrity: { date_end_master: string; date_start_master: string; total_extra_valid: number; total_files: { extra: number; missing: number; shared: number } }; sync_agent_info_free: boolean; sync_integrity_free: boolean };
+}
+
+export interface NodeInfo {
+    max_agents: string;
+    openssl_support: string;
+    path: string;
+    type: string;
+    tz_name: string;
+    tz_offset: string;
+    uuid: string;
+    version: string;
+}
+
+export interface NodeSync {
+    name: string;
+    synced: boolean;
+}
+
+export interface NodeValidation {
+    name: string;
+    status: string;
+}
+
+export interface Notifications {
+    failures: { error: string; receiver: string; since: string }[];
+    index: number;
+    notifications: { at: string; count: number; critical: boolean; detail: string; examples: string[]; id: string; kind: string; receivers: { name: string; sent_at: string | null; state: "waiting" | "sent" | "expired" }[]; title: string }[];
+    total: number;
+}
+
+export interface Obstacle {
+    agents: string[];
+    reason: string;
+}
+
+export interface OwnSecurityConfiguration {
+    index: number;
+    strict_permissions: boolean;
+}
+
+export interface Policy {
+    id?: number;
+    name?: string;
+    policy?: PolicyText;
+    roles?: number[];
+}
+
+export interface PolicyText {
+    actions?: string[];
+    effect?: string;
+    resources?: string[];
+}
+
+export interface Problem {
+    dapi_errors?: Record<string, { error: string }>;
+    detail: string;
+    error?: number;
+    remediation?: string;
+    request_id?: string;
+    retry?: "no" | "later" | "unknown";
+    status?: number;
+    title: string;
+    type?: string;
+}
+
+export interface Problems {
+    index: number;
+    problems: { agent?: string; command?: number; detail: string; group?: string; interface?: string; kind: "lost_node" | "restored_node" | "expiring_certificate" | "rejected_file" | "stopped_command" | "refused_files" | "key_conflict" | "flapping_agent" | "paused_retention" | "manager_interface"; node?: string }[];
+    total: number;
+}
+
+export interface RenewedToken {
+    index: number;
+    token: string;
+}
+
+export type Resources = Record<string, { description: string }>;
+
+export interface RetentionPolicies {
+    index: number;
+    next_check: string | null;
+    policies: RetentionPolicy[];
+}
+
+export interface RetentionPolicy {
+    disconnected_for: string | null;
+    due: number;
+    due_within_7_days: number;
+    group: string | null;
+    max_percent: number;
+    never_connected_for: string | null;
+    paused_since: string | null;
+}
+
+export interface RetentionPreview {
+    agents: { due_at: string; id: string; name: string; status: string }[];
+    index: number;
+    policy: RetentionPolicy;
+    total: number;
+    waits_until: string | null;
+}
+
+export interface Role {
+    id?: number;
+    name?: string;
+    policies?: number[];
+    rules?: number[];
+    users?: number[];
+}
+
+export interface Rule {
+    id?: number;
+    name?: string;
+    roles?: number[];
+    rule?: Anything;
+}
+
+export interface Ruleset {
+    files: { path: string; revision: number; sha256: string; size: number }[];
+    hosts: { messages: string[]; node: string; revision: number; state: "loaded" | "loading" | "down" | "stopped" | "refused" | "failed" }[];
+    on_trial: number | null;
+    revision: number;
+    taken_over: ("decoders" | "lists" | "rules")[];
+}
+
+export interface RulesetChange {
+    change: number;
+    host: string | null;
+    messages: string[];
+    reason: string | null;
+    state: "trying" | "accepted" | "refused";
+}
+
+export interface RulesetUpload {
+    data: { affected_items: string[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number };
+    error: number;
+    message: string;
+    warnings?: string[];
+}
+
+export interface SecurityConfiguration {
+    auth_token_exp_timeout: number;
+    rbac_mode: "white" | "black";
+}
+
+export interface SecurityImport {
+    added: number;
+    conflicts: { id: number; kind: "user" | "role" | "policy" | "rule"; reason: string }[];
+    unchanged: number;
+    written: boolean;
+}
+
+export interface StateHash {
+    index: number;
+    node_id: number;
+    sha256: string;
+}
+
+export interface Task {
+    agent_id?: string;
+    command?: "upgrade" | "upgrade_custom";
+    create_time?: string;
+    error_message?: string;
+    last_update_time?: string;
+    module?: string;
+    node?: string;
+    status?: string;
+    task_id: number;
+}
+
+export interface Token {
+    token: string;
+}
+
+export interface UpdateCheck {
+    current_version: string;
+    last_available_major: Anything;
+    last_available_minor: Anything;
+    last_available_patch: Anything;
+    last_check_date: string;
+    update_check: boolean;
+    uuid: string;
+}
+
+export interface UpgradeResult {
+    agent: string;
+    command: "upgrade" | "upgrade_custom";
+    create_time: string;
+    error_msg?: string;
+    message: string;
+    module: string;
+    node?: string;
+    status: string;
+    task_id: number;
+    update_time: string;
+}
+
+export interface UpgradeTask {
+    agent: string;
+    task_id: number;
+}
+
+export interface User {
+    allow_run_as?: boolean;
+    id?: number;
+    roles?: number[];
+    username?: string;
+}
+
+export interface Verdict {
+    status: string;
+}
+
+/** JSON response of each operation. */
+export interface Responses {
+    "GET /": { data: Api; error: number };
+    "PUT /active-response": { data: { affected_items: string[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "DELETE /agents": { data: { affected_items: string[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "GET /agents": { data: { affected_items: Agent[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "POST /agents": { data: AgentKey; error: number };
+    "GET /agents/enrollment-tokens": { data: { affected_items: EnrollmentToken[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "POST /agents/enrollment-tokens": { data: NewEnrollmentToken; error: number };
+    "DELETE /agents/enrollment-tokens/{token_id}": { error: number; message: string };
+    "DELETE /agents/group": { data: { affected_items: string[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "PUT /agents/group": { data: { affected_items: string[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "PUT /agents/group/{group_id}/restart": { data: { affected_items: string[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "POST /agents/insert": { data: AgentKey; error: number };
+    "POST /agents/insert/quick": { data: AgentKey; error: number };
+    "GET /agents/no_group": { data: { affected_items: Agent[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "PUT /agents/node/{node_id}/restart": { data: { affected_items: string[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "GET /agents/outdated": { data: { affected_items: Agent[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "PUT /agents/reconnect": { data: { affected_items: string[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "PUT /agents/restart": { data: { affected_items: string[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "GET /agents/stats/distinct": { data: { affected_items: AgentCombination[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "GET /agents/summary": { data: AgentSummary; error: number };
+    "GET /agents/summary/os": { data: { affected_items: string[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "GET /agents/summary/status": { data: AgentStatusSummary; error: number };
+    "GET /agents/uninstall": { error: number; message: string };
+    "PUT /agents/upgrade": { data: { affected_items: UpgradeTask[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "PUT /agents/upgrade_custom": { data: { affected_items: UpgradeTask[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "GET /agents/upgrade_result": { data: { affected_items: UpgradeResult[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "GET /agents/{agent_id}/config/{component}/{configuration}": { data: Anything; error: number };
+    "GET /agents/{agent_id}/daemons/stats": { data: { affected_items: Anything[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "DELETE /agents/{agent_id}/group": { data: { affected_items: string[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "GET /agents/{agent_id}/group/is_sync": { data: { affected_items: AgentSync[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "DELETE /agents/{agent_id}/group/{group_id}": { error: number; message: string };
+    "PUT /agents/{agent_id}/group/{group_id}": { data: { affected_items: string[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "GET /agents/{agent_id}/key": { data: { affected_items: AgentKey[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "PUT /agents/{agent_id}/restart": { data: { affected_items: string[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "GET /agents/{agent_id}/stats/{component}": { data: { affected_items: Anything[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "DELETE /ciscat": never;
+    "GET /ciscat": never;
+    "POST /ciscat": never;
+    "PUT /ciscat": never;
+    "DELETE /ciscat/{rest}": never;
+    "GET /ciscat/{rest}": never;
+    "POST /ciscat/{rest}": never;
+    "PUT /ciscat/{rest}": never;
+    "PUT /cluster/analysisd/reload": { data: { affected_items: Anything[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "GET /cluster/api/config": { data: { affected_items: ApiConfiguration[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "GET /cluster/configuration/validation": { data: { affected_items: NodeValidation[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "GET /cluster/healthcheck": { data: { affected_items: NodeHealth[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "GET /cluster/local/config": { data: { affected_items: LocalConfiguration[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "GET /cluster/local/info": { data: { affected_items: LocalNode[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "GET /cluster/nodes": { data: { affected_items: ClusterNode[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "PUT /cluster/restart": { data: { affected_items: string[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "GET /cluster/ruleset/synchronization": { data: { affected_items: NodeSync[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "GET /cluster/status": { data: ClusterStatus; error: number };
+    "GET /cluster/{node_id}/configuration": { data: { affected_items: Anything[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "PUT /cluster/{node_id}/configuration": { data: { affected_items: string[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "GET /cluster/{node_id}/configuration/{component}/{configuration}": { data: { affected_items: Anything[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "GET /cluster/{node_id}/daemons/stats": { data: { affected_items: Anything[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "GET /cluster/{node_id}/info": { data: { affected_items: NodeInfo[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "GET /cluster/{node_id}/logs": { data: { affected_items: LogLine[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "GET /cluster/{node_id}/logs/summary": { data: { affected_items: LogCounts[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "GET /cluster/{node_id}/stats": { data: { affected_items: Anything[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "GET /cluster/{node_id}/stats/analysisd": { data: { affected_items: Anything[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "GET /cluster/{node_id}/stats/hourly": { data: { affected_items: Anything[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "GET /cluster/{node_id}/stats/remoted": { data: { affected_items: Anything[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "GET /cluster/{node_id}/stats/weekly": { data: { affected_items: Anything[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "GET /cluster/{node_id}/status": { data: { affected_items: NodeDaemons[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "DELETE /decoders": never;
+    "GET /decoders": never;
+    "POST /decoders": never;
+    "PUT /decoders": never;
+    "DELETE /decoders/files/{filename}": RulesetUpload;
+    "GET /decoders/files/{filename}": { data: { affected_items: unknown[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "PUT /decoders/files/{filename}": RulesetUpload;
+    "DELETE /decoders/{rest}": never;
+    "GET /decoders/{rest}": never;
+    "POST /decoders/{rest}": never;
+    "PUT /decoders/{rest}": never;
+    "GET /docs": never;
+    "DELETE /events": never;
+    "GET /events": never;
+    "POST /events": never;
+    "PUT /events": never;
+    "DELETE /events/{rest}": never;
+    "GET /events/{rest}": never;
+    "POST /events/{rest}": never;
+    "PUT /events/{rest}": never;
+    "DELETE /groups": { data: { affected_items: string[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "GET /groups": { data: { affected_items: Group[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "POST /groups": { error: number; message: string };
+    "GET /groups/{group_id}/agents": { data: { affected_items: Agent[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "GET /groups/{group_id}/configuration": { data: GroupConfiguration; error: number };
+    "PUT /groups/{group_id}/configuration": { error: number; message: string; warnings?: string[] };
+    "GET /groups/{group_id}/files": { data: { affected_items: GroupFile[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "GET /groups/{group_id}/files/{file_name}": { data: GroupConfiguration; error: number };
+    "GET /healthz": Verdict;
+    "DELETE /lists": never;
+    "GET /lists": never;
+    "POST /lists": never;
+    "PUT /lists": never;
+    "DELETE /lists/files/{filename}": RulesetUpload;
+    "GET /lists/files/{filename}": { data: { affected_items: unknown[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "PUT /lists/files/{filename}": RulesetUpload;
+    "DELETE /lists/{rest}": never;
+    "GET /lists/{rest}": never;
+    "POST /lists/{rest}": never;
+    "PUT /lists/{rest}": never;
+    "DELETE /logtest": never;
+    "GET /logtest": never;
+    "POST /logtest": never;
+    "PUT /logtest": never;
+    "DELETE /logtest/{rest}": never;
+    "GET /logtest/{rest}": never;
+    "POST /logtest/{rest}": never;
+    "PUT /logtest/{rest}": never;
+    "PUT /manager/analysisd/reload": { data: { affected_items: Anything[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "GET /manager/api/config": { data: { affected_items: ApiConfiguration[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "GET /manager/configuration": { data: { affected_items: Anything[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "PUT /manager/configuration": { data: { affected_items: string[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "GET /manager/configuration/validation": { data: { affected_items: NodeValidation[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "GET /manager/configuration/{component}/{configuration}": { data: { affected_items: Anything[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "GET /manager/daemons/stats": { data: { affected_items: Anything[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "GET /manager/info": { data: { affected_items: NodeInfo[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "GET /manager/logs": { data: { affected_items: LogLine[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "GET /manager/logs/summary": { data: { affected_items: LogCounts[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "PUT /manager/restart": { data: { affected_items: string[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "GET /manager/stats": { data: { affected_items: Anything[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "GET /manager/stats/analysisd": { data: { affected_items: Anything[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "GET /manager/stats/hourly": { data: { affected_items: Anything[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "GET /manager/stats/remoted": { data: { affected_items: Anything[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "GET /manager/stats/weekly": { data: { affected_items: Anything[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "GET /manager/status": { data: { affected_items: NodeDaemons[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "GET /manager/version/check": { data: UpdateCheck; error: number };
+    "GET /metrics": never;
+    "DELETE /mitre": never;
+    "GET /mitre": never;
+    "POST /mitre": never;
+    "PUT /mitre": never;
+    "DELETE /mitre/{rest}": never;
+    "GET /mitre/{rest}": never;
+    "POST /mitre/{rest}": never;
+    "PUT /mitre/{rest}": never;
+    "GET /openapi.json": Anything;
+    "GET /overview/agents": { data: AgentOverview; error: number };
+    "GET /readyz": Verdict;
+    "DELETE /rootcheck": never;
+    "GET /rootcheck": never;
+    "POST /rootcheck": never;
+    "PUT /rootcheck": never;
+    "DELETE /rootcheck/{rest}": never;
+    "GET /rootcheck/{rest}": never;
+    "POST /rootcheck/{rest}": never;
+    "PUT /rootcheck/{rest}": never;
+    "DELETE /rules": never;
+    "GET /rules": never;
+    "POST /rules": never;
+    "PUT /rules": never;
+    "DELETE /rules/files/{filename}": RulesetUpload;
+    "GET /rules/files/{filename}": { data: { affected_items: unknown[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "PUT /rules/files/{filename}": RulesetUpload;
+    "DELETE /rules/{rest}": never;
+    "GET /rules/{rest}": never;
+    "POST /rules/{rest}": never;
+    "PUT /rules/{rest}": never;
+    "DELETE /sca": never;
+    "GET /sca": never;
+    "POST /sca": never;
+    "PUT /sca": never;
+    "DELETE /sca/{rest}": never;
+    "GET /sca/{rest}": never;
+    "POST /sca/{rest}": never;
+    "PUT /sca/{rest}": never;
+    "GET /security/actions": { data: Actions; error: number };
+    "DELETE /security/config": { error: number; message: string };
+    "GET /security/config": { data: SecurityConfiguration; error: number };
+    "PUT /security/config": { error: number; message: string };
+    "DELETE /security/policies": { data: { affected_items: Policy[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "GET /security/policies": { data: { affected_items: Policy[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "POST /security/policies": { data: { affected_items: Policy[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "PUT /security/policies/{policy_id}": { data: { affected_items: Policy[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "GET /security/resources": { data: Resources; error: number };
+    "DELETE /security/roles": { data: { affected_items: Role[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "GET /security/roles": { data: { affected_items: Role[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "POST /security/roles": { data: { affected_items: Role[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "PUT /security/roles/{role_id}": { data: { affected_items: Role[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "DELETE /security/roles/{role_id}/policies": { data: { affected_items: Role[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "POST /security/roles/{role_id}/policies": { data: { affected_items: Role[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "DELETE /security/roles/{role_id}/rules": { data: { affected_items: Role[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "POST /security/roles/{role_id}/rules": { data: { affected_items: Role[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "DELETE /security/rules": { data: { affected_items: Rule[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "GET /security/rules": { data: { affected_items: Rule[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "POST /security/rules": { data: { affected_items: Rule[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "PUT /security/rules/{rule_id}": { data: { affected_items: Rule[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "DELETE /security/user/authenticate": { error: number; message: string };
+    "GET /security/user/authenticate": { data: Token; error: number };
+    "POST /security/user/authenticate": { data: Token; error: number };
+    "POST /security/user/authenticate/run_as": { data: Token; error: number };
+    "PUT /security/user/revoke": { error: number; message: string };
+    "DELETE /security/users": { data: { affected_items: User[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "GET /security/users": { data: { affected_items: User[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "POST /security/users": { data: { affected_items: User[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "GET /security/users/me": { data: { affected_items: Me[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "GET /security/users/me/policies": MyPolicies;
+    "PUT /security/users/{user_id}": { data: { affected_items: User[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "DELETE /security/users/{user_id}/roles": { data: { affected_items: User[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "POST /security/users/{user_id}/roles": { data: { affected_items: User[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "PUT /security/users/{user_id}/run_as": { data: { affected_items: User[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "DELETE /syscheck": never;
+    "GET /syscheck": never;
+    "POST /syscheck": never;
+    "PUT /syscheck": never;
+    "DELETE /syscheck/{rest}": never;
+    "GET /syscheck/{rest}": never;
+    "POST /syscheck/{rest}": never;
+    "PUT /syscheck/{rest}": never;
+    "DELETE /syscollector": never;
+    "GET /syscollector": never;
+    "POST /syscollector": never;
+    "PUT /syscollector": never;
+    "DELETE /syscollector/{rest}": never;
+    "GET /syscollector/{rest}": never;
+    "POST /syscollector/{rest}": never;
+    "PUT /syscollector/{rest}": never;
+    "GET /tasks/status": { data: { affected_items: Task[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "POST /v1/agent-conf/check": ConfigurationFindings;
+    "PUT /v1/agents/reenrollment": { data: { affected_items: string[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "GET /v1/agents/retention": RetentionPolicies;
+    "DELETE /v1/agents/retention/{group_id}": { error: number; message: string };
+    "GET /v1/agents/retention/{group_id}": RetentionPreview;
+    "PUT /v1/agents/retention/{group_id}": RetentionPreview | Confirmation;
+    "POST /v1/agents/retention/{group_id}/confirm": { error: number; message: string };
+    "GET /v1/agents/{agent_id}/deliveries": AgentDeliveries;
+    "GET /v1/agents/{agent_id}/history": AgentHistory;
+    "PUT /v1/agents/{agent_id}/name": { error: number; message: string };
+    "GET /v1/audit": Audit;
+    "GET /v1/audit/chain": AuditChain;
+    "GET /v1/audit/retention": AuditRetention;
+    "PUT /v1/audit/retention": { error: number; message: string };
+    "GET /v1/cluster": Cluster;
+    "PUT /v1/cluster/leader": Members;
+    "GET /v1/cluster/members": Members;
+    "DELETE /v1/cluster/members/{node_id}": Members;
+    "PUT /v1/cluster/members/{node_id}": Members;
+    "DELETE /v1/cluster/members/{node_id}/draining": { error: number; message: string };
+    "PUT /v1/cluster/members/{node_id}/draining": { error: number; message: string };
+    "PUT /v1/cluster/members/{node_id}/vote": Members;
+    "PUT /v1/cluster/rebalance": { error: number; message: string };
+    "POST /v1/cluster/signing-key": { error: number; message: string };
+    "GET /v1/cluster/snapshot": never;
+    "GET /v1/cluster/state": StateHash;
+    "GET /v1/commands": Commands;
+    "POST /v1/commands": CommandIssued | CommandForetold;
+    "GET /v1/commands/{command_id}": CommandDeliveries;
+    "POST /v1/commands/{command_id}/{steering}": { error: number; message: string };
+    "GET /v1/export/client-keys": never;
+    "GET /v1/group-changes": GroupChanges;
+    "POST /v1/group-changes/{change}/undo": { error: number; message: string };
+    "DELETE /v1/groups/{group_id}/files/{path}": { error: number; message: string };
+    "PUT /v1/groups/{group_id}/files/{path}": { error: number; message: string; warnings?: string[] };
+    "POST /v1/import/agents": AgentImport;
+    "POST /v1/import/security": SecurityImport;
+    "DELETE /v1/imports/{import}": { error: number; message: string };
+    "POST /v1/imports/{import}": ImportCommit;
+    "GET /v1/notifications": Notifications;
+    "GET /v1/problems": Problems;
+    "GET /v1/ruleset": Ruleset;
+    "POST /v1/ruleset/changes": RulesetChange;
+    "GET /v1/ruleset/changes/{change}": RulesetChange;
+    "GET /v1/ruleset/files/{path}": never;
+    "POST /v1/ruleset/parts": { error: number; message: string };
+    "GET /v1/security/config": OwnSecurityConfiguration;
+    "PUT /v1/security/config": { error: number; message: string };
+    "DELETE /v1/token": { error: number; message: string };
+    "POST /v1/token": RenewedToken;
+    "GET /v1/watch": never;
+}

@@ -1,0 +1,108 @@
+"""Prints the TypeScript types of an OpenAPI document. `tools/console` stores them in console/src/api/schema.ts.
+
+usage: python3 tools/console-schema.py DOCUMENT
+"""
+
+import json
+import re
+import sys
+from typing import Any
+
+Object = dict[str, Any]
+
+HEAD = "/** Types of the API. `tools/console` generates this file from `tests/golden/openapi.json`. Do not edit. */"
+SCALARS = {"string": "string", "integer": "number", "number": "number", "boolean": "boolean", "null": "null"}
+
+
+def join(operator: str, types: list[str]) -> str:
+    """Returns a union or an intersection, in parentheses if it has several members."""
+    distinct = list(dict.fromkeys(types))
+    return distinct[0] if len(distinct) == 1 else f"({f' {operator} '.join(distinct)})"
+
+
+def bare(text: str) -> str:
+    """Removes parentheses that enclose a whole type."""
+    depth = 0
+    for character in text[:-1]:
+        depth += (character == "(") - (character == ")")
+        if depth == 0:
+            return text
+    return text[1:-1] or text
+
+
+def fields(schema: Object) -> list[str]:
+    """Returns the properties of an object as members of a TypeScript type."""
+    members = []
+    for name, value in schema.get("properties", {}).items():
+        key = name if re.fullmatch(r"[A-Za-z_]\w*", name) else json.dumps(name)
+        mark = "" if name in schema.get("required", []) else "?"
+        members.append(f"{key}{mark}: {bare(type_of(value))}")
+    return members
+
+
+def of_kind(kind: str, schema: Object) -> str:
+    """Returns the type for one value of the keyword `type`."""
+    if kind == "array":
+        if "prefixItems" in schema:
+            return f"[{', '.join(bare(type_of(item)) for item in schema['prefixItems'])}]"
+        return f"{type_of(schema.get('items', True))}[]"
+    if kind != "object":
+        return SCALARS[kind]
+    members, others = fields(schema), schema.get("additionalProperties", True)
+    parts = [f"{{ {'; '.join(members)} }}"] if members else []
+    # Beside named fields, a record of unknown values would let the use of a renamed field compile.
+    if not members or (isinstance(others, dict) and type_of(others) != "unknown"):
+        parts.append(f"Record<string, {bare(type_of(others))}>")
+    return join("&", parts)
+
+
+def type_of(schema: Object | bool) -> str:
+    """Returns the type of the values that a JSON schema accepts."""
+    if isinstance(schema, bool):
+        return "unknown" if schema else "never"
+    if "const" in schema:
+        return json.dumps(schema["const"])
+    if "enum" in schema:
+        return join("|", [json.dumps(value) for value in schema["enum"]])
+    parts = [schema["$ref"].rsplit("/", 1)[1]] if "$ref" in schema else []
+    parts += [type_of(part) for part in schema.get("allOf", [])]
+    parts += [join("|", [type_of(part) for part in schema[key]]) for key in ("anyOf", "oneOf") if key in schema]
+    if "type" in schema and ("properties" in schema or not parts):
+        kinds = schema["type"] if isinstance(schema["type"], list) else [schema["type"]]
+        parts.append(join("|", [of_kind(kind, schema) for kind in kinds]))
+    return join("&", parts or ["unknown"])
+
+
+def interface(name: str, members: list[str]) -> str:
+    return "\n".join([f"export interface {name} {{", *(f"    {member};" for member in members), "}"])
+
+
+def declaration(name: str, schema: Object) -> str:
+    text = bare(type_of(schema))
+    members = fields(schema)
+    is_plain_object = text == f"{{ {'; '.join(members)} }}"
+    return interface(name, members) if is_plain_object else f"export type {name} = {text};"
+
+
+def response(operation: Object) -> str:
+    """Returns the type of a successful JSON response. It is `never` if the operation returns no JSON."""
+    contents = [value.get("content", {}) for status, value in operation["responses"].items() if status[0] == "2"]
+    types = [type_of(content["application/json"]["schema"]) for content in contents if "application/json" in content]
+    return bare(join("|", types or ["never"]))
+
+
+def main(path: str) -> None:
+    with open(path, encoding="utf-8") as file:
+        document = json.load(file)
+    responses = [
+        f'"{method.upper()} {route}": {response(operation)}'
+        for route, methods in document["paths"].items()
+        for method, operation in methods.items()
+    ]
+    declarations = [declaration(name, schema) for name, schema in document["components"]["schemas"].items()]
+    comment = "/** JSON response of each operation. */\n"
+    print(HEAD, *declarations, comment + interface("Responses", responses), sep="\n\n")
+
+
+if __name__ == "__main__":
+    main(sys.argv[1])
