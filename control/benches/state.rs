@@ -10,7 +10,7 @@ use muster_control::{
     AgentId, AgentInfo, Change, ChangeId, CommandKind, Control, EnrollAgent, Entry, Epoch, FailureThreshold,
     Generation, History, IssueCommand, LivenessUpdate, LogIndex, MarkSent, Millis, NodeId, Offline, OpenSession,
     OpenSessions, OperatingSystem, Outcome, RecordLiveness, RenewLease, RollOut, RolloutPlan, Selector, Send,
-    SessionAnswer, Shared, ShortText, Stage, Timestamp,
+    SessionOutcome, Shared, ShortText, Stage, Timestamp,
 };
 
 /// The allocator of the `muster` binary: the state is millions of small pieces.
@@ -41,7 +41,8 @@ impl Bench {
         let mut id = [0; 16];
         id[..8].copy_from_slice(&index.get().to_be_bytes());
         let change_id = ChangeId::new(id);
-        let outcome = self.control.apply(&Entry { index, stamp: self.now, change_id, fingerprint: 0, change }).outcome;
+        let outcome =
+            self.control.apply(&Entry { index, timestamp: self.now, change_id, fingerprint: 0, change }).outcome;
         self.held = self.control.clone();
         outcome
     }
@@ -71,8 +72,8 @@ impl Bench {
         let (stop_after, offline) = (Some(FailureThreshold::Percent(10)), Offline::Wait);
         let plan =
             RolloutPlan { max_in_flight: Some(50), stop_after, canaries: 10, not_before: None, deadline, offline };
-        let order = IssueCommand::new(CommandKind::Reconnect, list, None, Millis::new(0));
-        let issued = self.timed("rollout to 50,000 agents in one entry", Change::RollOut(RollOut { order, plan }));
+        let issue = IssueCommand::new(CommandKind::Reconnect, list, None, Millis::new(0));
+        let issued = self.timed("rollout to 50,000 agents in one entry", Change::RollOut(RollOut { issue, plan }));
         let Outcome::Issued(issued) = issued else { panic!("the command was refused") };
         let start = Instant::now();
         let mut ended = 0_u32;
@@ -127,7 +128,7 @@ fn open(from: u32, count: u32) -> Change {
         agent: AgentId::new(number),
         peer: ShortText::truncated("10.20.30.40:51234"),
         version: Some(ShortText::truncated("Wazuh v4.14.7")),
-        spoke: true,
+        was_heard: true,
         resume: None,
         startup_at: None,
         counter: None,
@@ -166,7 +167,7 @@ fn record_liveness(now: Timestamp, epoch: Epoch, from: u32, count: u32, with_rep
         keepalive_at: Some(now),
         report: with_report.then(|| report(number)),
     };
-    Change::RecordLiveness(RecordLiveness { sightings: (from..from + count).map(liveness).collect(), refused: None })
+    Change::RecordLiveness(RecordLiveness { updates: (from..from + count).map(liveness).collect(), refused: None })
 }
 
 fn resident_bytes() -> u64 {
@@ -210,7 +211,7 @@ fn main() {
 
     bench.timed("keepalives of 25,000 agents in one entry", record_liveness(bench.now, LAST, 1, 25_000, false));
     let opened = bench.timed("10,000 sessions opened in one entry", open(900_000, BATCH));
-    assert!(matches!(opened, Outcome::Sessions(results) if matches!(results[0], SessionAnswer::Opened(_))));
+    assert!(matches!(opened, Outcome::Sessions(results) if matches!(results[0], SessionOutcome::Opened(_))));
     let list = Selector::Agents((1..=COMMANDED).map(AgentId::new).collect());
     let send_within = Millis::from_secs(120);
     let issue = IssueCommand::new(CommandKind::Restart, list, None, send_within);

@@ -23,7 +23,7 @@ use crate::base::{
     AgentId, AgentName, ClientKey, Epoch, FeatureLevel, GroupName, LogIndex, MessageCounter, Millis, NodeId,
     RegisteredAddress, Shared, ShortText, Timestamp,
 };
-use crate::group::FormerGroups;
+use crate::group::PreviousGroups;
 use crate::security::Resource;
 
 pub use address_pattern::{AddressPattern, InvalidAddress, wire_address};
@@ -31,7 +31,7 @@ pub use agents::Agents;
 use bundle_stats::BundleStats;
 pub(crate) use bundle_stats::GroupSetStats;
 pub use counters::Counters;
-pub use enrollment_state::{EnrollmentState, FormerKey};
+pub use enrollment_state::{EnrollmentState, PreviousKey};
 pub(crate) use free_ids::FreeIds;
 pub use history::{History, Transition};
 pub use info::{AgentInfo, OperatingSystem, RefusedFiles};
@@ -116,7 +116,7 @@ pub struct Agent {
     pub enrollment: Option<Shared<EnrollmentState>>,
     /// Groups before their last change by a user.
     #[n(20)]
-    pub former_groups: Option<Shared<FormerGroups>>,
+    pub previous_groups: Option<Shared<PreviousGroups>>,
     /// Session without a connection. It is `None` if the newest session had a connection.
     #[n(21)]
     pub polling: Option<Shared<Polling>>,
@@ -291,7 +291,7 @@ impl Agent {
             counter: None,
             key_conflict: None,
             enrollment: None,
-            former_groups: None,
+            previous_groups: None,
             polling: None,
             secrets: None,
         }

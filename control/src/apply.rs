@@ -17,7 +17,7 @@ impl Control {
     /// if the change differs.
     pub fn apply(&mut self, entry: &Entry) -> Applied {
         self.index = entry.index;
-        self.clock = self.clock.max(entry.stamp); // the clock of a new leader may be behind
+        self.clock = self.clock.max(entry.timestamp); // the clock of a new leader may be behind
         let mut context = ApplyContext::new(entry.index, self.clock);
         self.audit.advance(context.index, context.now);
         self.run_due_timers(&mut context);
@@ -38,12 +38,12 @@ impl Control {
         let outcome = match &entry.change {
             Change::Authored(authored) => {
                 let before = self.clone(); // it has the names of the objects that the change removes
-                let admitted = self.admit_author(authored, context);
-                let outcome = admitted.map_or_else(Outcome::Refused, |()| self.apply_change(&entry.change, context));
+                let authorized = self.set_author(authored, context);
+                let outcome = authorized.map_or_else(Outcome::Refused, |()| self.apply_change(&entry.change, context));
                 if let Some(report) = self.report_of(&before, authored, &outcome, context) {
                     self.record(report, context);
                 }
-                if admitted.is_err() {
+                if authorized.is_err() {
                     // Not stored: the token stays invalid, but a client may retry the change with a valid one.
                     return outcome;
                 }
@@ -58,14 +58,14 @@ impl Control {
         };
         if entry.change != Change::Tick {
             // No proposer retries a tick or needs its outcome.
-            let holder = self.share_holder(context);
+            let owner = self.share_owner(context);
             self.outcomes.remember(Shared::new(CachedOutcome {
                 change_id: entry.change_id,
                 fingerprint: entry.fingerprint,
                 index: context.outcome_index,
                 at: context.now,
                 outcome: outcome.clone(),
-                holder,
+                owner,
             }));
         }
         outcome
@@ -99,7 +99,7 @@ impl Control {
             Change::RemoveGroupFile(remove) => self.remove_group_file(remove, context),
             Change::Security(change) => self.change_security(change, context),
             Change::RollOut(roll_out) => self.roll_out(roll_out, context),
-            Change::ControlRollout(steer) => self.steer_command(steer, context),
+            Change::ControlRollout(control) => self.control_rollout(control, context),
             Change::Idempotent(idempotent) => self.apply_idempotent(idempotent, context),
             Change::DrainNode(drain) => self.drain_node(drain, context),
             Change::StageImport(stage) => self.stage_import(stage, context),
@@ -127,7 +127,7 @@ impl Control {
     pub fn without_effect(&self, change: &Change) -> Option<(Outcome, AuditReport)> {
         let Change::Authored(authored) = change else { return None };
         let (mut after, mut context) = (self.clone(), ApplyContext::new(self.index.next(), self.clock));
-        let outcome = match after.admit_author(authored, &mut context) {
+        let outcome = match after.set_author(authored, &mut context) {
             Ok(()) => after.apply_change(change, &mut context),
             Err(refusal) => Outcome::Refused(refusal),
         };

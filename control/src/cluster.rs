@@ -7,7 +7,7 @@ mod node_change;
 mod response_table;
 
 pub use change::{InitializeCluster, NewUser, ReplaceSigningKey, ReplacementCause};
-pub use node::{FormerNode, Node, NodeRestart, NodeSystem};
+pub use node::{Node, NodeRestart, NodeSystem, RemovedNode};
 pub use node_change::{DrainNode, MaintainNodes, MaintenanceStep, ReleaseLease, RenewLease};
 use response_table::ar_conf;
 pub use response_table::{AR_CONF, ResponseTable};

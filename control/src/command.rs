@@ -74,7 +74,7 @@ impl CommandKind {
 
     /// Returns the message format that is tried first. Agents before 4.2.0 get an active response as
     /// [`MessageFormat::ExecdText`].
-    pub const fn form(self) -> MessageFormat {
+    pub const fn format(self) -> MessageFormat {
         match self {
             Self::Restart => MessageFormat::ComRestart,
             Self::Reconnect => MessageFormat::ForceReconnect,
@@ -114,7 +114,7 @@ pub struct Command {
     /// Number of deliveries in each stage, by [`Stage::index`].
     counts: [u32; Stage::ALL.len()],
     /// Position of the rollout, if the command has one.
-    turns: RolloutCursor,
+    cursor: RolloutCursor,
 }
 
 /// A command without its deliveries.
@@ -150,7 +150,7 @@ pub struct CommandHead {
     pub rollout: Option<Rollout>,
     /// Whether the command is running, paused or stopped.
     #[cbor(n(9), default)]
-    pub course: RolloutState,
+    pub state: RolloutState,
     /// Number of ids that the request listed.
     #[cbor(n(10), default)]
     pub listed: u32,
@@ -175,13 +175,13 @@ impl CommandHead {
 
     /// Checks whether the command sends nothing more, because it expired or was stopped.
     pub(crate) fn is_over(&self, now: Timestamp) -> bool {
-        self.send_before <= now || matches!(self.course, RolloutState::Stopped(_))
+        self.send_before <= now || matches!(self.state, RolloutState::Stopped(_))
     }
 
     /// Checks whether deliveries that were sent get no second message format. An expired command without a plan still
     /// gets one, because logs of earlier versions have this meaning.
     pub(crate) fn ends_with_what_was_sent(&self, now: Timestamp) -> bool {
-        match self.course {
+        match self.state {
             RolloutState::Stopped(_) => true,
             RolloutState::Running | RolloutState::Paused => self.rollout.is_some() && self.is_over(now),
         }
@@ -190,7 +190,7 @@ impl CommandHead {
     /// Returns the final stage and reason of an unsent delivery after the end of the command. `reason` is the agent's
     /// last refusal, if there is one.
     pub(crate) fn end_of_unsent(&self, reason: Option<Reason>) -> (Stage, Reason) {
-        match (self.course, reason) {
+        match (self.state, reason) {
             (RolloutState::Stopped(cause), _) => (Stage::Cancelled, Reason::Stopped(cause)),
             (_, Some(reason @ Reason::Refused(_))) => (Stage::Failed, reason),
             _ => (Stage::Expired, Reason::NotSentInTime),
@@ -202,23 +202,23 @@ impl Command {
     pub(crate) fn new(head: CommandHead, deliveries: OrdMap<AgentId, Delivery>) -> Self {
         let mut counts = [0; Stage::ALL.len()];
         deliveries.values().for_each(|delivery| counts[delivery.stage.index()] += 1);
-        let mut command = Self { head, deliveries, counts, turns: RolloutCursor::default() };
-        command.forget_content();
+        let mut command = Self { head, deliveries, counts, cursor: RolloutCursor::default() };
+        command.clear_content();
         command
     }
 
     /// Removes the input of an active response after the last delivery has ended.
-    fn forget_content(&mut self) {
+    fn clear_content(&mut self) {
         if let Some(response) = &self.head.triggered
             && !response.messages.is_empty()
             && self.is_finished()
         {
             // The owners still share the messages, so a change in place would copy them.
-            let form = response.form;
-            self.head.triggered = Some(Shared::new(TriggeredResponse { form, messages: Vec::new() }));
+            let format = response.format;
+            self.head.triggered = Some(Shared::new(TriggeredResponse { format, messages: Vec::new() }));
         }
         if self.head.active_response.as_ref().is_some_and(|response| !response.is_empty()) && self.is_finished() {
-            self.head.active_response.iter_mut().for_each(|response| response.make_mut().forget_content());
+            self.head.active_response.iter_mut().for_each(|response| response.make_mut().clear_content());
         }
     }
 
@@ -235,13 +235,13 @@ impl Command {
         delivery.revision = revision;
         self.counts[delivery.stage.index()] += 1;
         self.head.revision = revision;
-        self.forget_content();
+        self.clear_content();
         Some(result)
     }
 
     /// Returns the next held delivery whose agent is not awaited.
     pub(crate) fn take_next_held(&mut self) -> Option<AgentId> {
-        let looked_at = self.turns.looked_at.unwrap_or(AgentId::MANAGER);
+        let looked_at = self.cursor.looked_at.unwrap_or(AgentId::MANAGER);
         let further = self.deliveries.range((Bound::Excluded(looked_at), Bound::Unbounded));
         let mut next = None;
         for (agent, delivery) in further {
@@ -249,21 +249,23 @@ impl Command {
                 next = Some(*agent);
                 break;
             }
-            self.turns.looked_at = Some(*agent);
+            self.cursor.looked_at = Some(*agent);
         }
-        while let Some(came) = self.turns.came.get_min().copied().filter(|came| next.is_none_or(|next| *came <= next)) {
-            self.turns.came.remove(&came);
-            if self.deliveries.get(&came).is_some_and(|delivery| delivery.stage == Stage::Held) {
-                return Some(came);
+        while let Some(connected) =
+            self.cursor.connected.get_min().copied().filter(|connected| next.is_none_or(|next| *connected <= next))
+        {
+            self.cursor.connected.remove(&connected);
+            if self.deliveries.get(&connected).is_some_and(|delivery| delivery.stage == Stage::Held) {
+                return Some(connected);
             }
         }
-        self.turns.looked_at = next.or(self.turns.looked_at);
+        self.cursor.looked_at = next.or(self.cursor.looked_at);
         next
     }
 
     /// Gives an awaited agent its turn.
-    pub(crate) fn agent_came(&mut self, agent: AgentId) {
-        self.turns.came.insert(agent);
+    pub(crate) fn agent_connected(&mut self, agent: AgentId) {
+        self.cursor.connected.insert(agent);
     }
 
     /// Returns the number of deliveries in `stage`.
@@ -295,7 +297,7 @@ impl Command {
     pub fn was_stopped_recently(&self, now: Timestamp) -> bool {
         let is_recent = |at: Timestamp| now.since(at) < STOP_COUNTS_FOR;
         let head = &self.head;
-        matches!(head.course, RolloutState::Stopped(_))
+        matches!(head.state, RolloutState::Stopped(_))
             && is_recent(head.send_before)
             && (is_recent(head.issued_at) || self.deliveries.values().any(|delivery| is_recent(delivery.since)))
     }

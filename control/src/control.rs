@@ -13,7 +13,7 @@ use crate::base::{
     AgentId, AppliedAt, ChangeId, CommandId, EnrollmentTokenId, FeatureLevel, GroupName, IdempotencyKey, LogIndex,
     NodeId, NodeName, RoleId, Shared, ShortText, Timers, Timestamp, UserName,
 };
-use crate::cluster::{AR_CONF, FormerNode, Node};
+use crate::cluster::{AR_CONF, Node, RemovedNode};
 use crate::command::{Command, Commands, DeliveryQueue};
 use crate::enrollment::EnrollmentToken;
 use crate::group::{FileContent, Group, GroupFiles};
@@ -41,7 +41,7 @@ pub struct Control {
     pub(crate) security: Security,
     pub(crate) ended_logins: EndedLogins,
     pub(crate) nodes: OrdMap<NodeId, Node>,
-    pub(crate) former_nodes: OrdMap<NodeId, FormerNode>,
+    pub(crate) removed_nodes: OrdMap<NodeId, RemovedNode>,
     pub(crate) agents: Agents,
     /// Highest agent id that was assigned or skipped. Removed agents count.
     pub(crate) last_agent: AgentId,
@@ -131,7 +131,7 @@ impl Default for Control {
             security: Security::default(),
             ended_logins: EndedLogins::default(),
             nodes: OrdMap::new(),
-            former_nodes: OrdMap::new(),
+            removed_nodes: OrdMap::new(),
             agents: Agents::default(),
             last_agent: AgentId::MANAGER,
             imported_at: None,
@@ -196,13 +196,13 @@ impl Control {
     }
 
     /// Returns the nodes that were removed from the cluster, or barred before they joined, in order of their ids.
-    pub fn former_nodes(&self) -> impl Iterator<Item = &FormerNode> {
-        self.former_nodes.values()
+    pub fn removed_nodes(&self) -> impl Iterator<Item = &RemovedNode> {
+        self.removed_nodes.values()
     }
 
     /// Checks whether a node was removed from the cluster, or barred before it joined.
-    pub fn is_former(&self, id: NodeId) -> bool {
-        self.former_nodes.contains_key(&id)
+    pub fn is_removed_node(&self, id: NodeId) -> bool {
+        self.removed_nodes.contains_key(&id)
     }
 
     /// Returns the groups, in order of their names.

@@ -8,5 +8,5 @@ mod token;
 
 pub use change::{ApproveEnrollment, EnrollAgent, EnrollAgents, Force, RemoveAgents, RenameAgent};
 pub use https_change::{EnrollHttpsAgent, EnrollmentCredential};
-pub use outcome::{Enrolled, EnrollmentAnswer};
+pub use outcome::{Enrolled, EnrollmentOutcome};
 pub use token::{EnrollmentToken, EnrollmentTokenChange, EnrollmentTokenSecret, NewEnrollmentToken, TokenAuthor};

@@ -13,13 +13,13 @@ use minicbor::{Decode, Encode};
 use crate::base::{GroupName, LogIndex, Timestamp, UserId};
 
 pub(crate) use bundle::ChecksumCache;
-pub use bundle::{Bundle, BundleSum};
+pub use bundle::{Bundle, BundleChecksum};
 pub use change::{AssignGroup, LeaveGroups, PutGroupFile, RemoveGroupFile, RemoveGroups, UnassignGroup};
 pub use file_path::{FilePath, InvalidPath};
 use files::Directory;
 pub use files::{EMPTY_AGENT_CONF, FileContent, GroupFile, GroupFiles};
 pub use outcome::{PerGroup, RefusedGroup};
-pub use previous_version::{FormerContent, FormerGroups};
+pub use previous_version::{PreviousContent, PreviousGroups};
 
 /// The record of one group. The agents store its members.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]

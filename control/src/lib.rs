@@ -40,8 +40,8 @@ mod state_diff;
 mod testing;
 
 pub use agent::{
-    AddressPattern, Agent, AgentInfo, Agents, AnnouncedStop, Counters, EnrollmentState, FormerKey, History,
-    InvalidAddress, KeyConflict, OperatingSystem, PerAgent, Polling, ReenrollmentSecret, ReenrollmentSecrets,
+    AddressPattern, Agent, AgentInfo, Agents, AnnouncedStop, Counters, EnrollmentState, History, InvalidAddress,
+    KeyConflict, OperatingSystem, PerAgent, Polling, PreviousKey, ReenrollmentSecret, ReenrollmentSecrets,
     RefusedAgent, RefusedFiles, Session, Status, StatusCode, Transition, key_hash, wire_address,
 };
 pub use audit::{
@@ -58,8 +58,8 @@ pub use base::{
     ShortText, Timestamp, UserId, UserName,
 };
 pub use cluster::{
-    AR_CONF, DrainNode, FormerNode, InitializeCluster, MaintainNodes, MaintenanceStep, NewUser, Node, NodeRestart,
-    NodeSystem, ReleaseLease, RenewLease, ReplaceSigningKey, ReplacementCause, ResponseTable,
+    AR_CONF, DrainNode, InitializeCluster, MaintainNodes, MaintenanceStep, NewUser, Node, NodeRestart, NodeSystem,
+    ReleaseLease, RemovedNode, RenewLease, ReplaceSigningKey, ReplacementCause, ResponseTable,
 };
 pub use command::{
     ActiveResponse, Command, CommandHead, CommandKind, ControlRollout, Delivery, DeliveryQueue, DeliveryQueueItem,
@@ -70,14 +70,14 @@ pub use command::{
 };
 pub use control::Control;
 pub use enrollment::{
-    ApproveEnrollment, EnrollAgent, EnrollAgents, EnrollHttpsAgent, Enrolled, EnrollmentAnswer, EnrollmentCredential,
+    ApproveEnrollment, EnrollAgent, EnrollAgents, EnrollHttpsAgent, Enrolled, EnrollmentCredential, EnrollmentOutcome,
     EnrollmentToken, EnrollmentTokenChange, EnrollmentTokenSecret, Force, NewEnrollmentToken, RemoveAgents,
     RenameAgent, TokenAuthor,
 };
 pub use group::{
-    AssignGroup, Bundle, BundleSum, EMPTY_AGENT_CONF, FileContent, FilePath, FormerContent, FormerGroups, GROUPS_LIMIT,
-    Group, GroupFile, GroupFiles, InvalidPath, LeaveGroups, PerGroup, PutGroupFile, RefusedGroup, RemoveGroupFile,
-    RemoveGroups, UnassignGroup,
+    AssignGroup, Bundle, BundleChecksum, EMPTY_AGENT_CONF, FileContent, FilePath, GROUPS_LIMIT, Group, GroupFile,
+    GroupFiles, InvalidPath, LeaveGroups, PerGroup, PreviousContent, PreviousGroups, PutGroupFile, RefusedGroup,
+    RemoveGroupFile, RemoveGroups, UnassignGroup,
 };
 pub use import::{ImportAgents, ImportPart, ImportVerdict, Imported, ImportedAgent, Past, StageImport, StagedPart};
 pub use log::{Applied, Authored, CachedOutcome, Change, Dispatch, EndCause, Entry, Event, IdempotentChange, Outcome};
@@ -98,7 +98,9 @@ pub use security::{
 };
 pub use session::{
     CloseCause, CloseSession, CloseSessions, LivenessUpdate, OpenSession, OpenSessions, Poll, PollKind, RecordLiveness,
-    RecordPolls, RefusedStartup, SessionAnswer,
+    RecordPolls, RefusedStartup, SessionOutcome,
 };
-pub use snapshot::{DeliveryRecord, FreeIdsRecord, GroupFileRecord, Head, LaneRecord, Record, Restore, RestoreError};
+pub use snapshot::{
+    DeliveryQueueRecord, DeliveryRecord, FreeIdsRecord, GroupFileRecord, Head, Record, Restore, RestoreError,
+};
 pub use state_diff::ObjectChange;

@@ -329,7 +329,7 @@ impl Notifications {
     /// A report has no effect if another one came first, because its leader did not know that one. The leader then
     /// compares the conditions again. Therefore two leaders never report one condition in two notifications.
     pub(crate) fn report(&mut self, report: &ReportConditions, index: LogIndex, now: Timestamp) {
-        if report.seen != self.revision {
+        if report.revision != self.revision {
             return;
         }
         self.revision = index;

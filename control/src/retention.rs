@@ -290,7 +290,7 @@ impl RetentionPolicy {
 /// registration: the agent will connect soon.
 fn gone_since(agent: &Agent) -> Timestamp {
     let gone = agent.disconnected_at().unwrap_or(agent.registered_at);
-    agent.former_key().map_or(gone, |former| gone.max(former.replaced_at))
+    agent.previous_key().map_or(gone, |previous| gone.max(previous.replaced_at))
 }
 
 /// Writes the change for the audit log. Never alter these words: they are part of the state.

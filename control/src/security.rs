@@ -145,7 +145,8 @@ impl Security {
         self.head.token_lifetime
     }
 
-    /// Returns whether permissions are strict. Callers then need [`Action::AgentExport`] to read the keys of agents.
+    /// Returns whether permissions are strict. Callers then need [`Action::AgentExport`](crate::Action::AgentExport) to
+    /// read the keys of agents.
     /// They can change only those users, roles, policies and rules that have no more permissions than they do. So the
     /// permissions to read agents or to change users give no further permissions.
     pub fn has_strict_permissions(&self) -> bool {
@@ -204,8 +205,8 @@ impl Security {
     /// [`Refusal::InvalidToken`] if the token is revoked or its user does not exist.
     pub fn permissions_of(&self, author: &Author) -> Result<Permissions, Refusal> {
         let user = self.users.get(&author.user).ok_or(Refusal::InvalidToken)?;
-        let is_dead = |revoked: Timestamp| author.token_issued_at.as_secs() <= revoked.as_secs();
-        if self.last_revocation(user, author.run_as.as_deref()).is_some_and(is_dead) {
+        let is_revoked = |revoked: Timestamp| author.token_issued_at.as_secs() <= revoked.as_secs();
+        if self.last_revocation(user, author.run_as.as_deref()).is_some_and(is_revoked) {
             return Err(Refusal::InvalidToken);
         }
         self.permissions_with(&author.user, author.run_as.as_deref())

@@ -8,5 +8,5 @@ mod poll;
 pub use change::{
     CloseCause, CloseSession, CloseSessions, LivenessUpdate, OpenSession, OpenSessions, RecordLiveness, RefusedStartup,
 };
-pub use outcome::SessionAnswer;
+pub use outcome::SessionOutcome;
 pub use poll::{Poll, PollKind, RecordPolls};

@@ -8,7 +8,7 @@ use minicbor::{Decode, Encode};
 use crate::agent::Agent;
 use crate::audit::{AuditPart, AuditRecord};
 use crate::base::{AgentId, CommandId, FeatureLevel, GroupName, LogIndex, Shared, Timer, Timestamp};
-use crate::cluster::{FormerNode, Node};
+use crate::cluster::{Node, RemovedNode};
 use crate::command::{Command, CommandHead, Commands, Delivery, DeliveryQueue};
 use crate::control::Control;
 use crate::enrollment::EnrollmentToken;
@@ -49,7 +49,7 @@ pub enum Record {
     Delivery(#[n(0)] DeliveryRecord),
     /// The open deliveries of one agent.
     #[n(7)]
-    DeliveryQueue(#[n(0)] LaneRecord),
+    DeliveryQueue(#[n(0)] DeliveryQueueRecord),
     /// A cached outcome.
     #[n(8)]
     CachedOutcome(#[n(0)] Shared<CachedOutcome>),
@@ -79,7 +79,7 @@ pub enum Record {
     AuditRecord(#[n(0)] Shared<AuditRecord>),
     /// A removed node.
     #[n(17)]
-    FormerNode(#[n(0)] FormerNode),
+    RemovedNode(#[n(0)] RemovedNode),
     /// A part of an import that is not committed yet.
     #[n(18)]
     StagedPart(#[n(0)] StagedPart),
@@ -140,11 +140,11 @@ pub struct DeliveryRecord {
 
 /// See [`Record::DeliveryQueue`].
 #[derive(Clone, Debug, Encode, Decode)]
-pub struct LaneRecord {
+pub struct DeliveryQueueRecord {
     #[n(0)]
     agent: AgentId,
     #[n(1)]
-    lane: DeliveryQueue,
+    queue: DeliveryQueue,
 }
 
 /// See [`Record::FreeIds`].
@@ -211,14 +211,14 @@ impl Control {
             .chain(
                 self.commands
                     .queues()
-                    .map(|(agent, lane)| Record::DeliveryQueue(LaneRecord { agent, lane: lane.clone() })),
+                    .map(|(agent, queue)| Record::DeliveryQueue(DeliveryQueueRecord { agent, queue: queue.clone() })),
             )
             .chain(self.outcomes.iter().cloned().map(Record::CachedOutcome))
             .chain(self.idempotency_keys.iter().cloned().map(Record::Key))
             .chain(self.audit.iter().cloned().map(Record::AuditRecord))
             .chain(self.audit.parts().map(Record::Audit))
             .chain(self.free_ids.ranges().map(|(first, last)| Record::FreeIds(FreeIdsRecord { first, last })))
-            .chain(self.former_nodes.values().copied().map(Record::FormerNode))
+            .chain(self.removed_nodes.values().copied().map(Record::RemovedNode))
             .chain(self.staging.iter().cloned().map(Record::StagedPart))
             .chain(self.retention.record().map(Record::Retention))
             .chain(self.notifications.records().map(Record::Notification))
@@ -243,7 +243,7 @@ fn command_records(command: &Command) -> impl Iterator<Item = Record> {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RestoreError {
     /// The head is missing, repeated or not the first record.
-    #[error("the first record, and no other, must be the head")]
+    #[error("a snapshot must start with exactly one header record")]
     Head,
     /// A delivery does not follow its command.
     #[error("a delivery of command {0} does not follow that command")]
@@ -319,15 +319,15 @@ impl Restore {
             Record::GroupFile(GroupFileRecord { group, file }) => control.files.insert(&group, file),
             Record::Agent(agent) => control.agents.insert(Agent::clone(&agent)),
             Record::Command(head) => self.open = Some((head, Vec::new())),
-            Record::DeliveryQueue(LaneRecord { agent, lane }) => {
-                control.commands.restore_queue(agent, lane, control.clock);
+            Record::DeliveryQueue(DeliveryQueueRecord { agent, queue }) => {
+                control.commands.restore_queue(agent, queue, control.clock);
             }
             Record::CachedOutcome(outcome) => control.outcomes.restore(outcome),
             Record::Key(outcome) => control.idempotency_keys.restore(outcome),
             Record::AuditRecord(record) => control.audit.restore(record),
             Record::Audit(part) => control.audit.restore_part(part),
             Record::FreeIds(FreeIdsRecord { first, last }) => control.free_ids.add(first, last),
-            Record::FormerNode(former) => _ = control.former_nodes.insert(former.id, former),
+            Record::RemovedNode(previous) => _ = control.removed_nodes.insert(previous.id, previous),
             Record::StagedPart(part) => control.staging.stage(part, &mut control.timers),
             Record::Retention(record) => {
                 control.retention = record.into();

@@ -18,7 +18,7 @@ use crate::log::{Change, Dispatch, Entry, Event, Outcome};
 use crate::security::{Author, PerObject, PolicyBody, SecurityChange, SecurityObject, SigningKey};
 use crate::session::{
     CloseCause, CloseSession, CloseSessions, LivenessUpdate, OpenSession, OpenSessions, Poll, PollKind, RecordLiveness,
-    RecordPolls, SessionAnswer,
+    RecordPolls, SessionOutcome,
 };
 
 #[derive(Clone)]
@@ -120,9 +120,9 @@ impl Script {
     }
 
     /// Creates a user with one role. The role has one policy for each effect with its actions and resources.
-    pub(crate) fn user_with(&mut self, name: &str, said: &[(&str, &[&str], &[&str])]) -> UserId {
+    pub(crate) fn user_with(&mut self, name: &str, policies: &[(&str, &[&str], &[&str])]) -> UserId {
         let (user, role) = (self.user(name), self.role(name));
-        for (number, (effect, actions, resources)) in said.iter().enumerate() {
+        for (number, (effect, actions, resources)) in policies.iter().enumerate() {
             let policy = self.policy(&format!("{name}-{number}"), effect, actions, resources);
             self.secure(SecurityChange::LinkPolicies(role, vec![policy], None)).expect("a new link");
         }
@@ -142,7 +142,7 @@ impl Script {
         let change = Change::from_bytes(&bytes).expect("just encoded");
         let retried = Change::bytes_without_author(&bytes).expect("just encoded");
         let fingerprint = retried.iter().fold(0_u32, |sum, byte| sum.wrapping_mul(31).wrapping_add(u32::from(*byte)));
-        let applied = self.control.apply(&Entry { index, stamp: self.now, change_id, fingerprint, change });
+        let applied = self.control.apply(&Entry { index, timestamp: self.now, change_id, fingerprint, change });
         self.events = applied.events;
         applied.outcome
     }
@@ -165,9 +165,9 @@ impl Script {
         while left > 0 {
             self.pass(left.min(step));
             left -= left.min(step);
-            let leased: Vec<_> =
+            let check_lease: Vec<_> =
                 self.control.nodes().filter(|node| node.lease_until.is_some()).map(|node| node.id.get()).collect();
-            leased.into_iter().for_each(|number| self.node(number));
+            check_lease.into_iter().for_each(|number| self.node(number));
         }
     }
 
@@ -222,7 +222,7 @@ impl Script {
                 agent,
                 peer,
                 version: None,
-                spoke: false,
+                was_heard: false,
                 resume: None,
                 startup_at: Some(self.control.index()),
                 counter: None,
@@ -230,31 +230,31 @@ impl Script {
         })
     }
 
-    fn open_with(&mut self, agent: AgentId, number: u64, resume: Option<Epoch>) -> SessionAnswer {
+    fn open_with(&mut self, agent: AgentId, number: u64, resume: Option<Epoch>) -> SessionOutcome {
         let Change::OpenSessions(mut open) = self.open_under(agent, number, self.generation(number).get()) else {
             unreachable!("`open_under` returns this variant")
         };
         open.sessions[0].resume = resume;
-        open.sessions[0].spoke = resume.is_some();
+        open.sessions[0].was_heard = resume.is_some();
         match self.apply(Change::OpenSessions(open)) {
             Outcome::Sessions(results) => results[0].clone(),
-            Outcome::Refused(refusal) => SessionAnswer::Refused(refusal),
+            Outcome::Refused(refusal) => SessionOutcome::Refused(refusal),
             other => panic!("unexpected outcome: {other:?}"),
         }
     }
 
-    pub(crate) fn open(&mut self, agent: AgentId, number: u64) -> SessionAnswer {
+    pub(crate) fn open(&mut self, agent: AgentId, number: u64) -> SessionOutcome {
         self.open_with(agent, number, None)
     }
 
-    pub(crate) fn resume(&mut self, agent: AgentId, number: u64, epoch: Epoch) -> SessionAnswer {
+    pub(crate) fn resume(&mut self, agent: AgentId, number: u64, epoch: Epoch) -> SessionOutcome {
         self.open_with(agent, number, Some(epoch))
     }
 
     pub(crate) fn opened(&mut self, agent: AgentId, number: u64) -> Epoch {
         match self.open(agent, number) {
-            SessionAnswer::Opened(epoch) => epoch,
-            SessionAnswer::Refused(refusal) => panic!("not opened: {refusal}"),
+            SessionOutcome::Opened(epoch) => epoch,
+            SessionOutcome::Refused(refusal) => panic!("not opened: {refusal}"),
         }
     }
 
@@ -263,7 +263,7 @@ impl Script {
     }
 
     pub(crate) fn record_liveness(&mut self, liveness: LivenessUpdate) -> Result<(), Refusal> {
-        single(self.apply(Change::RecordLiveness(RecordLiveness { sightings: vec![liveness], refused: None })))
+        single(self.apply(Change::RecordLiveness(RecordLiveness { updates: vec![liveness], refused: None })))
     }
 
     /// Records a request without a connection.
@@ -318,12 +318,12 @@ impl Script {
 
     /// Issues a restart as a rollout.
     pub(crate) fn roll_out(&mut self, selector: Selector, plan: RolloutPlan) -> Result<Issued, Refusal> {
-        let order = IssueCommand::new(CommandKind::Restart, selector, None, Millis::new(0));
-        issued(self.apply(Change::RollOut(RollOut { order, plan })))
+        let issue = IssueCommand::new(CommandKind::Restart, selector, None, Millis::new(0));
+        issued(self.apply(Change::RollOut(RollOut { issue, plan })))
     }
 
-    pub(crate) fn steer(&mut self, command: CommandId, steering: RolloutAction) -> Outcome {
-        self.apply(Change::ControlRollout(ControlRollout { command, steering }))
+    pub(crate) fn control_rollout(&mut self, command: CommandId, action: RolloutAction) -> Outcome {
+        self.apply(Change::ControlRollout(ControlRollout { command, action }))
     }
 
     /// Issues an active response with the argument `10.0.0.9`.
@@ -357,7 +357,7 @@ impl Script {
         evidence: Evidence,
     ) -> Result<(), Refusal> {
         let about_one =
-            matches!(evidence, Evidence::Answered | Evidence::Refused(_) | Evidence::Unwritten | Evidence::Written);
+            matches!(evidence, Evidence::Replied | Evidence::Refused(_) | Evidence::Unwritten | Evidence::Written);
         let attempts =
             self.control.delivery_queue(agent).and_then(DeliveryQueue::head).map(DeliveryQueueItem::attempts);
         let attempt = attempts.filter(|_| about_one);

@@ -265,7 +265,7 @@ fn stopped(control: &Control) -> [(&'static str, u64); 3] {
     let causes =
         [("failures", StopCause::Failures), ("canary", StopCause::Canary), ("cancelled", StopCause::Cancelled)];
     causes.map(|(name, cause)| {
-        let stopped = control.commands().filter(|command| command.head.course == RolloutState::Stopped(cause));
+        let stopped = control.commands().filter(|command| command.head.state == RolloutState::Stopped(cause));
         (name, stopped.count() as u64)
     })
 }

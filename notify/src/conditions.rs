@@ -73,11 +73,11 @@ impl Conditions<'_> {
             NotificationKind::StoppedCommand => {
                 let command = self.control.command(CommandId::new(key.object))?;
                 let failed = [StopCause::Failures, StopCause::Canary].map(RolloutState::Stopped);
-                failed.contains(&command.head.course).then_some(0)
+                failed.contains(&command.head.state).then_some(0)
             }
             NotificationKind::SilentAgents => agent()?.last_keepalive.map(Timestamp::as_millis),
             NotificationKind::RefusedFiles => {
-                agent()?.report.refused().map(|refused| number_of(refused.sum.as_str().bytes().map(u64::from)))
+                agent()?.report.refused().map(|refused| number_of(refused.checksum.as_str().bytes().map(u64::from)))
             }
             NotificationKind::KeyConflict => {
                 agent()?.key_conflict.as_deref().map(|conflict| conflict.since.as_millis())

@@ -100,7 +100,7 @@ impl ReportSchedule {
             text: Shared::new(text_of(kind, &objects, conditions)),
             receivers: receivers.map(|receiver| ShortText::truncated(&receiver.name)).collect(),
         };
-        Some(ReportConditions { seen: notifications.revision(), notification: Some(notification), reported, ended })
+        Some(ReportConditions { revision: notifications.revision(), notification: Some(notification), reported, ended })
     }
 
     /// Returns the first kind of which a notification is due.
@@ -161,7 +161,7 @@ impl ReportSchedule {
         }
         self.cleaned_at = Some(conditions.now);
         let seen = conditions.control.notifications().revision();
-        Some(ReportConditions { seen, notification: None, reported: Vec::new(), ended })
+        Some(ReportConditions { revision: seen, notification: None, reported: Vec::new(), ended })
     }
 }
 

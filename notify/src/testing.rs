@@ -3,7 +3,7 @@
 use muster_control::{
     AgentId, AgentInfo, Change, ChangeId, Control, EnrollAgent, Entry, Epoch, FeatureLevel, Generation, GroupName,
     LivenessUpdate, Millis, NodeFacts, NodeId, NotifyChange, OpenSession, OpenSessions, Outcome, RecordLiveness,
-    RefusedStartup, ReleaseLease, RenewLease, SessionAnswer, Shared, ShortText, StatusCode, Timestamp,
+    RefusedStartup, ReleaseLease, RenewLease, SessionOutcome, Shared, ShortText, StatusCode, Timestamp,
 };
 
 use crate::conditions::{Conditions, Voter};
@@ -43,7 +43,7 @@ impl TestCluster {
         let index = self.control.index().next();
         let mut id = [0; 16];
         id[..8].copy_from_slice(&index.get().to_be_bytes());
-        let entry = Entry { index, stamp: self.now, change_id: ChangeId::new(id), fingerprint: 0, change };
+        let entry = Entry { index, timestamp: self.now, change_id: ChangeId::new(id), fingerprint: 0, change };
         self.control.apply(&entry).outcome
     }
 
@@ -84,11 +84,12 @@ impl TestCluster {
     /// Opens a session, which counts as a message of the agent.
     pub(crate) fn connect(&mut self, agent: AgentId, node: u64) -> Epoch {
         let (peer, startup_at) = (label("10.0.0.5:40000"), Some(self.control.index()));
-        let session = OpenSession { agent, peer, version: None, spoke: true, resume: None, startup_at, counter: None };
+        let session =
+            OpenSession { agent, peer, version: None, was_heard: true, resume: None, startup_at, counter: None };
         let (node, generation) = (NodeId::new(node), Generation::new(1));
         match self.apply(Change::OpenSessions(OpenSessions { node, generation, sessions: vec![session] })) {
             Outcome::Sessions(outcomes) => match outcomes[..] {
-                [SessionAnswer::Opened(epoch)] => epoch,
+                [SessionOutcome::Opened(epoch)] => epoch,
                 _ => panic!("{outcomes:?}"),
             },
             other => panic!("{other:?}"),
@@ -98,13 +99,13 @@ impl TestCluster {
     pub(crate) fn report(&mut self, agent: AgentId, report: AgentInfo) {
         let epoch = self.control.agents().get(agent).unwrap().epoch;
         let sighting = LivenessUpdate { agent, epoch, keepalive_at: None, report: Some(report) };
-        self.apply(Change::RecordLiveness(RecordLiveness { sightings: vec![sighting], refused: None }));
+        self.apply(Change::RecordLiveness(RecordLiveness { updates: vec![sighting], refused: None }));
     }
 
     /// Records that another machine uses the key of an agent.
     pub(crate) fn conflict(&mut self, agent: AgentId) {
-        let refused = RefusedStartup { agent, code: StatusCode::None, rival: Some(label("10.0.0.9:40000")) };
-        self.apply(Change::RecordLiveness(RecordLiveness { sightings: Vec::new(), refused: Some(vec![refused]) }));
+        let refused = RefusedStartup { agent, code: StatusCode::None, conflict_address: Some(label("10.0.0.9:40000")) };
+        self.apply(Change::RecordLiveness(RecordLiveness { updates: Vec::new(), refused: Some(vec![refused]) }));
     }
 
     pub(crate) fn facts(&mut self, facts: NodeFacts) {

@@ -121,7 +121,7 @@ fn control() -> Control {
     for (index, name) in [(1, "web"), (2, "database")] {
         control.apply(&ControlEntry {
             index: LogIndex::new(index),
-            stamp: Timestamp::from_millis(1_790_000_000_000 + index),
+            timestamp: Timestamp::from_millis(1_790_000_000_000 + index),
             change_id: ChangeId::new([u8::try_from(index).expect("small"); 16]),
             fingerprint: 7,
             change: Change::CreateGroup(name.parse().expect("a name")),

@@ -156,7 +156,7 @@ keywords! {
         /// The agent was removed.
         AgentRemoved = "agent_removed",
         /// Agents do not reply to this message.
-        NoAnswerExpected = "no_answer_expected",
+        NoReplyExpected = "no_answer_expected",
         /// The agent was not connected.
         NotConnected = "not_connected",
         /// The failure threshold stopped the command.

@@ -141,8 +141,8 @@ impl Agents {
     }
 
     /// Removes the stored bundle checksums of groups whose files changed.
-    pub(crate) fn forget_checksums(&mut self, groups: &BTreeSet<GroupName>) {
-        self.bundle_stats.forget_checksums(groups);
+    pub(crate) fn invalidate_checksums(&mut self, groups: &BTreeSet<GroupName>) {
+        self.bundle_stats.invalidate_checksums(groups);
     }
 
     pub(crate) fn insert(&mut self, mut agent: Agent) {
@@ -178,7 +178,7 @@ impl Agents {
             before.map(|agent| self.by_name.remove(&agent.name));
             after.map(|agent| self.by_name.insert(agent.name.clone(), id));
         }
-        let (left, joined) = (before.and_then(Agent::former_name), after.and_then(Agent::former_name));
+        let (left, joined) = (before.and_then(Agent::previous_name), after.and_then(Agent::previous_name));
         if left != joined {
             left.map(|name| self.renamed.remove(&(name.clone(), id)));
             joined.map(|name| self.renamed.insert((name.clone(), id)));

@@ -10,7 +10,7 @@ use crate::log::Outcome;
 
 impl Control {
     /// Checks whether this epoch belongs to the agent's open session.
-    pub(crate) fn current(&self, agent: AgentId, epoch: Epoch) -> Result<(), Refusal> {
+    pub(crate) fn check_epoch(&self, agent: AgentId, epoch: Epoch) -> Result<(), Refusal> {
         let agent = self.agents.get(agent).ok_or(Refusal::UnknownAgent)?;
         if agent.holds(epoch) { Ok(()) } else { Err(Refusal::StaleEpoch) }
     }

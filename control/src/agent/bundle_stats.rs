@@ -6,7 +6,7 @@ use imbl::OrdMap;
 
 use crate::agent::{Agent, Status};
 use crate::base::{GroupName, Shared, ShortText};
-use crate::group::{BundleSum, ChecksumCache};
+use crate::group::{BundleChecksum, ChecksumCache};
 
 /// Counts for each group set that agents have.
 #[derive(Clone, Debug, Default)]
@@ -35,7 +35,7 @@ impl BundleStats {
     }
 
     /// Removes the cached checksums of all bundles with files of these groups.
-    pub(crate) fn forget_checksums(&mut self, changed: &BTreeSet<GroupName>) {
+    pub(crate) fn invalidate_checksums(&mut self, changed: &BTreeSet<GroupName>) {
         let is_concerned = |groups: &&Shared<Vec<GroupName>>| groups.iter().any(|group| changed.contains(group));
         let concerned: Vec<_> = self.lists.keys().filter(is_concerned).cloned().collect();
         for groups in concerned {
@@ -87,7 +87,7 @@ impl GroupSetStats {
     }
 
     /// Returns the number of connected agents that reported this checksum.
-    pub(crate) fn with(&self, checksum: &BundleSum) -> u32 {
+    pub(crate) fn with(&self, checksum: &BundleChecksum) -> u32 {
         self.by_checksum.get(&Some(ShortText::truncated(checksum.as_str()))).copied().unwrap_or(0)
     }
 }

@@ -16,7 +16,7 @@ pub struct EnrollmentState {
     pub approved_until: Option<Timestamp>,
     /// Key of the agent before it enrolled again. It is removed when the agent connects with the new key.
     #[n(2)]
-    pub former_key: Option<FormerKey>,
+    pub previous_key: Option<PreviousKey>,
     /// Address or network for which the approval is valid. `None` is any address.
     #[n(3)]
     pub approved_from: Option<RegisteredAddress>,
@@ -24,7 +24,7 @@ pub struct EnrollmentState {
 
 /// A key that an agent may still have, because it has not used the new one yet.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
-pub struct FormerKey {
+pub struct PreviousKey {
     /// Name in the key file with this key.
     #[n(0)]
     pub name: AgentName,
@@ -42,17 +42,17 @@ pub struct FormerKey {
 impl Agent {
     /// Returns the name in the agent's own key file. It differs from `name` if an operator renamed the agent.
     pub fn own_name(&self) -> &AgentName {
-        self.former_name().unwrap_or(&self.name)
+        self.previous_name().unwrap_or(&self.name)
     }
 
     /// Returns the name in the agent's own key file, if it differs from `name`.
-    pub(crate) fn former_name(&self) -> Option<&AgentName> {
+    pub(crate) fn previous_name(&self) -> Option<&AgentName> {
         self.enrollment.as_deref().and_then(|state| state.own_name.as_ref())
     }
 
     /// Returns whether the agent enrolled again, and has not connected with its new key yet.
     pub fn awaits_new_key(&self) -> bool {
-        self.former_key().is_some()
+        self.previous_key().is_some()
     }
 
     /// Returns the time until which an enrollment may continue this registration.
@@ -65,13 +65,13 @@ impl Agent {
         self.enrollment.as_deref().and_then(|state| state.approved_from.as_ref())
     }
 
-    pub(crate) fn former_key(&self) -> Option<&FormerKey> {
-        self.enrollment.as_deref().and_then(|state| state.former_key.as_ref())
+    pub(crate) fn previous_key(&self) -> Option<&PreviousKey> {
+        self.enrollment.as_deref().and_then(|state| state.previous_key.as_ref())
     }
 
     /// Returns the time of the registration, or of the last enrollment if the agent has not connected since.
     pub(crate) fn key_given_at(&self) -> Timestamp {
-        self.former_key().map_or(self.registered_at, |former| former.replaced_at)
+        self.previous_key().map_or(self.registered_at, |previous| previous.replaced_at)
     }
 
     /// Returns whether this is the hash of the agent's current key.
@@ -82,21 +82,21 @@ impl Agent {
     /// Returns whether this is the hash of a key that the agent had before it enrolled again.
     pub(crate) fn had_key_hash(&self, hash: &str) -> bool {
         let hash_of =
-            |former: &FormerKey| key_hash(&self.id.to_string(), former.name.as_str(), &former.key.to_string());
-        self.former_key().is_some_and(|former| hash == hash_of(former))
+            |previous: &PreviousKey| key_hash(&self.id.to_string(), previous.name.as_str(), &previous.key.to_string());
+        self.previous_key().is_some_and(|previous| hash == hash_of(previous))
     }
 
     /// Returns whether a startup used a key that was replaced. `startup_at` is the log index that the node had applied
     /// when the startup arrived.
-    pub(crate) fn used_former_key(&self, startup_at: Option<LogIndex>) -> bool {
-        self.former_key().is_some_and(|former| startup_at.unwrap_or_default() < former.replaced_in)
+    pub(crate) fn used_previous_key(&self, startup_at: Option<LogIndex>) -> bool {
+        self.previous_key().is_some_and(|previous| startup_at.unwrap_or_default() < previous.replaced_in)
     }
 
     /// Records that the agent has connected with its new key. This also uses up an approval.
     pub(crate) fn settle_new_key(&mut self) {
         if self.awaits_new_key() {
             self.change_enrollment(|state| {
-                (state.approved_until, state.approved_from, state.former_key) = (None, None, None);
+                (state.approved_until, state.approved_from, state.previous_key) = (None, None, None);
             });
         }
         self.settle_new_secret();

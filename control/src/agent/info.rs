@@ -40,7 +40,7 @@ pub struct AgentInfo {
 pub struct RefusedFiles {
     /// Checksum of the files.
     #[n(0)]
-    pub sum: ShortText,
+    pub checksum: ShortText,
     /// Part of the configuration that the agent refused, such as `localfile`.
     #[n(1)]
     pub part: ShortText,
@@ -124,7 +124,7 @@ impl AgentInfo {
 
     /// Returns the group files that the agent has, if it refused them.
     pub fn refused(&self) -> Option<&RefusedFiles> {
-        self.refused_files.as_deref().filter(|refused| self.merged_sum.as_ref() == Some(&refused.sum))
+        self.refused_files.as_deref().filter(|refused| self.merged_sum.as_ref() == Some(&refused.checksum))
     }
 
     /// Returns the checksum of the group files that the agent uses, if it is known.
@@ -137,7 +137,7 @@ impl AgentInfo {
     pub fn text_bytes(&self) -> usize {
         let Self { version, os, config_sum, merged_sum, address, labels, uname, refused_files } = self;
         let about_agent = [version, config_sum, merged_sum, address, labels, uname];
-        let refused = refused_files.iter().flat_map(|refused| [&refused.sum, &refused.part]);
+        let refused = refused_files.iter().flat_map(|refused| [&refused.checksum, &refused.part]);
         let texts = about_agent.into_iter().flatten().chain(os.texts()).chain(refused);
         texts.map(|text| text.as_str().len()).sum()
     }

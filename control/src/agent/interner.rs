@@ -4,7 +4,7 @@ use imbl::OrdSet;
 
 use crate::agent::{Agent, AgentInfo, OperatingSystem};
 use crate::base::{GroupName, RegisteredAddress, Shared, ShortText};
-use crate::group::FormerGroups;
+use crate::group::PreviousGroups;
 
 /// Largest size of the values of one kind, in bytes. Agents choose these values, and most may be out of use. Above it, the
 /// interner starts empty. It only saves memory, so nothing else changes.
@@ -19,7 +19,7 @@ pub(crate) struct Interner {
     labels: Pool<ShortText>,
     systems: Pool<Shared<OperatingSystem>>,
     groups: Pool<Shared<Vec<GroupName>>>,
-    former_groups: Pool<Shared<FormerGroups>>,
+    previous_groups: Pool<Shared<PreviousGroups>>,
     addresses: Pool<RegisteredAddress>,
 }
 
@@ -39,11 +39,11 @@ impl Interner {
         if !before.is_some_and(|before| Shared::is_same(&before.groups, &agent.groups)) {
             self.groups.share(&mut agent.groups, |groups| groups_size(groups));
         }
-        let known = before.and_then(|before| before.former_groups.as_ref());
-        if let Some(former) = &mut agent.former_groups
-            && !known.is_some_and(|known| Shared::is_same(known, former))
+        let known = before.and_then(|before| before.previous_groups.as_ref());
+        if let Some(previous) = &mut agent.previous_groups
+            && !known.is_some_and(|known| Shared::is_same(known, previous))
         {
-            self.former_groups.share(former, |former| OVERHEAD + groups_size(&former.groups));
+            self.previous_groups.share(previous, |previous| OVERHEAD + groups_size(&previous.groups));
         }
         if !before.is_some_and(|before| Shared::is_same(&before.report, &agent.report)) {
             let Agent { report, registered_from, .. } = agent;

@@ -43,7 +43,7 @@ pub struct ReenrollmentSecrets {
     /// Secret with which the agent requested the newest one. The agent still has it if the response was lost, so it is
     /// valid until the agent uses its new key.
     #[n(1)]
-    pub former: Option<ReenrollmentSecret>,
+    pub previous: Option<ReenrollmentSecret>,
     /// Token with which the agent got the newest secret, until it uses its new key. If the response was lost, the agent
     /// uses the token again.
     #[n(2)]
@@ -53,7 +53,7 @@ pub struct ReenrollmentSecrets {
 impl ReenrollmentSecrets {
     /// Returns the valid secrets.
     pub fn iter(&self) -> impl Iterator<Item = &ReenrollmentSecret> {
-        std::iter::once(&self.newest).chain(&self.former)
+        std::iter::once(&self.newest).chain(&self.previous)
     }
 }
 
@@ -68,10 +68,10 @@ impl Agent {
 
     /// Removes the former secret and the token, because the agent has used the key that it got with the newest secret.
     pub(crate) fn settle_new_secret(&mut self) {
-        let is_settled = |secrets: &ReenrollmentSecrets| secrets.former.is_none() && secrets.token.is_none();
+        let is_settled = |secrets: &ReenrollmentSecrets| secrets.previous.is_none() && secrets.token.is_none();
         if let Some(secrets) = self.secrets.as_mut().filter(|secrets| !is_settled(secrets)) {
             let secrets = secrets.make_mut();
-            (secrets.former, secrets.token) = (None, None);
+            (secrets.previous, secrets.token) = (None, None);
         }
     }
 }

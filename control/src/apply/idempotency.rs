@@ -10,7 +10,7 @@ impl Control {
     /// key can be used again.
     pub(crate) fn apply_idempotent(&mut self, idempotent: &IdempotentChange, context: &mut ApplyContext) -> Outcome {
         let change_id = self.within_author(idempotent.key, context);
-        self.idempotency_keys.forget(context.now);
+        self.idempotency_keys.evict(context.now);
         if let Some(first) = self.idempotency_keys.get(change_id) {
             if first.fingerprint != idempotent.fingerprint {
                 return Outcome::Refused(Refusal::KeyReused);
@@ -21,14 +21,14 @@ impl Control {
         let outcome = self.apply_change(&idempotent.change, context).summarized();
         if !matches!(outcome, Outcome::Refused(_)) {
             let (fingerprint, index, at) = (idempotent.fingerprint, context.index, context.now);
-            let holder = self.share_holder(context);
+            let owner = self.share_owner(context);
             self.idempotency_keys.remember(Shared::new(CachedOutcome {
                 change_id,
                 fingerprint,
                 index,
                 at,
                 outcome: outcome.clone(),
-                holder,
+                owner,
             }));
         }
         outcome
@@ -64,7 +64,7 @@ mod tests {
         }
     }
 
-    fn crowd() -> Script {
+    fn fleet() -> Script {
         let mut script = Script::initialized();
         script.node(1);
         script.connected(1);
@@ -73,7 +73,7 @@ mod tests {
 
     #[test]
     fn what_is_asked_for_again_under_its_key_is_not_done_again() {
-        let mut script = crowd();
+        let mut script = fleet();
         let key = IdempotencyKey::of("deploy-7");
         let first = issued(script.apply_by("wazuh", restart(120).with_idempotency_key(key, 7)));
         // The deadline may differ by now, but it is the same request.
@@ -87,14 +87,14 @@ mod tests {
 
     #[test]
     fn a_command_that_is_asked_for_again_after_its_deadline_is_that_command() {
-        let mut script = crowd();
+        let mut script = fleet();
         let key = IdempotencyKey::of("deploy-7");
         let deadline = script.control.clock().plus(Millis::from_secs(60));
         let offline = Offline::Fail;
         let plan =
             RolloutPlan { max_in_flight: None, stop_after: None, canaries: 0, not_before: None, deadline, offline };
-        let order = IssueCommand::new(CommandKind::Restart, Selector::All, None, Millis::from_secs(60));
-        let roll_out = Change::RollOut(RollOut { order, plan });
+        let issue = IssueCommand::new(CommandKind::Restart, Selector::All, None, Millis::from_secs(60));
+        let roll_out = Change::RollOut(RollOut { issue, plan });
         let first = issued(script.apply_by("wazuh", roll_out.clone().with_idempotency_key(key, 7)));
         script.pass(61_000);
         assert_eq!(issued(script.apply_by("wazuh", roll_out.clone().with_idempotency_key(key, 7))), first);
@@ -104,7 +104,7 @@ mod tests {
 
     #[test]
     fn a_key_is_of_one_user_and_forgotten_after_a_day() {
-        let mut script = crowd();
+        let mut script = fleet();
         script.user_with("ops", &[("allow", &["agent:restart"], &["agent:id:*"])]);
         let key = IdempotencyKey::of("deploy-7");
         let first = issued(script.apply_by("wazuh", restart(120).with_idempotency_key(key, 7)));
@@ -120,7 +120,7 @@ mod tests {
 
     #[test]
     fn a_key_is_of_those_on_whose_behalf_it_was_used() {
-        let mut script = crowd();
+        let mut script = fleet();
         let key = IdempotencyKey::of("deploy-7");
         let send = |script: &mut Script, role: Option<u64>| {
             script.pass(1_000);
@@ -136,7 +136,7 @@ mod tests {
 
     #[test]
     fn a_command_to_many_is_remembered_by_its_number() {
-        let mut script = crowd();
+        let mut script = fleet();
         (0..20).for_each(|_| _ = script.connected(1));
         let key = IdempotencyKey::of("deploy-7");
         let first = issued(script.apply_by("wazuh", restart(120).with_idempotency_key(key, 7)));
@@ -149,24 +149,28 @@ mod tests {
 
     #[test]
     fn what_was_refused_may_be_asked_for_again_under_its_key() {
-        let mut script = crowd();
+        let mut script = fleet();
         let key = IdempotencyKey::of("x");
         let command = script.restart(crate::base::AgentId::new(1));
-        let steer =
-            |steering| Change::ControlRollout(ControlRollout { command, steering }).with_idempotency_key(key, 7);
-        assert_eq!(script.apply_by("wazuh", steer(RolloutAction::Pause)), Outcome::Refused(Refusal::NothingWaits));
-        assert_eq!(script.apply_by("wazuh", steer(RolloutAction::Cancel)), Outcome::Done);
+        let control_rollout =
+            |action| Change::ControlRollout(ControlRollout { command, action }).with_idempotency_key(key, 7);
+        assert_eq!(
+            script.apply_by("wazuh", control_rollout(RolloutAction::Pause)),
+            Outcome::Refused(Refusal::NoWaitingDelivery)
+        );
+        assert_eq!(script.apply_by("wazuh", control_rollout(RolloutAction::Cancel)), Outcome::Done);
     }
 
     #[test]
     fn who_asks_again_hears_where_it_came_about_also_when_that_answer_is_repeated() {
-        let mut script = crowd();
+        let mut script = fleet();
         let key = IdempotencyKey::of("x");
         let author = script.author("wazuh");
         let send = |script: &mut Script, id: u8| {
             let change = restart(120).with_idempotency_key(key, 7).with_author(author.clone());
             let (index, change_id) = (script.control.index().next(), crate::base::ChangeId::new([id; 16]));
-            let entry = crate::log::Entry { index, stamp: script.control.clock(), change_id, fingerprint: 1, change };
+            let entry =
+                crate::log::Entry { index, timestamp: script.control.clock(), change_id, fingerprint: 1, change };
             script.control.apply(&entry).index
         };
         let first: LogIndex = send(&mut script, 1);

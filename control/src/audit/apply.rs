@@ -69,10 +69,10 @@ impl Control {
     }
 
     /// Returns whether an author has no permission, and has reached the limit above which attempts are only counted.
-    pub fn is_repeating_in_vain(&self, author: &Author) -> bool {
+    pub fn is_denied_repeatedly(&self, author: &Author) -> bool {
         self.audit.repeats.counts(&author.user)
             && self.security.mode() == Mode::White
-            && self.security.permissions_of(author).is_ok_and(|permissions| permissions.spoken_pairs() == 0)
+            && self.security.permissions_of(author).is_ok_and(|permissions| permissions.policy_pairs() == 0)
     }
 }
 

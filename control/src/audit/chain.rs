@@ -180,7 +180,7 @@ impl AuditChain {
         let (sequence, previous) = (self.head.sequence + 1, self.head.hash);
         let details = Some(Box::new(AuditDetails { sequence, previous, hash: AuditHash::default(), share, facts }));
         let mut record = AuditRecord { index, at: now, user, is_run_as, change, target, refusal, details };
-        let hash = AuditHash::of(&record.hashed_form());
+        let hash = AuditHash::of(&record.hashed_json());
         record.details.iter_mut().for_each(|details| details.hash = hash);
         (self.head.sequence, self.head.hash) = (sequence, hash);
         self.insert(Shared::new(record));

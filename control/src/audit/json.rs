@@ -37,7 +37,7 @@ impl Display for AuditHash {
 impl AuditRecord {
     /// Returns the record as one line of JSON, for responses and streams.
     pub fn to_json(&self) -> String {
-        let mut json = self.hashed_form();
+        let mut json = self.hashed_json();
         if let Some(details) = &self.details {
             json.pop();
             let _ = write!(json, r#","hash":"{}"}}"#, details.hash); // cannot fail
@@ -46,7 +46,7 @@ impl AuditRecord {
     }
 
     /// Returns the JSON without the field `hash`.
-    pub(super) fn hashed_form(&self) -> String {
+    pub(super) fn hashed_json(&self) -> String {
         let (at, index, run_as) = (time(self.at), self.index, self.is_run_as);
         let [change, target, user] = [self.change.as_str(), self.target.as_str(), self.user.as_str()].map(Quoted);
         let Some(AuditDetails { sequence, previous, facts, .. }) = self.details.as_deref() else {

@@ -110,8 +110,8 @@ mod tests {
     #[test]
     fn who_asks_with_a_dead_token_is_nobody() {
         let mut script = Script::initialized();
-        let nobody = script.author("nobody");
-        script.apply(create().with_author(nobody));
+        let unknown = script.author("nobody");
+        script.apply(create().with_author(unknown));
         assert_eq!(records(&script), []);
     }
 
@@ -141,7 +141,7 @@ mod tests {
         let user: UserName = "ops".parse().expect("a user name");
         let mut audit = Unchained::default();
         let mut remember = |index, refusal| {
-            let record = AuditReport::in_words(&user, &create(), Names::NONE, refusal);
+            let record = AuditReport::untyped(&user, &create(), Names::NONE, refusal);
             let record = record.unchained(LogIndex::new(index), Timestamp::default());
             audit.remember(Shared::new(record));
             let tail = |after| {
@@ -151,7 +151,7 @@ mod tests {
             (tail(index - 1), tail(1))
         };
         remember(1, None);
-        remember(2, Some(Refusal::NothingWaits));
+        remember(2, Some(Refusal::NoWaitingDelivery));
         assert_eq!(remember(3, None), ((vec![3], 0), (vec![2, 3], 0)));
         for index in 4..MAX_RECORDS as u64 + 2 {
             remember(index, None);

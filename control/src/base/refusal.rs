@@ -110,7 +110,7 @@ pub enum Refusal {
     /// The agent has no current delivery that the evidence fits.
     #[n(23)]
     #[error("no delivery is under way for this evidence")]
-    NothingUnderWay,
+    NoOpenDelivery,
     /// The change lists this user name twice.
     #[n(24)]
     #[error("the user exists")]
@@ -154,7 +154,7 @@ pub enum Refusal {
     /// The path is a directory, or one of its directories is a file.
     #[n(34)]
     #[error("a path cannot be a file and a directory: choose another name, or delete what stands there")]
-    FileInTheWay,
+    PathConflict,
     /// The files of all groups have reached their limit.
     #[n(35)]
     #[error("all groups together may have 10000 files of 64 MiB: delete some first")]
@@ -195,7 +195,7 @@ pub enum Refusal {
     /// The command has no delivery that is held or queued.
     #[n(44)]
     #[error("nothing of the command waits any more")]
-    NothingWaits,
+    NoWaitingDelivery,
     /// The deadline of the command has passed, or is not after its start.
     #[n(45)]
     #[error("there is no time to send it: the deadline is over, or not after the beginning")]
@@ -207,7 +207,7 @@ pub enum Refusal {
     /// The request was applied with this idempotency key, but its result was too large to be stored.
     #[n(47)]
     #[error("this was done before under the idempotency key; what came of it is not remembered")]
-    AnswerForgotten,
+    OutcomeEvicted,
     /// The number of unfinished rollouts has reached its limit.
     #[n(48)]
     #[error("too many commands go out step by step: wait until some are finished, or cancel them")]
@@ -231,7 +231,7 @@ pub enum Refusal {
     /// The node was removed from the cluster.
     #[n(53)]
     #[error("the node was removed from the cluster")]
-    FormerNode,
+    RemovedNode,
     /// The node is being drained.
     #[n(54)]
     #[error("the node is being drained: it takes no agents")]
@@ -276,10 +276,10 @@ pub enum Refusal {
     #[n(64)]
     #[error("without its retention policy, agents of the group would be removed earlier: remove the policy first")]
     GroupRetained,
-    /// The former content of a file is not stored: see [`FormerContent`](crate::FormerContent).
+    /// The former content of a file is not stored: see [`PreviousContent`](crate::PreviousContent).
     #[n(65)]
     #[error("the former content was not stored, because all of them take at most 16 MiB: upload the file again")]
-    FormerNotStored,
+    PreviousNotStored,
     /// Agents of Wazuh 5.x do not have the program of the active response. Never change the message: deliveries store
     /// it, so it is part of the state.
     #[n(66)]

@@ -131,8 +131,8 @@ mod tests {
         assert_eq!(script.apply_by("wazuh", create("two")), Outcome::Done, "a new login gets a valid token");
         script.apply(replace(3, ReplacementCause::Revocation));
         let of_the_second_key = Author { key_set_at: forged.key_set_at, ..script.author("wazuh") };
-        for dead in [forged, of_the_second_key] {
-            assert_eq!(script.apply(create("three").with_author(dead)), invalid);
+        for revoked in [forged, of_the_second_key] {
+            assert_eq!(script.apply(create("three").with_author(revoked)), invalid);
         }
     }
 

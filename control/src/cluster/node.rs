@@ -82,7 +82,7 @@ pub struct NodeSystem {
 ///
 /// If a former voter returned with an empty log, it could elect itself with an old membership.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
-pub struct FormerNode {
+pub struct RemovedNode {
     /// Id in the Raft group.
     #[n(0)]
     pub id: NodeId,

@@ -75,7 +75,7 @@ pub(crate) fn ar_conf<'a>(tables: impl Iterator<Item = &'a ResponseTable>) -> Fi
 mod tests {
     use super::*;
     use crate::base::{FeatureLevel, Shared};
-    use crate::cluster::{FormerNode, RenewLease};
+    use crate::cluster::{RemovedNode, RenewLease};
     use crate::control::Control;
     use crate::log::{Change, Outcome};
     use crate::snapshot::Restore;
@@ -105,7 +105,7 @@ mod tests {
         script.node(1);
         let (agent, _) = script.connected(1);
         let checksum =
-            |script: &Script| script.control.bundle(&script.agent(agent).groups).expect("there are files").sum();
+            |script: &Script| script.control.bundle(&script.agent(agent).groups).expect("there are files").checksum();
         let first = checksum(&script);
         report(&mut script, 1, &format!("{AR_CONF}{DROP}\n"));
         let second = checksum(&script);
@@ -120,7 +120,7 @@ mod tests {
         script.control.records().for_each(|record| restore.push(record).expect("in order"));
         assert_eq!(restore.finish().expect("complete").ar_conf(), script.control.ar_conf());
         let index = script.control.index().next();
-        script.control.retire_nodes(index, [FormerNode { id: node(2), disk: None }]);
+        script.control.retire_nodes(index, [RemovedNode { id: node(2), disk: None }]);
         assert_eq!(entries(&script.control), format!("{DROP}\n"));
         assert_eq!(checksum(&script), second);
     }

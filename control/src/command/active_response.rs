@@ -115,7 +115,7 @@ impl ActiveResponse {
     }
 
     /// Removes everything except the name.
-    pub(crate) fn forget_content(&mut self) {
+    pub(crate) fn clear_content(&mut self) {
         self.arguments = Vec::new();
         self.alert = None;
     }

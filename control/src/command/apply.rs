@@ -70,21 +70,21 @@ impl Control {
             revision: context.index,
             active_response: issue.active_response.clone(),
             rollout: plan.map(Rollout::new),
-            course: RolloutState::default(),
+            state: RolloutState::default(),
             listed,
             upgrade: issue.upgrade.clone(),
             first_task,
             triggered: issue.triggered.clone(),
         };
         let is_direct = head.is_sent_directly();
-        let form = issue.triggered.as_ref().and_then(|response| response.form);
-        let at_once = plan.map_or(targets.len(), |plan| plan.first_turns(targets.len(), context.now));
+        let format = issue.triggered.as_ref().and_then(|response| response.format);
+        let at_once = plan.map_or(targets.len(), |plan| plan.first_step_size(targets.len(), context.now));
         context.events.reserve_exact(at_once); // first access to new memory dominates the cost here
         let mut delivery = |agent: &AgentId| {
             let delivery = if plan.is_some() {
                 Delivery::held(context.now, context.index)
             } else if is_direct {
-                self.response_delivery(*agent, id, form, context)
+                self.response_delivery(*agent, id, format, context)
             } else {
                 let coalesced_into = self.enqueue(*agent, id, issue.kind, context);
                 Delivery::queued(context.now, context.index, coalesced_into)
@@ -102,9 +102,9 @@ impl Control {
     ///
     /// # Errors If the command as a whole would be refused.
     pub fn preview_targets(&self, roll_out: &RollOut, permissions: &Permissions) -> Result<SelectedAgents, Refusal> {
-        roll_out.plan.need_time(self.clock)?;
-        let selected = self.targets_of(&roll_out.order, Some(&roll_out.plan), permissions)?;
-        self.commands.check_capacity(roll_out.order.issuer.as_ref(), Some(&roll_out.plan), selected.0.len())?;
+        roll_out.plan.check_deadline(self.clock)?;
+        let selected = self.targets_of(&roll_out.issue, Some(&roll_out.plan), permissions)?;
+        self.commands.check_capacity(roll_out.issue.issuer.as_ref(), Some(&roll_out.plan), selected.0.len())?;
         self.check_delivery_quota(selected.0.len(), permissions)?;
         Ok(selected)
     }

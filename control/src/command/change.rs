@@ -43,7 +43,7 @@ impl IssueCommand {
 pub struct RollOut {
     /// Command and its agents. The deadline of the plan replaces its `send_within`.
     #[n(0)]
-    pub order: IssueCommand,
+    pub issue: IssueCommand,
     /// Steps of the rollout.
     #[n(1)]
     pub plan: RolloutPlan,
@@ -57,7 +57,7 @@ pub struct ControlRollout {
     pub command: CommandId,
     /// Action to apply.
     #[n(1)]
-    pub steering: RolloutAction,
+    pub action: RolloutAction,
 }
 
 /// Action on a command that was issued.
@@ -140,7 +140,7 @@ pub struct Receipt {
 pub enum Evidence {
     /// The agent replied `ok`: it accepted the command. This does not prove that it executed it.
     #[n(0)]
-    Answered,
+    Replied,
     /// The agent replied `err` with this text: it did nothing.
     #[n(1)]
     Refused(#[n(0)] ShortText),

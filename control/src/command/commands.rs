@@ -196,9 +196,9 @@ impl Commands {
     }
 
     pub(crate) fn set_state(&mut self, id: CommandId, state: RolloutState, revision: LogIndex) {
-        if let Some(command) = self.by_id.get_mut(&id).filter(|command| command.head.course != state) {
+        if let Some(command) = self.by_id.get_mut(&id).filter(|command| command.head.state != state) {
             let head = &mut Arc::make_mut(command).head;
-            head.course = state;
+            head.state = state;
             head.revision = revision;
         }
     }
@@ -364,14 +364,14 @@ impl Commands {
 
 /// Agents that rollouts wait for.
 impl Commands {
-    /// Calls `turn_of` for the held deliveries of a command, in order of their turns, and returns its first result. If
+    /// Calls `decide` for the held deliveries of a command, in order of their turns, and returns its first result. If
     /// there is none for an agent, the agent is awaited.
-    pub(crate) fn next_turn<T>(&mut self, id: CommandId, turn_of: impl Fn(AgentId) -> Option<T>) -> Option<T> {
+    pub(crate) fn next_held<T>(&mut self, id: CommandId, decide: impl Fn(AgentId) -> Option<T>) -> Option<T> {
         let command = Arc::make_mut(self.by_id.get_mut(&id)?);
         while let Some(agent) = command.take_next_held() {
-            let turn = turn_of(agent);
-            if turn.is_some() {
-                return turn;
+            let decision = decide(agent);
+            if decision.is_some() {
+                return decision;
             }
             self.awaited.insert((agent, id));
         }
@@ -393,7 +393,7 @@ impl Commands {
         waiting.retain(|id| {
             self.awaited.remove(&(agent, *id));
             let command = self.by_id.get_mut(id);
-            command.map(|command| Arc::make_mut(command).agent_came(agent)).is_some()
+            command.map(|command| Arc::make_mut(command).agent_connected(agent)).is_some()
         });
         waiting
     }

@@ -35,7 +35,7 @@ pub struct Delivery {
     pub revision: LogIndex,
     /// Message format of the last attempt.
     #[n(8)]
-    pub form: Option<MessageFormat>,
+    pub format: Option<MessageFormat>,
     /// Reason for the second message format: the agent refused the first one, or it had no effect.
     #[n(9)]
     pub fallback_reason: Option<Reason>,
@@ -163,7 +163,7 @@ pub enum Reason {
     /// Written: the owner wrote the message, or nodes offered the task to the agent in several responses. Agents do not
     /// reply to it.
     #[n(9)]
-    NoAnswerExpected,
+    NoReplyExpected,
     /// The agent was offline at its turn, and the rollout does not wait for offline agents.
     #[n(10)]
     NotConnected,
@@ -172,13 +172,13 @@ pub enum Reason {
     Stopped(#[n(0)] StopCause),
     /// Queued, for an upgrade: the owner is sending the package to the agent.
     #[n(12)]
-    PackageOnItsWay,
+    TransferringPackage,
     /// Confirmed: the agent reported the upgrade or the new version.
     #[n(13)]
     Upgraded,
     /// Failed, for an upgrade, with this reason.
     #[n(14)]
-    CameToNothing(#[n(0)] ShortText),
+    UpgradeFailed(#[n(0)] ShortText),
     /// Queued again: the agent has proved that it did not execute the message, and it no longer can. Usually its node
     /// failed before it wrote the message.
     #[n(15)]
@@ -200,7 +200,7 @@ impl Delivery {
         &mut self,
         epoch: Epoch,
         at: Timestamp,
-        form: Option<MessageFormat>,
+        format: Option<MessageFormat>,
         fallback_reason: Option<&Reason>,
     ) {
         self.stage = Stage::Sent;
@@ -208,7 +208,7 @@ impl Delivery {
         self.epoch = Some(epoch);
         self.sent_at = Some(at);
         self.attempts += 1;
-        self.form = form;
+        self.format = format;
         self.fallback_reason = fallback_reason.cloned();
     }
 
@@ -222,7 +222,7 @@ impl Delivery {
             attempts: 0,
             since: at,
             revision,
-            form: None,
+            format: None,
             fallback_reason: None,
         }
     }
@@ -235,10 +235,10 @@ mod tests {
     #[test]
     fn an_attempt_replaces_the_facts_of_the_former_one() {
         let (first, second) = (Timestamp::from_secs(1), Timestamp::from_secs(2));
-        let form = Some(MessageFormat::ExecdJson);
+        let format = Some(MessageFormat::ExecdJson);
         let mut delivery = Delivery::queued(first, LogIndex::new(1), Some(CommandId::new(7)));
-        delivery.mark_sent(Epoch::new(3), first, form, Some(&Reason::NoEvidence));
-        assert_eq!((delivery.form, &delivery.fallback_reason), (form, &Some(Reason::NoEvidence)));
+        delivery.mark_sent(Epoch::new(3), first, format, Some(&Reason::NoEvidence));
+        assert_eq!((delivery.format, &delivery.fallback_reason), (format, &Some(Reason::NoEvidence)));
         delivery.reason = Some(Reason::Unwritten);
         delivery.mark_sent(Epoch::new(4), second, None, None);
         let queued = Delivery::queued(first, LogIndex::new(1), Some(CommandId::new(7)));

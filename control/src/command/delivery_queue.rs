@@ -88,10 +88,10 @@ pub struct SendRecord {
     /// Whether the agent has sent a message in this session. A process reports its start only once, directly after the
     /// ack. After any message, a report of a start therefore belongs to a new process.
     #[n(5)]
-    pub spoke: bool,
+    pub was_heard: bool,
     /// Message format. It is `None` if the version that sent the message had one format for each kind.
     #[n(6)]
-    pub(crate) form: Option<MessageFormat>,
+    pub(crate) format: Option<MessageFormat>,
     /// Time in which the agent may still execute the command. It is `None` if an earlier version sent the message.
     #[n(7)]
     pub(crate) watch: Option<EffectWindow>,
@@ -109,7 +109,7 @@ pub struct SendRecord {
     pub(crate) heard: Option<MessageCounter>,
     /// Log index at which the agent first proved, in a later session, that the process of before the send still runs.
     #[n(11)]
-    pub(crate) lives_on_at: Option<LogIndex>,
+    pub(crate) survived_at: Option<LogIndex>,
     /// Log index at which the agent reported a process state that proves nothing, after the end of the effect window.
     /// No later state can prove more. It needs
     /// [`FeatureLevel::LIMITS_AND_AUDIT`](crate::FeatureLevel::LIMITS_AND_AUDIT).
@@ -209,8 +209,8 @@ impl DeliveryQueue {
             |other: &DeliveryQueueItem| other.kind == CommandKind::Upgrade && other.sent().is_none();
         let place = self.items.iter().position(is_unsent_upgrade).filter(|_| kind != CommandKind::Upgrade);
         let place = place.unwrap_or(self.items.len());
-        let former = self.items.first_mut().filter(|_| place == 0);
-        let displaced = former.map(|head| {
+        let previous = self.items.first_mut().filter(|_| place == 0);
+        let displaced = previous.map(|head| {
             let due = head.due();
             head.sending = SendState::Waiting(now);
             due
@@ -276,13 +276,13 @@ impl DeliveryQueueItem {
     }
 
     /// Returns the message format of the current attempt, if there is one.
-    pub fn form(&self) -> Option<MessageFormat> {
-        self.sent().map(|sent| sent.form.unwrap_or(self.kind.form()))
+    pub fn format(&self) -> Option<MessageFormat> {
+        self.sent().map(|sent| sent.format.unwrap_or(self.kind.format()))
     }
 
     /// Returns whether the first message format was sent and the owner may send the second one.
     pub(crate) fn is_falling_back(&self) -> bool {
-        self.fallback_reason.is_some() && self.form() == Some(self.kind.form())
+        self.fallback_reason.is_some() && self.format() == Some(self.kind.format())
     }
 
     /// Returns the record of the current attempt, if the message was sent.
@@ -362,13 +362,13 @@ mod tests {
     fn taken_out(commands: &[u64]) -> (DeliveryQueue, TakenOut) {
         let queue = DeliveryQueue { items: vec![item(1, &[3, 2, 5]), item(4, &[6])], unresolved: None };
         let commands: Vec<_> = commands.iter().copied().map(command).collect();
-        let (mut at_once, mut in_turn) = (queue.clone(), queue);
+        let (mut at_once, mut one_by_one) = (queue.clone(), queue);
         let out = at_once.take_out(&commands);
         let mut carriers = BTreeMap::new();
         for command in &commands {
-            carriers.extend(in_turn.take_out(&[*command]).carriers);
+            carriers.extend(one_by_one.take_out(&[*command]).carriers);
         }
-        assert_eq!(at_once, in_turn);
+        assert_eq!(at_once, one_by_one);
         assert_eq!(out.carriers.iter().copied().collect::<BTreeMap<_, _>>(), carriers, "{commands:?}");
         (at_once, out)
     }

@@ -69,7 +69,7 @@ mod tests {
 
     #[test]
     fn agents_from_4_2_on_and_those_that_never_told_their_version_are_told_in_json() {
-        for (version, form) in [
+        for (version, format) in [
             (Some("Wazuh v3.13.6"), MessageFormat::ExecdText),
             (Some("Wazuh v4.1.5"), MessageFormat::ExecdText),
             (Some("Wazuh v4.2.0"), MessageFormat::ExecdJson),
@@ -77,7 +77,7 @@ mod tests {
             (Some("x"), MessageFormat::ExecdJson),
             (None, MessageFormat::ExecdJson),
         ] {
-            assert_eq!(MessageFormat::execd(version.map(ShortText::truncated).as_ref()), form, "{version:?}");
+            assert_eq!(MessageFormat::execd(version.map(ShortText::truncated).as_ref()), format, "{version:?}");
         }
     }
 }

@@ -31,13 +31,13 @@ pub struct RolloutPlan {
 
 impl RolloutPlan {
     /// Returns an error if the plan leaves no time to send anything.
-    pub(crate) fn need_time(&self, now: Timestamp) -> Result<(), Refusal> {
+    pub(crate) fn check_deadline(&self, now: Timestamp) -> Result<(), Refusal> {
         if self.deadline > self.not_before.unwrap_or(now).max(now) { Ok(()) } else { Err(Refusal::NoTimeToSend) }
     }
 
     /// Returns the largest number of deliveries to release at once when the command is issued. `all` is the number of
     /// its deliveries.
-    pub(crate) fn first_turns(&self, all: usize, now: Timestamp) -> usize {
+    pub(crate) fn first_step_size(&self, all: usize, now: Timestamp) -> usize {
         if self.not_before.is_some_and(|begin| begin > now) {
             return 0;
         }
@@ -155,10 +155,10 @@ pub enum StopCause {
 /// search is only slower.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct RolloutCursor {
-    /// Last agent that was checked. Held deliveries up to it belong to awaited agents, or to agents in `came`.
+    /// Last agent that was checked. Held deliveries up to it belong to awaited agents, or to agents in `connected`.
     pub(crate) looked_at: Option<AgentId>,
     /// Awaited agents that have connected.
-    pub(crate) came: OrdSet<AgentId>,
+    pub(crate) connected: OrdSet<AgentId>,
 }
 
 #[cfg(test)]
@@ -183,10 +183,13 @@ mod tests {
     #[test]
     fn at_first_so_many_are_released_as_canaries_and_bound_allow() {
         let now = Timestamp::from_millis(0);
-        let first = |max_in_flight, canaries| plan(max_in_flight, canaries).first_turns(9, now);
+        let first = |max_in_flight, canaries| plan(max_in_flight, canaries).first_step_size(9, now);
         assert_eq!((first(None, 0), first(Some(5), 0), first(Some(5), 2), first(Some(1), 2)), (9, 5, 2, 1));
         assert_eq!((first(None, 3), first(Some(50), 0)), (3, 9));
-        assert_eq!(RolloutPlan { not_before: Some(Timestamp::from_millis(1)), ..plan(None, 0) }.first_turns(9, now), 0);
+        assert_eq!(
+            RolloutPlan { not_before: Some(Timestamp::from_millis(1)), ..plan(None, 0) }.first_step_size(9, now),
+            0
+        );
     }
 
     #[test]

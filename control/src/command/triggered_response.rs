@@ -12,7 +12,7 @@ pub struct TriggeredResponse {
     /// Format of the messages. Agents of other versions cannot read it. It is `None` if the messages are not for the
     /// agents' active response.
     #[n(0)]
-    pub form: Option<MessageFormat>,
+    pub format: Option<MessageFormat>,
     /// The messages, in the order in which the daemon wrote them. They are removed when no agent has to receive them any
     /// more.
     #[n(1)]

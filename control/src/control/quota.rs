@@ -28,7 +28,7 @@ const FILES_OF_GROUP: Usage = Usage { count: GroupFiles::COUNT_LIMIT / 4, bytes:
 const FILES_OF_USER: Usage = Usage { count: 3 * FILES_OF_GROUP.count, bytes: 3 * FILES_OF_GROUP.bytes };
 
 /// Largest size of the former contents of one group, in bytes.
-const FORMER_BYTES_OF_GROUP: usize = GroupFiles::FORMER_BYTES_LIMIT / 4;
+const PREVIOUS_BYTES_OF_GROUP: usize = GroupFiles::PREVIOUS_BYTES_LIMIT / 4;
 
 /// Largest number of staged parts of one user. It is more than the largest number of group files.
 const PARTS_OF_USER: usize = 12_000;
@@ -73,7 +73,7 @@ impl Control {
 
     /// Returns the user for which the objects of a change count. It is `None` for changes of nodes, and at a level
     /// without shares.
-    pub(crate) fn share_holder(&self, context: &ApplyContext) -> Option<UserId> {
+    pub(crate) fn share_owner(&self, context: &ApplyContext) -> Option<UserId> {
         let name = context.permissions.user().filter(|_| self.has_shares())?;
         self.user(name).map(|user| user.id)
     }
@@ -96,7 +96,7 @@ impl Control {
         let is_limited = self.is_limited(&context.permissions);
         let limit = if is_limited { MAX_GROUPS_FOR_USERS } else { MAX_GROUPS };
         within(self.groups.len() + new <= limit, QuotaRefusal::Groups)?;
-        let user = self.share_holder(context);
+        let user = self.share_owner(context);
         let own = || self.groups.values().filter(|group| group.created_by == user).count();
         within(!is_limited || own() + new <= GROUPS_OF_USER, QuotaRefusal::OwnGroups)
     }
@@ -120,9 +120,9 @@ impl Control {
     }
 
     /// Returns whether the share of a group allows to store the content of this file as its former one.
-    pub(crate) fn may_keep_former(&self, group: &GroupName, file: &GroupFile, permissions: &Permissions) -> bool {
-        let others = || self.files.of(group).map(GroupFile::former_len).sum::<usize>() - file.former_len();
-        !self.has_limited_files(permissions) || others() + file.content.len() <= FORMER_BYTES_OF_GROUP
+    pub(crate) fn may_keep_previous(&self, group: &GroupName, file: &GroupFile, permissions: &Permissions) -> bool {
+        let others = || self.files.of(group).map(GroupFile::previous_len).sum::<usize>() - file.previous_len();
+        !self.has_limited_files(permissions) || others() + file.content.len() <= PREVIOUS_BYTES_OF_GROUP
     }
 
     /// Checks whether the author may stage this part.

@@ -10,7 +10,7 @@ use crate::agent::{Agent, Identity, Status};
 use crate::base::{AgentId, FeatureLevel, Refusal, RegisteredAddress, Timestamp};
 use crate::control::{ApplyContext, Control};
 use crate::enrollment::apply::reenrollment::is_reserved;
-use crate::enrollment::{EnrollAgent, EnrollAgents, Enrolled, EnrollmentAnswer, Force};
+use crate::enrollment::{EnrollAgent, EnrollAgents, Enrolled, EnrollmentOutcome, Force};
 use crate::group::GROUPS_LIMIT;
 use crate::log::{EndCause, Event, Outcome};
 
@@ -27,7 +27,7 @@ impl Control {
 
     /// Registers the agents in order. Each one can conflict with those before it.
     pub(crate) fn enroll_agents(&mut self, enroll: &EnrollAgents, context: &mut ApplyContext) -> Outcome {
-        let enroll_one = |one| self.enroll_or_continue(one, context).unwrap_or_else(EnrollmentAnswer::Refused);
+        let enroll_one = |one| self.enroll_or_continue(one, context).unwrap_or_else(EnrollmentOutcome::Refused);
         Outcome::Enrollments(enroll.enrollments.iter().map(enroll_one).collect())
     }
 
@@ -45,10 +45,10 @@ impl Control {
         &mut self,
         enroll: &EnrollAgent,
         context: &mut ApplyContext,
-    ) -> Result<EnrollmentAnswer, Refusal> {
+    ) -> Result<EnrollmentOutcome, Refusal> {
         match self.reenroll(enroll, context) {
-            Some(result) => result.map(EnrollmentAnswer::Continued),
-            None => self.enroll(enroll, context).map(EnrollmentAnswer::Enrolled),
+            Some(result) => result.map(EnrollmentOutcome::Continued),
+            None => self.enroll(enroll, context).map(EnrollmentOutcome::Enrolled),
         }
     }
 
@@ -57,7 +57,7 @@ impl Control {
         for agent in &replaced {
             self.remove_agent(*agent, EndCause::AgentRemoved, context);
         }
-        self.give_id(id);
+        self.assign_id(id);
         self.agents.insert(new_agent(id, enroll, context));
         context.events.push(Event::AgentEnrolled { agent: id });
         Ok(Enrolled { agent: id, replaced })
@@ -67,7 +67,7 @@ impl Control {
     fn resolve_conflicts(&self, enroll: &EnrollAgent, now: Timestamp) -> Result<(AgentId, Vec<AgentId>), Refusal> {
         self.check_groups(enroll)?;
         // An id is never reused, so no agent gets the history of another one.
-        enroll.id.map_or(Ok(()), |id| self.can_be_given(id))?;
+        enroll.id.map_or(Ok(()), |id| self.check_id_is_free(id))?;
         let mut replaced = Vec::new();
         for conflict in self.conflicts(enroll) {
             let (id, refusal) = match conflict {
@@ -126,7 +126,9 @@ impl Control {
     /// Second, an agent that changed after the request arrived is not replaced. The request may be a delayed earlier
     /// attempt of the same agent. Only log indexes exclude this, because there is no upper limit for the delay.
     pub(crate) fn is_replaceable(&self, agent: &Agent, enroll: &EnrollAgent, now: Timestamp) -> bool {
-        if enroll.asked_at.is_some_and(|asked_at| agent.revision > asked_at) || is_reserved(agent, enroll, now) {
+        if enroll.requested_at.is_some_and(|requested_at| agent.revision > requested_at)
+            || is_reserved(agent, enroll, now)
+        {
             return false;
         }
         let Force { enabled, disconnected_for, registered_for, key_mismatch } = &enroll.force;
@@ -273,17 +275,17 @@ mod tests {
     #[test]
     fn an_id_that_was_used_up_keeps_a_late_enrollment_out() {
         let mut script = Script::new();
-        let nobody = || crate::enrollment::RemoveAgents {
+        let empty_removal = || crate::enrollment::RemoveAgents {
             agents: crate::base::AgentSet::Only(Vec::new()),
             statuses: None,
             older_than: Millis::new(0),
         };
         let (early, late) = (crate::base::ChangeId::new([1; 16]), crate::base::ChangeId::new([2; 16]));
         let reused = Outcome::Refused(Refusal::ChangeIdReused);
-        script.apply_as(late, Change::RemoveAgents(nobody()));
+        script.apply_as(late, Change::RemoveAgents(empty_removal()));
         assert_eq!(script.apply_as(late, Change::EnrollAgent(enrollment("web-01"))), reused);
         assert_eq!(script.apply_as(early, Change::EnrollAgent(enrollment("web-02"))), enrolled(1, &[]));
-        assert_eq!(script.apply_as(early, Change::RemoveAgents(nobody())), reused);
+        assert_eq!(script.apply_as(early, Change::RemoveAgents(empty_removal())), reused);
         assert_eq!(script.control.agents().iter().map(|agent| agent.id.get()).collect::<Vec<_>>(), [1]);
     }
 
@@ -292,7 +294,7 @@ mod tests {
         let mut script = Script::new();
         let request = |name| EnrollAgent {
             registered_from: Some(ShortText::truncated("10.0.0.5")),
-            asked_at: Some(LogIndex::default()),
+            requested_at: Some(LogIndex::default()),
             ..forced(name)
         };
         let enrollments = vec![request("web-01"), request("web-02"), request("web-01"), request("web-03")];
@@ -300,10 +302,10 @@ mod tests {
             panic!("expected one result per enrollment");
         };
         let enrolled =
-            |agent| EnrollmentAnswer::Enrolled(Enrolled { agent: AgentId::new(agent), replaced: Vec::new() });
+            |agent| EnrollmentOutcome::Enrolled(Enrolled { agent: AgentId::new(agent), replaced: Vec::new() });
         // If one batch contains two attempts of the same agent, the first one counts: the agent may have received its
         // result.
-        let taken = EnrollmentAnswer::Refused(Refusal::DuplicateName(AgentId::new(1)));
+        let taken = EnrollmentOutcome::Refused(Refusal::DuplicateName(AgentId::new(1)));
         assert_eq!(results, [enrolled(1), enrolled(2), taken, enrolled(3)]);
         assert_eq!(script.events.len(), 3);
     }
@@ -392,7 +394,7 @@ mod tests {
         let mut script = Script::new();
         let arrived_at = |index| EnrollAgent {
             registered_from: Some(ShortText::truncated("10.0.0.5")),
-            asked_at: Some(LogIndex::new(index)),
+            requested_at: Some(LogIndex::new(index)),
             force: Force { registered_for: Millis::new(0), ..Force::enrollment_default() },
             ..enrollment("web-01")
         };

@@ -32,7 +32,7 @@ pub struct EnrollAgent {
     /// Log index that the node had applied when it received the request. An agent that changed since then is not
     /// replaced, however late this change is committed. `None` allows the replacement after any change.
     #[n(7)]
-    pub asked_at: Option<LogIndex>,
+    pub requested_at: Option<LogIndex>,
     /// Requested id, which no agent may have had. `None` selects the next one.
     #[n(8)]
     pub id: Option<AgentId>,
@@ -53,7 +53,7 @@ impl EnrollAgent {
             registered_from: None,
             force: Force::never(),
             key_hash: None,
-            asked_at: None,
+            requested_at: None,
             id: None,
             keeps_registration: None,
         }

@@ -17,7 +17,7 @@ pub struct Enrolled {
 
 /// Result of one enrollment.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
-pub enum EnrollmentAnswer {
+pub enum EnrollmentOutcome {
     /// The agent was registered.
     #[n(0)]
     Enrolled(#[n(0)] Enrolled),

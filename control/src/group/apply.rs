@@ -24,7 +24,7 @@ impl Control {
         if let Err(refusal) = self.check_group_quota(std::slice::from_ref(name), context) {
             return Outcome::Refused(refusal);
         }
-        let created_by = self.share_holder(context);
+        let created_by = self.share_owner(context);
         let group = Group { name: name.clone(), created_at: context.now, revision: context.index, created_by };
         self.groups.insert(name.clone(), group);
         self.add_agent_confs([name.clone()], context);
@@ -294,11 +294,11 @@ mod tests {
         let [mine, other] = [script.enroll(), script.enroll()];
         ["web", "db"].into_iter().for_each(|group| _ = script.apply(Change::CreateGroup(name(group))));
         assign(&mut script, mine, "db", false);
-        let said: &[(&str, &[&str], &[&str])] = &[
+        let policies: &[(&str, &[&str], &[&str])] = &[
             ("allow", &["agent:modify_group"], &["agent:id:001"]),
             ("allow", &["group:modify_assignments", "group:delete"], &["group:id:web"]),
         ];
-        script.user_with("ops", said);
+        script.user_with("ops", policies);
         let assign = |agents: &[AgentId], group: &str, replace| {
             let agents = AgentSet::Only(agents.to_vec());
             Change::AssignGroup(AssignGroup { agents, group: name(group), replace })

@@ -13,12 +13,12 @@ use crate::group::{Directory, FileContent, FilePath};
 
 /// MD5 checksum of a bundle in lower-case hex, as agents report it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct BundleSum([u8; 32]);
+pub struct BundleChecksum([u8; 32]);
 
 /// Cache for the checksum of a bundle.
 ///
 /// The checksum depends on the state only. It therefore does not matter when it is computed, or on which replica.
-pub(crate) type ChecksumCache = Arc<OnceLock<BundleSum>>;
+pub(crate) type ChecksumCache = Arc<OnceLock<BundleChecksum>>;
 
 /// The files for agents with one group set. It is cheap to create and to clone. `pieces` builds the bytes.
 #[derive(Clone, Debug)]
@@ -42,16 +42,16 @@ impl Bundle {
 
     /// Returns the checksum of the bytes that are sent. The first call after a change of a file reads all of them, at
     /// most 64 MiB.
-    pub fn sum(&self) -> BundleSum {
+    pub fn checksum(&self) -> BundleChecksum {
         *self.checksum.get_or_init(|| {
             let mut hash = Md5::new();
             self.pieces().iter().for_each(|piece| hash.update(piece));
-            BundleSum::of(&hash.finalize())
+            BundleChecksum::of(&hash.finalize())
         })
     }
 
     /// Returns the checksum if it was computed before.
-    pub fn known_sum(&self) -> Option<BundleSum> {
+    pub fn cached_checksum(&self) -> Option<BundleChecksum> {
         self.checksum.get().copied()
     }
 
@@ -109,7 +109,7 @@ fn text(text: String) -> FileContent {
     FileContent::new(text.into_bytes())
 }
 
-impl BundleSum {
+impl BundleChecksum {
     fn of(digest: &[u8]) -> Self {
         const DIGITS: &[u8; 16] = b"0123456789abcdef";
         let mut text = [b'0'; 32];
@@ -126,13 +126,13 @@ impl BundleSum {
     }
 }
 
-impl fmt::Display for BundleSum {
+impl fmt::Display for BundleChecksum {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.as_str())
     }
 }
 
-impl fmt::Debug for BundleSum {
+impl fmt::Debug for BundleChecksum {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.as_str())
     }
@@ -149,7 +149,7 @@ mod tests {
         let file = |(path, content): &(&str, &str)| {
             let path: FilePath = path.parse().expect("a path");
             let content = text((*content).to_owned());
-            (path.clone(), GroupFile { path, content, revision: LogIndex::new(1), former: None })
+            (path.clone(), GroupFile { path, content, revision: LogIndex::new(1), previous: None })
         };
         files.iter().map(file).collect()
     }
@@ -187,8 +187,8 @@ mod tests {
         let conf = "<!-- Source file: web/agent.conf -->\n<w/>\n<!-- Source file: db/agent.conf -->\n<d/>";
         assert_eq!(files(&both), format!("!{} agent.conf\n{conf}!2 same\ndb!1 web\n1", conf.len()));
         assert_ne!(
-            both.sum(),
-            bundle(&[("db", db), ("web", web), ("empty", &[])]).sum(),
+            both.checksum(),
+            bundle(&[("db", db), ("web", web), ("empty", &[])]).checksum(),
             "the order of the groups matters"
         );
     }
@@ -204,9 +204,9 @@ mod tests {
     #[test]
     fn the_sum_is_that_of_the_bytes() {
         let bundle = bundle(&[("web", &[("agent.conf", "<agent_config/>")])]);
-        assert_eq!(bundle.known_sum(), None);
-        assert_eq!(bundle.sum(), BundleSum::of(&Md5::digest(built(&bundle))));
-        assert_eq!(bundle.clone().known_sum(), Some(bundle.sum()), "copies share the cached checksum");
+        assert_eq!(bundle.cached_checksum(), None);
+        assert_eq!(bundle.checksum(), BundleChecksum::of(&Md5::digest(built(&bundle))));
+        assert_eq!(bundle.clone().cached_checksum(), Some(bundle.checksum()), "copies share the cached checksum");
     }
 
     mod orders {
@@ -233,7 +233,7 @@ mod tests {
                 let ar_conf = text(AR_CONF.to_owned());
                 let other = Bundle::new(Shared::new(groups), vec![crooked, half], ar_conf, ChecksumCache::default());
                 prop_assert_eq!(built(&one), built(&other));
-                prop_assert_eq!(one.sum(), other.sum());
+                prop_assert_eq!(one.checksum(), other.checksum());
             }
         }
     }

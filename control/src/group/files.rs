@@ -8,7 +8,7 @@ use imbl::OrdMap;
 use minicbor::{Decode, Decoder, Encode, Encoder, decode, encode};
 
 use crate::base::{GroupName, LogIndex, Shared};
-use crate::group::{FilePath, FormerContent};
+use crate::group::{FilePath, PreviousContent};
 
 /// Content of `agent.conf` in a new group. Agents accept it, and it configures nothing.
 ///
@@ -33,13 +33,13 @@ pub struct GroupFile {
     pub revision: LogIndex,
     /// Content before the last change. New files have none.
     #[n(3)]
-    pub former: Option<Shared<FormerContent>>,
+    pub previous: Option<Shared<PreviousContent>>,
 }
 
 impl GroupFile {
     /// Returns the size of the former content, in bytes.
-    pub(crate) fn former_len(&self) -> usize {
-        self.former.as_ref().and_then(|former| former.content.as_ref()).map_or(0, |content| content.len())
+    pub(crate) fn previous_len(&self) -> usize {
+        self.previous.as_ref().and_then(|previous| previous.content.as_ref()).map_or(0, |content| content.len())
     }
 }
 
@@ -53,7 +53,7 @@ pub struct GroupFiles {
     by_group: OrdMap<GroupName, Directory>,
     count: usize,
     bytes: usize,
-    former_bytes: usize,
+    previous_bytes: usize,
 }
 
 impl GroupFiles {
@@ -64,7 +64,7 @@ impl GroupFiles {
     /// Largest number of files. The `agent.conf` that each group has does not count.
     pub const COUNT_LIMIT: usize = 10_000;
     /// Largest size of all former contents together, in bytes. Larger ones are not stored.
-    pub const FORMER_BYTES_LIMIT: usize = 16 << 20;
+    pub const PREVIOUS_BYTES_LIMIT: usize = 16 << 20;
 
     /// Returns the number of files.
     pub fn len(&self) -> usize {
@@ -82,8 +82,8 @@ impl GroupFiles {
     }
 
     /// Returns the size of all former contents, in bytes.
-    pub(crate) fn former_bytes(&self) -> usize {
-        self.former_bytes
+    pub(crate) fn previous_bytes(&self) -> usize {
+        self.previous_bytes
     }
 
     /// Returns the files of a group, in order of their paths.
@@ -107,9 +107,9 @@ impl GroupFiles {
 
     /// Checks whether the path conflicts with another file on any agent: it is a directory, or one of its directories
     /// is a file.
-    pub(crate) fn is_in_the_way(&self, group: &GroupName, path: &FilePath) -> bool {
-        let is_in_the_way = |other: &FilePath| other.is_below_in_any_case(path) || path.is_below_in_any_case(other);
-        self.by_group.get(group).is_some_and(|files| files.keys().any(is_in_the_way))
+    pub(crate) fn has_path_conflict(&self, group: &GroupName, path: &FilePath) -> bool {
+        let has_path_conflict = |other: &FilePath| other.is_below_in_any_case(path) || path.is_below_in_any_case(other);
+        self.by_group.get(group).is_some_and(|files| files.keys().any(has_path_conflict))
     }
 
     pub(crate) fn insert(&mut self, group: &GroupName, file: GroupFile) {
@@ -119,7 +119,7 @@ impl GroupFiles {
         }
         self.count += 1;
         self.bytes += file.content.len();
-        self.former_bytes += file.former_len();
+        self.previous_bytes += file.previous_len();
         let mut files = self.by_group.get(group).cloned().unwrap_or_default();
         files.insert(file.path.clone(), file);
         self.by_group.insert(group.clone(), files);
@@ -133,7 +133,7 @@ impl GroupFiles {
         }
         self.count -= 1;
         self.bytes -= file.content.len();
-        self.former_bytes -= file.former_len();
+        self.previous_bytes -= file.previous_len();
         Some(file)
     }
 
@@ -141,7 +141,7 @@ impl GroupFiles {
         let Some(files) = self.by_group.remove(group) else { return };
         self.count -= files.len();
         self.bytes -= files.values().map(|file| file.content.len()).sum::<usize>();
-        self.former_bytes -= files.values().map(GroupFile::former_len).sum::<usize>();
+        self.previous_bytes -= files.values().map(GroupFile::previous_len).sum::<usize>();
     }
 }
 

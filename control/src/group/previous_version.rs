@@ -10,9 +10,9 @@ use crate::group::FileContent;
 
 /// Content of a group file before its last change.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
-pub struct FormerContent {
+pub struct PreviousContent {
     /// The content. It is `None` if the former contents of all files would take more than
-    /// [`GroupFiles::FORMER_BYTES_LIMIT`](crate::GroupFiles::FORMER_BYTES_LIMIT).
+    /// [`GroupFiles::PREVIOUS_BYTES_LIMIT`](crate::GroupFiles::PREVIOUS_BYTES_LIMIT).
     #[n(0)]
     pub content: Option<FileContent>,
     /// Time of the change that replaced it.
@@ -22,7 +22,7 @@ pub struct FormerContent {
 
 /// Groups of an agent before a user changed them.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
-pub struct FormerGroups {
+pub struct PreviousGroups {
     /// Log index of the change.
     #[n(0)]
     pub changed_by: LogIndex,

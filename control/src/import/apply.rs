@@ -13,13 +13,13 @@ use crate::log::{Event, Outcome};
 
 /// Ids, names and addresses that earlier agents of the same batch use.
 #[derive(Default)]
-struct Taken<'a> {
+struct Claimed<'a> {
     ids: BTreeSet<AgentId>,
     names: BTreeMap<&'a AgentName, AgentId>,
     addresses: BTreeMap<&'a RegisteredAddress, AgentId>,
 }
 
-impl<'a> Taken<'a> {
+impl<'a> Claimed<'a> {
     /// Adds an agent. `is_unique` tells whether no other agent may have its address.
     fn take(&mut self, agent: &'a ImportedAgent, is_unique: bool) -> Result<(), Refusal> {
         if self.ids.contains(&agent.id) {
@@ -52,7 +52,7 @@ impl Control {
     pub(crate) fn import_agents(&mut self, import: &ImportAgents, context: &mut ApplyContext) -> PerAgent {
         let mut result = PerAgent::default();
         let mut new = Vec::new();
-        for (agent, verdict) in import.agents.iter().zip(self.judge_import(import)) {
+        for (agent, verdict) in import.agents.iter().zip(self.preview_import(import)) {
             match verdict {
                 ImportVerdict::New => new.push(agent),
                 ImportVerdict::Known => {}
@@ -64,7 +64,7 @@ impl Control {
             return result;
         }
         self.keep_free(import);
-        let created_by = self.share_holder(context);
+        let created_by = self.share_owner(context);
         for name in &import.groups {
             if !self.groups.contains_key(name) {
                 let group = Group { name: name.clone(), created_at: context.now, revision: context.index, created_by };
@@ -73,7 +73,7 @@ impl Control {
         }
         self.add_agent_confs(import.groups.iter().cloned(), context);
         for agent in new {
-            self.give_id(agent.id);
+            self.assign_id(agent.id);
             self.agents.insert(registered(agent, self.owner_before(agent), context));
             context.events.push(Event::AgentEnrolled { agent: agent.id });
             result.done.push(agent.id);
@@ -83,9 +83,9 @@ impl Control {
     }
 
     /// Returns the result that each agent of an import would have, in order, if it were applied to this state.
-    pub fn judge_import(&self, import: &ImportAgents) -> Vec<ImportVerdict> {
+    pub fn preview_import(&self, import: &ImportAgents) -> Vec<ImportVerdict> {
         let groups: BTreeSet<&GroupName> = import.groups.iter().collect();
-        let mut taken = Taken::default();
+        let mut taken = Claimed::default();
         let one = |agent| self.judge(agent, &groups, &mut taken);
         import.agents.iter().map(one).collect()
     }
@@ -94,19 +94,19 @@ impl Control {
         &self,
         agent: &'a ImportedAgent,
         groups: &BTreeSet<&GroupName>,
-        taken: &mut Taken<'a>,
+        taken: &mut Claimed<'a>,
     ) -> ImportVerdict {
         if self.agents.get(agent.id).is_some_and(|known| is_same(known, agent)) {
             return ImportVerdict::Known;
         }
-        let free = self.collides(agent).and_then(|()| self.fits_groups(agent, groups));
+        let free = self.collides(agent).and_then(|()| self.check_imported_groups(agent, groups));
         let is_unique = self.is_unique(&agent.address);
         free.and_then(|()| taken.take(agent, is_unique)).map_or_else(ImportVerdict::Conflict, |()| ImportVerdict::New)
     }
 
     /// Checks that no other agent has the id, name or address.
     fn collides(&self, agent: &ImportedAgent) -> Result<(), Refusal> {
-        self.can_be_given(agent.id)?;
+        self.check_id_is_free(agent.id)?;
         if let Some(other) = self.agents.named(&agent.name) {
             return Err(Refusal::DuplicateName(other.id));
         }
@@ -121,7 +121,7 @@ impl Control {
         Ok(())
     }
 
-    fn fits_groups(&self, agent: &ImportedAgent, new: &BTreeSet<&GroupName>) -> Result<(), Refusal> {
+    fn check_imported_groups(&self, agent: &ImportedAgent, new: &BTreeSet<&GroupName>) -> Result<(), Refusal> {
         if agent.groups.len() > GROUPS_LIMIT {
             return Err(Refusal::TooManyGroups);
         }

@@ -9,7 +9,7 @@ pub struct Entry {
     /// Position in the log.
     pub index: LogIndex,
     /// Cluster clock of the leader that proposed the entry.
-    pub stamp: Timestamp,
+    pub timestamp: Timestamp,
     /// Id of the proposal.
     pub change_id: ChangeId,
     /// Checksum of the change's bytes without the author. It distinguishes a retry, which may have a newer token, from

@@ -65,7 +65,7 @@ pub enum Event {
     /// The owner has the permit to send an active response once, which a rule triggered. It did not request the permit.
     ResponsePermitted(Dispatch),
     /// An agent reconnected while the result of its restart is open. The owner requests the agent's state.
-    StateWanted(Dispatch),
+    StateRequested(Dispatch),
     /// A delivery ended.
     DeliveryEnded {
         /// The agent.
@@ -91,7 +91,7 @@ pub struct Dispatch {
     /// Kind of the command.
     pub kind: CommandKind,
     /// Message format.
-    pub form: MessageFormat,
+    pub format: MessageFormat,
     /// Number of the attempt, counted from 1.
     pub attempt: u32,
 }

@@ -5,11 +5,11 @@ use minicbor::{Decode, Encode};
 use crate::agent::PerAgent;
 use crate::base::Refusal;
 use crate::command::{Issued, IssuedUnderKey};
-use crate::enrollment::{Enrolled, EnrollmentAnswer};
+use crate::enrollment::{Enrolled, EnrollmentOutcome};
 use crate::group::PerGroup;
 use crate::import::Imported;
 use crate::security::PerObject;
-use crate::session::SessionAnswer;
+use crate::session::SessionOutcome;
 
 /// Result of one change.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -25,7 +25,7 @@ pub enum Outcome {
     Enrolled(#[n(0)] Enrolled),
     /// Result for each session of the change, in the same order: its epoch, or the refusal.
     #[n(3)]
-    Sessions(#[n(0)] Vec<SessionAnswer>),
+    Sessions(#[n(0)] Vec<SessionOutcome>),
     /// Result for each agent of the change.
     #[n(4)]
     Agents(#[n(0)] PerAgent),
@@ -37,7 +37,7 @@ pub enum Outcome {
     Issued(#[n(0)] Issued),
     /// Result for each enrollment of the change, in the same order: the agent, or the refusal.
     #[n(7)]
-    Enrollments(#[n(0)] Vec<EnrollmentAnswer>),
+    Enrollments(#[n(0)] Vec<EnrollmentOutcome>),
     /// Result for each user, role, policy or rule of the change.
     #[n(8)]
     Security(#[n(0)] PerObject),

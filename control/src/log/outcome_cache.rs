@@ -10,7 +10,7 @@ use minicbor::{Decode, Encode};
 
 use crate::base::{ChangeId, LogIndex, Millis, Refusal, Shared, Timestamp, UserId};
 use crate::log::Outcome;
-use queues::{Holder, Item, Queues};
+use queues::{Item, Owner, Queues};
 
 /// Limits of an outcome cache. Outcomes with more than [`SHORT`] items are long, others are short.
 #[derive(Clone, Copy, Debug)]
@@ -80,7 +80,7 @@ pub struct CachedOutcome {
     pub(crate) outcome: Outcome,
     /// User for whose share the outcome counts.
     #[n(5)]
-    pub(crate) holder: Option<UserId>,
+    pub(crate) owner: Option<UserId>,
 }
 
 impl OutcomeCache {
@@ -106,34 +106,34 @@ impl OutcomeCache {
     pub(crate) fn restore(&mut self, cached: Shared<CachedOutcome>) {
         let item = Item { id: cached.change_id, at: cached.at, size: cached.outcome.listed() };
         if item.size <= SHORT {
-            self.short.push(cached.holder, Item { size: 1, ..item });
+            self.short.push(cached.owner, Item { size: 1, ..item });
         } else {
-            self.long.push(cached.holder, item);
+            self.long.push(cached.owner, item);
         }
         self.by_id.insert(cached.change_id, cached);
     }
 
     /// Adds an outcome, and removes those above the limits.
     pub(crate) fn remember(&mut self, cached: Shared<CachedOutcome>) {
-        let (now, holder) = (cached.at, cached.holder);
+        let (now, owner) = (cached.at, cached.owner);
         self.restore(cached);
-        while holder.is_some() && self.long.size_of(holder) > self.bounds.listed_at_most / SHARES {
-            self.forget_list(holder);
+        while owner.is_some() && self.long.size_of(owner) > self.bounds.listed_at_most / SHARES {
+            self.evict_items(owner);
         }
-        while holder.is_some() && self.short.size_of(holder) > self.bounds.short_at_most / SHARES {
-            self.short.pop(holder).and_then(|oldest| self.by_id.remove(&oldest.id));
+        while owner.is_some() && self.short.size_of(owner) > self.bounds.short_at_most / SHARES {
+            self.short.pop(owner).and_then(|oldest| self.by_id.remove(&oldest.id));
         }
-        self.forget(now);
+        self.evict(now);
     }
 
     /// Removes outcomes that are older than the minimum time and not within the minimum numbers, and outcomes above the
     /// limits.
-    pub(crate) fn forget(&mut self, now: Timestamp) {
+    pub(crate) fn evict(&mut self, now: Timestamp) {
         let Bounds { min_lifetime, short_at_least, short_at_most, listed_at_least, listed_at_most } = self.bounds;
         while self.long.size() > listed_at_most
             && let Some(largest) = self.long.largest()
         {
-            self.forget_list(largest);
+            self.evict_items(largest);
         }
         while self.short.size() > short_at_most
             && let Some(largest) = self.short.largest()
@@ -142,19 +142,19 @@ impl OutcomeCache {
         }
         for (queues, at_least) in [(&mut self.short, short_at_least), (&mut self.long, listed_at_least)] {
             while queues.size() > at_least
-                && let Some((_, holder)) = queues.oldest().filter(|(at, _)| now.since(*at) > min_lifetime)
+                && let Some((_, owner)) = queues.oldest().filter(|(at, _)| now.since(*at) > min_lifetime)
             {
-                queues.pop(holder).and_then(|oldest| self.by_id.remove(&oldest.id));
+                queues.pop(owner).and_then(|oldest| self.by_id.remove(&oldest.id));
             }
         }
     }
 
     /// Removes the items of the oldest long outcome of a holder. The cache still knows that the change was applied.
-    fn forget_list(&mut self, holder: Holder) {
-        let Some(item) = self.long.pop(holder) else { return };
+    fn evict_items(&mut self, owner: Owner) {
+        let Some(item) = self.long.pop(owner) else { return };
         if let Some(cached) = self.by_id.get_mut(&item.id).map(Shared::make_mut) {
-            cached.outcome = Outcome::Refused(Refusal::AnswerForgotten);
-            self.short.push(holder, Item { size: 1, ..item });
+            cached.outcome = Outcome::Refused(Refusal::OutcomeEvicted);
+            self.short.push(owner, Item { size: 1, ..item });
         }
     }
 
@@ -185,7 +185,7 @@ mod tests {
         let mut id = [0; 16];
         id[..8].copy_from_slice(&number.to_be_bytes());
         let (change_id, index) = (ChangeId::new(id), LogIndex::new(number));
-        Shared::new(CachedOutcome { change_id, fingerprint: 0, index, at, outcome, holder: None })
+        Shared::new(CachedOutcome { change_id, fingerprint: 0, index, at, outcome, owner: None })
     }
 
     #[test]
@@ -232,9 +232,9 @@ mod tests {
         let day = KEYS.min_lifetime.get();
         keys.remember(done(0, Timestamp::from_millis(0)));
         keys.remember(issued(1, Timestamp::from_millis(0), 50_000));
-        keys.forget(Timestamp::from_millis(day));
+        keys.evict(Timestamp::from_millis(day));
         assert_eq!(keys.iter().count(), 2);
-        keys.forget(Timestamp::from_millis(day + 1));
+        keys.evict(Timestamp::from_millis(day + 1));
         assert_eq!((keys.iter().count(), keys.long.size()), (0, 0));
         let many = KEYS.short_at_most as u64 + 10;
         (0..many).for_each(|number| keys.remember(done(number, Timestamp::from_millis(0))));
@@ -244,7 +244,7 @@ mod tests {
         let forgotten = |number: u64| {
             let outcome =
                 keys.get(issued(number, Timestamp::from_millis(0), 0).change_id).map(|cached| &cached.outcome);
-            outcome == Some(&Outcome::Refused(Refusal::AnswerForgotten))
+            outcome == Some(&Outcome::Refused(Refusal::OutcomeEvicted))
         };
         let lists: Vec<u64> = (many..many + 30).filter(|number| forgotten(*number)).collect();
         assert_eq!(lists, (many..many + 10).collect::<Vec<_>>(), "the cache knows that the change was applied");
@@ -267,7 +267,7 @@ mod tests {
     }
 
     fn held_by(user: u64, mut cached: Shared<CachedOutcome>) -> Shared<CachedOutcome> {
-        Shared::make_mut(&mut cached).holder = Some(UserId::new(user));
+        Shared::make_mut(&mut cached).owner = Some(UserId::new(user));
         cached
     }
 
@@ -280,7 +280,7 @@ mod tests {
         (80_000..80_040).for_each(|number| keys.remember(held_by(number % 5, issued(number, at, 50_000))));
         assert_eq!((keys.short.size(), keys.long.size()), (KEYS.short_at_most, KEYS.listed_at_most));
         assert!(quiet.iter().all(|cached| keys.get(cached.change_id) == Some(&**cached)));
-        keys.forget(at.plus(KEYS.min_lifetime).plus(Millis::new(1)));
+        keys.evict(at.plus(KEYS.min_lifetime).plus(Millis::new(1)));
         assert_eq!(keys.iter().count(), 0);
     }
 }

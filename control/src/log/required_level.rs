@@ -27,12 +27,12 @@ impl Change {
             // the members instead.
             Self::RaiseLevel(level) => *level,
             Self::Security(SecurityChange::SetStrictPermissions(_)) => FeatureLevel::SECURITY_HARDENING,
-            Self::IssueCommand(order) | Self::RollOut(RollOut { order, .. }) if order.triggered.is_some() => {
+            Self::IssueCommand(issue) | Self::RollOut(RollOut { issue, .. }) if issue.triggered.is_some() => {
                 FeatureLevel::WAZUH_COMPATIBILITY
             }
             // After this upgrade, agents send requests without a connection, which needs this level.
-            Self::IssueCommand(order) | Self::RollOut(RollOut { order, .. })
-                if order.upgrade.as_ref().is_some_and(|upgrade| upgrade.installs_wazuh_5()) =>
+            Self::IssueCommand(issue) | Self::RollOut(RollOut { issue, .. })
+                if issue.upgrade.as_ref().is_some_and(|upgrade| upgrade.installs_wazuh_5()) =>
             {
                 FeatureLevel::FLEET_MAINTENANCE
             }
@@ -49,8 +49,8 @@ impl Change {
             Self::Notify(_) => FeatureLevel::FLEET_MAINTENANCE,
             Self::RenewLease(renew) if renew.responses.is_some() => FeatureLevel::WAZUH_COMPATIBILITY,
             Self::RecordLiveness(record)
-                if record.sightings.iter().any(has_refused_files)
-                    || record.refused.iter().flatten().any(|refused| refused.rival.is_some()) =>
+                if record.updates.iter().any(has_refused_files)
+                    || record.refused.iter().flatten().any(|refused| refused.conflict_address.is_some()) =>
             {
                 FeatureLevel::WAZUH_COMPATIBILITY
             }

@@ -28,7 +28,7 @@ pub struct ReportConditions {
     /// [`Notifications::revision`](crate::Notifications::revision) of the state in which the leader found the
     /// conditions. If it has changed, the report has no effect.
     #[n(0)]
-    pub seen: LogIndex,
+    pub revision: LogIndex,
     /// The notification. Without it, the change only removes conditions that have ended.
     #[n(1)]
     pub notification: Option<NewNotification>,

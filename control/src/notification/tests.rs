@@ -1,6 +1,6 @@
 use super::*;
 use crate::base::{FeatureLevel, Refusal};
-use crate::cluster::FormerNode;
+use crate::cluster::RemovedNode;
 use crate::log::{Change, Outcome};
 use crate::notification::NotifyChange;
 use crate::snapshot::Restore;
@@ -27,7 +27,7 @@ fn report(seen: LogIndex, reported: ReportedCondition) -> Change {
     let notification = NewNotification { text: Shared::new(text), receivers: vec![label("ops"), label("mail")] };
     let reported = vec![reported];
     Change::Notify(NotifyChange::Report(ReportConditions {
-        seen,
+        revision: seen,
         notification: Some(notification),
         reported,
         ended: vec![],
@@ -135,8 +135,8 @@ fn a_snapshot_contains_all_that_the_next_leader_needs() {
         script.apply(report(LogIndex::default(), condition(3, 7)));
         assert_eq!(script.control.notifications().iter().count(), 1, "the revision is in the snapshot");
     }
-    let former = FormerNode { id: node(1), disk: None };
-    script.control.retire_nodes(script.control.index().next(), [former]);
+    let previous = RemovedNode { id: node(1), disk: None };
+    script.control.retire_nodes(script.control.index().next(), [previous]);
     assert!(script.control.notifications().node(node(1)).is_none());
 }
 

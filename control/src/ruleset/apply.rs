@@ -17,7 +17,7 @@ impl Control {
     pub(crate) fn change_ruleset(&mut self, change: &RulesetChange, context: &ApplyContext) -> Outcome {
         let result = match change {
             RulesetChange::Propose(propose) => self.propose_ruleset(propose, context),
-            RulesetChange::Judge(report) => self.judge_ruleset(report, context),
+            RulesetChange::Judge(report) => self.apply_verdict(report, context),
             RulesetChange::Report(host) => self.report_ruleset(host),
         };
         result.map_or_else(Outcome::Refused, |()| Outcome::Done)
@@ -98,7 +98,7 @@ impl Control {
         }
     }
 
-    fn judge_ruleset(&mut self, report: &TrialReport, context: &ApplyContext) -> Result<(), Refusal> {
+    fn apply_verdict(&mut self, report: &TrialReport, context: &ApplyContext) -> Result<(), Refusal> {
         let is_due = |trial: &RulesetTrial| trial.change == report.change && trial.host() == Some(report.node);
         if !self.ruleset.trial.as_ref().is_some_and(is_due) {
             return Err(RulesetRefusal::NoTrial.into());

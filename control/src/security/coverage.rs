@@ -162,8 +162,8 @@ fn contains(ours: Side<'_>, theirs: Side<'_>, budget: &WorkBudget) -> bool {
 /// Returns the statements with this effect. The default is one of them: it has no pattern, so it matches everything.
 fn deciding((default, statements): Side<'_>, allows: bool) -> Vec<(ResourceKind, &[Pattern])> {
     let defaults = KINDS.iter().filter(|_| default == allows).map(|kind| (*kind, &[][..]));
-    let said = statements.iter().filter(|statement| statement.allows == allows);
-    defaults.chain(said.map(|statement| (statement.kind, &statement.parts[..]))).collect()
+    let matching = statements.iter().filter(|statement| statement.allows == allows);
+    defaults.chain(matching.map(|statement| (statement.kind, &statement.parts[..]))).collect()
 }
 
 impl<'a> Example<'a> {

@@ -90,13 +90,13 @@ impl Permissions {
     /// Returns all actions and resources that the policies mention, and whether they are allowed. The last statement
     /// about a resource counts. A statement about all resources of a kind replaces all earlier statements about that
     /// kind.
-    pub fn spoken_of(&self) -> BTreeMap<&str, BTreeMap<&str, bool>> {
+    pub fn effective_policies(&self) -> BTreeMap<&str, BTreeMap<&str, bool>> {
         let mut actions: BTreeMap<&str, BTreeMap<&str, bool>> = BTreeMap::new();
         for policy in self.policies() {
             for action in &policy.body.actions {
-                let said = actions.entry(action.as_str()).or_default();
+                let resources = actions.entry(action.as_str()).or_default();
                 for resource in &policy.body.resources {
-                    say(said, resource.as_str(), policy.body.allows());
+                    set_effect(resources, resource.as_str(), policy.body.allows());
                 }
             }
         }
@@ -105,7 +105,7 @@ impl Permissions {
 
     /// Returns the number of pairs of an action and a resource in the policies, including those that later policies
     /// replace.
-    pub fn spoken_pairs(&self) -> usize {
+    pub fn policy_pairs(&self) -> usize {
         self.policies().fold(0, |sum, policy| sum.saturating_add(policy.body.pairs()))
     }
 
@@ -114,24 +114,24 @@ impl Permissions {
     }
 }
 
-fn say<'a>(said: &mut BTreeMap<&'a str, bool>, resource: &'a str, allows: bool) {
+fn set_effect<'a>(resources: &mut BTreeMap<&'a str, bool>, resource: &'a str, allows: bool) {
     if let Some(kind) = resource.strip_suffix('*').filter(|kind| kind.ends_with(':')) {
-        forget(said, kind);
+        remove_with_prefix(resources, kind);
         if kind == "agent:id:" {
-            forget(said, "agent:group:");
+            remove_with_prefix(resources, "agent:group:");
         }
     }
-    said.insert(resource, allows);
+    resources.insert(resource, allows);
 }
 
 /// Removes the statements that start with this text. Each statement is removed once at most, so the total cost is
 /// linear.
-fn forget<'a>(said: &mut BTreeMap<&'a str, bool>, prefix: &'a str) {
-    while let Some((earlier, _)) = said.range(prefix..).next()
+fn remove_with_prefix<'a>(resources: &mut BTreeMap<&'a str, bool>, prefix: &'a str) {
+    while let Some((earlier, _)) = resources.range(prefix..).next()
         && earlier.starts_with(prefix)
     {
         let earlier = *earlier;
-        said.remove(earlier);
+        resources.remove(earlier);
     }
 }
 
@@ -143,7 +143,7 @@ mod tests {
 
     /// Returns the permissions of a user with these policies. Each has an effect and resources, and its action is
     /// `agent:read`.
-    fn permissions(said: &[(&str, Vec<String>)]) -> Permissions {
+    fn permissions(resources: &[(&str, Vec<String>)]) -> Permissions {
         let (name, revision) = ("one".parse().expect("a name"), LogIndex::default());
         let policy = |(effect, resources): &(&str, Vec<String>)| {
             let resources = resources.iter().map(|text| ShortText::truncated(text)).collect();
@@ -160,14 +160,15 @@ mod tests {
             access: UserAccess { roles: vec![], allow_run_as: false },
             password_imported_at: None,
         };
-        Permissions::new(&user, false, Mode::White, said.iter().map(policy).collect())
+        Permissions::new(&user, false, Mode::White, resources.iter().map(policy).collect())
     }
 
     #[test]
     fn the_last_that_is_said_of_a_resource_counts_and_what_is_said_of_all_stands_alone() {
         let texts = |texts: &[&str]| texts.iter().map(|text| (*text).to_owned()).collect();
         let before = texts(&["agent:id:001", "agent:group:web", "agent:idx:1", "node:id:one"]);
-        let said = permissions(&[("allow", before), ("deny", texts(&["agent:id:*", "agent:id:002", "agent:group:*"]))]);
+        let permissions =
+            permissions(&[("allow", before), ("deny", texts(&["agent:id:*", "agent:id:002", "agent:group:*"]))]);
         let expected = [
             ("agent:group:*", false),
             ("agent:id:*", false),
@@ -175,15 +176,15 @@ mod tests {
             ("agent:idx:1", true),
             ("node:id:one", true),
         ];
-        assert_eq!(said.spoken_of()["agent:read"], BTreeMap::from(expected));
-        assert_eq!(said.spoken_pairs(), 7);
+        assert_eq!(permissions.effective_policies()["agent:read"], BTreeMap::from(expected));
+        assert_eq!(permissions.policy_pairs(), 7);
     }
 
     #[test]
     fn all_resources_are_spoken_of() {
         let name = |number: u32| format!("agent:id:{number:0>900}");
-        let said = (0..20).map(|policy| ("allow", (0..1_024).map(|n| name(policy * 1_024 + n)).collect()));
-        let permissions = permissions(&said.collect::<Vec<_>>());
-        assert_eq!(permissions.spoken_of()["agent:read"].len(), 20 * 1_024);
+        let resources = (0..20).map(|policy| ("allow", (0..1_024).map(|n| name(policy * 1_024 + n)).collect()));
+        let permissions = permissions(&resources.collect::<Vec<_>>());
+        assert_eq!(permissions.effective_policies()["agent:read"].len(), 20 * 1_024);
     }
 }

@@ -6,7 +6,7 @@ use crate::base::{Action, AgentId, Refusal};
 use crate::security::{FileKind, Pattern, PolicyBody, Resource, ResourceKind, agent_called};
 
 /// Position of a statement, and whether it allows. If several statements match a resource, the last one counts.
-type Said = (usize, bool);
+type Decision = (usize, bool);
 
 /// Resources on which a caller may perform one action, prepared for many checks.
 ///
@@ -18,14 +18,14 @@ pub struct Scope {
     /// Result for resources without a statement.
     base: bool,
     /// Statements about all resources of a kind, whether they exist or not.
-    all: BTreeMap<ResourceKind, Said>,
-    agents: BTreeMap<AgentId, Said>,
+    all: BTreeMap<ResourceKind, Decision>,
+    agents: BTreeMap<AgentId, Decision>,
     /// Statements about the members of a group, by its name.
-    members: BTreeMap<Box<str>, Said>,
+    members: BTreeMap<Box<str>, Decision>,
     /// Statement about the members of any group.
-    any_member: Option<Said>,
+    any_member: Option<Decision>,
     /// All other statements: those with other names, and those with two parts.
-    others: Vec<(Said, Vec<Pattern>)>,
+    others: Vec<(Decision, Vec<Pattern>)>,
     /// Position of the last denying and of the last allowing statement.
     last: [Option<usize>; 2],
 }
@@ -47,31 +47,31 @@ impl Scope {
     /// Returns the scope that these policies, in order, define for the action.
     pub(crate) fn new<'a>(action: Action, base: bool, policies: impl Iterator<Item = &'a PolicyBody>) -> Self {
         let mut scope = Self { base, ..Self::everything(action) };
-        let said = policies.flat_map(|policy| policy.resources.iter().map(|resource| (resource, policy.allows())));
-        for (place, (resource, allows)) in said.enumerate() {
+        let decision = policies.flat_map(|policy| policy.resources.iter().map(|resource| (resource, policy.allows())));
+        for (place, (resource, allows)) in decision.enumerate() {
             let parts: Option<Vec<Pattern>> = resource.as_str().split('&').map(Pattern::parse).collect();
             // No operation uses a resource with an unknown part.
             if let Some(parts) = parts {
-                scope.say((place, allows), parts);
+                scope.add_decision((place, allows), parts);
             }
         }
         scope
     }
 
-    fn say(&mut self, said: Said, parts: Vec<Pattern>) {
+    fn add_decision(&mut self, decision: Decision, parts: Vec<Pattern>) {
         match &parts[..] {
-            [Pattern::Nothing] => _ = self.all.insert(ResourceKind::Nothing, said),
-            [Pattern::Named(kind, None)] => _ = self.all.insert(*kind, said),
+            [Pattern::Nothing] => _ = self.all.insert(ResourceKind::Nothing, decision),
+            [Pattern::Named(kind, None)] => _ = self.all.insert(*kind, decision),
             [Pattern::Named(ResourceKind::Agent, Some(name))] => match agent_called(name) {
-                Some(id) => _ = self.agents.insert(id, said),
+                Some(id) => _ = self.agents.insert(id, decision),
                 None => return,
             },
-            [Pattern::Members(Some(name))] => _ = self.members.insert(name.clone(), said),
-            [Pattern::Members(None)] => self.any_member = Some(said),
+            [Pattern::Members(Some(name))] => _ = self.members.insert(name.clone(), decision),
+            [Pattern::Members(None)] => self.any_member = Some(decision),
             [first, second] if first.kind() != second.kind() => return, // no resource has two kinds
-            _ => self.others.push((said, parts)),
+            _ => self.others.push((decision, parts)),
         }
-        self.last[usize::from(said.1)] = Some(said.0);
+        self.last[usize::from(decision.1)] = Some(decision.0);
     }
 
     /// Returns the action.
@@ -92,9 +92,9 @@ impl Scope {
                 last = last.max(self.any_member);
             }
         }
-        for (said, parts) in &self.others {
-            if last.is_none_or(|last| last < *said) && parts.iter().all(|part| part.is_of(&resource)) {
-                last = Some(*said);
+        for (decision, parts) in &self.others {
+            if last.is_none_or(|last| last < *decision) && parts.iter().all(|part| part.is_of(&resource)) {
+                last = Some(*decision);
             }
         }
         last.map_or(self.base, |(_, allows)| allows)
@@ -268,7 +268,7 @@ mod tests {
         #[test]
         fn a_scope_decides_like_sets_that_policies_add_to_and_take_from(
             base in any::<bool>(),
-            said in proptest::collection::vec(
+            decision in proptest::collection::vec(
                 (any::<bool>(), proptest::collection::vec(0..9_usize, 1..4)),
                 0..6,
             ),
@@ -277,7 +277,7 @@ mod tests {
                 "agent:id:001", "agent:id:002", "agent:id:003", "agent:id:*", "agent:group:web", "agent:group:db",
                 "agent:group:*", "agent:id:999", "node:id:*",
             ];
-            let policies: Vec<_> = said
+            let policies: Vec<_> = decision
                 .iter()
                 .map(|(allow, picks)| {
                     let names: Vec<_> = picks.iter().map(|pick| NAMES[*pick]).collect();

@@ -9,24 +9,24 @@ use crate::control::{ApplyContext, Control};
 use crate::log::{EndCause, Event, Outcome};
 use crate::session::{
     CloseCause, CloseSession, CloseSessions, LivenessUpdate, OpenSession, OpenSessions, RecordLiveness, RefusedStartup,
-    SessionAnswer,
+    SessionOutcome,
 };
 
 impl Control {
     pub(crate) fn open_sessions(&mut self, open: &OpenSessions, context: &mut ApplyContext) -> Outcome {
-        match self.leased(open.node, open.generation) {
+        match self.check_lease(open.node, open.generation) {
             Err(refusal) => Outcome::Refused(refusal),
             Ok(()) => {
                 let one = |session| match self.open_session(open, session, context) {
-                    Ok(epoch) => SessionAnswer::Opened(epoch),
-                    Err(refusal) => SessionAnswer::Refused(refusal),
+                    Ok(epoch) => SessionOutcome::Opened(epoch),
+                    Err(refusal) => SessionOutcome::Refused(refusal),
                 };
                 Outcome::Sessions(open.sessions.iter().map(one).collect())
             }
         }
     }
 
-    fn leased(&self, node: NodeId, generation: Generation) -> Result<(), Refusal> {
+    fn check_lease(&self, node: NodeId, generation: Generation) -> Result<(), Refusal> {
         match self.nodes.get(&node) {
             None => Err(Refusal::NoLease),
             Some(node) if node.generation != generation => Err(Refusal::StaleGeneration),
@@ -49,7 +49,7 @@ impl Control {
         if new.resume.is_some_and(|epoch| epoch != agent.epoch || !lost) {
             return Err(Refusal::StaleEpoch);
         }
-        if self.is_outdated(agent, new) || agent.used_former_key(new.startup_at) {
+        if self.is_outdated(agent, new) || agent.used_previous_key(new.startup_at) {
             return Err(Refusal::StaleEpoch);
         }
         let epoch = agent.epoch.next();
@@ -84,12 +84,12 @@ impl Control {
             if agent.groups.is_empty() {
                 agent.groups.make_mut().push(GroupName::default_group());
             }
-            let status = if new.spoke { Status::Active } else { Status::Pending };
+            let status = if new.was_heard { Status::Active } else { Status::Pending };
             agent.transition(context.index, context.now, status, StatusCode::None);
         });
         context.events.push(Event::SessionOpened { agent: new.agent, node: open.node, epoch });
-        self.queue_meets_session(new.agent, new.resume.is_none(), context);
-        self.responses_meet_session(new.agent, context);
+        self.advance_queue_on_session(new.agent, new.resume.is_none(), context);
+        self.permit_waiting_responses(new.agent, context);
         self.end_waiting_for(new.agent, context);
         Ok(epoch)
     }
@@ -115,7 +115,7 @@ impl Control {
     }
 
     fn close_session(&mut self, close: &CloseSession, context: &mut ApplyContext) -> Result<(), Refusal> {
-        self.current(close.agent, close.epoch)?;
+        self.check_epoch(close.agent, close.epoch)?;
         match close.cause {
             CloseCause::Shutdown => {
                 self.note_shutdown(close.agent);
@@ -155,7 +155,7 @@ impl Control {
         } else if matches!(cause, EndCause::Shutdown | EndCause::Silent) {
             self.report_gone(id, cause == EndCause::Shutdown, context);
         }
-        self.end_turns_of_absent(id, context);
+        self.take_back_from_absent(id, context);
     }
 
     /// Selects the node that reports a disconnected agent without an owner. A node with a manager or with agents has an
@@ -182,15 +182,15 @@ impl Control {
         for startup in record.refused.iter().flatten() {
             self.refused_startup(startup, context);
         }
-        refused(record.sightings.iter().map(|liveness| (liveness.agent, self.update_liveness(liveness, context))))
+        refused(record.updates.iter().map(|liveness| (liveness.agent, self.update_liveness(liveness, context))))
     }
 
     /// Records the reason of a refused startup, unless the agent has a session. A refused startup has no epoch, so it
     /// must not affect a session. If another machine uses the agent's key, this is recorded in any case.
     fn refused_startup(&mut self, startup: &RefusedStartup, context: &mut ApplyContext) {
-        if let Some(rival) = &startup.rival {
+        if let Some(conflict_address) = &startup.conflict_address {
             self.agents.update(startup.agent, |agent| {
-                let conflict = KeyConflict::after(agent.key_conflict.as_deref(), rival.clone(), context.now);
+                let conflict = KeyConflict::after(agent.key_conflict.as_deref(), conflict_address.clone(), context.now);
                 agent.key_conflict = Some(Shared::new(conflict));
                 agent.revision = context.index;
             });
@@ -208,7 +208,7 @@ impl Control {
     }
 
     fn update_liveness(&mut self, liveness: &LivenessUpdate, context: &mut ApplyContext) -> Result<(), Refusal> {
-        self.current(liveness.agent, liveness.epoch)?;
+        self.check_epoch(liveness.agent, liveness.epoch)?;
         // The timestamp comes from the owner's clock. If that clock is fast, the agent must not count as alive for
         // longer.
         let keepalive_at = liveness.keepalive_at.map(|at| at.min(context.now));
@@ -219,12 +219,12 @@ impl Control {
                 agent.last_keepalive = agent.last_keepalive.max(keepalive_at);
                 mark_kept_alive(agent);
             }
-            let news = liveness.report.as_ref().is_some_and(|report| learn(agent, report));
+            let has_changed = liveness.report.as_ref().is_some_and(|report| merge_agent_info(agent, report));
             let is_settled = agent.key_conflict.as_ref().is_some_and(|conflict| !conflict.is_current(context.now));
             if is_settled {
                 agent.key_conflict = None;
             }
-            if news || is_settled || agent.status_at(level) != status {
+            if has_changed || is_settled || agent.status_at(level) != status {
                 agent.revision = context.index;
             }
         });
@@ -246,7 +246,7 @@ fn mark_kept_alive(agent: &mut Agent) {
 }
 
 /// Merges a report. Returns whether it changed anything.
-pub(crate) fn learn(agent: &mut Agent, report: &AgentInfo) -> bool {
+pub(crate) fn merge_agent_info(agent: &mut Agent, report: &AgentInfo) -> bool {
     let before = agent.report.clone();
     agent.report.make_mut().merge(report);
     *before != *agent.report

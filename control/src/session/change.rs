@@ -33,7 +33,7 @@ pub struct OpenSession {
     pub version: Option<ShortText>,
     /// Whether a valid message has already arrived on the connection after the ack.
     #[n(3)]
-    pub spoke: bool,
+    pub was_heard: bool,
     /// Epoch of the session to resume. There was no startup: the session ended with the lease of the node, but the
     /// connection stayed open. The change is refused if the agent had another session since.
     #[n(4)]
@@ -90,7 +90,7 @@ pub enum CloseCause {
 pub struct RecordLiveness {
     /// One item for each agent that sent a message.
     #[n(0)]
-    pub sightings: Vec<LivenessUpdate>,
+    pub updates: Vec<LivenessUpdate>,
     /// Startups that the node refused. It is `None` in entries of versions that did not report them.
     #[n(1)]
     pub refused: Option<Vec<RefusedStartup>>,
@@ -102,13 +102,13 @@ pub struct RefusedStartup {
     /// The agent.
     #[n(0)]
     pub agent: AgentId,
-    /// [`StatusCode::TooNew`] or [`StatusCode::NoVersion`]. It is [`StatusCode::None`] if `rival` is set.
+    /// [`StatusCode::TooNew`] or [`StatusCode::NoVersion`]. It is [`StatusCode::None`] if `conflict_address` is set.
     #[n(1)]
     pub code: StatusCode,
     /// Address and port of the sender, if it was refused because another machine uses the agent's key. It needs
     /// [`FeatureLevel::WAZUH_COMPATIBILITY`](crate::FeatureLevel::WAZUH_COMPATIBILITY).
     #[n(2)]
-    pub rival: Option<ShortText>,
+    pub conflict_address: Option<ShortText>,
 }
 
 /// Liveness and information of one agent.

@@ -6,7 +6,7 @@ use crate::base::{Epoch, Refusal};
 
 /// Result for one session.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
-pub enum SessionAnswer {
+pub enum SessionOutcome {
     /// The session was opened with this epoch.
     #[n(0)]
     Opened(#[n(0)] Epoch),

@@ -24,14 +24,14 @@ fn a_restored_state_goes_on_like_the_one_it_was_taken_from() {
     script.node(1);
     script.connected(1);
     script.issue(CommandKind::Restart, Selector::All).expect("an agent is active");
-    let former = FormerNode { id: crate::testing::node(9), disk: Some([9; 16]) };
-    script.control.retire_nodes(script.control.index().next(), [former]);
+    let previous = RemovedNode { id: crate::testing::node(9), disk: Some([9; 16]) };
+    script.control.retire_nodes(script.control.index().next(), [previous]);
     let mut other = script.clone();
     other.control = restored(&script.control);
     assert_eq!(bytes(&other.control), bytes(&script.control));
     assert_eq!(other.control.next_due(), script.control.next_due());
     assert_eq!(other.control.commands.stats(), script.control.commands.stats());
-    assert!(other.control.is_former(former.id));
+    assert!(other.control.is_removed_node(previous.id));
     for script in [&mut script, &mut other] {
         script.pass(3_600_000);
     }
@@ -69,13 +69,13 @@ fn a_snapshot_from_before_there_were_roles_makes_its_users_administrators() {
 
 #[test]
 fn records_of_before_the_security_hardening_are_read_and_written_as_they_were() {
-    let former = FormerNode { id: crate::testing::node(9), disk: Some([7; 16]) };
+    let previous = RemovedNode { id: crate::testing::node(9), disk: Some([7; 16]) };
     let bytes = [&[0x82, 0x11, 0x81, 0x82, 0x09, 0x50][..], &[7; 16]].concat();
-    assert_eq!(Record::FormerNode(former).to_bytes(), bytes);
-    assert!(matches!(Record::from_bytes(&bytes), Ok(Record::FormerNode(read)) if read == former));
-    let barred = FormerNode { disk: None, ..former };
-    let read = Record::from_bytes(&Record::FormerNode(barred).to_bytes());
-    assert!(matches!(read, Ok(Record::FormerNode(read)) if read == barred));
+    assert_eq!(Record::RemovedNode(previous).to_bytes(), bytes);
+    assert!(matches!(Record::from_bytes(&bytes), Ok(Record::RemovedNode(read)) if read == previous));
+    let barred = RemovedNode { disk: None, ..previous };
+    let read = Record::from_bytes(&Record::RemovedNode(barred).to_bytes());
+    assert!(matches!(read, Ok(Record::RemovedNode(read)) if read == barred));
     let head = Script::initialized().control.records().next().expect("the head").to_bytes();
     assert_eq!(head[..4], [0x82, 0x00, 0x81, 0x85], "five fields while the first signing key is in use");
 }

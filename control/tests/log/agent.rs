@@ -21,14 +21,14 @@ pub(crate) enum Downward {
 pub(crate) struct Attempt {
     pub(crate) command: CommandId,
     pub(crate) number: u32,
-    pub(crate) form: MessageFormat,
+    pub(crate) format: MessageFormat,
     /// Time of the agent's first keepalive after this message was written.
     awake_at: Option<Timestamp>,
 }
 
 impl Attempt {
-    pub(crate) const fn new(command: CommandId, number: u32, form: MessageFormat) -> Self {
-        Self { command, number, form, awake_at: None }
+    pub(crate) const fn new(command: CommandId, number: u32, format: MessageFormat) -> Self {
+        Self { command, number, format, awake_at: None }
     }
 }
 
@@ -64,7 +64,7 @@ enum Cause {
 /// A machine with an agent. Each restart creates a new process.
 pub(crate) struct RealAgent {
     pub(crate) condition: Condition,
-    pub(crate) said_started: bool,
+    pub(crate) reported_start: bool,
     pub(crate) sent_keepalive: bool,
     /// Number of the last message. It continues in the next process.
     pub(crate) number: u64,
@@ -80,7 +80,7 @@ impl RealAgent {
             Condition { is_response_off: false, lacks_ar_conf: false, is_reloading: false, is_locked: false };
         Self {
             condition,
-            said_started: false,
+            reported_start: false,
             sent_keepalive: false,
             number: 100,
             counted: 0,
@@ -94,7 +94,7 @@ impl RealAgent {
     }
 
     /// Sends another message.
-    pub(crate) fn say(&mut self) {
+    pub(crate) fn send(&mut self) {
         self.number += 1;
         self.counted += 1;
     }
@@ -102,7 +102,7 @@ impl RealAgent {
     /// Replies to a request for the state of the process.
     pub(crate) fn state(&mut self) -> ProcessState {
         let counted = self.counted;
-        self.say();
+        self.send();
         let first = MessageCounter::new(self.number - counted);
         let numbers = Some(ProcessNumbers { first, reply: MessageCounter::new(self.number) });
         ProcessState { has_sent_keepalive: self.sent_keepalive, numbers }
@@ -111,7 +111,7 @@ impl RealAgent {
     /// Reads a command.
     pub(crate) fn read(&mut self, attempt: Attempt) -> Option<Reply> {
         let Condition { is_response_off, lacks_ar_conf, is_reloading, is_locked } = self.condition;
-        let (has_effect, reply) = match attempt.form {
+        let (has_effect, reply) = match attempt.format {
             MessageFormat::ComRestart if is_reloading => (false, Some(Reply::Err)),
             MessageFormat::ComRestart => (!is_locked, Some(Reply::Ok)),
             MessageFormat::ExecdJson | MessageFormat::ExecdText => {
@@ -154,7 +154,7 @@ impl RealAgent {
         }
         if is_free {
             self.sent_keepalive = true;
-            self.say();
+            self.send();
         }
         is_free
     }
@@ -163,8 +163,8 @@ impl RealAgent {
     /// caused it.
     pub(crate) fn restart(&mut self) -> Option<Option<CommandId>> {
         let cause = self.received.pop_front()?;
-        self.say(); // its shutdown
-        (self.said_started, self.sent_keepalive, self.counted) = (false, false, 0);
+        self.send(); // its shutdown
+        (self.reported_start, self.sent_keepalive, self.counted) = (false, false, 0);
         Some(match cause {
             Cause::Attempt(attempt) => Some(attempt.command),
             Cause::Files => None,

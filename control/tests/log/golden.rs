@@ -41,7 +41,7 @@ fn web() -> GroupName {
 
 fn receipts() -> Change {
     let evidence = [
-        Evidence::Answered,
+        Evidence::Replied,
         Evidence::Refused(label("Connection refused")),
         Evidence::Started,
         Evidence::State(ProcessState { has_sent_keepalive: true, numbers: None }),
@@ -63,7 +63,7 @@ fn numbered_startup() -> Change {
         agent: AgentId::new(7),
         peer: label("10.0.0.5:40000"),
         version: None,
-        spoke: false,
+        was_heard: false,
         resume: None,
         startup_at: Some(LogIndex::new(40)),
         counter: Some(MessageCounter::new(170_010_042)),
@@ -75,7 +75,7 @@ fn numbered_startup() -> Change {
 /// Returns changes with the number of the attempt, which newer gateways send.
 fn numbered_attempt() -> [Change; 2] {
     let (agent, epoch, command) = (AgentId::new(7), Epoch::new(3), CommandId::new(41));
-    let receipt = Receipt { agent, epoch, command: Some(command), evidence: Evidence::Answered, attempt: Some(2) };
+    let receipt = Receipt { agent, epoch, command: Some(command), evidence: Evidence::Replied, attempt: Some(2) };
     [
         Change::MarkSent(MarkSent { sends: vec![Send { agent, epoch, command, attempt: Some(2), heard: None }] }),
         Change::Receipts(Receipts { receipts: vec![receipt] }),
@@ -109,7 +109,7 @@ fn triggered_response() -> Change {
     let program = ActiveResponse { command, arguments: vec![], alert: None };
     let agent = AgentId::new(7);
     let message = TriggeredMessage { agent: Some(agent), payload: b"#!-execd {}".to_vec() };
-    let triggered = TriggeredResponse { form: Some(MessageFormat::ExecdJson), messages: vec![message] };
+    let triggered = TriggeredResponse { format: Some(MessageFormat::ExecdJson), messages: vec![message] };
     let daemon = UserName::of_analysis_daemon(&"node-2".parse().expect("valid"));
     Change::IssueCommand(IssueCommand {
         active_response: Some(Shared::new(program)),
@@ -135,9 +135,9 @@ fn rollout() -> [Change; 2] {
         deadline: Timestamp::from_millis(1_700_003_600_000),
         offline: Offline::Wait,
     };
-    let order = IssueCommand::new(CommandKind::Restart, groups, issuer, Millis::from_secs(120));
-    let steer = ControlRollout { command: CommandId::new(41), steering: RolloutAction::Resume };
-    [Change::RollOut(RollOut { order, plan }), Change::ControlRollout(steer)]
+    let issue = IssueCommand::new(CommandKind::Restart, groups, issuer, Millis::from_secs(120));
+    let request = ControlRollout { command: CommandId::new(41), action: RolloutAction::Resume };
+    [Change::RollOut(RollOut { issue, plan }), Change::ControlRollout(request)]
 }
 
 /// Returns an enrollment as a gateway proposes it.
@@ -150,7 +150,7 @@ fn enrollment() -> EnrollAgent {
         registered_from: Some(label("10.0.0.5")),
         force: Force::enrollment_default(),
         key_hash: Some(label("555884dca659ba9efc7e832888d58bc90507b730")),
-        asked_at: Some(LogIndex::new(40)),
+        requested_at: Some(LogIndex::new(40)),
         id: None,
         keeps_registration: None,
     }
@@ -277,7 +277,7 @@ fn changes() -> Vec<Change> {
     let some = || AgentSet::Only(vec![agent]);
     let [send, receipt] = numbered_attempt();
     let [respond, written] = active_response();
-    let [roll_out, steer] = rollout();
+    let [roll_out, request] = rollout();
     let [upgrade, upgrade_by_file, upgraded] = upgrades();
     let mut changes = vec![
         Change::Tick,
@@ -304,7 +304,7 @@ fn changes() -> Vec<Change> {
             registered_from: Some(label("10.0.0.5")),
             force: Force::enrollment_default(),
             key_hash: None,
-            asked_at: None,
+            requested_at: None,
             id: None,
             keeps_registration: None,
         }),
@@ -320,7 +320,7 @@ fn changes() -> Vec<Change> {
                 agent,
                 peer: label("10.0.0.5:40000"),
                 version: Some(label("Wazuh v4.14.7")),
-                spoke: true,
+                was_heard: true,
                 resume: Some(epoch),
                 startup_at: None,
                 counter: None,
@@ -333,7 +333,7 @@ fn changes() -> Vec<Change> {
             ],
         }),
         Change::RecordLiveness(RecordLiveness {
-            sightings: vec![LivenessUpdate {
+            updates: vec![LivenessUpdate {
                 agent,
                 epoch,
                 keepalive_at: Some(Timestamp::from_millis(1_700_000_000_000)),
@@ -372,8 +372,8 @@ fn changes() -> Vec<Change> {
         Change::EnrollAgent(enrollment()),
         Change::EnrollAgents(EnrollAgents { enrollments: vec![enrollment(), enrollment()] }),
         Change::RecordLiveness(RecordLiveness {
-            sightings: Vec::new(),
-            refused: Some(vec![RefusedStartup { agent, code: StatusCode::TooNew, rival: None }]),
+            updates: Vec::new(),
+            refused: Some(vec![RefusedStartup { agent, code: StatusCode::TooNew, conflict_address: None }]),
         }),
         Change::ImportAgents(import_of_agents(None)),
         Change::PutGroupFile(file()),
@@ -382,10 +382,10 @@ fn changes() -> Vec<Change> {
         receipt,
         respond,
         written,
-        Change::EnrollAgent(EnrollAgent { id: Some(agent), asked_at: None, ..enrollment() }),
+        Change::EnrollAgent(EnrollAgent { id: Some(agent), requested_at: None, ..enrollment() }),
         roll_out,
-        steer.clone(),
-        steer.with_idempotency_key(IdempotencyKey::of("deploy-7"), 7),
+        request.clone(),
+        request.with_idempotency_key(IdempotencyKey::of("deploy-7"), 7),
         upgrade,
         upgrade_by_file,
         upgraded,

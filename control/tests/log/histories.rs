@@ -1,8 +1,8 @@
 //! Tests with random histories: for all changes in all orders, the invariants hold and replicas agree.
 
 use crate::notifications::notification_change;
-use crate::rights::security_change;
-use crate::rollouts::{Bounds, bounds, steering};
+use crate::permissions::security_change;
+use crate::rollouts::{Bounds, bounds, rollout_action};
 use crate::ruleset::{RulesetStep, ruleset_change, ruleset_step};
 use crate::support::{LEASE, Log, by_snapshot, bytes};
 use muster_control::{
@@ -47,18 +47,18 @@ pub(crate) enum Step {
     Rename { agent: u8, name: u8 },
     Approve { agent: u8, valid_for: u64 },
     Retain { group: Option<u8>, limit: u64 },
-    Open { agent: u8, node: u64, spoke: bool },
+    Open { agent: u8, node: u64, was_heard: bool },
     Resume { agent: u8, node: u64, behind: u64 },
     Close { agent: u8, behind: u64, cause: CloseCause },
     Seen { agent: u8, behind: u64, keepalive: bool, version: Option<u8> },
-    RefuseStartup { agent: u8, code: StatusCode, has_rival: bool },
+    RefuseStartup { agent: u8, code: StatusCode, has_conflict: bool },
     Poll { agent: u8, kind: PollKind, ago: u64 },
     EnrollHttps { name: u8, with_secret_of: Option<u8>, with_token: Option<u8>, behind: u64 },
     CreateToken { id: u8, valid_for: u64, max_uses: Option<u32> },
     RevokeToken(u8),
     Issue { kind: CommandKind, to: Option<Vec<u8>>, plan: Option<Bounds>, key: Option<u8> },
     Trigger { to: Option<Vec<u8>>, restarts: bool },
-    Steer { command: usize, steering: RolloutAction },
+    ControlRollout { command: usize, action: RolloutAction },
     Send { agent: u8, behind: u64, command: u8 },
     Receipt { agent: u8, behind: u64, command: u8, evidence: Evidence },
     CreateGroup(u8),
@@ -84,7 +84,7 @@ pub(crate) enum Step {
 
 fn evidence() -> impl Strategy<Value = Evidence> {
     prop_oneof![
-        Just(Evidence::Answered),
+        Just(Evidence::Replied),
         Just(Evidence::Refused(ShortText::truncated("Connection refused"))),
         Just(Evidence::Started),
         (any::<bool>(), proptest::option::of(0..3_u64)).prop_map(|(has_sent_keepalive, first)| {
@@ -140,13 +140,13 @@ pub(crate) fn step() -> impl Strategy<Value = Step> {
         1 => (agent(), 0..8_u8).prop_map(|(agent, name)| Step::Rename { agent, name }),
         1 => (agent(), 0..200_000_u64).prop_map(|(agent, valid_for)| Step::Approve { agent, valid_for }),
         1 => (proptest::option::of(0..3_u8), 0..200_000_u64).prop_map(|(group, limit)| Step::Retain { group, limit }),
-        8 => (agent(), node(), any::<bool>()).prop_map(|(agent, node, spoke)| Step::Open { agent, node, spoke }),
+        8 => (agent(), node(), any::<bool>()).prop_map(|(agent, node, was_heard)| Step::Open { agent, node, was_heard }),
         2 => (agent(), node(), behind()).prop_map(|(agent, node, behind)| Step::Resume { agent, node, behind }),
         2 => (agent(), behind(), cause).prop_map(|(agent, behind, cause)| Step::Close { agent, behind, cause }),
         8 => (agent(), behind(), any::<bool>(), version)
             .prop_map(|(agent, behind, keepalive, version)| Step::Seen { agent, behind, keepalive, version }),
         1 => (agent(), code, any::<bool>())
-            .prop_map(|(agent, code, has_rival)| Step::RefuseStartup { agent, code, has_rival }),
+            .prop_map(|(agent, code, has_conflict)| Step::RefuseStartup { agent, code, has_conflict }),
         4 => (agent(), poll_kind, prop_oneof![3 => Just(0_u64), 1 => 0..60_000_u64])
             .prop_map(|(agent, kind, ago)| Step::Poll { agent, kind, ago }),
         3 => (0..5_u8, proptest::option::of(agent()), proptest::option::of(0..2_u8), behind()).prop_map(
@@ -158,7 +158,7 @@ pub(crate) fn step() -> impl Strategy<Value = Step> {
         4 => (kind(), to, proptest::option::of(bounds()), proptest::option::of(0..4_u8))
             .prop_map(|(kind, to, plan, key)| Step::Issue { kind, to, plan, key }),
         2 => (triggered_to, any::<bool>()).prop_map(|(to, restarts)| Step::Trigger { to, restarts }),
-        1 => (0..4_usize, steering()).prop_map(|(command, steering)| Step::Steer { command, steering }),
+        1 => (0..4_usize, rollout_action()).prop_map(|(command, action)| Step::ControlRollout { command, action }),
         8 => (agent(), behind(), 0..8_u8).prop_map(|(agent, behind, command)| Step::Send { agent, behind, command }),
         8 => (agent(), behind(), 0..8_u8, evidence())
             .prop_map(|(agent, behind, command, evidence)| Step::Receipt { agent, behind, command, evidence }),
@@ -243,7 +243,7 @@ fn triggered(log: &Log, to: Option<&[u8]>, restarts: bool) -> IssueCommand {
     let selector = agents.map_or(Selector::All, Selector::Agents);
     IssueCommand {
         active_response: Some(Shared::new(program)),
-        triggered: Some(Shared::new(TriggeredResponse { form: Some(MessageFormat::ExecdJson), messages })),
+        triggered: Some(Shared::new(TriggeredResponse { format: Some(MessageFormat::ExecdJson), messages })),
         ..IssueCommand::new(CommandKind::ActiveResponse, selector, Some(daemon), Millis::from_secs(30))
     }
 }
@@ -319,10 +319,13 @@ pub(crate) fn change_of(log: &mut Log, step: &Step) -> Option<Change> {
             Change::EnrollAgent(EnrollAgent { id, ..enrollment(name, force) }).with_author(author(log))
         }
         Step::EnrollMany { names, force, behind } => {
-            let asked_at = Some(LogIndex::new(log.control.index().get().saturating_sub(behind)));
+            let requested_at = Some(LogIndex::new(log.control.index().get().saturating_sub(behind)));
             let registered_from = Some(ShortText::truncated("10.0.0.5"));
-            let one =
-                |name| EnrollAgent { asked_at, registered_from: registered_from.clone(), ..enrollment(name, force) };
+            let one = |name| EnrollAgent {
+                requested_at,
+                registered_from: registered_from.clone(),
+                ..enrollment(name, force)
+            };
             Change::EnrollAgents(EnrollAgents { enrollments: names.into_iter().map(one).collect() })
         }
         Step::Remove(pick) => Change::RemoveAgents(RemoveAgents {
@@ -345,7 +348,7 @@ pub(crate) fn change_of(log: &mut Log, step: &Step) -> Option<Change> {
             never_connected_for: Some(Millis::new(limit)),
             max_percent: 100,
         })),
-        Step::Open { agent, node, spoke } => open(log, agent, node, spoke, None),
+        Step::Open { agent, node, was_heard } => open(log, agent, node, was_heard, None),
         Step::Resume { agent, node, behind } => {
             let old = epoch(&log.control, id(&log.control, agent), behind);
             open(log, agent, node, true, Some(old))
@@ -362,12 +365,12 @@ pub(crate) fn change_of(log: &mut Log, step: &Step) -> Option<Change> {
             let uname = Some(ShortText::truncated("Linux |web-01 |6.1"));
             let report = version.map(|version| AgentInfo { version: Some(version), uname, ..AgentInfo::default() });
             let liveness = LivenessUpdate { agent, epoch, keepalive_at: keepalive.then_some(log.now), report };
-            Change::RecordLiveness(RecordLiveness { sightings: vec![liveness], refused: None })
+            Change::RecordLiveness(RecordLiveness { updates: vec![liveness], refused: None })
         }
-        Step::RefuseStartup { agent, code, has_rival } => {
-            let rival = has_rival.then(|| ShortText::truncated("127.0.0.2:40000"));
-            let refused = Some(vec![RefusedStartup { agent: id(&log.control, agent), code, rival }]);
-            Change::RecordLiveness(RecordLiveness { sightings: Vec::new(), refused })
+        Step::RefuseStartup { agent, code, has_conflict } => {
+            let conflict_address = has_conflict.then(|| ShortText::truncated("127.0.0.2:40000"));
+            let refused = Some(vec![RefusedStartup { agent: id(&log.control, agent), code, conflict_address }]);
+            Change::RecordLiveness(RecordLiveness { updates: Vec::new(), refused })
         }
         Step::Poll { agent, kind, ago } => {
             if log.control.feature_level() < FeatureLevel::FLEET_MAINTENANCE {
@@ -382,9 +385,9 @@ pub(crate) fn change_of(log: &mut Log, step: &Step) -> Option<Change> {
             Change::RecordPolls(RecordPolls { polls: vec![poll] })
         }
         Step::EnrollHttps { name, with_secret_of, with_token, behind } => {
-            let asked_at = Some(LogIndex::new(log.control.index().get().saturating_sub(behind)));
+            let requested_at = Some(LogIndex::new(log.control.index().get().saturating_sub(behind)));
             let registered_from = Some(ShortText::truncated("10.0.0.5"));
-            let enroll = EnrollAgent { asked_at, registered_from, ..enrollment(name, true) };
+            let enroll = EnrollAgent { requested_at, registered_from, ..enrollment(name, true) };
             let credential = match (with_secret_of, with_token) {
                 (Some(agent), _) => {
                     let agent = id(&log.control, agent);
@@ -412,10 +415,10 @@ pub(crate) fn change_of(log: &mut Log, step: &Step) -> Option<Change> {
             let issue = IssueCommand::new(kind, selector, None, SEND_WITHIN);
             let active_response = (kind == CommandKind::ActiveResponse).then(response);
             let upgrade = (kind == CommandKind::Upgrade).then(upgrade);
-            let order = IssueCommand { active_response, upgrade, ..issue };
+            let issue = IssueCommand { active_response, upgrade, ..issue };
             let change = match plan {
-                None => Change::IssueCommand(order),
-                Some(bounds) => Change::RollOut(RollOut { order, plan: bounds.plan(log) }),
+                None => Change::IssueCommand(issue),
+                Some(bounds) => Change::RollOut(RollOut { issue, plan: bounds.plan(log) }),
             };
             match key {
                 None => change,
@@ -424,9 +427,9 @@ pub(crate) fn change_of(log: &mut Log, step: &Step) -> Option<Change> {
                     .with_author(author(log)),
             }
         }
-        Step::Steer { command, steering } => {
+        Step::ControlRollout { command, action } => {
             let picked = log.control.commands().rev().nth(command).map(|command| command.head.id);
-            Change::ControlRollout(ControlRollout { command: picked.unwrap_or_default(), steering })
+            Change::ControlRollout(ControlRollout { command: picked.unwrap_or_default(), action })
         }
         Step::Send { agent, behind, command: pick } => {
             let agent = id(&log.control, agent);
@@ -486,11 +489,11 @@ pub(crate) fn change_of(log: &mut Log, step: &Step) -> Option<Change> {
             let agent = id(&log.control, agent);
             let epoch = epoch(&log.control, agent, 0);
             let groups = log.control.agents().get(agent).map(|agent| agent.groups.clone()).unwrap_or_default();
-            let checksum = log.control.bundle(&groups).filter(|_| is_right).map(|bundle| bundle.sum().to_string());
+            let checksum = log.control.bundle(&groups).filter(|_| is_right).map(|bundle| bundle.checksum().to_string());
             let merged_sum = Some(ShortText::truncated(checksum.as_deref().unwrap_or("x")));
             let report = Some(AgentInfo { merged_sum, ..AgentInfo::default() });
             Change::RecordLiveness(RecordLiveness {
-                sightings: vec![LivenessUpdate { agent, epoch, keepalive_at: None, report }],
+                updates: vec![LivenessUpdate { agent, epoch, keepalive_at: None, report }],
                 refused: None,
             })
         }
@@ -520,7 +523,7 @@ fn enrollment(name: u8, force: bool) -> EnrollAgent {
     }
 }
 
-fn open(log: &Log, agent: u8, node: u64, spoke: bool, resume: Option<Epoch>) -> Change {
+fn open(log: &Log, agent: u8, node: u64, was_heard: bool, resume: Option<Epoch>) -> Change {
     Change::OpenSessions(OpenSessions {
         node: NodeId::new(node),
         generation: Generation::new(log.generations.get(&node).copied().unwrap_or(1)),
@@ -528,7 +531,7 @@ fn open(log: &Log, agent: u8, node: u64, spoke: bool, resume: Option<Epoch>) -> 
             agent: id(&log.control, agent),
             peer: ShortText::truncated("127.0.0.1:40000"),
             version: None,
-            spoke,
+            was_heard,
             resume,
             startup_at: Some(log.control.index()),
             counter: None,
@@ -570,42 +573,6 @@ fn import(log: &Log, ids: &[u8], (removed, further): (u8, u8), past: bool, skip_
 proptest! {
     #![proptest_config(ProptestConfig { cases: 192, ..ProptestConfig::default() })]
 
-    /// Checks the invariants of `support` after each entry. Replicas that replay the log or start from a snapshot
-    /// agree.
-    #[test]
-    fn replicas_agree_and_invariants_hold(steps in proptest::collection::vec(step(), 1..160), cut in 0..160_usize) {
-        let mut log = Log::new();
-        initialize(&mut log);
-        for node in 1..4 {
-            log.renew(node);
-        }
-        for name in 0..3 {
-            take(&mut log, &Step::Enroll { name, force: false });
-            take(&mut log, &Step::Open { agent: name, node: u64::from(name) % 3 + 1, spoke: true });
-        }
-        let mut snapshot = None;
-        for (number, step) in steps.iter().enumerate() {
-            take(&mut log, step);
-            if number == cut {
-                snapshot = Some((by_snapshot(&log.control), log.entries.len()));
-            }
-        }
-        let mut replayed = Control::default();
-        for entry in &log.entries {
-            replayed.apply(entry);
-        }
-        prop_assert_eq!(bytes(&replayed), bytes(&log.control));
-        if let Some((mut late, from)) = snapshot {
-            for entry in &log.entries[from..] {
-                late.apply(entry);
-            }
-            prop_assert_eq!(bytes(&late), bytes(&log.control));
-            prop_assert_eq!(late.agents().counters(), log.control.agents().counters());
-            prop_assert_eq!(late.synced(), log.control.synced());
-            prop_assert_eq!(late.next_due(), log.control.next_due());
-        }
-    }
-
     /// In every history, all deliveries end in time: 300 s until the command expires, 120 s for evidence, 30 s until
     /// the fallback is sent, and 120 s for its evidence. The agents stay connected and use all send permits, which
     /// takes the longest time.
@@ -617,14 +584,14 @@ proptest! {
         }
         for name in 0..3 {
             take(&mut log, &Step::Enroll { name, force: false });
-            take(&mut log, &Step::Open { agent: name, node: 1, spoke: true });
+            take(&mut log, &Step::Open { agent: name, node: 1, was_heard: true });
         }
         steps.iter().for_each(|step| take(&mut log, step));
         for node in 1..4 {
             log.renew(node);
         }
         for agent in 0..6 {
-            take(&mut log, &Step::Open { agent, node: 1, spoke: true });
+            take(&mut log, &Step::Open { agent, node: 1, was_heard: true });
         }
         let duration = LEASE.get() / 2;
         let rounds = TEN_MINUTES.get() / duration;
@@ -655,5 +622,49 @@ proptest! {
         let before = bytes(&held);
         rest.iter().for_each(|step| take(&mut log, step));
         prop_assert_eq!(bytes(&held), before);
+    }
+}
+
+mod slow {
+    use super::*;
+
+    proptest! {
+        #![proptest_config(ProptestConfig { cases: 192, ..ProptestConfig::default() })]
+
+        /// Checks the invariants of `support` after each entry. Replicas that replay the log or start from a snapshot
+        /// agree.
+        #[test]
+        fn replicas_agree_and_invariants_hold(steps in proptest::collection::vec(step(), 1..160), cut in 0..160_usize) {
+            let mut log = Log::new();
+            initialize(&mut log);
+            for node in 1..4 {
+                log.renew(node);
+            }
+            for name in 0..3 {
+                take(&mut log, &Step::Enroll { name, force: false });
+                take(&mut log, &Step::Open { agent: name, node: u64::from(name) % 3 + 1, was_heard: true });
+            }
+            let mut snapshot = None;
+            for (number, step) in steps.iter().enumerate() {
+                take(&mut log, step);
+                if number == cut {
+                    snapshot = Some((by_snapshot(&log.control), log.entries.len()));
+                }
+            }
+            let mut replayed = Control::default();
+            for entry in &log.entries {
+                replayed.apply(entry);
+            }
+            prop_assert_eq!(bytes(&replayed), bytes(&log.control));
+            if let Some((mut late, from)) = snapshot {
+                for entry in &log.entries[from..] {
+                    late.apply(entry);
+                }
+                prop_assert_eq!(bytes(&late), bytes(&log.control));
+                prop_assert_eq!(late.agents().counters(), log.control.agents().counters());
+                prop_assert_eq!(late.synced(), log.control.synced());
+                prop_assert_eq!(late.next_due(), log.control.next_due());
+            }
+        }
     }
 }

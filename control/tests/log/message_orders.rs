@@ -5,7 +5,7 @@ use crate::support::Log;
 use muster_control::{
     AgentId, AgentInfo, Change, ChangeId, CloseCause, CloseSession, CloseSessions, Control, EndCause, EnrollAgent,
     Entry, Epoch, Event, FeatureLevel, Generation, LivenessUpdate, LogIndex, MessageCounter, NodeId, OpenSession,
-    OpenSessions, Outcome, RecordLiveness, SessionAnswer, ShortText, Status, Timestamp,
+    OpenSessions, Outcome, RecordLiveness, SessionOutcome, ShortText, Status, Timestamp,
 };
 
 const AGENT: AgentId = AgentId::new(1);
@@ -46,7 +46,7 @@ struct World {
     connections: Vec<Connection>,
     /// Messages that the log has, in order.
     arrived: Vec<Message>,
-    on_its_way: Vec<Message>,
+    in_transit: Vec<Message>,
     /// Node to which the agent reconnects.
     returns_to: NodeId,
     /// Whether the openings contain the message numbers of the startups.
@@ -60,7 +60,7 @@ impl World {
         world.is_numbered = true;
         let (index, change_id) = (world.control.index().next(), ChangeId::new([2; 16]));
         let change = Change::RaiseLevel(FeatureLevel::WAZUH_COMPATIBILITY);
-        world.control.apply(&Entry { index, stamp: world.now, change_id, fingerprint: 0, change });
+        world.control.apply(&Entry { index, timestamp: world.now, change_id, fingerprint: 0, change });
         world
     }
 
@@ -77,15 +77,15 @@ impl World {
             now: log.now,
             connections: Vec::new(),
             arrived: Vec::new(),
-            on_its_way: Vec::new(),
+            in_transit: Vec::new(),
             returns_to: NodeId::new(returns_to),
             is_numbered: false,
         };
-        for (former, node) in nodes.iter().enumerate() {
+        for (previous, node) in nodes.iter().enumerate() {
             world.connect(NodeId::new(*node));
-            if former + 1 < nodes.len() {
-                let cause = if former % 2 == 0 { CloseCause::Silent } else { CloseCause::Shutdown };
-                world.on_its_way.push(Message::Closed(former, cause));
+            if previous + 1 < nodes.len() {
+                let cause = if previous % 2 == 0 { CloseCause::Silent } else { CloseCause::Shutdown };
+                world.in_transit.push(Message::Closed(previous, cause));
             }
         }
         world
@@ -94,7 +94,7 @@ impl World {
     fn connect(&mut self, node: NodeId) {
         let connection = self.connections.len();
         self.connections.push(Connection { node, epoch: None, startup_at: self.control.index() });
-        self.on_its_way.extend([Message::Open(connection), Message::Heard(connection)]);
+        self.in_transit.extend([Message::Open(connection), Message::Heard(connection)]);
     }
 
     /// An update follows the opening of its session, because it contains the epoch.
@@ -106,13 +106,13 @@ impl World {
     }
 
     fn arrive(&mut self, place: usize) {
-        let message = self.on_its_way.remove(place);
+        let message = self.in_transit.remove(place);
         self.arrived.push(message);
         let index = self.control.index().next();
         let mut id = [1; 16];
         id[..8].copy_from_slice(&index.get().to_be_bytes());
         let (change_id, change) = (ChangeId::new(id), self.change(message));
-        let applied = self.control.apply(&Entry { index, stamp: self.now, change_id, fingerprint: 0, change });
+        let applied = self.control.apply(&Entry { index, timestamp: self.now, change_id, fingerprint: 0, change });
         assert!(!matches!(applied.outcome, Outcome::Refused(_)), "{:?}", self.arrived);
         for event in applied.events {
             if let Event::SessionEnded { node, epoch, cause: EndCause::Superseded, .. } = event {
@@ -121,10 +121,10 @@ impl World {
         }
         if let (Message::Open(connection), Outcome::Sessions(results)) = (message, applied.outcome) {
             match results[..] {
-                [SessionAnswer::Opened(epoch)] => self.connections[connection].epoch = Some(epoch),
+                [SessionOutcome::Opened(epoch)] => self.connections[connection].epoch = Some(epoch),
                 // The node closes the connection, which the agent has left.
-                [SessionAnswer::Refused(_)] if self.is_numbered && connection + 1 < self.connections.len() => {
-                    self.on_its_way.retain(|message| message.connection() != connection);
+                [SessionOutcome::Refused(_)] if self.is_numbered && connection + 1 < self.connections.len() => {
+                    self.in_transit.retain(|message| message.connection() != connection);
                 }
                 _ => panic!("{results:?} to {:?}", self.arrived),
             }
@@ -151,7 +151,7 @@ impl World {
                     agent: AGENT,
                     peer,
                     version: None,
-                    spoke: false,
+                    was_heard: false,
                     resume: None,
                     startup_at: self.is_numbered.then_some(self.connections[connection].startup_at),
                     counter: self.is_numbered.then(|| number(connection)),
@@ -163,7 +163,7 @@ impl World {
                 let report = Some(AgentInfo { version: Some(version(connection)), ..AgentInfo::default() });
                 let epoch = epoch(connection);
                 let liveness = LivenessUpdate { agent: AGENT, epoch, keepalive_at: None, report };
-                Change::RecordLiveness(RecordLiveness { sightings: vec![liveness], refused: None })
+                Change::RecordLiveness(RecordLiveness { updates: vec![liveness], refused: None })
             }
             Message::Closed(connection, cause) => {
                 let close = CloseSession { agent: AGENT, epoch: epoch(connection), cause };
@@ -194,12 +194,12 @@ fn version(connection: usize) -> ShortText {
 /// Delivers the messages in every order that `may_be_next` allows, and checks each result. Returns the number of
 /// orders.
 fn each_order(world: &World, may_be_next: &impl Fn(&World, Message) -> bool) -> u64 {
-    if world.on_its_way.is_empty() {
+    if world.in_transit.is_empty() {
         world.judge();
         return 1;
     }
     let mut orders = 0;
-    for (place, message) in world.on_its_way.iter().enumerate() {
+    for (place, message) in world.in_transit.iter().enumerate() {
         if world.may_arrive(*message) && may_be_next(world, *message) {
             let mut next = world.clone();
             next.arrive(place);
@@ -213,7 +213,7 @@ fn each_order(world: &World, may_be_next: &impl Fn(&World, Message) -> bool) -> 
 #[test]
 fn no_late_statement_wins_in_any_order() {
     let is_in_order = |world: &World, message| match message {
-        Message::Open(connection) => world.connections[..connection].iter().all(|former| former.epoch.is_some()),
+        Message::Open(connection) => world.connections[..connection].iter().all(|previous| previous.epoch.is_some()),
         Message::Heard(_) | Message::Closed(..) => true,
     };
     let orders = each_order(&World::new(&[1, 2, 1, 3], 2), &is_in_order);

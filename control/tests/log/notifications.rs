@@ -19,13 +19,18 @@ pub(crate) fn notification_change(control: &Control, pick: u8, object: u64, is_l
             let (title, detail, examples) = (label("lost"), label(""), vec![label("node")]);
             let text = NotificationText { kind, is_critical: is_late, title, detail, count: 1, examples };
             NotifyChange::Report(ReportConditions {
-                seen,
+                revision: seen,
                 notification: Some(NewNotification { text: Shared::new(text), receivers: vec![label("ops")] }),
                 reported: vec![ReportedCondition { key, occurrence: at.as_millis() }],
                 ended: vec![],
             })
         }
-        1 => NotifyChange::Report(ReportConditions { seen, notification: None, reported: vec![], ended: vec![key] }),
+        1 => NotifyChange::Report(ReportConditions {
+            revision: seen,
+            notification: None,
+            reported: vec![],
+            ended: vec![key],
+        }),
         2 => {
             let sent = control.notifications().iter().map(|known| known.id).collect();
             let failure = is_late.then(|| ReceiverFailure { since: at, error: label("timeout") });

@@ -7,7 +7,7 @@ use muster_control::{
     AgentId, Change, CloseCause, CloseSession, CloseSessions, CommandId, CommandKind, Dispatch, EnrollAgent, Epoch,
     Event, Evidence, FeatureLevel, Generation, IssueCommand, LivenessUpdate, LogIndex, MarkSent, MessageCounter,
     Millis, NodeId, OpenSession, OpenSessions, Outcome, Reason, Receipt, Receipts, RecordLiveness, Selector, Send,
-    SessionAnswer, ShortText, Stage, Timestamp,
+    SessionOutcome, ShortText, Stage, Timestamp,
 };
 use proptest::prelude::*;
 
@@ -82,7 +82,7 @@ enum Step {
     Read { reply_lost: bool, heard: bool },
     KeepAlive,
     Commit { node: u64 },
-    CarryOut { goodbye_lost: bool },
+    CarryOut { shutdown_lost: bool },
     Issue,
     Push,
     Become(Condition),
@@ -108,7 +108,7 @@ fn step() -> impl Strategy<Value = Step> {
         8 => (luck(), luck()).prop_map(|(reply_lost, heard)| Step::Read { reply_lost, heard }),
         2 => Just(Step::KeepAlive),
         30 => (0..NODES).prop_map(|node| Step::Commit { node }),
-        2 => luck().prop_map(|goodbye_lost| Step::CarryOut { goodbye_lost }),
+        2 => luck().prop_map(|shutdown_lost| Step::CarryOut { shutdown_lost }),
         1 => Just(Step::Issue),
         1 => Just(Step::Push),
         2 => condition().prop_map(Step::Become),
@@ -147,7 +147,7 @@ impl World {
             Step::Read { reply_lost, heard } => self.read(reply_lost, heard),
             Step::KeepAlive => self.keep_alive(),
             Step::Commit { node } => self.commit(node),
-            Step::CarryOut { goodbye_lost } => self.carry_out(goodbye_lost),
+            Step::CarryOut { shutdown_lost } => self.carry_out(shutdown_lost),
             Step::Issue => {
                 let selector = Selector::Agents(vec![self.id]);
                 let send_within = Millis::from_secs(300);
@@ -178,28 +178,28 @@ impl World {
     /// The agent reads one message.
     fn read(&mut self, reply_lost: bool, heard: bool) {
         let Some(connection) = self.connected else { return };
-        let said = match self.connections[connection].to_agent.pop_front() {
+        let reply = match self.connections[connection].to_agent.pop_front() {
             None => return,
             Some(Downward::Ack) => {
                 self.connections[connection].is_acked = true;
                 // The agent sends this event once. If it is lost, it is not repeated.
-                let is_new = !std::mem::replace(&mut self.agent.said_started, true);
+                let is_new = !std::mem::replace(&mut self.agent.reported_start, true);
                 is_new.then(|| {
-                    self.agent.say();
+                    self.agent.send();
                     (None, Evidence::Started, None)
                 })
             }
             Some(Downward::Attempt(attempt)) => self.agent.read(attempt).map(|reply| {
-                self.agent.say();
+                self.agent.send();
                 let evidence = match reply {
-                    Reply::Ok => Evidence::Answered,
+                    Reply::Ok => Evidence::Replied,
                     Reply::Err => Evidence::Refused(ShortText::truncated("Connection refused")),
                 };
                 (Some(attempt.command), evidence, Some(attempt.number))
             }),
             Some(Downward::RequestState(command)) => Some((Some(command), Evidence::State(self.agent.state()), None)),
         };
-        if let Some((command, evidence, attempt)) = said.filter(|_| !reply_lost) {
+        if let Some((command, evidence, attempt)) = reply.filter(|_| !reply_lost) {
             self.connections[connection].heard = self.agent.number;
             if heard {
                 self.report(connection, Update::Heard { keepalive_at: None });
@@ -229,7 +229,7 @@ impl World {
     }
 
     /// Executes the first waiting restart of the agent: it sends a shutdown, and a new process starts.
-    fn carry_out(&mut self, goodbye_lost: bool) {
+    fn carry_out(&mut self, shutdown_lost: bool) {
         match self.agent.restart() {
             None => return,
             Some(None) => self.figures.for_files += 1,
@@ -243,7 +243,7 @@ impl World {
             }
         }
         if let Some(left) =
-            self.disconnect().filter(|connection| !goodbye_lost && self.connections[*connection].is_acked)
+            self.disconnect().filter(|connection| !shutdown_lost && self.connections[*connection].is_acked)
         {
             self.report(left, Update::Close(CloseCause::Shutdown));
         }
@@ -313,22 +313,22 @@ impl World {
         let agent = self.id;
         if let Update::Open { startup_at, counter } = update {
             let peer = ShortText::truncated("127.0.0.1:40000");
-            let (version, spoke, resume, startup_at) = (None, false, None, Some(startup_at));
+            let (version, was_heard, resume, startup_at) = (None, false, None, Some(startup_at));
             let sessions =
-                vec![OpenSession { agent, peer, version, spoke, resume, startup_at, counter: Some(counter) }];
+                vec![OpenSession { agent, peer, version, was_heard, resume, startup_at, counter: Some(counter) }];
             let (node, generation) = (NodeId::new(node), Generation::new(1));
             let outcome = self.log.apply(Change::OpenSessions(OpenSessions { node, generation, sessions }));
             let Outcome::Sessions(results) = outcome else { panic!("{outcome:?}") };
             match results[0] {
-                SessionAnswer::Opened(epoch) => self.connections[connection].epoch = Some(epoch),
-                SessionAnswer::Refused(_) => assert_ne!(self.connected, Some(connection), "only old startups fail"),
+                SessionOutcome::Opened(epoch) => self.connections[connection].epoch = Some(epoch),
+                SessionOutcome::Refused(_) => assert_ne!(self.connected, Some(connection), "only old startups fail"),
             }
             return self.judge();
         }
         let Some(epoch) = self.connections[connection].epoch else { return }; // the log refused the session
         self.apply(match update {
             Update::Heard { keepalive_at } => Change::RecordLiveness(RecordLiveness {
-                sightings: vec![LivenessUpdate { agent, epoch, keepalive_at, report: None }],
+                updates: vec![LivenessUpdate { agent, epoch, keepalive_at, report: None }],
                 refused: None,
             }),
             Update::Send { command, attempt } => {
@@ -361,7 +361,7 @@ impl World {
                     self.queued(&dispatch);
                 }
                 Event::DeliverySent(dispatch) => self.sent(&dispatch),
-                Event::StateWanted(dispatch) => self.write(dispatch.epoch, Downward::RequestState(dispatch.command)),
+                Event::StateRequested(dispatch) => self.write(dispatch.epoch, Downward::RequestState(dispatch.command)),
                 Event::DeliveryEnded { command, stage: Stage::Confirmed, .. } => {
                     let delivery =
                         &self.log.control.command(command).expect("the command is stored").deliveries[&self.id];
@@ -384,8 +384,8 @@ impl World {
     }
 
     fn sent(&mut self, dispatch: &Dispatch) {
-        let Dispatch { epoch, command, attempt, form, .. } = *dispatch;
-        if form.is_execd() {
+        let Dispatch { epoch, command, attempt, format, .. } = *dispatch;
+        if format.is_execd() {
             let delivery = &self.log.control.command(command).expect("the command is stored").deliveries[&self.id];
             match &delivery.fallback_reason {
                 Some(Reason::NoEvidence) => self.figures.without_evidence += 1,
@@ -393,7 +393,7 @@ impl World {
                 None => panic!("no reason for sending {command} to execd"),
             }
         }
-        self.write(epoch, Downward::Attempt(Attempt::new(command, attempt, form)));
+        self.write(epoch, Downward::Attempt(Attempt::new(command, attempt, format)));
     }
 
     fn connection(&self, epoch: Epoch) -> usize {

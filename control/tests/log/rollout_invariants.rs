@@ -23,21 +23,21 @@ struct Progress {
 
 impl RolloutChecker {
     pub(crate) fn check(&mut self, control: &Control, change: &Change, events: &[Event]) {
-        events.iter().for_each(|event| invariant_what_has_stopped_is_not_sent(control, event));
+        events.iter().for_each(|event| invariant_stopped_commands_are_not_sent(control, event));
         for command in control.commands() {
             let Some(rollout) = command.head.rollout else { continue };
             let before = self.0.get(&command.head.id).copied();
             invariant_no_more_are_in_flight_than_allowed(command);
-            invariant_a_command_stops_at_its_bound_and_with_its_canaries(control, command);
+            invariant_failures_and_canaries_stop_a_rollout(control, command);
             let is_lost = |agent| control.agents().get(agent).is_some_and(|agent| has_lost_its_node(agent));
             let has_waited = before.is_some_and(|before| before.has_waited)
                 || command.deliveries.iter().any(|(id, delivery)| delivery.stage == Stage::Held && is_lost(*id));
-            invariant_who_can_have_its_turn_has_it(control, command, has_waited);
-            invariant_nobody_who_is_away_takes_up_room(control, command);
+            invariant_releasable_deliveries_are_released(control, command, has_waited);
+            invariant_offline_agents_use_no_slot(control, command);
             if let Some(before) = before {
-                invariant_released_is_only_what_is_to_go_on(control, command, before, change);
+                invariant_only_running_rollouts_release(control, command, before, change);
             }
-            let (state, released, failures) = (command.head.course, rollout.released, command.failures());
+            let (state, released, failures) = (command.head.state, rollout.released, command.failures());
             let progress = Progress { state, released, failures, has_waited };
             self.0.insert(command.head.id, progress);
         }
@@ -78,7 +78,7 @@ fn invariant_no_more_are_in_flight_than_allowed(command: &Command) {
     );
 }
 
-fn invariant_a_command_stops_at_its_bound_and_with_its_canaries(control: &Control, command: &Command) {
+fn invariant_failures_and_canaries_stop_a_rollout(control: &Control, command: &Command) {
     let rollout = command.head.rollout.expect("the command is a rollout");
     let (failures, all) = (failures(command), command.deliveries.len());
     assert_eq!(failures, command.failures() as usize, "command {}", command.head.id);
@@ -88,7 +88,7 @@ fn invariant_a_command_stops_at_its_bound_and_with_its_canaries(control: &Contro
             FailureThreshold::Percent(percent) => failures * 100 >= usize::from(percent) * all,
         });
     let canary_failed = rollout.released <= rollout.plan.canaries && failures > rollout.absent as usize;
-    let stopped = matches!(command.head.course, RolloutState::Stopped(_));
+    let stopped = matches!(command.head.state, RolloutState::Stopped(_));
     let is_over = command.is_finished() || command.head.send_before <= control.clock();
     assert!(
         stopped || is_over || !(reached || canary_failed),
@@ -100,14 +100,14 @@ fn invariant_a_command_stops_at_its_bound_and_with_its_canaries(control: &Contro
 }
 
 /// If a command may release deliveries and is below its limits, it holds only those that must wait.
-fn invariant_who_can_have_its_turn_has_it(control: &Control, command: &Command, has_waited: bool) {
+fn invariant_releasable_deliveries_are_released(control: &Control, command: &Command, has_waited: bool) {
     let rollout = command.head.rollout.expect("the command is a rollout");
     let has_begun = rollout.plan.not_before.is_none_or(|begin| begin <= control.clock());
     let in_flight = command.in_flight();
     let has_capacity = rollout.plan.max_in_flight.is_none_or(|most| in_flight < most)
         && (rollout.plan.canaries == 0 || rollout.released != rollout.plan.canaries || in_flight == 0);
     let mut held = command.deliveries.iter().filter(|(_, delivery)| delivery.stage == Stage::Held);
-    if command.head.course == RolloutState::Running && has_begun && has_capacity {
+    if command.head.state == RolloutState::Running && has_begun && has_capacity {
         for (agent, _) in held {
             let waits_for_all = rollout.plan.offline == Offline::Wait;
             let is_away = |agent: &Agent| !agent.is_connected();
@@ -126,19 +126,19 @@ fn invariant_who_can_have_its_turn_has_it(control: &Control, command: &Command, 
 
 /// This also applies to the entry in which the command stops. Another command may share the send, and continues the
 /// attempts of the first one.
-fn invariant_what_has_stopped_is_not_sent(control: &Control, event: &Event) {
+fn invariant_stopped_commands_are_not_sent(control: &Control, event: &Event) {
     let Event::DeliverySent(dispatch) = event else { return };
     let is_sent = |command: &&Arc<Command>| {
         let delivery = command.deliveries.get(&dispatch.agent);
         delivery.is_some_and(|delivery| delivery.stage == Stage::Sent && delivery.epoch == Some(dispatch.epoch))
     };
-    let goes_on = |command: &Arc<Command>| !matches!(command.head.course, RolloutState::Stopped(_));
-    let is_asked_for = control.commands().filter(is_sent).any(goes_on);
-    assert!(is_asked_for, "command {} is sent to agent {} after it stopped", dispatch.command, dispatch.agent);
+    let goes_on = |command: &Arc<Command>| !matches!(command.head.state, RolloutState::Stopped(_));
+    let is_requested = control.commands().filter(is_sent).any(goes_on);
+    assert!(is_requested, "command {} is sent to agent {} after it stopped", dispatch.command, dispatch.agent);
 }
 
 /// A queued delivery for a disconnected agent waits for an earlier delivery to that agent, and ends with it.
-fn invariant_nobody_who_is_away_takes_up_room(control: &Control, command: &Command) {
+fn invariant_offline_agents_use_no_slot(control: &Control, command: &Command) {
     let queued = command.deliveries.iter().filter(|(_, delivery)| delivery.stage == Stage::Queued);
     for (agent, _) in queued {
         let is_there = control.agents().get(*agent).is_some_and(|agent| agent.is_connected());
@@ -152,23 +152,18 @@ fn invariant_nobody_who_is_away_takes_up_room(control: &Control, command: &Comma
     }
 }
 
-fn invariant_released_is_only_what_is_to_go_on(
-    control: &Control,
-    command: &Command,
-    before: Progress,
-    change: &Change,
-) {
+fn invariant_only_running_rollouts_release(control: &Control, command: &Command, before: Progress, change: &Change) {
     let id = command.head.id;
     let rollout = command.head.rollout.expect("the command is a rollout");
     let plain = match change {
         Change::Authored(_) | Change::Idempotent(_) => return, // the change inside is not examined
         plain => plain,
     };
-    let resumes = matches!(plain, Change::ControlRollout(steer) if steer.command == id && steer.steering == RolloutAction::Resume);
+    let resumes = matches!(plain, Change::ControlRollout(request) if request.command == id && request.action == RolloutAction::Resume);
     let has_begun = rollout.plan.not_before.is_none_or(|begin| begin <= control.clock());
     let may_release =
         has_begun && (before.state == RolloutState::Running || before.state == RolloutState::Paused && resumes);
     assert!(command.failures() >= before.failures, "command {id} has fewer failures than before");
     assert!(may_release || rollout.released <= before.released, "command {id} releases deliveries: {:?}", before.state);
-    assert!(!matches!(before.state, RolloutState::Stopped(_)) || before.state == command.head.course, "command {id}");
+    assert!(!matches!(before.state, RolloutState::Stopped(_)) || before.state == command.head.state, "command {id}");
 }

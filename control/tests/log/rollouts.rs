@@ -17,7 +17,7 @@ const AGENTS: u32 = 12;
 enum Step {
     RollOut { to: Option<Vec<u32>>, plan: Bounds },
     Restart(u32),
-    Steer { pick: usize, steering: RolloutAction },
+    ControlRollout { pick: usize, action: RolloutAction },
     Come(u32),
     Go { agent: u32, shutdown: bool },
     Send(u32),
@@ -76,7 +76,7 @@ pub(crate) fn bounds() -> impl Strategy<Value = Bounds> {
     )
 }
 
-pub(crate) fn steering() -> impl Strategy<Value = RolloutAction> {
+pub(crate) fn rollout_action() -> impl Strategy<Value = RolloutAction> {
     prop_oneof![3 => Just(RolloutAction::Pause), 4 => Just(RolloutAction::Resume), 1 => Just(RolloutAction::Cancel)]
 }
 
@@ -84,14 +84,14 @@ fn step() -> impl Strategy<Value = Step> {
     let agent = || 1..=AGENTS;
     let to = proptest::option::of(proptest::collection::vec(1..=AGENTS + 1, 1..8));
     let evidence = prop_oneof![
-        Just(Evidence::Answered),
+        Just(Evidence::Replied),
         Just(Evidence::Refused(ShortText::truncated("Connection refused"))),
         Just(Evidence::Unwritten),
     ];
     prop_oneof![
         3 => (to, bounds()).prop_map(|(to, plan)| Step::RollOut { to, plan }),
         1 => agent().prop_map(Step::Restart),
-        3 => (0..3_usize, steering()).prop_map(|(pick, steering)| Step::Steer { pick, steering }),
+        3 => (0..3_usize, rollout_action()).prop_map(|(pick, action)| Step::ControlRollout { pick, action }),
         12 => agent().prop_map(Step::Come),
         3 => (agent(), any::<bool>()).prop_map(|(agent, shutdown)| Step::Go { agent, shutdown }),
         20 => agent().prop_map(Step::Send),
@@ -119,23 +119,23 @@ fn take(log: &mut Log, step: &Step) {
         Step::RollOut { to, plan } => {
             let ids = |picks: Vec<u32>| picks.into_iter().map(AgentId::new).collect();
             let selector = to.map_or(Selector::All, |picks| Selector::Agents(ids(picks)));
-            let order = IssueCommand::new(CommandKind::Restart, selector, None, Millis::new(0));
+            let issue = IssueCommand::new(CommandKind::Restart, selector, None, Millis::new(0));
             let plan = plan.plan(log);
-            log.apply(Change::RollOut(RollOut { order, plan }));
+            log.apply(Change::RollOut(RollOut { issue, plan }));
         }
         Step::Restart(agent) => {
             let selector = Selector::Agents(vec![AgentId::new(agent)]);
             let send_within = Millis::from_secs(120);
             log.apply(Change::IssueCommand(IssueCommand::new(CommandKind::Restart, selector, None, send_within)));
         }
-        Step::Steer { pick, steering } => {
+        Step::ControlRollout { pick, action } => {
             let command = log.control.commands().rev().nth(pick).map(|command| command.head.id).unwrap_or_default();
-            log.apply(Change::ControlRollout(ControlRollout { command, steering }));
+            log.apply(Change::ControlRollout(ControlRollout { command, action }));
         }
         Step::Come(agent) => {
             let (peer, startup_at) = (ShortText::truncated("127.0.0.1:40000"), Some(log.control.index()));
-            let (agent, version, spoke, resume) = (AgentId::new(agent), None, true, None);
-            let sessions = vec![OpenSession { agent, peer, version, spoke, resume, startup_at, counter: None }];
+            let (agent, version, was_heard, resume) = (AgentId::new(agent), None, true, None);
+            let sessions = vec![OpenSession { agent, peer, version, was_heard, resume, startup_at, counter: None }];
             let (node, generation) = (NodeId::new(1), Generation::new(1));
             log.apply(Change::OpenSessions(OpenSessions { node, generation, sessions }));
         }
@@ -205,7 +205,7 @@ impl Ends {
             let Some(rollout) = command.head.rollout else { continue };
             ends.absent += rollout.absent;
             ends.confirmed += command.count(Stage::Confirmed);
-            match command.head.course {
+            match command.head.state {
                 RolloutState::Stopped(StopCause::Failures) => ends.stopped += 1,
                 RolloutState::Stopped(StopCause::Canary) => ends.by_canary += 1,
                 RolloutState::Paused => ends.paused += 1,

@@ -17,7 +17,7 @@ pub(crate) const LEASE: Millis = Millis::from_secs(10);
 struct Allowed {
     is_handed_back: bool,
     epoch: Epoch,
-    form: MessageFormat,
+    format: MessageFormat,
     attempt: u32,
 }
 
@@ -69,7 +69,7 @@ impl Log {
         let index = self.control.index().next();
         let mut id = [0; 16];
         id[..8].copy_from_slice(&index.get().to_be_bytes());
-        let entry = Entry { index, stamp: self.now, change_id: ChangeId::new(id), fingerprint: 0, change };
+        let entry = Entry { index, timestamp: self.now, change_id: ChangeId::new(id), fingerprint: 0, change };
         let before = self.checks_invariants.then(|| self.control.clone());
         let applied = self.control.apply(&entry);
         if let Some(before) = before {
@@ -97,26 +97,26 @@ impl Log {
     }
 
     fn check(&mut self, change: &Change, applied: &Applied) {
-        self.invariant_an_id_is_given_once(applied);
+        self.invariant_ids_are_assigned_once(applied);
         self.invariant_an_epoch_has_one_owner();
         self.invariant_status_follows_the_session();
-        self.invariant_a_session_rests_on_a_lease();
+        self.invariant_sessions_have_a_lease();
         self.invariant_indexes_and_counters_are_those_of_a_recount();
-        self.invariant_each_version_knows_its_own_newest();
+        self.invariant_each_view_has_its_newest_agent();
         self.invariant_files_are_counted_and_agents_synced_as_by_a_recount();
         self.invariant_a_finished_delivery_stays_as_it_is();
-        self.invariant_open_deliveries_are_in_lanes();
-        self.invariant_nothing_is_kept_for_nobody();
-        self.invariant_nothing_is_allowed_twice(change, applied);
+        self.invariant_open_deliveries_are_queued();
+        self.invariant_finished_commands_have_no_payload();
+        self.invariant_no_send_is_permitted_twice(change, applied);
         self.invariant_only_evidence_confirms(change, applied);
-        self.invariant_links_lead_to_what_is_there();
+        self.invariant_no_link_dangles();
         self.invariant_tokens_are_not_used_more_often_than_allowed();
         self.rollouts.check(&self.control, change, &applied.events);
         assert!(self.control.next_due().is_none_or(|due| due > self.control.clock()), "a due timer did not run");
     }
 
     /// Checks that no id is assigned twice, by enrollment or import, and none is above the highest known id.
-    fn invariant_an_id_is_given_once(&mut self, applied: &Applied) {
+    fn invariant_ids_are_assigned_once(&mut self, applied: &Applied) {
         for event in &applied.events {
             if let Event::AgentEnrolled { agent } = event {
                 assert!(self.given.insert(*agent), "agent id {agent} was assigned before");
@@ -148,7 +148,7 @@ impl Log {
         }
     }
 
-    fn invariant_a_session_rests_on_a_lease(&self) {
+    fn invariant_sessions_have_a_lease(&self) {
         for session in self.control.agents().iter().filter_map(|agent| agent.session.as_ref()) {
             let node = self.control.node(session.node).expect("the node of a session is registered");
             assert!(node.lease_until.is_some_and(|until| until > self.control.clock()), "node {}", node.id);
@@ -205,7 +205,7 @@ impl Log {
 
     /// Checks an older version of the agents, as a slow reader would: its cached result must not appear in later
     /// versions.
-    fn invariant_each_version_knows_its_own_newest(&mut self) {
+    fn invariant_each_view_has_its_newest_agent(&mut self) {
         self.versions.push_back(self.control.agents().clone());
         if self.versions.len() > 3 {
             let agents = self.versions.pop_front().expect("there are more than three versions");
@@ -229,8 +229,8 @@ impl Log {
         assert_eq!(self.control.synced() as usize, synced);
         for agent in self.control.agents().iter() {
             if let Some(bundle) = self.control.bundle(&agent.groups) {
-                let fresh = by_snapshot(&self.control).bundle(&agent.groups).map(|bundle| bundle.sum());
-                assert_eq!(Some(bundle.sum()), fresh, "agent {}: the cached checksum is outdated", agent.id);
+                let fresh = by_snapshot(&self.control).bundle(&agent.groups).map(|bundle| bundle.checksum());
+                assert_eq!(Some(bundle.checksum()), fresh, "agent {}: the cached checksum is outdated", agent.id);
             }
         }
     }
@@ -246,7 +246,7 @@ impl Log {
     }
 
     /// Checks that the input of an active response is stored until its deliveries have ended, and no longer.
-    fn invariant_nothing_is_kept_for_nobody(&self) {
+    fn invariant_finished_commands_have_no_payload(&self) {
         for command in self.control.commands() {
             let response = command.head.active_response.as_ref();
             let is_kept = match &command.head.triggered {
@@ -259,7 +259,7 @@ impl Log {
 
     /// Checks that released, open deliveries match the delivery queues, and that each command counts its deliveries by
     /// stage.
-    fn invariant_open_deliveries_are_in_lanes(&self) {
+    fn invariant_open_deliveries_are_queued(&self) {
         for command in self.control.commands() {
             for stage in Stage::ALL {
                 let counted = command.deliveries.values().filter(|delivery| delivery.stage == stage).count();
@@ -300,13 +300,13 @@ impl Log {
             assert_eq!(permit.is_some(), is_sent && is_current && has_connection);
             let mut offered = self.control.offered_responses(*agent).map(|(offered, _)| offered.head.id);
             if offered.any(|offered| offered == command.head.id) {
-                assert!(is_sent && delivery.form == Some(MessageFormat::Task) && !has_connection, "agent {agent}");
+                assert!(is_sent && delivery.format == Some(MessageFormat::Task) && !has_connection, "agent {agent}");
             }
         }
     }
 
     /// Checks that no user, role or policy has a link to a removed object, and that the reserved objects exist.
-    fn invariant_links_lead_to_what_is_there(&self) {
+    fn invariant_no_link_dangles(&self) {
         let security = self.control.security();
         for user in security.users() {
             assert!(user.access.roles.iter().all(|role| security.role(*role).is_some()), "{user:?}");
@@ -326,7 +326,7 @@ impl Log {
 
     /// Checks that a send permit is given once. It is given again only if it was returned unused, if the agent replied
     /// `err`, if the agent showed the process of before the send, or in the same session for the fallback.
-    fn invariant_nothing_is_allowed_twice(&mut self, change: &Change, applied: &Applied) {
+    fn invariant_no_send_is_permitted_twice(&mut self, change: &Change, applied: &Applied) {
         if let Change::Receipts(receipts) = change {
             let handed_back = |receipt: &&Receipt| match &receipt.evidence {
                 Evidence::Unwritten | Evidence::Refused(_) => true,
@@ -340,10 +340,10 @@ impl Log {
         }
         for event in &applied.events {
             let (Event::DeliverySent(dispatch) | Event::ResponsePermitted(dispatch)) = event else { continue };
-            let Dispatch { agent, command, epoch, form, attempt, .. } = *dispatch;
-            let now = Allowed { is_handed_back: false, epoch, form, attempt };
+            let Dispatch { agent, command, epoch, format, attempt, .. } = *dispatch;
+            let now = Allowed { is_handed_back: false, epoch, format, attempt };
             let Some(before) = self.allowed.insert((command, agent), now) else { continue };
-            let is_other = form.is_execd() && !before.form.is_execd() && before.epoch == epoch;
+            let is_other = format.is_execd() && !before.format.is_execd() && before.epoch == epoch;
             assert!(before.is_handed_back || is_other, "{dispatch:?} has a second send permit");
             assert!(before.attempt < attempt, "{dispatch:?} has the number of an earlier attempt");
         }

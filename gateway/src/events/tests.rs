@@ -300,7 +300,7 @@ async fn batch_of_events_is_forwarded_or_refused_as_a_whole() {
     let mut control = Control::default();
     let change = Change::EnrollAgent(EnrollAgent::new("web-01".parse().unwrap(), "00".repeat(32).parse().unwrap()));
     let (index, stamp, change_id) = (LogIndex::new(1), Timestamp::default(), ChangeId::new([0; 16]));
-    control.apply(&Entry { index, stamp, change_id, fingerprint: 0, change });
+    control.apply(&Entry { index, timestamp: stamp, change_id, fingerprint: 0, change });
     let agent = control.agents().get(AgentId::new(1)).unwrap();
     assert_eq!(forwarder.forward(agent, vec![(b'1', b"a:refused".to_vec()); 100]), Err(Refusal::TooLarge));
     assert_eq!(forwarder.forward(agent, [(b'1', b"/var/log/a:text".to_vec())]), Ok(()));

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use hyper::HeaderMap;
 use muster_control::{
-    AddressPattern, AgentId, Change, ClientKey, EnrollAgent, EnrollHttpsAgent, EnrollmentAnswer, EnrollmentCredential,
+    AddressPattern, AgentId, Change, ClientKey, EnrollAgent, EnrollHttpsAgent, EnrollmentCredential, EnrollmentOutcome,
     EnrollmentTokenRefusal, Outcome, ReenrollmentSecret, Refusal, ShortText, wire_address,
 };
 use muster_net::{CertificateFault, LogThrottle, is_for_address};
@@ -192,7 +192,7 @@ impl Registrar {
             registered_from: Some(ShortText::truncated(&wire_address(*peer))),
             force: self.rules.force.clone(),
             key_hash: request.key_hash.as_deref().map(ShortText::truncated),
-            asked_at: Some(view.index),
+            requested_at: Some(view.index),
             id: None,
             keeps_registration: self.rules.reenroll_with_key.then_some(true),
         };
@@ -209,8 +209,8 @@ impl Registrar {
         let outcome = proposed.map_err(|_| EnrollmentError::Unavailable)?.outcome;
         let result = if let Outcome::Enrollments(results) = outcome { results.into_iter().next() } else { None };
         let id = match result.ok_or(EnrollmentError::Unavailable)? {
-            EnrollmentAnswer::Enrolled(enrolled) | EnrollmentAnswer::Continued(enrolled) => enrolled.agent,
-            EnrollmentAnswer::Refused(refusal) => return Err(error_for(refusal)),
+            EnrollmentOutcome::Enrolled(enrolled) | EnrollmentOutcome::Continued(enrolled) => enrolled.agent,
+            EnrollmentOutcome::Refused(refusal) => return Err(error_for(refusal)),
         };
         // An agent with a secret keeps its name and address, which have not changed since they were read.
         let record = view.control.agents().get(id).filter(|_| matches!(credential, EnrollmentCredential::Secret(..)));

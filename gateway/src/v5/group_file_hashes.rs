@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::sync::{Arc, PoisonError, RwLock};
 
-use muster_control::{Bundle, BundleSum};
+use muster_control::{Bundle, BundleChecksum};
 use muster_wazuh::v5::config_hash;
 use tokio::sync::Mutex;
 
@@ -13,7 +13,7 @@ const LIMIT: usize = 4096;
 /// Calculates each hash once. Agents of Wazuh 4.x use other checksums, which identify the files here.
 #[derive(Default)]
 pub(crate) struct GroupFileHashes {
-    known: RwLock<HashMap<BundleSum, Arc<str>>>,
+    known: RwLock<HashMap<BundleChecksum, Arc<str>>>,
     /// The task that has the lock calculates for all waiting tasks.
     calculating: Mutex<()>,
 }
@@ -31,7 +31,7 @@ impl GroupFileHashes {
         // The files may have many megabytes.
         let calculated = tokio::task::spawn_blocking(move || {
             let hash: Arc<str> = config_hash(bundle.pieces().iter().map(|piece| &**piece)).into();
-            (bundle.sum(), hash)
+            (bundle.checksum(), hash)
         });
         let (checksum, hash) = calculated.await.expect("hashing does not panic");
         let mut known = self.known.write().unwrap_or_else(PoisonError::into_inner);
@@ -44,6 +44,6 @@ impl GroupFileHashes {
 
     fn known(&self, bundle: &Bundle) -> Option<Arc<str>> {
         let known = self.known.read().unwrap_or_else(PoisonError::into_inner);
-        known.get(&bundle.known_sum()?).cloned()
+        known.get(&bundle.cached_checksum()?).cloned()
     }
 }

@@ -261,7 +261,7 @@ mod tests {
         let mut control = Control::default();
         for (number, change) in (1_u8..).zip(changes) {
             let (index, change_id) = (LogIndex::new(number.into()), ChangeId::new([number; 16]));
-            control.apply(&Entry { index, stamp: Timestamp::from_millis(1), change_id, fingerprint: 0, change });
+            control.apply(&Entry { index, timestamp: Timestamp::from_millis(1), change_id, fingerprint: 0, change });
         }
         control
     }

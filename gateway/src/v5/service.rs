@@ -255,7 +255,7 @@ impl Service {
             Download::Config(token) if token == config_token(&groups) => {
                 let bundle = caller.view.control.bundle(&groups).ok_or(RequestError::NoFile)?;
                 self.hashes.of(bundle.clone()).await; // also calculates the checksum for the state
-                let merged_sum = bundle.known_sum().map(|checksum| ShortText::truncated(checksum.as_str()));
+                let merged_sum = bundle.cached_checksum().map(|checksum| ShortText::truncated(checksum.as_str()));
                 self.polls.add(caller, PollKind::Notify, Some(AgentInfo { merged_sum, ..AgentInfo::default() }));
                 Ok(response::files(bundle.pieces()))
             }

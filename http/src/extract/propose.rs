@@ -49,7 +49,7 @@ impl App {
         {
             return Ok(denied);
         }
-        if self.replica().view().control.is_repeating_in_vain(&writer.author()) {
+        if self.replica().view().control.is_denied_repeatedly(&writer.author()) {
             // A user without permissions must not fill the log. The response is the same as after an entry.
             let view = writer.read(self).await?.view;
             let (index, agents, tried) = (view.index, view.control.agents().len(), change.clone());

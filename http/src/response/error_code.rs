@@ -310,7 +310,7 @@ impl From<Refusal> for ErrorCode {
             Refusal::Quota(_) => Self::TooManyObjects,
             Refusal::UnknownFile => Self::UnknownFile,
             Refusal::FileBinary => Self::FileType,
-            Refusal::FileDiffers | Refusal::FileTooLarge | Refusal::FileInTheWay | Refusal::FilesFull => {
+            Refusal::FileDiffers | Refusal::FileTooLarge | Refusal::PathConflict | Refusal::FilesFull => {
                 Self::FileNotTaken
             }
             Refusal::UnderUpgrade => Self::UnderUpgrade,
@@ -329,17 +329,17 @@ impl From<Refusal> for ErrorCode {
             | Refusal::AlreadyInitialized
             | Refusal::NotQueued
             | Refusal::Incomplete
-            | Refusal::NothingUnderWay
+            | Refusal::NoOpenDelivery
             | Refusal::NodeNameTaken
-            | Refusal::FormerNode
+            | Refusal::RemovedNode
             | Refusal::NodeDrains
             // Refusals of operations that Wazuh does not have, so there is no code for them.
             | Refusal::UnknownCommand
-            | Refusal::NothingWaits
+            | Refusal::NoWaitingDelivery
             | Refusal::NothingToUndo
-            | Refusal::FormerNotStored
+            | Refusal::PreviousNotStored
             | Refusal::KeyReused
-            | Refusal::AnswerForgotten
+            | Refusal::OutcomeEvicted
             | Refusal::NoTimeToSend
             | Refusal::RetentionPaused
             | Refusal::UnknownRetention

@@ -188,7 +188,7 @@ async fn issue(app: &App, writer: &WriteContext, spec: CommandSpec, selector: Se
 pub(super) async fn with_targets(app: &App, writer: &WriteContext, outcome: Outcome) -> Result<Outcome, Problem> {
     let Outcome::IssuedUnderKey(IssuedUnderKey { command, refused, .. }) = outcome else { return Ok(outcome) };
     let view = writer.read(app).await?.view;
-    let forgotten = || Problem::from_refusal(Refusal::AnswerForgotten, view.index);
+    let forgotten = || Problem::from_refusal(Refusal::OutcomeEvicted, view.index);
     let known = view.control.command(command).ok_or_else(forgotten)?;
     let targets = known.deliveries.keys().copied().collect();
     Ok(Outcome::Issued(Issued { command, targets, refused, first_task: known.head.first_task }))

@@ -65,7 +65,7 @@ pub(in crate::routes) async fn import(
 
 fn dry_run(control: &Control, import: &ImportAgents) -> AgentImportResult {
     let mut response = AgentImportResult::default();
-    for (agent, verdict) in import.agents.iter().zip(control.judge_import(import)) {
+    for (agent, verdict) in import.agents.iter().zip(control.preview_import(import)) {
         match verdict {
             ImportVerdict::New => response.added.push(agent.id.to_string()),
             ImportVerdict::Known => response.unchanged += 1,

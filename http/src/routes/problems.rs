@@ -138,7 +138,7 @@ fn stopped_commands<'a>(control: &'a Control, scopes: &'a ReadScopes) -> impl It
     let stopped = control.commands().rev().filter(move |command| command.was_stopped_recently(control.clock()));
     stopped.filter_map(move |command| {
         let head = &command.head;
-        let cause = match head.course {
+        let cause = match head.state {
             RolloutState::Stopped(StopCause::Failures) => "too many agents failed",
             RolloutState::Stopped(StopCause::Canary) => "a canary agent failed",
             _ => return None,
@@ -262,7 +262,7 @@ mod tests {
                 agent: AgentId::new(agent),
                 peer: ShortText::truncated("127.0.0.1:40000"),
                 version: None,
-                spoke: true,
+                was_heard: true,
                 resume: None,
                 startup_at: Some(self.control.index()),
                 counter: None,
@@ -279,7 +279,7 @@ mod tests {
         fn apply(&mut self, change: Change) {
             let index = self.control.index().next();
             let change_id = ChangeId::new(u128::from(index.get()).to_be_bytes());
-            self.control.apply(&Entry { index, stamp: self.now, change_id, fingerprint: 0, change });
+            self.control.apply(&Entry { index, timestamp: self.now, change_id, fingerprint: 0, change });
         }
 
         fn pass(&mut self, duration: Millis) {
@@ -358,7 +358,7 @@ mod tests {
             offline: Offline::Fail,
         };
         let order = IssueCommand::new(CommandKind::Restart, Selector::All, None, Millis::new(0));
-        cluster.apply(Change::RollOut(RollOut { order, plan }));
+        cluster.apply(Change::RollOut(RollOut { issue: order, plan }));
         let command = CommandId::new(cluster.control.index().get());
         cluster.pass(DAY);
         cluster.pass(DAY);

@@ -37,7 +37,7 @@ impl State {
     pub(super) fn apply(&mut self, change: Change) {
         let index = self.control.index().next();
         let change_id = ChangeId::new(u128::from(index.get()).to_be_bytes());
-        self.control.apply(&Entry { index, stamp: Timestamp::from_secs(NOW), change_id, fingerprint: 0, change });
+        self.control.apply(&Entry { index, timestamp: Timestamp::from_secs(NOW), change_id, fingerprint: 0, change });
     }
 
     pub(super) fn enroll(&mut self, name: &str, key: &str) -> AgentId {
@@ -64,12 +64,12 @@ impl State {
     pub(super) fn connect(&mut self, agent: AgentId, info: AgentInfo) {
         let peer = ShortText::truncated("127.0.0.1:40000");
         let session =
-            OpenSession { agent, peer, version: None, spoke: true, resume: None, startup_at: None, counter: None };
+            OpenSession { agent, peer, version: None, was_heard: true, resume: None, startup_at: None, counter: None };
         self.apply(Change::OpenSessions(OpenSessions { node: NODE, generation: GENERATION, sessions: vec![session] }));
         let epoch = self.control.agents().get(agent).unwrap().epoch;
         let keepalive =
             LivenessUpdate { agent, epoch, keepalive_at: Some(Timestamp::from_secs(NOW)), report: Some(info) };
-        self.apply(Change::RecordLiveness(RecordLiveness { sightings: vec![keepalive], refused: None }));
+        self.apply(Change::RecordLiveness(RecordLiveness { updates: vec![keepalive], refused: None }));
     }
 
     pub(super) fn shut_down(&mut self, agent: AgentId) {

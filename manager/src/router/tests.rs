@@ -53,7 +53,7 @@ fn agent() -> Arc<Agent> {
         counter: None,
         key_conflict: None,
         enrollment: None,
-        former_groups: None,
+        previous_groups: None,
         polling: None,
         secrets: None,
     })

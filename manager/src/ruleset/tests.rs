@@ -66,7 +66,7 @@ impl Site {
         let index = self.control.index().next();
         let change_id = ChangeId::new(u128::from(index.get()).to_be_bytes());
         let applied =
-            self.control.apply(&Entry { index, stamp: Timestamp::default(), change_id, fingerprint: 0, change });
+            self.control.apply(&Entry { index, timestamp: Timestamp::default(), change_id, fingerprint: 0, change });
         assert!(!matches!(applied.outcome, Outcome::Refused(_)), "{applied:?}");
     }
 

@@ -156,7 +156,7 @@ fn accepted(outcome: &Outcome, renew: &RenewLease) -> Result<(), Failure> {
             Exit::Usage,
             format!("node.name = {}: another node of the cluster uses this name, choose another one", renew.name),
         ),
-        Refusal::FormerNode => StartError::Removed { node_id: renew.node }.into(),
+        Refusal::RemovedNode => StartError::Removed { node_id: renew.node }.into(),
         refusal => Failure::message(
             Exit::Data,
             format!("the cluster refuses generation {} of node {}: {refusal}", renew.generation, renew.node),

@@ -90,7 +90,7 @@ mod tests {
     fn apply(control: &mut Control, change: Change) {
         let index = control.index().next();
         let change_id = ChangeId::new([u8::try_from(index.get()).unwrap(); 16]);
-        control.apply(&Entry { index, stamp: Timestamp::from_millis(1), change_id, fingerprint: 0, change });
+        control.apply(&Entry { index, timestamp: Timestamp::from_millis(1), change_id, fingerprint: 0, change });
     }
 
     fn report(control: &mut Control, responses: Shared<ResponseTable>) {

@@ -1,9 +1,9 @@
 use std::time::Duration;
 
 use muster_control::{
-    AgentInfo, Change, CommandKind, ControlRollout, FailureThreshold, FormerNode, GroupName, IssueCommand,
-    LowDiskSpace, MarkSent, NodeFacts, Offline, Outcome, PackageFile, RefusedFiles, RollOut, RolloutAction,
-    RolloutPlan, Selector, Send, Shared, Upgrade,
+    AgentInfo, Change, CommandKind, ControlRollout, FailureThreshold, GroupName, IssueCommand, LowDiskSpace, MarkSent,
+    NodeFacts, Offline, Outcome, PackageFile, RefusedFiles, RemovedNode, RollOut, RolloutAction, RolloutPlan, Selector,
+    Send, Shared, Upgrade,
 };
 
 use super::*;
@@ -92,7 +92,7 @@ fn agents_of_a_removed_node_can_be_silent() {
     cluster.lose(2);
     cluster.pass(HOUR);
     assert!(silent(&cluster).is_empty());
-    let former = FormerNode { id: NodeId::new(2), disk: None };
+    let former = RemovedNode { id: NodeId::new(2), disk: None };
     cluster.control.retire_nodes(cluster.control.index().next(), [former]);
     assert_eq!(silent(&cluster), [u64::from(agent.get())]);
 }
@@ -198,7 +198,7 @@ fn failed_rollout_is_a_condition_unlike_a_cancelled_one() {
     };
     let roll_out = |cluster: &mut TestCluster, selector| {
         let order = IssueCommand::new(CommandKind::Restart, selector, None, Millis::new(0));
-        cluster.apply(Change::RollOut(RollOut { order, plan }));
+        cluster.apply(Change::RollOut(RollOut { issue: order, plan }));
         CommandId::new(cluster.control.index().get())
     };
     let command = roll_out(&mut cluster, Selector::All);
@@ -209,7 +209,7 @@ fn failed_rollout_is_a_condition_unlike_a_cancelled_one() {
     cluster.pass(180); // the agent proves nothing in time
     cluster.apply(Change::Tick);
     let cancelled = roll_out(&mut cluster, Selector::Agents(vec![next]));
-    cluster.apply(Change::ControlRollout(ControlRollout { command: cancelled, steering: RolloutAction::Cancel }));
+    cluster.apply(Change::ControlRollout(ControlRollout { command: cancelled, action: RolloutAction::Cancel }));
     assert_eq!(found(&cluster, NotificationKind::StoppedCommand), [command.get()]);
     cluster.pass(24 * HOUR);
     assert!(found(&cluster, NotificationKind::StoppedCommand).is_empty(), "a new receiver gets no old news");
@@ -223,7 +223,7 @@ fn refused_files_and_key_conflicts_are_conditions_of_agents() {
     let agent = cluster.agent("agent", &[], 1);
     let refused = |sum: &str| AgentInfo {
         merged_sum: Some(label(sum)),
-        refused_files: Some(Shared::new(RefusedFiles { sum: label(sum), part: label("localfile") })),
+        refused_files: Some(Shared::new(RefusedFiles { checksum: label(sum), part: label("localfile") })),
         ..AgentInfo::default()
     };
     cluster.report(agent, refused("00ff"));

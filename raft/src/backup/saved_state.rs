@@ -89,7 +89,7 @@ mod tests {
             let change = Change::CreateGroup(format!("group{index}").parse().expect("a name"));
             let change_id = ChangeId::new(u128::from(index).to_le_bytes());
             let (index, stamp) = (LogIndex::new(index), Timestamp::from_millis(index));
-            control.apply(&Entry { index, stamp, change_id, fingerprint: 0, change });
+            control.apply(&Entry { index, timestamp: stamp, change_id, fingerprint: 0, change });
         }
         SavedState::of(&"prod".parse().expect("an id"), View { index: LogIndex::new(19), control: Arc::new(control) })
     }
@@ -103,7 +103,7 @@ mod tests {
             signing_key: SigningKey { pkcs8: secret.clone() },
         });
         let (index, change_id) = (LogIndex::new(1), ChangeId::new([1; 16]));
-        control.apply(&Entry { index, stamp: Timestamp::from_millis(1), change_id, fingerprint: 0, change });
+        control.apply(&Entry { index, timestamp: Timestamp::from_millis(1), change_id, fingerprint: 0, change });
         let has_secret = |saved: &SavedState| {
             let mut file = Vec::new();
             saved.write(&mut file).expect("written");

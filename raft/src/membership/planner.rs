@@ -120,7 +120,7 @@ impl MembershipPlanner<'_> {
             MembersChange::Add { node, address } => match self.member(*node) {
                 Ok(member) if member.address == *address => Ok(Step::Done),
                 Ok(member) => Err(ChangeRejection::UsedId { node: *node, address: member.address.clone() }),
-                Err(_) if self.control.is_former(*node) => Err(ChangeRejection::FormerId(*node)),
+                Err(_) if self.control.is_removed_node(*node) => Err(ChangeRejection::FormerId(*node)),
                 Err(_) => Ok(Step::SendHello),
             },
             MembersChange::Promote(node) => {
@@ -142,7 +142,7 @@ impl MembershipPlanner<'_> {
 
     /// Checks whether a node may be added, by its Hello response.
     pub(crate) fn admit(&self, node: NodeId, address: &str, joiner: &JoinerInfo) -> Result<Step, ChangeRejection> {
-        if self.control.is_former(node) {
+        if self.control.is_removed_node(node) {
             return Err(ChangeRejection::FormerId(node)); // barred since the first check
         }
         if !joiner.joins {
@@ -152,7 +152,7 @@ impl MembershipPlanner<'_> {
         if joiner.level < level {
             return Err(ChangeRejection::Outdated { node, level });
         }
-        let mut former = self.control.former_nodes().filter_map(|former| former.disk);
+        let mut former = self.control.removed_nodes().filter_map(|former| former.disk);
         if self.membership.nodes().any(|(_, peer)| peer.store == joiner.store)
             || former.any(|disk| disk == *joiner.store.as_bytes())
         {
@@ -240,7 +240,7 @@ impl MembershipPlanner<'_> {
     }
 
     fn is_gone(&self, node: NodeId) -> bool {
-        self.member(node).is_err() && self.control.is_former(node)
+        self.member(node).is_err() && self.control.is_removed_node(node)
     }
 
     /// Checks whether no member has the id and it can be barred, because a certificate for it may exist. Earlier

@@ -66,7 +66,7 @@ impl MembershipReconciler {
     async fn is_removed(&self) -> bool {
         let Membership { raft, monitor, applied_state, contact, .. } = &self.membership;
         let me = monitor.me();
-        if applied_state.view().control.is_former(me) {
+        if applied_state.view().control.is_removed_node(me) {
             return true;
         }
         // An isolated leader still considers itself the leader, because it hears of no other. Therefore check its

@@ -163,7 +163,7 @@ impl RestoreGuard {
         if let Some(known) = control.node(self.me.0).map(|node| node.generation).filter(|known| *known > generation) {
             self.detect(format_args!("the disk counts {generation} starts, the cluster has seen {known}"));
         }
-        let former = control.former_nodes().filter_map(|former| StoreId::from_slice(&former.disk?));
+        let former = control.removed_nodes().filter_map(|former| StoreId::from_slice(&former.disk?));
         former.for_each(|store| self.positions.retire(store));
     }
 

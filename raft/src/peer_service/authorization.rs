@@ -100,7 +100,7 @@ impl PeerAuthorizer {
 
     /// Checks whether a node was removed, in the applied state of this node.
     pub(crate) fn is_former(&self, node: NodeId) -> bool {
-        self.applied_state.view().control.is_former(node)
+        self.applied_state.view().control.is_removed_node(node)
     }
 
     fn check<T>(

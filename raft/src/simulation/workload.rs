@@ -140,7 +140,7 @@ impl Load {
                     agent: agent.id,
                     peer: ShortText::truncated("127.0.0.1:1"),
                     version: None,
-                    spoke: self.random.random(),
+                    was_heard: self.random.random(),
                     resume: None,
                     startup_at: Some(control.index()),
                     counter: None,
@@ -152,7 +152,7 @@ impl Load {
             }
             (7, Some((agent, epoch))) => {
                 let liveness = LivenessUpdate { agent, epoch, keepalive_at: Some(self.now()), report: None };
-                Change::RecordLiveness(RecordLiveness { sightings: vec![liveness], refused: None })
+                Change::RecordLiveness(RecordLiveness { updates: vec![liveness], refused: None })
             }
             (8, _) => {
                 let command = IssueCommand::new(CommandKind::Restart, Selector::All, None, Millis::from_secs(30));
@@ -170,7 +170,7 @@ impl Load {
                 Change::MarkSent(MarkSent { sends: queued.map(send).collect() })
             }
             (10, Some((agent, epoch))) => {
-                let evidence = if self.random.random() { Evidence::Answered } else { Evidence::Started };
+                let evidence = if self.random.random() { Evidence::Replied } else { Evidence::Started };
                 let receipt = Receipt { agent, epoch, command: None, evidence, attempt: None };
                 Change::Receipts(Receipts { receipts: vec![receipt] })
             }

@@ -4,7 +4,7 @@ use std::io;
 use std::sync::Arc;
 
 use futures_util::{Stream, StreamExt};
-use muster_control::{Change, Control, FormerNode, LogIndex, NodeId};
+use muster_control::{Change, Control, LogIndex, NodeId, RemovedNode};
 use openraft::OptionalSend;
 use openraft::storage::{ApplyResponder, EntryResponder, RaftStateMachine};
 
@@ -82,7 +82,7 @@ impl StateMachine {
         let members = self.membership.membership().nodes();
         let gone = members.filter(|(node, _)| next.get_node(node).is_none());
         let gone: Vec<_> = gone
-            .map(|(node, peer)| FormerNode { id: NodeId::new(*node), disk: Some(*peer.store.as_bytes()) })
+            .map(|(node, peer)| RemovedNode { id: NodeId::new(*node), disk: Some(*peer.store.as_bytes()) })
             .collect();
         if gone.is_empty() {
             return;
@@ -106,7 +106,8 @@ impl StateMachine {
         let plain = Change::bytes_without_author(&bytes).map_err(|error| undecodable(error.to_string()))?;
         let fingerprint = crc32c::crc32c(plain);
         batch.steps.push((index, self.control.clone()));
-        let applied = self.control.apply(&muster_control::Entry { index, stamp, change_id, fingerprint, change });
+        let applied =
+            self.control.apply(&muster_control::Entry { index, timestamp: stamp, change_id, fingerprint, change });
         if !applied.events.is_empty() {
             batch.notices.push(Notice::Applied { index, events: applied.events.into() });
         }

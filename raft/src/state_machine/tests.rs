@@ -240,7 +240,7 @@ fn snapshot_of_a_newer_version_is_not_reported_as_damaged() {
     let mut control = Control::default();
     control.apply(&muster_control::Entry {
         index: LogIndex::new(1),
-        stamp: Timestamp::default(),
+        timestamp: Timestamp::default(),
         change_id: ChangeId::new([9; 16]),
         fingerprint: 0,
         change: Change::RaiseLevel(FeatureLevel::NEWEST),

@@ -355,5 +355,5 @@ pub(crate) fn liveness_of(agents: u32) -> Change {
         keepalive_at: Some(Timestamp::from_millis(1_800_000_000_000)),
         report: None,
     };
-    Change::RecordLiveness(RecordLiveness { sightings: (1..=agents).map(liveness).collect(), refused: None })
+    Change::RecordLiveness(RecordLiveness { updates: (1..=agents).map(liveness).collect(), refused: None })
 }

@@ -15,7 +15,7 @@ fn stream(user: &str) -> Vec<String> {
     let reports = (1..=6).map(|number| Change::Audit(AuditChange::Report(vec![report(number)])));
     for (change, id) in [Change::RaiseLevel(FeatureLevel::NEWEST)].into_iter().chain(reports).zip(0..) {
         let (index, stamp) = (control.index().next(), Timestamp::default());
-        control.apply(&Entry { index, stamp, change_id: ChangeId::new([id; 16]), fingerprint: 0, change });
+        control.apply(&Entry { index, timestamp: stamp, change_id: ChangeId::new([id; 16]), fingerprint: 0, change });
     }
     control.audit_chain().after(0).map(|record| line(record.index.get(), &record.to_json())).collect()
 }

@@ -5,7 +5,7 @@ use crate::control::Control;
 
 impl Control {
     /// Checks whether a new agent can get this id.
-    pub(crate) fn can_be_given(&self, id: AgentId) -> Result<(), Refusal> {
+    pub(crate) fn check_id_is_free(&self, id: AgentId) -> Result<(), Refusal> {
         if id == AgentId::MANAGER {
             Err(Refusal::Manager)
         } else if id > AgentId::LAST {
@@ -21,7 +21,7 @@ impl Control {
 
     /// Returns whether an agent with this id was removed. An id that no agent of the cluster ever had was not.
     pub fn was_removed(&self, id: AgentId) -> bool {
-        self.can_be_given(id) == Err(Refusal::IdUsedUp)
+        self.check_id_is_free(id) == Err(Refusal::IdUsedUp)
     }
 
     /// Returns whether an import from another manager may still register an agent with this id.
@@ -29,7 +29,7 @@ impl Control {
     /// An agent that nobody removed here may then be one of that manager. After the first complete import, no other is
     /// expected, even if it contained no agents.
     pub fn can_be_imported(&self, id: AgentId) -> bool {
-        self.imported_at.is_none() && self.can_be_given(id).is_ok()
+        self.imported_at.is_none() && self.check_id_is_free(id).is_ok()
     }
 
     /// Returns the id for the next agent that requests none. It is `None` if all ids are used.
@@ -41,7 +41,7 @@ impl Control {
     }
 
     /// Assigns a free id. Lower ids that are free stay free, and the next agent gets an id above it.
-    pub(crate) fn give_id(&mut self, id: AgentId) {
+    pub(crate) fn assign_id(&mut self, id: AgentId) {
         if self.last_agent.next() == Some(id) {
             self.last_agent = id;
         } else {

@@ -35,11 +35,11 @@ impl AuditReport {
     ) -> Self {
         let change = if let Change::Idempotent(idempotent) = change { &*idempotent.change } else { change };
         if after.feature_level() < FeatureLevel::LIMITS_AND_AUDIT {
-            return Self::in_words(user, change, Names::NONE, refusal(outcome));
+            return Self::untyped(user, change, Names::NONE, refusal(outcome));
         }
         let (states, transition) = ([before, after], Transition { change, outcome, before, after });
         let names = Names::new(&states);
-        let mut report = Self { kind: kind(user, change), ..Self::in_words(user, change, names, None) };
+        let mut report = Self { kind: kind(user, change), ..Self::untyped(user, change, names, None) };
         let query = origin.and_then(|origin| origin.query.clone()).filter(|_| selects_agents(change));
         let (groups, has_other_conditions) = transition.selected_groups(query.as_ref());
         if let Some(issue) = command(change).filter(|_| !groups.is_empty() && !has_other_conditions) {
@@ -156,7 +156,7 @@ fn kind(user: &UserName, change: &Change) -> AuditKind {
 fn action(change: &Change) -> Option<&'static str> {
     Some(match change {
         Change::IssueCommand(_) | Change::RollOut(_) => command(change)?.kind.as_str(),
-        Change::ControlRollout(steer) => match steer.steering {
+        Change::ControlRollout(control) => match control.action {
             RolloutAction::Pause => "pause_command",
             RolloutAction::Resume => "resume_command",
             RolloutAction::Cancel => "cancel_command",
@@ -201,7 +201,7 @@ fn selector(change: &Change) -> Option<SelectorKind> {
 fn command(change: &Change) -> Option<&IssueCommand> {
     match change {
         Change::IssueCommand(issue) => Some(issue),
-        Change::RollOut(roll_out) => Some(&roll_out.order),
+        Change::RollOut(roll_out) => Some(&roll_out.issue),
         _ => None,
     }
 }

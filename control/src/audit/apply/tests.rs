@@ -90,13 +90,13 @@ fn a_user_without_roles_removes_no_record() {
     for _ in 0..10_001 {
         script.apply(remove_all_groups().with_author(author.clone()));
     }
-    assert!(script.control.is_repeating_in_vain(&author));
+    assert!(script.control.is_denied_repeatedly(&author));
     script.pass(60_000);
     assert_eq!(of_user(&script, "wazuh"), before);
     let own = of_user(&script, "idle");
     assert_eq!((own.len(), own[0].facts().unwrap().count), (21, 9_981), "20 records and one count");
     assert!(own.iter().all(|record| record.result() == AuditResult::Unchanged));
-    assert!(!own[0].is_change_of_user() && !script.control.is_repeating_in_vain(&author));
+    assert!(!own[0].is_change_of_user() && !script.control.is_denied_repeatedly(&author));
 }
 
 #[test]
@@ -270,7 +270,7 @@ fn the_hashed_form_is_the_documented_one() {
     let mut script = cluster();
     let origin = RequestOrigin { address: Some(ShortText::truncated("192.0.2.7")), query: None };
     script.apply(create("web").with_origin(script.author("wazuh"), Some(origin)));
-    let form = [
+    let format = [
         r#"{"action":"create_group","address":"192.0.2.7","at":"2023-11-14T22:13:20.000Z","change":"create_group","#,
         r#""count":1,"index":3,"more_agents":[],"more_objects":0,"#,
         r#""objects":[{"id":null,"kind":"group","name":"web","skipped":false}],"#,
@@ -278,6 +278,6 @@ fn the_hashed_form_is_the_documented_one() {
         r#""selector":null,"sequence":1,"since":null,"target":"web","user":"wazuh""#,
     ]
     .concat();
-    let hash = AuditHash::of(&format!("{form}}}"));
-    assert_eq!(newest(&script).to_json(), format!(r#"{form},"hash":"{hash}"}}"#));
+    let hash = AuditHash::of(&format!("{format}}}"));
+    assert_eq!(newest(&script).to_json(), format!(r#"{format},"hash":"{hash}"}}"#));
 }

@@ -31,14 +31,14 @@ pub(in crate::audit) fn described(change: &Change, names: Names<'_>) -> (&'stati
         Change::PutGroupFile(put) => format!("{}/{}", put.group, put.path),
         Change::RemoveGroupFile(remove) => format!("{}/{}", remove.group, remove.path),
         Change::IssueCommand(issue) => command_text(issue, &issue.selector),
-        Change::RollOut(roll_out) => command_text(&roll_out.order, &roll_out.order.selector),
-        Change::ControlRollout(steer) => {
-            let word = match steer.steering {
+        Change::RollOut(roll_out) => command_text(&roll_out.issue, &roll_out.issue.selector),
+        Change::ControlRollout(control) => {
+            let word = match control.action {
                 RolloutAction::Pause => "pause",
                 RolloutAction::Resume => "resume",
                 RolloutAction::Cancel => "cancel",
             };
-            format!("{word} {}", steer.command)
+            format!("{word} {}", control.command)
         }
         Change::RevokeTokens(user) => user.to_string(),
         Change::EndLogin(end) => end.user.to_string(),
@@ -132,7 +132,7 @@ fn security(change: &SecurityChange, names: Names<'_>) -> (&'static str, String)
 }
 
 pub(super) fn command_text(issue: &IssueCommand, selector: &Selector) -> String {
-    let whom = match selector {
+    let targets = match selector {
         Selector::All => "all".to_owned(),
         Selector::Agents(ids) | Selector::Among(ids) => listed(ids),
         Selector::Group(group) => format!("group {group}"),
@@ -149,7 +149,7 @@ pub(super) fn command_text(issue: &IssueCommand, selector: &Selector) -> String 
         }
         (None, None) => String::new(),
     };
-    format!("{}{what}: {whom}", issue.kind.as_str())
+    format!("{}{what}: {targets}", issue.kind.as_str())
 }
 
 fn agents(set: &AgentSet) -> String {
@@ -159,18 +159,18 @@ fn agents(set: &AgentSet) -> String {
     }
 }
 
-fn some_or_all<T: Display>(things: Option<&[T]>) -> String {
-    named_or_all(things, T::to_string)
+fn some_or_all<T: Display>(items: Option<&[T]>) -> String {
+    named_or_all(items, T::to_string)
 }
 
-fn named_or_all<T>(things: Option<&[T]>, name: impl Fn(&T) -> String) -> String {
-    things.map_or_else(|| "all".to_owned(), |things| listed(things.iter().map(name)))
+fn named_or_all<T>(items: Option<&[T]>, name: impl Fn(&T) -> String) -> String {
+    items.map_or_else(|| "all".to_owned(), |items| listed(items.iter().map(name)))
 }
 
-pub(super) fn listed<T: Display>(things: impl IntoIterator<Item = T, IntoIter: ExactSizeIterator>) -> String {
-    let things = things.into_iter();
-    let further = things.len().saturating_sub(NAMED);
-    let mut text = things.take(NAMED).map(|thing| thing.to_string()).collect::<Vec<_>>().join(" ");
+pub(super) fn listed<T: Display>(items: impl IntoIterator<Item = T, IntoIter: ExactSizeIterator>) -> String {
+    let items = items.into_iter();
+    let further = items.len().saturating_sub(NAMED);
+    let mut text = items.take(NAMED).map(|item| item.to_string()).collect::<Vec<_>>().join(" ");
     if further > 0 {
         text.push_str(&format!(" and {further} more"));
     }
@@ -179,7 +179,7 @@ pub(super) fn listed<T: Display>(things: impl IntoIterator<Item = T, IntoIter: E
 
 impl AuditReport {
     /// Returns the report of a change with only the fields that every record has.
-    pub(in crate::audit) fn in_words(
+    pub(in crate::audit) fn untyped(
         user: &UserName,
         change: &Change,
         names: Names<'_>,

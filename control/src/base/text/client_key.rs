@@ -12,11 +12,11 @@ use super::{InvalidText, is_word};
 ///
 /// Agents refuse all other keys (`docs/internals/agent-protocol.md`, section 1.6). New keys have 64 lower-case hex digits.
 #[derive(Clone, PartialEq, Eq)]
-pub struct ClientKey(Form);
+pub struct ClientKey(Repr);
 
 /// Representation of a key in memory. Each key has only one representation, so that equal keys are equal.
 #[derive(Clone, PartialEq, Eq)]
-enum Form {
+enum Repr {
     /// The value of 64 lower-case hex digits. Almost all keys have this format, and the binary form needs less memory.
     Digits([u8; 32]),
     /// Any other text.
@@ -28,8 +28,8 @@ impl ClientKey {
     /// 5.0 on cannot use them.
     pub fn as_binary(&self) -> Option<&[u8; 32]> {
         match &self.0 {
-            Form::Digits(bytes) => Some(bytes),
-            Form::Text(_) => None,
+            Repr::Digits(bytes) => Some(bytes),
+            Repr::Text(_) => None,
         }
     }
 
@@ -37,13 +37,13 @@ impl ClientKey {
     fn text<'a>(&'a self, buffer: &'a mut [u8; 64]) -> &'a str {
         const DIGITS: &[u8; 16] = b"0123456789abcdef";
         match &self.0 {
-            Form::Digits(bytes) => {
+            Repr::Digits(bytes) => {
                 for (pair, byte) in buffer.chunks_exact_mut(2).zip(bytes) {
                     pair.copy_from_slice(&[DIGITS[usize::from(byte >> 4)], DIGITS[usize::from(byte & 0xf)]]);
                 }
                 std::str::from_utf8(buffer).expect("digits are ASCII")
             }
-            Form::Text(text) => text,
+            Repr::Text(text) => text,
         }
     }
 }
@@ -53,9 +53,9 @@ impl FromStr for ClientKey {
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         if let Some(bytes) = bytes_of(text) {
-            Ok(Self(Form::Digits(bytes)))
+            Ok(Self(Repr::Digits(bytes)))
         } else if (2..=128).contains(&text.len()) && !text.starts_with('.') && text.bytes().all(is_word) {
-            Ok(Self(Form::Text(text.into())))
+            Ok(Self(Repr::Text(text.into())))
         } else {
             Err(InvalidText { kind: "client key", rule: "2 to 128 of A-Z a-z 0-9 . _ - and no leading dot" })
         }

@@ -15,7 +15,7 @@ impl Control {
         let updated = ar_conf(self.nodes.values().filter_map(|node| node.responses.as_deref()));
         if updated != self.ar_conf {
             self.ar_conf = updated;
-            self.agents.forget_checksums(&self.groups.keys().cloned().collect());
+            self.agents.invalidate_checksums(&self.groups.keys().cloned().collect());
         }
     }
 }

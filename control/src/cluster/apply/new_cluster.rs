@@ -42,7 +42,7 @@ impl Control {
         }
         self.advance_rollouts(&mut context);
         self.nodes = OrdMap::new();
-        self.former_nodes = OrdMap::new();
+        self.removed_nodes = OrdMap::new();
         self.update_ar_conf();
         self.ruleset.hosts = OrdMap::new();
         self.staging = Staging::default();

@@ -2,7 +2,7 @@
 
 use crate::agent::StatusCode;
 use crate::base::{Action, FeatureLevel, LogIndex, NodeId, Refusal, Timer};
-use crate::cluster::{DrainNode, FormerNode, Node, ReleaseLease, RenewLease};
+use crate::cluster::{DrainNode, Node, ReleaseLease, RemovedNode, RenewLease};
 use crate::control::{ApplyContext, Control};
 use crate::log::{EndCause, Event, Outcome};
 use crate::security::Resource;
@@ -13,15 +13,15 @@ impl Control {
     ///
     /// Entries that change the membership contain no [`Change`](crate::Change) and no timestamp, so the cluster clock
     /// does not advance.
-    pub fn retire_nodes(&mut self, index: LogIndex, nodes: impl IntoIterator<Item = FormerNode>) -> Vec<Event> {
+    pub fn retire_nodes(&mut self, index: LogIndex, nodes: impl IntoIterator<Item = RemovedNode>) -> Vec<Event> {
         self.index = index;
         let mut context = ApplyContext::new(index, self.clock);
-        for former in nodes {
-            self.lose_node(former.id, &mut context);
-            self.nodes.remove(&former.id);
-            self.notifications.remove_node(former.id);
-            self.ruleset.hosts.remove(&former.id);
-            self.former_nodes.insert(former.id, former);
+        for previous in nodes {
+            self.lose_node(previous.id, &mut context);
+            self.nodes.remove(&previous.id);
+            self.notifications.remove_node(previous.id);
+            self.ruleset.hosts.remove(&previous.id);
+            self.removed_nodes.insert(previous.id, previous);
             if self.level >= FeatureLevel::SECURITY_HARDENING {
                 self.expose_signing_key(index); // the disk of the removed node contains it
             }
@@ -37,15 +37,15 @@ impl Control {
     /// The leader proposes this only for ids without a member. A member has to be removed by an entry that changes the
     /// membership.
     pub(crate) fn bar_node(&mut self, id: NodeId) -> Outcome {
-        if !self.nodes.contains_key(&id) && !self.is_former(id) {
-            self.former_nodes.insert(id, FormerNode { id, disk: None });
+        if !self.nodes.contains_key(&id) && !self.is_removed_node(id) {
+            self.removed_nodes.insert(id, RemovedNode { id, disk: None });
         }
         Outcome::Done
     }
 
     pub(crate) fn renew_lease(&mut self, renew: &RenewLease, context: &mut ApplyContext) -> Outcome {
-        if self.is_former(renew.node) {
-            return Outcome::Refused(Refusal::FormerNode); // a renewal may arrive after the removal of its node
+        if self.is_removed_node(renew.node) {
+            return Outcome::Refused(Refusal::RemovedNode); // a renewal may arrive after the removal of its node
         }
         if self.nodes.values().any(|node| node.name == renew.name && node.id != renew.node) {
             return Outcome::Refused(Refusal::NodeNameTaken);
@@ -151,9 +151,9 @@ impl Control {
 mod tests {
     use crate::agent::{Status, StatusCode};
     use crate::base::{Action, FeatureLevel, Refusal, Shared, ShortText};
-    use crate::cluster::{DrainNode, FormerNode, NodeSystem, RenewLease};
+    use crate::cluster::{DrainNode, NodeSystem, RemovedNode, RenewLease};
     use crate::log::{Change, Event, Outcome};
-    use crate::session::SessionAnswer;
+    use crate::session::SessionOutcome;
     use crate::testing::{Script, node};
 
     #[test]
@@ -198,19 +198,19 @@ mod tests {
         script.node(1);
         let agent = script.enroll();
         script.pass(script.lease.get());
-        assert_eq!(script.open(agent, 1), SessionAnswer::Refused(Refusal::NoLease));
+        assert_eq!(script.open(agent, 1), SessionOutcome::Refused(Refusal::NoLease));
     }
 
     #[test]
     fn a_removed_node_exposes_the_signing_key_once_all_nodes_can_replace_it() {
         let mut script = Script::initialized();
-        let former = |number: u8| FormerNode { id: node(u64::from(number)), disk: Some([number; 16]) };
-        script.control.retire_nodes(script.control.index().next(), [former(8)]);
+        let previous = |number: u8| RemovedNode { id: node(u64::from(number)), disk: Some([number; 16]) };
+        script.control.retire_nodes(script.control.index().next(), [previous(8)]);
         assert_eq!(script.control.signing_key_exposed_at(), None, "earlier entries keep their meaning");
         script.apply(Change::RaiseLevel(FeatureLevel::SECURITY_HARDENING));
         assert_eq!(script.control.signing_key_exposed_at(), None, "no backup of an earlier version contains the key");
         let index = script.control.index().next();
-        script.control.retire_nodes(index, [former(9)]);
+        script.control.retire_nodes(index, [previous(9)]);
         assert_eq!(script.control.signing_key_exposed_at(), Some(index));
     }
 
@@ -221,11 +221,11 @@ mod tests {
         for number in [1, 7, 7] {
             assert_eq!(script.apply(Change::BarNode(node(number))), Outcome::Done);
         }
-        let barred: Vec<_> = script.control.former_nodes().copied().collect();
-        assert_eq!(barred, [FormerNode { id: node(7), disk: None }]);
+        let barred: Vec<_> = script.control.removed_nodes().copied().collect();
+        assert_eq!(barred, [RemovedNode { id: node(7), disk: None }]);
         assert_eq!(script.control.signing_key_exposed_at(), None, "the barred node never had the key");
         let renewal = script.renewal(7);
-        assert_eq!(script.apply(renewal), Outcome::Refused(Refusal::FormerNode));
+        assert_eq!(script.apply(renewal), Outcome::Refused(Refusal::RemovedNode));
     }
 
     #[test]
@@ -244,17 +244,17 @@ mod tests {
         script.node(1);
         script.node(2);
         let ((agent, epoch), (other, _)) = (script.connected(1), script.connected(2));
-        let former = FormerNode { id: node(1), disk: Some([1; 16]) };
-        let events = script.control.retire_nodes(script.control.index().next(), [former]);
+        let previous = RemovedNode { id: node(1), disk: Some([1; 16]) };
+        let events = script.control.retire_nodes(script.control.index().next(), [previous]);
         assert!(
             events.iter().any(|event| matches!(event, Event::SessionEnded { agent: ended, .. } if *ended == agent))
         );
         assert_eq!((script.agent(agent).status, script.agent(other).status), (Status::Disconnected, Status::Active));
         assert_eq!(script.keepalive(agent, epoch), Err(Refusal::StaleEpoch));
         let renewal = script.renewal(1);
-        assert_eq!(script.apply(renewal), Outcome::Refused(Refusal::FormerNode));
-        assert!(script.control.node(node(1)).is_none() && script.control.is_former(node(1)));
-        assert!(!script.control.is_former(node(2)));
+        assert_eq!(script.apply(renewal), Outcome::Refused(Refusal::RemovedNode));
+        assert!(script.control.node(node(1)).is_none() && script.control.is_removed_node(node(1)));
+        assert!(!script.control.is_removed_node(node(2)));
     }
 
     #[test]
@@ -272,12 +272,12 @@ mod tests {
         assert_eq!(script.apply(other), Outcome::Refused(Refusal::LastNode));
         assert_eq!(script.agent(agent).status, Status::Active);
         let newcomer = script.enroll();
-        assert_eq!(script.open(newcomer, 1), SessionAnswer::Refused(Refusal::NodeDrains));
-        assert!(matches!(script.open(agent, 2), SessionAnswer::Opened(_)), "the agent goes to another node");
+        assert_eq!(script.open(newcomer, 1), SessionOutcome::Refused(Refusal::NodeDrains));
+        assert!(matches!(script.open(agent, 2), SessionOutcome::Opened(_)), "the agent goes to another node");
         script.restart_node(1);
-        assert_eq!(script.open(newcomer, 1), SessionAnswer::Refused(Refusal::NodeDrains), "a restart changes nothing");
+        assert_eq!(script.open(newcomer, 1), SessionOutcome::Refused(Refusal::NodeDrains), "a restart changes nothing");
         assert_eq!(script.apply(drain(false)), Outcome::Done);
-        assert!(matches!(script.open(newcomer, 1), SessionAnswer::Opened(_)));
+        assert!(matches!(script.open(newcomer, 1), SessionOutcome::Opened(_)));
         let unknown = Change::DrainNode(DrainNode { node: node(9), drains: true });
         assert_eq!(script.apply(unknown), Outcome::Refused(Refusal::UnknownNode));
     }
@@ -289,7 +289,7 @@ mod tests {
         let Change::RenewLease(mut renewal) = script.renewal(2) else { panic!("a renewal") };
         renewal.name = script.control.node(node(1)).expect("registered above").name.clone();
         let next = script.control.index().next();
-        script.control.retire_nodes(next, [FormerNode { id: node(1), disk: Some([1; 16]) }]);
+        script.control.retire_nodes(next, [RemovedNode { id: node(1), disk: Some([1; 16]) }]);
         assert_eq!(script.apply(Change::RenewLease(renewal)), Outcome::Done);
     }
 

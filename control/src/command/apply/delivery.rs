@@ -64,13 +64,13 @@ impl Control {
                 head.is_falling_back() && sent.epoch == session.epoch && self.allows_fallback(head)
             }
         };
-        let form = match (head.kind, &head.fallback_reason) {
+        let format = match (head.kind, &head.fallback_reason) {
             (CommandKind::ActiveResponse, _) | (_, Some(_)) => MessageFormat::execd(record.report.version.as_ref()),
-            (kind, None) => kind.form(),
+            (kind, None) => kind.format(),
         };
         let (node, epoch) = (session.node, session.epoch);
         let (command, kind, attempt) = (head.command, head.kind, head.attempts + 1);
-        may_be_sent.then_some(Dispatch { agent, node, epoch, command, kind, form, attempt })
+        may_be_sent.then_some(Dispatch { agent, node, epoch, command, kind, format, attempt })
     }
 
     pub(crate) fn mark_sent(&mut self, mark: &MarkSent, context: &mut ApplyContext) -> Outcome {
@@ -81,7 +81,7 @@ impl Control {
         if self.agents.get(send.agent).is_some_and(|agent| agent.is_polling()) {
             return self.permit_offer(send, context);
         }
-        self.current(send.agent, send.epoch)?;
+        self.check_epoch(send.agent, send.epoch)?;
         let is_requested = |dispatch: &Dispatch| {
             dispatch.command == send.command && send.attempt.is_none_or(|attempt| attempt == dispatch.attempt)
         };
@@ -90,7 +90,7 @@ impl Control {
         // Entries of earlier versions keep their meaning: they have no attempt numbers and one message format for each
         // kind. A snapshot that such a version took after the entry restores the same state.
         let is_counted = send.attempt.is_some();
-        let form = is_counted.then_some(dispatch.form);
+        let format = is_counted.then_some(dispatch.format);
         let is_watched = dispatch.kind == CommandKind::Restart && is_counted;
         let prove_within = if dispatch.kind == CommandKind::Upgrade { INSTALL_WITHIN } else { PROVE_WITHIN };
         let fresh = SendRecord {
@@ -99,13 +99,13 @@ impl Control {
             kept_alive: false,
             shutdown_seen: false,
             index: context.index,
-            spoke: false,
-            form,
+            was_heard: false,
+            format,
             watch: is_watched.then(|| EffectWindow::since(context.now)),
             late_startup: None,
             had_version,
             heard: send.heard,
-            lives_on_at: None,
+            survived_at: None,
             undecided_at: None,
         };
         let fallback_reason = self.commands.change_head(send.agent, context.now, |head| {
@@ -115,7 +115,7 @@ impl Control {
             let sent = match head.sent() {
                 // A second message for the same restart in the same session: evidence for one counts for the other.
                 Some(first) => {
-                    SendRecord { prove_by: fresh.prove_by, form: fresh.form, watch: fresh.watch, ..first.clone() }
+                    SendRecord { prove_by: fresh.prove_by, format: fresh.format, watch: fresh.watch, ..first.clone() }
                 }
                 None => fresh,
             };
@@ -125,7 +125,7 @@ impl Control {
         let fallback_reason = fallback_reason.ok_or(Refusal::NotQueued)?;
         self.note_process(send.agent);
         self.commands.update_head(send.agent, context.at(), |delivery| {
-            delivery.mark_sent(send.epoch, context.now, form, fallback_reason.as_ref());
+            delivery.mark_sent(send.epoch, context.now, format, fallback_reason.as_ref());
         });
         context.events.push(Event::DeliverySent(dispatch));
         Ok(())
@@ -141,8 +141,8 @@ impl Control {
         let Some(head) = self.commands.head(agent) else { return };
         let late = |id: &CommandId| self.commands.get(*id).is_none_or(|command| command.head.is_over(context.now));
         let late: Vec<_> = head.commands().filter(late).collect();
-        self.give_up_sending(agent, &late, context);
-        self.end_turns_of_absent(agent, context);
+        self.end_unsent(agent, &late, context);
+        self.take_back_from_absent(agent, context);
         self.offer(agent, context);
     }
 
@@ -181,12 +181,12 @@ impl Control {
             }
         }
         for (agent, commands) in queued {
-            self.give_up_sending(agent, &commands, context);
+            self.end_unsent(agent, &commands, context);
         }
     }
 
     /// Ends the deliveries of these commands that wait in a queue. Other commands that share their send stay.
-    fn give_up_sending(&mut self, agent: AgentId, commands: &[CommandId], context: &mut ApplyContext) {
+    fn end_unsent(&mut self, agent: AgentId, commands: &[CommandId], context: &mut ApplyContext) {
         let (commands, has_new_head) = self.commands.take_out(agent, commands, context.at());
         for command in commands {
             let reason =
@@ -217,7 +217,7 @@ impl Control {
         for command in head.commands() {
             self.end(agent, command, stage, reason, context);
         }
-        self.end_turns_of_absent(agent, context);
+        self.take_back_from_absent(agent, context);
         self.offer(agent, context);
     }
 

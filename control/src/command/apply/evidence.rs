@@ -1,4 +1,19 @@
 //! Evidence for deliveries, from agents and their owners. A delivery counts as done only if the agent proved it.
+//!
+//! These are the proofs for agents with a connection. `task_offer` has those for agents without one. A *later startup*
+//! is one that is known to have arrived after the send: see `has_startup_after_send`.
+//!
+//! | command | evidence | condition | [`Reason`] |
+//! | --- | --- | --- | --- |
+//! | restart | shutdown, then startup | The agent announced the shutdown after the send. | `ShutdownThenStartup` |
+//! | restart | start event | Later startup, and the old process had sent a message. | `Started` |
+//! | restart | state without a keepalive | Later startup, and the old process had sent a keepalive. | `NewProcess` |
+//! | reconnect | startup | None. | `Reconnected` |
+//! | upgrade | result of the installer | Later startup. | `Upgraded` |
+//! | upgrade | the new version | See `version_reported`. | `Upgraded` |
+//!
+//! The reply `ok` only acknowledges a delivery. An active response has no proof: it ends as written when its owner
+//! reports the write. If the state shows that the old process still runs, `fallback` decides about another attempt.
 
 use crate::agent::apply::refused;
 use crate::agent::{Session, Status};
@@ -22,7 +37,7 @@ impl Control {
             if self.agents.get(agent).is_some_and(|agent| agent.is_polling()) {
                 return self.task_receipt(receipt, context);
             }
-            self.current(agent, receipt.epoch)?;
+            self.check_epoch(agent, receipt.epoch)?;
         }
         match receipt.evidence {
             Evidence::Preparing | Evidence::Unprepared(_) => return self.prepared(receipt, context),
@@ -32,44 +47,53 @@ impl Control {
         if let Some(command) = receipt.command.filter(|command| self.commands.is_sent_directly(*command)) {
             return self.response_receipt(receipt, command, context);
         }
-        let head = self.commands.head(agent).ok_or(Refusal::NothingUnderWay)?;
-        let sent = head.sent().ok_or(Refusal::NothingUnderWay)?;
+        let head = self.commands.head(agent).ok_or(Refusal::NoOpenDelivery)?;
+        let sent = head.sent().ok_or(Refusal::NoOpenDelivery)?;
         let is_of_this_attempt = receipt.attempt.is_none_or(|attempt| attempt == head.attempts);
-        let named = receipt.command == Some(head.command) && is_of_this_attempt;
-        let gets_reply = head.form().is_some_and(MessageFormat::gets_reply);
-        let (restarts, upgrades) = (head.kind == CommandKind::Restart, head.kind == CommandKind::Upgrade);
-        let later = self.has_startup_after_send(agent);
-        let has_moved = receipt.epoch != sent.epoch;
+        let names_head = receipt.command == Some(head.command) && is_of_this_attempt;
+        let gets_reply = head.format().is_some_and(MessageFormat::gets_reply);
+        let (is_restart, is_upgrade) = (head.kind == CommandKind::Restart, head.kind == CommandKind::Upgrade);
+        let has_later_startup = self.has_startup_after_send(agent);
+        let in_send_session = receipt.epoch == sent.epoch;
         match &receipt.evidence {
-            Evidence::Answered if named && gets_reply => self.acknowledge(agent, context),
-            Evidence::Refused(text) if named && upgrades => {
-                self.settle(agent, Stage::Failed, &Reason::CameToNothing(text.clone()), context);
+            Evidence::Replied if names_head && gets_reply => self.acknowledge(agent, context),
+            Evidence::Refused(text) if names_head && is_upgrade => {
+                self.settle(agent, Stage::Failed, &Reason::UpgradeFailed(text.clone()), context);
             }
-            Evidence::Refused(text) if named && gets_reply => self.retry(agent, text, context),
-            Evidence::Upgraded if upgrades && later => self.settle(agent, Stage::Confirmed, &Reason::Upgraded, context),
-            Evidence::NotUpgraded(text) if upgrades && (later || self.may_have_stopped_migration(agent)) => {
-                self.settle(agent, Stage::Failed, &Reason::CameToNothing(text.clone()), context);
+            Evidence::Refused(text) if names_head && gets_reply => self.retry(agent, text, context),
+            Evidence::Upgraded if is_upgrade && has_later_startup => {
+                self.settle(agent, Stage::Confirmed, &Reason::Upgraded, context);
+            }
+            Evidence::NotUpgraded(text)
+                if is_upgrade && (has_later_startup || self.may_have_stopped_migration(agent)) =>
+            {
+                self.settle(agent, Stage::Failed, &Reason::UpgradeFailed(text.clone()), context);
             }
             // Only the owner of the send permit can report that it did not use it.
-            Evidence::Unwritten if named && receipt.epoch == sent.epoch => self.unwritten(agent, context),
-            Evidence::Written if named && receipt.epoch == sent.epoch && head.kind == CommandKind::ActiveResponse => {
-                self.settle(agent, Stage::Written, &Reason::NoAnswerExpected, context);
+            Evidence::Unwritten if names_head && in_send_session => self.unwritten(agent, context),
+            Evidence::Written if names_head && in_send_session && head.kind == CommandKind::ActiveResponse => {
+                self.settle(agent, Stage::Written, &Reason::NoReplyExpected, context);
             }
-            // Without this condition, the event may belong to an earlier start.
-            Evidence::Started if restarts && later && sent.spoke => {
+            // If the old process was never heard, the event may be that of its own start.
+            Evidence::Started if is_restart && has_later_startup && sent.was_heard => {
                 self.settle(agent, Stage::Confirmed, &Reason::Started, context);
             }
-            Evidence::State(state) if restarts && named && has_moved && sent.was_sent_to(state) => {
-                self.lives_on(agent, context);
+            // The process that received the message still runs.
+            Evidence::State(state) if is_restart && names_head && !in_send_session && sent.was_sent_to(state) => {
+                self.process_survived(agent, context);
             }
-            Evidence::State(state) if restarts && named && later && sent.kept_alive && !state.has_sent_keepalive => {
+            // The old process had sent a keepalive, and this one has not.
+            Evidence::State(state)
+                if is_restart && names_head && has_later_startup && sent.kept_alive && !state.has_sent_keepalive =>
+            {
                 self.settle(agent, Stage::Confirmed, &Reason::NewProcess, context);
             }
-            Evidence::State(_) if restarts && named && has_moved && self.pursues_proofs() => {
+            // The state fits the old process and a new one.
+            Evidence::State(_) if is_restart && names_head && !in_send_session && self.waits_for_late_proofs() => {
                 self.change_sent(agent, |sent| sent.undecided_at = (!sent.may_take_effect()).then_some(context.index));
             }
-            Evidence::State(_) if restarts && named && later => {}
-            _ => return Err(Refusal::NothingUnderWay),
+            Evidence::State(_) if is_restart && names_head && has_later_startup => {}
+            _ => return Err(Refusal::NoOpenDelivery),
         }
         Ok(())
     }
@@ -88,7 +112,7 @@ impl Control {
         };
         let number = self.session(agent).and_then(|session| session.counter);
         let has_higher_number = number.zip(sent.heard).is_some_and(|(number, heard)| number > heard);
-        record.startup_at >= sent.index || (self.pursues_proofs() && has_higher_number && is_accepted())
+        record.startup_at >= sent.index || (self.waits_for_late_proofs() && has_higher_number && is_accepted())
     }
 
     /// Returns the delivery of the command whose id the message at the head of the queue has.
@@ -104,7 +128,7 @@ impl Control {
                 head.fallback_reason = None;
             }
             if let Some(sent) = head.sent_mut() {
-                sent.spoke = true;
+                sent.was_heard = true;
                 sent.watch = sent.watch.is_some().then(|| EffectWindow::since(context.now));
             }
         });
@@ -112,7 +136,7 @@ impl Control {
     }
 
     /// Handles a new session: the next delivery can be sent, or the session proves an earlier one.
-    pub(crate) fn queue_meets_session(&mut self, agent: AgentId, is_startup: bool, context: &mut ApplyContext) {
+    pub(crate) fn advance_queue_on_session(&mut self, agent: AgentId, is_startup: bool, context: &mut ApplyContext) {
         if is_startup {
             self.discard_process(agent);
         }
@@ -135,8 +159,8 @@ impl Control {
     fn state_request(&self, agent: AgentId) -> Option<Event> {
         let (head, session) = (self.commands.head(agent)?, self.session(agent)?);
         let (command, kind, attempt) = (head.command, head.kind, head.attempts);
-        let (node, epoch, form) = (session.node, session.epoch, head.form().unwrap_or(kind.form()));
-        Some(Event::StateWanted(Dispatch { agent, node, epoch, command, kind, form, attempt }))
+        let (node, epoch, format) = (session.node, session.epoch, head.format().unwrap_or(kind.format()));
+        Some(Event::StateRequested(Dispatch { agent, node, epoch, command, kind, format, attempt }))
     }
 
     /// Discards what is known about the process that received the message, if the newest startup arrived before the
@@ -147,7 +171,7 @@ impl Control {
         self.change_sent(agent, |sent| {
             sent.late_startup = (!is_later).then_some(startup_at);
             if sent.late_startup.is_some() {
-                (sent.kept_alive, sent.spoke) = (false, false);
+                (sent.kept_alive, sent.was_heard) = (false, false);
             }
         });
     }
@@ -163,11 +187,11 @@ impl Control {
     pub(crate) fn note_process(&mut self, agent: AgentId) {
         let Some(agent) = self.agents.get(agent) else { return };
         let Some(session) = agent.session.as_deref() else { return };
-        let (epoch, kept_alive, spoke) = (session.epoch, session.kept_alive, agent.status == Status::Active);
+        let (epoch, kept_alive, was_heard) = (session.epoch, session.kept_alive, agent.status == Status::Active);
         self.change_sent(agent.id, |sent| {
             if sent.epoch == epoch {
                 sent.kept_alive |= kept_alive;
-                sent.spoke |= spoke;
+                sent.was_heard |= was_heard;
             }
         });
     }
@@ -184,8 +208,8 @@ impl Control {
             self.offer(agent, context);
         }
         // The reply shows whether the restart has to be sent again. Over UDP, a request or its reply can get lost.
-        let is_wanted = may_have_taken_effect || self.awaits_state(agent);
-        if is_wanted && !self.may_still_take_effect(agent) {
+        let needs_state = may_have_taken_effect || self.awaits_state(agent);
+        if needs_state && !self.may_still_take_effect(agent) {
             context.events.extend(self.state_request(agent));
         }
     }

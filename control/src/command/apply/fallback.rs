@@ -16,7 +16,7 @@
 //! A message of either format is lost if its owner fails before the write, or if the agent leaves the connection before
 //! it reads it. The agent is then in a later session. Its process state shows by its message numbers that it is the
 //! process of before the send. If the message can no longer take effect, the agent has not restarted and will not. The
-//! restart then begins again with the first format: see `lives_on`. The delivery stays open while this proof can still
+//! restart then begins again with the first format: see `process_survived`. The delivery stays open while this proof can still
 //! come: see `awaits_proof`.
 //!
 //! In all other cases the delivery ends as unproven.
@@ -40,17 +40,17 @@ pub(crate) const FALL_BACK_WITHIN: Millis = Millis::from_secs(30);
 
 /// Additional time for evidence if the agent proved that its process did not restart yet. It is long enough for the end
 /// of the effect window after a change of the node.
-const LIVES_ON_WITHIN: Millis = Millis::from_secs(120);
+const SURVIVAL_PROOF_WITHIN: Millis = Millis::from_secs(120);
 
 /// Interval of the checks whether a proof can still come, after the time for evidence.
 pub(crate) const AWAIT_STEP: Millis = Millis::from_secs(10);
 
 /// Longest time from the send to the proof. The agent has to leave a failed node, and the effect window has to end.
-pub(crate) const AWAIT_WITHIN: Millis = Millis::new(RETURN_WITHIN.get() + LIVES_ON_WITHIN.get());
+pub(crate) const AWAIT_WITHIN: Millis = Millis::new(RETURN_WITHIN.get() + SURVIVAL_PROOF_WITHIN.get());
 
 impl Control {
     /// Returns whether the log has the rules that wait for a late proof, and that use it for both formats.
-    pub(super) fn pursues_proofs(&self) -> bool {
+    pub(super) fn waits_for_late_proofs(&self) -> bool {
         self.level >= FeatureLevel::LIMITS_AND_AUDIT
     }
 
@@ -78,14 +78,14 @@ impl Control {
 
     /// Handles the proof, in a later session, that the process to which a restart was sent still runs. If the message can
     /// no longer take effect, the restart is sent again. Otherwise the first format gets more time, once.
-    pub(super) fn lives_on(&mut self, agent: AgentId, context: &mut ApplyContext) {
-        let is_for_both_formats = self.pursues_proofs();
+    pub(super) fn process_survived(&mut self, agent: AgentId, context: &mut ApplyContext) {
+        let is_for_both_formats = self.waits_for_late_proofs();
         let is_lost = self.commands.change_head(agent, context.now, |head| {
             let is_first_format = head.fallback_reason.is_none();
             let Some(sent) = head.sent_mut().filter(|_| is_first_format || is_for_both_formats) else { return false };
-            if is_first_format && sent.lives_on_at.is_none() {
-                sent.lives_on_at = Some(context.index);
-                sent.prove_by = sent.prove_by.plus(LIVES_ON_WITHIN);
+            if is_first_format && sent.survived_at.is_none() {
+                sent.survived_at = Some(context.index);
+                sent.prove_by = sent.prove_by.plus(SURVIVAL_PROOF_WITHIN);
             }
             !sent.may_take_effect()
         });
@@ -97,7 +97,7 @@ impl Control {
     /// Queues a restart whose messages had no effect and can no longer have one. It begins with the first format, and
     /// earlier refusals do not count.
     fn begin_again(&mut self, agent: AgentId, reason: &Reason, context: &mut ApplyContext) {
-        if self.pursues_proofs() {
+        if self.waits_for_late_proofs() {
             self.commands.change_head(agent, context.now, |head| {
                 (head.fallback_reason, head.first_refused_at) = (None, None);
             });
@@ -112,7 +112,7 @@ impl Control {
         let (Some(sent), Some(record)) = (head.and_then(DeliveryQueueItem::sent), self.agents.get(agent)) else {
             return false;
         };
-        self.pursues_proofs() && sent.heard.is_some() && sent.undecided_at.is_none() && !record.holds(sent.epoch)
+        self.waits_for_late_proofs() && sent.heard.is_some() && sent.undecided_at.is_none() && !record.holds(sent.epoch)
     }
 
     /// Checks whether a restart stays open after its time for evidence. The agent has to be in a later session, or on its
@@ -151,7 +151,7 @@ impl Control {
     fn may_repeat_first_attempt(&self, agent: AgentId, now: Timestamp) -> bool {
         let is_unanswered = self.head_delivery(agent).is_some_and(|delivery| delivery.stage == Stage::Sent);
         let may_repeat = |head| DeliveryQueueItem::attempts(head) == 1 && self.allows_attempt(head, now);
-        self.pursues_proofs() && is_unanswered && self.commands.head(agent).is_some_and(may_repeat)
+        self.waits_for_late_proofs() && is_unanswered && self.commands.head(agent).is_some_and(may_repeat)
     }
 
     /// Checks whether any of the commands that share this item may be queued again.
@@ -183,17 +183,17 @@ impl Control {
         if head.fallback_reason != Some(Reason::NoEvidence) {
             return self.requeue(agent, context.now, &Reason::Unwritten, context);
         }
-        let first = head.kind.form();
+        let first = head.kind.format();
         self.commands.change_head(agent, context.now, |head| {
             if let Some(sent) = head.sent_mut() {
                 sent.watch = None;
             }
         });
         self.commands.update_head(agent, context.at(), |delivery| {
-            delivery.form = Some(first);
+            delivery.format = Some(first);
             delivery.fallback_reason = None;
         });
-        if self.pursues_proofs() {
+        if self.waits_for_late_proofs() {
             return self.begin_again(agent, &Reason::Unwritten, context);
         }
         self.settle(agent, Stage::Unproven, &Reason::NoEvidence, context);

@@ -27,10 +27,10 @@ enum Next {
 
 impl Control {
     pub(crate) fn roll_out(&mut self, roll_out: &RollOut, context: &mut ApplyContext) -> Outcome {
-        if let Err(refusal) = roll_out.plan.need_time(context.now) {
+        if let Err(refusal) = roll_out.plan.check_deadline(context.now) {
             return Outcome::Refused(refusal);
         }
-        self.issue(&roll_out.order, Some(roll_out.plan), context)
+        self.issue(&roll_out.issue, Some(roll_out.plan), context)
     }
 
     /// Continues the commands that this entry affected.
@@ -48,14 +48,14 @@ impl Control {
             return false;
         }
         let Some(rollout) = command.head.rollout.filter(|rollout| {
-            command.head.course == RolloutState::Running
+            command.head.state == RolloutState::Running
                 && command.count(Stage::Held) > 0
                 && rollout.plan.not_before.is_none_or(|begin| begin <= context.now)
                 && rollout.has_capacity(command.in_flight())
         }) else {
             return false;
         };
-        match self.next_turn(id, rollout.plan.offline) {
+        match self.next_held(id, rollout.plan.offline) {
             None => return false,
             Some(Next::Release(agent)) => self.release(agent, id, context),
             Some(Next::Fail(agent)) => self.fail_absent(agent, id, context),
@@ -65,8 +65,8 @@ impl Control {
     }
 
     /// Returns the next delivery and what to do with it.
-    fn next_turn(&mut self, id: CommandId, offline: Offline) -> Option<Next> {
-        self.commands.next_turn(id, |agent| match self.agents.get(agent) {
+    fn next_held(&mut self, id: CommandId, offline: Offline) -> Option<Next> {
+        self.commands.next_held(id, |agent| match self.agents.get(agent) {
             None => Some(Next::Cancel(agent)),
             Some(record) if record.is_connected() => Some(Next::Release(agent)),
             Some(record) if waits_for(record, offline) => None,
@@ -92,7 +92,7 @@ impl Control {
     /// Takes unsent deliveries of rollouts back from an agent that cannot receive them now, so that other agents can use
     /// their place. The agent gets its next turn when it connects, or the delivery fails. If an earlier delivery to the
     /// agent was sent and is still open, nothing changes: an agent that restarts disconnects and returns.
-    pub(crate) fn end_turns_of_absent(&mut self, agent: AgentId, context: &mut ApplyContext) {
+    pub(crate) fn take_back_from_absent(&mut self, agent: AgentId, context: &mut ApplyContext) {
         if self.agents.get(agent).is_none_or(|agent| agent.is_connected()) {
             return;
         }
@@ -107,11 +107,11 @@ impl Control {
         for id in commands {
             // The next attempt needs a higher number than earlier ones, even if those were for another command.
             self.commands.update(agent, id, context.at(), |delivery| delivery.attempts = delivery.attempts.max(number));
-            self.end_turn(agent, id, context);
+            self.hold_or_fail(agent, id, context);
         }
     }
 
-    fn end_turn(&mut self, agent: AgentId, id: CommandId, context: &mut ApplyContext) {
+    fn hold_or_fail(&mut self, agent: AgentId, id: CommandId, context: &mut ApplyContext) {
         let Some(offline) = self.plan_of(id).map(|plan| plan.offline) else { return };
         let is_awaited = self.agents.get(agent).is_some_and(|agent| waits_for(agent, offline));
         let reason = self.commands.update(agent, id, context.at(), |delivery| delivery.reason.clone()).flatten();
@@ -151,34 +151,34 @@ impl Control {
         });
     }
 
-    pub(crate) fn steer_command(&mut self, steer: &ControlRollout, context: &mut ApplyContext) -> Outcome {
-        match self.steer(steer, context) {
+    pub(crate) fn control_rollout(&mut self, change: &ControlRollout, context: &mut ApplyContext) -> Outcome {
+        match self.change_rollout_state(change, context) {
             Ok(()) => Outcome::Done,
             Err(refusal) => Outcome::Refused(refusal),
         }
     }
 
-    fn steer(&mut self, steer: &ControlRollout, context: &mut ApplyContext) -> Result<(), Refusal> {
-        let id = steer.command;
-        let command = self.steerable(id, context)?;
+    fn change_rollout_state(&mut self, change: &ControlRollout, context: &mut ApplyContext) -> Result<(), Refusal> {
+        let id = change.command;
+        let command = self.authorize_control(id, context)?;
         let holds = command.count(Stage::Held) > 0;
-        match (steer.steering, command.head.course) {
+        match (change.action, command.head.state) {
             (RolloutAction::Cancel, RolloutState::Stopped(StopCause::Cancelled)) => {}
-            (_, RolloutState::Stopped(_)) => return Err(Refusal::NothingWaits),
+            (_, RolloutState::Stopped(_)) => return Err(Refusal::NoWaitingDelivery),
             (RolloutAction::Cancel, _) if !command.is_finished() => self.stop(id, StopCause::Cancelled, context),
             (RolloutAction::Pause, _) if holds => self.commands.set_state(id, RolloutState::Paused, context.index),
             (RolloutAction::Resume, _) if holds => {
                 self.commands.set_state(id, RolloutState::Running, context.index);
                 context.concerned.insert(id);
             }
-            _ => return Err(Refusal::NothingWaits),
+            _ => return Err(Refusal::NoWaitingDelivery),
         }
         Ok(())
     }
 
     /// Returns the command if the author may issue it for all agents with an open delivery. An author without the
     /// permission for any of its agents does not learn that it exists.
-    fn steerable(&self, id: CommandId, context: &ApplyContext) -> Result<&Command, Refusal> {
+    fn authorize_control(&self, id: CommandId, context: &ApplyContext) -> Result<&Command, Refusal> {
         let command = self.commands.get(id).ok_or(Refusal::UnknownCommand)?;
         let scope = context.permissions.scope(command.head.kind.action());
         if scope.has_all_agents() {
@@ -209,9 +209,9 @@ impl Control {
 /// Before [`FeatureLevel::FLEET_MAINTENANCE`](crate::FeatureLevel::FLEET_MAINTENANCE), agents were disconnected at
 /// once, and their history has no reason. Rollouts wait for them until the deadline.
 fn waits_for(agent: &Agent, offline: Offline) -> bool {
-    let stays_away =
+    let is_gone =
         || agent.history.last().is_some_and(|last| last.status == Status::Disconnected && last.reason.is_some());
-    offline == Offline::Wait || (agent.status_code == StatusCode::NodeLost && !stays_away())
+    offline == Offline::Wait || (agent.status_code == StatusCode::NodeLost && !is_gone())
 }
 
 impl Command {

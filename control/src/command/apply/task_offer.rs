@@ -42,7 +42,7 @@ impl Control {
         let head = queue.head()?;
         let (attempt, is_permitted) = match &head.sending {
             SendState::Waiting(from) if *from <= self.clock && !queue.is_blocked() => (head.attempts + 1, false),
-            SendState::Sent(sent) if sent.form == Some(MessageFormat::Task) => (head.attempts, true),
+            SendState::Sent(sent) if sent.format == Some(MessageFormat::Task) => (head.attempts, true),
             _ => return None,
         };
         Some(TaskOffer { agent, epoch, command: head.command, kind: head.kind, attempt, is_permitted })
@@ -60,27 +60,28 @@ impl Control {
         let polling = self.agents.get(send.agent).and_then(|agent| agent.polling.as_deref());
         let started_at = polling.and_then(|polling| polling.started_at.max(polling.open_since)).unwrap_or_default();
         let is_upgrade = offer.kind == CommandKind::Upgrade;
-        let form = Some(MessageFormat::Task);
+        let format = Some(MessageFormat::Task);
         let sent = SendRecord {
             epoch: offer.epoch,
             prove_by: context.now.plus(if is_upgrade { INSTALL_WITHIN } else { PROVE_WITHIN }),
             kept_alive: false,
             shutdown_seen: false,
             index: context.index,
-            spoke: context.now.since(started_at) >= REPORTED_WITHIN,
-            form,
+            was_heard: context.now.since(started_at) >= REPORTED_WITHIN,
+            format,
             watch: None,
             late_startup: None,
             had_version: is_upgrade && self.reports_target_version(send.agent),
             heard: None,
-            lives_on_at: None,
+            survived_at: None,
             undecided_at: None,
         };
         self.commands.change_head(send.agent, context.now, |head| {
             (head.attempts, head.sending) = (offer.attempt, SendState::Sent(sent));
         });
-        self.commands
-            .update_head(send.agent, context.at(), |delivery| delivery.mark_sent(offer.epoch, context.now, form, None));
+        self.commands.update_head(send.agent, context.at(), |delivery| {
+            delivery.mark_sent(offer.epoch, context.now, format, None)
+        });
         Ok(())
     }
 
@@ -143,7 +144,7 @@ impl Control {
                 polling.make_mut().process_started_at = poll.started_at;
             }
         });
-        let is_proof = |sent: &SendRecord| known.is_some() && sent.spoke && sent.index <= poll.read_at;
+        let is_proof = |sent: &SendRecord| known.is_some() && sent.was_heard && sent.index <= poll.read_at;
         if self.offered_restart(poll.agent).is_some_and(is_proof) {
             self.settle(poll.agent, Stage::Confirmed, &Reason::Started, context);
         }
@@ -163,7 +164,7 @@ impl Control {
     fn offered_restart(&self, agent: AgentId) -> Option<&SendRecord> {
         let head = self.commands.head(agent)?;
         let is_proven = matches!(head.kind, CommandKind::Restart | CommandKind::Reconnect);
-        head.sent().filter(|sent| is_proven && sent.form == Some(MessageFormat::Task))
+        head.sent().filter(|sent| is_proven && sent.format == Some(MessageFormat::Task))
     }
 
     /// Returns whether a request ends the offer of a command without a proof. `at` is its time, and `read_at` the log
@@ -176,10 +177,10 @@ impl Control {
     pub(crate) fn end_offers(&mut self, agent: AgentId, at: Timestamp, read_at: LogIndex, context: &mut ApplyContext) {
         let responses: Vec<_> = self.written_responses(agent, at, read_at).collect();
         for command in responses {
-            self.end(agent, command, Stage::Written, &Reason::NoAnswerExpected, context);
+            self.end(agent, command, Stage::Written, &Reason::NoReplyExpected, context);
         }
         if self.ends_queued_offer(agent, at, read_at) {
-            self.settle(agent, Stage::Written, &Reason::NoAnswerExpected, context);
+            self.settle(agent, Stage::Written, &Reason::NoReplyExpected, context);
         }
     }
 
@@ -189,7 +190,7 @@ impl Control {
             let head = self.commands.head(agent)?;
             let has_no_proof = matches!(head.kind, CommandKind::ActiveResponse | CommandKind::Reconnect);
             let sent = head.sent().filter(|_| has_no_proof)?;
-            if sent.form != Some(MessageFormat::Task) || sent.index > read_at {
+            if sent.format != Some(MessageFormat::Task) || sent.index > read_at {
                 return None;
             }
             let sent_at = self.commands.get(head.command)?.deliveries.get(&agent)?.sent_at;
@@ -210,21 +211,21 @@ impl Control {
                 && (receipt.command, receipt.attempt) == (Some(head.command), Some(head.attempts))
         };
         let sent = self.commands.head(receipt.agent).filter(is_named).and_then(DeliveryQueueItem::sent);
-        let has_restarted = startup_at >= sent.ok_or(Refusal::NothingUnderWay)?.index;
+        let has_restarted = startup_at >= sent.ok_or(Refusal::NoOpenDelivery)?.index;
         let (stage, reason) = match &receipt.evidence {
             // Without this condition, it may be the repeated report about an earlier upgrade.
             Evidence::Upgraded if has_restarted => (Stage::Confirmed, Reason::Upgraded),
-            Evidence::NotUpgraded(text) => (Stage::Failed, Reason::CameToNothing(text.clone())),
-            _ => return Err(Refusal::NothingUnderWay),
+            Evidence::NotUpgraded(text) => (Stage::Failed, Reason::UpgradeFailed(text.clone())),
+            _ => return Err(Refusal::NoOpenDelivery),
         };
         self.settle(receipt.agent, stage, &reason, context);
         Ok(())
     }
 
-    /// Handles the start of an agent with another version than `former`. It proves an upgrade with a package file,
+    /// Handles the start of an agent with another version than `previous`. It proves an upgrade with a package file,
     /// because the version in the file is unknown.
-    pub(crate) fn changed_version(&mut self, agent: AgentId, former: Option<&ShortText>, context: &mut ApplyContext) {
-        let Some(record) = self.agents.get(agent).filter(|agent| agent.report.version.as_ref() != former) else {
+    pub(crate) fn changed_version(&mut self, agent: AgentId, previous: Option<&ShortText>, context: &mut ApplyContext) {
+        let Some(record) = self.agents.get(agent).filter(|agent| agent.report.version.as_ref() != previous) else {
             return;
         };
         let Some(head) = self.commands.head(agent) else { return };

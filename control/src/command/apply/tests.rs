@@ -69,8 +69,8 @@ fn a_node_is_commanded_through_the_agents_it_owns() {
     let one = script.control.node(crate::testing::node(1)).expect("it is registered").name.clone();
     let issued = script.issue(CommandKind::Reconnect, Selector::Node(one)).expect("the node is known");
     assert_eq!(issued.targets, [stays]);
-    let nobody = "nobody".parse().expect("a node name");
-    assert_eq!(script.issue(CommandKind::Restart, Selector::Node(nobody)), Err(Refusal::UnknownNode));
+    let unknown = "nobody".parse().expect("a node name");
+    assert_eq!(script.issue(CommandKind::Restart, Selector::Node(unknown)), Err(Refusal::UnknownNode));
 }
 
 #[test]
@@ -218,8 +218,8 @@ fn an_order_and_what_it_says_go_together() {
 /// Returns a restart of all agents that waits for offline ones.
 fn patient(script: &Script, issuer: &str) -> RollOut {
     let issuer = Some(issuer.parse().expect("a user name"));
-    let order = IssueCommand::new(CommandKind::Restart, Selector::All, issuer, Millis::new(0));
-    RollOut { order, plan: RolloutPlan { offline: Offline::Wait, ..script.plan() } }
+    let issue = IssueCommand::new(CommandKind::Restart, Selector::All, issuer, Millis::new(0));
+    RollOut { issue, plan: RolloutPlan { offline: Offline::Wait, ..script.plan() } }
 }
 
 #[test]
@@ -231,14 +231,14 @@ fn commands_with_a_plan_are_bounded_for_each_issuer_and_in_all_as_is_foretold() 
     };
     let issue = |script: &mut Script, issuer: &str| {
         let roll_out = patient(script, issuer);
-        let foretold = preview_targets(script, issuer);
+        let preview = preview_targets(script, issuer);
         match script.apply(Change::RollOut(roll_out)) {
             Outcome::Issued(issued) => {
-                assert_eq!(foretold, Ok(()));
+                assert_eq!(preview, Ok(()));
                 Ok(issued.command)
             }
             Outcome::Refused(refusal) => {
-                assert_eq!(foretold, Err(refusal));
+                assert_eq!(preview, Err(refusal));
                 Err(refusal)
             }
             other => panic!("unexpected outcome: {other:?}"),
@@ -255,7 +255,7 @@ fn commands_with_a_plan_are_bounded_for_each_issuer_and_in_all_as_is_foretold() 
     assert_eq!(issue(&mut script, "other"), refused);
     assert_eq!(script.control.commands().count(), ROLLOUTS_LIMIT);
     script.issue(CommandKind::Restart, Selector::All).expect("the limit is for rollouts only");
-    script.steer(first, crate::command::RolloutAction::Cancel);
+    script.control_rollout(first, crate::command::RolloutAction::Cancel);
     assert_eq!(issue(&mut script, "u1"), refused, "this issuer has unfinished rollouts");
     issue(&mut script, "other").expect("the limit is not reached any more");
     script.pass(3_600_000);
@@ -270,8 +270,8 @@ fn deliveries_that_would_be_too_many_are_foretold_and_cost_nobody_else_a_command
         script.issue(CommandKind::Restart, Selector::Agents(vec![])).expect("an empty list is a command too");
     script.control.commands.pretend(DELIVERIES_LIMIT);
     let roll_out = patient(&script, "u0");
-    let foretold = script.control.preview_targets(&roll_out, &Permissions::of_the_cluster());
-    assert_eq!(foretold, Err(Refusal::TooManyDeliveries));
+    let preview = script.control.preview_targets(&roll_out, &Permissions::of_the_cluster());
+    assert_eq!(preview, Err(Refusal::TooManyDeliveries));
     assert_eq!(script.apply(Change::RollOut(roll_out)), Outcome::Refused(Refusal::TooManyDeliveries));
     assert!(script.control.command(finished.command).is_some());
 }

@@ -46,7 +46,7 @@ impl Control {
             if agent.is_polling() {
                 task_refusal.is_none()
             } else {
-                response.form.is_none_or(|form| form == MessageFormat::execd(version))
+                response.format.is_none_or(|format| format == MessageFormat::execd(version))
             }
         };
         let (targets, refused): (Vec<_>, Vec<_>) = match selector {
@@ -77,7 +77,7 @@ impl Control {
     /// Returns the reason why agents without a connection cannot run a triggered response. Messages for other parts of
     /// earlier agents mean nothing to them.
     pub(super) fn triggered_refusal(&self, program: &ActiveResponse, response: &TriggeredResponse) -> Option<Refusal> {
-        match response.form {
+        match response.format {
             None => Some(Refusal::RetiredResponse),
             Some(_) => program.triggered_program(&self.ar_conf).err(),
         }
@@ -88,16 +88,16 @@ impl Control {
         &self,
         agent: AgentId,
         command: CommandId,
-        form: Option<MessageFormat>,
+        format: Option<MessageFormat>,
         context: &mut ApplyContext,
     ) -> Delivery {
         let mut delivery = Delivery::queued(context.now, context.index, None);
-        self.permit_response(agent, command, form, &mut delivery, context);
+        self.permit_response(agent, command, format, &mut delivery, context);
         delivery
     }
 
     /// Permits the responses that wait for a session of this agent.
-    pub(crate) fn responses_meet_session(&mut self, agent: AgentId, context: &mut ApplyContext) {
+    pub(crate) fn permit_waiting_responses(&mut self, agent: AgentId, context: &mut ApplyContext) {
         for command in self.commands.open_responses(agent).collect::<Vec<_>>() {
             self.permit_waiting_response(agent, command, context);
         }
@@ -105,7 +105,7 @@ impl Control {
 
     fn permit_waiting_response(&mut self, agent: AgentId, id: CommandId, context: &mut ApplyContext) {
         let Some(command) = self.commands.get(id) else { return };
-        let form = command.head.triggered.as_ref().and_then(|response| response.form);
+        let format = command.head.triggered.as_ref().and_then(|response| response.format);
         let Some(delivery) = command.deliveries.get(&agent).filter(|delivery| delivery.stage == Stage::Queued) else {
             return;
         };
@@ -114,7 +114,7 @@ impl Control {
             return self.end(agent, id, Stage::Failed, &reason, context);
         }
         let mut permitted = delivery.clone();
-        self.permit_response(agent, id, form, &mut permitted, context);
+        self.permit_response(agent, id, format, &mut permitted, context);
         self.commands.update(agent, id, context.at(), |delivery| *delivery = permitted);
     }
 
@@ -123,15 +123,15 @@ impl Control {
         &self,
         agent: AgentId,
         command: CommandId,
-        form: Option<MessageFormat>,
+        format: Option<MessageFormat>,
         delivery: &mut Delivery,
         context: &mut ApplyContext,
     ) {
         let Some(record) = self.agents.get(agent) else { return };
         let Some(epoch) = record.open_epoch() else { return };
         let owner = record.session_node();
-        let form = if owner.is_some() { form } else { Some(MessageFormat::Task) };
-        delivery.mark_sent(epoch, context.now, form, None);
+        let format = if owner.is_some() { format } else { Some(MessageFormat::Task) };
+        delivery.mark_sent(epoch, context.now, format, None);
         if let Some(owner) = owner {
             context.events.push(Event::ResponsePermitted(dispatch(agent, owner, command, delivery)));
         }
@@ -144,7 +144,7 @@ impl Control {
         let offered = open.filter_map(move |id| {
             let command = self.commands.get(id).filter(|command| !command.head.is_over(self.clock))?;
             let delivery = command.deliveries.get(&agent)?;
-            let is_offered = delivery.stage == Stage::Sent && delivery.form == Some(MessageFormat::Task);
+            let is_offered = delivery.stage == Stage::Sent && delivery.format == Some(MessageFormat::Task);
             is_offered.then_some((command, delivery))
         });
         let mut messages = 0;
@@ -184,15 +184,15 @@ impl Control {
         let delivery = self.commands.get(command).and_then(|command| command.deliveries.get(&agent));
         let is_reported = |delivery: &&Delivery| {
             delivery.stage == Stage::Sent
-                && delivery.form != Some(MessageFormat::Task)
+                && delivery.format != Some(MessageFormat::Task)
                 && delivery.epoch == Some(receipt.epoch)
                 && receipt.attempt == Some(delivery.attempts)
         };
-        delivery.filter(is_reported).ok_or(Refusal::NothingUnderWay)?;
+        delivery.filter(is_reported).ok_or(Refusal::NoOpenDelivery)?;
         match receipt.evidence {
-            Evidence::Written => self.end(agent, command, Stage::Written, &Reason::NoAnswerExpected, context),
+            Evidence::Written => self.end(agent, command, Stage::Written, &Reason::NoReplyExpected, context),
             Evidence::Unwritten => self.response_unwritten(agent, command, context),
-            _ => return Err(Refusal::NothingUnderWay),
+            _ => return Err(Refusal::NoOpenDelivery),
         }
         Ok(())
     }
@@ -204,13 +204,13 @@ impl Control {
             let (stage, reason) = command.head.end_of_unsent(None);
             return self.end(agent, id, stage, &reason, context);
         }
-        let former = self.commands.update(agent, id, context.at(), |delivery| {
+        let previous = self.commands.update(agent, id, context.at(), |delivery| {
             delivery.stage = Stage::Queued;
             delivery.reason = Some(Reason::Unwritten);
             delivery.epoch
         });
         let epoch = self.agents.get(agent).and_then(|agent| agent.open_epoch());
-        if epoch.is_some() && epoch != former.flatten() {
+        if epoch.is_some() && epoch != previous.flatten() {
             self.permit_waiting_response(agent, id, context);
         }
     }
@@ -254,8 +254,8 @@ impl Control {
 /// Returns the permit of a delivery that is marked as sent.
 fn dispatch(agent: AgentId, node: NodeId, command: CommandId, delivery: &Delivery) -> Dispatch {
     let kind = CommandKind::ActiveResponse;
-    let (epoch, form) = (delivery.epoch.unwrap_or_default(), delivery.form.unwrap_or(kind.form()));
-    Dispatch { agent, node, epoch, command, kind, form, attempt: delivery.attempts }
+    let (epoch, format) = (delivery.epoch.unwrap_or_default(), delivery.format.unwrap_or(kind.format()));
+    Dispatch { agent, node, epoch, command, kind, format, attempt: delivery.attempts }
 }
 
 #[cfg(test)]

@@ -72,14 +72,14 @@ impl Control {
         let is_reported = |head: &DeliveryQueueItem| {
             head.kind == CommandKind::Upgrade && head.sent().is_none() && receipt.command == Some(head.command)
         };
-        head.filter(|head| is_reported(head)).ok_or(Refusal::NothingUnderWay)?;
+        head.filter(|head| is_reported(head)).ok_or(Refusal::NoOpenDelivery)?;
         match &receipt.evidence {
             Evidence::Unprepared(text) => {
-                self.settle(agent, Stage::Failed, &Reason::CameToNothing(text.clone()), context);
+                self.settle(agent, Stage::Failed, &Reason::UpgradeFailed(text.clone()), context);
             }
             _ => self
                 .commands
-                .update_head(agent, context.at(), |delivery| delivery.reason = Some(Reason::PackageOnItsWay)),
+                .update_head(agent, context.at(), |delivery| delivery.reason = Some(Reason::TransferringPackage)),
         }
         Ok(())
     }
@@ -101,7 +101,7 @@ impl Control {
         let Some(record) = self.agents.get(agent).filter(|agent| agent.startup_at >= sent.index) else { return };
         // Agents get this message over a connection. Without one, they have Wazuh 5.x, also if the version of the package
         // is unknown.
-        let has_moved = sent.form == Some(MessageFormat::Install) && record.is_polling();
+        let has_moved = sent.format == Some(MessageFormat::Install) && record.is_polling();
         if has_moved || self.reports_target_version(agent) {
             self.settle(agent, Stage::Confirmed, &Reason::Upgraded, context);
         }

@@ -58,7 +58,7 @@ fn a_user_of_one_group_cannot_fill_the_file_quota() {
     assert_eq!(put(&mut script, "wazuh", "web", "b", 10 * MIB), Outcome::Done, "an administrator has no share");
     assert_eq!(put(&mut script, "ops", "web", "c", 1), refused(QuotaRefusal::GroupFiles));
     assert_eq!(put(&mut script, "ops", "web", "b", 9 * MIB), Outcome::Done, "a file above the share can shrink");
-    assert_eq!(script.control.files().former_bytes(), 0, "the former content is above the share");
+    assert_eq!(script.control.files().previous_bytes(), 0, "the former content is above the share");
 }
 
 #[test]

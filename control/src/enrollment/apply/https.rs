@@ -8,26 +8,26 @@ use crate::agent::{Agent, ReenrollmentSecrets, Status};
 use crate::base::{AgentId, EnrollmentTokenId, Refusal, Shared, Timestamp};
 use crate::control::{ApplyContext, Control};
 use crate::enrollment::apply::has_key;
-use crate::enrollment::{EnrollAgent, EnrollHttpsAgent, EnrollmentAnswer, EnrollmentCredential};
+use crate::enrollment::{EnrollAgent, EnrollHttpsAgent, EnrollmentCredential, EnrollmentOutcome};
 use crate::log::Outcome;
 
 impl Control {
     pub(crate) fn enroll_https_agent(&mut self, request: &EnrollHttpsAgent, context: &mut ApplyContext) -> Outcome {
-        let outcome = self.give_identity(request, context).unwrap_or_else(EnrollmentAnswer::Refused);
+        let outcome = self.assign_identity(request, context).unwrap_or_else(EnrollmentOutcome::Refused);
         Outcome::Enrollments(vec![outcome])
     }
 
     /// Returns the refusal that a request would get from this state. It is a dry run.
     pub fn https_enrollment_refusal(&self, request: &EnrollHttpsAgent) -> Option<Refusal> {
-        self.clone().give_identity(request, &mut self.dry_run_context()).err()
+        self.clone().assign_identity(request, &mut self.dry_run_context()).err()
     }
 
-    fn give_identity(
+    fn assign_identity(
         &mut self,
         request: &EnrollHttpsAgent,
         context: &mut ApplyContext,
-    ) -> Result<EnrollmentAnswer, Refusal> {
-        let (mut enroll, mut former, mut token) = (request.enroll.clone(), None, None);
+    ) -> Result<EnrollmentOutcome, Refusal> {
+        let (mut enroll, mut previous, mut token) = (request.enroll.clone(), None, None);
         let known = match request.credential {
             EnrollmentCredential::Password => self.registered_before(&enroll, context.now),
             EnrollmentCredential::Token(id) => {
@@ -46,7 +46,7 @@ impl Control {
                 }
                 (enroll.name, enroll.address) = (agent.own_name().clone(), agent.address.clone());
                 enroll.groups.clear();
-                former = proven;
+                previous = proven;
                 Some(id)
             }
         };
@@ -55,18 +55,18 @@ impl Control {
         }
         let (id, result) = match known {
             Some(id) if matches!(request.credential, EnrollmentCredential::Secret(..)) => {
-                (id, EnrollmentAnswer::Continued(self.replace_key(id, &enroll, context)?))
+                (id, EnrollmentOutcome::Continued(self.replace_key(id, &enroll, context)?))
             }
-            Some(id) => (id, EnrollmentAnswer::Continued(self.continue_registration(id, &enroll, context)?)),
+            Some(id) => (id, EnrollmentOutcome::Continued(self.continue_registration(id, &enroll, context)?)),
             None => {
                 let enrolled = self.enroll(&enroll, context)?;
-                (enrolled.agent, EnrollmentAnswer::Enrolled(enrolled))
+                (enrolled.agent, EnrollmentOutcome::Enrolled(enrolled))
             }
         };
         if let Some((token, false)) = token {
             self.count_enrollment(token);
         }
-        let secrets = ReenrollmentSecrets { newest: request.secret, former, token: token.map(|(token, _)| token) };
+        let secrets = ReenrollmentSecrets { newest: request.secret, previous, token: token.map(|(token, _)| token) };
         self.agents.update(id, |agent| agent.secrets = Some(Shared::new(secrets)));
         Ok(result)
     }
@@ -100,7 +100,7 @@ impl Control {
 
 /// Returns whether the agent changed after the request arrived. The request may then be a delayed earlier attempt.
 fn is_late(agent: &Agent, enroll: &EnrollAgent) -> bool {
-    enroll.asked_at.is_some_and(|asked_at| agent.revision > asked_at)
+    enroll.requested_at.is_some_and(|requested_at| agent.revision > requested_at)
 }
 
 #[cfg(test)]

@@ -7,7 +7,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use crate::agent::apply::selection::each_agent;
-use crate::agent::{AddressPattern, Agent, FormerKey, StatusCode};
+use crate::agent::{AddressPattern, Agent, PreviousKey, StatusCode};
 use crate::audit::{AuditKind, AuditReport, AuditSubject, SubjectKind};
 use crate::base::{Action, AgentId, GroupName, Millis, Refusal, ShortText, Timestamp, UserName};
 use crate::control::{ApplyContext, Control};
@@ -39,7 +39,7 @@ impl Control {
             }
             let is_known = self.agents.update(id, |agent| {
                 agent.change_enrollment(|state| {
-                    (state.approved_until, state.approved_from, state.former_key) = (until, from.cloned(), None);
+                    (state.approved_until, state.approved_from, state.previous_key) = (until, from.cloned(), None);
                 });
                 agent.revision = context.index;
             });
@@ -126,7 +126,7 @@ impl Control {
 /// Returns whether the request continues the registration of this agent, which has the requested name.
 fn may_continue(agent: &Agent, enroll: &EnrollAgent, now: Timestamp) -> bool {
     // The request may be a delayed earlier attempt: see `Control::is_replaceable`.
-    let is_delayed = enroll.asked_at.is_some_and(|asked_at| agent.revision > asked_at);
+    let is_delayed = enroll.requested_at.is_some_and(|requested_at| agent.revision > requested_at);
     !is_delayed && (is_proven(agent, enroll) || is_approved(agent, enroll, now))
 }
 
@@ -165,12 +165,12 @@ fn is_approved(agent: &Agent, enroll: &EnrollAgent, now: Timestamp) -> bool {
 fn take_new_key(agent: &mut Agent, enroll: &EnrollAgent, context: &ApplyContext) {
     let (replaced_in, replaced_at) = (context.index, context.now);
     // If a response was lost, the agent still has the key before that one.
-    let former_key = match agent.former_key().filter(|_| !has_key(agent, enroll)) {
-        Some(former) => FormerKey { replaced_in, replaced_at, ..former.clone() },
-        None => FormerKey { name: agent.own_name().clone(), key: agent.key.clone(), replaced_in, replaced_at },
+    let previous_key = match agent.previous_key().filter(|_| !has_key(agent, enroll)) {
+        Some(previous) => PreviousKey { replaced_in, replaced_at, ..previous.clone() },
+        None => PreviousKey { name: agent.own_name().clone(), key: agent.key.clone(), replaced_in, replaced_at },
     };
     let own_name = Some(&enroll.name).filter(|name| **name != agent.name).cloned();
-    agent.change_enrollment(|state| (state.own_name, state.former_key) = (own_name, Some(former_key)));
+    agent.change_enrollment(|state| (state.own_name, state.previous_key) = (own_name, Some(previous_key)));
     agent.key = enroll.key.clone();
     agent.address = enroll.address.clone();
     agent.registered_from.clone_from(&enroll.registered_from);

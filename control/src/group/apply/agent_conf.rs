@@ -27,12 +27,12 @@ impl Control {
         }
         let path = FilePath::agent_conf();
         let lacks_it =
-            |group: &GroupName| self.files.get(group, &path).is_none() && !self.files.is_in_the_way(group, &path);
+            |group: &GroupName| self.files.get(group, &path).is_none() && !self.files.has_path_conflict(group, &path);
         let changed: BTreeSet<_> = groups.into_iter().filter(lacks_it).collect();
         let content = FileContent::new(EMPTY_AGENT_CONF.as_bytes());
         for group in &changed {
             let file =
-                GroupFile { path: path.clone(), content: content.clone(), revision: context.index, former: None };
+                GroupFile { path: path.clone(), content: content.clone(), revision: context.index, previous: None };
             self.files.insert(group, file);
         }
         self.files_changed(&changed, context);

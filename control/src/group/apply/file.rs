@@ -11,13 +11,14 @@ use crate::log::Outcome;
 
 impl Control {
     pub(crate) fn put_group_file(&mut self, put: &PutGroupFile, context: &ApplyContext) -> Outcome {
-        match self.judge_file(put, context) {
+        match self.check_file(put, context) {
             Err(refusal) => Outcome::Refused(refusal),
-            Ok(Judged::Unchanged) => Outcome::Done,
-            Ok(Judged::New) => {
+            Ok(FileCheck::Unchanged) => Outcome::Done,
+            Ok(FileCheck::New) => {
                 let PutGroupFile { group, path, content, .. } = put;
-                let former = self.former_content(group, path, context);
-                let file = GroupFile { path: path.clone(), content: content.clone(), revision: context.index, former };
+                let previous = self.previous_content(group, path, context);
+                let file =
+                    GroupFile { path: path.clone(), content: content.clone(), revision: context.index, previous };
                 self.files.insert(group, file);
                 self.files_changed(&BTreeSet::from([group.clone()]), context);
                 Outcome::Done
@@ -25,14 +26,14 @@ impl Control {
         }
     }
 
-    fn judge_file(&self, put: &PutGroupFile, context: &ApplyContext) -> Result<Judged, Refusal> {
+    fn check_file(&self, put: &PutGroupFile, context: &ApplyContext) -> Result<FileCheck, Refusal> {
         let PutGroupFile { group, path, content, keep } = put;
         if self.group(group).is_none() {
             return Err(Refusal::UnknownGroup);
         }
         let known = self.files.get(group, path);
         match known {
-            Some(known) if known.content == *content => return Ok(Judged::Unchanged),
+            Some(known) if known.content == *content => return Ok(FileCheck::Unchanged),
             Some(_) if *keep && !self.is_empty_agent_conf(group, path) => return Err(Refusal::FileDiffers),
             _ => {}
         }
@@ -42,8 +43,8 @@ impl Control {
         if content.contains(&0) {
             return Err(Refusal::FileBinary);
         }
-        if self.files.is_in_the_way(group, path) {
-            return Err(Refusal::FileInTheWay);
+        if self.files.has_path_conflict(group, path) {
+            return Err(Refusal::PathConflict);
         }
         self.check_file_quota(put, &context.permissions)?;
         let generated = self.generated_files();
@@ -53,27 +54,27 @@ impl Control {
         {
             return Err(Refusal::FilesFull);
         }
-        Ok(Judged::New)
+        Ok(FileCheck::New)
     }
 
     pub(crate) fn remove_group_file(&mut self, remove: &RemoveGroupFile, context: &ApplyContext) -> Outcome {
         if self.group(&remove.group).is_none() {
             return Outcome::Refused(Refusal::UnknownGroup);
         }
-        let former = self.former_content(&remove.group, &remove.path, context);
+        let previous = self.previous_content(&remove.group, &remove.path, context);
         if self.files.remove(&remove.group, &remove.path).is_none() {
             return Outcome::Refused(Refusal::UnknownFile);
         }
         let changed = BTreeSet::from([remove.group.clone()]);
         self.files_changed(&changed, context);
         self.add_agent_confs(changed, context);
-        self.keep_removed_content(remove, former);
+        self.keep_removed_content(remove, previous);
         Outcome::Done
     }
 
     /// Updates what depends on the files of these groups.
     pub(super) fn files_changed(&mut self, groups: &BTreeSet<GroupName>, context: &ApplyContext) {
-        self.agents.forget_checksums(groups);
+        self.agents.invalidate_checksums(groups);
         for group in groups {
             if let Some(group) = self.groups.get_mut(group) {
                 group.revision = context.index;
@@ -107,14 +108,18 @@ impl Control {
             return false;
         }
         let Some(bundle) = self.bundle(&agent.groups) else { return true };
-        agent.report.accepted_checksum().as_ref().is_some_and(|checksum| checksum.as_str() == bundle.sum().as_str())
+        agent
+            .report
+            .accepted_checksum()
+            .as_ref()
+            .is_some_and(|checksum| checksum.as_str() == bundle.checksum().as_str())
     }
 
     /// Returns the number of agents that have the current files.
     pub fn synced(&self) -> u32 {
         let in_list =
             |(groups, stats): (&Shared<Vec<GroupName>>, &crate::agent::GroupSetStats)| match self.bundle(groups) {
-                Some(bundle) => stats.with(&bundle.sum()),
+                Some(bundle) => stats.with(&bundle.checksum()),
                 None => stats.connected(),
             };
         self.agents.bundle_stats().iter().map(in_list).sum()
@@ -126,11 +131,11 @@ impl Control {
             return 0;
         }
         let bundles = self.agents.bundle_stats().iter().filter_map(|(groups, _)| self.bundle(groups));
-        bundles.filter(|bundle| bundle.known_sum().is_none()).map(|bundle| bundle.file_bytes()).sum()
+        bundles.filter(|bundle| bundle.cached_checksum().is_none()).map(|bundle| bundle.file_bytes()).sum()
     }
 }
 
-enum Judged {
+enum FileCheck {
     New,
     Unchanged,
 }
@@ -154,7 +159,7 @@ mod tests {
         PutGroupFile { group: name(group), path, content: FileContent::new(content), keep: false }
     }
 
-    fn give(script: &mut Script, group: &str, path: &str, content: &str) {
+    fn add_file(script: &mut Script, group: &str, path: &str, content: &str) {
         assert_eq!(script.apply(Change::PutGroupFile(put(group, path, content.as_bytes()))), Outcome::Done);
     }
 
@@ -168,11 +173,11 @@ mod tests {
     fn report_checksum(script: &mut Script, agent: AgentId, epoch: Epoch, checksum: &str) {
         let report = AgentInfo { merged_sum: Some(ShortText::truncated(checksum)), ..AgentInfo::default() };
         let liveness = LivenessUpdate { agent, epoch, keepalive_at: None, report: Some(report) };
-        script.apply(Change::RecordLiveness(RecordLiveness { sightings: vec![liveness], refused: None }));
+        script.apply(Change::RecordLiveness(RecordLiveness { updates: vec![liveness], refused: None }));
     }
 
     fn checksum(script: &Script, agent: AgentId) -> String {
-        script.control.bundle(&script.agent(agent).groups).expect("the groups have files").sum().to_string()
+        script.control.bundle(&script.agent(agent).groups).expect("the groups have files").checksum().to_string()
     }
 
     fn is_synced(script: &Script, agent: AgentId) -> bool {
@@ -183,9 +188,9 @@ mod tests {
     fn a_file_is_there_until_it_is_removed_or_its_group_is() {
         let mut script = Script::new();
         script.apply(Change::CreateGroup(name("web")));
-        give(&mut script, "web", "agent.conf", "<agent_config/>");
-        give(&mut script, "web", "rules/a", "1");
-        give(&mut script, "default", "b", "22");
+        add_file(&mut script, "web", "agent.conf", "<agent_config/>");
+        add_file(&mut script, "web", "rules/a", "1");
+        add_file(&mut script, "default", "b", "22");
         assert_eq!((script.control.files().len(), script.control.files().bytes()), (3, 18));
         let remove = |path: &str| RemoveGroupFile { group: name("web"), path: path.parse().expect("a path") };
         assert_eq!(script.apply(Change::RemoveGroupFile(remove("rules/a"))), Outcome::Done);
@@ -223,12 +228,12 @@ mod tests {
         let mut script = Script::new();
         assert_eq!(refused(&mut script, put("default", "a", b"x\0y")), Refusal::FileBinary);
         assert_eq!(refused(&mut script, put("nowhere", "a", b"x")), Refusal::UnknownGroup);
-        give(&mut script, "default", "a/b/c", "1");
-        give(&mut script, "default", "a.txt", "1");
+        add_file(&mut script, "default", "a/b/c", "1");
+        add_file(&mut script, "default", "a.txt", "1");
         for path in ["a", "a/b", "a/b/c/d", "a.txt/b", "A", "A/B", "a/B/C/d", "A.TXT/b"] {
-            assert_eq!(refused(&mut script, put("default", path, b"x")), Refusal::FileInTheWay, "{path}");
+            assert_eq!(refused(&mut script, put("default", path, b"x")), Refusal::PathConflict, "{path}");
         }
-        give(&mut script, "default", "a/b/c", "2");
+        add_file(&mut script, "default", "a/b/c", "2");
     }
 
     #[test]
@@ -248,17 +253,17 @@ mod tests {
         let mut script = Script::new();
         script.node(1);
         let (agent, epoch) = script.connected(1);
-        give(&mut script, "default", "agent.conf", "<agent_config><localfile/></agent_config>");
+        add_file(&mut script, "default", "agent.conf", "<agent_config><localfile/></agent_config>");
         let first = checksum(&script, agent);
-        let refused = RefusedFiles { sum: ShortText::truncated(&first), part: ShortText::truncated("localfile") };
+        let refused = RefusedFiles { checksum: ShortText::truncated(&first), part: ShortText::truncated("localfile") };
         let report = AgentInfo { refused_files: Some(Shared::new(refused.clone())), ..AgentInfo::default() };
         let liveness = LivenessUpdate { agent, epoch, keepalive_at: None, report: Some(report) };
-        script.apply(Change::RecordLiveness(RecordLiveness { sightings: vec![liveness], refused: None }));
+        script.apply(Change::RecordLiveness(RecordLiveness { updates: vec![liveness], refused: None }));
         assert_eq!(script.agent(agent).report.refused(), None, "it may still report the former files");
         report_checksum(&mut script, agent, epoch, &first);
         assert_eq!(script.agent(agent).report.refused(), Some(&refused));
         assert_eq!((is_synced(&script, agent), script.control.synced()), (false, 0));
-        give(&mut script, "default", "agent.conf", "<agent_config/>");
+        add_file(&mut script, "default", "agent.conf", "<agent_config/>");
         let second = checksum(&script, agent);
         report_checksum(&mut script, agent, epoch, &second);
         assert_eq!(script.agent(agent).report.refused(), None);
@@ -273,13 +278,13 @@ mod tests {
         let never = script.enroll();
         assert!(is_synced(&script, agent) && !is_synced(&script, never), "its groups have no files");
         assert_eq!(script.control.synced(), 1);
-        give(&mut script, "default", "agent.conf", "<agent_config/>");
+        add_file(&mut script, "default", "agent.conf", "<agent_config/>");
         assert!(!is_synced(&script, agent));
         let first = checksum(&script, agent);
         report_checksum(&mut script, agent, epoch, &first);
         assert!(is_synced(&script, agent));
         assert_eq!(script.control.synced(), 1);
-        give(&mut script, "default", "other", "1");
+        add_file(&mut script, "default", "other", "1");
         assert!(!is_synced(&script, agent), "its members have the former files");
         assert_eq!((script.control.synced(), checksum(&script, agent) != first), (0, true));
         report_checksum(&mut script, agent, epoch, "x");
@@ -298,7 +303,7 @@ mod tests {
         script.node(1);
         let (agent, _) = script.connected(1);
         assert_eq!(script.control.unsummed_bytes(), 0);
-        give(&mut script, "default", "agent.conf", "<agent_config/>");
+        add_file(&mut script, "default", "agent.conf", "<agent_config/>");
         let before = script.control.clone();
         assert_eq!(script.control.unsummed_bytes(), 15);
         assert!(!is_synced(&script, agent), "without a reported checksum, nothing has to be computed");
@@ -309,7 +314,7 @@ mod tests {
             (0, 0),
             "copies share the cached checksum"
         );
-        give(&mut script, "default", "a", "1");
+        add_file(&mut script, "default", "a", "1");
         assert_eq!((script.control.unsummed_bytes(), before.unsummed_bytes()), (16, 0));
     }
 }

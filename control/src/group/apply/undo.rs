@@ -8,7 +8,7 @@ use crate::agent::apply::selection::each_agent;
 use crate::agent::{Agent, Status};
 use crate::base::{Action, AgentId, AgentSet, FeatureLevel, GroupName, LogIndex, Refusal, Shared};
 use crate::control::{ApplyContext, Control};
-use crate::group::{FilePath, FormerContent, FormerGroups, GroupFile, GroupFiles, PutGroupFile, RemoveGroupFile};
+use crate::group::{FilePath, GroupFile, GroupFiles, PreviousContent, PreviousGroups, PutGroupFile, RemoveGroupFile};
 use crate::log::Outcome;
 use crate::security::{Resource, Scope};
 
@@ -16,13 +16,13 @@ impl Control {
     /// Restores all files, or the groups of all agents, whose last change is this log entry. Leaves out objects that the
     /// author may not change.
     pub(crate) fn undo_group_change(&mut self, change: LogIndex, context: &ApplyContext) -> Outcome {
-        match self.former_files(change, &context.permissions.scope(Action::GroupUpdateConfig)) {
+        match self.previous_files(change, &context.permissions.scope(Action::GroupUpdateConfig)) {
             Ok(files) if files.is_empty() => {}
             Ok(files) => return self.restore_files(&files, context),
             Err(refusal) => return Outcome::Refused(refusal),
         }
         let is_changed =
-            |agent: &&Arc<Agent>| agent.former_groups.as_ref().is_some_and(|former| former.changed_by == change);
+            |agent: &&Arc<Agent>| agent.previous_groups.as_ref().is_some_and(|previous| previous.changed_by == change);
         let agents = AgentSet::Among(self.agents.iter().filter(is_changed).map(|agent| agent.id).collect());
         let selected = match self.select_agents(&agents, Action::AgentModifyGroup, &context.permissions) {
             Ok((agents, _)) if agents.is_empty() => return Outcome::Refused(Refusal::NothingToUndo),
@@ -37,12 +37,12 @@ impl Control {
     ///
     /// # Errors
     /// If the former content of one of them is not stored.
-    fn former_files(&self, change: LogIndex, writable: &Scope) -> Result<Vec<PutGroupFile>, Refusal> {
+    fn previous_files(&self, change: LogIndex, writable: &Scope) -> Result<Vec<PutGroupFile>, Refusal> {
         let changed = self.files.iter().filter(|(_, file)| file.revision == change);
         let writable = changed.filter(|(group, _)| writable.allows(Resource::Group(group)));
-        let replaced = writable.filter_map(|(group, file)| Some((group, file, file.former.as_ref()?)));
-        let restored = replaced.map(|(group, file, former)| {
-            let content = former.content.clone().ok_or(Refusal::FormerNotStored)?;
+        let replaced = writable.filter_map(|(group, file)| Some((group, file, file.previous.as_ref()?)));
+        let restored = replaced.map(|(group, file, previous)| {
+            let content = previous.content.clone().ok_or(Refusal::PreviousNotStored)?;
             Ok(PutGroupFile { group: group.clone(), path: file.path.clone(), content, keep: false })
         });
         restored.collect()
@@ -63,10 +63,10 @@ impl Control {
     /// Restores the groups of an agent, except those that were removed.
     fn restore_groups(&mut self, id: AgentId, assignable: &Scope, context: &ApplyContext) -> Result<(), Refusal> {
         let agent = self.agents.get(id).ok_or(Refusal::UnknownAgent)?;
-        let former = agent.former_groups.as_ref().ok_or(Refusal::NothingToUndo)?;
+        let previous = agent.previous_groups.as_ref().ok_or(Refusal::NothingToUndo)?;
         let mut groups: Vec<GroupName> =
-            former.groups.iter().filter(|group| self.groups.contains_key(*group)).cloned().collect();
-        let needs_group = agent.status != Status::NeverConnected || !former.groups.is_empty();
+            previous.groups.iter().filter(|group| self.groups.contains_key(*group)).cloned().collect();
+        let needs_group = agent.status != Status::NeverConnected || !previous.groups.is_empty();
         if groups.is_empty() && needs_group {
             groups.push(GroupName::default_group());
         }
@@ -85,36 +85,37 @@ impl Control {
     }
 
     /// Returns the present content of a file, to store it when the file is changed. It is `None` for a new file.
-    pub(super) fn former_content(
+    pub(super) fn previous_content(
         &self,
         group: &GroupName,
         path: &FilePath,
         context: &ApplyContext,
-    ) -> Option<Shared<FormerContent>> {
+    ) -> Option<Shared<PreviousContent>> {
         let file = self.files.get(group, path).filter(|_| self.level >= FeatureLevel::FLEET_MAINTENANCE)?;
-        let bytes = self.files.former_bytes() - file.former_len() + file.content.len();
-        let fits = bytes <= GroupFiles::FORMER_BYTES_LIMIT && self.may_keep_former(group, file, &context.permissions);
+        let bytes = self.files.previous_bytes() - file.previous_len() + file.content.len();
+        let fits =
+            bytes <= GroupFiles::PREVIOUS_BYTES_LIMIT && self.may_keep_previous(group, file, &context.permissions);
         let content = fits.then(|| file.content.clone());
-        Some(Shared::new(FormerContent { content, replaced_at: context.now }))
+        Some(Shared::new(PreviousContent { content, replaced_at: context.now }))
     }
 
     /// Stores the content of a removed `agent.conf` with the empty one that has replaced it.
-    pub(super) fn keep_removed_content(&mut self, remove: &RemoveGroupFile, former: Option<Shared<FormerContent>>) {
+    pub(super) fn keep_removed_content(&mut self, remove: &RemoveGroupFile, previous: Option<Shared<PreviousContent>>) {
         let new = self.files.get(&remove.group, &remove.path).cloned();
-        if let (Some(file), Some(former)) = (new, former)
-            && former.content.as_ref() != Some(&file.content)
+        if let (Some(file), Some(previous)) = (new, previous)
+            && previous.content.as_ref() != Some(&file.content)
         {
-            self.files.insert(&remove.group, GroupFile { former: Some(former), ..file });
+            self.files.insert(&remove.group, GroupFile { previous: Some(previous), ..file });
         }
     }
 }
 
 /// Stores the groups of an agent before a change. Several changes by one log entry count as one.
 pub(super) fn remember_groups(agent: &mut Agent, level: FeatureLevel, context: &ApplyContext) {
-    let is_stored = agent.former_groups.as_ref().is_some_and(|former| former.changed_by == context.index);
+    let is_stored = agent.previous_groups.as_ref().is_some_and(|previous| previous.changed_by == context.index);
     if level >= FeatureLevel::FLEET_MAINTENANCE && !is_stored {
         let (changed_by, changed_at, groups) = (context.index, context.now, agent.groups.clone());
-        agent.former_groups = Some(Shared::new(FormerGroups { changed_by, changed_at, groups }));
+        agent.previous_groups = Some(Shared::new(PreviousGroups { changed_by, changed_at, groups }));
     }
 }
 
@@ -234,7 +235,7 @@ mod tests {
         change(&mut script, put("<agent_config/>"));
         change(&mut script, put("<agent_config> </agent_config>"));
         change(&mut script, assign(&[agent], "web", false));
-        assert_eq!((script.control.files().former_bytes(), &script.agent(agent).former_groups), (0, &None));
+        assert_eq!((script.control.files().previous_bytes(), &script.agent(agent).previous_groups), (0, &None));
     }
 
     #[test]
@@ -249,12 +250,12 @@ mod tests {
             write(&mut script, path, GroupFiles::FILE_BYTES_LIMIT);
         }
         let [first, second] = ["a", "b"].map(|path| write(&mut script, path, 1));
-        assert_eq!(script.control.files().former_bytes(), GroupFiles::FILE_BYTES_LIMIT);
-        let not_stored = Outcome::Refused(Refusal::FormerNotStored);
+        assert_eq!(script.control.files().previous_bytes(), GroupFiles::FILE_BYTES_LIMIT);
+        let not_stored = Outcome::Refused(Refusal::PreviousNotStored);
         assert_eq!(script.apply(Change::UndoGroupChange(second)), not_stored, "the cause is known");
         assert_eq!(script.apply(Change::UndoGroupChange(first)), Outcome::Done);
-        assert_eq!(script.control.files().former_bytes(), 1);
+        assert_eq!(script.control.files().previous_bytes(), 1);
         change(&mut script, Change::RemoveGroups(RemoveGroups { groups: Some(vec![name("web")]) }));
-        assert_eq!(script.control.files().former_bytes(), 0);
+        assert_eq!(script.control.files().previous_bytes(), 0);
     }
 }

@@ -11,7 +11,7 @@ impl Control {
     pub(crate) fn stage_import(&mut self, stage: &StageImport, context: &ApplyContext) -> Outcome {
         let StageImport { import, number, part } = stage;
         let (import, bytes) = (self.within_author(*import, context), part.bytes());
-        let author = self.share_holder(context);
+        let author = self.share_owner(context);
         let part = StagedPart { import, number: *number, at: context.now, bytes, part: part.clone(), author };
         if let Err(refusal) = self.check_staging_quota(&part, &context.permissions) {
             return Outcome::Refused(refusal);

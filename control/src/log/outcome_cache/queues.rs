@@ -5,7 +5,7 @@ use imbl::{OrdMap, OrdSet, Vector};
 use crate::base::{ChangeId, Timestamp, UserId};
 
 /// User for whose share an outcome counts. `None` stands for the nodes, and for feature levels without shares.
-pub(super) type Holder = Option<UserId>;
+pub(super) type Owner = Option<UserId>;
 
 /// One outcome in a queue.
 #[derive(Clone, Copy, Debug)]
@@ -20,9 +20,9 @@ pub(super) struct Item {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Queues {
     /// Queues that are not empty, with their sizes.
-    by_holder: OrdMap<Holder, (Vector<Item>, usize)>,
+    by_owner: OrdMap<Owner, (Vector<Item>, usize)>,
     /// Time of the first item of each queue.
-    fronts: OrdSet<(Timestamp, Holder)>,
+    fronts: OrdSet<(Timestamp, Owner)>,
     size: usize,
 }
 
@@ -33,24 +33,24 @@ impl Queues {
     }
 
     /// Returns the size of one queue.
-    pub(super) fn size_of(&self, holder: Holder) -> usize {
-        self.by_holder.get(&holder).map_or(0, |(_, size)| *size)
+    pub(super) fn size_of(&self, owner: Owner) -> usize {
+        self.by_owner.get(&owner).map_or(0, |(_, size)| *size)
     }
 
     /// Returns the holder of the largest queue.
-    pub(super) fn largest(&self) -> Option<Holder> {
-        self.by_holder.iter().max_by_key(|(_, (_, size))| *size).map(|(holder, _)| *holder)
+    pub(super) fn largest(&self) -> Option<Owner> {
+        self.by_owner.iter().max_by_key(|(_, (_, size))| *size).map(|(owner, _)| *owner)
     }
 
     /// Returns the time and the holder of the oldest item that is first in its queue.
-    pub(super) fn oldest(&self) -> Option<(Timestamp, Holder)> {
+    pub(super) fn oldest(&self) -> Option<(Timestamp, Owner)> {
         self.fronts.get_min().copied()
     }
 
-    pub(super) fn push(&mut self, holder: Holder, item: Item) {
-        let (items, size) = self.by_holder.entry(holder).or_default();
+    pub(super) fn push(&mut self, owner: Owner, item: Item) {
+        let (items, size) = self.by_owner.entry(owner).or_default();
         if items.is_empty() {
-            self.fronts.insert((item.at, holder));
+            self.fronts.insert((item.at, owner));
         }
         items.push_back(item);
         *size += item.size;
@@ -58,21 +58,21 @@ impl Queues {
     }
 
     /// Removes the first item of a queue.
-    pub(super) fn pop(&mut self, holder: Holder) -> Option<Item> {
-        let (items, size) = self.by_holder.get_mut(&holder)?;
+    pub(super) fn pop(&mut self, owner: Owner) -> Option<Item> {
+        let (items, size) = self.by_owner.get_mut(&owner)?;
         let item = items.pop_front()?;
         *size -= item.size;
         self.size -= item.size;
-        self.fronts.remove(&(item.at, holder));
+        self.fronts.remove(&(item.at, owner));
         match items.front() {
-            Some(next) => _ = self.fronts.insert((next.at, holder)),
-            None => _ = self.by_holder.remove(&holder),
+            Some(next) => _ = self.fronts.insert((next.at, owner)),
+            None => _ = self.by_owner.remove(&owner),
         }
         Some(item)
     }
 
     /// Returns the ids, one queue after the other.
     pub(super) fn ids(&self) -> impl Iterator<Item = &ChangeId> {
-        self.by_holder.values().flat_map(|(items, _)| items).map(|item| &item.id)
+        self.by_owner.values().flat_map(|(items, _)| items).map(|item| &item.id)
     }
 }

@@ -1,6 +1,6 @@
 use super::*;
 use crate::base::{Action, CommitImport, IdempotencyKey};
-use crate::cluster::FormerNode;
+use crate::cluster::RemovedNode;
 use crate::group::FileContent;
 use crate::import::StageImport;
 use crate::log::Change;
@@ -52,14 +52,14 @@ impl Script {
         self.control.index()
     }
 
-    fn judge(&mut self, change: LogIndex, number: u64, verdict: Verdict) -> Outcome {
+    fn report_verdict(&mut self, change: LogIndex, number: u64, verdict: Verdict) -> Outcome {
         let report = TrialReport { change, node: node(number), verdict, messages: vec![ShortText::truncated("text")] };
         self.apply(Change::Ruleset(RulesetChange::Judge(report)))
     }
 
     fn accept(&mut self, edits: Vec<RulesetEdit>) {
         let change = self.propose_edits(edits);
-        assert_eq!(self.judge(change, 1, Verdict::Accepted), Outcome::Done);
+        assert_eq!(self.report_verdict(change, 1, Verdict::Accepted), Outcome::Done);
     }
 
     fn stage_edits(&mut self, user: &str, number: u32, edits: Vec<RulesetEdit>) -> Outcome {
@@ -83,13 +83,13 @@ fn files_change_only_after_a_host_accepts_them() {
     let change = script.propose_edits(vec![create("rules/a.xml", "1")]);
     assert!(script.ruleset_files().is_empty() && script.control.audit_log().is_empty());
     assert_eq!(script.apply_by("wazuh", proposal(vec![create("rules/b.xml", "")])), refused(RulesetRefusal::Busy));
-    assert_eq!(script.judge(change, 2, Verdict::Accepted), refused(RulesetRefusal::NoTrial));
-    assert_eq!(script.judge(change, 1, Verdict::Accepted), Outcome::Done);
+    assert_eq!(script.report_verdict(change, 2, Verdict::Accepted), refused(RulesetRefusal::NoTrial));
+    assert_eq!(script.report_verdict(change, 1, Verdict::Accepted), Outcome::Done);
     assert_eq!(script.ruleset_files(), ["rules/a.xml 1"]);
 
     let bad = script.propose_edits(vec![replace("rules/a.xml", "2"), RulesetEdit::Delete(path("lists/b"))]);
-    assert_eq!(script.judge(change, 1, Verdict::Accepted), refused(RulesetRefusal::NoTrial), "a late verdict");
-    script.judge(bad, 1, Verdict::Refused(RulesetRefusal::Invalid));
+    assert_eq!(script.report_verdict(change, 1, Verdict::Accepted), refused(RulesetRefusal::NoTrial), "a late verdict");
+    script.report_verdict(bad, 1, Verdict::Refused(RulesetRefusal::Invalid));
     assert_eq!((script.ruleset_files(), script.control.ruleset().revision()), (vec!["rules/a.xml 1".into()], change));
     let result = script.control.ruleset().result(bad).unwrap();
     assert_eq!((result.refusal, result.messages[0].as_str()), (Some(RulesetRefusal::Invalid), "text"));
@@ -106,10 +106,10 @@ fn trial_moves_on_until_no_host_is_left() {
     let change = script.propose_edits(vec![create("rules/a.xml", "1")]);
     assert_eq!(script.trying_host(), Some(2), "its analysis daemon runs");
     script.restart_node(2);
-    assert_eq!(script.judge(change, 2, Verdict::Accepted), refused(RulesetRefusal::NoTrial));
+    assert_eq!(script.report_verdict(change, 2, Verdict::Accepted), refused(RulesetRefusal::NoTrial));
     assert_eq!(script.trying_host(), Some(3));
     script.pass(RulesetTrial::TIMEOUT.get());
-    script.judge(change, 1, Verdict::Unable);
+    script.report_verdict(change, 1, Verdict::Unable);
     let result = script.control.ruleset().result(change).unwrap();
     assert_eq!(result.refusal, Some(RulesetRefusal::NoHost));
     let reasons: Vec<_> = result.messages.iter().map(ShortText::as_str).collect();
@@ -126,7 +126,7 @@ fn node_without_a_manager_stops_being_a_host() {
     script.node(1);
     assert_eq!(script.control.ruleset_hosts().count(), 1);
     let change = script.propose_edits(vec![create("rules/a.xml", "1")]);
-    script.control.retire_nodes(change.next(), [FormerNode { id: node(2), disk: None }]);
+    script.control.retire_nodes(change.next(), [RemovedNode { id: node(2), disk: None }]);
     assert_eq!(script.control.ruleset().result(change).unwrap().refusal, Some(RulesetRefusal::NoHost));
     assert!(script.control.ruleset().host(node(2)).is_none());
 }
@@ -169,11 +169,11 @@ fn invalid_edits_and_limits_refuse_the_whole_change() {
 #[test]
 fn each_edit_needs_the_permissions_of_wazuh() {
     let mut script = cluster(1);
-    let said: [(&str, &[&str], &[&str]); 2] = [
+    let policies: [(&str, &[&str], &[&str]); 2] = [
         ("allow", &["rules:update", "group:create"], &["*:*:*"]),
         ("allow", &["rules:delete"], &["rule:file:mine.xml"]),
     ];
-    script.user_with("ops", &said);
+    script.user_with("ops", &policies);
     for (edit, action) in [
         (create("lists/a", ""), Action::ListsUpdate),
         (replace("rules/other.xml", ""), Action::RulesDelete),
@@ -206,7 +206,7 @@ fn file_in_parts_and_its_trial_survive_a_snapshot() {
     script.control.records().for_each(|record| restore.push(Record::from_bytes(&record.to_bytes()).unwrap()).unwrap());
     script.control = restore.finish().unwrap();
     assert_eq!((script.control.next_due(), script.control.staging.iter().count()), (due, 0));
-    script.judge(change, 1, Verdict::Accepted);
+    script.report_verdict(change, 1, Verdict::Accepted);
     assert_eq!(script.ruleset_files(), ["lists/a 12", "rules/b 3"]);
 }
 
@@ -217,7 +217,7 @@ fn import_needs_no_host_but_waits_for_a_trial() {
     let change = script.propose_edits(vec![create("rules/a", "1")]);
     script.stage_edits("wazuh", 0, vec![create("rules/b", "2"), RulesetEdit::TakeOver(FileKind::Rules)]);
     assert_eq!(script.apply_by("wazuh", commit.clone()), refused(RulesetRefusal::Busy));
-    script.judge(change, 1, Verdict::Accepted);
+    script.report_verdict(change, 1, Verdict::Accepted);
     assert!(matches!(script.apply_by("wazuh", commit), Outcome::Imported(result) if result.stopped_by.is_none()));
     assert_eq!(script.ruleset_files(), ["rules/a 1", "rules/b 2"]);
     script.report(1, HostState::Refused);

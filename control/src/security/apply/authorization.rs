@@ -25,7 +25,7 @@ impl Control {
     }
 
     /// Checks the author of a change, and puts it into the context.
-    pub(crate) fn admit_author(&self, authored: &Authored, context: &mut ApplyContext) -> Result<(), Refusal> {
+    pub(crate) fn set_author(&self, authored: &Authored, context: &mut ApplyContext) -> Result<(), Refusal> {
         (context.permissions, context.run_as) = (self.authorize_author(authored)?, authored.author.run_as.clone());
         context.address = authored.origin.as_ref().and_then(|origin| origin.address.clone());
         Ok(())
@@ -53,7 +53,7 @@ fn authorize_change(permissions: &Permissions, change: &Change) -> Result<(), Re
         Change::Idempotent(idempotent) => authorize_change(permissions, &idempotent.change),
         // Only the analysis daemon of a node triggers responses.
         Change::IssueCommand(issue) if issue.triggered.is_some() => Err(Refusal::NotForUsers),
-        Change::RollOut(roll_out) if roll_out.order.triggered.is_some() => Err(Refusal::NotForUsers),
+        Change::RollOut(roll_out) if roll_out.issue.triggered.is_some() => Err(Refusal::NotForUsers),
         // The leader and the nodes propose the other steps.
         Change::MaintainNodes(MaintainNodes { step, .. }) => match step {
             MaintenanceStep::OrderRestarts | MaintenanceStep::Rebalance => Ok(()),
@@ -153,8 +153,8 @@ mod tests {
         script.pass(1_000);
         let same_second = script.author("wazuh");
         assert_eq!(script.apply(revoke().with_author(before.clone())), Outcome::Done);
-        for dead in [before, same_second] {
-            assert_eq!(script.apply(create("web").with_author(dead)), REFUSED);
+        for revoked in [before, same_second] {
+            assert_eq!(script.apply(create("web").with_author(revoked)), REFUSED);
         }
         assert!(!has(&script, "web"));
         script.pass(1_000);

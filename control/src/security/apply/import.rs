@@ -11,7 +11,7 @@ use crate::security::{
 };
 
 /// Result for one object: `None` if it exists already.
-type Taken = Result<Option<SecurityObject>, Refusal>;
+type ImportResult = Result<Option<SecurityObject>, Refusal>;
 
 impl Security {
     pub(crate) fn import(&mut self, import: &ImportSecurity, context: &ApplyContext) -> PerObject {
@@ -34,45 +34,45 @@ impl Security {
     /// Returns the state after an import, and the results for its objects. The caller decides whether it accepts a
     /// partial import.
     pub fn imported(&self, import: &ImportSecurity, now: Timestamp, index: LogIndex) -> (Self, PerObject) {
-        let mut taking =
-            Taking { next: self.clone(), before: self, refused: BTreeSet::new(), has_new_rules: false, now, index };
+        let mut importer =
+            Importer { next: self.clone(), before: self, refused: BTreeSet::new(), has_new_rules: false, now, index };
         let mut result = PerObject::default();
-        let mut add_result = |taking: &mut Taking<'_>, object, taken: Taken| match taken {
+        let mut add_result = |importer: &mut Importer<'_>, object, imported: ImportResult| match imported {
             Ok(done) => {
                 result.count += u32::from(done.is_some());
                 result.done.extend(done);
             }
             Err(refusal) => {
-                taking.refused.insert(object);
+                importer.refused.insert(object);
                 result.refused.push(RefusedObject { object, refusal });
             }
         };
         // In this order, each object follows the objects that it is linked to.
         for policy in &import.policies {
-            let taken = taking.policy(policy);
-            add_result(&mut taking, ObjectId::Policy(policy.id), taken);
+            let imported = importer.policy(policy);
+            add_result(&mut importer, ObjectId::Policy(policy.id), imported);
         }
         for rule in &import.rules {
-            let taken = taking.rule(rule);
-            add_result(&mut taking, ObjectId::Rule(rule.id), taken);
+            let imported = importer.rule(rule);
+            add_result(&mut importer, ObjectId::Rule(rule.id), imported);
         }
         for role in &import.roles {
-            let taken = taking.role(role);
-            add_result(&mut taking, ObjectId::Role(role.id), taken);
+            let imported = importer.role(role);
+            add_result(&mut importer, ObjectId::Role(role.id), imported);
         }
-        if taking.has_new_rules {
-            taking.next.end_run_as_tokens(now);
+        if importer.has_new_rules {
+            importer.next.end_run_as_tokens(now);
         }
         for user in &import.users {
-            let taken = taking.user(user, import.reserved_passwords);
-            add_result(&mut taking, ObjectId::User(user.id), taken);
+            let imported = importer.user(user, import.reserved_passwords);
+            add_result(&mut importer, ObjectId::User(user.id), imported);
         }
-        (taking.next, result)
+        (importer.next, result)
     }
 }
 
 /// An import in progress.
-struct Taking<'a> {
+struct Importer<'a> {
     next: Security,
     /// State before the import, with the ids that are used.
     before: &'a Security,
@@ -84,14 +84,14 @@ struct Taking<'a> {
     index: LogIndex,
 }
 
-impl Taking<'_> {
-    fn policy(&mut self, policy: &ImportedPolicy) -> Taken {
+impl Importer<'_> {
+    fn policy(&mut self, policy: &ImportedPolicy) -> ImportResult {
         let ImportedPolicy { id, name, body } = policy;
         if let Some(known) = self.next.policies.get(id) {
             return same(known.name == *name, known.body == *body);
         }
         let head = &self.before.head;
-        fits(id.is_reserved(), *id <= head.last_policy, self.next.policies.len())?;
+        check_id(id.is_reserved(), *id <= head.last_policy, self.next.policies.len())?;
         if self.next.policies.values().any(|other| other.name == *name || other.body == *body) {
             return Err(SecurityRefusal::PolicyExists.into());
         }
@@ -102,12 +102,12 @@ impl Taking<'_> {
         Ok(Some(object))
     }
 
-    fn rule(&mut self, rule: &ImportedRule) -> Taken {
+    fn rule(&mut self, rule: &ImportedRule) -> ImportResult {
         let ImportedRule { id, name, body } = rule;
         if let Some(known) = self.next.rules.get(id) {
             return same(known.name == *name, known.body == *body);
         }
-        fits(id.is_reserved(), *id <= self.before.head.last_rule, self.next.rules.len())?;
+        check_id(id.is_reserved(), *id <= self.before.head.last_rule, self.next.rules.len())?;
         if self.next.rules.values().any(|other| other.name == *name || other.body == *body) {
             return Err(SecurityRefusal::RuleExists.into());
         }
@@ -118,7 +118,7 @@ impl Taking<'_> {
         Ok(Some(object))
     }
 
-    fn role(&mut self, role: &ImportedRole) -> Taken {
+    fn role(&mut self, role: &ImportedRole) -> ImportResult {
         let ImportedRole { id, name, policies, rules } = role;
         let mut rules = rules.clone();
         rules.sort_unstable();
@@ -135,7 +135,7 @@ impl Taking<'_> {
             // The ids are the same, but the objects are not.
             return if is_whole { Ok(is_there) } else { Err(SecurityRefusal::DanglingLink.into()) };
         }
-        fits(id.is_reserved(), *id <= self.before.head.last_role, self.next.roles.len())?;
+        check_id(id.is_reserved(), *id <= self.before.head.last_role, self.next.roles.len())?;
         if self.next.roles.values().any(|other| other.name == *name) {
             return Err(SecurityRefusal::RoleExists.into());
         }
@@ -152,7 +152,7 @@ impl Taking<'_> {
     }
 
     /// Adds the rules of the import to a reserved role. Everything else stays as it is.
-    fn reserved_role(&mut self, id: RoleId, has_name: bool, is_whole: bool, more: Vec<RuleId>) -> Taken {
+    fn reserved_role(&mut self, id: RoleId, has_name: bool, is_whole: bool, more: Vec<RuleId>) -> ImportResult {
         if !has_name {
             return Err(SecurityRefusal::Differs.into());
         }
@@ -170,7 +170,7 @@ impl Taking<'_> {
         Ok(Some(self.next.role_object(&self.next.roles[&id])))
     }
 
-    fn user(&mut self, user: &ImportedUser, reserved_passwords: bool) -> Taken {
+    fn user(&mut self, user: &ImportedUser, reserved_passwords: bool) -> ImportResult {
         let ImportedUser { id, name, password_hash, access } = user;
         let has_role = |id: &RoleId| self.has(ObjectId::Role(*id), self.next.roles.contains_key(id));
         let is_whole = access.roles.iter().all(has_role);
@@ -199,7 +199,7 @@ impl Taking<'_> {
         }
         // Reserved users cannot be removed, so an unused reserved id was never assigned.
         let is_used_up = *id <= self.before.head.last_user && !id.is_reserved();
-        fits(false, is_used_up, self.next.users.len())?;
+        check_id(false, is_used_up, self.next.users.len())?;
         if !is_whole {
             return Err(SecurityRefusal::DanglingLink.into());
         }
@@ -224,7 +224,7 @@ impl Taking<'_> {
     }
 }
 
-fn same(has_name: bool, is_like: bool) -> Taken {
+fn same(has_name: bool, is_like: bool) -> ImportResult {
     match (has_name, is_like) {
         (true, true) => Ok(None),
         (true, false) => Err(SecurityRefusal::Differs.into()),
@@ -232,7 +232,7 @@ fn same(has_name: bool, is_like: bool) -> Taken {
     }
 }
 
-fn fits(is_reserved: bool, is_used_up: bool, count: usize) -> Result<(), Refusal> {
+fn check_id(is_reserved: bool, is_used_up: bool, count: usize) -> Result<(), Refusal> {
     if is_reserved {
         return Err(SecurityRefusal::Reserved.into());
     }

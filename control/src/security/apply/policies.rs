@@ -10,7 +10,7 @@ use crate::security::{ObjectId, PerObject, Policy, PolicyBody, Resource, Securit
 impl Security {
     pub(super) fn create_policy(&mut self, name: &ObjectName, body: &PolicyBody, context: &ApplyContext) -> Changed {
         context.permissions.authorize(Action::SecurityCreate, Resource::Nothing)?;
-        self.policy_fits(None, Some(name), Some(body))?;
+        self.check_policy_is_unique(None, Some(name), Some(body))?;
         if self.policies.len() >= OBJECTS_LIMIT {
             return Err(SecurityRefusal::TooMany.into());
         }
@@ -32,7 +32,7 @@ impl Security {
         context.permissions.authorize(Action::SecurityUpdate, Resource::Policy(id))?;
         let before = &self.changeable_policy(id)?.body;
         self.authorize_mentioned([before].into_iter().chain(body), context)?;
-        self.policy_fits(Some(id), name, body)?;
+        self.check_policy_is_unique(Some(id), name, body)?;
         self.end_tokens_under(id, context);
         let policy = self.policies.get_mut(&id).expect("the policy exists").make_mut();
         policy.name = name.unwrap_or(&policy.name).clone();
@@ -74,7 +74,7 @@ impl Security {
         if id.is_reserved() { Err(SecurityRefusal::Reserved.into()) } else { Ok(policy) }
     }
 
-    fn policy_fits(
+    fn check_policy_is_unique(
         &self,
         own: Option<PolicyId>,
         name: Option<&ObjectName>,

@@ -10,7 +10,7 @@ use crate::security::{ObjectId, PerObject, Resource, Role, Security, User};
 impl Security {
     pub(super) fn create_role(&mut self, name: &ObjectName, context: &ApplyContext) -> Changed {
         context.permissions.authorize(Action::SecurityCreate, Resource::Nothing)?;
-        self.role_fits(None, name)?;
+        self.check_role_is_unique(None, name)?;
         if self.roles.len() >= OBJECTS_LIMIT {
             return Err(SecurityRefusal::TooMany.into());
         }
@@ -27,7 +27,7 @@ impl Security {
         context.permissions.authorize(Action::SecurityUpdate, Resource::Role(id))?;
         self.changeable_role(id)?;
         self.authorize_role(id, context)?;
-        self.role_fits(Some(id), name)?;
+        self.check_role_is_unique(Some(id), name)?;
         self.end_tokens_with(id, context);
         let role = self.roles.get_mut(&id).expect("the role exists");
         role.name = name.clone();
@@ -81,7 +81,7 @@ impl Security {
         if id.is_reserved() { Err(SecurityRefusal::Reserved.into()) } else { Ok(role) }
     }
 
-    fn role_fits(&self, own: Option<RoleId>, name: &ObjectName) -> Result<(), Refusal> {
+    fn check_role_is_unique(&self, own: Option<RoleId>, name: &ObjectName) -> Result<(), Refusal> {
         let is_taken = self.roles.values().any(|role| Some(role.id) != own && role.name == *name);
         if is_taken { Err(SecurityRefusal::RoleExists.into()) } else { Ok(()) }
     }

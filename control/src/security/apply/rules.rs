@@ -10,7 +10,7 @@ use crate::security::{ObjectId, PerObject, Resource, Rule, Security};
 impl Security {
     pub(super) fn create_rule(&mut self, name: &ObjectName, body: &RuleText, context: &ApplyContext) -> Changed {
         context.permissions.authorize(Action::SecurityCreate, Resource::Nothing)?;
-        self.rule_fits(None, Some(name), Some(body))?;
+        self.check_rule_is_unique(None, Some(name), Some(body))?;
         if self.rules.len() >= OBJECTS_LIMIT {
             return Err(SecurityRefusal::TooMany.into());
         }
@@ -32,7 +32,7 @@ impl Security {
         context.permissions.authorize(Action::SecurityUpdate, Resource::Rule(id))?;
         self.changeable_rule(id)?;
         self.authorize_rule(id, context)?;
-        self.rule_fits(Some(id), name, body)?;
+        self.check_rule_is_unique(Some(id), name, body)?;
         self.end_tokens_by(id, context);
         let rule = self.rules.get_mut(&id).expect("the rule exists");
         rule.name = name.unwrap_or(&rule.name).clone();
@@ -77,7 +77,7 @@ impl Security {
         if id.is_reserved() { Err(SecurityRefusal::Reserved.into()) } else { Ok(rule) }
     }
 
-    fn rule_fits(
+    fn check_rule_is_unique(
         &self,
         own: Option<RuleId>,
         name: Option<&ObjectName>,

@@ -8,7 +8,7 @@ use crate::agent::{Agent, AnnouncedStop, SILENT_AFTER, Status, StatusCode};
 use crate::base::{AgentId, GroupName, Refusal, Timestamp};
 use crate::control::{ApplyContext, Control};
 use crate::log::{EndCause, Event, Outcome};
-use crate::session::apply::learn;
+use crate::session::apply::merge_agent_info;
 use crate::session::{Poll, PollKind, RecordPolls};
 
 impl Control {
@@ -21,7 +21,7 @@ impl Control {
         // If the clock of the node is fast, the agent must not count as alive for longer.
         let at = poll.at.min(context.now);
         let stop = (poll.kind == PollKind::Shutdown).then_some(AnnouncedStop { at, read_at: poll.read_at });
-        if agent.used_former_key(Some(poll.read_at)) {
+        if agent.used_previous_key(Some(poll.read_at)) {
             return Err(Refusal::StaleEpoch);
         }
         if poll.kind == PollKind::Started {
@@ -35,13 +35,13 @@ impl Control {
                 None => Err(Refusal::StaleEpoch),
             };
         }
-        let former_version = agent.report.version.clone();
+        let previous_version = agent.report.version.clone();
         if !agent.is_polling() {
             self.open_polling(poll.agent, context);
         }
         self.agents.update(poll.agent, |agent| {
             agent.last_keepalive = Some(at);
-            let has_news = poll.report.as_ref().is_some_and(|report| learn(agent, report));
+            let has_changed = poll.report.as_ref().is_some_and(|report| merge_agent_info(agent, report));
             match (poll.kind, &mut agent.polling) {
                 (PollKind::Startup, Some(polling)) => polling.make_mut().started_at = Some(at),
                 (PollKind::Shutdown, Some(polling)) => polling.make_mut().stop = stop,
@@ -49,13 +49,13 @@ impl Control {
             }
             // An agent with another version has started again, also if its startup is reported late, or never because the
             // node failed.
-            if poll.kind == PollKind::Startup || agent.report.version != former_version {
+            if poll.kind == PollKind::Startup || agent.report.version != previous_version {
                 agent.startup_at = poll.read_at;
             }
             if poll.kind == PollKind::Startup {
                 agent.transition(context.index, context.now, Status::Pending, StatusCode::None);
             }
-            if has_news || poll.kind == PollKind::Startup {
+            if has_changed || poll.kind == PollKind::Startup {
                 agent.revision = context.index;
             }
         });
@@ -74,7 +74,7 @@ impl Control {
         }
         if poll.report.is_some() {
             self.version_reported(poll.agent, context);
-            self.changed_version(poll.agent, former_version.as_ref(), context);
+            self.changed_version(poll.agent, previous_version.as_ref(), context);
         }
         if poll.kind == PollKind::Notify {
             self.end_offers(poll.agent, at, poll.read_at, context);
@@ -110,7 +110,7 @@ impl Control {
     /// Opens a session without a connection. It replaces the connection of an agent that was upgraded from 4.x.
     fn open_polling(&mut self, id: AgentId, context: &mut ApplyContext) {
         self.note_process(id);
-        let former = self.agents.get(id).and_then(|agent| agent.session.clone());
+        let previous = self.agents.get(id).and_then(|agent| agent.session.clone());
         self.agents.update(id, |agent| {
             agent.epoch = agent.epoch.next();
             (agent.session, agent.owner) = (None, None);
@@ -122,11 +122,11 @@ impl Control {
             }
             agent.transition(context.index, context.now, Status::Pending, StatusCode::None);
         });
-        if let Some(session) = former {
+        if let Some(session) = previous {
             let (node, epoch) = (session.node, session.epoch);
             context.events.push(Event::SessionEnded { agent: id, node, epoch, cause: EndCause::Superseded });
         }
-        self.responses_meet_session(id, context);
+        self.permit_waiting_responses(id, context);
         self.end_waiting_for(id, context);
     }
 
@@ -136,8 +136,8 @@ impl Control {
     /// interruption.
     pub(crate) fn next_poll_timeout(&self) -> Option<(Timestamp, AgentId)> {
         let (polled_at, agent) = self.agents.oldest_poll()?;
-        let leased = self.nodes.values().filter(|node| node.lease_until.is_some());
-        let served_since = leased.map(|node| node.lease_changed_at.unwrap_or(node.started_at)).min()?;
+        let check_lease = self.nodes.values().filter(|node| node.lease_until.is_some());
+        let served_since = check_lease.map(|node| node.lease_changed_at.unwrap_or(node.started_at)).min()?;
         Some((polled_at.max(served_since).plus(SILENT_AFTER), agent))
     }
 }

@@ -34,8 +34,8 @@ fn a_refused_startup_tells_its_reason_and_disturbs_no_session() {
     script.node(1);
     let agent = script.enroll();
     let refuse = |script: &mut Script, code| {
-        let refused = Some(vec![RefusedStartup { agent, code, rival: None }]);
-        script.apply(Change::RecordLiveness(RecordLiveness { sightings: Vec::new(), refused }));
+        let refused = Some(vec![RefusedStartup { agent, code, conflict_address: None }]);
+        script.apply(Change::RecordLiveness(RecordLiveness { updates: Vec::new(), refused }));
         let record = script.agent(agent);
         (record.status, record.status_code)
     };
@@ -56,10 +56,10 @@ fn another_machine_with_the_key_is_recorded_until_it_stays_away() {
     let mut script = Script::new();
     script.node(1);
     let (agent, epoch) = script.connected(1);
-    let refuse = |script: &mut Script, rival: &str| {
-        let rival = Some(ShortText::truncated(rival));
-        let refused = Some(vec![RefusedStartup { agent, code: StatusCode::None, rival }]);
-        script.apply(Change::RecordLiveness(RecordLiveness { sightings: Vec::new(), refused }));
+    let refuse = |script: &mut Script, conflict_address: &str| {
+        let conflict_address = Some(ShortText::truncated(conflict_address));
+        let refused = Some(vec![RefusedStartup { agent, code: StatusCode::None, conflict_address }]);
+        script.apply(Change::RecordLiveness(RecordLiveness { updates: Vec::new(), refused }));
         let record = script.agent(agent);
         assert_eq!((record.epoch, record.status, record.revision), (epoch, Status::Active, script.control.index()));
         record.key_conflict.clone().expect("the conflict was reported")
@@ -111,26 +111,26 @@ fn a_startup_that_is_older_than_the_newest_session_takes_nothing_over() {
     let moved = |script: &mut Script| {
         let before = script.control.index();
         let next = script.agent(agent).counter.map_or(0, MessageCounter::get) + 10;
-        assert!(matches!(open(script, 2, Some(next), before), SessionAnswer::Opened(_)));
+        assert!(matches!(open(script, 2, Some(next), before), SessionOutcome::Opened(_)));
         before
     };
     let old = moved(&mut script);
     assert!(
-        matches!(open(&mut script, 1, Some(5), old), SessionAnswer::Opened(_)),
+        matches!(open(&mut script, 1, Some(5), old), SessionOutcome::Opened(_)),
         "below the level, the last request wins"
     );
     script.apply(Change::RaiseLevel(FeatureLevel::WAZUH_COMPATIBILITY));
     let old = moved(&mut script);
     let before = script.agent(agent);
-    assert_eq!(open(&mut script, 1, Some(15), old), SessionAnswer::Refused(Refusal::StaleEpoch));
+    assert_eq!(open(&mut script, 1, Some(15), old), SessionOutcome::Refused(Refusal::StaleEpoch));
     assert_eq!(script.agent(agent), before);
     script.close(agent, before.epoch, CloseCause::Shutdown).expect("the session is open");
-    assert_eq!(open(&mut script, 1, Some(15), old), SessionAnswer::Refused(Refusal::StaleEpoch));
+    assert_eq!(open(&mut script, 1, Some(15), old), SessionOutcome::Refused(Refusal::StaleEpoch));
     // The agent proved its key to a node that knows its newest session, so its counters were reset.
     let now = script.control.index();
-    assert!(matches!(open(&mut script, 1, Some(15), now), SessionAnswer::Opened(_)));
+    assert!(matches!(open(&mut script, 1, Some(15), now), SessionOutcome::Opened(_)));
     let old = moved(&mut script);
-    assert!(matches!(open(&mut script, 1, None, old), SessionAnswer::Opened(_)), "the startup has no number");
+    assert!(matches!(open(&mut script, 1, None, old), SessionOutcome::Opened(_)), "the startup has no number");
 }
 
 #[test]
@@ -162,10 +162,10 @@ fn one_stale_statement_does_not_spoil_its_batch() {
     script.connect(moved, 1);
     let fresh = script.enroll();
     let epoch = script.opened(fresh, 1);
-    let sightings = [(moved, old), (fresh, epoch)]
+    let updates = [(moved, old), (fresh, epoch)]
         .map(|(agent, epoch)| LivenessUpdate { agent, epoch, keepalive_at: None, report: None })
         .to_vec();
-    script.apply(Change::RecordLiveness(RecordLiveness { sightings, refused: None }));
+    script.apply(Change::RecordLiveness(RecordLiveness { updates, refused: None }));
     assert_eq!(script.agent(fresh).status, Status::Active);
 }
 
@@ -190,8 +190,8 @@ fn a_session_is_resumed_only_if_there_was_no_other_since() {
     script.node(1);
     script.node(2);
     let new = script.connect(moved, 2);
-    assert_eq!(script.resume(moved, 1, old), SessionAnswer::Refused(Refusal::StaleEpoch));
-    assert_eq!(script.resume(stayed, 1, first), SessionAnswer::Opened(first.next()));
+    assert_eq!(script.resume(moved, 1, old), SessionOutcome::Refused(Refusal::StaleEpoch));
+    assert_eq!(script.resume(stayed, 1, first), SessionOutcome::Opened(first.next()));
     assert_eq!(script.agent(stayed).status, Status::Active);
     assert_eq!((script.agent(moved).owner, script.agent(moved).epoch), (Some(node(2)), new));
 }
@@ -202,7 +202,7 @@ fn a_session_that_ended_with_a_goodbye_is_not_resumed() {
     script.node(1);
     let (agent, epoch) = script.connected(1);
     script.close(agent, epoch, CloseCause::Shutdown).expect("the session is open");
-    assert_eq!(script.resume(agent, 1, epoch), SessionAnswer::Refused(Refusal::StaleEpoch));
+    assert_eq!(script.resume(agent, 1, epoch), SessionOutcome::Refused(Refusal::StaleEpoch));
 }
 
 fn reasons(agent: &Agent) -> Vec<(Status, Option<StatusCode>)> {
@@ -233,11 +233,11 @@ fn agents_that_lost_their_node_are_pending_until_they_return_or_stay_away_for_lo
     script.apply(Change::RaiseLevel(FeatureLevel::FLEET_MAINTENANCE));
     script.node(1);
     script.node(2);
-    let [(returns, _), (stays_away, _), (is_removed, _)] = [1; 3].map(|node| script.connected(node));
+    let [(returns, _), (is_gone, _), (is_removed, _)] = [1; 3].map(|node| script.connected(node));
     let silent = script.enroll();
     script.opened(silent, 1);
     script.restart_node(1);
-    for agent in [returns, stays_away, is_removed, silent] {
+    for agent in [returns, is_gone, is_removed, silent] {
         let record = script.agent(agent);
         assert_eq!((record.status, record.status_code), (Status::Pending, StatusCode::NodeLost));
         assert_eq!((record.session.is_some(), record.disconnected_at()), (false, None));
@@ -250,17 +250,17 @@ fn agents_that_lost_their_node_are_pending_until_they_return_or_stay_away_for_lo
     script.connect(returns, 2);
     script.remove(is_removed);
     script.keep_leases(RETURN_WITHIN.get() - 1);
-    let statuses = |script: &Script| [returns, stays_away, silent].map(|agent| script.agent(agent).status);
+    let statuses = |script: &Script| [returns, is_gone, silent].map(|agent| script.agent(agent).status);
     assert_eq!(statuses(&script), [Status::Active, Status::Pending, Status::Pending]);
     script.pass(1);
     assert_eq!(statuses(&script), [Status::Active, Status::Disconnected, Status::Disconnected]);
     let gone = |agent| Event::AgentGone { agent, reporter: NodeId::new(2), has_stopped: false };
-    assert_eq!(script.events, [stays_away, silent].map(gone), "the node with an agent reports them");
+    assert_eq!(script.events, [is_gone, silent].map(gone), "the node with an agent reports them");
     assert_eq!(script.control.agents().first_missing(), None);
     let is_disconnected =
         |agent| reasons(&script.agent(agent)).iter().any(|(status, _)| *status == Status::Disconnected);
-    assert_eq!([returns, stays_away].map(is_disconnected), [false, true]);
-    assert_eq!(script.agent(stays_away).status_code, StatusCode::NodeLost);
+    assert_eq!([returns, is_gone].map(is_disconnected), [false, true]);
+    assert_eq!(script.agent(is_gone).status_code, StatusCode::NodeLost);
 }
 
 #[test]

@@ -24,7 +24,7 @@ pub(super) fn changes() -> Vec<Change> {
     let seen = LogIndex::new(40);
     let ended = vec![ConditionKey { kind: NotificationKind::LostNode, object: 2 }];
     let report = ReportConditions {
-        seen,
+        revision: seen,
         notification: Some(NewNotification { text: Shared::new(text), receivers: vec![label("ops")] }),
         reported: vec![ReportedCondition { key, occurrence: at.as_millis() }],
         ended: ended.clone(),
@@ -56,7 +56,7 @@ pub(super) fn changes() -> Vec<Change> {
     };
     let changes = [
         NotifyChange::Report(report),
-        NotifyChange::Report(ReportConditions { seen, notification: None, reported: vec![], ended }),
+        NotifyChange::Report(ReportConditions { revision: seen, notification: None, reported: vec![], ended }),
         NotifyChange::Record(record),
         NotifyChange::Node(Shared::new(facts)),
         NotifyChange::Node(Shared::new(with_listener)),

@@ -16,17 +16,17 @@ pub(super) fn changes() -> Vec<Change> {
     let evidence = Evidence::State(ProcessState { has_sent_keepalive: true, numbers: Some(numbers) });
     let receipt = Receipt { agent, epoch, command: Some(command), evidence, attempt: None };
     let send = Send { agent, epoch, command, attempt: Some(2), heard: Some(number(170_010_042)) };
-    let rival = Some(ShortText::truncated("10.0.0.9:40000"));
-    let refused = Some(vec![RefusedStartup { agent, code: StatusCode::None, rival }]);
+    let conflict_address = Some(ShortText::truncated("10.0.0.9:40000"));
+    let refused = Some(vec![RefusedStartup { agent, code: StatusCode::None, conflict_address }]);
     let label = |text: &str| ShortText::truncated(text);
-    let refused_files = Some(Shared::new(RefusedFiles { sum: label("00ff"), part: label("localfile") }));
+    let refused_files = Some(Shared::new(RefusedFiles { checksum: label("00ff"), part: label("localfile") }));
     let report = Some(AgentInfo { refused_files, ..AgentInfo::default() });
     let liveness = LivenessUpdate { agent, epoch, keepalive_at: None, report };
     let changes = vec![
         Change::MarkSent(MarkSent { sends: vec![send] }),
         Change::Receipts(Receipts { receipts: vec![receipt] }),
-        Change::RecordLiveness(RecordLiveness { sightings: Vec::new(), refused }),
-        Change::RecordLiveness(RecordLiveness { sightings: vec![liveness], refused: None }),
+        Change::RecordLiveness(RecordLiveness { updates: Vec::new(), refused }),
+        Change::RecordLiveness(RecordLiveness { updates: vec![liveness], refused: None }),
     ];
     assert!(changes.iter().all(|change| change.needs() == FeatureLevel::WAZUH_COMPATIBILITY));
     changes

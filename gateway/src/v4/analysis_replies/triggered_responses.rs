@@ -248,7 +248,7 @@ fn batches(waiting: impl IntoIterator<Item = Waiting>, most_bytes: usize) -> Vec
             open.insert(key, batches.len());
         }
         let selector = agent.map_or(Selector::All, |agent| Selector::Agents(vec![agent]));
-        let response = TriggeredResponse { form: format, messages: vec![message] };
+        let response = TriggeredResponse { format, messages: vec![message] };
         batches.push((Batch { selector, program, response, since, reserved: vec![reserved] }, bytes));
     }
     batches.into_iter().map(|(batch, _)| batch).collect()

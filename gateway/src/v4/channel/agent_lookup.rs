@@ -47,7 +47,7 @@ mod tests {
                 ..EnrollAgent::new(format!("agent-{index}").parse().unwrap(), "0f".repeat(32).parse().unwrap())
             });
             let (stamp, change_id) = (Timestamp::from_millis(index), ChangeId::new([index as u8; 16]));
-            control.apply(&Entry { index: LogIndex::new(index), stamp, change_id, fingerprint: 0, change });
+            control.apply(&Entry { index: LogIndex::new(index), timestamp: stamp, change_id, fingerprint: 0, change });
         }
         control
     }

@@ -185,7 +185,7 @@ impl Conversation {
         MessageActions {
             reply: Some(refusal.encode()),
             inputs: is_change
-                .then_some(Input::Refused(RefusedStartup { agent, code, rival: None }))
+                .then_some(Input::Refused(RefusedStartup { agent, code, conflict_address: None }))
                 .into_iter()
                 .collect(),
             close_reason: Some(CloseReason::VersionRefused),

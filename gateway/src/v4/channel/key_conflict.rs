@@ -91,7 +91,7 @@ impl Channel {
         let known = control.agents().get(agent)?.key_conflict.as_ref();
         let is_change = known.is_none_or(|known| control.clock().since(known.last_at) >= REPORT_INTERVAL);
         let rival = Some(ShortText::truncated(&peer.to_string()));
-        is_change.then_some(Input::Refused(RefusedStartup { agent, code: StatusCode::None, rival }))
+        is_change.then_some(Input::Refused(RefusedStartup { agent, code: StatusCode::None, conflict_address: rival }))
     }
 
     fn is_elsewhere(&self, control: &Control, agent: &Agent, peer: SocketAddr, sequence: SequenceNumber) -> bool {

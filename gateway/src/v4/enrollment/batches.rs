@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use muster_control::{Change, ChangeId, EnrollAgent, EnrollAgents, EnrollmentAnswer, LogIndex, Outcome};
+use muster_control::{Change, ChangeId, EnrollAgent, EnrollAgents, EnrollmentOutcome, LogIndex, Outcome};
 use muster_raft::{NotApplied, ProposeError, Proposed};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep_until};
@@ -31,11 +31,11 @@ pub(crate) struct Waiting {
     pub(crate) bytes: usize,
     /// Time by which the agent needs a response.
     pub(crate) deadline: Instant,
-    pub(crate) sender: oneshot::Sender<Result<EnrollmentOutcome, EnrollmentError>>,
+    pub(crate) sender: oneshot::Sender<Result<CommittedEnrollment, EnrollmentError>>,
 }
 
 /// Outcome of an enrollment, with its log index.
-pub(crate) type EnrollmentOutcome = (LogIndex, EnrollmentAnswer);
+pub(crate) type CommittedEnrollment = (LogIndex, EnrollmentOutcome);
 
 /// Reason why there is no outcome. The agent gets an error and is not registered: a proposal that may still be applied
 /// is undone.
@@ -120,8 +120,8 @@ async fn commit<L: Log>(log: &L, undo: &Undo<L>, batch: Vec<Waiting>, deadline: 
 }
 
 fn respond(
-    sender: oneshot::Sender<Result<EnrollmentOutcome, EnrollmentError>>,
-    result: Result<EnrollmentOutcome, EnrollmentError>,
+    sender: oneshot::Sender<Result<CommittedEnrollment, EnrollmentError>>,
+    result: Result<CommittedEnrollment, EnrollmentError>,
 ) {
     _ = sender.send(result); // the receiver is dropped only when the process ends
 }

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use muster_control::{
-    AgentId, ClientKey, EnrollAgent, EnrollmentAnswer, FeatureLevel, GroupName, LogIndex, Refusal, RegisteredAddress,
+    AgentId, ClientKey, EnrollAgent, EnrollmentOutcome, FeatureLevel, GroupName, LogIndex, Refusal, RegisteredAddress,
     ShortText,
 };
 use muster_raft::Replica;
@@ -76,7 +76,7 @@ impl<L: Log> Registrar<L> {
 
     /// Registers the agent of a request line, or returns the reason for the refusal. This takes about 1 s at most.
     pub(crate) async fn register(&self, line: &[u8], peer: IpAddr) -> RegistrationResult {
-        let asked_at = self.known_index();
+        let requested_at = self.known_index();
         let rules = Rules {
             password: self.config.enrollment.password.as_ref().map(Password::reveal),
             manager_version: self.config.manager_version,
@@ -92,7 +92,7 @@ impl<L: Log> Registrar<L> {
         if !self.address_limit.take(peer, Instant::now()) {
             return RegistrationResult::Rejected(Rejection::AddressLimit);
         }
-        let decision = self.commit(request, peer, line.len(), asked_at).await;
+        let decision = self.commit(request, peer, line.len(), requested_at).await;
         if matches!(decision, RegistrationResult::Rejected(_)) {
             self.address_limit.give_back(peer);
         }
@@ -120,7 +120,7 @@ impl<L: Log> Registrar<L> {
         request: EnrollmentRequest,
         peer: IpAddr,
         bytes: usize,
-        asked_at: LogIndex,
+        requested_at: LogIndex,
     ) -> RegistrationResult {
         let internal = |request: &EnrollmentRequest| Rejection::Internal(request.name.as_str().to_owned());
         let Ok(address) = request.address.to_string().parse::<RegisteredAddress>() else {
@@ -135,7 +135,7 @@ impl<L: Log> Registrar<L> {
             registered_from: Some(ShortText::truncated(&wire_address(peer))),
             force: self.config.enrollment.force.clone(),
             key_hash: request.key_hash.as_deref().map(ShortText::truncated),
-            asked_at: Some(asked_at),
+            requested_at: Some(requested_at),
             id: None,
             keeps_registration: self.accepts_previous_keys().then_some(true),
         };
@@ -149,9 +149,9 @@ impl<L: Log> Registrar<L> {
         _ = self.waiting.send(Waiting { enroll, bytes, deadline, sender }).await;
         // The channel closes only when the runtime ends. In this case the agent gets no response.
         let (index, agent, is_new) = match receiver.await.unwrap_or(Err(EnrollmentError::NoLeader)) {
-            Ok((index, EnrollmentAnswer::Enrolled(enrolled))) => (index, enrolled.agent, true),
-            Ok((index, EnrollmentAnswer::Continued(enrolled))) => (index, enrolled.agent, false),
-            Ok((_, EnrollmentAnswer::Refused(refusal))) => {
+            Ok((index, EnrollmentOutcome::Enrolled(enrolled))) => (index, enrolled.agent, true),
+            Ok((index, EnrollmentOutcome::Continued(enrolled))) => (index, enrolled.agent, false),
+            Ok((_, EnrollmentOutcome::Refused(refusal))) => {
                 return RegistrationResult::Rejected(self.rejection(refusal, &request));
             }
             Err(EnrollmentError::NoLeader) => return RegistrationResult::Rejected(Rejection::NoLeader),

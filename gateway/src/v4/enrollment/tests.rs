@@ -101,7 +101,7 @@ impl Inner {
         let index = self.control.index().next();
         let fingerprint = change.to_bytes().iter().fold(0_u32, |sum, byte| sum.rotate_left(5) ^ u32::from(*byte));
         let applied =
-            self.control.apply(&Entry { index, stamp: Timestamp::from_millis(1), change_id, fingerprint, change });
+            self.control.apply(&Entry { index, timestamp: Timestamp::from_millis(1), change_id, fingerprint, change });
         Proposed { index: applied.index, outcome: applied.outcome }
     }
 }

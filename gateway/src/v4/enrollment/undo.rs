@@ -49,7 +49,7 @@ impl<L: Log> Undo<L> {
     ///
     /// This may fail, or the node may stop before. Then a late proposal can only leave agents that never connect. It
     /// replaces no agent that was registered after the request, because it contains
-    /// [`asked_at`](muster_control::EnrollAgent::asked_at).
+    /// [`requested_at`](muster_control::EnrollAgent::requested_at).
     pub(crate) fn unknown(&self, id: ChangeId, rejected: Vec<RejectedAgent>) {
         let undo = self.clone();
         self.tasks.spawn(async move {

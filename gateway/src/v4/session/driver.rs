@@ -251,7 +251,7 @@ impl Driver {
             && self.manager.has_file_checks_due()
             && let Some(bundle) = self.manager.check_group_files(&self.replica.view().control, Instant::now())
         {
-            self.checksum_tasks.spawn_blocking(move || _ = bundle.sum());
+            self.checksum_tasks.spawn_blocking(move || _ = bundle.checksum());
         }
     }
 

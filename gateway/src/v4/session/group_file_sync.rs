@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use muster_control::{BundleSum, ShortText};
+use muster_control::{BundleChecksum, ShortText};
 use tokio::time::Instant;
 
 use super::sink::ConnectionId;
@@ -22,7 +22,7 @@ pub(crate) struct GroupFileSync {
     reported: Option<Option<ShortText>>,
     /// Number of keepalives on this connection.
     keepalives: u32,
-    under_way: Option<(ConnectionId, BundleSum)>,
+    under_way: Option<(ConnectionId, BundleChecksum)>,
     last: Option<LastPush>,
     /// End of the last push.
     ended: Option<Instant>,
@@ -31,7 +31,7 @@ pub(crate) struct GroupFileSync {
 /// A push that the agent has not confirmed by its checksum.
 #[derive(Debug)]
 struct LastPush {
-    checksum: BundleSum,
+    checksum: BundleChecksum,
     /// Number of pushes of this bundle, including this one.
     tries: u32,
     /// Whether the push was sent completely.
@@ -69,7 +69,7 @@ impl GroupFileSync {
     }
 
     /// Records the start of a push.
-    pub(crate) fn begun(&mut self, connection: ConnectionId, checksum: BundleSum) {
+    pub(crate) fn begun(&mut self, connection: ConnectionId, checksum: BundleChecksum) {
         self.under_way = Some((connection, checksum));
     }
 
@@ -101,7 +101,7 @@ impl GroupFileSync {
     }
 
     /// Decides what to do about the bundle that the agent should have.
-    pub(crate) fn check(&mut self, checksum: BundleSum, now: Instant, config: &PushConfig) -> SyncDecision {
+    pub(crate) fn check(&mut self, checksum: BundleChecksum, now: Instant, config: &PushConfig) -> SyncDecision {
         let Some(reported) = self.reported.as_ref().filter(|_| self.under_way.is_none()) else {
             return SyncDecision::Wait;
         };
@@ -185,7 +185,7 @@ mod tests {
     };
 
     /// Returns the checksums of two bundles.
-    fn checksums() -> [BundleSum; 2] {
+    fn checksums() -> [BundleChecksum; 2] {
         use muster_control::{
             Change, ChangeId, Entry, FileContent, GroupName, LogIndex, PutGroupFile, Shared, Timestamp,
         };
@@ -196,19 +196,19 @@ mod tests {
             let put = PutGroupFile { group: group.clone(), path: "a".parse().unwrap(), content, keep: false };
             control.apply(&Entry {
                 index: LogIndex::new(number as u64),
-                stamp: Timestamp::default(),
+                timestamp: Timestamp::default(),
                 change_id: ChangeId::new([number as u8; 16]),
                 fingerprint: 0,
                 change: Change::PutGroupFile(put),
             });
-            control.bundle(&Shared::new(vec![group])).unwrap().sum()
+            control.bundle(&Shared::new(vec![group])).unwrap().checksum()
         })
     }
 
     struct Scenario {
         group_files: GroupFileSync,
         now: Instant,
-        checksums: [BundleSum; 2],
+        checksums: [BundleChecksum; 2],
     }
 
     impl Scenario {

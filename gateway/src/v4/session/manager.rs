@@ -201,7 +201,7 @@ impl SessionManager {
         let (subject, evidence) = match message {
             // Evidence counts from any connection. The other messages count only for the current one.
             SessionMessage::Answered(command, attempt) => {
-                (EvidenceTarget::attempt(command, attempt), Evidence::Answered)
+                (EvidenceTarget::attempt(command, attempt), Evidence::Replied)
             }
             SessionMessage::Refused(command, attempt, text) => {
                 (EvidenceTarget::attempt(command, attempt), Evidence::Refused(text))
@@ -327,7 +327,7 @@ impl SessionManager {
         let rest = rest.map(|first| self.refused.split_off(&first)).unwrap_or_default();
         let taken = std::mem::replace(&mut self.refused, rest);
         let knows_conflicts = control.feature_level() >= FeatureLevel::WAZUH_COMPATIBILITY;
-        taken.into_values().filter(|startup| startup.rival.is_none() || knows_conflicts).collect()
+        taken.into_values().filter(|startup| startup.conflict_address.is_none() || knows_conflicts).collect()
     }
 
     fn flush_liveness(&mut self, agent: AgentId) {

@@ -275,7 +275,7 @@ mod tests {
     }
 
     fn answered(command: u64) -> AgentUpdate {
-        AgentUpdate::Evidence(EvidenceTarget::attempt(CommandId::new(command), 1), Evidence::Answered)
+        AgentUpdate::Evidence(EvidenceTarget::attempt(CommandId::new(command), 1), Evidence::Replied)
     }
 
     fn seen(at: u64) -> AgentUpdate {

@@ -98,7 +98,7 @@ mod tests {
         let mut control = Control::default();
         let change = Change::EnrollAgent(EnrollAgent::new("web-01".parse().unwrap(), "00".repeat(32).parse().unwrap()));
         let (index, stamp, change_id) = (LogIndex::new(1), Timestamp::default(), ChangeId::new([0; 16]));
-        control.apply(&Entry { index, stamp, change_id, fingerprint: 0, change });
+        control.apply(&Entry { index, timestamp: stamp, change_id, fingerprint: 0, change });
         let agent = control.agents().get(AgentId::new(1)).unwrap();
         let active_response = ActiveResponse {
             command: name.parse().unwrap(),

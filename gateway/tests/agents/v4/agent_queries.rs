@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use muster_control::{
     AgentId, AgentSet, Change, CommandKind, Generation, Millis, NodeId, OpenSession, OpenSessions, Outcome,
-    RemoveAgents, SessionAnswer, ShortText, Stage,
+    RemoveAgents, SessionOutcome, ShortText, Stage,
 };
 use muster_gateway::v4::{Relay, RelayError};
 use muster_wazuh::v4::{AgentQuery, Component, FromAgent, RequestNumber, ToAgent};
@@ -296,11 +296,11 @@ async fn open_on(site: &Site, node: usize, agent: AgentId) {
     let replica = site.replicas.node(node);
     let peer = ShortText::truncated("127.0.0.1:40000");
     let session =
-        OpenSession { agent, peer, version: None, spoke: true, resume: None, startup_at: None, counter: None };
+        OpenSession { agent, peer, version: None, was_heard: true, resume: None, startup_at: None, counter: None };
     let generation = Generation::new(replica.generation().get());
     let open = OpenSessions { node: replica.node_id(), generation, sessions: vec![session] };
     let outcome = site.propose(Change::OpenSessions(open)).await;
-    let opened = |result: &SessionAnswer| matches!(result, SessionAnswer::Opened(_));
+    let opened = |result: &SessionOutcome| matches!(result, SessionOutcome::Opened(_));
     assert!(matches!(&outcome, Outcome::Sessions(results) if results.iter().all(opened)), "{outcome:?}");
 }
 

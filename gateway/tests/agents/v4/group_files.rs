@@ -45,7 +45,7 @@ pub(crate) async fn put(site: &Site, group: &str, path: &str, content: impl Into
 
 fn checksum(site: &Site, agent: AgentId) -> String {
     let control = site.replica().view().control;
-    control.bundle(&control.agents().get(agent).unwrap().groups).unwrap().sum().to_string()
+    control.bundle(&control.agents().get(agent).unwrap().groups).unwrap().checksum().to_string()
 }
 
 /// Checks that the node sends nothing except replies to the agent.

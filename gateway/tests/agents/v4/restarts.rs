@@ -204,7 +204,7 @@ async fn trap_9_repeatedly_refused_restart_falls_back_to_execd() {
         };
         assert_eq!(last, expected.encode(), "{}", String::from_utf8_lossy(&last));
         let delivery = site.until_stage(id, command, Stage::Sent).await;
-        assert!(delivery.form.unwrap().is_execd(), "{delivery:?}");
+        assert!(delivery.format.unwrap().is_execd(), "{delivery:?}");
         assert!(refused > 1 && delivery.attempts == refused + 1, "{refused} refused: {delivery:?}");
         assert!(matches!(delivery.fallback_reason, Some(Reason::Refused(_))), "{delivery:?}");
         // Agents before 4.2 send no shutdown message.

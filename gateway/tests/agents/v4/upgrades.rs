@@ -145,6 +145,6 @@ async fn upgrade_continues_if_the_agent_refuses_the_authority() {
     let text = format!("upgrade_module:{result}");
     case.agent.say(&FromAgent::Event(Event { queue: b'u', text: text.as_bytes() })).await;
     let delivery = case.site.until_stage(case.agent.id(), case.command, Stage::Failed).await;
-    assert_eq!(delivery.reason, Some(Reason::CameToNothing(ShortText::truncated("Upgrade failed"))));
+    assert_eq!(delivery.reason, Some(Reason::UpgradeFailed(ShortText::truncated("Upgrade failed"))));
     case.agent.expect_request("upgrade", r#"{"command":"clear_upgrade_result","parameters":{}}"#).await;
 }

@@ -90,7 +90,7 @@ async fn triggered_response_is_offered_beside_a_restart() {
         TriggeredMessage { agent: Some(agent.id), payload: format!("#!-execd {text}").into_bytes() }
     };
     let triggered = TriggeredResponse {
-        form: Some(MessageFormat::ExecdJson),
+        format: Some(MessageFormat::ExecdJson),
         messages: addresses.into_iter().map(message).collect(),
     };
     let program = ActiveResponse { command: "firewall-drop600".parse().unwrap(), arguments: Vec::new(), alert: None };

@@ -78,7 +78,7 @@ async fn an_upgrade_that_the_agent_reports_as_failed_has_its_reason() {
     let events = format!("H {{\"wazuh\":{{\"agent\":{{\"id\":\"{}\"}}}}}}\nE 1:agent-upgrade:{result}\n", agent.id);
     assert_eq!(site.post(&agent, "stateless", &events).await.status, 202);
     let reason = site.until_stage(&agent, command, Stage::Failed).await;
-    assert_eq!(reason, Some(Reason::CameToNothing(ShortText::truncated("the signature is invalid"))));
+    assert_eq!(reason, Some(Reason::UpgradeFailed(ShortText::truncated("the signature is invalid"))));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -91,7 +91,7 @@ async fn an_upgrade_without_a_package_fails_and_names_the_node() {
         (control.command(command)?.deliveries.get(&agent.id)?.stage == Stage::Failed).then_some(())
     };
     until("the upgrade has failed", is_failed).await;
-    let Some(Reason::CameToNothing(reason)) = site.until_stage(&agent, command, Stage::Failed).await else {
+    let Some(Reason::UpgradeFailed(reason)) = site.until_stage(&agent, command, Stage::Failed).await else {
         panic!("no reason")
     };
     assert!(reason.as_str().contains(&format!(": package linux/deb/amd64/{NAME} not found")), "{reason}");

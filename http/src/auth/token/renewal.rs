@@ -51,7 +51,7 @@ mod tests {
         });
         let stamp = Timestamp::from_secs(1);
         let (index, change_id) = (control.index().next(), ChangeId::new([1; 16]));
-        control.apply(&Entry { index, stamp, change_id, fingerprint: 0, change });
+        control.apply(&Entry { index, timestamp: stamp, change_id, fingerprint: 0, change });
         control
     }
 

@@ -31,7 +31,7 @@ impl State {
         let mut id = [0; 16];
         id[..8].copy_from_slice(&index.get().to_be_bytes());
         let stamp = Timestamp::from_millis(self.1 * 1000 + 500);
-        self.0.apply(&Entry { index, stamp, change_id: ChangeId::new(id), fingerprint: 0, change });
+        self.0.apply(&Entry { index, timestamp: stamp, change_id: ChangeId::new(id), fingerprint: 0, change });
     }
 
     fn revoke(&mut self, second: u64) {

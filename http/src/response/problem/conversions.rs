@@ -39,7 +39,7 @@ impl Problem {
             | Refusal::FileDiffers
             | Refusal::FileTooLarge
             | Refusal::FileBinary
-            | Refusal::FileInTheWay
+            | Refusal::PathConflict
             | Refusal::FilesFull
             | Refusal::UserExists
             | Refusal::UnderUpgrade
@@ -75,10 +75,10 @@ impl Problem {
                 return Self::nothing_there("no enrollment token has this id").at(index);
             }
             Refusal::EnrollmentToken(_) => return Self::conflict(refusal.to_string()).at(index),
-            Refusal::NothingWaits | Refusal::KeyReused | Refusal::AnswerForgotten => {
+            Refusal::NoWaitingDelivery | Refusal::KeyReused | Refusal::OutcomeEvicted => {
                 return Self::conflict(refusal.to_string()).at(index);
             }
-            Refusal::LastNode | Refusal::ImportIncomplete | Refusal::NothingToUndo | Refusal::FormerNotStored => {
+            Refusal::LastNode | Refusal::ImportIncomplete | Refusal::NothingToUndo | Refusal::PreviousNotStored => {
                 return Self::conflict(refusal.to_string()).at(index);
             }
             Refusal::NoTimeToSend => return Self::schema(refusal.to_string()).at(index),
@@ -90,9 +90,9 @@ impl Problem {
             | Refusal::AlreadyInitialized
             | Refusal::NotQueued
             | Refusal::Incomplete
-            | Refusal::NothingUnderWay
+            | Refusal::NoOpenDelivery
             | Refusal::NodeNameTaken
-            | Refusal::FormerNode
+            | Refusal::RemovedNode
             | Refusal::RetentionPaused
             | Refusal::NodeDrains => ProblemKind::Internal,
         };

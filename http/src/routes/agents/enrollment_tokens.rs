@@ -83,7 +83,7 @@ pub(in crate::routes) async fn create(
         // An earlier request may have created the token.
         let view = writer.read(&app).await?.view;
         let created = view.control.enrollment_tokens().find(|token| token.created_in == index);
-        let created = created.ok_or_else(|| Problem::from_refusal(Refusal::AnswerForgotten, view.index))?;
+        let created = created.ok_or_else(|| Problem::from_refusal(Refusal::OutcomeEvicted, view.index))?;
         (id, line) = (created.id, installer_line(&body, &app, created.id, created.secret)?);
     }
     ApiResponse::new(index, &Object::new(api::NewEnrollmentToken { id: id.to_string(), token: line }))

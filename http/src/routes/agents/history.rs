@@ -65,6 +65,7 @@ pub(in crate::routes) fn warnings(agent: &Agent) -> AgentWarnings {
         refused_peer: conflict.peer.to_string(),
     });
     let refused = agent.report.refused();
-    let refused_files = refused.map(|files| RefusedFiles { part: files.part.to_string(), sum: files.sum.to_string() });
+    let refused_files =
+        refused.map(|files| RefusedFiles { part: files.part.to_string(), sum: files.checksum.to_string() });
     AgentWarnings { key_conflict, refused_files }
 }

@@ -223,7 +223,7 @@ async fn register(
     if writer.key().is_some() {
         // An earlier request may have registered the agent, with another key.
         let view = writer.read(app).await?.view;
-        let forgotten = || Problem::from_refusal(Refusal::AnswerForgotten, view.index);
+        let forgotten = || Problem::from_refusal(Refusal::OutcomeEvicted, view.index);
         key = view.control.agents().get(enrolled.agent).ok_or_else(forgotten)?.key.clone();
     }
     let line = STANDARD.encode(format!("{} {name} {address} {key}", enrolled.agent));

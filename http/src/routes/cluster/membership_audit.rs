@@ -47,7 +47,7 @@ pub(super) async fn change(
     let result = app.replica().change_members(change.clone(), set_at, deadline).await;
     let was_in_effect = result.as_ref().is_ok_and(|group| match change {
         MembersChange::TransferLeadership { .. } => status.leader == Some(group.leader),
-        MembersChange::Remove(node) => before.control.is_former(node),
+        MembersChange::Remove(node) => before.control.is_removed_node(node),
         _ => group.set_at <= before.index,
     });
     app.audited(if was_in_effect { report.unchanged() } else { report }, result.map_err(Problem::from)).await

@@ -39,7 +39,7 @@ impl<'a> ReadableCommand<'a> {
             None => (None, None),
         };
         let finished = self.command.is_finished();
-        let (state, stopped_by) = match head.course {
+        let (state, stopped_by) = match head.state {
             RolloutState::Stopped(cause) => (CommandState::Stopped, Some(stop_cause(cause))),
             _ if finished => (CommandState::Finished, None),
             RolloutState::Paused => (CommandState::Paused, None),
@@ -138,10 +138,10 @@ pub(in crate::routes) fn delivery_state(agent: AgentId, delivery: &Delivery) -> 
         stage: delivery.stage.as_str().into(),
         reason: delivery.reason.as_ref().map(delivery_reason),
         answer: match &delivery.reason {
-            Some(Reason::Refused(text) | Reason::CameToNothing(text)) => Some(text.to_string()),
+            Some(Reason::Refused(text) | Reason::UpgradeFailed(text)) => Some(text.to_string()),
             _ => None,
         },
-        form: delivery.form.map(|format| format.as_str().to_owned()),
+        form: delivery.format.map(|format| format.as_str().to_owned()),
         fell_back: delivery.fallback_reason.as_ref().map(fallback),
         shares: delivery.coalesced_into.map(|command| command.get()),
         epoch: delivery.epoch.map(|epoch| epoch.get()),
@@ -163,14 +163,14 @@ fn delivery_reason(reason: &Reason) -> DeliveryReason {
         Reason::NoEvidence => DeliveryReason::NoEvidence,
         Reason::NotSentInTime => DeliveryReason::NotSentInTime,
         Reason::AgentRemoved => DeliveryReason::AgentRemoved,
-        Reason::NoAnswerExpected => DeliveryReason::NoAnswerExpected,
+        Reason::NoReplyExpected => DeliveryReason::NoReplyExpected,
         Reason::NotConnected => DeliveryReason::NotConnected,
         Reason::Stopped(StopCause::Failures) => DeliveryReason::TooManyFailures,
         Reason::Stopped(StopCause::Canary) => DeliveryReason::CanaryFailed,
         Reason::Stopped(StopCause::Cancelled) => DeliveryReason::Cancelled,
-        Reason::PackageOnItsWay => DeliveryReason::PackageInTransfer,
+        Reason::TransferringPackage => DeliveryReason::PackageInTransfer,
         Reason::Upgraded => DeliveryReason::Upgraded,
-        Reason::CameToNothing(_) => DeliveryReason::NoEffect,
+        Reason::UpgradeFailed(_) => DeliveryReason::NoEffect,
         Reason::NotReceived => DeliveryReason::NotReceived,
     }
 }

@@ -52,16 +52,16 @@ pub(in crate::routes) async fn create(
 ) -> Result<ApiResponse<CreateCommandResult>, Problem> {
     let request = serde_json::to_vec(&body).map_err(|error| Problem::internal(&error))?;
     let (mut roll_out, selection) = to_change(body, writer.user(), app.config().manager_version, app.replica().now())?;
-    let action = roll_out.order.kind.action();
+    let action = roll_out.issue.kind.action();
     let writer = if let TargetSpec::Query(_, query) = &selection { writer.selected_by(query) } else { writer };
     let mut failures = FailedItems::default();
-    roll_out.order.selector = match selection {
+    roll_out.issue.selector = match selection {
         TargetSpec::Selector(selector) => selector,
         TargetSpec::Listed(list) => Selector::Agents(possible(&app, &writer, list, action, &mut failures).await?),
         TargetSpec::Query(filter, _) => Selector::Among(matching_agents(&app, &writer, action, *filter).await?),
     };
-    let checked = migration::check(&app, &writer, &roll_out.order, roll_out.plan.offline).await?;
-    let obstacles = checked.map(|checked| checked.narrow(&mut roll_out.order.selector, &mut failures).into());
+    let checked = migration::check(&app, &writer, &roll_out.issue, roll_out.plan.offline).await?;
+    let obstacles = checked.map(|checked| checked.narrow(&mut roll_out.issue.selector, &mut failures).into());
     if dry_run {
         let caller = writer.read(&app).await?;
         let permissions = caller.rights().clone();
@@ -123,8 +123,7 @@ pub(in crate::routes) async fn control(
     _: Params<NoParams>,
     _: NoBody,
 ) -> Result<ApiResponse<Confirmation>, Problem> {
-    let index =
-        app.propose_whole(&writer, Change::ControlRollout(ControlRollout { command, steering: action })).await?;
+    let index = app.propose_whole(&writer, Change::ControlRollout(ControlRollout { command, action })).await?;
     let done = match action {
         RolloutAction::Pause => "paused",
         RolloutAction::Resume => "resumed",

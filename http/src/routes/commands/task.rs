@@ -69,7 +69,7 @@ impl<'a> Task<'a> {
     /// Returns the progress of the task.
     pub(crate) fn progress(&self) -> Progress {
         match self.delivery.stage {
-            Stage::Queued if self.delivery.reason == Some(Reason::PackageOnItsWay) => Progress::Begun,
+            Stage::Queued if self.delivery.reason == Some(Reason::TransferringPackage) => Progress::Begun,
             Stage::Queued | Stage::Held => Progress::Pending,
             Stage::Sent | Stage::Acknowledged => Progress::Begun,
             Stage::Confirmed | Stage::Written => Progress::Done,
@@ -82,7 +82,7 @@ impl<'a> Task<'a> {
     /// Returns the reason why the task failed, if it did.
     pub(crate) fn error(&self) -> Option<&'a str> {
         match self.delivery.reason.as_ref()? {
-            Reason::CameToNothing(text) | Reason::Refused(text) => Some(text.as_str()),
+            Reason::UpgradeFailed(text) | Reason::Refused(text) => Some(text.as_str()),
             Reason::NoEvidence => Some("The agent received the command to install the package, but reported no result"),
             Reason::NotSentInTime => Some("The agent did not connect before the deadline"),
             Reason::NotConnected => Some("The agent was not connected when the package was to be sent"),
@@ -95,8 +95,8 @@ impl<'a> Task<'a> {
             | Reason::Reconnected
             | Reason::Unwritten
             | Reason::NotReceived
-            | Reason::NoAnswerExpected
-            | Reason::PackageOnItsWay
+            | Reason::NoReplyExpected
+            | Reason::TransferringPackage
             | Reason::Upgraded => None,
         }
     }

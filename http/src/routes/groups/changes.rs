@@ -85,7 +85,7 @@ fn last_changes<'a>(control: &'a Control, scopes: &ReadScopes) -> BTreeMap<LogIn
     let mut found: BTreeMap<LogIndex, GroupChange<'a>> = BTreeMap::new();
     for group in control.groups().filter(|group| scopes.groups.allows(Resource::Group(&group.name))) {
         for file in control.files().of(&group.name) {
-            let Some(previous) = &file.former else { continue };
+            let Some(previous) = &file.previous else { continue };
             let change = found.entry(file.revision).or_default();
             change.at = previous.replaced_at;
             change.is_incomplete |= previous.content.is_none();
@@ -93,7 +93,7 @@ fn last_changes<'a>(control: &'a Control, scopes: &ReadScopes) -> BTreeMap<LogIn
         }
     }
     for agent in control.agents().iter().filter(|agent| scopes.agents.allows(agent.as_resource())) {
-        let Some(previous) = agent.former_groups.as_ref().filter(|previous| previous.groups != agent.groups) else {
+        let Some(previous) = agent.previous_groups.as_ref().filter(|previous| previous.groups != agent.groups) else {
             continue;
         };
         let change = found.entry(previous.changed_by).or_default();

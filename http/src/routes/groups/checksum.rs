@@ -73,7 +73,7 @@ impl Checksum {
     /// Returns the checksum of a bundle. The MD5 checksum, which agents report, is cached.
     pub(crate) fn of_bundle(self, bundle: &Bundle) -> String {
         match self {
-            Self::Md5 => bundle.sum().to_string(),
+            Self::Md5 => bundle.checksum().to_string(),
             _ => self.of(&bundle.pieces()),
         }
     }

@@ -84,7 +84,7 @@ pub(in crate::routes) async fn create(
     }
     let view = app.replica().view_at(index, Instant::now() + app.config().request_timeout).await;
     let view = view.map_err(|_| Problem::outcome_unknown())?;
-    let forgotten = || Problem::from_refusal(Refusal::AnswerForgotten, index);
+    let forgotten = || Problem::from_refusal(Refusal::OutcomeEvicted, index);
     Ok(ApiResponse::new(index, &info(&view.control, index).ok_or_else(forgotten)?)?.accepted())
 }
 

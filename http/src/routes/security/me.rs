@@ -69,10 +69,10 @@ pub(in crate::routes) async fn my_policies(
     _: Params<OnlyPretty>,
 ) -> Result<ApiResponse<MyPolicies>, Problem> {
     let permissions = caller.rights().clone();
-    let cost = permissions.spoken_pairs();
+    let cost = permissions.policy_pairs();
     let read = move |view: &View| {
         let actions =
-            permissions.spoken_of().into_iter().map(|(action, resources)| (action.to_owned(), effects(resources)));
+            permissions.effective_policies().into_iter().map(|(action, resources)| (action.to_owned(), effects(resources)));
         let data =
             EffectivePermissions { actions: actions.collect(), rbac_mode: view.control.security().mode().into() };
         let message = "Current user processed policies information was returned".to_owned();

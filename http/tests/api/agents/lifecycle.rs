@@ -1,6 +1,6 @@
 //! Changes of a registration: another name, another enrollment, and removal by a policy.
 
-use muster_control::{Change, EnrollAgent, EnrollAgents, EnrollmentAnswer, Outcome, ShortText};
+use muster_control::{Change, EnrollAgent, EnrollAgents, EnrollmentOutcome, Outcome, ShortText};
 use serde_json::json;
 
 use crate::security::permissions::assert_denied;
@@ -50,7 +50,7 @@ async fn an_approved_agent_keeps_its_registration_when_it_enrolls_again() {
     let outcome = server.propose(Change::EnrollAgents(EnrollAgents { enrollments: vec![request] })).await;
     let Outcome::Enrollments(answers) = outcome else { panic!("{outcome:?}") };
     assert!(
-        matches!(&answers[..], [EnrollmentAnswer::Continued(continued)] if continued.agent == agent),
+        matches!(&answers[..], [EnrollmentOutcome::Continued(continued)] if continued.agent == agent),
         "{answers:?}"
     );
     let used = &server.send("GET /v1/audit?object=agent%20001").await.json()["deeds"][0];

@@ -161,7 +161,8 @@ async fn agents_that_refused_their_group_files_are_one_problem() {
         let agent = server.never_connected(name).await;
         let epoch = server.open(agent, 1, true).await;
         let info = report("Wazuh v4.14.7");
-        let refused = RefusedFiles { sum: info.merged_sum.clone().unwrap(), part: ShortText::truncated("localfile") };
+        let refused =
+            RefusedFiles { checksum: info.merged_sum.clone().unwrap(), part: ShortText::truncated("localfile") };
         server.tell(agent, epoch, AgentInfo { refused_files: Some(Shared::new(refused)), ..info }).await;
     }
     let told = server.send("GET /v1/problems").await.json();

@@ -121,7 +121,7 @@ async fn more_than_five_hundred_agents_of_a_node_are_reached() {
 fn triggered(agent: AgentId, node: &str) -> Change {
     let program = ActiveResponse { command: "firewall-drop0".parse().unwrap(), arguments: Vec::new(), alert: None };
     let message = TriggeredMessage { agent: Some(agent), payload: b"#!-execd firewall-drop0 - 10.0.0.9".to_vec() };
-    let response = TriggeredResponse { form: Some(MessageFormat::ExecdJson), messages: vec![message] };
+    let response = TriggeredResponse { format: Some(MessageFormat::ExecdJson), messages: vec![message] };
     let daemon = UserName::of_analysis_daemon(&node.parse().unwrap());
     let selector = Selector::Agents(vec![agent]);
     Change::IssueCommand(IssueCommand {

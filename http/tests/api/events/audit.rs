@@ -74,8 +74,8 @@ async fn another_machine_with_the_key_is_shown_with_the_history_of_the_agent() {
     let conflict = async || server.send("GET /v1/agents/001/history").await.json()["key_conflict"].clone();
     assert_eq!(conflict().await, json!(null));
     let rival = Some(ShortText::truncated("10.0.0.9:40000"));
-    let refused = Some(vec![RefusedStartup { agent, code: StatusCode::None, rival }]);
-    server.propose(Change::RecordLiveness(RecordLiveness { sightings: Vec::new(), refused })).await;
+    let refused = Some(vec![RefusedStartup { agent, code: StatusCode::None, conflict_address: rival }]);
+    server.propose(Change::RecordLiveness(RecordLiveness { updates: Vec::new(), refused })).await;
     let conflict = conflict().await;
     assert_eq!(conflict["refused_peer"], "10.0.0.9:40000", "{conflict}");
     assert_eq!(conflict["since"], conflict["last_refused_at"], "{conflict}");

@@ -16,7 +16,7 @@ async fn notify(server: &Server, kind: NotificationKind, title: &str) -> LogInde
     let receivers = vec![label("chat"), label("mail")];
     let seen = server.view().await.control.notifications().revision();
     let notification = Some(NewNotification { text, receivers });
-    let report = ReportConditions { seen, notification, reported: vec![], ended: vec![] };
+    let report = ReportConditions { revision: seen, notification, reported: vec![], ended: vec![] };
     server.propose(Change::Notify(NotifyChange::Report(report))).await;
     server.view().await.control.notifications().revision()
 }

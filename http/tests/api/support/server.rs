@@ -7,9 +7,9 @@ use std::sync::{Arc, LazyLock, Mutex};
 use std::time::{Duration, Instant};
 
 use muster_control::{
-    AgentId, AgentInfo, Change, CloseCause, CloseSession, CloseSessions, EnrollAgent, EnrollAgents, EnrollmentAnswer,
+    AgentId, AgentInfo, Change, CloseCause, CloseSession, CloseSessions, EnrollAgent, EnrollAgents, EnrollmentOutcome,
     Epoch, FeatureLevel, Generation, InitializeCluster, LivenessUpdate, Millis, NewUser, NodeId, NodeSystem,
-    OpenSession, OpenSessions, OperatingSystem, Outcome, RecordLiveness, RenewLease, SecurityChange, SessionAnswer,
+    OpenSession, OpenSessions, OperatingSystem, Outcome, RecordLiveness, RenewLease, SecurityChange, SessionOutcome,
     Shared, ShortText, Timestamp,
 };
 use muster_http::{
@@ -346,11 +346,12 @@ impl Server {
     /// Opens a session. If `spoke` is true, the agent has sent a message after the ack and is active.
     pub(crate) async fn open(&self, agent: AgentId, node: u64, spoke: bool) -> Epoch {
         let peer = "127.0.0.9:40000".parse().unwrap();
-        let session = OpenSession { agent, peer, version: None, spoke, resume: None, startup_at: None, counter: None };
+        let session =
+            OpenSession { agent, peer, version: None, was_heard: spoke, resume: None, startup_at: None, counter: None };
         let open = OpenSessions { node: NodeId::new(node), generation: Generation::new(1), sessions: vec![session] };
         match self.propose(Change::OpenSessions(open)).await {
             Outcome::Sessions(answers) => match answers[..] {
-                [SessionAnswer::Opened(epoch)] => epoch,
+                [SessionOutcome::Opened(epoch)] => epoch,
                 _ => panic!("{answers:?}"),
             },
             other => panic!("{other:?}"),
@@ -371,7 +372,7 @@ impl Server {
         let control = self.view().await.control;
         let record = control.agents().get(agent).unwrap();
         let Some(bundle) = control.bundle(&record.groups) else { return };
-        let merged_sum = Some(ShortText::truncated(bundle.sum().as_str()));
+        let merged_sum = Some(ShortText::truncated(bundle.checksum().as_str()));
         self.tell(agent, record.epoch, AgentInfo { merged_sum, ..(*record.report).clone() }).await;
     }
 
@@ -389,7 +390,7 @@ impl Server {
         let keepalive_at = Some(Timestamp::from_secs(1_700_000_000));
         let sighting = LivenessUpdate { agent, epoch, keepalive_at, report: Some(report) };
         let outcome =
-            self.propose(Change::RecordLiveness(RecordLiveness { sightings: vec![sighting], refused: None })).await;
+            self.propose(Change::RecordLiveness(RecordLiveness { updates: vec![sighting], refused: None })).await;
         assert!(matches!(&outcome, Outcome::Agents(answer) if answer.refused.is_empty()), "{outcome:?}");
     }
 
@@ -400,13 +401,13 @@ impl Server {
         let enrollments = (0..count).map(enroll).collect();
         let outcome = self.propose(Change::EnrollAgents(EnrollAgents { enrollments })).await;
         let Outcome::Enrollments(answers) = outcome else { panic!("{outcome:?}") };
-        let open = |answer: EnrollmentAnswer| {
-            let EnrollmentAnswer::Enrolled(enrolled) = answer else { panic!("{answer:?}") };
+        let open = |answer: EnrollmentOutcome| {
+            let EnrollmentOutcome::Enrolled(enrolled) = answer else { panic!("{answer:?}") };
             OpenSession {
                 agent: enrolled.agent,
                 peer: "127.0.0.9:40000".parse().unwrap(),
                 version: Some(ShortText::truncated(version)),
-                spoke: true,
+                was_heard: true,
                 resume: None,
                 startup_at: None,
                 counter: None,

@@ -1,5 +1,5 @@
 use muster_control::{
-    Change, ChangeId, DrainNode, Entry, FormerNode, Generation, Millis, RenewLease, ShortText, Timestamp,
+    Change, ChangeId, DrainNode, Entry, Generation, Millis, RemovedNode, RenewLease, ShortText, Timestamp,
 };
 
 use super::*;
@@ -36,14 +36,14 @@ fn group() -> Vec<Member> {
 
 fn control() -> Control {
     let mut control = Control::default();
-    control.retire_nodes(LogIndex::new(1), [FormerNode { id: id(9), disk: Some([9; 16]) }]);
+    control.retire_nodes(LogIndex::new(1), [RemovedNode { id: id(9), disk: Some([9; 16]) }]);
     control
 }
 
 fn apply(control: &mut Control, change: Change) {
     let index = control.index().next();
     let (stamp, change_id) = (Timestamp::from_millis(1), ChangeId::new(u128::from(index.get()).to_le_bytes()));
-    control.apply(&Entry { index, stamp, change_id, fingerprint: 0, change });
+    control.apply(&Entry { index, timestamp: stamp, change_id, fingerprint: 0, change });
 }
 
 fn renewal(node: u64, name: &str) -> Change {

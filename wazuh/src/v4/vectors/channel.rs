@@ -210,16 +210,16 @@ fn the_bundle_of_a_group_is_made_and_pushed_byte_for_byte() {
     let put = PutGroupFile { group: group.clone(), path: FilePath::agent_conf(), content, keep: false };
     let (index, stamp, change_id) = (LogIndex::new(1), Timestamp::default(), ChangeId::new([1; 16]));
     let mut control = Control::default();
-    control.apply(&Entry { index, stamp, change_id, fingerprint: 0, change: Change::PutGroupFile(put) });
+    control.apply(&Entry { index, timestamp: stamp, change_id, fingerprint: 0, change: Change::PutGroupFile(put) });
     let bundle = control.bundle(&Shared::new(vec![group])).unwrap();
     assert_eq!(
         bundle.pieces().iter().flat_map(|piece| piece.to_vec()).collect::<Vec<_>>(),
         text(&push, "merged_mg").as_bytes()
     );
-    assert_eq!(bundle.sum().as_str(), text(&push, "merged_mg_md5"));
+    assert_eq!(bundle.checksum().as_str(), text(&push, "merged_mg_md5"));
 
     let channel = channel_of(&identities()[text(&push, "agent_id")]);
-    let mut messages = FilePush::new("merged.mg", bundle.sum().as_str(), bundle.pieces());
+    let mut messages = FilePush::new("merged.mg", bundle.checksum().as_str(), bundle.pieces());
     for vector in push["messages"].as_array().unwrap() {
         let payload = messages.next_message().unwrap();
         assert_eq!(payload, text(vector, "payload").as_bytes());

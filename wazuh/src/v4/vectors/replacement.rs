@@ -4,7 +4,7 @@
 use muster_control::{
     AgentId, AgentInfo, Change, ChangeId, Control, EnrollAgent, Entry, Force, Generation, ImportAgents, ImportedAgent,
     LivenessUpdate, LogIndex, Millis, NodeId, OpenSession, OpenSessions, Outcome, Past, RecordLiveness, Refusal,
-    RegisteredAddress, RenewLease, SessionAnswer, ShortText, StatusCode, Timestamp,
+    RegisteredAddress, RenewLease, SessionOutcome, ShortText, StatusCode, Timestamp,
 };
 use serde_json::Value;
 
@@ -25,7 +25,7 @@ impl Site {
         let index = LogIndex::new(self.control.index().get() + 1);
         let mut id = [0; 16];
         id[..8].copy_from_slice(&index.get().to_be_bytes());
-        let entry = Entry { index, stamp: self.now, change_id: ChangeId::new(id), fingerprint: 0, change };
+        let entry = Entry { index, timestamp: self.now, change_id: ChangeId::new(id), fingerprint: 0, change };
         self.control.apply(&entry).outcome
     }
 
@@ -69,17 +69,17 @@ impl Site {
             agent: AGENT,
             peer: ShortText::truncated("127.0.0.1:40000"),
             version: None,
-            spoke: false,
+            was_heard: false,
             resume: None,
             startup_at: None,
             counter: None,
         };
         let opened = self.apply(Change::OpenSessions(OpenSessions { node, generation, sessions: vec![session] }));
         let Outcome::Sessions(results) = opened else { panic!("{opened:?}") };
-        let SessionAnswer::Opened(epoch) = results[0] else { panic!("{results:?}") };
+        let SessionOutcome::Opened(epoch) = results[0] else { panic!("{results:?}") };
         if is_active {
             let update = LivenessUpdate { agent: AGENT, epoch, keepalive_at: Some(self.now), report: None };
-            self.apply(Change::RecordLiveness(RecordLiveness { sightings: vec![update], refused: None }));
+            self.apply(Change::RecordLiveness(RecordLiveness { updates: vec![update], refused: None }));
         }
     }
 }

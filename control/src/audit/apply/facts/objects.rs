@@ -130,8 +130,8 @@ impl Transition<'_> {
             Change::RenameAgent(rename) => facts.add_one(names.agent(rename.agent)),
             Change::PutGroupFile(put) => facts.add(file(&put.group, put.path.to_string()), |object| object),
             Change::RemoveGroupFile(remove) => facts.add(file(&remove.group, remove.path.to_string()), |object| object),
-            Change::ControlRollout(steer) => {
-                facts.add_one(AuditSubject::with_id(SubjectKind::Command, steer.command, None));
+            Change::ControlRollout(control) => {
+                facts.add_one(AuditSubject::with_id(SubjectKind::Command, control.command, None));
             }
             Change::RevokeTokens(name) => facts.add_one(match self.before.user(name) {
                 Some(user) => names.object(ObjectId::User(user.id)),

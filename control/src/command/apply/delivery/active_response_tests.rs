@@ -45,11 +45,11 @@ fn respond(script: &mut Script) -> CommandId {
 
 #[test]
 fn an_active_response_is_told_in_the_form_of_the_agents_version() {
-    for (version, form) in [("Wazuh v4.1.5", MessageFormat::ExecdText), ("Wazuh v4.2.0", MessageFormat::ExecdJson)] {
+    for (version, format) in [("Wazuh v4.1.5", MessageFormat::ExecdText), ("Wazuh v4.2.0", MessageFormat::ExecdJson)] {
         let mut case = Case::queued(version);
-        assert_eq!(case.script.offered()[0].form, form);
+        assert_eq!(case.script.offered()[0].format, format);
         case.script.send(case.agent, case.epoch, case.command).expect("it is queued for this session");
-        assert_eq!(case.script.delivery(case.command, case.agent).form, Some(form));
+        assert_eq!(case.script.delivery(case.command, case.agent).format, Some(format));
     }
 }
 
@@ -62,7 +62,7 @@ fn an_active_response_ends_as_written_once_its_owner_says_so_and_is_forgotten() 
     };
     assert_eq!((case.end().0, kept(&case)), (Stage::Sent, 8));
     assert_eq!(case.receipt(case.epoch, Evidence::Written), Ok(()));
-    assert_eq!(case.end(), (Stage::Written, Some(Reason::NoAnswerExpected)));
+    assert_eq!(case.end(), (Stage::Written, Some(Reason::NoReplyExpected)));
     assert_eq!((kept(&case), case.script.control.delivery_queue(case.agent)), (0, None));
 }
 
@@ -70,11 +70,7 @@ fn an_active_response_ends_as_written_once_its_owner_says_so_and_is_forgotten() 
 fn its_owner_may_say_so_although_the_session_is_over() {
     let mut case = Case::sent();
     let newer = case.script.connect(case.agent, 2);
-    assert_eq!(
-        case.receipt(newer, Evidence::Written),
-        Err(Refusal::NothingUnderWay),
-        "this session has no send permit"
-    );
+    assert_eq!(case.receipt(newer, Evidence::Written), Err(Refusal::NoOpenDelivery), "this session has no send permit");
     assert_eq!(case.receipt(case.epoch, Evidence::Written), Ok(()));
     assert_eq!(case.end().0, Stage::Written);
 }
@@ -82,8 +78,8 @@ fn its_owner_may_say_so_although_the_session_is_over() {
 #[test]
 fn nothing_an_agent_tells_confirms_an_active_response() {
     let mut case = Case::sent();
-    for evidence in [Evidence::Answered, Evidence::Refused(ShortText::truncated("no")), Evidence::Started] {
-        assert_eq!(case.receipt(case.epoch, evidence), Err(Refusal::NothingUnderWay));
+    for evidence in [Evidence::Replied, Evidence::Refused(ShortText::truncated("no")), Evidence::Started] {
+        assert_eq!(case.receipt(case.epoch, evidence), Err(Refusal::NoOpenDelivery));
     }
     case.script.connect(case.agent, 2);
     assert_eq!(case.end().0, Stage::Sent);

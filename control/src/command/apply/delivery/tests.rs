@@ -109,7 +109,7 @@ fn agent_started_after_a_session_in_which_nothing_was_heard_may_be_of_an_earlier
     case.script.send(case.agent, silent, case.command).expect("it is queued for this session");
     let newer = case.script.opened(case.agent, 1);
     let refusal = case.script.receipt(case.agent, newer, None, Evidence::Started);
-    assert_eq!((refusal, case.stage()), (Err(Refusal::NothingUnderWay), Stage::Sent));
+    assert_eq!((refusal, case.stage()), (Err(Refusal::NoOpenDelivery), Stage::Sent));
 }
 
 #[test]
@@ -128,7 +128,7 @@ fn whoever_answered_had_started_before() {
     let mut case = queued();
     let silent = case.script.opened(case.agent, 2);
     case.script.send(case.agent, silent, case.command).expect("it is queued for this session");
-    case.receipt(silent, Evidence::Answered).expect("the delivery was sent");
+    case.receipt(silent, Evidence::Replied).expect("the delivery was sent");
     let newer = case.script.opened(case.agent, 1);
     assert_eq!(case.script.receipt(case.agent, newer, None, Evidence::Started), Ok(()));
     assert_eq!(case.stage(), Stage::Confirmed);
@@ -138,7 +138,7 @@ fn whoever_answered_had_started_before() {
 fn agent_started_in_the_session_it_was_sent_in_is_of_an_earlier_start() {
     let mut case = sent();
     let refusal = case.script.receipt(case.agent, case.epoch, None, Evidence::Started);
-    assert_eq!((refusal, case.stage()), (Err(Refusal::NothingUnderWay), Stage::Sent));
+    assert_eq!((refusal, case.stage()), (Err(Refusal::NoOpenDelivery), Stage::Sent));
 }
 
 #[test]
@@ -149,7 +149,7 @@ fn a_startup_that_came_before_the_sending_proves_nothing_however_late_its_sessio
     case.script.apply(Change::OpenSessions(open));
     let newer = case.epoch.next();
     let refusal = case.script.receipt(case.agent, newer, None, Evidence::Started);
-    assert_eq!((refusal, case.stage()), (Err(Refusal::NothingUnderWay), Stage::Sent));
+    assert_eq!((refusal, case.stage()), (Err(Refusal::NoOpenDelivery), Stage::Sent));
 }
 
 #[test]
@@ -160,7 +160,7 @@ fn a_process_that_began_before_the_sending_proves_nothing_by_a_later_connection_
     case.script.apply(Change::OpenSessions(open));
     let later = case.script.opened(case.agent, 1);
     let refusal = case.script.receipt(case.agent, later, None, Evidence::Started);
-    assert_eq!((refusal, case.stage()), (Err(Refusal::NothingUnderWay), Stage::Sent));
+    assert_eq!((refusal, case.stage()), (Err(Refusal::NoOpenDelivery), Stage::Sent));
     assert_eq!((case.receipt(later, FRESH), case.stage()), (Ok(()), Stage::Sent));
 }
 
@@ -187,7 +187,7 @@ fn what_a_resumed_session_repeats_is_no_later_startup() {
     case.script.node(1);
     case.script.resume(case.agent, 1, case.epoch);
     let refusal = case.script.receipt(case.agent, case.epoch.next(), None, Evidence::Started);
-    assert_eq!((refusal, case.stage()), (Err(Refusal::NothingUnderWay), Stage::Sent));
+    assert_eq!((refusal, case.stage()), (Err(Refusal::NoOpenDelivery), Stage::Sent));
 }
 
 #[test]
@@ -223,7 +223,7 @@ fn a_startup_without_other_evidence_makes_the_owner_ask_for_the_state() {
     let mut case = sent();
     let newer = case.script.opened(case.agent, 2);
     let is_requested = case.script.events.iter().any(|event| {
-        matches!(event, Event::StateWanted(dispatch) if dispatch.agent == case.agent && dispatch.epoch == newer)
+        matches!(event, Event::StateRequested(dispatch) if dispatch.agent == case.agent && dispatch.epoch == newer)
     });
     assert!(is_requested, "{:?}", case.script.events);
     assert_eq!(case.receipt(newer, FRESH), Ok(()));
@@ -255,7 +255,7 @@ fn a_keepalive_after_the_sending_counts_for_the_old_process() {
 #[test]
 fn ok_alone_ends_unproven() {
     let mut case = sent();
-    assert_eq!(case.receipt(case.epoch, Evidence::Answered), Ok(()));
+    assert_eq!(case.receipt(case.epoch, Evidence::Replied), Ok(()));
     assert_eq!(case.stage(), Stage::Acknowledged);
     case.script.keep_leases(PROVE);
     assert_eq!(case.stage(), Stage::Unproven);
@@ -286,7 +286,7 @@ fn what_was_not_written_is_offered_again() {
 fn another_session_cannot_say_that_nothing_was_written() {
     let mut case = sent();
     let newer = case.script.connect(case.agent, 2);
-    assert_eq!(case.receipt(newer, Evidence::Unwritten), Err(Refusal::NothingUnderWay));
+    assert_eq!(case.receipt(newer, Evidence::Unwritten), Err(Refusal::NoOpenDelivery));
     assert_eq!(case.receipt(case.epoch, Evidence::Unwritten), Ok(()));
     assert_eq!(case.script.offered().iter().map(|dispatch| dispatch.epoch).collect::<Vec<_>>(), [newer]);
 }
@@ -358,23 +358,23 @@ fn a_resumed_session_is_no_startup() {
     case.script.node(1);
     case.script.resume(case.agent, 1, case.epoch);
     assert_eq!(case.stage(), Stage::Sent);
-    assert!(!case.script.events.iter().any(|event| matches!(event, Event::StateWanted(_))));
+    assert!(!case.script.events.iter().any(|event| matches!(event, Event::StateRequested(_))));
 }
 
 #[test]
 fn what_is_not_sent_in_time_expires_and_leaves_the_rest_to_its_heir() {
     let mut case = queued();
     case.script.keep_leases(60_000);
-    let heir = case.script.restart(case.agent);
+    let coalesced = case.script.restart(case.agent);
     let last = case.script.restart(case.agent);
-    assert_eq!(case.script.delivery(heir, case.agent).coalesced_into, Some(case.command));
+    assert_eq!(case.script.delivery(coalesced, case.agent).coalesced_into, Some(case.command));
     case.script.keep_leases(60_000);
     assert_eq!((case.stage(), case.reason()), (Stage::Expired, Some(Reason::NotSentInTime)));
-    assert_eq!(case.script.delivery(heir, case.agent).coalesced_into, None);
-    assert_eq!(case.script.delivery(last, case.agent).coalesced_into, Some(heir));
-    assert_eq!(case.script.send(case.agent, case.epoch, heir), Ok(()));
+    assert_eq!(case.script.delivery(coalesced, case.agent).coalesced_into, None);
+    assert_eq!(case.script.delivery(last, case.agent).coalesced_into, Some(coalesced));
+    assert_eq!(case.script.send(case.agent, case.epoch, coalesced), Ok(()));
     case.script.keep_leases(PROVE);
-    for command in [heir, last] {
+    for command in [coalesced, last] {
         assert_eq!(case.script.delivery(command, case.agent).stage, Stage::Unproven);
     }
 }

@@ -13,7 +13,7 @@ use crate::testing::Script;
 
 const PROVE: u64 = PROVE_WITHIN.get();
 const MINUTE: u64 = CARRIED_OUT_WITHIN.get();
-const MOMENT: u64 = 10_000;
+const SHORT_DELAY: u64 = 10_000;
 
 struct Case {
     script: Script,
@@ -67,7 +67,7 @@ impl Case {
 
     /// Sends keepalives in this session until the effect window has ended.
     fn outlive(&mut self, epoch: Epoch) {
-        self.script.keep_leases(MOMENT);
+        self.script.keep_leases(SHORT_DELAY);
         self.keepalive_in(epoch);
         self.script.keep_leases(MINUTE);
         self.keepalive_in(epoch);
@@ -76,7 +76,7 @@ impl Case {
     /// Sends keepalives as if there had been no message. Returns the offers at the end of the time for evidence.
     fn live_on(&mut self) -> Vec<Dispatch> {
         self.outlive(self.epoch);
-        self.until_it_had_to_be_proven(MOMENT + MINUTE)
+        self.until_it_had_to_be_proven(SHORT_DELAY + MINUTE)
     }
 
     fn until_it_had_to_be_proven(&mut self, passed: u64) -> Vec<Dispatch> {
@@ -90,22 +90,22 @@ impl Case {
     }
 }
 
-fn forms(offered: &[Dispatch]) -> Vec<MessageFormat> {
-    offered.iter().map(|dispatch| dispatch.form).collect()
+fn formats(offered: &[Dispatch]) -> Vec<MessageFormat> {
+    offered.iter().map(|dispatch| dispatch.format).collect()
 }
 
 #[test]
 fn err_for_a_quarter_of_a_minute_is_followed_by_an_order_to_execd() {
     let mut case = sent();
     let offered = case.refuse_for_long();
-    assert_eq!(forms(&offered), [MessageFormat::ExecdJson]);
+    assert_eq!(formats(&offered), [MessageFormat::ExecdJson]);
     let before = case.delivery();
     assert!((7..=9).contains(&before.attempts), "{}", before.attempts);
-    assert_eq!((before.stage, before.form), (Stage::Queued, Some(MessageFormat::ComRestart)));
+    assert_eq!((before.stage, before.format), (Stage::Queued, Some(MessageFormat::ComRestart)));
     case.script.send(case.agent, case.epoch, case.command).expect("it is offered");
     let after = case.delivery();
     assert_eq!(
-        (after.stage, after.form, after.attempts),
+        (after.stage, after.format, after.attempts),
         (Stage::Sent, Some(MessageFormat::ExecdJson), before.attempts + 1)
     );
     assert_eq!(after.fallback_reason, Some(Reason::Refused(ShortText::truncated("Connection refused"))));
@@ -114,7 +114,7 @@ fn err_for_a_quarter_of_a_minute_is_followed_by_an_order_to_execd() {
 #[test]
 fn agents_before_4_2_are_told_in_words() {
     let mut case = sent_to("Wazuh v4.1.5");
-    assert_eq!(forms(&case.refuse_for_long()), [MessageFormat::ExecdText]);
+    assert_eq!(formats(&case.refuse_for_long()), [MessageFormat::ExecdText]);
 }
 
 #[test]
@@ -154,9 +154,9 @@ fn an_answer_says_nothing_about_an_order_to_execd() {
     let mut case = sent();
     case.refuse_for_long();
     case.script.send(case.agent, case.epoch, case.command).expect("it is offered");
-    assert_eq!(case.refuse(), Err(Refusal::NothingUnderWay));
-    let receipt = case.script.receipt(case.agent, case.epoch, Some(case.command), Evidence::Answered);
-    assert_eq!((receipt, case.delivery().stage), (Err(Refusal::NothingUnderWay), Stage::Sent));
+    assert_eq!(case.refuse(), Err(Refusal::NoOpenDelivery));
+    let receipt = case.script.receipt(case.agent, case.epoch, Some(case.command), Evidence::Replied);
+    assert_eq!((receipt, case.delivery().stage), (Err(Refusal::NoOpenDelivery), Stage::Sent));
 }
 
 #[test]
@@ -164,13 +164,13 @@ fn nothing_within_the_time_to_prove_it_is_followed_by_an_order_to_execd_once() {
     let mut case = sent();
     let offered = case.live_on();
     assert_eq!(
-        offered.iter().map(|dispatch| (dispatch.form, dispatch.attempt)).collect::<Vec<_>>(),
+        offered.iter().map(|dispatch| (dispatch.format, dispatch.attempt)).collect::<Vec<_>>(),
         [(MessageFormat::ExecdJson, 2)]
     );
     assert_eq!((case.delivery().stage, case.delivery().fallback_reason), (Stage::Sent, None));
     case.script.send(case.agent, case.epoch, case.command).expect("it is offered");
     let delivery = case.delivery();
-    assert_eq!((delivery.form, delivery.fallback_reason), (Some(MessageFormat::ExecdJson), Some(Reason::NoEvidence)));
+    assert_eq!((delivery.format, delivery.fallback_reason), (Some(MessageFormat::ExecdJson), Some(Reason::NoEvidence)));
     assert_eq!(case.script.send(case.agent, case.epoch, case.command), Err(Refusal::NotQueued));
     assert_eq!(case.live_on(), []);
     assert_eq!(case.end(), (Stage::Unproven, Some(Reason::NoEvidence)));
@@ -190,7 +190,7 @@ fn an_agent_that_came_back_is_told_nothing_else() {
     let mut case = sent();
     case.outlive(case.epoch);
     case.script.connect(case.agent, 1);
-    assert_eq!(case.until_it_had_to_be_proven(MOMENT + MINUTE), []);
+    assert_eq!(case.until_it_had_to_be_proven(SHORT_DELAY + MINUTE), []);
     assert_eq!(case.end(), (Stage::Unproven, Some(Reason::NoEvidence)));
 }
 
@@ -198,7 +198,7 @@ fn an_agent_that_came_back_is_told_nothing_else() {
 fn an_agent_that_took_the_order_late_is_told_nothing_else() {
     let mut case = sent();
     case.live_on();
-    case.script.receipt(case.agent, case.epoch, Some(case.command), Evidence::Answered).expect("the delivery was sent");
+    case.script.receipt(case.agent, case.epoch, Some(case.command), Evidence::Replied).expect("the delivery was sent");
     assert_eq!(case.script.send(case.agent, case.epoch, case.command), Err(Refusal::NotQueued));
     case.script.keep_leases(FALL_BACK_WITHIN.get());
     assert_eq!(case.end(), (Stage::Unproven, Some(Reason::NoEvidence)));
@@ -224,7 +224,7 @@ fn the_offer_of_another_message_is_void_with_its_session() {
     case.script.keep_leases(FALL_BACK_WITHIN.get());
     let delivery = case.delivery();
     assert_eq!(
-        (delivery.stage, delivery.form, delivery.fallback_reason),
+        (delivery.stage, delivery.format, delivery.fallback_reason),
         (Stage::Unproven, Some(MessageFormat::ComRestart), None)
     );
 }
@@ -238,7 +238,7 @@ fn another_message_that_was_not_written_leaves_it_with_the_first() {
     assert_eq!((unwritten, case.script.offered().len()), (Ok(()), 0));
     let delivery = case.delivery();
     assert_eq!(
-        (delivery.stage, delivery.form, delivery.fallback_reason),
+        (delivery.stage, delivery.format, delivery.fallback_reason),
         (Stage::Unproven, Some(MessageFormat::ComRestart), None)
     );
     assert_eq!(case.script.control.delivery_queue(case.agent), None);
@@ -256,9 +256,9 @@ fn what_earlier_versions_sent_goes_on_by_the_rules_of_then() {
     let queue = case.script.control.delivery_queue(agent).expect("the delivery was sent");
     let head = queue.head().expect("the delivery was sent");
     let sent = head.sent().expect("the delivery was sent");
-    let form = case.delivery().form;
+    let format = case.delivery().format;
     assert_eq!(
-        (head.attempts(), sent.form, form),
+        (head.attempts(), sent.format, format),
         (0, None, None),
         "a snapshot of the earlier version contains no more"
     );
@@ -284,7 +284,7 @@ fn a_late_return_by_an_earlier_restart_confirms_no_later_one() {
     case.script.close(case.agent, case.epoch, CloseCause::Shutdown).expect("the session is open");
     let newer = case.script.opened(case.agent, 2);
     let started = case.script.receipt(case.agent, newer, None, Evidence::Started);
-    assert_eq!((started, case.delivery().stage), (Err(Refusal::NothingUnderWay), Stage::Queued));
+    assert_eq!((started, case.delivery().stage), (Err(Refusal::NoOpenDelivery), Stage::Queued));
 }
 
 #[test]
@@ -295,7 +295,7 @@ fn a_restart_is_sent_once_an_earlier_one_can_have_no_effect_any_more() {
     assert_eq!(case.script.offered(), []);
     case.script.keep_leases(MINUTE);
     case.keepalive_in(newer);
-    assert_eq!(forms(&case.script.offered()), [MessageFormat::ComRestart]);
+    assert_eq!(formats(&case.script.offered()), [MessageFormat::ComRestart]);
     assert_eq!(case.script.send(case.agent, newer, case.command), Ok(()));
 }
 
@@ -325,18 +325,18 @@ fn a_reconnect_does_not_wait_for_an_earlier_restart() {
     case.script.keep_leases(PROVE);
     let list = crate::base::Selector::Agents(vec![case.agent]);
     case.script.issue(CommandKind::Reconnect, list).expect("a list of agents is not refused as a whole");
-    assert_eq!(forms(&case.script.offered()), [MessageFormat::ForceReconnect]);
+    assert_eq!(formats(&case.script.offered()), [MessageFormat::ForceReconnect]);
 }
 
 #[test]
 fn nothing_else_is_sent_of_a_command_that_was_cancelled() {
     let mut before = sent();
-    assert_eq!(before.script.steer(before.command, RolloutAction::Cancel), Outcome::Done);
+    assert_eq!(before.script.control_rollout(before.command, RolloutAction::Cancel), Outcome::Done);
     assert_eq!(before.live_on(), []);
     assert_eq!(before.end(), (Stage::Unproven, Some(Reason::NoEvidence)));
     let mut offered = sent();
-    assert_eq!(forms(&offered.live_on()), [MessageFormat::ExecdJson]);
-    assert_eq!(offered.script.steer(offered.command, RolloutAction::Cancel), Outcome::Done);
+    assert_eq!(formats(&offered.live_on()), [MessageFormat::ExecdJson]);
+    assert_eq!(offered.script.control_rollout(offered.command, RolloutAction::Cancel), Outcome::Done);
     let taken = offered.script.send(offered.agent, offered.epoch, offered.command);
     assert_eq!(taken, Err(Refusal::NotQueued));
     offered.script.keep_leases(FALL_BACK_WITHIN.get());
@@ -346,7 +346,7 @@ fn nothing_else_is_sent_of_a_command_that_was_cancelled() {
 
 #[test]
 fn nothing_else_is_sent_after_the_deadline_of_a_plan_unless_another_command_asks_for_it() {
-    for (is_shared, forms_offered) in [(false, vec![]), (true, vec![MessageFormat::ExecdJson])] {
+    for (is_shared, offered_formats) in [(false, vec![]), (true, vec![MessageFormat::ExecdJson])] {
         let mut case = sent();
         case.script.close(case.agent, case.epoch, CloseCause::Shutdown).expect("the session is open");
         case.epoch = case.script.connect(case.agent, 1);
@@ -359,7 +359,7 @@ fn nothing_else_is_sent_after_the_deadline_of_a_plan_unless_another_command_asks
         }
         case.command = issued.command;
         case.script.send(case.agent, case.epoch, case.command).expect("it is queued for this session");
-        assert_eq!(forms(&case.live_on()), forms_offered);
+        assert_eq!(formats(&case.live_on()), offered_formats);
     }
 }
 
@@ -390,8 +390,8 @@ impl Case {
         self.script.receipt(self.agent, self.epoch, Some(self.command), evidence).expect("the delivery was sent");
     }
 
-    fn is_asked_for_its_state(&self) -> bool {
-        self.script.events.iter().any(|event| matches!(event, Event::StateWanted(_)))
+    fn has_state_request(&self) -> bool {
+        self.script.events.iter().any(|event| matches!(event, Event::StateRequested(_)))
     }
 }
 
@@ -401,9 +401,9 @@ fn a_restart_that_its_owner_never_wrote_is_sent_again_once_it_can_have_no_effect
     case.process(40, 60);
     assert_eq!(case.delivery().stage, Stage::Sent, "the agent may have read the restart");
     case.outlive(case.epoch);
-    assert!(case.is_asked_for_its_state());
+    assert!(case.has_state_request());
     case.process(40, 70);
-    let offered: Vec<_> = case.script.offered().iter().map(|next| (next.form, next.attempt)).collect();
+    let offered: Vec<_> = case.script.offered().iter().map(|next| (next.format, next.attempt)).collect();
     assert_eq!(offered, [(MessageFormat::ComRestart, 2)]);
     assert_eq!(case.end(), (Stage::Queued, Some(Reason::NotReceived)));
     case.script.send(case.agent, case.epoch, case.command).expect("it is offered again");
@@ -430,7 +430,7 @@ fn an_agent_that_may_have_restarted_is_not_restarted_again() {
         case.process(first, reply);
         case.outlive(case.epoch);
         case.process(first, reply);
-        assert_eq!(case.until_it_had_to_be_proven(MOMENT + MINUTE), []);
+        assert_eq!(case.until_it_had_to_be_proven(SHORT_DELAY + MINUTE), []);
         assert_eq!(case.end(), (Stage::Unproven, Some(Reason::NoEvidence)), "{first} {reply}");
     }
 }
@@ -439,7 +439,7 @@ fn an_agent_that_may_have_restarted_is_not_restarted_again() {
 fn a_restart_that_was_cancelled_is_not_sent_again() {
     let mut case = sent_by_a_failed_owner();
     case.process(40, 60);
-    assert_eq!(case.script.steer(case.command, RolloutAction::Cancel), Outcome::Done);
+    assert_eq!(case.script.control_rollout(case.command, RolloutAction::Cancel), Outcome::Done);
     case.outlive(case.epoch);
     case.process(40, 70);
     assert_eq!((case.script.offered(), case.delivery().stage), (vec![], Stage::Cancelled));

@@ -1,4 +1,4 @@
-use super::tests::{Case, agent, crowd};
+use super::tests::{Case, agent, fleet};
 use super::*;
 use crate::agent::RETURN_WITHIN;
 use crate::base::{FeatureLevel, Millis, Selector};
@@ -88,8 +88,8 @@ fn who_lost_its_node_is_waited_for_and_fails_no_command() {
     case.restart(4);
     assert_eq!((case.agents(Stage::Queued), case.state()), (vec![2], RolloutState::Running));
     case.restart(2);
-    let startup = RefusedStartup { agent: agent(1), code: StatusCode::TooNew, rival: None };
-    case.script.apply(Change::RecordLiveness(RecordLiveness { sightings: Vec::new(), refused: Some(vec![startup]) }));
+    let startup = RefusedStartup { agent: agent(1), code: StatusCode::TooNew, conflict_address: None };
+    case.script.apply(Change::RecordLiveness(RecordLiveness { updates: Vec::new(), refused: Some(vec![startup]) }));
     assert_eq!(case.agents(Stage::Expired), [1], "no node accepts the agent");
     assert_eq!(case.state(), RolloutState::Stopped(StopCause::Failures));
 }
@@ -117,7 +117,7 @@ fn who_lost_its_node_is_waited_for_until_it_is_disconnected() {
 
 #[test]
 fn what_waits_behind_a_restart_is_left_alone_while_that_is_under_way() {
-    let mut script = crowd(2);
+    let mut script = fleet(2);
     let (first, epoch) = (script.restart(agent(1)), script.agent(agent(1)).epoch);
     script.send(agent(1), epoch, first).expect("it is queued for this session");
     let mut case = Case::of(script, Selector::All, |plan| plan.max_in_flight = Some(1));
@@ -146,7 +146,7 @@ fn what_waits_for_the_end_of_an_earlier_restart_leaves_its_place_when_its_agent_
 
 #[test]
 fn who_is_waited_for_keeps_nobody_else_waiting_and_has_its_turn_when_it_comes() {
-    let mut script = crowd(4);
+    let mut script = fleet(4);
     let never = script.enroll();
     let mut case = Case { script, command: CommandId::default() };
     case.leave(1);
@@ -179,7 +179,7 @@ fn who_does_not_come_until_the_deadline_is_not_waited_for_any_longer() {
         plan.max_in_flight = Some(0);
         plan.offline = Offline::Wait;
     });
-    case.steer(RolloutAction::Pause);
+    case.control_rollout(RolloutAction::Pause);
     case.script.keep_leases(3_600_000);
     assert_eq!((case.agents(Stage::Expired), case.command().is_finished()), (vec![1, 2], true));
     assert_eq!(case.script.delivery(case.command, agent(1)).reason, Some(Reason::NotSentInTime));

@@ -17,7 +17,7 @@ pub(super) fn agent(number: u32) -> AgentId {
     AgentId::new(number)
 }
 
-pub(super) fn crowd(count: u32) -> Script {
+pub(super) fn fleet(count: u32) -> Script {
     let mut script = Script::new();
     script.node(1);
     (0..count).for_each(|_| _ = script.connected(1));
@@ -26,7 +26,7 @@ pub(super) fn crowd(count: u32) -> Script {
 
 impl Case {
     pub(super) fn new(count: u32, change: impl FnOnce(&mut RolloutPlan)) -> Self {
-        Self::of(crowd(count), Selector::All, change)
+        Self::of(fleet(count), Selector::All, change)
     }
 
     pub(super) fn of(mut script: Script, selector: Selector, change: impl FnOnce(&mut RolloutPlan)) -> Self {
@@ -47,7 +47,7 @@ impl Case {
     }
 
     pub(super) fn state(&self) -> RolloutState {
-        self.command().head.course
+        self.command().head.state
     }
 
     pub(super) fn epoch(&self, number: u32) -> Epoch {
@@ -77,8 +77,8 @@ impl Case {
         self.script.keep_leases(PROVE_WITHIN.get());
     }
 
-    pub(super) fn steer(&mut self, steering: RolloutAction) -> Outcome {
-        self.script.steer(self.command, steering)
+    pub(super) fn control_rollout(&mut self, action: RolloutAction) -> Outcome {
+        self.script.control_rollout(self.command, action)
     }
 
     /// Replaces the state by its restored snapshot.
@@ -124,7 +124,7 @@ fn a_command_stops_at_the_failure_that_reaches_the_bound_and_cancels_what_was_no
     let reason = case.script.delivery(case.command, agent(5)).reason;
     assert_eq!(reason, Some(Reason::Stopped(StopCause::Failures)));
     assert!(case.script.control.delivery_queue(agent(5)).is_none(), "the release was taken back");
-    assert_eq!(case.steer(RolloutAction::Resume), Outcome::Refused(Refusal::NothingWaits));
+    assert_eq!(case.control_rollout(RolloutAction::Resume), Outcome::Refused(Refusal::NoWaitingDelivery));
 }
 
 #[test]
@@ -156,15 +156,15 @@ fn a_share_of_failures_stops_it_too() {
 #[test]
 fn a_paused_command_releases_nothing_and_goes_on_where_it_stood() {
     let mut case = Case::new(5, |plan| plan.max_in_flight = Some(2));
-    assert_eq!(case.steer(RolloutAction::Pause), Outcome::Done);
+    assert_eq!(case.control_rollout(RolloutAction::Pause), Outcome::Done);
     case.restart(1);
     case.restart(2);
     assert_eq!((case.command().in_flight(), case.agents(Stage::Held)), (0, vec![3, 4, 5]));
     case.restore();
-    assert_eq!((case.steer(RolloutAction::Pause), case.state()), (Outcome::Done, RolloutState::Paused));
-    assert_eq!(case.steer(RolloutAction::Resume), Outcome::Done);
+    assert_eq!((case.control_rollout(RolloutAction::Pause), case.state()), (Outcome::Done, RolloutState::Paused));
+    assert_eq!(case.control_rollout(RolloutAction::Resume), Outcome::Done);
     assert_eq!((case.agents(Stage::Queued), case.state()), (vec![3, 4], RolloutState::Running));
-    assert_eq!(case.steer(RolloutAction::Resume), Outcome::Done);
+    assert_eq!(case.control_rollout(RolloutAction::Resume), Outcome::Done);
     assert_eq!(case.command().in_flight(), 2);
 }
 
@@ -174,7 +174,7 @@ fn a_failure_while_it_is_paused_stops_it_all_the_same() {
         plan.max_in_flight = Some(1);
         plan.stop_after = Some(FailureThreshold::Count(1));
     });
-    case.steer(RolloutAction::Pause);
+    case.control_rollout(RolloutAction::Pause);
     case.fail([1]);
     assert_eq!((case.state(), case.agents(Stage::Cancelled)), (RolloutState::Stopped(StopCause::Failures), vec![2, 3]));
 }
@@ -184,27 +184,30 @@ fn what_was_sent_is_not_cancelled_and_what_turns_out_not_to_be_written_is() {
     let mut case = Case::new(4, |plan| plan.max_in_flight = Some(3));
     case.send(1);
     case.send(2);
-    assert_eq!(case.steer(RolloutAction::Cancel), Outcome::Done);
+    assert_eq!(case.control_rollout(RolloutAction::Cancel), Outcome::Done);
     assert_eq!((case.agents(Stage::Sent), case.agents(Stage::Cancelled)), (vec![1, 2], vec![3, 4]));
     let epoch = case.epoch(1);
     let unwritten = crate::command::Evidence::Unwritten;
     case.script.receipt(agent(1), epoch, Some(case.command), unwritten).expect("the delivery was sent");
     assert_eq!(case.agents(Stage::Cancelled), [1, 3, 4]);
-    assert_eq!(case.steer(RolloutAction::Cancel), Outcome::Done, "a repeated request has no further effect");
-    assert_eq!(case.steer(RolloutAction::Pause), Outcome::Refused(Refusal::NothingWaits));
+    assert_eq!(case.control_rollout(RolloutAction::Cancel), Outcome::Done, "a repeated request has no further effect");
+    assert_eq!(case.control_rollout(RolloutAction::Pause), Outcome::Refused(Refusal::NoWaitingDelivery));
 }
 
 #[test]
 fn any_command_can_be_cancelled_and_those_that_share_its_sending_go_on() {
-    let mut script = crowd(1);
+    let mut script = fleet(1);
     let first = script.restart(agent(1));
     let second = script.restart(agent(1));
-    assert_eq!(script.steer(first, RolloutAction::Pause), Outcome::Refused(Refusal::NothingWaits));
-    assert_eq!(script.steer(first, RolloutAction::Cancel), Outcome::Done);
+    assert_eq!(script.control_rollout(first, RolloutAction::Pause), Outcome::Refused(Refusal::NoWaitingDelivery));
+    assert_eq!(script.control_rollout(first, RolloutAction::Cancel), Outcome::Done);
     assert_eq!(script.delivery(first, agent(1)).stage, Stage::Cancelled);
-    let heir = script.delivery(second, agent(1));
-    assert_eq!((heir.stage, heir.coalesced_into), (Stage::Queued, None));
-    assert_eq!(script.steer(CommandId::new(1), RolloutAction::Cancel), Outcome::Refused(Refusal::UnknownCommand));
+    let coalesced = script.delivery(second, agent(1));
+    assert_eq!((coalesced.stage, coalesced.coalesced_into), (Stage::Queued, None));
+    assert_eq!(
+        script.control_rollout(CommandId::new(1), RolloutAction::Cancel),
+        Outcome::Refused(Refusal::UnknownCommand)
+    );
 }
 
 #[test]
@@ -239,7 +242,7 @@ fn a_canary_that_fails_stops_the_command() {
 
 #[test]
 fn of_a_list_only_what_nobody_could_wait_for_is_refused() {
-    let mut script = crowd(1);
+    let mut script = fleet(1);
     let never = script.enroll();
     let list = vec![AgentId::MANAGER, agent(1), never, agent(99)];
     let refused_by = |script: &mut Script, offline| {
@@ -255,7 +258,7 @@ fn of_a_list_only_what_nobody_could_wait_for_is_refused() {
 
 #[test]
 fn several_groups_or_nodes_are_one_crowd() {
-    let mut script = crowd(3);
+    let mut script = fleet(3);
     script.node(2);
     script.connect(agent(2), 2);
     let all = script.roll_out(Selector::Groups(vec!["default".parse().expect("a name"); 2]), script.plan());
@@ -268,7 +271,7 @@ fn several_groups_or_nodes_are_one_crowd() {
 
 #[test]
 fn of_agents_that_nobody_listed_only_those_are_meant_that_can_be_reached() {
-    let mut script = crowd(1);
+    let mut script = fleet(1);
     script.enroll();
     let some = || Selector::Among(vec![agent(2), agent(1), agent(9), AgentId::MANAGER, agent(1)]);
     let active = script.roll_out(some(), script.plan()).expect("the command is not refused as a whole");
@@ -280,7 +283,7 @@ fn of_agents_that_nobody_listed_only_those_are_meant_that_can_be_reached() {
 
 #[test]
 fn a_plan_without_time_is_refused() {
-    let mut script = crowd(1);
+    let mut script = fleet(1);
     let now = script.control.clock();
     let early = RolloutPlan { deadline: now, ..script.plan() };
     assert_eq!(script.roll_out(Selector::All, early), Err(Refusal::NoTimeToSend));
@@ -301,23 +304,23 @@ fn a_command_is_steered_by_who_may_do_to_all_its_agents_what_it_does() {
     script.connect(agent(2), 1);
     let plan = RolloutPlan { max_in_flight: Some(1), ..script.plan() };
     let command = script.roll_out(Selector::All, plan).expect("two agents are active").command;
-    for (name, steering, outcome) in [
+    for (name, action, outcome) in [
         ("others", RolloutAction::Pause, Outcome::Refused(Refusal::UnknownCommand)),
         ("some", RolloutAction::Pause, Outcome::Refused(Refusal::Denied(crate::base::Action::AgentRestart))),
         ("all", RolloutAction::Pause, Outcome::Done),
         ("all", RolloutAction::Cancel, Outcome::Done),
     ] {
-        let steer = Change::ControlRollout(ControlRollout { command, steering });
-        assert_eq!(script.apply_by(name, steer), outcome, "{name}");
+        let request = Change::ControlRollout(ControlRollout { command, action });
+        assert_eq!(script.apply_by(name, request), outcome, "{name}");
     }
 }
 
 #[test]
 fn whom_a_command_would_reach_is_told_without_issuing_it() {
-    let script = crowd(2);
+    let script = fleet(2);
     let list = Selector::Agents(vec![agent(2), agent(99)]);
-    let order = IssueCommand::new(CommandKind::Restart, list, None, Millis::new(0));
-    let roll_out = RollOut { order, plan: script.plan() };
+    let issue = IssueCommand::new(CommandKind::Restart, list, None, Millis::new(0));
+    let roll_out = RollOut { issue, plan: script.plan() };
     let (targets, refused) = script
         .control
         .preview_targets(&roll_out, &crate::security::Permissions::of_the_cluster())
@@ -333,11 +336,11 @@ fn who_is_through_or_was_removed_keeps_nobody_from_steering_the_others() {
     script.node(1);
     (0..5).for_each(|_| _ = script.connected(1));
     let mut case = Case::of(script, Selector::All, |plan| plan.max_in_flight = Some(1));
-    let by_ops = |case: &mut Case, steering| {
+    let by_ops = |case: &mut Case, action| {
         let (command, author) = (case.command, case.script.author("ops"));
         case.script.pass(1_000);
         case.script.node(1);
-        let change = Change::ControlRollout(ControlRollout { command, steering });
+        let change = Change::ControlRollout(ControlRollout { command, action });
         case.script.apply(
             change.with_author(crate::security::Author { token_issued_at: case.script.control.clock(), ..author }),
         )
@@ -349,7 +352,7 @@ fn who_is_through_or_was_removed_keeps_nobody_from_steering_the_others() {
     assert_eq!(by_ops(&mut case, RolloutAction::Pause), denied, "the delivery to agent 3 is open");
     case.script.remove(agent(3));
     assert_eq!(
-        [RolloutAction::Pause, RolloutAction::Cancel].map(|steering| by_ops(&mut case, steering)),
+        [RolloutAction::Pause, RolloutAction::Cancel].map(|action| by_ops(&mut case, action)),
         [Outcome::Done, Outcome::Done]
     );
     assert_eq!(case.agents(Stage::Cancelled), [3, 4, 5]);
@@ -357,7 +360,7 @@ fn who_is_through_or_was_removed_keeps_nobody_from_steering_the_others() {
 
 #[test]
 fn a_plan_makes_room_for_its_first_turns_and_no_more() {
-    let mut script = crowd(100);
+    let mut script = fleet(100);
     let plan = RolloutPlan { max_in_flight: Some(2), ..script.plan() };
     script.roll_out(Selector::All, plan).expect("the command is not refused as a whole");
     assert_eq!(script.offered().len(), 2);

@@ -160,7 +160,7 @@ fn active_responses_share_an_offer_and_end_as_written_after_several_responses() 
     assert_eq!(end(&script, first, agent).0, Stage::Sent, "since its start, the agent had too little time");
     poll(&mut script, agent, PollKind::Notify);
     for command in [first, second] {
-        assert_eq!(end(&script, command, agent), (Stage::Written, Some(Reason::NoAnswerExpected)));
+        assert_eq!(end(&script, command, agent), (Stage::Written, Some(Reason::NoReplyExpected)));
     }
     let offer = script.control.task_offer(agent).expect("the next one waits");
     assert_eq!((offer.command, offer.is_permitted), (next, false));
@@ -198,7 +198,7 @@ fn trap_21_a_program_of_earlier_agents_is_refused() {
 fn a_reconnect_is_proven_only_by_agents_that_restart_for_it() {
     for (restarts, expected) in [
         (true, (Stage::Confirmed, Some(Reason::ShutdownThenStartup))),
-        (false, (Stage::Written, Some(Reason::NoAnswerExpected))),
+        (false, (Stage::Written, Some(Reason::NoReplyExpected))),
     ] {
         let (mut script, agent) = running(0);
         let issued = script.issue(CommandKind::Reconnect, Selector::Agents(vec![agent])).expect("it names agents");
@@ -218,8 +218,8 @@ fn one_rollout_reaches_agents_with_and_without_a_connection() {
     let (mut script, polling) = running(0);
     let (connected, epoch) = script.connected_with(1, "Wazuh v4.14.7");
     let plan = RolloutPlan { max_in_flight: Some(1), ..script.plan() };
-    let order = IssueCommand::new(CommandKind::Reconnect, Selector::All, None, Millis::new(0));
-    let Outcome::Issued(issued) = script.apply(Change::RollOut(RollOut { order, plan })) else { panic!("not issued") };
+    let issue = IssueCommand::new(CommandKind::Reconnect, Selector::All, None, Millis::new(0));
+    let Outcome::Issued(issued) = script.apply(Change::RollOut(RollOut { issue, plan })) else { panic!("not issued") };
     assert_eq!(issued.targets, [polling, connected]);
     permit(&mut script, polling, issued.command);
     assert_eq!(end(&script, issued.command, connected).0, Stage::Held);
@@ -309,7 +309,7 @@ fn receipt(script: &mut Script, agent: AgentId, command: CommandId, evidence: Ev
 #[test]
 fn an_upgrade_ends_with_the_report_of_the_agent_or_without_a_package() {
     let text = || ShortText::truncated("the signature is invalid");
-    let failed = (Stage::Failed, Some(Reason::CameToNothing(text())));
+    let failed = (Stage::Failed, Some(Reason::UpgradeFailed(text())));
     let [release, file] = packages();
 
     let (mut script, agent, command) = upgrading(release.clone());
@@ -319,14 +319,14 @@ fn an_upgrade_ends_with_the_report_of_the_agent_or_without_a_package() {
     let (mut script, agent, command) = upgrading(release);
     permit(&mut script, agent, command);
     let late = receipt(&mut script, agent, command, Evidence::Unprepared(text()));
-    assert_eq!(late, Err(Refusal::NothingUnderWay), "another node has the package");
+    assert_eq!(late, Err(Refusal::NoOpenDelivery), "another node has the package");
     assert_eq!(receipt(&mut script, agent, command, Evidence::NotUpgraded(text())), Ok(()));
     assert_eq!(end(&script, command, agent), failed);
 
     let (mut script, agent, command) = upgrading(file);
     permit(&mut script, agent, command);
     let repeated = receipt(&mut script, agent, command, Evidence::Upgraded);
-    assert_eq!(repeated, Err(Refusal::NothingUnderWay), "the agent has not restarted since");
+    assert_eq!(repeated, Err(Refusal::NoOpenDelivery), "the agent has not restarted since");
     start_up(&mut script, agent, "Wazuh v5.0.0");
     assert_eq!(receipt(&mut script, agent, command, Evidence::Upgraded), Ok(()));
     assert_eq!(end(&script, command, agent), (Stage::Confirmed, Some(Reason::Upgraded)));

@@ -11,14 +11,14 @@ use crate::testing::{Script, node};
 
 const LIFETIME: u64 = 30_000;
 
-fn response(program: &str, agents: &[Option<AgentId>], form: Option<MessageFormat>) -> IssueCommand {
+fn response(program: &str, agents: &[Option<AgentId>], format: Option<MessageFormat>) -> IssueCommand {
     let daemon = UserName::of_analysis_daemon(&"node-1".parse().expect("a node name"));
     let selector = match agents {
         [None, ..] => Selector::All,
         agents => Selector::Agents(agents.iter().flatten().copied().collect()),
     };
     let message = |agent: &Option<AgentId>| TriggeredMessage { agent: *agent, payload: b"#!-execd {}".to_vec() };
-    let triggered = TriggeredResponse { form, messages: agents.iter().map(message).collect() };
+    let triggered = TriggeredResponse { format, messages: agents.iter().map(message).collect() };
     let command = program.parse().expect("a name");
     let program = ActiveResponse { command, arguments: Vec::new(), alert: None };
     IssueCommand {
@@ -84,9 +84,9 @@ fn the_entry_of_a_triggered_response_is_the_permit_and_its_messages_are_forgotte
     };
     assert_eq!(kept(&script), 1);
     assert_eq!(script.receipt_for(permit, Evidence::Written), Ok(()));
-    assert_eq!(script.end_of(command, agent), (Stage::Written, Some(Reason::NoAnswerExpected)));
+    assert_eq!(script.end_of(command, agent), (Stage::Written, Some(Reason::NoReplyExpected)));
     assert_eq!((kept(&script), script.control.responses_of(agent).count()), (0, 0));
-    assert_eq!(script.receipt_for(permit, Evidence::Unwritten), Err(Refusal::NothingUnderWay));
+    assert_eq!(script.receipt_for(permit, Evidence::Unwritten), Err(Refusal::NoOpenDelivery));
 }
 
 #[test]
@@ -108,7 +108,7 @@ fn what_was_not_written_is_permitted_again_in_the_next_session_only() {
     let epoch = script.opened(agent, 2);
     let [second] = script.permitted()[..] else { panic!("one permit: {:?}", script.events) };
     assert_eq!((second.epoch, second.attempt, second.node), (epoch, 2, node(2)));
-    assert_eq!(script.receipt_for(first, Evidence::Written), Err(Refusal::NothingUnderWay), "this permit was returned");
+    assert_eq!(script.receipt_for(first, Evidence::Written), Err(Refusal::NoOpenDelivery), "this permit was returned");
     assert_eq!(script.receipt_for(second, Evidence::Written), Ok(()));
 }
 
@@ -151,14 +151,14 @@ fn one_command_reaches_all_active_agents_that_can_read_it() {
     let pending = script.enroll();
     script.opened(pending, 1);
     script.enroll();
-    for (form, expected) in [
+    for (format, expected) in [
         (Some(MessageFormat::ExecdJson), vec![new, unversioned]),
         (Some(MessageFormat::ExecdText), vec![old]),
         (None, vec![new, old, unversioned]),
     ] {
-        let outcome = script.apply(Change::IssueCommand(response("firewall-drop0", &[None], form)));
+        let outcome = script.apply(Change::IssueCommand(response("firewall-drop0", &[None], format)));
         assert!(matches!(&outcome, Outcome::IssuedUnderKey(issued) if issued.targets as usize == expected.len()));
-        assert_eq!(script.permitted().iter().map(|permit| permit.agent).collect::<Vec<_>>(), expected, "{form:?}");
+        assert_eq!(script.permitted().iter().map(|permit| permit.agent).collect::<Vec<_>>(), expected, "{format:?}");
     }
 }
 
@@ -197,7 +197,7 @@ fn an_agent_without_a_connection_gets_it_in_several_responses() {
         notify(&mut script, agent, after);
         assert_eq!(offered(&script, agent).len(), usize::from(is_offered));
     }
-    assert_eq!(script.end_of(command, agent), (Stage::Written, Some(Reason::NoAnswerExpected)));
+    assert_eq!(script.end_of(command, agent), (Stage::Written, Some(Reason::NoReplyExpected)));
 }
 
 #[test]
@@ -206,7 +206,7 @@ fn an_agent_without_a_connection_gets_a_flood_in_parts() {
     let message = TriggeredMessage { agent: Some(agent), payload: b"#!-execd {}".to_vec() };
     let mut issue = response("firewall-drop0", &[Some(agent)], Some(MessageFormat::ExecdJson));
     let messages = vec![message; OFFERED_AT_ONCE / 2 + 1];
-    issue.triggered = Some(Shared::new(TriggeredResponse { form: Some(MessageFormat::ExecdJson), messages }));
+    issue.triggered = Some(Shared::new(TriggeredResponse { format: Some(MessageFormat::ExecdJson), messages }));
     script.apply(Change::IssueCommand(issue));
     let commands: Vec<_> = (0..OFFERED_AT_ONCE).map(|_| script.triggered(agent)).collect();
     assert_eq!(offered(&script, agent).len(), OFFERED_AT_ONCE / 2);
@@ -285,9 +285,9 @@ fn a_removed_agent_and_a_cancelled_command_end_what_was_not_sent() {
     let sent = script.triggered(agent);
     script.close(agent, epoch, CloseCause::Silent).expect("the session is open");
     let waits = script.triggered(agent);
-    script.steer(waits, RolloutAction::Cancel);
+    script.control_rollout(waits, RolloutAction::Cancel);
     assert_eq!(script.end_of(waits, agent), (Stage::Cancelled, Some(Reason::Stopped(StopCause::Cancelled))));
-    script.steer(sent, RolloutAction::Cancel);
+    script.control_rollout(sent, RolloutAction::Cancel);
     assert_eq!(script.end_of(sent, agent).0, Stage::Sent, "its owner may have written it");
     let last = script.triggered(agent);
     script.remove(agent);
@@ -321,7 +321,7 @@ fn a_flood_of_triggered_responses_is_bounded_and_removes_nothing_of_users() {
 fn only_clusters_that_know_triggered_responses_may_have_them_in_their_log() {
     let [triggered, mut plain] = [0, 1].map(|_| response("firewall-drop0", &[None], None));
     plain.triggered = None;
-    let roll_out = RollOut { order: triggered.clone(), plan: Script::new().plan() };
+    let roll_out = RollOut { issue: triggered.clone(), plan: Script::new().plan() };
     assert_eq!(Change::RollOut(roll_out).needs(), FeatureLevel::WAZUH_COMPATIBILITY);
     assert_eq!(Change::IssueCommand(triggered).needs(), FeatureLevel::WAZUH_COMPATIBILITY);
     assert_eq!(Change::IssueCommand(plain).needs(), FeatureLevel::FIRST);
@@ -345,7 +345,7 @@ fn the_messages_of_open_responses_have_a_limit_in_bytes() {
     let (mut script, agent, _) = connected();
     let mut issue = response("firewall-drop0", &[Some(agent)], Some(MessageFormat::ExecdJson));
     let large = TriggeredMessage { agent: Some(agent), payload: vec![0; 33 << 20] };
-    issue.triggered = Some(Shared::new(TriggeredResponse { form: None, messages: vec![large] }));
+    issue.triggered = Some(Shared::new(TriggeredResponse { format: None, messages: vec![large] }));
     let Outcome::IssuedUnderKey(_) = script.apply(Change::IssueCommand(issue.clone())) else { panic!("it fits") };
     let [permit] = script.permitted()[..] else { panic!("one permit") };
     assert_eq!(

@@ -60,7 +60,7 @@ impl Case {
         case
     }
 
-    fn say(&mut self, evidence: Evidence) -> Result<(), Refusal> {
+    fn receipt(&mut self, evidence: Evidence) -> Result<(), Refusal> {
         self.script.receipt(self.agent, self.epoch, Some(self.command), evidence)
     }
 
@@ -77,13 +77,13 @@ impl Case {
 #[test]
 fn a_package_on_its_way_is_sent_again_by_the_next_owner_and_the_order_to_install_it_by_nobody() {
     let mut case = Case::queued(release("v4.14.9", false));
-    case.say(Evidence::Preparing).expect("it is queued");
-    assert_eq!(case.ends(), (Stage::Queued, Some(Reason::PackageOnItsWay)));
+    case.receipt(Evidence::Preparing).expect("it is queued");
+    assert_eq!(case.ends(), (Stage::Queued, Some(Reason::TransferringPackage)));
     case.come_back(2);
     let offered = case.script.control.sendable(case.agent).expect("the next owner can start the transfer");
     assert_eq!((offered.node.get(), offered.attempt), (2, 1));
     case.script.send(case.agent, case.epoch, case.command).expect("it has the package now");
-    assert_eq!(case.say(Evidence::Preparing), Err(Refusal::NothingUnderWay), "the report is too late");
+    assert_eq!(case.receipt(Evidence::Preparing), Err(Refusal::NoOpenDelivery), "the report is too late");
     case.come_back(1);
     assert_eq!((case.script.control.sendable(case.agent), case.ends().0), (None, Stage::Sent));
 }
@@ -114,7 +114,7 @@ fn accepted(upgrade: Upgrade) -> Case {
     let mut case = Case::queued(upgrade);
     case.script.apply(Change::RaiseLevel(FeatureLevel::FLEET_MAINTENANCE));
     case.script.send(case.agent, case.epoch, case.command).expect("it is queued for this session");
-    case.say(Evidence::Answered).expect("the delivery was sent");
+    case.receipt(Evidence::Replied).expect("the delivery was sent");
     case
 }
 
@@ -134,12 +134,12 @@ fn an_upgraded_agent_leaves_its_connection_also_if_its_startup_is_lost() {
 fn an_installer_that_stops_before_the_agent_does_reports_why() {
     let text = || ShortText::truncated("the manager does not answer on port 1517");
     let mut case = accepted(release("v5.0.0", false));
-    case.say(Evidence::NotUpgraded(text())).expect("the agent accepted the upgrade");
-    assert_eq!(case.ends(), (Stage::Failed, Some(Reason::CameToNothing(text()))));
+    case.receipt(Evidence::NotUpgraded(text())).expect("the agent accepted the upgrade");
+    assert_eq!(case.ends(), (Stage::Failed, Some(Reason::UpgradeFailed(text()))));
     let mut case = accepted(release("v4.14.9", false));
     assert_eq!(
-        case.say(Evidence::NotUpgraded(text())),
-        Err(Refusal::NothingUnderWay),
+        case.receipt(Evidence::NotUpgraded(text())),
+        Err(Refusal::NoOpenDelivery),
         "it is about an earlier upgrade"
     );
 }
@@ -151,13 +151,13 @@ fn a_failed_canary_stops_the_move_to_wazuh_5() {
     script.node(1);
     let agents: Vec<_> = (0..3).map(|_| connected(&mut script, "Wazuh v4.14.7")).collect();
     let plan = RolloutPlan { canaries: 1, ..script.plan() };
-    let order = upgrade_command(release("v5.0.0", false), Selector::All);
-    let Outcome::Issued(Issued { command, .. }) = script.apply(Change::RollOut(RollOut { order, plan })) else {
+    let issue = upgrade_command(release("v5.0.0", false), Selector::All);
+    let Outcome::Issued(Issued { command, .. }) = script.apply(Change::RollOut(RollOut { issue, plan })) else {
         panic!("the command is not refused as a whole")
     };
     let (canary, epoch) = agents[0];
     script.send(canary, epoch, command).expect("it is the first one");
-    script.receipt(canary, epoch, Some(command), Evidence::Answered).expect("the delivery was sent");
+    script.receipt(canary, epoch, Some(command), Evidence::Replied).expect("the delivery was sent");
     let stages = |script: &Script| -> Vec<Stage> {
         agents.iter().map(|(agent, _)| script.delivery(command, *agent).stage).collect()
     };
@@ -204,16 +204,16 @@ fn nobody_waits_behind_an_upgrade_that_waits_for_its_package() {
 fn an_upgrade_is_proven_by_the_agents_word_or_by_the_version_it_reports_and_not_by_coming_back() {
     for says_so in [true, false] {
         let mut case = Case::sent(release("v4.14.9", false));
-        case.say(Evidence::Answered).expect("the delivery was sent");
+        case.receipt(Evidence::Replied).expect("the delivery was sent");
         assert_eq!(
-            case.say(Evidence::Upgraded),
-            Err(Refusal::NothingUnderWay),
+            case.receipt(Evidence::Upgraded),
+            Err(Refusal::NoOpenDelivery),
             "the report is about an earlier upgrade"
         );
         case.come_back(2);
         assert_eq!(case.ends().0, Stage::Acknowledged);
         if says_so {
-            case.say(Evidence::Upgraded).expect("the delivery was sent");
+            case.receipt(Evidence::Upgraded).expect("the delivery was sent");
         } else {
             report_version(&mut case.script, case.agent, case.epoch, "Wazuh v4.14.9");
         }
@@ -228,23 +228,23 @@ fn who_had_the_version_before_proves_nothing_by_reporting_it() {
     let (agent, epoch) = (case.agent, case.epoch);
     report_version(&mut case.script, agent, epoch, "Wazuh v4.14.7");
     assert_eq!(case.ends().0, Stage::Sent);
-    case.say(Evidence::Upgraded).expect("the delivery was sent");
+    case.receipt(Evidence::Upgraded).expect("the delivery was sent");
     assert_eq!(case.ends().0, Stage::Confirmed);
 }
 
 #[test]
 fn what_the_agent_or_its_owner_says_against_it_ends_it_with_the_reason() {
     let text = || ShortText::truncated("no such file");
-    let failed = (Stage::Failed, Some(Reason::CameToNothing(text())));
+    let failed = (Stage::Failed, Some(Reason::UpgradeFailed(text())));
     let mut case = Case::queued(release("v4.14.9", false));
-    case.say(Evidence::Unprepared(text())).expect("it is queued");
+    case.receipt(Evidence::Unprepared(text())).expect("it is queued");
     assert_eq!(case.ends(), failed);
     let mut case = Case::sent(release("v4.14.9", false));
-    case.say(Evidence::Refused(text())).expect("the delivery was sent");
+    case.receipt(Evidence::Refused(text())).expect("the delivery was sent");
     assert_eq!(case.ends(), failed);
     let mut case = Case::sent(release("v4.14.9", false));
     case.come_back(1);
-    case.say(Evidence::NotUpgraded(text())).expect("the delivery was sent");
+    case.receipt(Evidence::NotUpgraded(text())).expect("the delivery was sent");
     assert_eq!(case.ends(), failed);
     assert!(case.script.control.delivery_queue(case.agent).is_none());
 }

@@ -27,25 +27,25 @@ fn request(script: &Script, name: &str, credential: EnrollmentCredential, number
         key: format!("{number:02x}").repeat(32).parse().expect("a key"),
         registered_from: Some(ShortText::truncated("10.0.0.5")),
         force: Force::never(),
-        asked_at: Some(script.control.index()),
+        requested_at: Some(script.control.index()),
         ..enrollment(name)
     };
     EnrollHttpsAgent { enroll, secret: secret(number), credential }
 }
 
-fn apply(script: &mut Script, request: EnrollHttpsAgent) -> EnrollmentAnswer {
+fn apply(script: &mut Script, request: EnrollHttpsAgent) -> EnrollmentOutcome {
     match script.apply(Change::EnrollHttpsAgent(request)) {
         Outcome::Enrollments(mut results) => results.remove(0),
         other => panic!("{other:?}"),
     }
 }
 
-fn enrolled(agent: u32) -> EnrollmentAnswer {
-    EnrollmentAnswer::Enrolled(Enrolled { agent: AgentId::new(agent), replaced: Vec::new() })
+fn enrolled(agent: u32) -> EnrollmentOutcome {
+    EnrollmentOutcome::Enrolled(Enrolled { agent: AgentId::new(agent), replaced: Vec::new() })
 }
 
-fn continued(agent: u32) -> EnrollmentAnswer {
-    EnrollmentAnswer::Continued(Enrolled { agent: AgentId::new(agent), replaced: Vec::new() })
+fn continued(agent: u32) -> EnrollmentOutcome {
+    EnrollmentOutcome::Continued(Enrolled { agent: AgentId::new(agent), replaced: Vec::new() })
 }
 
 fn secrets(script: &Script, agent: AgentId) -> Vec<ReenrollmentSecret> {
@@ -63,7 +63,7 @@ fn an_agent_whose_response_was_lost_continues_its_registration_until_it_has_used
         assert_eq!(secrets(&script, agent), [secret(number)]);
         script.pass(30_000);
     }
-    let taken = EnrollmentAnswer::Refused(Refusal::DuplicateName(agent));
+    let taken = EnrollmentOutcome::Refused(Refusal::DuplicateName(agent));
     let mut elsewhere = request(&script, "web-01", EnrollmentCredential::Password, 4);
     elsewhere.enroll.registered_from = Some(ShortText::truncated("10.0.0.6"));
     assert_eq!(apply(&mut script, elsewhere), taken, "another machine");
@@ -84,7 +84,7 @@ fn a_second_machine_with_the_same_name_and_address_takes_no_registration_over() 
     };
     assert_eq!(enroll_with_number(&mut script, 1), enrolled(1));
     script.pass(20_000); // the first machine waits before it uses its key
-    let taken = EnrollmentAnswer::Refused(Refusal::DuplicateName(agent));
+    let taken = EnrollmentOutcome::Refused(Refusal::DuplicateName(agent));
     assert_eq!(enroll_with_number(&mut script, 2), taken);
     script.poll(agent, PollKind::Startup).expect("it is new");
     script.pass(60_000);
@@ -98,7 +98,7 @@ fn a_second_machine_does_not_use_an_approval_before_the_first_one_has_used_its_k
     let agent = script.enroll();
     let (agents, valid_for) = (AgentSet::Only(vec![agent]), Millis::from_secs(3_600));
     script.apply(Change::ApproveEnrollment(ApproveEnrollment { agents, valid_for, from: None }));
-    let taken = EnrollmentAnswer::Refused(Refusal::DuplicateName(agent));
+    let taken = EnrollmentOutcome::Refused(Refusal::DuplicateName(agent));
     for (number, expected) in [(1, continued(1)), (2, taken), (3, continued(1))] {
         let request = request(&script, "agent-1", EnrollmentCredential::Password, number);
         assert_eq!(apply(&mut script, request), expected, "request {number}");
@@ -112,13 +112,13 @@ fn a_first_request_that_is_late_does_not_replace_the_key_that_the_agent_got_sinc
     let late = request(&script, "web-01", EnrollmentCredential::Password, 1);
     let second = request(&script, "web-01", EnrollmentCredential::Password, 2);
     assert_eq!(apply(&mut script, second), enrolled(1));
-    assert_eq!(apply(&mut script, late), EnrollmentAnswer::Refused(Refusal::DuplicateName(AgentId::new(1))));
+    assert_eq!(apply(&mut script, late), EnrollmentOutcome::Refused(Refusal::DuplicateName(AgentId::new(1))));
 
     let credential = EnrollmentCredential::Secret(AgentId::new(1), Some(secret(2)));
     let late = request(&script, "web-01", credential, 3);
     let second = request(&script, "web-01", credential, 4);
     assert_eq!(apply(&mut script, second), continued(1));
-    assert_eq!(apply(&mut script, late), EnrollmentAnswer::Refused(Refusal::StaleEpoch));
+    assert_eq!(apply(&mut script, late), EnrollmentOutcome::Refused(Refusal::StaleEpoch));
     assert_eq!(script.agent(AgentId::new(1)).key.to_string(), "04".repeat(32));
 }
 
@@ -149,7 +149,7 @@ fn only_an_agent_with_a_secret_can_replace_its_key_with_one() {
     let agent = script.enroll();
     for (id, refusal) in [(agent, Refusal::StaleEpoch), (AgentId::new(77), Refusal::UnknownAgent)] {
         let renewal = request(&script, "web-01", EnrollmentCredential::Secret(id, None), 1);
-        assert_eq!(apply(&mut script, renewal), EnrollmentAnswer::Refused(refusal));
+        assert_eq!(apply(&mut script, renewal), EnrollmentOutcome::Refused(refusal));
     }
     assert_eq!(format!("{:?}", secret(7)), "[secret]");
 }
@@ -166,7 +166,7 @@ fn a_token_counts_the_agents_that_enrolled_and_not_their_requests() {
     let uses = |script: &Script| script.control.enrollment_token(token).map(|token| token.uses);
 
     let taken = request(&script, script.agent(known).name.as_str(), credential, 1);
-    assert_eq!(apply(&mut script, taken), EnrollmentAnswer::Refused(Refusal::DuplicateName(known)));
+    assert_eq!(apply(&mut script, taken), EnrollmentOutcome::Refused(Refusal::DuplicateName(known)));
     assert_eq!(uses(&script), Some(0));
     let delayed = request(&script, "web-01", credential, 7);
     for (number, expected) in [(2, enrolled(2)), (3, continued(2))] {
@@ -175,10 +175,10 @@ fn a_token_counts_the_agents_that_enrolled_and_not_their_requests() {
         assert_eq!(uses(&script), Some(1));
         script.pass(30_000);
     }
-    let name_is_taken = EnrollmentAnswer::Refused(Refusal::DuplicateName(AgentId::new(2)));
+    let name_is_taken = EnrollmentOutcome::Refused(Refusal::DuplicateName(AgentId::new(2)));
     assert_eq!(apply(&mut script, delayed), name_is_taken, "the agent tries again");
     assert_eq!(uses(&script), Some(1));
-    let refused = |refusal| EnrollmentAnswer::Refused(Refusal::EnrollmentToken(refusal));
+    let refused = |refusal| EnrollmentOutcome::Refused(Refusal::EnrollmentToken(refusal));
     let other = request(&script, "web-02", credential, 4);
     assert_eq!(apply(&mut script, other), refused(EnrollmentTokenRefusal::UsedUp));
     script.pass(3_600_000);

@@ -3,9 +3,9 @@
 use super::*;
 use crate::agent::{PerAgent, RETURN_WITHIN, key_hash};
 use crate::base::{AgentSet, FeatureLevel, ShortText};
-use crate::enrollment::{EnrollAgents, EnrollmentAnswer, Force, RenameAgent};
+use crate::enrollment::{EnrollAgents, EnrollmentOutcome, Force, RenameAgent};
 use crate::log::Change;
-use crate::session::{CloseCause, SessionAnswer};
+use crate::session::{CloseCause, SessionOutcome};
 use crate::testing::{Script, enrollment};
 
 const PEER: &str = "10.0.0.5";
@@ -28,7 +28,7 @@ fn with_key_of(agent: &Agent, request: EnrollAgent) -> EnrollAgent {
     EnrollAgent { key_hash: Some(ShortText::truncated(&hash)), keeps_registration: Some(true), ..request }
 }
 
-fn enroll(script: &mut Script, request: EnrollAgent) -> EnrollmentAnswer {
+fn enroll(script: &mut Script, request: EnrollAgent) -> EnrollmentOutcome {
     match script.apply(Change::EnrollAgents(EnrollAgents { enrollments: vec![request] })) {
         Outcome::Enrollments(mut results) => results.remove(0),
         other => panic!("{other:?}"),
@@ -41,12 +41,12 @@ fn approve(script: &mut Script, agent: AgentId, valid_for: u64) {
     assert_eq!(outcome, Outcome::Agents(PerAgent { done: vec![agent], ..PerAgent::default() }));
 }
 
-fn continued(agent: AgentId) -> EnrollmentAnswer {
-    EnrollmentAnswer::Continued(Enrolled { agent, replaced: Vec::new() })
+fn continued(agent: AgentId) -> EnrollmentOutcome {
+    EnrollmentOutcome::Continued(Enrolled { agent, replaced: Vec::new() })
 }
 
-fn taken(agent: AgentId) -> EnrollmentAnswer {
-    EnrollmentAnswer::Refused(Refusal::DuplicateName(agent))
+fn taken(agent: AgentId) -> EnrollmentOutcome {
+    EnrollmentOutcome::Refused(Refusal::DuplicateName(agent))
 }
 
 /// Returns a script with the disconnected agent `agent-1`.
@@ -105,9 +105,9 @@ fn a_startup_with_the_replaced_key_opens_no_session() {
     assert_eq!(enroll(&mut script, again), continued(agent));
     let Change::OpenSessions(mut open) = script.open_under(agent, 1, 1) else { panic!("a session") };
     open.sessions[0].startup_at = Some(seen);
-    let refused = Outcome::Sessions(vec![SessionAnswer::Refused(Refusal::StaleEpoch)]);
+    let refused = Outcome::Sessions(vec![SessionOutcome::Refused(Refusal::StaleEpoch)]);
     assert_eq!(script.apply(Change::OpenSessions(open)), refused);
-    assert!(matches!(script.open(agent, 1), SessionAnswer::Opened(_)));
+    assert!(matches!(script.open(agent, 1), SessionOutcome::Opened(_)));
 }
 
 #[test]
@@ -120,7 +120,7 @@ fn an_approved_agent_continues_its_registration_and_is_a_new_one_after_that_time
     assert_eq!(enroll(&mut script, request("agent-1", PEER, 1)), continued(agent));
 
     late.pass(HOUR);
-    let replaced = |agent| EnrollmentAnswer::Enrolled(Enrolled { agent: AgentId::new(2), replaced: vec![agent] });
+    let replaced = |agent| EnrollmentOutcome::Enrolled(Enrolled { agent: AgentId::new(2), replaced: vec![agent] });
     assert_eq!(enroll(&mut late, request("agent-1", PEER, 1)), replaced(agent));
     approve(&mut unapproved, agent, HOUR);
     approve(&mut unapproved, agent, 0);
@@ -160,7 +160,7 @@ fn an_approval_for_a_network_reserves_the_registration_and_its_use_is_recorded()
 
     late.pass(HOUR);
     let replaced = Enrolled { agent: AgentId::new(2), replaced: vec![agent] };
-    assert_eq!(enroll(&mut late, elsewhere()), EnrollmentAnswer::Enrolled(replaced), "the approval has ended");
+    assert_eq!(enroll(&mut late, elsewhere()), EnrollmentOutcome::Enrolled(replaced), "the approval has ended");
 }
 
 #[test]
@@ -226,7 +226,7 @@ fn the_former_name_of_a_renamed_agent_is_free_while_the_agent_is_away() {
     let record = script.agent(agent);
     assert_eq!((record.name.as_str(), record.own_name().as_str()), ("shop", "agent-1"));
 
-    let new = EnrollmentAnswer::Enrolled(Enrolled { agent: AgentId::new(2), replaced: Vec::new() });
+    let new = EnrollmentOutcome::Enrolled(Enrolled { agent: AgentId::new(2), replaced: Vec::new() });
     assert_eq!(enroll(&mut other, request("agent-1", PEER, 1)), new, "another machine gets the name");
     assert_eq!(other.agent(agent).name.as_str(), "shop");
 }
@@ -254,10 +254,10 @@ fn an_address_in_use_is_not_taken_from_another_agent() {
     let at = |name: &str| EnrollAgent { address: PEER.parse().expect("an address"), ..request(name, PEER, 1) };
     let Outcome::Enrolled(other) = script.apply(Change::EnrollAgent(at("other"))) else { panic!("refused") };
     approve(&mut script, agent, 3 * HOUR);
-    let refused = EnrollmentAnswer::Refused(Refusal::DuplicateAddress(other.agent));
+    let refused = EnrollmentOutcome::Refused(Refusal::DuplicateAddress(other.agent));
     let from_elsewhere = EnrollAgent { registered_from: Some(ShortText::truncated("10.0.0.6")), ..at("agent-1") };
     assert_eq!(enroll(&mut script, from_elsewhere.clone()), refused);
     script.pass(HOUR);
-    let replaced = EnrollmentAnswer::Continued(Enrolled { agent, replaced: vec![other.agent] });
+    let replaced = EnrollmentOutcome::Continued(Enrolled { agent, replaced: vec![other.agent] });
     assert_eq!(enroll(&mut script, from_elsewhere), replaced);
 }

@@ -57,7 +57,7 @@ fn a_change_of_what_a_user_may_ends_its_tokens() {
 #[test]
 fn what_a_configuration_does_not_say_stays_as_it_is() {
     let mut script = Script::initialized();
-    let mut said = |mode, token_lifetime| {
+    let mut configure = |mode, token_lifetime| {
         let change = SecurityChange::Reconfigure(Reconfigure { mode, token_lifetime });
         assert_eq!(script.apply_by("wazuh", Change::Security(change)), Outcome::Done);
         script.pass(1_000);
@@ -65,8 +65,8 @@ fn what_a_configuration_does_not_say_stays_as_it_is() {
         (security.mode(), security.token_lifetime())
     };
     let minute = Some(Millis::from_secs(60));
-    assert_eq!(said(None, minute), (Mode::White, minute));
-    assert_eq!(said(Some(Mode::Black), None), (Mode::Black, minute));
+    assert_eq!(configure(None, minute), (Mode::White, minute));
+    assert_eq!(configure(Some(Mode::Black), None), (Mode::Black, minute));
 }
 
 #[test]

@@ -8,7 +8,7 @@ use crate::base::{AgentSet, FeatureLevel, LogIndex, Millis, Selector, ShortText}
 use crate::command::CommandKind;
 use crate::enrollment::{ApproveEnrollment, EnrollAgents};
 use crate::log::Change;
-use crate::session::{CloseCause, SessionAnswer};
+use crate::session::{CloseCause, SessionOutcome};
 use crate::state_diff::ObjectChange;
 use crate::testing::{Script, enrollment};
 
@@ -151,7 +151,7 @@ fn an_agent_can_return_to_a_connection_but_a_late_startup_takes_nothing_over() {
     let agent = script.enroll();
     let late = script.open_under(agent, 1, 1);
     poll(&mut script, agent, PollKind::Notify).expect("it is new");
-    let refused = Outcome::Sessions(vec![SessionAnswer::Refused(Refusal::StaleEpoch)]);
+    let refused = Outcome::Sessions(vec![SessionOutcome::Refused(Refusal::StaleEpoch)]);
     assert_eq!(script.apply(late), refused);
     assert!(script.agent(agent).is_polling());
     let epoch = script.connect(agent, 1);

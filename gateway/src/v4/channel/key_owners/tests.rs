@@ -235,7 +235,13 @@ impl Cluster {
     fn apply(&mut self, change: Change) {
         self.index += 1;
         let (stamp, change_id) = (Timestamp::from_millis(self.index * 10), ChangeId::new([self.index as u8; 16]));
-        self.control.apply(&Entry { index: LogIndex::new(self.index), stamp, change_id, fingerprint: 0, change });
+        self.control.apply(&Entry {
+            index: LogIndex::new(self.index),
+            timestamp: stamp,
+            change_id,
+            fingerprint: 0,
+            change,
+        });
     }
 
     /// Opens a session of a machine.
@@ -244,7 +250,7 @@ impl Cluster {
             agent: AGENT,
             peer: ShortText::truncated(&format!("{address}:1")),
             version: None,
-            spoke: true,
+            was_heard: true,
             resume: None,
             startup_at: Some(self.control.index()),
             counter: counter.map(|counter| MessageCounter::new(sequence(counter).get())),
@@ -289,8 +295,8 @@ fn counters_reveal_a_key_conflict_across_nodes() {
         assert!(cluster.is_refused(2, "10.0.0.1", second + 1, Duration::ZERO), "the first machine keeps the key");
         assert!(!cluster.is_refused(2, "10.0.0.1", first + 2, Duration::ZERO), "the first machine may change its node");
         let rival = Some(ShortText::truncated("10.0.0.1:2"));
-        let refused = Some(vec![RefusedStartup { agent: AGENT, code: StatusCode::None, rival }]);
-        cluster.apply(Change::RecordLiveness(RecordLiveness { sightings: Vec::new(), refused }));
+        let refused = Some(vec![RefusedStartup { agent: AGENT, code: StatusCode::None, conflict_address: rival }]);
+        cluster.apply(Change::RecordLiveness(RecordLiveness { updates: Vec::new(), refused }));
         assert!(cluster.is_refused(3, "10.0.0.1", second + 1, Duration::ZERO), "every node knows the conflict");
     }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use muster_control::{
     AgentId, Change, CloseCause, CloseSession, CloseSessions, Control, Epoch, Evidence, FeatureLevel, LivenessUpdate,
     LogIndex, MarkSent, MessageCounter, OpenSession, OpenSessions, Outcome, Receipt, Receipts, RecordLiveness, Refusal,
-    RefusedAgent, Send, SessionAnswer,
+    RefusedAgent, Send, SessionOutcome,
 };
 use tokio::time::Instant;
 
@@ -130,7 +130,7 @@ impl SessionManager {
                 UpdateKind::Open => Change::OpenSessions(OpenSessions { node, generation, sessions: content.opens }),
                 UpdateKind::Send => Change::MarkSent(MarkSent { sends: content.sends }),
                 UpdateKind::Receipt => Change::Receipts(Receipts { receipts: content.receipts }),
-                UpdateKind::Liveness => Change::RecordLiveness(RecordLiveness { sightings: content.liveness, refused }),
+                UpdateKind::Liveness => Change::RecordLiveness(RecordLiveness { updates: content.liveness, refused }),
                 UpdateKind::Close => Change::CloseSessions(CloseSessions { closes: content.closes }),
             };
             Batch { kind, change, updates, bytes, parts }
@@ -159,7 +159,7 @@ impl SessionManager {
     ) {
         match (update, context) {
             (AgentUpdate::Open(PendingSession { peer, version, spoke, resume, startup_at, counter, .. }), _) => {
-                content.opens.push(OpenSession { agent, peer, version, spoke, resume, startup_at, counter });
+                content.opens.push(OpenSession { agent, peer, version, was_heard: spoke, resume, startup_at, counter });
             }
             // The session or the command of this permit has ended. A newer permit waits behind it.
             (AgentUpdate::Send(permit), _)
@@ -282,14 +282,14 @@ impl SessionManager {
         &mut self,
         part: Part,
         open: &OpenSession,
-        result: SessionAnswer,
+        result: SessionOutcome,
         index: LogIndex,
         control: &Control,
     ) {
         let (agent, UpdateContext::Connection(connection)) = (part.agent, part.context) else { return };
         let Some(local) = self.agents.get_mut(&agent) else { return self.drop_session(agent) };
         match result {
-            SessionAnswer::Opened(epoch) => {
+            SessionOutcome::Opened(epoch) => {
                 local.epoch = Some(epoch);
                 local.opened_for = (connection, open.peer.clone());
                 local.opened_at = index;
@@ -302,7 +302,7 @@ impl SessionManager {
                 self.reconcile(agent, control);
                 self.send_next_request(agent);
             }
-            SessionAnswer::Refused(refusal) => {
+            SessionOutcome::Refused(refusal) => {
                 tracing::debug!(agent_id = %agent, %refusal, "session refused");
                 if local.is_on(connection) {
                     local.hang_up();
@@ -411,7 +411,7 @@ mod tests {
     fn refusal_is_matched_by_agent_and_epoch() {
         let agent = AgentId::new(1);
         for order in [[0, 1], [1, 0]] {
-            let both = [Refusal::StaleEpoch, Refusal::NothingUnderWay];
+            let both = [Refusal::StaleEpoch, Refusal::NoOpenDelivery];
             let refused = order.map(|number: usize| RefusedAgent { agent, refusal: both[number] });
             assert_eq!(by_agent(&refused)[&agent], Refusal::StaleEpoch);
         }

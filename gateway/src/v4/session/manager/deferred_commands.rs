@@ -51,7 +51,7 @@ impl DeferredCommands {
 
 /// Returns whether this command may have to wait for group files, at least on some agents.
 pub(super) const fn may_be_deferred(dispatch: &Dispatch) -> bool {
-    dispatch.form.is_execd() || matches!(dispatch.kind, CommandKind::Restart)
+    dispatch.format.is_execd() || matches!(dispatch.kind, CommandKind::Restart)
 }
 
 impl SessionManager {
@@ -83,7 +83,7 @@ impl SessionManager {
         let Some(local) = self.agents.get(&dispatch.agent) else { return false };
         let reloads = || control.agents().get(dispatch.agent).is_some_and(|agent| reloads_for_files(&agent.report));
         local.group_files.is_settling(now, &self.config.pushes)
-            && (dispatch.form.is_execd() || (dispatch.kind == CommandKind::Restart && !reloads()))
+            && (dispatch.format.is_execd() || (dispatch.kind == CommandKind::Restart && !reloads()))
     }
 }
 

@@ -71,7 +71,7 @@ impl SessionManager {
         let Some(local) = self.agents.get_mut(&agent) else { return };
         local.requested_permit = None;
         let Some(item) = head(control, agent).filter(|item| is_sent_with(item, permit)) else { return };
-        let Some(format) = item.form() else { return };
+        let Some(format) = item.format() else { return };
         let expects_no_reply = item.kind == CommandKind::ActiveResponse;
         let payloads = if expects_no_reply {
             // Several commands share a send if they were issued while the agent had no connection.

@@ -81,7 +81,7 @@ impl SessionManager {
             return FileCheck::Done;
         };
         let Some(bundle) = control.bundle(&record.groups) else { return FileCheck::Done };
-        let Some(checksum) = bundle.known_sum() else { return FileCheck::UnknownChecksum(bundle) };
+        let Some(checksum) = bundle.cached_checksum() else { return FileCheck::UnknownChecksum(bundle) };
         match local.group_files.check(checksum, now, &self.config.pushes) {
             SyncDecision::UpToDate | SyncDecision::Wait => {}
             SyncDecision::NotTaken { tries } => {
@@ -117,7 +117,7 @@ impl SessionManager {
     pub(super) fn files_refused(&mut self, agent: AgentId, part: ShortText) {
         self.spoke(agent);
         let Some(checksum) = self.agents.get(&agent).and_then(|local| local.group_files.newest()) else { return };
-        let refused_files = Some(Shared::new(RefusedFiles { sum: ShortText::truncated(&checksum), part }));
+        let refused_files = Some(Shared::new(RefusedFiles { checksum: ShortText::truncated(&checksum), part }));
         let report = Some(Box::new(AgentInfo { refused_files, ..AgentInfo::default() }));
         if self.add_liveness(agent, PendingLiveness { keepalive_at: None, report }) {
             self.flush_liveness(agent);
@@ -127,7 +127,7 @@ impl SessionManager {
     /// Logs that an agent refused its group files, at a limited rate, because all agents of a group may refuse them.
     pub(super) fn log_refused_files(&self, agent: AgentId, refused: &RefusedFiles) {
         if let Some(suppressed) = self.refusals.pass("group files") {
-            let (part, checksum) = (refused.part.as_str(), refused.sum.as_str());
+            let (part, checksum) = (refused.part.as_str(), refused.checksum.as_str());
             tracing::warn!(
                 agent_id = %agent, part, sum = checksum, suppressed,
                 "agent refused its group files, keeping its settings"

@@ -20,7 +20,7 @@ impl SessionManager {
                 Event::AgentRemoved { agent } | Event::KeyReplaced { agent } => self.removed(*agent),
                 Event::DeliveryQueued(dispatch) => self.queued(dispatch),
                 Event::DeliverySent(dispatch) => self.may_send(dispatch, control),
-                Event::StateWanted(Dispatch { agent, epoch, command, .. }) => {
+                Event::StateRequested(Dispatch { agent, epoch, command, .. }) => {
                     self.request_state(*agent, *epoch, *command, control)
                 }
                 Event::ResponsePermitted(dispatch) => self.response_permitted(dispatch, control),

@@ -123,7 +123,7 @@ impl Scenario {
         id[..8].copy_from_slice(&index.get().to_be_bytes());
         self.control.apply(&Entry {
             index,
-            stamp: self.timestamp,
+            timestamp: self.timestamp,
             change_id: ChangeId::new(id),
             fingerprint: 0,
             change,
@@ -302,7 +302,7 @@ fn renewal(node: NodeId) -> Change {
 
 fn elsewhere(agent: AgentId, startup_at: LogIndex) -> Change {
     let (peer, startup_at) = (ShortText::truncated("10.0.0.1:5000"), Some(startup_at));
-    let session = OpenSession { agent, peer, version: None, spoke: true, resume: None, startup_at, counter: None };
+    let session = OpenSession { agent, peer, version: None, was_heard: true, resume: None, startup_at, counter: None };
     Change::OpenSessions(OpenSessions { node: ELSEWHERE, generation: FIRST, sessions: vec![session] })
 }
 

@@ -132,7 +132,7 @@ mod tests {
         fn apply(&mut self, change: Change) {
             let index = self.control.index().next();
             let change_id = ChangeId::new(u128::from(index.get()).to_be_bytes());
-            self.control.apply(&Entry { index, stamp: self.now(), change_id, fingerprint: 0, change });
+            self.control.apply(&Entry { index, timestamp: self.now(), change_id, fingerprint: 0, change });
         }
 
         fn now(&self) -> Timestamp {
@@ -167,7 +167,7 @@ mod tests {
                 agent: AgentId::new(agent),
                 peer: ShortText::truncated("127.0.0.1:40000"),
                 version: None,
-                spoke: true,
+                was_heard: true,
                 resume: None,
                 startup_at: Some(self.control.index()),
                 counter: None,

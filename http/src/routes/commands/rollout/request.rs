@@ -87,7 +87,7 @@ pub(super) fn to_change(
     let plan = plan(&body, now, if migrates { MIGRATE_WITHIN } else { SEND_WITHIN })?;
     let unresolved = Selector::Agents(Vec::new());
     let order = IssueCommand::new(kind, unresolved, Some(issuer.clone()), plan.deadline.since(now));
-    Ok((RollOut { order: IssueCommand { upgrade, ..order }, plan }, targets(body.selector)?))
+    Ok((RollOut { issue: IssueCommand { upgrade, ..order }, plan }, targets(body.selector)?))
 }
 
 fn plan(body: &NewCommand, now: Timestamp, send_within: Millis) -> Result<RolloutPlan, Problem> {

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::base::LogIndex;
-use crate::session::SessionAnswer;
+use crate::session::SessionOutcome;
 
 const NEWEST: FeatureLevel = FeatureLevel::LIMITS_AND_AUDIT;
 const SEND_WITHIN: u64 = 300_000;
@@ -54,7 +54,7 @@ impl Case {
         open.sessions[0].startup_at = Some(LogIndex::new(1));
         open.sessions[0].counter = Some(MessageCounter::new(number));
         let Outcome::Sessions(results) = self.script.apply(Change::OpenSessions(open)) else { panic!("no session") };
-        let [SessionAnswer::Opened(epoch)] = results[..] else { panic!("{results:?}") };
+        let [SessionOutcome::Opened(epoch)] = results[..] else { panic!("{results:?}") };
         self.epoch = epoch;
     }
 
@@ -82,7 +82,7 @@ fn a_restart_waits_if_the_first_state_is_lost() {
     let ends = ends_of(|case| {
         case.script.keep_leases(MINUTE);
         case.move_on();
-        case.script.keep_leases(MINUTE + MOMENT);
+        case.script.keep_leases(MINUTE + SHORT_DELAY);
         case.keepalive_in(case.epoch);
         case.same_process();
     });
@@ -105,14 +105,14 @@ fn a_restart_waits_for_the_end_of_its_window() {
 fn the_state_is_requested_until_it_arrives() {
     let mut case = permitted(NEWEST, SEND_WITHIN);
     case.move_on();
-    assert!(!case.is_asked_for_its_state(), "a keepalive within the window is no reason");
+    assert!(!case.has_state_request(), "a keepalive within the window is no reason");
     case.outlive(case.epoch);
     case.keepalive_in(case.epoch);
-    assert!(case.is_asked_for_its_state());
+    assert!(case.has_state_request());
     case.process(HEARD + 1, HEARD + 9);
     case.keepalive_in(case.epoch);
-    assert!(!case.is_asked_for_its_state());
-    assert_eq!(case.until_it_had_to_be_proven(MOMENT + MINUTE), []);
+    assert!(!case.has_state_request());
+    assert_eq!(case.until_it_had_to_be_proven(SHORT_DELAY + MINUTE), []);
     assert_eq!(case.end(), UNPROVEN, "the process may be a new one");
 }
 
@@ -140,25 +140,25 @@ fn no_restart_waits_for_a_disconnected_agent() {
 #[test]
 fn a_restart_without_a_reply_is_repeated_once() {
     let mut case = permitted(NEWEST, SEND_WITHIN);
-    assert_eq!(forms(&case.live_on()), [MessageFormat::ComRestart]);
+    assert_eq!(formats(&case.live_on()), [MessageFormat::ComRestart]);
     assert_eq!(case.end(), SENT_AGAIN);
     case.script.send(case.agent, case.epoch, case.command).expect("it is offered again");
-    assert_eq!(forms(&case.live_on()), [MessageFormat::ExecdJson]);
+    assert_eq!(formats(&case.live_on()), [MessageFormat::ExecdJson]);
     let mut earlier = permitted(FeatureLevel::MANAGER_HOSTS, SEND_WITHIN);
-    assert_eq!(forms(&earlier.live_on()), [MessageFormat::ExecdJson]);
+    assert_eq!(formats(&earlier.live_on()), [MessageFormat::ExecdJson]);
 }
 
 #[test]
 fn a_lost_second_format_is_followed_by_the_first() {
     let ends = ends_of(|case| {
-        case.report(Evidence::Answered);
+        case.report(Evidence::Replied);
         case.live_on();
         case.script.send(case.agent, case.epoch, case.command).expect("the second format is offered");
         case.move_on();
         case.outlive(case.epoch);
         case.same_process();
         if case.delivery().stage == Stage::Queued {
-            assert_eq!(forms(&case.script.offered()), [MessageFormat::ComRestart]);
+            assert_eq!(formats(&case.script.offered()), [MessageFormat::ComRestart]);
         }
         case.script.keep_leases(MINUTE);
     });
@@ -168,7 +168,7 @@ fn a_lost_second_format_is_followed_by_the_first() {
 #[test]
 fn a_move_before_the_second_format_loses_nothing() {
     let ends = ends_of(|case| {
-        case.report(Evidence::Answered);
+        case.report(Evidence::Replied);
         case.live_on();
         case.move_on();
         case.same_process();
@@ -180,7 +180,7 @@ fn a_move_before_the_second_format_loses_nothing() {
 #[test]
 fn an_unwritten_second_format_is_queued_again() {
     let ends = ends_of(|case| {
-        case.report(Evidence::Answered);
+        case.report(Evidence::Replied);
         case.live_on();
         case.script.send(case.agent, case.epoch, case.command).expect("the second format is offered");
         case.report(Evidence::Unwritten);
@@ -193,7 +193,7 @@ fn a_start_after_ok_counts_on_a_node_that_is_behind() {
     let history = |is_accepted: bool, number: u64| {
         move |case: &mut Case| {
             if is_accepted {
-                case.report(Evidence::Answered);
+                case.report(Evidence::Replied);
             }
             case.open_behind(number);
             case.report(Evidence::Started);

@@ -251,7 +251,7 @@ fn refused_restart_falls_back_to_execd() {
         let messages = refuse_for_long(&mut scenario, agent, &sink, command);
         assert_eq!(messages.last().unwrap().as_bytes(), last.encode());
         assert!(messages.len() > 7, "{messages:?}");
-        assert!(scenario.delivery(agent, command).form.unwrap().is_execd());
+        assert!(scenario.delivery(agent, command).format.unwrap().is_execd());
         assert_eq!(scenario.stage(agent, command), Stage::Sent);
     }
 }

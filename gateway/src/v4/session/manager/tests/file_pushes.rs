@@ -26,7 +26,7 @@ impl Scenario {
 
     pub(super) fn check_group_files(&mut self) {
         if let Some(bundle) = self.manager.check_group_files(&self.control, self.now) {
-            bundle.sum();
+            bundle.checksum();
             assert!(self.manager.check_group_files(&self.control, self.now).is_none());
         }
     }
@@ -38,7 +38,7 @@ impl Scenario {
     }
 
     fn checksum(&self, agent: AgentId) -> String {
-        self.control.bundle(&self.agent(agent).groups).unwrap().sum().to_string()
+        self.control.bundle(&self.agent(agent).groups).unwrap().checksum().to_string()
     }
 }
 
@@ -107,7 +107,7 @@ fn agents_are_checked_again_once_the_checksum_is_known() {
         .check_group_files(&scenario.control, scenario.now)
         .expect("the checksum of the bundle is unknown");
     assert_eq!((pushes(&sink), scenario.manager.has_file_checks_due()), (0, true));
-    bundle.sum();
+    bundle.checksum();
     assert!(scenario.manager.check_group_files(&scenario.control, scenario.now).is_none());
     assert_eq!((pushes(&sink), scenario.manager.has_file_checks_due()), (1, false));
 }

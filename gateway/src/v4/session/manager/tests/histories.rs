@@ -276,7 +276,7 @@ impl History {
             AgentMessage::Keepalive => SessionMessage::Keepalive { at: self.scenario.timestamp, report: None },
             AgentMessage::Report { has_files } => {
                 let bundle = self.scenario.control.bundle(&self.scenario.agent(id).groups).filter(|_| has_files);
-                let checksum = bundle.map_or("x".to_owned(), |bundle| bundle.sum().to_string());
+                let checksum = bundle.map_or("x".to_owned(), |bundle| bundle.checksum().to_string());
                 let platform = Some(ShortText::truncated(platform));
                 let report = AgentInfo {
                     version: Some(ShortText::truncated(version)),

@@ -17,7 +17,7 @@ pub(super) fn triggered(agents: &[AgentId]) -> Change {
     let selector = Selector::Agents(agents.to_vec());
     Change::IssueCommand(IssueCommand {
         active_response: Some(Shared::new(program)),
-        triggered: Some(Shared::new(TriggeredResponse { form: Some(MessageFormat::ExecdJson), messages })),
+        triggered: Some(Shared::new(TriggeredResponse { format: Some(MessageFormat::ExecdJson), messages })),
         ..IssueCommand::new(CommandKind::ActiveResponse, selector, Some(daemon), Millis::from_secs(30))
     })
 }

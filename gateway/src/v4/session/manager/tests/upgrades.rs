@@ -30,7 +30,7 @@ fn install_is_requested_after_the_whole_transfer() {
     let (agent, sink) = scenario.connected();
     let command = upgrade(&mut scenario, agent);
     let begun = transfer(&mut scenario).unwrap();
-    assert_eq!(scenario.delivery(agent, command).reason, Some(Reason::PackageOnItsWay));
+    assert_eq!(scenario.delivery(agent, command).reason, Some(Reason::TransferringPackage));
     assert!(transfer(&mut scenario).is_none() && sent(&sink).is_empty());
     scenario.manager.jumped(&scenario.control);
     assert!(transfer(&mut scenario).is_none(), "the transfer is in progress");
