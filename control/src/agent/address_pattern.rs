@@ -133,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn each_form_has_one_normal_form() {
+    fn each_address_pattern_has_one_normalized_text() {
         for (text, expected) in [
             ("any", "any"),
             ("10.9.8.7", "10.9.8.7"),
@@ -154,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn only_peers_inside_the_registration_are_admitted() {
+    fn only_peers_inside_the_registered_network_match() {
         let admits =
             |pattern: &str, peer: &str| pattern.parse::<AddressPattern>().unwrap().admits(peer.parse().unwrap());
         assert!(admits("any", "fe80::1"));
@@ -179,7 +179,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn the_normal_form_reads_as_itself(bits in any::<u128>(), prefix in 0u8..=130) {
+        fn normalized_address_round_trips(bits in any::<u128>(), prefix in 0u8..=130) {
             let text = format!("{}/{prefix}", Ipv6Addr::from(bits));
             if let Ok(pattern) = text.parse::<AddressPattern>() {
                 prop_assert_eq!(pattern.to_string().parse(), Ok(pattern));

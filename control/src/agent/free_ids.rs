@@ -77,7 +77,7 @@ mod tests {
     }
 
     #[test]
-    fn the_last_range_is_that_of_the_highest_first_id_within_the_limit() {
+    fn last_range_has_the_highest_start_within_the_limit() {
         let mut free = FreeIds::default();
         assert_eq!(free.last_up_to(AgentId::LAST), None);
         for (first, last) in [(3, 9), (20, 29), (50, 59)] {

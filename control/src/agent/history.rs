@@ -125,7 +125,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn the_last_changes_come_back_as_they_were(transitions in prop::collection::vec(transition(), 0..20)) {
+        fn recent_transitions_round_trip(transitions in prop::collection::vec(transition(), 0..20)) {
             let (mut history, mut expected) = (History::default(), Vec::new());
             for now in transitions {
                 history.remember(now);

@@ -103,7 +103,7 @@ mod tests {
     use crate::testing::Script;
 
     #[test]
-    fn an_agent_known_by_the_address_it_enrolled_from_keeps_that_once() {
+    fn equal_registered_and_peer_addresses_share_memory() {
         let mut script = Script::new();
         let id = script.enroll();
         let mut agent = Agent::clone(&script.agent(id));
@@ -115,7 +115,7 @@ mod tests {
     }
 
     #[test]
-    fn changing_reports_do_not_grow_the_interner() {
+    fn changing_agent_info_does_not_grow_the_interner() {
         let (mut interner, mut report) = (Interner::default(), AgentInfo::default());
         for number in 0..10_000 {
             let text = Some(ShortText::truncated(&format!("{number:01000}")));

@@ -14,7 +14,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_hash_is_that_of_the_protocol() {
+    fn key_hash_matches_the_agent_protocol() {
         let key = "6f1c2b7a9d3e4f508172635445362718a9b8c7d6e5f4031221304f5e6d7c8b9a";
         // `keys[0].enrollment_key_hash_sha1` of the protocol's test vectors.
         assert_eq!(key_hash("001", "web-01", key), "555884dca659ba9efc7e832888d58bc90507b730");

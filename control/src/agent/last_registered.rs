@@ -48,7 +48,7 @@ mod tests {
     }
 
     #[test]
-    fn who_asks_an_older_version_does_not_answer_for_a_later_one() {
+    fn query_of_an_older_state_does_not_affect_a_newer_one() {
         let mut script = Script::new();
         let enroll = |script: &mut Script, name| {
             let before = script.control.clone();

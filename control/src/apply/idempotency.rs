@@ -72,7 +72,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_asked_for_again_under_its_key_is_not_done_again() {
+    fn retry_with_an_idempotency_key_has_no_effect() {
         let mut script = fleet();
         let key = IdempotencyKey::of("deploy-7");
         let first = issued(script.apply_by("wazuh", restart(120).with_idempotency_key(key, 7)));
@@ -86,7 +86,7 @@ mod tests {
     }
 
     #[test]
-    fn a_command_that_is_asked_for_again_after_its_deadline_is_that_command() {
+    fn retry_after_the_deadline_returns_the_same_command() {
         let mut script = fleet();
         let key = IdempotencyKey::of("deploy-7");
         let deadline = script.control.clock().plus(Millis::from_secs(60));
@@ -103,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn a_key_is_of_one_user_and_forgotten_after_a_day() {
+    fn idempotency_key_is_per_user_and_expires_after_a_day() {
         let mut script = fleet();
         script.user_with("ops", &[("allow", &["agent:restart"], &["agent:id:*"])]);
         let key = IdempotencyKey::of("deploy-7");
@@ -119,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn a_key_is_of_those_on_whose_behalf_it_was_used() {
+    fn idempotency_key_is_scoped_to_the_run_as_roles() {
         let mut script = fleet();
         let key = IdempotencyKey::of("deploy-7");
         let send = |script: &mut Script, role: Option<u64>| {
@@ -135,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn a_command_to_many_is_remembered_by_its_number() {
+    fn stored_outcome_has_only_the_number_of_targets() {
         let mut script = fleet();
         (0..20).for_each(|_| _ = script.connected(1));
         let key = IdempotencyKey::of("deploy-7");
@@ -148,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_refused_may_be_asked_for_again_under_its_key() {
+    fn refused_change_can_be_retried_with_its_idempotency_key() {
         let mut script = fleet();
         let key = IdempotencyKey::of("x");
         let command = script.restart(crate::base::AgentId::new(1));
@@ -162,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn who_asks_again_hears_where_it_came_about_also_when_that_answer_is_repeated() {
+    fn every_retry_returns_the_original_log_index() {
         let mut script = fleet();
         let key = IdempotencyKey::of("x");
         let author = script.author("wazuh");

@@ -140,7 +140,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn times_are_those_of_the_calendar() {
+    fn timestamps_are_formatted_as_calendar_dates() {
         for (millis, text) in [
             (0, "1970-01-01T00:00:00.000Z"),
             (951_868_799_999, "2000-02-29T23:59:59.999Z"),
@@ -154,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn a_text_stays_one_string() {
+    fn special_characters_in_json_strings_are_escaped() {
         assert_eq!(Quoted("a\"b\\c\n\u{7f}é").to_string(), "\"a\\\"b\\\\c\u{fffd}\u{fffd}é\"");
     }
 }

@@ -84,7 +84,7 @@ mod tests {
     }
 
     #[test]
-    fn what_users_ask_for_is_remembered_with_what_came_of_it_and_what_nodes_say_is_not() {
+    fn changes_of_users_are_audited_and_those_of_nodes_are_not() {
         let mut script = Script::initialized();
         script.node(1);
         script.user("ops");
@@ -98,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn a_request_that_is_repeated_under_its_key_is_one_deed() {
+    fn idempotent_retry_has_one_audit_record() {
         let mut script = Script::initialized();
         let idempotent = || create().with_idempotency_key(IdempotencyKey::of("deploy-7"), 7);
         for _ in 0..2 {
@@ -108,7 +108,7 @@ mod tests {
     }
 
     #[test]
-    fn who_asks_with_a_dead_token_is_nobody() {
+    fn change_with_a_revoked_token_has_no_audit_record() {
         let mut script = Script::initialized();
         let unknown = script.author("nobody");
         script.apply(create().with_author(unknown));
@@ -116,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn long_lists_are_cut_and_the_oldest_deeds_forgotten() {
+    fn long_lists_are_truncated_and_old_records_evicted() {
         let mut script = Script::initialized();
         let ids = (1..=20).map(AgentId::new).collect();
         let remove = RemoveAgents { agents: AgentSet::Only(ids), statuses: None, older_than: Millis::new(0) };
@@ -137,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn records_after_an_index_are_in_order_and_displaced_ones_are_reported() {
+    fn audit_tail_is_ordered_and_reports_displaced_records() {
         let user: UserName = "ops".parse().expect("a user name");
         let mut audit = Unchained::default();
         let mut remember = |index, refusal| {
@@ -161,7 +161,7 @@ mod tests {
     }
 
     #[test]
-    fn a_command_is_told_by_its_kind_and_by_whom_it_is_for() {
+    fn command_record_names_kind_and_targets() {
         let issue = |selector| {
             let issue = IssueCommand::new(CommandKind::Restart, selector, None, Millis::from_secs(60));
             described(&Change::IssueCommand(issue), Names::NONE)

@@ -97,7 +97,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cluster_is_founded_once() {
+    fn cluster_is_initialized_once() {
         let mut script = Script::new();
         assert_eq!(script.apply(initialize(&["wazuh", "wazuh-wui"])), Outcome::Done);
         assert_eq!(script.apply(initialize(&["mallory"])), Outcome::Refused(Refusal::AlreadyInitialized));
@@ -106,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn a_founding_with_a_double_user_leaves_nothing_behind() {
+    fn initialization_with_a_duplicate_user_changes_nothing() {
         let mut script = Script::new();
         assert_eq!(script.apply(initialize(&["wazuh", "wazuh"])), Outcome::Refused(Refusal::UserExists));
         assert_eq!(script.control.users().count(), 0);
@@ -118,7 +118,7 @@ mod tests {
     }
 
     #[test]
-    fn no_token_of_a_former_signing_key_changes_anything_whatever_time_it_tells() {
+    fn token_of_a_previous_signing_key_is_refused() {
         let mut script = Script::initialized();
         let create = |name: &str| Change::CreateGroup(name.parse().expect("a group name"));
         // A holder of the key can sign any time of issue.
@@ -137,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn who_may_revoke_all_tokens_may_replace_the_signing_key_and_nobody_else() {
+    fn replacing_the_signing_key_requires_the_revoke_permission() {
         let mut script = Script::initialized();
         script.user("ops");
         let denied = Outcome::Refused(Refusal::Denied(Action::SecurityRevoke));
@@ -154,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn an_exposed_signing_key_is_replaced_once_by_however_many_leaders() {
+    fn exposed_signing_key_is_replaced_only_once() {
         let mut script = Script::initialized();
         // An earlier version ran in this cluster, so its backups contain the key.
         script.apply(Change::RaiseLevel(FeatureLevel::RAISES));
@@ -170,7 +170,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cluster_without_users_gets_no_signing_key_but_the_first() {
+    fn uninitialized_cluster_cannot_replace_its_signing_key() {
         let mut script = Script::new();
         for cause in [ReplacementCause::Exposed, ReplacementCause::Request] {
             assert_eq!(script.apply(replace(2, cause)), Outcome::Done);
@@ -180,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn a_revocation_takes_the_clock_of_its_entry() {
+    fn revocation_uses_the_timestamp_of_its_entry() {
         let mut script = Script::new();
         script.apply(initialize(&["wazuh"]));
         script.pass(5_000);
@@ -191,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn a_revocation_within_the_second_of_another_kills_the_tokens_between_them() {
+    fn second_revocation_in_one_second_revokes_newer_tokens() {
         let mut script = Script::new();
         script.apply(initialize(&["wazuh"]));
         let wazuh: UserName = "wazuh".parse().expect("a valid user name");

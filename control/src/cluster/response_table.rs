@@ -126,7 +126,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_is_read_as_people_have_it() {
+    fn hand_written_ar_conf_is_parsed() {
         let text = format!("\u{feff}{DROP}\r\n\r\n# host-deny\r\n  {DENY}  \r\n{DROP}\r\n{AR_CONF}");
         assert_eq!(ResponseTable::parse(&text), ResponseTable::parse(&format!("{DROP}\n{DENY}")));
         let long = format!("{} - a - 0", "x".repeat(ENTRY_LIMIT));

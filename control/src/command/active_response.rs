@@ -178,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_rule_triggers_blocks_an_address_on_agents_of_all_versions() {
+    fn triggered_response_blocks_an_address_on_all_versions() {
         let ar_conf = format!("{AR_CONF}win_route-null600 - route-null.exe - 600\nown0 - own.sh - 0\n");
         for (name, expected) in [
             ("firewall-drop0", Ok(("block-ip", None))),

@@ -233,7 +233,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_attempt_replaces_the_facts_of_the_former_one() {
+    fn new_attempt_replaces_the_fields_of_the_previous_one() {
         let (first, second) = (Timestamp::from_secs(1), Timestamp::from_secs(2));
         let format = Some(MessageFormat::ExecdJson);
         let mut delivery = Delivery::queued(first, LogIndex::new(1), Some(CommandId::new(7)));

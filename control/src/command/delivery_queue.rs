@@ -374,7 +374,7 @@ mod tests {
     }
 
     #[test]
-    fn what_leaves_a_lane_leaves_its_sharers_to_the_first_that_stays() {
+    fn removal_moves_coalesced_commands_to_the_first_remaining() {
         let (queue, out) = taken_out(&[1, 3]);
         assert_eq!(queue.items, [DeliveryQueueItem { sending: item(1, &[]).sending, ..item(2, &[5]) }, item(4, &[6])]);
         let expected = [(1, None), (3, None), (2, None), (5, Some(2))];
@@ -383,7 +383,7 @@ mod tests {
     }
 
     #[test]
-    fn all_at_once_is_the_same_as_one_after_the_other_in_whatever_order() {
+    fn batch_removal_equals_single_removals_in_any_order() {
         let orders = [&[2, 1][..], &[3, 1, 2], &[6], &[4], &[5, 3, 2, 1], &[6, 4, 2], &[4, 6, 1, 3, 2, 5], &[7]];
         orders.into_iter().for_each(|commands| _ = taken_out(commands));
         let (queue, out) = taken_out(&[5, 4, 3, 1, 2]);

@@ -62,7 +62,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn two_keepalives_a_minute_apart_and_after_the_sending_end_it() {
+    fn two_keepalives_a_minute_apart_end_the_effect_window() {
         let at = |millis| Timestamp::from_millis(1_000_000 + millis);
         let ends = |keepalives: &[u64]| {
             let mut watch = EffectWindow::since(at(0));

@@ -68,7 +68,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn agents_from_4_2_on_and_those_that_never_told_their_version_are_told_in_json() {
+    fn agents_from_4_2_or_of_unknown_version_get_json() {
         for (version, format) in [
             (Some("Wazuh v3.13.6"), MessageFormat::ExecdText),
             (Some("Wazuh v4.1.5"), MessageFormat::ExecdText),

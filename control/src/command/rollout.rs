@@ -171,7 +171,7 @@ mod tests {
     }
 
     #[test]
-    fn a_share_is_of_all_deliveries_and_at_least_one_failure() {
+    fn failure_percentage_rounds_to_at_least_one_failure() {
         for (percent, all, reached) in [(10, 100, 10), (10, 5, 1), (1, 3, 1), (50, 3, 2), (100, 7, 7), (0, 7, 1)] {
             let threshold = FailureThreshold::Percent(percent);
             assert!(threshold.is_reached(reached, all), "{percent} % of {all}");
@@ -181,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn at_first_so_many_are_released_as_canaries_and_bound_allow() {
+    fn first_step_respects_canaries_and_max_in_flight() {
         let now = Timestamp::from_millis(0);
         let first = |max_in_flight, canaries| plan(max_in_flight, canaries).first_step_size(9, now);
         assert_eq!((first(None, 0), first(Some(5), 0), first(Some(5), 2), first(Some(1), 2)), (9, 5, 2, 1));
@@ -193,7 +193,7 @@ mod tests {
     }
 
     #[test]
-    fn nobody_follows_the_canaries_before_all_of_them_have_ended() {
+    fn nothing_is_released_before_all_canaries_end() {
         let after =
             |released, in_flight| Rollout { released, ..Rollout::new(plan(Some(5), 2)) }.has_capacity(in_flight);
         assert!(after(0, 0) && after(1, 1) && !after(2, 1) && after(2, 0) && after(3, 1) && !after(7, 5));

@@ -191,7 +191,7 @@ mod tests {
     const TAKEN: Outcome = Outcome::Refused(Refusal::DuplicateName(AgentId::new(1)));
 
     #[test]
-    fn ids_are_never_given_twice() {
+    fn agent_ids_are_never_reused() {
         let mut script = Script::new();
         assert_eq!(enroll(&mut script, enrollment("web-01")), enrolled(1, &[]));
         script.remove(AgentId::new(1));
@@ -199,7 +199,7 @@ mod tests {
     }
 
     #[test]
-    fn an_id_that_was_never_given_can_be_asked_for() {
+    fn unused_agent_id_can_be_requested() {
         let mut script = Script::new();
         let with_id = |name, id| EnrollAgent { id: Some(AgentId::new(id)), ..forced(name) };
         let refused = Outcome::Refused;
@@ -224,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn enrollment_goes_on_when_the_last_id_was_asked_for() {
+    fn enrollment_continues_after_the_highest_id_was_requested() {
         let mut script = Script::new();
         let with_id = |name, id| EnrollAgent { id: Some(AgentId::new(id)), ..enrollment(name) };
         assert_eq!(enroll(&mut script, with_id("web-01", 7)), enrolled(7, &[]));
@@ -264,7 +264,7 @@ mod tests {
     }
 
     #[test]
-    fn a_young_registration_does_not_give_way() {
+    fn recent_registration_is_not_replaced() {
         let mut script = Script::new();
         enroll(&mut script, enrollment("web-01"));
         assert_eq!(enroll(&mut script, forced("web-01")), TAKEN);
@@ -273,7 +273,7 @@ mod tests {
     }
 
     #[test]
-    fn an_id_that_was_used_up_keeps_a_late_enrollment_out() {
+    fn used_id_refuses_a_late_enrollment() {
         let mut script = Script::new();
         let empty_removal = || crate::enrollment::RemoveAgents {
             agents: crate::base::AgentSet::Only(Vec::new()),
@@ -290,7 +290,7 @@ mod tests {
     }
 
     #[test]
-    fn one_refused_enrollment_does_not_spoil_its_batch() {
+    fn refused_enrollment_does_not_affect_its_batch() {
         let mut script = Script::new();
         let request = |name| EnrollAgent {
             registered_from: Some(ShortText::truncated("10.0.0.5")),
@@ -311,7 +311,7 @@ mod tests {
     }
 
     #[test]
-    fn an_active_agent_never_gives_way() {
+    fn active_agent_is_never_replaced() {
         let mut script = Script::new();
         script.node(1);
         enroll(&mut script, enrollment("web-01"));
@@ -321,7 +321,7 @@ mod tests {
     }
 
     #[test]
-    fn an_agent_that_holds_the_right_key_is_not_replaced() {
+    fn agent_with_the_matching_key_is_not_replaced() {
         let mut script = Script::new();
         enroll(&mut script, enrollment("web-01"));
         script.pass(3_600_000);
@@ -334,7 +334,7 @@ mod tests {
     }
 
     #[test]
-    fn the_peer_of_a_lost_answer_may_enroll_again_at_once() {
+    fn peer_can_enroll_again_after_a_lost_response() {
         let mut script = Script::new();
         let from = |peer: &str| EnrollAgent { registered_from: Some(ShortText::truncated(peer)), ..forced("web-01") };
         enroll(&mut script, from("10.0.0.5"));
@@ -343,7 +343,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_repeated_request_replaces_a_young_agent_that_never_connected() {
+    fn only_a_retry_replaces_a_recent_unconnected_agent() {
         let from_peer = |name: &str| EnrollAgent {
             registered_from: Some(ShortText::truncated("10.0.0.5")),
             address: "10.0.0.5".parse().expect("an address"),
@@ -390,7 +390,7 @@ mod tests {
     }
 
     #[test]
-    fn a_request_does_not_replace_what_was_registered_after_it_was_made() {
+    fn enrollment_does_not_replace_a_later_registration() {
         let mut script = Script::new();
         let arrived_at = |index| EnrollAgent {
             registered_from: Some(ShortText::truncated("10.0.0.5")),
@@ -408,7 +408,7 @@ mod tests {
     }
 
     #[test]
-    fn one_request_can_replace_the_holder_of_the_name_and_that_of_the_address() {
+    fn enrollment_can_replace_by_name_and_by_address_at_once() {
         let mut script = Script::new();
         let at = |name: &str| EnrollAgent { address: "10.0.0.5".parse().expect("an address"), ..forced(name) };
         enroll(&mut script, at("web-01"));
@@ -419,7 +419,7 @@ mod tests {
     }
 
     #[test]
-    fn groups_have_to_exist() {
+    fn enrollment_requires_existing_groups() {
         let mut script = Script::new();
         let web = vec!["web".parse().expect("a group name")];
         let change = EnrollAgent { groups: web.clone(), ..enrollment("web-01") };
@@ -430,7 +430,7 @@ mod tests {
     }
 
     #[test]
-    fn the_test_of_age_can_be_disabled() {
+    fn registration_age_check_can_be_disabled() {
         let mut script = Script::new();
         enroll(&mut script, enrollment("web-01"));
         let mut change = forced("web-01");

@@ -145,7 +145,7 @@ mod tests {
     use crate::base::NotAnEnrollmentTokenId;
 
     #[test]
-    fn an_id_reads_as_it_was_written() {
+    fn token_id_round_trips() {
         let id = EnrollmentTokenId::new([0xfb; 16]);
         assert_eq!(id.to_string(), "-_v7-_v7-_v7-_v7-_v7-w");
         assert_eq!(id.to_string().parse(), Ok(id));

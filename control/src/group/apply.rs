@@ -248,7 +248,7 @@ mod tests {
     }
 
     #[test]
-    fn who_left_its_last_group_is_told_apart_from_who_has_others() {
+    fn outcome_lists_agents_that_left_their_last_group() {
         let mut script = Script::new();
         let [last, other] = [script.enroll(), script.enroll()];
         script.apply(Change::CreateGroup(name("web")));
@@ -280,7 +280,7 @@ mod tests {
     }
 
     #[test]
-    fn the_default_group_exists_in_any_case() {
+    fn default_group_always_exists() {
         let mut script = Script::new();
         for taken in ["default", "DEFAULT"] {
             let outcome = script.apply(Change::CreateGroup(name(taken)));
@@ -289,7 +289,7 @@ mod tests {
     }
 
     #[test]
-    fn an_author_changes_the_members_of_groups_and_agents_that_it_may() {
+    fn membership_change_needs_group_and_agent_permissions() {
         let mut script = Script::initialized();
         let [mine, other] = [script.enroll(), script.enroll()];
         ["web", "db"].into_iter().for_each(|group| _ = script.apply(Change::CreateGroup(name(group))));

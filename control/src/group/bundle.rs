@@ -170,7 +170,7 @@ mod tests {
     }
 
     #[test]
-    fn ar_conf_is_first_and_files_follow_in_the_order_of_a_walk() {
+    fn bundle_has_ar_conf_first_and_files_in_walk_order() {
         let bundle =
             bundle(&[("web", &[("b.txt", "bb"), ("a/z", ""), ("agent.conf", "<agent_config/>"), ("a-b", "x")])]);
         assert!(built(&bundle).starts_with("#web\n!228 ar.conf\nrestart-ossec0 - "), "{}", built(&bundle));
@@ -178,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn of_equal_files_that_of_the_last_group_wins_and_configurations_are_joined() {
+    fn last_group_wins_and_configurations_are_joined() {
         let web: &[(&str, &str)] = &[("agent.conf", "<w/>\n"), ("same", "web"), ("web", "1")];
         let db: &[(&str, &str)] = &[("agent.conf", "<d/>"), ("same", "db")];
         let both = bundle(&[("web", web), ("db", db), ("empty", &[])]);
@@ -194,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn where_one_group_has_a_file_and_another_a_directory_the_later_one_wins() {
+    fn later_group_wins_a_file_and_directory_conflict() {
         let file: &[(&str, &str)] = &[("a", "file"), ("a.txt", "t")];
         let tree: &[(&str, &str)] = &[("a/b", "1"), ("a/c/d", "2")];
         assert_eq!(files(&bundle(&[("one", file), ("two", tree)])), "!1 a/b\n1!1 a/c/d\n2!1 a.txt\nt");
@@ -202,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn the_sum_is_that_of_the_bytes() {
+    fn checksum_covers_the_bundle_bytes() {
         let bundle = bundle(&[("web", &[("agent.conf", "<agent_config/>")])]);
         assert_eq!(bundle.cached_checksum(), None);
         assert_eq!(bundle.checksum(), BundleChecksum::of(&Md5::digest(built(&bundle))));

@@ -166,7 +166,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_leads_out_of_the_directory_and_nothing_is_hidden() {
+    fn path_cannot_escape_the_directory_or_be_hidden() {
         for good in ["agent.conf", "rules/local.txt", "a/b/c", "cis_win2012r2_domainL1_rcl.txt", &"x".repeat(255)] {
             assert!(good.parse::<FilePath>().is_ok(), "{good:?}");
         }
@@ -209,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn names_may_have_blanks_brackets_and_accents() {
+    fn names_may_have_spaces_brackets_and_accents() {
         for text in ["Sysmon Config.xml", "baseline (1).yml", "política.yml", "own rules/[a] 100% #1; R&D's", "規則"]
         {
             assert_eq!((path(text).as_str(), path(text).is_plain()), (text, false));
@@ -225,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn what_muster_makes_is_nobodys_file() {
+    fn generated_file_names_are_reserved() {
         for made in
             ["merged.mg", "merged.mg.tmp", "Merged.MG", "a/merged.mg", "ar.conf", "AR.conf", "ar.conf.", "ar.conf/a"]
         {
@@ -235,7 +235,7 @@ mod tests {
     }
 
     #[test]
-    fn order_is_that_of_a_walk_through_directories() {
+    fn paths_sort_in_directory_walk_order() {
         let mut paths = ["b", "a.txt", "a/z", "a-b", "a/b/c", "a/b.txt"].map(path);
         paths.sort();
         let text: Vec<_> = paths.iter().map(FilePath::as_str).collect();
@@ -243,7 +243,7 @@ mod tests {
     }
 
     #[test]
-    fn directories_of_a_path_are_all_that_lead_to_it() {
+    fn path_lists_all_parent_directories() {
         assert_eq!(path("a/b/c").directories().collect::<Vec<_>>(), [path("a"), path("a/b")]);
         assert!(
             path("a/b").is_below(&path("a")) && !path("ab").is_below(&path("a")) && !path("a").is_below(&path("a"))

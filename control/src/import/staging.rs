@@ -154,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn parts_of_all_imports_are_bounded_together_in_bytes_and_number() {
+    fn staged_parts_are_limited_in_bytes_and_number() {
         let mut staging = Staging::default();
         staging.insert(part(1, 0, Staging::BYTES_LIMIT - 10));
         staging.insert(part(2, 0, 10));

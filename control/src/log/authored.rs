@@ -95,13 +95,13 @@ mod tests {
     }
 
     #[test]
-    fn a_change_has_one_author_at_most_however_often_it_is_told() {
+    fn change_has_at_most_one_author() {
         let once = Change::Tick.with_author(author("wazuh"));
         assert_eq!(Change::Tick.with_author(author("mallory")).with_author(author("wazuh")), once);
     }
 
     #[test]
-    fn what_is_to_be_done_is_found_in_the_bytes_as_it_was_written() {
+    fn bytes_without_author_are_the_original_bytes() {
         let plain = Change::CreateGroup("web".parse().expect("a group name"));
         let bytes = plain.to_bytes();
         assert_eq!(Change::bytes_without_author(&bytes).expect("a change"), bytes);
@@ -120,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn an_author_within_an_author_does_not_decode_however_deep() {
+    fn nested_authors_do_not_decode() {
         let once = Change::Tick.with_author(author("wazuh")).to_bytes();
         assert!(Change::from_bytes(&once).is_ok());
         let inner = Change::Tick.to_bytes();

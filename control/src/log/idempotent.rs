@@ -53,7 +53,7 @@ mod tests {
     use crate::security::Author;
 
     #[test]
-    fn keys_of_users_are_their_own() {
+    fn idempotency_keys_differ_between_users() {
         let key = IdempotencyKey::of("deploy-7");
         let within = |user: u64, run_as: Option<&[u64]>| {
             let roles: Option<Vec<_>> = run_as.map(|roles| roles.iter().copied().map(RoleId::new).collect());
@@ -68,7 +68,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_within_keys_do_not_decode_however_deep() {
+    fn nested_idempotency_keys_do_not_decode() {
         let idempotent = Change::Tick.with_idempotency_key(IdempotencyKey::of("x"), 7);
         let once = idempotent.to_bytes();
         assert_eq!(Change::from_bytes(&once).expect("it decodes"), idempotent);

@@ -97,7 +97,7 @@ mod tests {
     use crate::base::AgentId;
 
     #[test]
-    fn an_answer_from_before_it_told_who_fell_back_keeps_its_meaning() {
+    fn outcome_without_the_fell_back_field_decodes() {
         let before = [0x82, 0x04, 0x81, 0x82, 0x81, 0x07, 0x80];
         let outcome = Outcome::from_bytes(&before).expect("every version decodes it");
         assert_eq!(outcome, Outcome::Agents(PerAgent { done: vec![AgentId::new(7)], ..PerAgent::default() }));

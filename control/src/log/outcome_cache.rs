@@ -189,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn an_old_outcome_is_kept_while_few_came_after_it() {
+    fn old_outcome_stays_while_the_cache_is_small() {
         let mut cache = OutcomeCache::to_retries();
         for number in 0..1000 {
             cache.remember(done(number, Timestamp::from_millis(0)));
@@ -199,7 +199,7 @@ mod tests {
     }
 
     #[test]
-    fn a_young_outcome_is_kept_however_many_came_after_it() {
+    fn recent_outcome_stays_in_a_large_cache() {
         let mut cache = OutcomeCache::to_retries();
         let many = 2 * RETRIES.short_at_least as u64;
         for number in 0..many {
@@ -211,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn long_outcomes_are_bounded_by_what_they_list_and_push_out_no_short_one() {
+    fn large_outcomes_are_limited_and_evict_no_small_ones() {
         let mut cache = OutcomeCache::to_retries();
         cache.remember(done(0, Timestamp::from_millis(0)));
         for number in 1..100 {
@@ -227,7 +227,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_are_kept_for_a_day_and_never_too_many() {
+    fn idempotency_keys_are_limited_in_age_and_number() {
         let mut keys = OutcomeCache::to_keys();
         let day = KEYS.min_lifetime.get();
         keys.remember(done(0, Timestamp::from_millis(0)));
@@ -251,7 +251,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_restored_goes_on_as_what_it_was_taken_from() {
+    fn restored_cache_behaves_like_the_original() {
         let mut live = OutcomeCache::to_retries();
         for number in 0..20 {
             live.remember(issued(number, Timestamp::from_millis(number), if number % 2 == 0 { 1 } else { 30_000 }));
@@ -272,7 +272,7 @@ mod tests {
     }
 
     #[test]
-    fn a_full_cache_takes_from_the_largest_holders() {
+    fn full_cache_evicts_from_the_user_with_most_entries() {
         let (mut keys, at) = (OutcomeCache::to_keys(), Timestamp::from_millis(0));
         let quiet = [done(0, at), issued(1, at, 50_000)].map(|cached| held_by(9, cached));
         quiet.iter().for_each(|cached| keys.remember(cached.clone()));

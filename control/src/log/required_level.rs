@@ -130,7 +130,7 @@ mod tests {
     use crate::testing::Script;
 
     #[test]
-    fn the_level_of_a_cluster_only_grows_and_is_in_its_snapshots() {
+    fn feature_level_only_rises_and_survives_a_snapshot() {
         let mut script = Script::new();
         assert_eq!(script.control.feature_level(), FeatureLevel::FIRST);
         for level in [FeatureLevel::RAISES, FeatureLevel::FIRST] {
@@ -175,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn a_level_that_this_program_does_not_reach_does_not_decode() {
+    fn unsupported_feature_level_does_not_decode() {
         let newest = Change::RaiseLevel(FeatureLevel::NEWEST).to_bytes();
         assert_eq!(Change::from_bytes(&newest).expect("known"), Change::RaiseLevel(FeatureLevel::NEWEST));
         let mut beyond = newest;

@@ -39,7 +39,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_certificate_names_hosts_addresses_and_domains() {
+    fn certificate_matches_hosts_addresses_and_domains() {
         let hosts = ["node-1", "*.example.com", "10.0.0.5", "fd00::5"].map(ShortText::truncated).to_vec();
         let listener = AgentListener { hosts, expires_at: Timestamp::default(), fault: None };
         for address in ["node-1", "NODE-1", "wazuh.example.com", "wazuh.example.com.", "10.0.0.5", "fd00:0::5"] {

@@ -45,7 +45,7 @@ fn script() -> Script {
 }
 
 #[test]
-fn a_leader_that_does_not_know_the_last_report_reports_nothing() {
+fn report_from_an_outdated_revision_has_no_effect() {
     let mut script = script();
     let seen = script.control.notifications().revision();
     for occurrence in [7, 7] {
@@ -61,7 +61,7 @@ fn a_leader_that_does_not_know_the_last_report_reports_nothing() {
 }
 
 #[test]
-fn a_notification_waits_for_each_receiver_until_it_is_sent_or_a_day_old() {
+fn notification_waits_per_receiver_for_at_most_a_day() {
     let mut script = script();
     script.apply(report(LogIndex::default(), condition(2, 7)));
     let id = script.control.notifications().revision();
@@ -148,7 +148,7 @@ fn users_cannot_write_notifications() {
 }
 
 #[test]
-fn a_node_knows_since_when_it_has_its_lease_or_lost_it() {
+fn node_stores_the_time_of_its_last_lease_change() {
     let mut script = script();
     let changed_at = |script: &Script| script.control.node(node(1)).expect("registered").lease_changed_at;
     script.node(1);

@@ -219,7 +219,7 @@ mod tests {
     }
 
     #[test]
-    fn permissions_contain_themselves_and_less_and_not_more() {
+    fn permissions_contain_only_their_subsets() {
         let all = [policy("allow", "agent:read", &["agent:id:*"])];
         let one = [policy("allow", "agent:read", &["agent:id:001"])];
         let group = [policy("allow", "agent:read", &["agent:group:web"])];
@@ -316,7 +316,7 @@ mod tests {
         #![proptest_config(ProptestConfig::with_cases(2_000))]
         /// Compares the result with a search through all resources that these policies distinguish.
         #[test]
-        fn permissions_contain_others_if_no_resource_is_allowed_to_the_others_only(
+        fn containment_matches_a_check_of_every_resource(
             black in any::<bool>(), ours in any_policies(), theirs in any_policies(),
         ) {
             let mode = if black { Mode::Black } else { Mode::White };

@@ -164,7 +164,7 @@ mod tests {
     }
 
     #[test]
-    fn the_last_that_is_said_of_a_resource_counts_and_what_is_said_of_all_stands_alone() {
+    fn last_policy_wins_and_a_wildcard_replaces_earlier_ones() {
         let texts = |texts: &[&str]| texts.iter().map(|text| (*text).to_owned()).collect();
         let before = texts(&["agent:id:001", "agent:group:web", "agent:idx:1", "node:id:one"]);
         let permissions =
@@ -181,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn all_resources_are_spoken_of() {
+    fn permission_summary_lists_all_resources() {
         let name = |number: u32| format!("agent:id:{number:0>900}");
         let resources = (0..20).map(|policy| ("allow", (0..1_024).map(|n| name(policy * 1_024 + n)).collect()));
         let permissions = permissions(&resources.collect::<Vec<_>>());

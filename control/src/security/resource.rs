@@ -177,7 +177,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_no_operation_knows_means_nothing() {
+    fn unknown_resource_pattern_is_ignored() {
         for text in ["", "*", "*:*", "agent", "agent:id", "decoder:id:*", "AGENT:id:001", "agent:name:web"] {
             assert_eq!(Pattern::parse(text), None, "{text}");
         }

@@ -182,7 +182,7 @@ mod tests {
     }
 
     #[test]
-    fn all_but_the_members_of_a_group() {
+    fn scope_can_exclude_the_members_of_a_group() {
         let scope = scope(false, &[policy("allow", &["agent:id:*"]), policy("deny", &["agent:group:web"])]);
         assert!(allows(&scope, 1, &["db"]) && allows(&scope, 999, &[]) && allows(&scope, 0, &[]));
         assert!(!allows(&scope, 1, &["db", "web"]));
@@ -190,7 +190,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_said_of_all_overrules_what_was_said_before() {
+    fn wildcard_overrides_earlier_policies() {
         let scope =
             scope(true, &[policy("allow", &["agent:id:001", "agent:group:web"]), policy("deny", &["agent:id:*"])]);
         assert!(!allows(&scope, 1, &["web"]));
@@ -198,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn the_last_word_on_a_thing_counts_whatever_names_it() {
+    fn last_matching_policy_decides() {
         let policies = [policy("allow", &["agent:id:001"]), policy("deny", &["agent:group:web"])];
         assert!(!allows(&scope(false, &policies), 1, &["web"]));
         let policies = [policies[1].clone(), policies[0].clone()];
@@ -206,25 +206,25 @@ mod tests {
     }
 
     #[test]
-    fn where_nothing_is_said_the_mode_decides() {
+    fn mode_decides_if_no_policy_matches() {
         assert!(!allows(&scope(false, &[]), 1, &[]) && scope(false, &[]).has_no_agent());
         assert!(allows(&scope(true, &[]), 1, &[]) && scope(true, &[]).has_all_agents());
     }
 
     #[test]
-    fn an_effect_that_is_no_word_denies() {
+    fn unknown_effect_denies() {
         assert!(!allows(&scope(true, &[policy("maybe", &["agent:id:001"])]), 1, &[]));
     }
 
     #[test]
-    fn two_parts_mean_what_both_mean() {
+    fn combined_resource_is_the_intersection() {
         let scope = scope(false, &[policy("allow", &["agent:id:001&agent:group:web", "agent:id:002&node:id:one"])]);
         assert!(allows(&scope, 1, &["web"]));
         assert!(!allows(&scope, 1, &["db"]) && !allows(&scope, 2, &["web"]));
     }
 
     #[test]
-    fn nothing_in_particular_is_no_thing_of_any_kind() {
+    fn resourceless_permission_is_separate_from_resources() {
         let nothing = scope(false, &[policy("allow", &["*:*:*"])]);
         assert!(nothing.allows(Resource::Nothing) && !allows(&nothing, 1, &["web"]));
         let agents = scope(false, &[policy("allow", &["agent:id:*", "agent:group:*"])]);
@@ -233,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn files_of_one_kind_are_none_of_another_and_one_denied_is_not_all() {
+    fn file_permissions_are_separate_per_kind_and_name() {
         let may = |scope: &Scope, name| scope.allows(Resource::File(FileKind::Rules, name));
         let all = scope(false, &[policy("allow", &["rule:file:*"])]);
         assert!(may(&all, "a.xml") && all.has_all_files(FileKind::Rules));
@@ -266,7 +266,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_scope_decides_like_sets_that_policies_add_to_and_take_from(
+        fn scope_matches_a_set_based_model(
             base in any::<bool>(),
             decision in proptest::collection::vec(
                 (any::<bool>(), proptest::collection::vec(0..9_usize, 1..4)),

@@ -19,7 +19,7 @@ fn restored(control: &Control) -> Control {
 }
 
 #[test]
-fn a_restored_state_goes_on_like_the_one_it_was_taken_from() {
+fn restored_state_behaves_like_the_original() {
     let mut script = Script::new();
     script.node(1);
     script.connected(1);
@@ -41,7 +41,7 @@ fn a_restored_state_goes_on_like_the_one_it_was_taken_from() {
 }
 
 #[test]
-fn a_snapshot_from_before_there_were_roles_makes_its_users_administrators() {
+fn snapshot_without_roles_makes_users_administrators() {
     let script = Script::initialized();
     let mut restore = Restore::new();
     let mut users = 0;
@@ -68,7 +68,7 @@ fn a_snapshot_from_before_there_were_roles_makes_its_users_administrators() {
 }
 
 #[test]
-fn records_of_before_the_security_hardening_are_read_and_written_as_they_were() {
+fn records_before_security_hardening_round_trip() {
     let previous = RemovedNode { id: crate::testing::node(9), disk: Some([7; 16]) };
     let bytes = [&[0x82, 0x11, 0x81, 0x82, 0x09, 0x50][..], &[7; 16]].concat();
     assert_eq!(Record::RemovedNode(previous).to_bytes(), bytes);

@@ -455,7 +455,7 @@ fn a_change_of_an_unknown_kind_does_not_decode() {
 }
 
 #[test]
-fn a_field_added_by_a_later_version_is_passed_over() {
+fn field_of_a_later_version_is_ignored() {
     let mut release =
         Change::ReleaseLease(ReleaseLease { node: NodeId::new(2), generation: Generation::new(5) }).to_bytes();
     let fields = release.iter().rposition(|byte| *byte == 0x82).expect("a record with two fields");

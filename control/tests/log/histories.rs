@@ -613,7 +613,7 @@ proptest! {
 
     /// A copy of the state does not change while a reader has it.
     #[test]
-    fn a_version_that_is_read_stays_as_it_is(steps in proptest::collection::vec(step(), 2..80)) {
+    fn state_view_is_immutable(steps in proptest::collection::vec(step(), 2..80)) {
         let mut log = Log::new();
         log.renew(1);
         let (first, rest) = steps.split_at(steps.len() / 2);

@@ -211,7 +211,7 @@ fn each_order(world: &World, may_be_next: &impl Fn(&World, Message) -> bool) -> 
 
 /// The agent moves from node 1 to 2, back to 1, then to 3. Only updates are late.
 #[test]
-fn no_late_statement_wins_in_any_order() {
+fn late_update_never_wins_in_any_order() {
     let is_in_order = |world: &World, message| match message {
         Message::Open(connection) => world.connections[..connection].iter().all(|previous| previous.epoch.is_some()),
         Message::Heard(_) | Message::Closed(..) => true,
@@ -222,7 +222,7 @@ fn no_late_statement_wins_in_any_order() {
 
 /// The agent moves from node 1 to 2 and back to 1. Openings are late too, including those after a reconnect.
 #[test]
-fn an_opening_that_is_late_is_set_right_by_the_return_of_the_agent_in_any_order() {
+fn reconnect_corrects_a_late_session_in_any_order() {
     let orders = each_order(&World::new(&[1, 2, 1], 3), &|_, _| true);
     assert!(orders > 100_000, "only {orders} orders were tested");
 }
@@ -230,7 +230,7 @@ fn an_opening_that_is_late_is_set_right_by_the_return_of_the_agent_in_any_order(
 /// The agent moves from node 1 to 2 and back to 1. The log knows from the message numbers which startup is the newest,
 /// so the agent never has to reconnect.
 #[test]
-fn an_opening_that_is_late_takes_nothing_over_in_any_order() {
+fn late_session_replaces_no_newer_one_in_any_order() {
     let world = World::numbered(&[1, 2, 1]);
     let is_in_place = |world: &World, _| {
         assert_eq!(world.connections.len(), 3, "the agent had to reconnect: {:?}", world.arrived);

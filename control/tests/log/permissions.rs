@@ -119,7 +119,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 48, ..ProptestConfig::default() })]
 
     #[test]
-    fn no_history_lets_an_author_without_rights_change_anything(
+    fn author_without_permissions_changes_nothing(
         steps in proptest::collection::vec((step(), security_change(), any::<bool>()), 1..60),
     ) {
         let mut log = Log::new();

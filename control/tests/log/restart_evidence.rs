@@ -417,7 +417,7 @@ proptest! {
 
     /// `World` checks both properties during the test.
     #[test]
-    fn a_restart_is_confirmed_only_once_it_was_carried_out_and_none_is_carried_out_twice(
+    fn confirmed_restart_was_executed_and_none_runs_twice(
         steps in proptest::collection::vec(step(), 1..200),
         level in prop_oneof![Just(FeatureLevel::FIRST), Just(FeatureLevel::NEWEST)],
     ) {
@@ -429,7 +429,7 @@ proptest! {
 }
 
 #[test]
-fn the_model_of_an_agent_does_all_that_a_real_one_does() {
+fn agent_model_covers_all_real_behaviours() {
     use proptest::strategy::ValueTree as _;
     let mut runner = proptest::test_runner::TestRunner::deterministic();
     let steps = proptest::collection::vec(step(), 60_000).new_tree(&mut runner).expect("steps").current();

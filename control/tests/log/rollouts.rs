@@ -228,7 +228,7 @@ proptest! {
     /// Checks the invariants of `rollout_invariants` after each entry. A replica that starts from a snapshot at any
     /// time reaches the same state with the same entries.
     #[test]
-    fn rollouts_keep_to_their_plans_whoever_goes_on_with_them(
+    fn rollout_invariants_hold_on_every_replica(
         steps in proptest::collection::vec(step(), 1..200),
         cuts in proptest::collection::vec(0..200_usize, 3),
     ) {
@@ -261,7 +261,7 @@ proptest! {
 }
 
 #[test]
-fn the_histories_reach_all_that_can_become_of_a_rollout() {
+fn generated_histories_reach_all_rollout_results() {
     use proptest::strategy::ValueTree as _;
     let mut runner = proptest::test_runner::TestRunner::deterministic();
     let (mut sum, mut shared) = (Ends::default(), 0);

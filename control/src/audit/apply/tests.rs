@@ -127,7 +127,7 @@ fn only_a_change_without_an_effect_needs_no_entry() {
 }
 
 #[test]
-fn a_full_share_loses_its_own_records_visibly() {
+fn full_audit_share_reports_its_displaced_records() {
     let mut script = cluster();
     script.apply_by("wazuh", keep(90, 8));
     flood(&mut script, "script", AuditKind::Read, 3);
@@ -266,7 +266,7 @@ fn the_chain_continues_after_snapshot_and_restore() {
 
 /// Never change this text: stored records and the tools of auditors depend on it.
 #[test]
-fn the_hashed_form_is_the_documented_one() {
+fn hashed_json_matches_the_documentation() {
     let mut script = cluster();
     let origin = RequestOrigin { address: Some(ShortText::truncated("192.0.2.7")), query: None };
     script.apply(create("web").with_origin(script.author("wazuh"), Some(origin)));

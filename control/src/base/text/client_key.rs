@@ -117,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn any_key_comes_back_as_it_was_written() {
+    fn any_client_key_round_trips() {
         let digits = "0123456789abcdef".repeat(4);
         let nearly = [digits.to_uppercase(), digits[1..].to_owned(), digits.replace('f', "g"), digits.clone() + "0"];
         for text in ["ab", "A.b_c-9", &"x".repeat(128), &digits].into_iter().chain(nearly.iter().map(String::as_str)) {

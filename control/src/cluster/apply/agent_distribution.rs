@@ -76,7 +76,7 @@ mod tests {
     }
 
     #[test]
-    fn agents_that_lost_their_node_are_expected_back_for_some_minutes() {
+    fn agents_of_a_lost_node_count_as_returning_for_minutes() {
         for mut script in scripts() {
             [1, 2].into_iter().for_each(|number| script.node(number));
             let agents = [(); 3].map(|()| script.connected(1).0);
@@ -111,7 +111,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_gives_away_what_it_has_above_its_share() {
+    fn surplus_is_the_number_of_agents_above_the_share() {
         for (own, agents, nodes, expected) in [
             (60, 60, 3, 40),
             (20, 60, 3, 0),

@@ -88,7 +88,7 @@ mod tests {
     }
 
     #[test]
-    fn another_cluster_begins_with_the_agents_and_users_and_without_nodes_sessions_and_tokens() {
+    fn seed_state_has_no_nodes_sessions_or_tokens() {
         let mut script = Script::initialized();
         script.node(1);
         let (agent, epoch) = script.connected(1);
@@ -122,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn a_state_that_leaves_its_cluster_has_no_signing_key_and_the_next_cluster_gets_its_own() {
+    fn exported_state_has_no_signing_key() {
         let mut script = Script::initialized();
         let replace =
             ReplaceSigningKey { signing_key: SigningKey { pkcs8: vec![7] }, cause: ReplacementCause::Request };
@@ -138,7 +138,7 @@ mod tests {
     }
 
     #[test]
-    fn what_the_former_cluster_was_to_send_is_not_sent_by_the_new_one() {
+    fn new_cluster_sends_no_deliveries_of_the_old_one() {
         let mut script = Script::initialized();
         script.node(1);
         let (agent, _) = script.connected(1);

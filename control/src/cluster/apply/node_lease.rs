@@ -157,7 +157,7 @@ mod tests {
     use crate::testing::{Script, node};
 
     #[test]
-    fn a_lapsed_lease_ends_all_sessions_of_the_node_in_one_entry() {
+    fn expired_lease_ends_all_sessions_of_the_node_at_once() {
         let mut script = Script::new();
         script.node(1);
         script.node(2);
@@ -181,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn a_statement_of_an_older_generation_is_refused() {
+    fn update_of_an_older_generation_is_refused() {
         let mut script = Script::new();
         script.node(1);
         let old = script.renewal(1);
@@ -202,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn a_removed_node_exposes_the_signing_key_once_all_nodes_can_replace_it() {
+    fn node_removal_marks_the_signing_key_as_exposed() {
         let mut script = Script::initialized();
         let previous = |number: u8| RemovedNode { id: node(u64::from(number)), disk: Some([number; 16]) };
         script.control.retire_nodes(script.control.index().next(), [previous(8)]);
@@ -239,7 +239,7 @@ mod tests {
     }
 
     #[test]
-    fn a_removed_node_holds_nothing_and_does_not_come_back() {
+    fn removed_node_loses_its_sessions_and_cannot_return() {
         let mut script = Script::new();
         script.node(1);
         script.node(2);
@@ -258,7 +258,7 @@ mod tests {
     }
 
     #[test]
-    fn a_drained_node_keeps_its_sessions_and_opens_none_until_it_is_told_to() {
+    fn draining_node_keeps_its_sessions_and_opens_none() {
         let mut script = Script::initialized();
         script.node(1);
         script.node(2);
@@ -294,7 +294,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_node_runs_on_is_told_once_and_again_when_it_is_another() {
+    fn node_system_is_stored_and_updated_on_change() {
         let mut script = Script::new();
         let mut renew = |uname: Option<&str>| {
             let Change::RenewLease(renewal) = script.renewal(1) else { panic!("a renewal") };

@@ -6,7 +6,7 @@ use crate::log::Change;
 use crate::testing::Script;
 
 #[test]
-fn each_agent_of_a_list_is_accepted_or_refused_alone() {
+fn each_listed_agent_is_accepted_or_refused_separately() {
     let mut script = Script::new();
     script.node(1);
     let (active, _) = script.connected(1);
@@ -28,7 +28,7 @@ fn each_agent_of_a_list_is_accepted_or_refused_alone() {
 }
 
 #[test]
-fn an_active_agent_that_never_told_a_version_is_commanded_like_any_other() {
+fn active_agent_without_a_known_version_gets_commands() {
     let mut script = Script::new();
     script.node(1);
     let (silent, _) = script.connected(1);
@@ -39,7 +39,7 @@ fn an_active_agent_that_never_told_a_version_is_commanded_like_any_other() {
 }
 
 #[test]
-fn an_agent_that_does_not_know_the_reconnect_command_is_refused_and_restarted_like_any_other() {
+fn old_agent_is_refused_a_reconnect_but_not_a_restart() {
     let mut script = Script::new();
     script.node(1);
     let (old, _) = script.connected_with(1, "Wazuh v4.2.7");
@@ -59,7 +59,7 @@ fn an_agent_that_does_not_know_the_reconnect_command_is_refused_and_restarted_li
 }
 
 #[test]
-fn a_node_is_commanded_through_the_agents_it_owns() {
+fn node_selector_selects_the_agents_that_the_node_owns() {
     let mut script = Script::new();
     script.node(1);
     script.node(2);
@@ -74,7 +74,7 @@ fn a_node_is_commanded_through_the_agents_it_owns() {
 }
 
 #[test]
-fn a_group_or_node_that_is_named_a_hundred_thousand_times_costs_no_more_than_once() {
+fn repeated_group_or_node_in_a_selector_is_resolved_once() {
     let mut script = Script::new();
     script.node(1);
     let agents = [(); 3].map(|()| script.connected(1).0);
@@ -112,7 +112,7 @@ fn issued(script: &mut Script, selector: Selector) -> Issued {
 }
 
 #[test]
-fn agents_that_the_author_may_not_command_are_refused_alone_and_left_out_where_nobody_named_them() {
+fn denied_agents_are_refused_if_listed_and_else_skipped() {
     let mut script = Script::initialized();
     let [mine, other] = [script.enroll(), script.enroll()];
     let unknown = AgentId::new(99);
@@ -129,7 +129,7 @@ fn agents_that_the_author_may_not_command_are_refused_alone_and_left_out_where_n
 }
 
 #[test]
-fn groups_and_nodes_have_to_be_readable_and_their_agents_are_judged_one_by_one() {
+fn selected_groups_and_nodes_must_be_readable() {
     let mut script = Script::initialized();
     let agents = [(); 3].map(|()| script.enroll());
     let web: GroupName = "web".parse().expect("a group name");
@@ -160,7 +160,7 @@ fn groups_and_nodes_have_to_be_readable_and_their_agents_are_judged_one_by_one()
 }
 
 #[test]
-fn what_is_open_is_never_forgotten() {
+fn open_commands_are_never_evicted() {
     let mut script = Script::new();
     script.node(1);
     script.connected(1);
@@ -175,7 +175,7 @@ fn what_is_open_is_never_forgotten() {
 }
 
 #[test]
-fn an_active_response_for_all_tells_which_agents_it_does_not_reach() {
+fn active_response_for_all_lists_unreachable_agents() {
     let mut script = Script::new();
     script.node(1);
     let (old, _) = script.connected_with(1, "Wazuh v3.13.6");
@@ -192,7 +192,7 @@ fn an_active_response_for_all_tells_which_agents_it_does_not_reach() {
 }
 
 #[test]
-fn an_active_response_that_no_agent_knows_reaches_none_and_is_not_kept() {
+fn unknown_active_response_is_neither_sent_nor_stored() {
     let mut script = Script::new();
     script.node(1);
     let (agent, _) = script.connected_with(1, "Wazuh v4.14.7");
@@ -204,7 +204,7 @@ fn an_active_response_that_no_agent_knows_reaches_none_and_is_not_kept() {
 }
 
 #[test]
-fn an_order_and_what_it_says_go_together() {
+fn command_kind_and_payload_must_match() {
     let mut script = Script::new();
     script.node(1);
     script.connected(1);
@@ -223,7 +223,7 @@ fn patient(script: &Script, issuer: &str) -> RollOut {
 }
 
 #[test]
-fn commands_with_a_plan_are_bounded_for_each_issuer_and_in_all_as_is_foretold() {
+fn rollouts_are_limited_per_issuer_and_in_total() {
     let mut script = Script::new();
     script.enroll();
     let preview_targets = |script: &Script, issuer: &str| {
@@ -263,7 +263,7 @@ fn commands_with_a_plan_are_bounded_for_each_issuer_and_in_all_as_is_foretold() 
 }
 
 #[test]
-fn deliveries_that_would_be_too_many_are_foretold_and_cost_nobody_else_a_command() {
+fn delivery_limit_refuses_a_command_and_evicts_no_other() {
     let mut script = Script::new();
     script.enroll();
     let finished =

@@ -94,7 +94,7 @@ fn oldest_packages_name_the_distribution() {
 }
 
 #[test]
-fn earlier_releases_have_one_package_for_linux_or_none_for_macos() {
+fn old_releases_have_one_linux_package_and_none_for_macos() {
     for (version, platform, path) in [
         ("v4.2.4", "debian", Some("linux/x86_64/wazuh_agent_v4.2.4_linux_x86_64.wpk")),
         ("v4.8.2", "rhel", Some("linux/x86_64/wazuh_agent_v4.8.2_linux_x86_64.wpk")),
@@ -109,7 +109,7 @@ fn earlier_releases_have_one_package_for_linux_or_none_for_macos() {
 }
 
 #[test]
-fn macos_is_upgraded_from_the_level_on_that_all_nodes_know_it() {
+fn macos_upgrade_requires_its_feature_level() {
     let refusal = |version: &str, level| {
         let os = Shared::new(system("darwin", "arm64"));
         let report = AgentInfo { version: Some(ShortText::truncated(version)), os, ..AgentInfo::default() };
@@ -132,7 +132,7 @@ fn an_agent_of_wazuh_5_does_not_go_back_to_4() {
 }
 
 #[test]
-fn who_is_not_older_gets_a_release_only_if_forced() {
+fn same_or_newer_agent_is_upgraded_only_if_forced() {
     let refusal = |version: Option<&str>, platform: &str, force| {
         let os = Shared::new(system(platform, "x86_64"));
         let report = AgentInfo { version: version.map(ShortText::truncated), os, ..AgentInfo::default() };

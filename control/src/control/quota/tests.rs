@@ -62,7 +62,7 @@ fn a_user_of_one_group_cannot_fill_the_file_quota() {
 }
 
 #[test]
-fn a_user_of_some_groups_leaves_room_for_others() {
+fn user_of_several_groups_leaves_file_quota_for_others() {
     let mut script = script();
     let own = ["a", "b", "c", "d", "e"];
     configure_only(&mut script, &own);
@@ -106,7 +106,7 @@ fn groups_are_limited_for_each_user_and_for_all() {
 }
 
 #[test]
-fn staged_parts_of_one_user_leave_room_for_others() {
+fn staged_parts_are_limited_per_user() {
     let mut script = script();
     script.user_with("ops", &[("allow", &["agent:import", "group:update_config"], &["*:*:*", "group:id:*"])]);
     let part = Shared::new(ImportPart::File(file("default", "large", 10 * MIB)));
@@ -170,7 +170,7 @@ fn enrollment_tokens_of_one_user_are_limited() {
 }
 
 #[test]
-fn keys_of_one_user_displace_none_of_others() {
+fn idempotency_keys_of_one_user_evict_none_of_others() {
     let mut script = script();
     script.user_with("busy", &[("allow", &["agent:import"], &["*:*:*"])]);
     let keyed = |change: Change, key: &str| change.with_idempotency_key(IdempotencyKey::of(key), 7);

@@ -80,7 +80,7 @@ mod tests {
     }
 
     #[test]
-    fn a_status_means_what_clients_saw_at_the_level() {
+    fn status_filter_follows_the_feature_level() {
         for (level, is_pending) in [
             (FeatureLevel::SECURITY_HARDENING, false),
             (FeatureLevel::WAZUH_COMPATIBILITY, true),
@@ -97,7 +97,7 @@ mod tests {
     }
 
     #[test]
-    fn conditions_are_judged_when_the_change_is_applied() {
+    fn removal_conditions_are_checked_at_apply_time() {
         let mut script = Script::new();
         script.node(1);
         let (active, _) = script.connected(1);
@@ -110,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn an_author_removes_the_agents_it_may_and_of_no_list_a_part_of_all_is_meant() {
+    fn removal_affects_only_permitted_agents() {
         let mut script = Script::initialized();
         let [mine, other] = [script.enroll(), script.enroll()];
         script.user_with("ops", &[("allow", &["agent:delete"], &["agent:id:001"])]);
@@ -128,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn removal_ends_the_session_and_tells_its_owner() {
+    fn removal_ends_the_session_and_notifies_the_owner() {
         let mut script = Script::new();
         script.node(1);
         let (agent, epoch) = script.connected(1);

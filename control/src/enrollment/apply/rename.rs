@@ -53,7 +53,7 @@ mod tests {
     }
 
     #[test]
-    fn a_renamed_agent_is_known_by_its_new_name_and_keeps_the_one_in_its_key_file() {
+    fn renamed_agent_keeps_the_name_in_its_key_file() {
         let mut script = Script::new();
         let agent = script.enroll();
         let known = |script: &Script, name: &str| {
@@ -86,7 +86,7 @@ mod tests {
     }
 
     #[test]
-    fn an_author_needs_the_permissions_to_remove_the_agent_and_to_register_it() {
+    fn rename_requires_delete_and_create_permissions() {
         let mut script = Script::initialized();
         script.enroll();
         script.enroll();

@@ -154,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn only_who_may_register_agents_changes_tokens() {
+    fn token_changes_require_the_agent_create_permission() {
         let mut script = script();
         script.user_with("reader", &[("allow", &["agent:read"], &["agent:id:*"])]);
         let denied = Outcome::Refused(Refusal::Denied(Action::AgentCreate));

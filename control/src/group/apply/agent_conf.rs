@@ -90,7 +90,7 @@ mod tests {
     }
 
     #[test]
-    fn each_group_has_an_agent_conf_once_all_nodes_know_of_it() {
+    fn each_group_has_an_agent_conf_from_its_feature_level() {
         let mut script = Script::new();
         ["web", "db", "full"].into_iter().for_each(|group| _ = script.apply(Change::CreateGroup(name(group))));
         script.apply(put("db", "agent.conf", "<agent_config/>", false));
@@ -120,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn agents_get_a_bundle_with_a_configuration_whatever_their_groups_are() {
+    fn every_bundle_contains_an_agent_conf() {
         let mut script = raised();
         script.node(1);
         let (agent, _) = script.connected(1);
@@ -152,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn files_of_the_cluster_take_no_space_from_others() {
+    fn generated_files_do_not_count_for_the_size_limit() {
         let mut script = raised();
         let large = "x".repeat(GroupFiles::FILE_BYTES_LIMIT);
         let sizes = [10, 10, 10, 10, 10, 10, 4].map(|mebibytes| mebibytes << 20);

@@ -185,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_is_there_until_it_is_removed_or_its_group_is() {
+    fn file_exists_until_it_or_its_group_is_removed() {
         let mut script = Script::new();
         script.apply(Change::CreateGroup(name("web")));
         add_file(&mut script, "web", "agent.conf", "<agent_config/>");
@@ -206,7 +206,7 @@ mod tests {
     }
 
     #[test]
-    fn files_are_bounded_each_and_together() {
+    fn file_sizes_are_limited_singly_and_in_total() {
         let mut script = Script::new();
         let large = vec![b'x'; GroupFiles::FILE_BYTES_LIMIT];
         for number in 0..6 {
@@ -224,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn files_that_do_not_get_to_agents_as_they_are_are_refused() {
+    fn binary_files_and_conflicting_paths_are_refused() {
         let mut script = Script::new();
         assert_eq!(refused(&mut script, put("default", "a", b"x\0y")), Refusal::FileBinary);
         assert_eq!(refused(&mut script, put("nowhere", "a", b"x")), Refusal::UnknownGroup);
@@ -237,7 +237,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_that_is_to_be_kept_is_not_replaced_by_another_one() {
+    fn put_with_keep_does_not_replace_a_file() {
         let mut script = Script::new();
         let keep = |content: &[u8]| PutGroupFile { keep: true, ..put("default", "a", content) };
         for _ in 0..2 {
@@ -271,7 +271,7 @@ mod tests {
     }
 
     #[test]
-    fn an_agent_is_synced_while_it_reports_the_sum_of_its_groups() {
+    fn agent_is_synced_while_it_reports_the_bundle_checksum() {
         let mut script = Script::new();
         script.node(1);
         let (agent, epoch) = script.connected(1);
@@ -298,7 +298,7 @@ mod tests {
     }
 
     #[test]
-    fn a_sum_is_computed_once_for_a_list_of_groups_and_only_when_somebody_asks() {
+    fn checksum_is_computed_lazily_once_per_group_list() {
         let mut script = Script::new();
         script.node(1);
         let (agent, _) = script.connected(1);

@@ -188,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn agents_get_back_the_groups_that_they_had_in_the_same_order() {
+    fn undo_restores_groups_in_their_order() {
         let mut script = raised();
         let [one, two] = [script.enroll(), script.enroll()];
         change(&mut script, assign(&[one], "web", false));
@@ -208,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn an_author_undoes_only_what_it_may_change() {
+    fn undo_requires_the_permissions_of_the_change() {
         let mut script = raised();
         let [mine, other] = [script.enroll(), script.enroll()];
         let file = change(&mut script, put("<agent_config/>"));
@@ -228,7 +228,7 @@ mod tests {
     }
 
     #[test]
-    fn before_all_nodes_know_of_it_nothing_is_stored() {
+    fn no_undo_data_is_stored_below_its_feature_level() {
         let mut script = Script::new();
         let agent = script.enroll();
         ["web", "db"].into_iter().for_each(|group| _ = script.apply(Change::CreateGroup(name(group))));
@@ -239,7 +239,7 @@ mod tests {
     }
 
     #[test]
-    fn former_contents_take_a_limited_space() {
+    fn previous_file_contents_have_a_size_limit() {
         let mut script = raised();
         let write = |script: &mut Script, path: &str, size: usize| {
             let (group, path) = (name("web"), path.parse().expect("a path"));

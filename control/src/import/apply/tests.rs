@@ -68,7 +68,7 @@ fn agents_keep_their_ids_keys_and_groups_in_order() {
 }
 
 #[test]
-fn an_agent_that_was_connected_is_disconnected_until_it_shows_up() {
+fn imported_agent_is_disconnected_until_it_connects() {
     let mut script = Script::new();
     script.node(1);
     let now = script.control.clock();
@@ -97,7 +97,7 @@ fn an_agent_that_was_connected_is_disconnected_until_it_shows_up() {
 }
 
 #[test]
-fn the_node_that_had_an_agent_last_is_taken_over_if_there_is_one_of_its_name() {
+fn import_maps_the_last_node_of_an_agent_by_name() {
     let mut script = Script::new();
     script.node(1);
     script.node(2);
@@ -115,7 +115,7 @@ fn the_node_that_had_an_agent_last_is_taken_over_if_there_is_one_of_its_name() {
 }
 
 #[test]
-fn a_second_run_changes_nothing() {
+fn repeated_import_changes_nothing() {
     let mut script = Script::new();
     let groups = vec!["web".parse().expect("a group name")];
     let batch = ImportAgents {
@@ -198,7 +198,7 @@ fn an_agent_that_enrolls_meanwhile_gets_no_id_of_the_import() {
 }
 
 #[test]
-fn ids_of_removed_agents_are_never_given_again() {
+fn ids_of_removed_agents_are_never_reused() {
     let mut script = Script::new();
     let removed = [3, 8].map(AgentId::new).to_vec();
     assert_eq!(import(&mut script, ImportAgents { removed, ..batch(vec![agent(5, "web-05")]) }), done(&[5]));
@@ -213,7 +213,7 @@ fn ids_of_removed_agents_are_never_given_again() {
 }
 
 #[test]
-fn ids_kept_for_an_import_survive_a_snapshot() {
+fn ids_reserved_for_an_import_survive_a_snapshot() {
     let mut script = Script::new();
     let through = AgentId::new(10);
     import(&mut script, ImportAgents { through, ..batch(vec![agent(4, "web-04")]) });

@@ -63,7 +63,7 @@ fn records(script: &Script) -> Vec<(String, String, Option<Refusal>)> {
 }
 
 #[test]
-fn agents_are_removed_when_their_time_is_over_and_connected_ones_never_are() {
+fn retention_removes_expired_agents_but_no_connected_ones() {
     let mut script = lasting();
     script.connected(1);
     let (gone, epoch) = script.connected(1);
@@ -105,7 +105,7 @@ fn an_agent_that_installs_a_package_keeps_its_registration() {
 }
 
 #[test]
-fn agents_of_a_lost_node_are_not_removed_because_they_are_registered_for_long() {
+fn retention_spares_old_agents_of_a_lost_node() {
     let mut script = lasting();
     script.apply(Change::RaiseLevel(FeatureLevel::FLEET_MAINTENANCE));
     let (agent, _) = script.connected(1);
@@ -122,7 +122,7 @@ fn agents_of_a_lost_node_are_not_removed_because_they_are_registered_for_long() 
 }
 
 #[test]
-fn the_policies_of_groups_come_first_and_the_longest_time_counts() {
+fn group_policies_take_precedence_and_the_longest_wins() {
     let mut script = lasting();
     let groups = ["web", "db", "spare"].map(|name| name.parse::<GroupName>().expect("a group name"));
     groups.iter().for_each(|group| _ = script.apply(Change::CreateGroup(group.clone())));
@@ -145,7 +145,7 @@ fn the_policies_of_groups_come_first_and_the_longest_time_counts() {
 }
 
 #[test]
-fn a_policy_that_would_remove_too_many_pauses_until_it_is_confirmed() {
+fn mass_removal_pauses_retention_until_confirmed() {
     let mut script = lasting();
     enroll(&mut script, 0, 21);
     (0..100).for_each(|_| _ = script.connected(1));
@@ -165,7 +165,7 @@ fn a_policy_that_would_remove_too_many_pauses_until_it_is_confirmed() {
 }
 
 #[test]
-fn after_a_long_outage_or_a_jump_of_the_clock_the_policies_pause_even_for_one_agent() {
+fn long_outage_or_clock_jump_pauses_retention() {
     let mut script = lasting();
     script.apply(Change::CreateGroup("web".parse().expect("a group name")));
     script.enroll();
@@ -182,7 +182,7 @@ fn after_a_long_outage_or_a_jump_of_the_clock_the_policies_pause_even_for_one_ag
 }
 
 #[test]
-fn after_a_short_outage_agents_have_time_to_connect_before_they_are_removed() {
+fn short_outage_delays_removals() {
     let mut script = Script::initialized();
     script.node(1);
     let agents = [(); 2].map(|()| script.connected(1));
@@ -200,7 +200,7 @@ fn after_a_short_outage_agents_have_time_to_connect_before_they_are_removed() {
 }
 
 #[test]
-fn agents_have_the_same_time_if_no_check_was_due_during_the_outage() {
+fn outage_without_a_due_check_also_delays_removals() {
     let mut script = Script::initialized();
     script.apply(Change::RaiseLevel(FeatureLevel::FLEET_MAINTENANCE));
     script.node(1);
@@ -219,7 +219,7 @@ fn agents_have_the_same_time_if_no_check_was_due_during_the_outage() {
 }
 
 #[test]
-fn the_limit_is_one_for_a_whole_day_and_a_confirmation_is_for_the_agents_of_its_time() {
+fn removal_limit_is_daily_and_confirmation_is_one_time() {
     let mut script = lasting();
     enroll(&mut script, 0, 15);
     script.pass(2 * HOUR);
@@ -334,7 +334,7 @@ fn a_policy_protects_no_agent_that_no_other_policy_would_remove() {
 }
 
 #[test]
-fn only_an_author_who_may_remove_all_agents_changes_policies() {
+fn policy_change_requires_permission_to_remove_all_agents() {
     let mut script = lasting();
     script.user_with("ops", &[("allow", &["agent:delete"], &["agent:group:default"])]);
     let change = || Change::Retention(RetentionChange::Set(policy(Some("default"), Some(30), None)));

@@ -138,7 +138,7 @@ mod tests {
     }
 
     #[test]
-    fn what_an_admitted_author_asks_for_is_done_as_if_without_author() {
+    fn authorized_change_has_the_same_effect_as_a_plain_one() {
         let mut script = Script::initialized();
         let wazuh = script.author("wazuh");
         assert_eq!(script.apply(create("web").with_author(wazuh.clone())), Outcome::Done);
@@ -147,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn a_revocation_refuses_whatever_enters_the_log_after_it_by_an_older_token() {
+    fn revocation_refuses_later_changes_with_older_tokens() {
         let mut script = Script::initialized();
         let before = script.author("wazuh");
         script.pass(1_000);
@@ -163,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn who_is_no_user_asks_in_vain() {
+    fn change_of_an_unknown_user_is_refused() {
         let mut script = Script::initialized();
         let nobody = script.author("nobody");
         assert_eq!(script.apply(create("web").with_author(nobody)), REFUSED);
@@ -174,7 +174,7 @@ mod tests {
     }
 
     #[test]
-    fn a_retry_after_a_revocation_meets_the_first_outcome() {
+    fn retry_after_a_revocation_gets_the_first_outcome() {
         let mut script = Script::initialized();
         let (id, wazuh) = (ChangeId::new([7; 16]), script.author("wazuh"));
         assert_eq!(script.apply_as(id, create("web").with_author(wazuh.clone())), Outcome::Done);
@@ -183,7 +183,7 @@ mod tests {
     }
 
     #[test]
-    fn a_change_that_was_refused_for_its_token_can_be_asked_for_again_with_a_good_one() {
+    fn change_with_an_invalid_token_can_be_retried() {
         let mut script = Script::initialized();
         let (id, wazuh) = (ChangeId::new([7; 16]), script.author("wazuh"));
         script.apply(revoke());
@@ -195,7 +195,7 @@ mod tests {
     }
 
     #[test]
-    fn a_right_that_is_taken_away_never_acts_late() {
+    fn removed_permission_never_takes_effect_late() {
         let mut script = Script::initialized();
         let user = script.user_with("ops", &[("allow", &["group:create"], &["*:*:*"])]);
         script.pass(1_000);
@@ -209,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn a_change_that_was_denied_can_be_asked_for_again_once_it_is_allowed() {
+    fn denied_change_can_be_retried_once_permitted() {
         let mut script = Script::initialized();
         let user = script.user("ops");
         let id = ChangeId::new([7; 16]);
@@ -226,7 +226,7 @@ mod tests {
     }
 
     #[test]
-    fn nobody_speaks_for_a_node() {
+    fn users_cannot_propose_changes_of_nodes() {
         let mut script = Script::initialized();
         let renewal = script.renewal(1);
         assert_eq!(script.apply_by("wazuh", renewal), Outcome::Refused(Refusal::NotForUsers));
@@ -234,7 +234,7 @@ mod tests {
     }
 
     #[test]
-    fn a_user_ends_its_own_tokens_and_nobody_elses() {
+    fn user_revokes_only_its_own_tokens() {
         let mut script = Script::initialized();
         script.user("ops");
         let denied = Outcome::Refused(Refusal::Denied(Action::SecurityRevoke));

@@ -29,7 +29,7 @@ fn an_agent_is_active_from_its_first_message_after_the_ack() {
 }
 
 #[test]
-fn a_refused_startup_tells_its_reason_and_disturbs_no_session() {
+fn refused_startup_records_its_reason_and_keeps_the_session() {
     let mut script = Script::new();
     script.node(1);
     let agent = script.enroll();
@@ -52,7 +52,7 @@ fn a_refused_startup_tells_its_reason_and_disturbs_no_session() {
 }
 
 #[test]
-fn another_machine_with_the_key_is_recorded_until_it_stays_away() {
+fn key_conflict_is_recorded_until_it_expires() {
     let mut script = Script::new();
     script.node(1);
     let (agent, epoch) = script.connected(1);
@@ -77,7 +77,7 @@ fn another_machine_with_the_key_is_recorded_until_it_stays_away() {
 }
 
 #[test]
-fn the_highest_number_of_a_startup_is_kept_whatever_comes_after_it() {
+fn highest_startup_number_never_decreases() {
     let mut script = Script::new();
     script.node(1);
     let agent = script.enroll();
@@ -93,7 +93,7 @@ fn the_highest_number_of_a_startup_is_kept_whatever_comes_after_it() {
 }
 
 #[test]
-fn a_startup_that_is_older_than_the_newest_session_takes_nothing_over() {
+fn older_startup_does_not_replace_the_session() {
     let mut script = Script::new();
     script.node(1);
     script.node(2);
@@ -134,7 +134,7 @@ fn a_startup_that_is_older_than_the_newest_session_takes_nothing_over() {
 }
 
 #[test]
-fn a_late_statement_of_the_former_owner_changes_nothing() {
+fn late_update_of_the_previous_owner_changes_nothing() {
     let mut script = Script::new();
     script.node(1);
     script.node(2);
@@ -155,7 +155,7 @@ fn a_late_statement_of_the_former_owner_changes_nothing() {
 }
 
 #[test]
-fn one_stale_statement_does_not_spoil_its_batch() {
+fn stale_update_does_not_affect_its_batch() {
     let mut script = Script::new();
     script.node(1);
     let (moved, old) = script.connected(1);
@@ -170,7 +170,7 @@ fn one_stale_statement_does_not_spoil_its_batch() {
 }
 
 #[test]
-fn a_report_without_version_does_not_erase_the_version() {
+fn agent_info_without_a_version_keeps_the_known_one() {
     let mut script = Script::new();
     script.node(1);
     let (agent, epoch) = script.connected(1);
@@ -197,7 +197,7 @@ fn a_session_is_resumed_only_if_there_was_no_other_since() {
 }
 
 #[test]
-fn a_session_that_ended_with_a_goodbye_is_not_resumed() {
+fn session_that_ended_with_a_shutdown_is_not_resumed() {
     let mut script = Script::new();
     script.node(1);
     let (agent, epoch) = script.connected(1);
@@ -228,7 +228,7 @@ fn the_history_has_the_reason_why_an_agent_is_disconnected() {
 }
 
 #[test]
-fn agents_that_lost_their_node_are_pending_until_they_return_or_stay_away_for_long() {
+fn agents_of_a_lost_node_are_pending_until_a_timeout() {
     let mut script = Script::new();
     script.apply(Change::RaiseLevel(FeatureLevel::FLEET_MAINTENANCE));
     script.node(1);

@@ -71,8 +71,10 @@ pub(in crate::routes) async fn my_policies(
     let permissions = caller.rights().clone();
     let cost = permissions.policy_pairs();
     let read = move |view: &View| {
-        let actions =
-            permissions.effective_policies().into_iter().map(|(action, resources)| (action.to_owned(), effects(resources)));
+        let actions = permissions
+            .effective_policies()
+            .into_iter()
+            .map(|(action, resources)| (action.to_owned(), effects(resources)));
         let data =
             EffectivePermissions { actions: actions.collect(), rbac_mode: view.control.security().mode().into() };
         let message = "Current user processed policies information was returned".to_owned();

@@ -44,7 +44,7 @@ fn respond(script: &mut Script) -> CommandId {
 }
 
 #[test]
-fn an_active_response_is_told_in_the_form_of_the_agents_version() {
+fn active_response_format_depends_on_the_agent_version() {
     for (version, format) in [("Wazuh v4.1.5", MessageFormat::ExecdText), ("Wazuh v4.2.0", MessageFormat::ExecdJson)] {
         let mut case = Case::queued(version);
         assert_eq!(case.script.offered()[0].format, format);
@@ -54,7 +54,7 @@ fn an_active_response_is_told_in_the_form_of_the_agents_version() {
 }
 
 #[test]
-fn an_active_response_ends_as_written_once_its_owner_says_so_and_is_forgotten() {
+fn active_response_ends_as_written_after_the_receipt() {
     let mut case = Case::sent();
     let kept = |case: &Case| {
         let response = case.script.control.command(case.command).expect("remembered").head.active_response.clone();
@@ -67,7 +67,7 @@ fn an_active_response_ends_as_written_once_its_owner_says_so_and_is_forgotten() 
 }
 
 #[test]
-fn its_owner_may_say_so_although_the_session_is_over() {
+fn written_receipt_counts_after_the_session_ended() {
     let mut case = Case::sent();
     let newer = case.script.connect(case.agent, 2);
     assert_eq!(case.receipt(newer, Evidence::Written), Err(Refusal::NoOpenDelivery), "this session has no send permit");
@@ -76,7 +76,7 @@ fn its_owner_may_say_so_although_the_session_is_over() {
 }
 
 #[test]
-fn nothing_an_agent_tells_confirms_an_active_response() {
+fn no_evidence_confirms_an_active_response() {
     let mut case = Case::sent();
     for evidence in [Evidence::Replied, Evidence::Refused(ShortText::truncated("no")), Evidence::Started] {
         assert_eq!(case.receipt(case.epoch, evidence), Err(Refusal::NoOpenDelivery));
@@ -86,7 +86,7 @@ fn nothing_an_agent_tells_confirms_an_active_response() {
 }
 
 #[test]
-fn an_active_response_whose_owner_died_is_not_sent_again_and_ends_unproven() {
+fn active_response_of_a_lost_owner_ends_unproven() {
     let mut case = Case::sent();
     case.script.restart_node(1);
     let newer = case.script.connect(case.agent, 2);
@@ -97,14 +97,14 @@ fn an_active_response_whose_owner_died_is_not_sent_again_and_ends_unproven() {
 }
 
 #[test]
-fn an_active_response_that_was_not_written_waits_for_the_next_session() {
+fn unwritten_active_response_waits_for_the_next_session() {
     let mut case = Case::sent();
     assert_eq!(case.receipt(case.epoch, Evidence::Unwritten), Ok(()));
     assert_eq!((case.end().0, case.script.offered().len()), (Stage::Queued, 1));
 }
 
 #[test]
-fn each_active_response_is_told_of_its_own() {
+fn active_responses_are_not_coalesced() {
     let mut case = Case::queued("Wazuh v4.14.7");
     let second = respond(&mut case.script);
     assert_eq!(case.script.delivery(second, case.agent).coalesced_into, None);
@@ -134,7 +134,7 @@ fn restarted_behind(program: &str, owner: Option<Evidence>) -> (Case, CommandId)
 }
 
 #[test]
-fn a_restart_waits_until_an_active_response_that_restarts_can_have_no_effect_any_more() {
+fn restart_waits_for_a_restarting_active_response() {
     for program in ["restart-wazuh0", "!restart-wazuh"] {
         for owner in [Some(Evidence::Written), None] {
             let (mut case, restart) = restarted_behind(program, owner);
@@ -150,13 +150,13 @@ fn a_restart_waits_until_an_active_response_that_restarts_can_have_no_effect_any
 }
 
 #[test]
-fn a_restart_does_not_wait_for_an_active_response_that_does_something_else() {
+fn restart_does_not_wait_for_other_active_responses() {
     let (case, restart) = restarted_behind("!firewall-drop", Some(Evidence::Written));
     assert_eq!(case.script.offered().iter().map(|dispatch| dispatch.command).collect::<Vec<_>>(), [restart]);
 }
 
 #[test]
-fn the_restart_by_an_active_response_confirms_none_that_was_ordered_behind_it() {
+fn restart_by_active_response_confirms_no_later_restart() {
     let (mut case, restart) = restarted_behind("restart-wazuh0", Some(Evidence::Written));
     _ = case.script.send(case.agent, case.epoch, restart);
     case.script.close(case.agent, case.epoch, CloseCause::Shutdown).expect("the session is open");

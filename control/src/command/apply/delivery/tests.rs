@@ -66,7 +66,7 @@ impl Case {
 }
 
 #[test]
-fn the_owner_is_offered_the_delivery_and_allowed_to_send_it_once() {
+fn owner_gets_one_send_permit_for_a_delivery() {
     let mut case = queued();
     let offered = case.script.offered();
     assert_eq!(offered.len(), 1);
@@ -78,7 +78,7 @@ fn the_owner_is_offered_the_delivery_and_allowed_to_send_it_once() {
 }
 
 #[test]
-fn only_the_holder_of_the_current_epoch_may_send() {
+fn send_permit_requires_the_current_epoch() {
     let mut case = queued();
     let newer = case.script.connect(case.agent, 2);
     assert_eq!(case.script.send(case.agent, case.epoch, case.command), Err(Refusal::StaleEpoch));
@@ -86,7 +86,7 @@ fn only_the_holder_of_the_current_epoch_may_send() {
 }
 
 #[test]
-fn what_was_not_sent_before_the_owner_died_is_offered_to_the_next_one() {
+fn unsent_delivery_moves_to_the_next_owner() {
     let mut case = queued();
     let newer = case.script.opened(case.agent, 2);
     let offered = case.script.offered();
@@ -94,7 +94,7 @@ fn what_was_not_sent_before_the_owner_died_is_offered_to_the_next_one() {
 }
 
 #[test]
-fn agent_started_in_a_later_session_proves_a_restart() {
+fn start_event_in_a_later_session_proves_a_restart() {
     let mut case = sent();
     let newer = case.script.opened(case.agent, 2);
     assert_eq!(case.script.receipt(case.agent, newer, None, Evidence::Started), Ok(()));
@@ -102,7 +102,7 @@ fn agent_started_in_a_later_session_proves_a_restart() {
 }
 
 #[test]
-fn agent_started_after_a_session_in_which_nothing_was_heard_may_be_of_an_earlier_start() {
+fn start_event_after_a_silent_session_proves_nothing() {
     let mut case = queued();
     // The new process reports "Agent started" once. Here its first connection closed before the ack.
     let silent = case.script.opened(case.agent, 2);
@@ -113,7 +113,7 @@ fn agent_started_after_a_session_in_which_nothing_was_heard_may_be_of_an_earlier
 }
 
 #[test]
-fn whoever_was_heard_after_the_sending_had_started_before() {
+fn message_after_the_send_validates_a_later_start_event() {
     let mut case = queued();
     let silent = case.script.opened(case.agent, 2);
     case.script.send(case.agent, silent, case.command).expect("it is queued for this session");
@@ -124,7 +124,7 @@ fn whoever_was_heard_after_the_sending_had_started_before() {
 }
 
 #[test]
-fn whoever_answered_had_started_before() {
+fn reply_to_the_send_validates_a_later_start_event() {
     let mut case = queued();
     let silent = case.script.opened(case.agent, 2);
     case.script.send(case.agent, silent, case.command).expect("it is queued for this session");
@@ -135,14 +135,14 @@ fn whoever_answered_had_started_before() {
 }
 
 #[test]
-fn agent_started_in_the_session_it_was_sent_in_is_of_an_earlier_start() {
+fn start_event_in_the_session_of_the_send_proves_nothing() {
     let mut case = sent();
     let refusal = case.script.receipt(case.agent, case.epoch, None, Evidence::Started);
     assert_eq!((refusal, case.stage()), (Err(Refusal::NoOpenDelivery), Stage::Sent));
 }
 
 #[test]
-fn a_startup_that_came_before_the_sending_proves_nothing_however_late_its_session_opens() {
+fn startup_before_the_send_proves_nothing() {
     let mut case = queued();
     let Change::OpenSessions(open) = case.script.open_under(case.agent, 2, 1) else { panic!("a session was opened") };
     case.script.send(case.agent, case.epoch, case.command).expect("it is queued for this session");
@@ -153,7 +153,7 @@ fn a_startup_that_came_before_the_sending_proves_nothing_however_late_its_sessio
 }
 
 #[test]
-fn a_process_that_began_before_the_sending_proves_nothing_by_a_later_connection_either() {
+fn process_started_before_the_send_proves_nothing() {
     let mut case = queued();
     let Change::OpenSessions(open) = case.script.open_under(case.agent, 2, 1) else { panic!("a session was opened") };
     case.script.send(case.agent, case.epoch, case.command).expect("it is queued for this session");
@@ -165,7 +165,7 @@ fn a_process_that_began_before_the_sending_proves_nothing_by_a_later_connection_
 }
 
 #[test]
-fn a_goodbye_of_a_session_that_began_before_the_sending_proves_nothing_however_late_it_is_told() {
+fn shutdown_of_a_session_older_than_the_send_proves_nothing() {
     let mut case = queued();
     let before = [1, 1].map(|node| case.script.open_under(case.agent, node, 1));
     let epoch = case.script.opened(case.agent, 2);
@@ -181,7 +181,7 @@ fn a_goodbye_of_a_session_that_began_before_the_sending_proves_nothing_however_l
 }
 
 #[test]
-fn what_a_resumed_session_repeats_is_no_later_startup() {
+fn startup_repeated_by_a_resumed_session_proves_nothing() {
     let mut case = sent();
     case.script.pass(case.script.lease.get());
     case.script.node(1);
@@ -191,7 +191,7 @@ fn what_a_resumed_session_repeats_is_no_later_startup() {
 }
 
 #[test]
-fn a_mere_reconnect_proves_nothing() {
+fn reconnect_alone_proves_no_restart() {
     let mut case = sent();
     case.script.connect(case.agent, 2);
     assert_eq!(case.stage(), Stage::Sent);
@@ -219,7 +219,7 @@ fn a_shutdown_before_the_command_was_sent_proves_nothing() {
 }
 
 #[test]
-fn a_startup_without_other_evidence_makes_the_owner_ask_for_the_state() {
+fn startup_without_evidence_triggers_a_state_request() {
     let mut case = sent();
     let newer = case.script.opened(case.agent, 2);
     let is_requested = case.script.events.iter().any(|event| {
@@ -245,7 +245,7 @@ fn a_fresh_state_proves_nothing_if_the_old_process_was_fresh_too() {
 }
 
 #[test]
-fn a_keepalive_after_the_sending_counts_for_the_old_process() {
+fn keepalive_after_the_send_counts_for_the_old_process() {
     let mut case = sent_to_a_fresh_process();
     case.script.keepalive(case.agent, case.epoch).expect("the session is open");
     let newer = case.script.opened(case.agent, 1);
@@ -253,7 +253,7 @@ fn a_keepalive_after_the_sending_counts_for_the_old_process() {
 }
 
 #[test]
-fn ok_alone_ends_unproven() {
+fn restart_with_only_an_ok_reply_ends_unproven() {
     let mut case = sent();
     assert_eq!(case.receipt(case.epoch, Evidence::Replied), Ok(()));
     assert_eq!(case.stage(), Stage::Acknowledged);
@@ -262,7 +262,7 @@ fn ok_alone_ends_unproven() {
 }
 
 #[test]
-fn err_is_sent_again_after_a_pause() {
+fn refused_restart_is_retried_after_a_delay() {
     let mut case = sent();
     let text = ShortText::truncated("Connection refused");
     assert_eq!(case.receipt(case.epoch, Evidence::Refused(text.clone())), Ok(()));
@@ -276,14 +276,14 @@ fn err_is_sent_again_after_a_pause() {
 }
 
 #[test]
-fn what_was_not_written_is_offered_again() {
+fn unwritten_delivery_is_queued_again() {
     let mut case = sent();
     assert_eq!(case.receipt(case.epoch, Evidence::Unwritten), Ok(()));
     assert_eq!((case.stage(), case.script.offered().len()), (Stage::Queued, 1));
 }
 
 #[test]
-fn another_session_cannot_say_that_nothing_was_written() {
+fn unwritten_receipt_of_another_session_is_refused() {
     let mut case = sent();
     let newer = case.script.connect(case.agent, 2);
     assert_eq!(case.receipt(newer, Evidence::Unwritten), Err(Refusal::NoOpenDelivery));
@@ -292,7 +292,7 @@ fn another_session_cannot_say_that_nothing_was_written() {
 }
 
 #[test]
-fn what_may_have_been_written_is_not_sent_again_after_a_fail_over() {
+fn possibly_written_delivery_is_not_resent_after_failover() {
     let mut case = sent();
     case.script.keep_leases(1_000);
     case.script.restart_node(1);
@@ -302,7 +302,7 @@ fn what_may_have_been_written_is_not_sent_again_after_a_fail_over() {
 }
 
 #[test]
-fn ten_restarts_within_a_second_are_at_most_two() {
+fn ten_simultaneous_restarts_cause_at_most_two_sends() {
     let mut case = sent();
     let others: Vec<_> = (0..9).map(|_| case.script.restart(case.agent)).collect();
     assert_eq!(case.script.offered(), []);
@@ -321,7 +321,7 @@ fn ten_restarts_within_a_second_are_at_most_two() {
 }
 
 #[test]
-fn a_restart_and_a_reconnect_do_not_share_a_sending() {
+fn restart_and_reconnect_are_not_coalesced() {
     let mut case = queued();
     let reconnect = case.script.issue(CommandKind::Reconnect, Selector::All).expect("an agent is active").command;
     assert_eq!(case.script.send(case.agent, case.epoch, reconnect), Err(Refusal::NotQueued));
@@ -329,7 +329,7 @@ fn a_restart_and_a_reconnect_do_not_share_a_sending() {
 }
 
 #[test]
-fn restarts_and_reconnects_in_turn_share_what_waits_of_their_kind() {
+fn alternating_commands_are_coalesced_by_kind() {
     let mut case = sent();
     for _ in 0..5 {
         case.script.restart(case.agent);
@@ -362,7 +362,7 @@ fn a_resumed_session_is_no_startup() {
 }
 
 #[test]
-fn what_is_not_sent_in_time_expires_and_leaves_the_rest_to_its_heir() {
+fn expired_delivery_leaves_coalesced_ones_queued() {
     let mut case = queued();
     case.script.keep_leases(60_000);
     let coalesced = case.script.restart(case.agent);
@@ -380,7 +380,7 @@ fn what_is_not_sent_in_time_expires_and_leaves_the_rest_to_its_heir() {
 }
 
 #[test]
-fn a_command_in_the_middle_of_a_lane_expires_alone() {
+fn command_in_the_middle_of_a_queue_expires_alone() {
     let mut case = sent();
     let second = case.script.restart(case.agent);
     case.script.keep_leases(1_000);
@@ -394,7 +394,7 @@ fn a_command_in_the_middle_of_a_lane_expires_alone() {
 }
 
 #[test]
-fn removal_of_the_agent_cancels_what_is_open() {
+fn agent_removal_cancels_open_deliveries() {
     let mut case = sent();
     let second = case.script.restart(case.agent);
     case.script.remove(case.agent);
@@ -407,7 +407,7 @@ fn removal_of_the_agent_cancels_what_is_open() {
 }
 
 #[test]
-fn a_retry_that_comes_too_late_to_be_sent_fails_with_the_words_of_the_agent() {
+fn retry_after_the_deadline_fails_with_the_agents_error() {
     let mut case = queued();
     case.script.keep_leases(119_000);
     case.script.send(case.agent, case.epoch, case.command).expect("the deadline is one second later");
@@ -419,7 +419,7 @@ fn a_retry_that_comes_too_late_to_be_sent_fails_with_the_words_of_the_agent() {
 }
 
 #[test]
-fn a_sending_that_is_not_used_after_its_time_expires() {
+fn delivery_unwritten_after_its_deadline_expires() {
     let mut case = queued();
     case.script.keep_leases(119_000);
     case.script.send(case.agent, case.epoch, case.command).expect("the deadline is one second later");
@@ -429,7 +429,7 @@ fn a_sending_that_is_not_used_after_its_time_expires() {
 }
 
 #[test]
-fn of_commands_that_expire_together_the_owner_is_told_once_what_is_next() {
+fn simultaneous_expiry_offers_the_next_delivery_once() {
     let mut case = queued();
     (0..50).for_each(|_| _ = case.script.restart(case.agent));
     case.script.keep_leases(60_000);

@@ -95,7 +95,7 @@ fn formats(offered: &[Dispatch]) -> Vec<MessageFormat> {
 }
 
 #[test]
-fn err_for_a_quarter_of_a_minute_is_followed_by_an_order_to_execd() {
+fn restart_refused_for_15_seconds_falls_back_to_execd() {
     let mut case = sent();
     let offered = case.refuse_for_long();
     assert_eq!(formats(&offered), [MessageFormat::ExecdJson]);
@@ -112,13 +112,13 @@ fn err_for_a_quarter_of_a_minute_is_followed_by_an_order_to_execd() {
 }
 
 #[test]
-fn agents_before_4_2_are_told_in_words() {
+fn agents_before_4_2_get_the_text_format() {
     let mut case = sent_to("Wazuh v4.1.5");
     assert_eq!(formats(&case.refuse_for_long()), [MessageFormat::ExecdText]);
 }
 
 #[test]
-fn an_order_to_execd_that_is_not_proven_ends_unproven_and_nothing_else_is_tried() {
+fn unproven_fallback_is_the_last_attempt() {
     let mut case = sent();
     case.refuse_for_long();
     case.script.send(case.agent, case.epoch, case.command).expect("it is offered");
@@ -127,7 +127,7 @@ fn an_order_to_execd_that_is_not_proven_ends_unproven_and_nothing_else_is_tried(
 }
 
 #[test]
-fn an_order_to_execd_is_proven_like_any_restart() {
+fn fallback_is_proven_like_any_restart() {
     let mut case = sent();
     case.refuse_for_long();
     case.script.send(case.agent, case.epoch, case.command).expect("it is offered");
@@ -137,7 +137,7 @@ fn an_order_to_execd_is_proven_like_any_restart() {
 }
 
 #[test]
-fn a_late_err_to_an_earlier_sending_does_not_repeat_the_one_under_way() {
+fn late_error_of_an_earlier_attempt_causes_no_retry() {
     let mut case = sent();
     case.refuse().expect("the delivery was sent");
     case.script.keep_leases(RETRY_AFTER.get());
@@ -150,7 +150,7 @@ fn a_late_err_to_an_earlier_sending_does_not_repeat_the_one_under_way() {
 }
 
 #[test]
-fn an_answer_says_nothing_about_an_order_to_execd() {
+fn reply_is_no_evidence_for_a_fallback() {
     let mut case = sent();
     case.refuse_for_long();
     case.script.send(case.agent, case.epoch, case.command).expect("it is offered");
@@ -160,7 +160,7 @@ fn an_answer_says_nothing_about_an_order_to_execd() {
 }
 
 #[test]
-fn nothing_within_the_time_to_prove_it_is_followed_by_an_order_to_execd_once() {
+fn evidence_timeout_causes_one_fallback() {
     let mut case = sent();
     let offered = case.live_on();
     assert_eq!(
@@ -177,7 +177,7 @@ fn nothing_within_the_time_to_prove_it_is_followed_by_an_order_to_execd_once() {
 }
 
 #[test]
-fn an_agent_that_was_not_heard_twice_may_still_obey_and_is_told_nothing_else() {
+fn no_fallback_before_two_keepalives() {
     let mut case = sent();
     case.script.keep_leases(MINUTE);
     case.keepalive_in(case.epoch);
@@ -186,7 +186,7 @@ fn an_agent_that_was_not_heard_twice_may_still_obey_and_is_told_nothing_else() {
 }
 
 #[test]
-fn an_agent_that_came_back_is_told_nothing_else() {
+fn no_fallback_after_the_agent_reconnected() {
     let mut case = sent();
     case.outlive(case.epoch);
     case.script.connect(case.agent, 1);
@@ -195,7 +195,7 @@ fn an_agent_that_came_back_is_told_nothing_else() {
 }
 
 #[test]
-fn an_agent_that_took_the_order_late_is_told_nothing_else() {
+fn no_fallback_after_a_late_acknowledgement() {
     let mut case = sent();
     case.live_on();
     case.script.receipt(case.agent, case.epoch, Some(case.command), Evidence::Replied).expect("the delivery was sent");
@@ -205,7 +205,7 @@ fn an_agent_that_took_the_order_late_is_told_nothing_else() {
 }
 
 #[test]
-fn what_proves_the_first_message_counts_until_the_other_one_is_sent() {
+fn first_attempt_can_be_proven_until_the_fallback_is_sent() {
     let mut case = sent();
     case.live_on();
     case.script.close(case.agent, case.epoch, CloseCause::Shutdown).expect("the session is open");
@@ -215,7 +215,7 @@ fn what_proves_the_first_message_counts_until_the_other_one_is_sent() {
 }
 
 #[test]
-fn the_offer_of_another_message_is_void_with_its_session() {
+fn queued_fallback_ends_with_its_session() {
     let mut case = sent();
     case.live_on();
     let newer = case.script.connect(case.agent, 2);
@@ -230,7 +230,7 @@ fn the_offer_of_another_message_is_void_with_its_session() {
 }
 
 #[test]
-fn another_message_that_was_not_written_leaves_it_with_the_first() {
+fn unwritten_fallback_ends_the_delivery_as_unproven() {
     let mut case = sent();
     case.live_on();
     case.script.send(case.agent, case.epoch, case.command).expect("it is offered");
@@ -245,7 +245,7 @@ fn another_message_that_was_not_written_leaves_it_with_the_first() {
 }
 
 #[test]
-fn what_earlier_versions_sent_goes_on_by_the_rules_of_then() {
+fn deliveries_of_earlier_versions_keep_their_rules() {
     let mut script = Script::new();
     script.node(1);
     let (agent, epoch) = script.connected(1);
@@ -277,7 +277,7 @@ fn with_an_unresolved_restart() -> Case {
 }
 
 #[test]
-fn a_late_return_by_an_earlier_restart_confirms_no_later_one() {
+fn late_evidence_of_one_restart_confirms_no_later_one() {
     let mut case = with_an_unresolved_restart();
     assert_eq!(case.script.offered(), []);
     assert_eq!(case.script.send(case.agent, case.epoch, case.command), Err(Refusal::NotQueued));
@@ -288,7 +288,7 @@ fn a_late_return_by_an_earlier_restart_confirms_no_later_one() {
 }
 
 #[test]
-fn a_restart_is_sent_once_an_earlier_one_can_have_no_effect_any_more() {
+fn restart_is_sent_after_the_previous_effect_window() {
     let mut case = with_an_unresolved_restart();
     case.script.connect(case.agent, 2);
     let newer = case.script.connect(case.agent, 1);
@@ -300,7 +300,7 @@ fn a_restart_is_sent_once_an_earlier_one_can_have_no_effect_any_more() {
 }
 
 #[test]
-fn a_restart_that_waits_for_the_end_of_an_earlier_one_expires_like_any_other() {
+fn restart_can_expire_during_the_previous_effect_window() {
     let mut case = with_an_unresolved_restart();
     case.script.keep_leases(PROVE);
     assert_eq!(case.end(), (Stage::Expired, Some(Reason::NotSentInTime)));
@@ -310,7 +310,7 @@ fn a_restart_that_waits_for_the_end_of_an_earlier_one_expires_like_any_other() {
 }
 
 #[test]
-fn an_agent_that_lived_on_after_an_unproven_restart_is_restarted_at_once() {
+fn restart_is_sent_at_once_if_the_previous_had_no_effect() {
     let mut case = sent();
     case.live_on();
     case.script.keep_leases(FALL_BACK_WITHIN.get());
@@ -329,7 +329,7 @@ fn a_reconnect_does_not_wait_for_an_earlier_restart() {
 }
 
 #[test]
-fn nothing_else_is_sent_of_a_command_that_was_cancelled() {
+fn cancelled_command_gets_no_fallback() {
     let mut before = sent();
     assert_eq!(before.script.control_rollout(before.command, RolloutAction::Cancel), Outcome::Done);
     assert_eq!(before.live_on(), []);
@@ -345,7 +345,7 @@ fn nothing_else_is_sent_of_a_command_that_was_cancelled() {
 }
 
 #[test]
-fn nothing_else_is_sent_after_the_deadline_of_a_plan_unless_another_command_asks_for_it() {
+fn fallback_after_the_deadline_needs_a_coalesced_command() {
     for (is_shared, offered_formats) in [(false, vec![]), (true, vec![MessageFormat::ExecdJson])] {
         let mut case = sent();
         case.script.close(case.agent, case.epoch, CloseCause::Shutdown).expect("the session is open");
@@ -396,7 +396,7 @@ impl Case {
 }
 
 #[test]
-fn a_restart_that_its_owner_never_wrote_is_sent_again_once_it_can_have_no_effect() {
+fn lost_restart_is_resent_after_its_effect_window() {
     let mut case = sent_by_a_failed_owner();
     case.process(40, 60);
     assert_eq!(case.delivery().stage, Stage::Sent, "the agent may have read the restart");
@@ -413,7 +413,7 @@ fn a_restart_that_its_owner_never_wrote_is_sent_again_once_it_can_have_no_effect
 }
 
 #[test]
-fn an_agent_that_comes_back_late_has_time_to_prove_that_it_did_not_restart() {
+fn late_agent_has_time_to_disprove_a_restart() {
     let mut case = sent_by_a_failed_owner();
     case.script.keep_leases(PROVE - 1_000);
     case.process(40, 60);

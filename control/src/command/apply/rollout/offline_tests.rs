@@ -9,7 +9,7 @@ use crate::session::{CloseCause, RecordLiveness, RefusedStartup};
 use crate::testing::Script;
 
 #[test]
-fn who_is_gone_when_its_turn_comes_fails_at_once_and_is_no_canary() {
+fn offline_agent_fails_at_once_and_is_no_canary() {
     let mut case = Case::new(5, |plan| {
         plan.not_before = Some(plan.deadline);
         plan.deadline = plan.deadline.plus(Millis::from_secs(60));
@@ -25,7 +25,7 @@ fn who_is_gone_when_its_turn_comes_fails_at_once_and_is_no_canary() {
 }
 
 #[test]
-fn who_leaves_before_it_is_sent_to_fails_at_once_and_is_no_canary() {
+fn agent_that_disconnects_before_the_send_is_no_canary() {
     let mut case = Case::new(4, |plan| {
         plan.max_in_flight = Some(1);
         plan.canaries = 1;
@@ -42,7 +42,7 @@ fn who_leaves_before_it_is_sent_to_fails_at_once_and_is_no_canary() {
 }
 
 #[test]
-fn who_is_waited_for_leaves_its_place_if_it_goes_before_it_is_sent_to() {
+fn awaited_agent_frees_its_slot_when_it_disconnects() {
     let mut case = Case::new(3, |plan| {
         plan.max_in_flight = Some(1);
         plan.canaries = 1;
@@ -68,7 +68,7 @@ fn who_is_waited_for_leaves_its_place_if_it_goes_before_it_is_sent_to() {
 }
 
 #[test]
-fn who_lost_its_node_is_waited_for_and_fails_no_command() {
+fn agent_of_a_lost_node_does_not_fail_the_rollout() {
     let mut script = Script::new();
     script.node(1);
     script.node(2);
@@ -95,7 +95,7 @@ fn who_lost_its_node_is_waited_for_and_fails_no_command() {
 }
 
 #[test]
-fn who_lost_its_node_is_waited_for_until_it_is_disconnected() {
+fn agent_of_a_lost_node_is_awaited_until_disconnected() {
     for is_restored in [false, true] {
         let mut script = Script::new();
         script.apply(Change::RaiseLevel(FeatureLevel::FLEET_MAINTENANCE));
@@ -116,7 +116,7 @@ fn who_lost_its_node_is_waited_for_until_it_is_disconnected() {
 }
 
 #[test]
-fn what_waits_behind_a_restart_is_left_alone_while_that_is_under_way() {
+fn delivery_behind_a_running_restart_stays_queued() {
     let mut script = fleet(2);
     let (first, epoch) = (script.restart(agent(1)), script.agent(agent(1)).epoch);
     script.send(agent(1), epoch, first).expect("it is queued for this session");
@@ -132,7 +132,7 @@ fn what_waits_behind_a_restart_is_left_alone_while_that_is_under_way() {
 }
 
 #[test]
-fn what_waits_for_the_end_of_an_earlier_restart_leaves_its_place_when_its_agent_goes() {
+fn delivery_in_an_effect_window_frees_its_slot_on_disconnect() {
     let mut case = Case::new(2, |plan| plan.max_in_flight = Some(1));
     case.fail([1]);
     let mut case = Case::of(case.script, Selector::Agents([1, 2].map(agent).to_vec()), |plan| {
@@ -145,7 +145,7 @@ fn what_waits_for_the_end_of_an_earlier_restart_leaves_its_place_when_its_agent_
 }
 
 #[test]
-fn who_is_waited_for_keeps_nobody_else_waiting_and_has_its_turn_when_it_comes() {
+fn awaited_agent_blocks_no_other_and_is_released_on_connect() {
     let mut script = fleet(4);
     let never = script.enroll();
     let mut case = Case { script, command: CommandId::default() };
@@ -172,7 +172,7 @@ fn who_is_waited_for_keeps_nobody_else_waiting_and_has_its_turn_when_it_comes() 
 }
 
 #[test]
-fn who_does_not_come_until_the_deadline_is_not_waited_for_any_longer() {
+fn waiting_for_an_agent_ends_at_the_deadline() {
     let mut case = Case::new(2, |_| ());
     case.leave(1);
     let mut case = Case::of(case.script, Selector::All, |plan| {
@@ -187,7 +187,7 @@ fn who_does_not_come_until_the_deadline_is_not_waited_for_any_longer() {
 }
 
 #[test]
-fn a_canary_that_is_removed_before_it_proved_anything_is_replaced() {
+fn removed_canary_is_replaced() {
     let mut case = Case::new(5, |plan| plan.canaries = 2);
     case.send(1);
     case.script.remove(agent(1));

@@ -92,7 +92,7 @@ impl Case {
 }
 
 #[test]
-fn agents_have_their_turn_in_order_of_ids_as_others_end() {
+fn deliveries_are_released_in_order_of_agent_ids() {
     let mut case = Case::new(5, |plan| plan.max_in_flight = Some(2));
     assert_eq!((case.agents(Stage::Queued), case.agents(Stage::Held)), (vec![1, 2], vec![3, 4, 5]));
     let offered: Vec<_> = case.script.offered().iter().map(|dispatch| dispatch.agent.get()).collect();
@@ -108,7 +108,7 @@ fn agents_have_their_turn_in_order_of_ids_as_others_end() {
 }
 
 #[test]
-fn a_command_stops_at_the_failure_that_reaches_the_bound_and_cancels_what_was_not_sent() {
+fn failure_threshold_cancels_unsent_deliveries() {
     let mut case = Case::new(9, |plan| {
         plan.max_in_flight = Some(3);
         plan.stop_after = Some(FailureThreshold::Count(2));
@@ -128,7 +128,7 @@ fn a_command_stops_at_the_failure_that_reaches_the_bound_and_cancels_what_was_no
 }
 
 #[test]
-fn what_a_failure_stops_is_not_sent_by_the_entry_that_brings_it() {
+fn entry_that_stops_a_rollout_sends_nothing() {
     let mut case = Case::new(3, |plan| {
         plan.max_in_flight = Some(2);
         plan.stop_after = Some(FailureThreshold::Count(1));
@@ -142,7 +142,7 @@ fn what_a_failure_stops_is_not_sent_by_the_entry_that_brings_it() {
 }
 
 #[test]
-fn a_share_of_failures_stops_it_too() {
+fn failure_percentage_stops_a_rollout() {
     let mut case = Case::new(10, |plan| {
         plan.max_in_flight = Some(1);
         plan.stop_after = Some(FailureThreshold::Percent(20));
@@ -154,7 +154,7 @@ fn a_share_of_failures_stops_it_too() {
 }
 
 #[test]
-fn a_paused_command_releases_nothing_and_goes_on_where_it_stood() {
+fn paused_rollout_releases_nothing_until_resumed() {
     let mut case = Case::new(5, |plan| plan.max_in_flight = Some(2));
     assert_eq!(case.control_rollout(RolloutAction::Pause), Outcome::Done);
     case.restart(1);
@@ -169,7 +169,7 @@ fn a_paused_command_releases_nothing_and_goes_on_where_it_stood() {
 }
 
 #[test]
-fn a_failure_while_it_is_paused_stops_it_all_the_same() {
+fn failure_stops_a_paused_rollout() {
     let mut case = Case::new(3, |plan| {
         plan.max_in_flight = Some(1);
         plan.stop_after = Some(FailureThreshold::Count(1));
@@ -180,7 +180,7 @@ fn a_failure_while_it_is_paused_stops_it_all_the_same() {
 }
 
 #[test]
-fn what_was_sent_is_not_cancelled_and_what_turns_out_not_to_be_written_is() {
+fn sent_delivery_is_cancelled_only_if_unwritten() {
     let mut case = Case::new(4, |plan| plan.max_in_flight = Some(3));
     case.send(1);
     case.send(2);
@@ -195,7 +195,7 @@ fn what_was_sent_is_not_cancelled_and_what_turns_out_not_to_be_written_is() {
 }
 
 #[test]
-fn any_command_can_be_cancelled_and_those_that_share_its_sending_go_on() {
+fn cancelling_a_command_keeps_coalesced_ones() {
     let mut script = fleet(1);
     let first = script.restart(agent(1));
     let second = script.restart(agent(1));
@@ -211,7 +211,7 @@ fn any_command_can_be_cancelled_and_those_that_share_its_sending_go_on() {
 }
 
 #[test]
-fn others_follow_the_canaries_once_all_of_these_have_ended_well() {
+fn rollout_continues_after_all_canaries_succeed() {
     let mut case = Case::new(6, |plan| {
         plan.max_in_flight = Some(3);
         plan.canaries = 2;
@@ -241,7 +241,7 @@ fn a_canary_that_fails_stops_the_command() {
 }
 
 #[test]
-fn of_a_list_only_what_nobody_could_wait_for_is_refused() {
+fn listed_agent_is_refused_only_if_it_cannot_be_awaited() {
     let mut script = fleet(1);
     let never = script.enroll();
     let list = vec![AgentId::MANAGER, agent(1), never, agent(99)];
@@ -257,7 +257,7 @@ fn of_a_list_only_what_nobody_could_wait_for_is_refused() {
 }
 
 #[test]
-fn several_groups_or_nodes_are_one_crowd() {
+fn several_groups_or_nodes_are_one_selection() {
     let mut script = fleet(3);
     script.node(2);
     script.connect(agent(2), 2);
@@ -270,7 +270,7 @@ fn several_groups_or_nodes_are_one_crowd() {
 }
 
 #[test]
-fn of_agents_that_nobody_listed_only_those_are_meant_that_can_be_reached() {
+fn unlisted_agents_are_selected_only_if_reachable() {
     let mut script = fleet(1);
     script.enroll();
     let some = || Selector::Among(vec![agent(2), agent(1), agent(9), AgentId::MANAGER, agent(1)]);
@@ -282,7 +282,7 @@ fn of_agents_that_nobody_listed_only_those_are_meant_that_can_be_reached() {
 }
 
 #[test]
-fn a_plan_without_time_is_refused() {
+fn rollout_without_time_before_its_deadline_is_refused() {
     let mut script = fleet(1);
     let now = script.control.clock();
     let early = RolloutPlan { deadline: now, ..script.plan() };
@@ -292,7 +292,7 @@ fn a_plan_without_time_is_refused() {
 }
 
 #[test]
-fn a_command_is_steered_by_who_may_do_to_all_its_agents_what_it_does() {
+fn rollout_control_requires_permission_for_all_agents() {
     let mut script = Script::initialized();
     script.node(1);
     [(); 2].into_iter().for_each(|()| _ = script.connected(1));
@@ -316,7 +316,7 @@ fn a_command_is_steered_by_who_may_do_to_all_its_agents_what_it_does() {
 }
 
 #[test]
-fn whom_a_command_would_reach_is_told_without_issuing_it() {
+fn dry_run_lists_targets_without_issuing() {
     let script = fleet(2);
     let list = Selector::Agents(vec![agent(2), agent(99)]);
     let issue = IssueCommand::new(CommandKind::Restart, list, None, Millis::new(0));
@@ -330,7 +330,7 @@ fn whom_a_command_would_reach_is_told_without_issuing_it() {
 }
 
 #[test]
-fn who_is_through_or_was_removed_keeps_nobody_from_steering_the_others() {
+fn rollout_control_ignores_finished_and_removed_agents() {
     let mut script = Script::initialized();
     script.user_with("ops", &[("allow", &["agent:restart"], &["agent:id:001", "agent:id:004", "agent:id:005"])]);
     script.node(1);
@@ -359,7 +359,7 @@ fn who_is_through_or_was_removed_keeps_nobody_from_steering_the_others() {
 }
 
 #[test]
-fn a_plan_makes_room_for_its_first_turns_and_no_more() {
+fn rollout_allocates_events_for_its_first_step_only() {
     let mut script = fleet(100);
     let plan = RolloutPlan { max_in_flight: Some(2), ..script.plan() };
     script.roll_out(Selector::All, plan).expect("the command is not refused as a whole");

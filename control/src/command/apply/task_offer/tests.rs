@@ -51,7 +51,7 @@ fn end(script: &Script, command: CommandId, agent: AgentId) -> (Stage, Option<Re
 }
 
 #[test]
-fn trap_16_a_restart_is_offered_as_the_same_one_until_the_agent_stopped_and_runs_again() {
+fn trap_16_restart_offer_repeats_until_stop_and_start() {
     let (mut script, agent) = running(0);
     let command = script.restart(agent);
     let waiting = script.control.task_offer(agent).expect("it waits");
@@ -72,7 +72,7 @@ fn trap_16_a_restart_is_offered_as_the_same_one_until_the_agent_stopped_and_runs
 }
 
 #[test]
-fn a_stop_after_the_offer_proves_the_restart_even_if_its_node_reports_it_late() {
+fn late_reported_stop_still_proves_the_restart() {
     let (mut script, agent) = running(0);
     let (began, before) = (script.control.clock(), script.control.index());
     let command = offered(&mut script, agent);
@@ -98,7 +98,7 @@ fn report_start(script: &mut Script, agent: AgentId, started_at: u64) -> Result<
 }
 
 #[test]
-fn trap_15_only_a_process_that_started_after_all_known_ones_proves_a_restart() {
+fn trap_15_only_a_newer_process_proves_a_restart() {
     let long = REPORTED_WITHIN.get();
     for (runs_for, known, reported, expected, why) in [
         (long, Some(5), 6, Stage::Confirmed, "it is a new process"),
@@ -118,7 +118,7 @@ fn trap_15_only_a_process_that_started_after_all_known_ones_proves_a_restart() {
 }
 
 #[test]
-fn a_reported_start_proves_nothing_if_the_node_did_not_know_the_offer() {
+fn reported_start_before_the_offer_proves_nothing() {
     let (mut script, agent) = running(REPORTED_WITHIN.get());
     report_start(&mut script, agent, 5).expect("it is the first");
     let early = Poll { started_at: Some(Timestamp::from_millis(6)), ..request(&script, agent, PollKind::Started) };
@@ -128,7 +128,7 @@ fn a_reported_start_proves_nothing_if_the_node_did_not_know_the_offer() {
 }
 
 #[test]
-fn without_proof_the_offer_ends_and_the_next_restart_is_another_one() {
+fn unproven_offer_ends_and_the_next_restart_is_new() {
     let (mut script, agent) = running(0);
     let command = offered(&mut script, agent);
     script.pass(1_000);
@@ -144,7 +144,7 @@ fn respond(script: &mut Script, agent: AgentId) -> CommandId {
 }
 
 #[test]
-fn active_responses_share_an_offer_and_end_as_written_after_several_responses() {
+fn active_responses_share_an_offer_and_end_as_written() {
     let (mut script, agent) = running(0);
     let [first, second] = [respond(&mut script, agent), respond(&mut script, agent)];
     permit(&mut script, agent, first);
@@ -167,7 +167,7 @@ fn active_responses_share_an_offer_and_end_as_written_after_several_responses() 
 }
 
 #[test]
-fn an_active_response_for_an_agent_that_sends_no_more_requests_stays_unproven() {
+fn active_response_stays_unproven_if_polls_stop() {
     let (mut script, agent) = running(0);
     let command = respond(&mut script, agent);
     permit(&mut script, agent, command);
@@ -307,7 +307,7 @@ fn receipt(script: &mut Script, agent: AgentId, command: CommandId, evidence: Ev
 }
 
 #[test]
-fn an_upgrade_ends_with_the_report_of_the_agent_or_without_a_package() {
+fn upgrade_fails_on_agent_error_or_missing_package() {
     let text = || ShortText::truncated("the signature is invalid");
     let failed = (Stage::Failed, Some(Reason::UpgradeFailed(text())));
     let [release, file] = packages();

@@ -71,7 +71,7 @@ fn connected() -> (Script, AgentId, Epoch) {
 }
 
 #[test]
-fn the_entry_of_a_triggered_response_is_the_permit_and_its_messages_are_forgotten_once_written() {
+fn entry_of_a_triggered_response_is_its_send_permit() {
     let (mut script, agent, epoch) = connected();
     let command = script.triggered(agent);
     let [permit] = script.permitted()[..] else { panic!("one permit: {:?}", script.events) };
@@ -90,7 +90,7 @@ fn the_entry_of_a_triggered_response_is_the_permit_and_its_messages_are_forgotte
 }
 
 #[test]
-fn a_triggered_response_does_not_wait_for_a_restart_that_is_under_way() {
+fn triggered_response_does_not_wait_for_a_restart() {
     let (mut script, agent, epoch) = connected();
     let restart = script.restart(agent);
     script.send(agent, epoch, restart).expect("it is queued for this session");
@@ -99,7 +99,7 @@ fn a_triggered_response_does_not_wait_for_a_restart_that_is_under_way() {
 }
 
 #[test]
-fn what_was_not_written_is_permitted_again_in_the_next_session_only() {
+fn unwritten_response_is_permitted_in_the_next_session() {
     let (mut script, agent, _) = connected();
     let command = script.triggered(agent);
     let first = script.permitted()[0];
@@ -113,7 +113,7 @@ fn what_was_not_written_is_permitted_again_in_the_next_session_only() {
 }
 
 #[test]
-fn what_may_have_been_written_is_not_permitted_again() {
+fn possibly_written_response_is_not_permitted_again() {
     let (mut script, agent, _) = connected();
     let command = script.triggered(agent);
     let first = script.permitted()[0];
@@ -128,7 +128,7 @@ fn what_may_have_been_written_is_not_permitted_again() {
 }
 
 #[test]
-fn an_agent_that_is_offline_gets_it_when_it_returns_in_time_and_never_late() {
+fn offline_agent_gets_a_response_only_before_it_expires() {
     let (mut script, agent, epoch) = connected();
     script.close(agent, epoch, CloseCause::Shutdown).expect("the session is open");
     let late = script.triggered(agent);
@@ -143,7 +143,7 @@ fn an_agent_that_is_offline_gets_it_when_it_returns_in_time_and_never_late() {
 }
 
 #[test]
-fn one_command_reaches_all_active_agents_that_can_read_it() {
+fn triggered_response_reaches_all_compatible_active_agents() {
     let mut script = Script::new();
     script.node(1);
     let [new, old] = ["Wazuh v4.14.7", "Wazuh v4.1.5"].map(|version| script.connected_with(1, version).0);
@@ -184,7 +184,7 @@ fn offered(script: &Script, agent: AgentId) -> Vec<CommandId> {
 }
 
 #[test]
-fn an_agent_without_a_connection_gets_it_in_several_responses() {
+fn polling_agent_gets_a_triggered_response_in_several_polls() {
     let (mut script, agent) = polling();
     let restart = script.restart(agent);
     let epoch = script.agent(agent).epoch;
@@ -201,7 +201,7 @@ fn an_agent_without_a_connection_gets_it_in_several_responses() {
 }
 
 #[test]
-fn an_agent_without_a_connection_gets_a_flood_in_parts() {
+fn polling_agent_gets_many_triggered_responses_in_batches() {
     let (mut script, agent) = polling();
     let message = TriggeredMessage { agent: Some(agent), payload: b"#!-execd {}".to_vec() };
     let mut issue = response("firewall-drop0", &[Some(agent)], Some(MessageFormat::ExecdJson));
@@ -215,7 +215,7 @@ fn an_agent_without_a_connection_gets_a_flood_in_parts() {
 }
 
 #[test]
-fn an_agent_without_a_connection_never_gets_it_late() {
+fn polling_agent_gets_no_expired_triggered_response() {
     let (mut script, agent) = polling();
     let command = script.triggered(agent);
     script.keep_leases(LIFETIME);
@@ -229,7 +229,7 @@ fn an_agent_without_a_connection_never_gets_it_late() {
 }
 
 #[test]
-fn an_agent_without_a_connection_gets_only_what_it_can_run() {
+fn polling_agent_gets_only_programs_that_it_has() {
     let (mut script, agent) = polling();
     let (connected, _) = script.connected_with(1, "Wazuh v4.14.7");
     let refused = vec![RefusedAgent { agent, refusal: Refusal::RetiredResponse }];
@@ -246,7 +246,7 @@ fn an_agent_without_a_connection_gets_only_what_it_can_run() {
 }
 
 #[test]
-fn a_response_that_waits_for_an_agent_is_offered_after_its_upgrade_to_wazuh_5() {
+fn waiting_response_is_offered_after_an_upgrade_to_wazuh_5() {
     let (mut script, agent, epoch) = connected();
     script.apply(Change::RaiseLevel(FeatureLevel::FLEET_MAINTENANCE));
     let unwritten = script.triggered(agent);
@@ -280,7 +280,7 @@ fn a_program_that_may_restart_the_agent_waits_in_its_queue() {
 }
 
 #[test]
-fn a_removed_agent_and_a_cancelled_command_end_what_was_not_sent() {
+fn removal_and_cancellation_end_unsent_responses() {
     let (mut script, agent, epoch) = connected();
     let sent = script.triggered(agent);
     script.close(agent, epoch, CloseCause::Silent).expect("the session is open");
@@ -297,7 +297,7 @@ fn a_removed_agent_and_a_cancelled_command_end_what_was_not_sent() {
 }
 
 #[test]
-fn a_flood_of_triggered_responses_is_bounded_and_removes_nothing_of_users() {
+fn triggered_responses_are_limited_and_evict_no_commands() {
     let (mut script, agent, _) = connected();
     let restart = script.restart(agent);
     script.remove(agent); // the restart has ended, so that it could be removed
@@ -318,7 +318,7 @@ fn a_flood_of_triggered_responses_is_bounded_and_removes_nothing_of_users() {
 }
 
 #[test]
-fn only_clusters_that_know_triggered_responses_may_have_them_in_their_log() {
+fn triggered_responses_require_their_feature_level() {
     let [triggered, mut plain] = [0, 1].map(|_| response("firewall-drop0", &[None], None));
     plain.triggered = None;
     let roll_out = RollOut { issue: triggered.clone(), plan: Script::new().plan() };
@@ -328,7 +328,7 @@ fn only_clusters_that_know_triggered_responses_may_have_them_in_their_log() {
 }
 
 #[test]
-fn a_triggered_response_without_a_program_or_of_another_kind_is_refused() {
+fn malformed_triggered_response_is_refused() {
     let (mut script, agent, _) = connected();
     let whole = response("firewall-drop0", &[Some(agent)], None);
     for incomplete in [

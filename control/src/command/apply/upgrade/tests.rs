@@ -75,7 +75,7 @@ impl Case {
 }
 
 #[test]
-fn a_package_on_its_way_is_sent_again_by_the_next_owner_and_the_order_to_install_it_by_nobody() {
+fn next_owner_resends_the_package_but_not_the_install() {
     let mut case = Case::queued(release("v4.14.9", false));
     case.receipt(Evidence::Preparing).expect("it is queued");
     assert_eq!(case.ends(), (Stage::Queued, Some(Reason::TransferringPackage)));
@@ -89,7 +89,7 @@ fn a_package_on_its_way_is_sent_again_by_the_next_owner_and_the_order_to_install
 }
 
 #[test]
-fn an_agent_that_has_no_connection_after_its_upgrade_proves_it_with_its_first_request() {
+fn first_poll_after_an_upgrade_proves_it() {
     let custom = Upgrade::File(PackageFile { name: ShortText::truncated("custom.wpk"), installer: None });
     for upgrade in [release("v5.0.0", false), custom] {
         let mut case = Case::sent(upgrade);
@@ -119,7 +119,7 @@ fn accepted(upgrade: Upgrade) -> Case {
 }
 
 #[test]
-fn an_upgraded_agent_leaves_its_connection_also_if_its_startup_is_lost() {
+fn upgrade_ends_the_session_even_if_the_startup_is_lost() {
     let mut case = accepted(release("v5.0.0", false));
     case.script.pass(1_000);
     let (at, read_at) = (case.script.control.clock(), case.script.control.index());
@@ -131,7 +131,7 @@ fn an_upgraded_agent_leaves_its_connection_also_if_its_startup_is_lost() {
 }
 
 #[test]
-fn an_installer_that_stops_before_the_agent_does_reports_why() {
+fn installer_failure_before_a_restart_reports_its_reason() {
     let text = || ShortText::truncated("the manager does not answer on port 1517");
     let mut case = accepted(release("v5.0.0", false));
     case.receipt(Evidence::NotUpgraded(text())).expect("the agent accepted the upgrade");
@@ -168,7 +168,7 @@ fn a_failed_canary_stops_the_move_to_wazuh_5() {
 }
 
 #[test]
-fn an_agent_that_could_not_use_the_cluster_afterwards_is_not_upgraded_to_wazuh_5() {
+fn incompatible_agent_is_not_upgraded_to_wazuh_5() {
     let mut script = Script::new();
     script.node(1);
     let [(old, _), (new, _)] = ["Wazuh v4.13.1", "Wazuh v4.14.7"].map(|version| connected(&mut script, version));
@@ -181,7 +181,7 @@ fn an_agent_that_could_not_use_the_cluster_afterwards_is_not_upgraded_to_wazuh_5
 }
 
 #[test]
-fn nobody_waits_behind_an_upgrade_that_waits_for_its_package() {
+fn upgrade_without_its_package_blocks_no_other_command() {
     let mut case = Case::queued(release("v4.14.9", false));
     let restart = case.script.restart(case.agent);
     let next = case.script.control.sendable(case.agent).expect("it is connected");
@@ -201,7 +201,7 @@ fn nobody_waits_behind_an_upgrade_that_waits_for_its_package() {
 }
 
 #[test]
-fn an_upgrade_is_proven_by_the_agents_word_or_by_the_version_it_reports_and_not_by_coming_back() {
+fn upgrade_is_proven_by_result_or_version_not_by_reconnect() {
     for says_so in [true, false] {
         let mut case = Case::sent(release("v4.14.9", false));
         case.receipt(Evidence::Replied).expect("the delivery was sent");
@@ -222,7 +222,7 @@ fn an_upgrade_is_proven_by_the_agents_word_or_by_the_version_it_reports_and_not_
 }
 
 #[test]
-fn who_had_the_version_before_proves_nothing_by_reporting_it() {
+fn unchanged_version_proves_no_upgrade() {
     let mut case = Case::sent(release("v4.14.7", true));
     case.come_back(1);
     let (agent, epoch) = (case.agent, case.epoch);
@@ -233,7 +233,7 @@ fn who_had_the_version_before_proves_nothing_by_reporting_it() {
 }
 
 #[test]
-fn what_the_agent_or_its_owner_says_against_it_ends_it_with_the_reason() {
+fn reported_upgrade_failure_ends_with_its_reason() {
     let text = || ShortText::truncated("no such file");
     let failed = (Stage::Failed, Some(Reason::UpgradeFailed(text())));
     let mut case = Case::queued(release("v4.14.9", false));
@@ -250,7 +250,7 @@ fn what_the_agent_or_its_owner_says_against_it_ends_it_with_the_reason() {
 }
 
 #[test]
-fn an_agent_has_time_to_install_and_whoever_waits_behind_it_waits_until_that_has_no_effect_any_more() {
+fn later_commands_wait_for_the_installation_window() {
     let mut case = Case::sent(release("v4.14.9", false));
     let restart = case.script.restart(case.agent);
     case.script.keep_leases(INSTALL_WITHIN.get() - 10_000);

@@ -53,7 +53,7 @@ fn secrets(script: &Script, agent: AgentId) -> Vec<ReenrollmentSecret> {
 }
 
 #[test]
-fn an_agent_whose_response_was_lost_continues_its_registration_until_it_has_used_its_key() {
+fn enrollment_can_be_retried_until_the_key_is_used() {
     let mut script = script();
     let agent = AgentId::new(1);
     for (number, expected) in [(1, enrolled(1)), (2, continued(1)), (3, continued(1))] {
@@ -74,7 +74,7 @@ fn an_agent_whose_response_was_lost_continues_its_registration_until_it_has_used
 }
 
 #[test]
-fn a_second_machine_with_the_same_name_and_address_takes_no_registration_over() {
+fn second_machine_cannot_take_over_a_registration() {
     let mut script = script();
     let agent = AgentId::new(1);
     let enroll_with_number = |script: &mut Script, number| {
@@ -93,7 +93,7 @@ fn a_second_machine_with_the_same_name_and_address_takes_no_registration_over() 
 }
 
 #[test]
-fn a_second_machine_does_not_use_an_approval_before_the_first_one_has_used_its_key() {
+fn second_machine_cannot_use_a_pending_approval() {
     let mut script = script();
     let agent = script.enroll();
     let (agents, valid_for) = (AgentSet::Only(vec![agent]), Millis::from_secs(3_600));
@@ -107,7 +107,7 @@ fn a_second_machine_does_not_use_an_approval_before_the_first_one_has_used_its_k
 }
 
 #[test]
-fn a_first_request_that_is_late_does_not_replace_the_key_that_the_agent_got_since() {
+fn late_enrollment_does_not_replace_a_newer_key() {
     let mut script = script();
     let late = request(&script, "web-01", EnrollmentCredential::Password, 1);
     let second = request(&script, "web-01", EnrollmentCredential::Password, 2);
@@ -123,7 +123,7 @@ fn a_first_request_that_is_late_does_not_replace_the_key_that_the_agent_got_sinc
 }
 
 #[test]
-fn trap_20_the_former_secret_is_valid_until_the_agent_uses_its_new_key() {
+fn trap_20_previous_secret_is_valid_until_the_new_key_is_used() {
     let mut script = script();
     let agent = AgentId::new(1);
     let first = request(&script, "web-01", EnrollmentCredential::Password, 1);
@@ -155,7 +155,7 @@ fn only_an_agent_with_a_secret_can_replace_its_key_with_one() {
 }
 
 #[test]
-fn a_token_counts_the_agents_that_enrolled_and_not_their_requests() {
+fn token_counts_enrolled_agents_and_not_requests() {
     let mut script = script();
     let known = script.enroll();
     let token = EnrollmentTokenId::new([5; 16]);

@@ -60,7 +60,7 @@ fn disconnected() -> (Script, AgentId) {
 }
 
 #[test]
-fn an_agent_that_proves_its_key_keeps_its_id_its_groups_and_its_history() {
+fn reenrollment_keeps_id_groups_and_history() {
     let mut script = Script::new();
     script.node(1);
     let (agent, epoch) = script.connected(1);
@@ -82,7 +82,7 @@ fn an_agent_that_proves_its_key_keeps_its_id_its_groups_and_its_history() {
 }
 
 #[test]
-fn an_agent_that_did_not_get_its_new_key_proves_the_former_one_again() {
+fn reenrollment_can_be_retried_with_the_previous_key() {
     let (mut script, agent) = disconnected();
     let original = script.agent(agent);
     for number in 1..4 {
@@ -111,7 +111,7 @@ fn a_startup_with_the_replaced_key_opens_no_session() {
 }
 
 #[test]
-fn an_approved_agent_continues_its_registration_and_is_a_new_one_after_that_time() {
+fn approved_agent_keeps_its_id_until_the_approval_expires() {
     let (mut script, agent) = disconnected();
     script.pass(2 * HOUR);
     let mut unapproved = script.clone();
@@ -141,7 +141,7 @@ fn an_approval_is_used_by_one_machine_until_it_connects() {
 }
 
 #[test]
-fn an_approval_for_a_network_reserves_the_registration_and_its_use_is_recorded() {
+fn network_approval_is_reserved_and_audited_on_use() {
     let (mut script, agent) = disconnected();
     script.pass(2 * HOUR);
     let (agents, valid_for) = (AgentSet::Only(vec![agent]), Millis::new(HOUR));
@@ -164,7 +164,7 @@ fn an_approval_for_a_network_reserves_the_registration_and_its_use_is_recorded()
 }
 
 #[test]
-fn an_approval_takes_nothing_from_an_agent_that_is_alive() {
+fn approval_does_not_replace_a_connected_agent() {
     let mut script = Script::new();
     script.node(1);
     let (agent, epoch) = script.connected(1);
@@ -178,7 +178,7 @@ fn an_approval_takes_nothing_from_an_agent_that_is_alive() {
 }
 
 #[test]
-fn an_approval_takes_nothing_from_an_agent_that_is_on_its_way_to_another_node() {
+fn approval_does_not_replace_an_agent_in_failover() {
     let mut script = Script::new();
     script.apply(Change::RaiseLevel(FeatureLevel::FLEET_MAINTENANCE));
     script.node(1);
@@ -192,7 +192,7 @@ fn an_approval_takes_nothing_from_an_agent_that_is_on_its_way_to_another_node() 
 }
 
 #[test]
-fn an_author_approves_the_agents_that_it_may_remove() {
+fn approval_requires_the_agent_delete_permission() {
     let mut script = Script::initialized();
     let [agent, other] = [script.enroll(), script.enroll()];
     script.user_with("remover", &[("allow", &["agent:delete"], &["agent:id:*"])]);
@@ -208,7 +208,7 @@ fn an_author_approves_the_agents_that_it_may_remove() {
 }
 
 #[test]
-fn the_former_name_of_a_renamed_agent_is_free_while_the_agent_is_away() {
+fn previous_name_of_an_offline_renamed_agent_is_free() {
     let mut script = Script::new();
     script.lease = Millis::from_secs(365 * 86_400);
     script.node(1);
@@ -232,7 +232,7 @@ fn the_former_name_of_a_renamed_agent_is_free_while_the_agent_is_away() {
 }
 
 #[test]
-fn an_agent_that_never_connected_gets_the_groups_that_it_asks_for_only_if_it_has_none() {
+fn requested_groups_apply_only_to_an_agent_without_groups() {
     let mut script = Script::new();
     let [web, db] = ["web", "db"].map(|name| name.parse::<GroupName>().expect("a group name"));
     script.apply(Change::CreateGroup(web.clone()));

@@ -93,7 +93,7 @@ fn waiting(script: &Script) -> usize {
 }
 
 #[test]
-fn all_parts_of_an_import_are_taken_over_by_one_entry_and_none_before() {
+fn one_entry_applies_all_parts_of_an_import() {
     let parts = [agents(1..=2), agents(3..=4), file(b"a rule"), user(100, "ops", false)];
     let before = what_is_there(&Script::initialized());
     let (mut script, count) = staged(parts);
@@ -109,7 +109,7 @@ fn all_parts_of_an_import_are_taken_over_by_one_entry_and_none_before() {
 }
 
 #[test]
-fn one_thing_that_collides_in_any_part_lets_nothing_of_the_import_be_taken() {
+fn conflict_in_one_part_refuses_the_whole_import() {
     let (agent_2, user_1) = (AgentId::new(2), ObjectId::User(UserId::new(1)));
     let agents_refused = vec![RefusedAgent { agent: agent_2, refusal: Refusal::IdTaken }];
     let objects_refused = vec![RefusedObject { object: user_1, refusal: SecurityRefusal::IdTaken.into() }];
@@ -126,7 +126,7 @@ fn one_thing_that_collides_in_any_part_lets_nothing_of_the_import_be_taken() {
 }
 
 #[test]
-fn agents_of_another_manager_are_expected_until_the_first_complete_import() {
+fn import_is_expected_until_the_first_one_completes() {
     for (part, is_expected) in [(user(100, "ops", false), true), (agents(5..=5), false), (batch(Vec::new()), false)] {
         let (mut script, count) = staged([part]);
         script.apply(Change::RaiseLevel(FeatureLevel::FLEET_MAINTENANCE));
@@ -144,7 +144,7 @@ fn agents_of_another_manager_are_expected_until_the_first_complete_import() {
 }
 
 #[test]
-fn what_a_part_says_to_skip_stops_no_import() {
+fn skipped_conflicts_do_not_stop_an_import() {
     let (mut script, count) = staged([agents(1..=1), user(1, "ops", true)]);
     let result = imported(script.apply(commit(count)));
     let refused: Vec<_> = result.objects.iter().map(|refused| refused.refusal).collect();
@@ -153,7 +153,7 @@ fn what_a_part_says_to_skip_stops_no_import() {
 }
 
 #[test]
-fn an_import_of_which_a_part_is_missing_is_not_taken_over_before_it_is_there() {
+fn import_with_a_missing_part_is_not_committed() {
     let (mut script, _) = staged([agents(1..=1)]);
     assert_eq!(script.apply(stage(2, agents(3..=3))), Outcome::Done);
     for parts in [0, 1, 2, 3] {
@@ -168,7 +168,7 @@ fn an_import_of_which_a_part_is_missing_is_not_taken_over_before_it_is_there() {
 }
 
 #[test]
-fn parts_are_forgotten_ten_minutes_after_the_last_one_also_by_who_has_them_from_a_snapshot() {
+fn staged_parts_expire_after_ten_minutes_also_when_restored() {
     let (mut script, _) = staged([agents(1..=1)]);
     script.pass(TEN_MINUTES - 1);
     script.apply(stage(1, agents(2..=2)));
@@ -186,7 +186,7 @@ fn parts_are_forgotten_ten_minutes_after_the_last_one_also_by_who_has_them_from_
 }
 
 #[test]
-fn an_import_that_is_given_up_leaves_nothing() {
+fn discarded_import_leaves_no_parts() {
     let (mut script, count) = staged([agents(1..=1), file(b"a rule")]);
     assert_eq!(script.apply(Change::DiscardImport(IdempotencyKey::of("moving"))), Outcome::Done);
     assert_eq!((waiting(&script), script.control.next_due()), (0, None));
@@ -194,7 +194,7 @@ fn an_import_that_is_given_up_leaves_nothing() {
 }
 
 #[test]
-fn nobody_adds_to_the_import_of_another_user_and_a_right_that_was_taken_away_takes_nothing_over() {
+fn staged_import_is_per_user_and_authorized_at_commit() {
     let mut script = Script::initialized();
     let imports: (_, &[&str], &[&str]) = ("allow", &["agent:import"], &["*:*:*"]);
     script.user_with("mover", &[imports, ("allow", &["group:update_config"], &["group:id:*"])]);

@@ -46,7 +46,7 @@ fn imported(script: &mut Script, import: ImportSecurity) -> PerObject {
 }
 
 #[test]
-fn an_import_keeps_ids_links_and_their_order_and_a_second_run_changes_nothing() {
+fn import_keeps_ids_and_links_and_is_idempotent() {
     let mut script = Script::initialized();
     let first = imported(&mut script, import());
     assert_eq!((first.count, first.refused.len()), (6, 0));
@@ -68,7 +68,7 @@ fn an_import_keeps_ids_links_and_their_order_and_a_second_run_changes_nothing() 
 }
 
 #[test]
-fn an_import_that_collides_is_not_taken_at_all_unless_told_otherwise() {
+fn conflicting_import_is_refused_unless_conflicts_are_skipped() {
     let mut script = Script::initialized();
     script.policy("other", "allow", &["agent:read"], &["agent:id:009"]);
     script.policy("another", "allow", &["agent:read"], &["agent:id:008"]); // 101, as in the import
@@ -89,7 +89,7 @@ fn an_import_that_collides_is_not_taken_at_all_unless_told_otherwise() {
 }
 
 #[test]
-fn a_role_of_the_cluster_with_the_same_links_is_not_the_role_of_an_import_whose_policy_collides() {
+fn role_linked_to_a_conflicting_policy_is_refused() {
     let mut script = Script::initialized();
     let policy = script.policy("ours", "allow", &["agent:delete"], &["agent:id:*"]);
     let role = script.role("ops");
@@ -117,7 +117,7 @@ fn a_role_of_the_cluster_with_the_same_links_is_not_the_role_of_an_import_whose_
 }
 
 #[test]
-fn ids_of_removed_objects_are_not_taken_by_an_import() {
+fn import_does_not_reuse_ids_of_removed_objects() {
     let mut script = Script::initialized();
     for number in 0..4 {
         script.user(&format!("user-{number}"));
@@ -129,7 +129,7 @@ fn ids_of_removed_objects_are_not_taken_by_an_import() {
 }
 
 #[test]
-fn the_first_users_keep_their_passwords_unless_told_otherwise() {
+fn reserved_users_keep_their_passwords_by_default() {
     let mut script = Script::initialized();
     let wazuh = ImportedUser {
         id: UserId::new(1),
@@ -160,7 +160,7 @@ fn the_first_users_keep_their_passwords_unless_told_otherwise() {
 }
 
 #[test]
-fn an_import_needs_a_right_of_its_own_also_where_nothing_is_denied() {
+fn import_needs_its_own_permission_even_in_black_mode() {
     let mut script = Script::initialized();
     script.user("ops");
     let black = Configure { mode: Mode::Black, token_lifetime: None };

@@ -8,7 +8,7 @@ fn no(refusal: SecurityRefusal) -> Result<PerObject, Refusal> {
 }
 
 #[test]
-fn ids_begin_at_100_and_are_never_given_again() {
+fn object_ids_start_at_100_and_are_never_reused() {
     let mut script = Script::initialized();
     let user = script.user("one");
     assert_eq!(user, UserId::new(100));
@@ -26,7 +26,7 @@ fn ids_begin_at_100_and_are_never_given_again() {
 }
 
 #[test]
-fn what_every_cluster_has_is_neither_changed_nor_removed() {
+fn reserved_objects_cannot_be_changed_or_removed() {
     let mut script = Script::initialized();
     let (administrator, one) = (RoleId::ADMINISTRATOR, PolicyId::new(1));
     let reserved = no(SecurityRefusal::Reserved);
@@ -46,7 +46,7 @@ fn what_every_cluster_has_is_neither_changed_nor_removed() {
 }
 
 #[test]
-fn neither_the_first_users_nor_the_own_account_are_removed() {
+fn reserved_users_and_the_caller_cannot_be_removed() {
     let mut script = Script::initialized();
     let admin = script.user("admin");
     script.secure(SecurityChange::LinkRoles(admin, vec![RoleId::ADMINISTRATOR], None)).expect("a new link");
@@ -61,7 +61,7 @@ fn neither_the_first_users_nor_the_own_account_are_removed() {
 }
 
 #[test]
-fn the_passwords_of_the_first_users_are_theirs_to_change() {
+fn only_reserved_users_change_reserved_passwords() {
     let mut script = Script::initialized();
     let admin = script.user("admin");
     script.secure(SecurityChange::LinkRoles(admin, vec![RoleId::ADMINISTRATOR], None)).expect("a new link");
@@ -72,7 +72,7 @@ fn the_passwords_of_the_first_users_are_theirs_to_change() {
 }
 
 #[test]
-fn names_and_contents_are_of_one_object_only() {
+fn object_names_and_contents_are_unique() {
     let mut script = Script::initialized();
     let role = script.role("one");
     script.policy("one", "allow", &["agent:read"], &["agent:id:001"]);
@@ -91,7 +91,7 @@ fn names_and_contents_are_of_one_object_only() {
 }
 
 #[test]
-fn links_are_in_the_order_that_was_asked_for() {
+fn links_keep_the_requested_order() {
     let mut script = Script::initialized();
     let role = script.role("one");
     let link = |ids: &[u64], place| {
@@ -112,7 +112,7 @@ fn links_are_in_the_order_that_was_asked_for() {
 }
 
 #[test]
-fn what_is_removed_is_linked_to_nothing() {
+fn removed_object_loses_all_links() {
     let mut script = Script::initialized();
     let user = script.user_with("ops", &[("allow", &["agent:read"], &["agent:id:001"])]);
     let role = script.control.security().user_with_id(user).expect("the user exists").access.roles[0];
@@ -147,7 +147,7 @@ fn many_roles_and_users_are_removed_at_once() {
 }
 
 #[test]
-fn objects_that_may_not_be_touched_are_refused_alone_and_left_out_where_nobody_named_them() {
+fn denied_objects_are_refused_if_listed_and_else_skipped() {
     let mut script = Script::initialized();
     let (kept, gone) = (script.role("kept"), script.role("gone"));
     script.user_with("ops", &[("allow", &["security:delete"], &["role:id:101", "role:id:999"])]);

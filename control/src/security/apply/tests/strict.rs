@@ -34,7 +34,7 @@ fn set_password(user: UserId) -> SecurityChange {
 }
 
 #[test]
-fn a_cluster_that_another_version_ran_before_is_not_strict_until_an_administrator_says_so() {
+fn upgraded_cluster_is_not_strict_by_default() {
     let mut script = Script::initialized();
     for level in [FeatureLevel::RAISES, FeatureLevel::SECURITY_HARDENING] {
         script.apply(Change::RaiseLevel(level));
@@ -92,7 +92,7 @@ fn a_users_admin_changes_users_that_have_no_more_permissions() {
 }
 
 #[test]
-fn a_user_that_logs_in_for_others_has_the_permissions_that_rules_give() {
+fn run_as_user_has_the_permissions_that_rules_grant() {
     let mut script = strict();
     with_roles(&mut script, "helpdesk", &[USERS_ADMIN]);
     let portal = script.user("portal");
@@ -122,7 +122,7 @@ fn only_administrators_let_rules_give_the_role_of_administrators() {
 }
 
 #[test]
-fn an_import_gives_nobody_more_permissions_than_the_caller_has() {
+fn import_grants_no_more_than_the_caller_has() {
     let mut script = strict();
     script.user_with("importer", &[("allow", &["security:import"], &["*:*:*"])]);
     let access = UserAccess { roles: vec![RoleId::ADMINISTRATOR], allow_run_as: false };
@@ -243,7 +243,7 @@ fn with_limited() -> Script {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(1_000))]
     #[test]
-    fn no_history_of_changes_gives_a_caller_permissions_that_it_did_not_have(
+    fn no_history_escalates_the_permissions_of_a_caller(
         changes in proptest::collection::vec(any_change(), 1..25),
     ) {
         let mut script = with_limited();
@@ -271,7 +271,7 @@ proptest! {
 }
 
 #[test]
-fn a_limited_caller_gives_others_what_it_has() {
+fn limited_caller_can_grant_its_own_permissions() {
     let mut script = with_limited();
     let (role, plain) = (RoleId::new(102), UserId::new(103));
     assert_eq!(script.control.security().role(role).expect("the role exists").name, name("empty"));

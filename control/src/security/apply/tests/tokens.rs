@@ -16,7 +16,7 @@ fn survives(script: &mut Script, change: SecurityChange) -> bool {
 }
 
 #[test]
-fn a_change_of_what_a_user_may_ends_its_tokens() {
+fn permission_change_revokes_the_users_tokens() {
     let mut script = Script::initialized();
     let user = script.user_with("ops", &[("allow", &["agent:read"], &["agent:id:001"])]);
     let (role, policy) = (RoleId::new(100), PolicyId::new(100));
@@ -55,7 +55,7 @@ fn a_change_of_what_a_user_may_ends_its_tokens() {
 }
 
 #[test]
-fn what_a_configuration_does_not_say_stays_as_it_is() {
+fn partial_configuration_keeps_the_other_settings() {
     let mut script = Script::initialized();
     let mut configure = |mode, token_lifetime| {
         let change = SecurityChange::Reconfigure(Reconfigure { mode, token_lifetime });
@@ -70,7 +70,7 @@ fn what_a_configuration_does_not_say_stays_as_it_is() {
 }
 
 #[test]
-fn what_does_not_concern_a_user_leaves_its_tokens_alone() {
+fn unrelated_change_keeps_the_users_tokens() {
     let mut script = Script::initialized();
     script.user_with("ops", &[("allow", &["agent:read"], &["agent:id:001"])]);
     let (other, role) = (script.user("other"), script.role("other"));
@@ -88,7 +88,7 @@ fn what_does_not_concern_a_user_leaves_its_tokens_alone() {
 }
 
 #[test]
-fn what_rules_gave_ends_with_their_links_and_their_roles() {
+fn run_as_tokens_end_with_their_rule_links_and_roles() {
     let mut script = Script::initialized();
     let rule = rule(&mut script, "one");
     let role = script.role("given");
@@ -152,7 +152,7 @@ fn a_change_of_many_objects_ends_tokens_once() {
 }
 
 #[test]
-fn who_speaks_for_somebody_has_the_rights_that_the_token_carries_and_only_while_it_may_speak() {
+fn run_as_token_has_its_roles_while_run_as_is_allowed() {
     let mut script = Script::initialized();
     let user = script.user("front");
     script.secure(SecurityChange::SetRunAs(user, true)).expect("the user exists");
@@ -174,7 +174,7 @@ fn who_speaks_for_somebody_has_the_rights_that_the_token_carries_and_only_while_
 }
 
 #[test]
-fn whom_one_of_the_first_users_speaks_for_does_not_get_the_passwords_of_the_first() {
+fn run_as_login_cannot_change_reserved_passwords() {
     let mut script = Script::initialized();
     script.pass(1_000);
     let users_admin = RoleId::new(3);
@@ -199,7 +199,7 @@ fn a_user_of_the_same_name_does_not_inherit_tokens() {
 }
 
 #[test]
-fn a_better_hash_of_the_same_password_ends_no_token_and_a_late_one_changes_nothing() {
+fn rehash_keeps_tokens_and_a_late_one_has_no_effect() {
     let mut script = Script::initialized();
     let user = script.user("ops");
     let rehash = |from: &str, to: &str| {

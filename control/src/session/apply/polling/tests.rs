@@ -79,7 +79,7 @@ fn clients_can_follow_the_sessions() {
 }
 
 #[test]
-fn a_repeated_request_and_an_earlier_one_change_nothing() {
+fn repeated_or_older_poll_changes_nothing() {
     let mut script = script();
     let agent = script.enroll();
     let at = script.control.clock();
@@ -102,7 +102,7 @@ fn a_repeated_request_and_an_earlier_one_change_nothing() {
 }
 
 #[test]
-fn an_agent_is_disconnected_fifteen_minutes_after_its_newest_request_to_any_node() {
+fn polling_agent_disconnects_15_minutes_after_its_last_poll() {
     let mut script = script();
     let [agent, other] = [script.enroll(), script.enroll()];
     poll(&mut script, agent, PollKind::Notify).expect("it is new");
@@ -117,7 +117,7 @@ fn an_agent_is_disconnected_fifteen_minutes_after_its_newest_request_to_any_node
 }
 
 #[test]
-fn agents_have_time_to_return_after_an_interruption_of_the_whole_cluster() {
+fn agents_have_time_to_return_after_a_cluster_outage() {
     let mut script = script();
     let agent = script.enroll();
     poll(&mut script, agent, PollKind::Notify).expect("it is new");
@@ -146,7 +146,7 @@ fn an_agent_that_was_upgraded_leaves_its_connection_with_its_startup() {
 }
 
 #[test]
-fn an_agent_can_return_to_a_connection_but_a_late_startup_takes_nothing_over() {
+fn late_startup_does_not_replace_a_polling_session() {
     let mut script = script();
     let agent = script.enroll();
     let late = script.open_under(agent, 1, 1);
@@ -160,7 +160,7 @@ fn an_agent_can_return_to_a_connection_but_a_late_startup_takes_nothing_over() {
 }
 
 #[test]
-fn a_request_with_a_former_key_opens_no_session() {
+fn poll_with_a_previous_key_opens_no_session() {
     let mut script = script();
     let agent = script.enroll();
     poll(&mut script, agent, PollKind::Notify).expect("it is new");
@@ -181,7 +181,7 @@ fn a_request_with_a_former_key_opens_no_session() {
 }
 
 #[test]
-fn a_report_is_stored_with_the_request() {
+fn agent_info_is_stored_with_the_poll() {
     let mut script = script();
     let agent = script.enroll();
     let version = Some(ShortText::truncated("Wazuh v5.0.0"));
