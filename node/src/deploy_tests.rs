@@ -12,6 +12,7 @@ use crate::config::Config;
 use crate::health::HealthArgs;
 
 const MANAGER_HOST: &str = include_str!("../../docs/operations/manager-host.md");
+const MANAGER_SETUP: &str = include_str!("../../docs/reference/manager-setup.md");
 const AGENT: &str = include_str!("../../deploy/agent-ossec.conf");
 const SECRETS: &str = include_str!("../../deploy/secrets.sh");
 const COMPOSE: &str = include_str!("../../deploy/compose.yaml");
@@ -51,7 +52,7 @@ fn manager_options_map_to_the_documented_keys() {
     ] {
         for key in keys {
             assert!(effective[table].as_table().unwrap().contains_key(*key), "{table}.{key}");
-            assert!(MANAGER_HOST.contains(&format!("`{table}.{key}`")), "{table}.{key}");
+            assert!(MANAGER_SETUP.contains(&format!("`{table}.{key}`")), "{table}.{key}");
         }
     }
     let force = effective["enrollment"]["force"].as_table().unwrap();
@@ -60,7 +61,7 @@ fn manager_options_map_to_the_documented_keys() {
     let mut keys: Vec<_> = force.keys().map(String::as_str).collect();
     keys.sort_unstable();
     assert_eq!(keys, names);
-    assert!(names.iter().all(|name| MANAGER_HOST.contains(name)));
+    assert!(names.iter().all(|name| MANAGER_SETUP.contains(name)));
 }
 
 #[test]
