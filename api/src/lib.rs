@@ -1,7 +1,8 @@
 //! The HTTP API of a node: its operations, and the types of their requests and responses.
 //!
 //! Each operation is declared once, in the module of its subject: see [`Operation`]. The server must return the declared
-//! response, and a client gets it. The OpenAPI document and the types of the console derive from the declarations.
+//! response, and [`client::Client`] gets it. The OpenAPI document and the types of the console derive from the
+//! declarations.
 //!
 //! Clients and nodes can have different versions. Therefore a response ignores unknown fields, and a field that an
 //! earlier release lacks has a default. The comments on types and fields are descriptions in the OpenAPI document.
@@ -14,6 +15,7 @@ mod operation;
 
 pub mod agents;
 pub mod audit;
+pub mod client;
 pub mod cluster;
 pub mod commands;
 mod envelope;
@@ -24,6 +26,7 @@ mod point_in_time;
 pub mod probes;
 mod problem_details;
 pub mod problems;
+mod received;
 mod request;
 pub mod ruleset;
 pub mod security;
@@ -35,6 +38,7 @@ pub use envelope::{Confirmation, Failure, FailureCause, ItemId, Items, ItemsData
 pub use operation::{Declaration, Operation, Raw};
 pub use point_in_time::{NotAPointInTime, PointInTime, parse_timestamp, timeframe, timeframe_with_unit};
 pub use problem_details::{NodeError, ProblemDetails, Retry};
+pub use received::Received;
 pub use request::Request;
 pub use timestamp::ApiTimestamp;
 

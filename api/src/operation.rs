@@ -68,7 +68,7 @@ impl Declaration {
 }
 
 /// Response that is never JSON. [`Declaration::media_types`] names its formats.
-#[derive(Debug)]
+#[derive(Clone, Copy, Debug)]
 pub enum Raw {}
 
 impl JsonSchema for Raw {

@@ -6,8 +6,13 @@ use std::marker::PhantomData;
 use percent_encoding::{AsciiSet, CONTROLS, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Serialize;
 
+use crate::Received;
+
 /// Characters that are encoded in a query.
 const QUERY: &AsciiSet = &NON_ALPHANUMERIC.remove(b'*').remove(b'-').remove(b'.').remove(b'_');
+
+/// Characters that are encoded in a list or an address in a query.
+const COMPACT_QUERY: &AsciiSet = &QUERY.remove(b',').remove(b':').remove(b'[').remove(b']');
 
 /// Characters that are encoded in a variable for several segments.
 const SEGMENTS: &AsciiSet = &CONTROLS
@@ -53,10 +58,25 @@ impl<T> Request<T> {
     }
 
     /// Adds a query parameter.
-    pub fn with_parameter(mut self, name: &str, value: impl Display) -> Self {
+    pub fn with_parameter(self, name: &str, value: impl Display) -> Self {
+        self.with_encoded(name, value, QUERY)
+    }
+
+    /// Adds a query parameter if it has a value.
+    pub fn with_optional_parameter(self, name: &str, value: Option<impl Display>) -> Self {
+        value.into_iter().fold(self, |request, value| request.with_parameter(name, value))
+    }
+
+    /// Adds a query parameter without encoding its commas, colons and brackets. This keeps the URL of a long list short,
+    /// and an address readable in errors.
+    pub fn with_compact_parameter(self, name: &str, value: impl Display) -> Self {
+        self.with_encoded(name, value, COMPACT_QUERY)
+    }
+
+    fn with_encoded(mut self, name: &str, value: impl Display, encoded: &'static AsciiSet) -> Self {
         let separator = if self.target.contains('?') { '&' } else { '?' };
         // Writing to a `String` never fails.
-        _ = write!(self.target, "{separator}{name}={}", utf8_percent_encode(&value.to_string(), QUERY));
+        _ = write!(self.target, "{separator}{name}={}", utf8_percent_encode(&value.to_string(), encoded));
         self
     }
 
@@ -74,6 +94,12 @@ impl<T> Request<T> {
     /// Sets a JSON body.
     pub fn with_json<B: Serialize>(self, body: &B) -> Self {
         self.with_body("application/json", serde_json::to_vec(body).expect("the keys of a body are strings"))
+    }
+
+    /// Keeps the JSON of the response beside its typed value.
+    pub fn keep_json(self) -> Request<Received<T>> {
+        let Self { method, target, headers, body, .. } = self;
+        Request { method, target, headers, body, response: PhantomData }
     }
 
     /// Returns the HTTP method.
@@ -105,6 +131,12 @@ mod tests {
     fn parameters_are_encoded() {
         let request = Request::<()>::new("GET", "/agents", &[]).with_parameter("q", "a~b c;d+e&f");
         assert_eq!(request.with_parameter("limit", 5).target(), "/agents?q=a%7Eb%20c%3Bd%2Be%26f&limit=5");
+    }
+
+    #[test]
+    fn compact_parameter_keeps_only_its_separators() {
+        let request = Request::<()>::new("GET", "/agents", &[]).with_compact_parameter("list", "[::1]:5,a&b");
+        assert_eq!(request.target(), "/agents?list=[::1]:5,a%26b");
     }
 
     #[test]

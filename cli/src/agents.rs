@@ -15,6 +15,7 @@ mod tokens;
 mod watch;
 
 use clap::Subcommand;
+use muster_api::commands::NewCommandKind;
 
 /// Lists, explains, restarts, upgrades and removes agents.
 #[derive(Debug, Subcommand)]
@@ -60,8 +61,8 @@ pub async fn run(command: &AgentsCommand) -> anyhow::Result<()> {
     match command {
         AgentsCommand::List(args) => list::run(args).await,
         AgentsCommand::Show(args) => show::run(args).await,
-        AgentsCommand::Restart(args) => rollout::run("restart", args).await,
-        AgentsCommand::Reconnect(args) => rollout::run("reconnect", args).await,
+        AgentsCommand::Restart(args) => rollout::run(NewCommandKind::Restart, args).await,
+        AgentsCommand::Reconnect(args) => rollout::run(NewCommandKind::Reconnect, args).await,
         AgentsCommand::Upgrade(args) => rollout::upgrade(args).await,
         AgentsCommand::Migrate(args) => migration::run(args).await,
         AgentsCommand::Remove(args) => change::remove(args).await,

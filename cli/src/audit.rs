@@ -8,31 +8,29 @@ mod verify;
 use std::net::IpAddr;
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use anyhow::Context;
 use clap::builder::PossibleValuesParser;
 use clap::{Args, Subcommand};
-use muster_api::PointInTime;
+use muster_api::audit::{AuditRecord, ListAuditRecords};
+use muster_api::client::Refusal;
+use muster_api::{PointInTime, Received};
 use muster_control::{AuditObject, AuditResult, LogIndex, SelectorKind, Timestamp};
-use reqwest::{Method, StatusCode};
-use serde::Deserialize;
-use serde_json::Value;
+use reqwest::StatusCode;
 
-use crate::client::{Client, ClusterArgs, Refusal, encoded_path};
+use crate::client::{Client, ClusterArgs, MAX_LIMIT, UNEXPECTED_RESPONSE};
 use crate::failure::Failure;
-use crate::output::{Column, OutputArgs, print_list};
+use crate::output::{Column, OutputArgs, cell, print_list};
 
-const COLUMNS: [Column; 8] = [
-    ("AT", "/at"),
-    ("USER", "/user"),
-    ("CHANGE", "/change"),
-    ("TARGET", "/target"),
-    ("REFUSED", "/refused"),
-    ("RESULT", "/result"),
-    ("COUNT", "/count"),
-    ("ADDRESS", "/address"),
+const COLUMNS: [Column<AuditRecord>; 8] = [
+    ("AT", |record| cell(&record.at)),
+    ("USER", |record| cell(&record.user)),
+    ("CHANGE", |record| cell(&record.change)),
+    ("TARGET", |record| cell(&record.target)),
+    ("REFUSED", |record| cell(&record.refused)),
+    ("RESULT", |record| cell(&record.details.as_ref().map(|details| &details.result))),
+    ("COUNT", |record| cell(&record.details.as_ref().map(|details| details.count))),
+    ("ADDRESS", |record| cell(&record.details.as_ref().map(|details| &details.address))),
 ];
-
-/// Largest page of the API.
-const MAX_LIMIT: u32 = 100_000;
 
 /// Arguments of `muster audit`.
 #[derive(Debug, Args)]
@@ -86,12 +84,6 @@ enum AuditCommand {
     Retention(retention::RetentionArgs),
 }
 
-/// Response of `/v1/audit`.
-#[derive(Deserialize)]
-struct Audit {
-    deeds: Vec<Value>,
-}
-
 /// Parses a point in time, and returns it in the format of the API.
 fn time(text: &str) -> Result<String, String> {
     let given = text.trim().replace(' ', "T");
@@ -129,7 +121,7 @@ pub async fn run(args: &AuditArgs) -> Result<(), Failure> {
 
 /// Prints the records, newest first.
 async fn list(args: &AuditArgs) -> anyhow::Result<()> {
-    let mut client = Client::log_in(&args.cluster).await?;
+    let mut client = args.cluster.log_in().await?;
     let limit = args.limit.unwrap_or(if args.since.is_some() { MAX_LIMIT } else { 100 });
     let filters = [("since", &args.since), ("until", &args.until), ("object", &args.object)];
     let typed =
@@ -137,19 +129,19 @@ async fn list(args: &AuditArgs) -> anyhow::Result<()> {
     let is_typed = typed.iter().any(|(_, value)| value.is_some());
     let filters: Vec<(&str, &str)> =
         filters.into_iter().chain(typed).filter_map(|(name, value)| Some((name, value.as_deref()?))).collect();
-    let deeds = match read(&mut client, args, limit, &filters).await {
+    let records = match read(&mut client, args, limit, &filters).await {
         Err(error) if !filters.is_empty() && !is_typed && is_bad_request(&error) => {
-            let mut deeds = read(&mut client, args, MAX_LIMIT, &[]).await?;
-            deeds.retain(|deed| args.selects(deed));
-            deeds.truncate(limit as usize);
+            let mut records = read(&mut client, args, MAX_LIMIT, &[]).await?;
+            records.retain(|record| args.selects(&record.value));
+            records.truncate(limit as usize);
             if args.object.is_some() {
                 eprintln!("muster: warning: changes may be missing, because the node runs an earlier version");
             }
-            deeds
+            records
         }
-        deeds => deeds?,
+        records => records?,
     };
-    print_list(&deeds, args.output.format, &COLUMNS, "index")
+    print_list(&records, args.output.format, &COLUMNS, |record| cell(&record.index))
 }
 
 async fn read(
@@ -157,13 +149,12 @@ async fn read(
     args: &AuditArgs,
     limit: u32,
     filters: &[(&str, &str)],
-) -> anyhow::Result<Vec<Value>> {
-    let limit = limit.to_string();
-    let mut parameters = vec![("limit", limit.as_str())];
-    parameters.extend(args.by.as_deref().map(|user| ("user", user)));
-    parameters.extend(filters);
-    let audit: Audit = client.ask_for(Method::GET, &encoded_path("/v1/audit", &parameters)).await?;
-    Ok(audit.deeds)
+) -> anyhow::Result<Vec<Received<AuditRecord>>> {
+    let request =
+        ListAuditRecords::request().with_parameter("limit", limit).with_optional_parameter("user", args.by.as_ref());
+    let request = filters.iter().fold(request, |request, (name, value)| request.with_parameter(name, value));
+    let records = client.send(request).await?.records;
+    records.iter().map(|record| serde_json::from_str(record.as_str()).context(UNEXPECTED_RESPONSE)).collect()
 }
 
 /// Returns whether the node does not know a parameter.
@@ -173,18 +164,17 @@ fn is_bad_request(error: &anyhow::Error) -> bool {
 
 impl AuditArgs {
     /// Returns whether a record meets the conditions that version 0.1.0 of the API does not know.
-    fn selects(&self, deed: &Value) -> bool {
+    fn selects(&self, record: &AuditRecord) -> bool {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         let now = Timestamp::from_secs(now.as_secs());
-        let moment = |text: &str| text.parse::<PointInTime>().ok().map(|time| time.seen_at(now));
-        let text = |field: &str| deed[field].as_str().unwrap_or_default();
-        let (since, until) = (self.since.as_deref().and_then(moment), self.until.as_deref().and_then(moment));
-        let at = moment(text("at")).unwrap_or_default();
+        let timestamp = |text: &str| text.parse::<PointInTime>().ok().map(|time| time.seen_at(now));
+        let (since, until) = (self.since.as_deref().and_then(timestamp), self.until.as_deref().and_then(timestamp));
+        let at = record.at.timestamp();
         let object = self.object.as_ref().and_then(|object| object.parse::<AuditObject>().ok());
-        let index = LogIndex::new(deed["index"].as_u64().unwrap_or_default());
+        let index = LogIndex::new(record.index);
         since.is_none_or(|since| at >= since)
             && until.is_none_or(|until| at < until)
-            && object.is_none_or(|object| object.is_named_by(index, text("change"), text("target")))
+            && object.is_none_or(|object| object.is_named_by(index, &record.change, &record.target))
     }
 }
 
@@ -196,7 +186,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_time_may_be_short() {
+    fn short_timestamps_are_completed() {
         for (text, sent) in [
             ("7d", "7d"),
             ("2027-01-15", "2027-01-15"),
@@ -213,10 +203,12 @@ mod tests {
     }
 
     #[test]
-    fn records_of_an_earlier_version_are_selected_here() {
-        let deed = json!({
+    fn client_filters_the_records_of_an_earlier_version() {
+        let record = json!({
             "index": 17, "at": "2027-01-15T08:00:00.123Z", "user": "ops", "change": "issue_command", "target": "restart: 001",
+            "run_as": false,
         });
+        let record: AuditRecord = serde_json::from_value(record).unwrap();
         for (line, is_selected) in [
             (&["--since", "2027-01-15", "--until", "2027-01-16"][..], true),
             (&["--until", "2027-01-15T08:00"], false),
@@ -227,7 +219,7 @@ mod tests {
         ] {
             let command = AuditArgs::augment_args(Command::new("audit").no_binary_name(true));
             let matches = command.try_get_matches_from(line).unwrap();
-            assert_eq!(AuditArgs::from_arg_matches(&matches).unwrap().selects(&deed), is_selected, "{line:?}");
+            assert_eq!(AuditArgs::from_arg_matches(&matches).unwrap().selects(&record), is_selected, "{line:?}");
         }
     }
 }

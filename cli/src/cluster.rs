@@ -1,6 +1,7 @@
 //! `muster cluster`: shows and changes the members of a running cluster.
 
 mod args;
+mod member;
 mod members;
 mod node_view;
 mod node_wait;
@@ -10,22 +11,23 @@ mod wait;
 use std::time::Duration;
 
 use anyhow::{anyhow, bail, ensure};
+use muster_api::Request;
+use muster_api::client::{NoMajority, Refusal, is_unavailable};
+use muster_api::cluster::{
+    AddMember, DrainNode, EndDraining, GetCluster, GetMembers, Members, PromoteMember, RemoveMember, ReplaceSigningKey,
+    TransferLeadership,
+};
 use muster_control::FeatureLevel;
-use reqwest::Method;
 
 pub use args::ClusterCommand;
 
-use crate::client::{Client, ClusterArgs, NoMajority, Refusal};
-use crate::failure::{Exit, Failure, is_unavailable};
+use crate::client::{Client, ClusterArgs};
+use crate::failure::{Exit, Failure};
 use crate::output::print;
 use crate::terminal::confirm_at_terminal;
 use args::ReplaceArgs;
-use members::Members;
-use node_view::{NodeView, REMEDY};
+use node_view::REMEDY;
 use node_wait::NodeWait;
-
-const MEMBERS: &str = "/v1/cluster/members";
-const SIGNING_KEY: &str = "/v1/cluster/signing-key";
 
 /// Interval at which the state of a node is polled.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -51,7 +53,7 @@ pub async fn run(command: &ClusterCommand) -> Result<(), Failure> {
         ClusterCommand::TransferLeader(args) => transfer_leader(&args.cluster, args.to).await,
         ClusterCommand::ReplaceSigningKey(args) => replace_signing_key(&args.cluster).await,
     };
-    let shown = members.and_then(|members| Ok(print(&members.to_string())?));
+    let shown = members.and_then(|members| Ok(print(&members::table(&members))?));
     shown.map_err(|error| Failure::new(Exit::Other, error))
 }
 
@@ -68,10 +70,10 @@ fn confirmation(command: &ClusterCommand) -> Option<(bool, String)> {
 }
 
 async fn read_members(client: &mut Client) -> anyhow::Result<Members> {
-    client.ask_for(Method::GET, MEMBERS).await
+    client.send(GetMembers::request()).await
 }
 
-/// Checks that the log can contain orders for nodes.
+/// Checks that the log can contain commands for nodes.
 fn check_level(members: &Members) -> anyhow::Result<()> {
     let is_supported = members.feature_level >= FeatureLevel::FLEET_MAINTENANCE.get();
     ensure!(is_supported, "not possible before all nodes run this version; `muster cluster status` shows the others");
@@ -83,7 +85,7 @@ async fn status(cluster: &ClusterArgs) -> anyhow::Result<Members> {
         Err(error) if is_unavailable(&error) => error,
         result => return result,
     };
-    let Some(view) = Client::read_stale::<NodeView>(cluster, "/v1/cluster").await else {
+    let Some(view) = cluster.read_stale(GetCluster::request()).await else {
         let hint = "no login is possible now, and only an earlier `muster login` can show the state of one node";
         return Err(match error.downcast_ref::<NoMajority>() {
             Some(lost) => anyhow!("{}; {REMEDY}; {hint}", lost.cause()),
@@ -92,78 +94,83 @@ async fn status(cluster: &ClusterArgs) -> anyhow::Result<Members> {
         });
     };
     // Scripts must not take old data for the current state. Therefore it goes to standard error, and the command fails.
-    eprint!("{view}");
-    Err(view.obstacle().map_or(error, anyhow::Error::msg))
+    eprint!("{}", node_view::table(&view));
+    Err(node_view::obstacle(&view).map_or(error, anyhow::Error::msg))
 }
 
 async fn current_status(cluster: &ClusterArgs) -> anyhow::Result<Members> {
-    read_members(&mut Client::log_in(cluster).await?).await
+    read_members(&mut cluster.log_in().await?).await
+}
+
+fn add_member(node: u64, peer_address: &str) -> Request<Members> {
+    AddMember::request(node).with_compact_parameter("peer_address", peer_address)
 }
 
 async fn add(cluster: &ClusterArgs, node: u64, peer_address: &str, timeout: Duration) -> anyhow::Result<Members> {
-    let mut client = Client::log_in(cluster).await?;
-    let _: Members = client.ask_for(Method::PUT, &format!("{MEMBERS}/{node}?peer_address={peer_address}")).await?;
+    let mut client = cluster.log_in().await?;
+    client.send(add_member(node, peer_address)).await?;
     eprintln!("node {node} added, waiting until it has caught up");
     caught_up(&mut client, node, timeout).await
 }
 
 async fn promote(cluster: &ClusterArgs, node: u64, timeout: Duration) -> anyhow::Result<Members> {
-    let mut client = Client::log_in(cluster).await?;
+    let mut client = cluster.log_in().await?;
     let seen = caught_up(&mut client, node, timeout).await?;
-    client.ask_for(Method::PUT, &format!("{MEMBERS}/{node}/vote?set_at={}", seen.set_at)).await
+    client.send(PromoteMember::request(node).with_parameter("set_at", seen.set_at)).await
 }
 
 async fn replace(args: &ReplaceArgs) -> anyhow::Result<Members> {
     let ReplaceArgs { old, new, peer_address, .. } = args;
-    let mut client = Client::log_in(&args.cluster).await?;
-    if read_members(&mut client).await?.get(*old).is_none() {
+    let mut client = args.cluster.log_in().await?;
+    let exchange = PromoteMember::request(new).with_parameter("instead_of", old);
+    if members::find(&read_members(&mut client).await?, *old).is_none() {
         // The first attempt may have removed the old node, and its response was lost. Then the new node is a member,
         // and the leader confirms the change.
-        return client.ask_for(Method::PUT, &format!("{MEMBERS}/{new}/vote?instead_of={old}")).await;
+        return client.send(exchange).await;
     }
-    let _: Members = client.ask_for(Method::PUT, &format!("{MEMBERS}/{new}?peer_address={peer_address}")).await?;
+    client.send(add_member(*new, peer_address)).await?;
     eprintln!("node {new} added, waiting until it has caught up");
     let seen = caught_up(&mut client, *new, args.wait.timeout).await?;
-    client.ask_for(Method::PUT, &format!("{MEMBERS}/{new}/vote?instead_of={old}&set_at={}", seen.set_at)).await
+    client.send(exchange.with_parameter("set_at", seen.set_at)).await
 }
 
 async fn drain(cluster: &ClusterArgs, node: u64, undo: bool, timeout: Duration) -> anyhow::Result<Members> {
-    let mut client = Client::log_in(cluster).await?;
-    let method = if undo { Method::DELETE } else { Method::PUT };
-    let _: serde_json::Value = client.ask_for(method, &format!("{MEMBERS}/{node}/draining")).await?;
+    let mut client = cluster.log_in().await?;
+    client.execute(if undo { EndDraining::request(node) } else { DrainNode::request(node) }).await?;
     let mut wait = NodeWait::new(node, timeout);
     loop {
         let members = read_members(&mut client).await?;
-        let Some(member) = members.get(node).filter(|member| !undo && member.agents() > 0) else { return Ok(members) };
-        wait.next_poll(member, format!("{} agents remaining", member.agents())).await?;
+        let Some(member) = members::find(&members, node).filter(|member| !undo && member::agents(member) > 0) else {
+            return Ok(members);
+        };
+        wait.next_poll(member, format!("{} agents remaining", member::agents(member))).await?;
     }
 }
 
 async fn remove(cluster: &ClusterArgs, node: u64) -> anyhow::Result<Members> {
-    let mut client = Client::log_in(cluster).await?;
+    let mut client = cluster.log_in().await?;
     let seen = read_members(&mut client).await?;
-    let left = client.ask_for(Method::DELETE, &format!("{MEMBERS}/{node}?set_at={}", seen.set_at)).await?;
-    if seen.get(node).is_none() {
+    let left = client.send(RemoveMember::request(node).with_parameter("set_at", seen.set_at)).await?;
+    if members::find(&seen, node).is_none() {
         eprintln!("node {node} is not a member; its id is blocked, so no node can join with it");
     }
     Ok(left)
 }
 
 async fn transfer_leader(cluster: &ClusterArgs, to: Option<u64>) -> anyhow::Result<Members> {
-    let mut client = Client::log_in(cluster).await?;
+    let mut client = cluster.log_in().await?;
     let from = read_members(&mut client).await?.leader;
-    let to = to.map(|to| format!("&to={to}")).unwrap_or_default();
-    client.ask_for(Method::PUT, &format!("/v1/cluster/leader?from={from}{to}")).await
+    client.send(TransferLeadership::request().with_parameter("from", from).with_optional_parameter("to", to)).await
 }
 
 async fn replace_signing_key(cluster: &ClusterArgs) -> anyhow::Result<Members> {
-    let mut client = Client::log_in(cluster).await?;
+    let mut client = cluster.log_in().await?;
     if read_members(&mut client).await?.feature_level < FeatureLevel::SECURITY_HARDENING.get() {
         bail!(
             "cannot replace the signing key before all nodes run this version; `muster cluster status` shows the others"
         );
     }
-    let _: serde_json::Value = client.send_once(Method::POST, SIGNING_KEY, None).await?;
+    client.send_once(ReplaceSigningKey::request()).await?;
     eprintln!("signing key replaced, all users have to log in again");
     read_members(&mut client).await
 }
@@ -173,11 +180,11 @@ async fn caught_up(client: &mut Client, node: u64, timeout: Duration) -> anyhow:
     let mut wait = NodeWait::new(node, timeout);
     loop {
         let members = read_members(client).await?;
-        let Some(member) = members.get(node) else { bail!("node {node} is not a member of the cluster") };
-        if member.has_caught_up() {
+        let Some(member) = members::find(&members, node) else { bail!("node {node} is not a member of the cluster") };
+        if member::has_caught_up(member) {
             return Ok(members);
         }
-        wait.next_poll(member, member.progress()).await?;
+        wait.next_poll(member, member::progress(member)).await?;
     }
 }
 

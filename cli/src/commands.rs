@@ -4,12 +4,14 @@ use std::time::{Duration, Instant};
 
 use anyhow::{bail, ensure};
 use clap::{Args, Subcommand};
+use muster_api::commands::{
+    self as api, Command, CommandDeliveries, CommandDelivery, ControlCommand, GetCommand, ListCommands,
+};
+use muster_api::{Received, Request, received_field};
 use muster_control::Stage;
-use reqwest::Method;
-use serde::{Deserialize, Serialize};
-use serde_json::{Map, Value};
+use serde::Serialize;
 
-use crate::client::{Client, ClusterArgs, encoded_path};
+use crate::client::{Client, ClusterArgs};
 use crate::output::{Column, Format, OutputArgs, aligned, cell, print, print_list, structured, table};
 use crate::terminal::ProgressLine;
 
@@ -25,19 +27,29 @@ const NAMED: usize = 3;
 /// Time without progress after which the progress line names the agents that the command waits for.
 const STALLED_AFTER: Duration = Duration::from_secs(5);
 
-const COLUMNS: [Column; 7] = [
-    ("ID", "/id"),
-    ("KIND", "/kind"),
-    ("STATE", "/state"),
-    ("AGENTS", "/deliveries"),
-    ("CONFIRMED", "/stages/confirmed"),
-    ("USER", "/issuer"),
-    ("SINCE", "/issued_at"),
+const COLUMNS: [Column<Command>; 7] = [
+    ("ID", |command| cell(&command.id)),
+    ("KIND", |command| cell(&command.kind)),
+    ("STATE", |command| cell(&command.state)),
+    ("AGENTS", |command| cell(&command.deliveries)),
+    ("CONFIRMED", |command| cell(&command.stages.get(&api::Stage::Confirmed))),
+    ("USER", |command| cell(&command.issuer)),
+    ("SINCE", |command| cell(&command.issued_at)),
 ];
 
-const OPEN: [Column; 4] = [("AGENT", "/agent"), ("STAGE", "/stage"), ("SINCE", "/since"), ("UNTIL", "/prove_by")];
+const OPEN: [Column<CommandDelivery>; 4] = [
+    ("AGENT", |row| cell(&row.delivery.agent)),
+    ("STAGE", |row| cell(&row.delivery.stage)),
+    ("SINCE", |row| cell(&row.delivery.since)),
+    ("UNTIL", |row| cell(&row.prove_by)),
+];
 
-const FAILED: [Column; 4] = [("AGENT", "/agent"), ("STAGE", "/stage"), ("REASON", "/reason"), ("ANSWER", "/answer")];
+const FAILED: [Column<CommandDelivery>; 4] = [
+    ("AGENT", |row| cell(&row.delivery.agent)),
+    ("STAGE", |row| cell(&row.delivery.stage)),
+    ("REASON", |row| cell(&row.delivery.reason)),
+    ("ANSWER", |row| cell(&row.delivery.answer)),
+];
 
 /// Stages that an agent can have, except those that need no explanation.
 const STAGES: [(Stage, &str); 7] = [
@@ -121,109 +133,97 @@ pub async fn run(command: &CommandsCommand) -> anyhow::Result<()> {
 }
 
 async fn list(args: &ListArgs) -> anyhow::Result<()> {
-    #[derive(Deserialize)]
-    struct Listing {
-        commands: Vec<Value>,
-    }
-    let limit = args.limit.to_string();
-    let mut parameters = vec![("limit", limit.as_str())];
-    if args.running {
-        parameters.push(("finished", "false"));
-    }
-    let mut client = Client::log_in(&args.cluster).await?;
-    let listing: Listing = client.ask_for(Method::GET, &encoded_path("/v1/commands", &parameters)).await?;
-    print_list(&listing.commands, args.output.format, &COLUMNS, "id")
+    let request = ListCommands::request().with_parameter("limit", args.limit);
+    let request = request.with_optional_parameter("finished", args.running.then_some(false));
+    let response = args.cluster.log_in().await?.send(request.keep_json()).await?;
+    let commands = received_field!(response, commands).into_items();
+    print_list(&commands, args.output.format, &COLUMNS, |command| cell(&command.id))
 }
 
 async fn show(args: &ShowArgs) -> anyhow::Result<()> {
-    let mut client = Client::log_in(&args.cluster).await?;
+    let mut client = args.cluster.log_in().await?;
     if args.follow {
         return follow(&mut client, args.command).await;
     }
-    let progress = progress(&mut client, args.command).await?;
-    let command = &progress.command;
+    let failed = client.send(failed_deliveries(args.command).keep_json()).await?;
+    let command = &failed.value.command;
     let text = match args.output.format {
         Format::Table => {
             let open = open_deliveries(&mut client, args.command).await?;
-            let head = table(std::slice::from_ref(command), &COLUMNS);
-            let stages = explained(|stage| command["stages"][stage.as_str()].as_u64() > Some(0));
-            let (open, failed) = (open.section("Waits for", &OPEN), progress.section("Failed or cancelled", &FAILED));
-            format!("{head}\n{}\n{stages}{open}{failed}", summary(command)?)
+            let head = table([command], &COLUMNS);
+            let stages = explained(|stage| command.count(&stage.as_str().into()) > 0);
+            let open = section("Waits for", &open.deliveries, open.total, &OPEN);
+            let failed = section("Failed or cancelled", &failed.value.deliveries, failed.value.total, &FAILED);
+            format!("{head}\n{}\n{stages}{open}{failed}", summary(command))
         }
-        Format::Name => format!("{}\n", cell(&command["id"])),
-        format => structured(&progress, format)?,
+        Format::Name => format!("{}\n", command.id),
+        format => structured(&ShowOutput::new(failed), format)?,
     };
     Ok(print(&text)?)
 }
 
 async fn control(args: &ControlArgs, verb: &str) -> anyhow::Result<()> {
-    let mut client = Client::log_in(&args.cluster).await?;
-    let path = format!("/v1/commands/{}/{verb}", args.command);
-    let response: Value = client.send_once(Method::POST, &path, None).await?;
-    Ok(print(&format!("{}\n", cell(&response["message"])))?)
+    let response = args.cluster.log_in().await?.send_once(ControlCommand::request(args.command, verb)).await?;
+    Ok(print(&format!("{}\n", cell(&response.message)))?)
 }
 
-/// Response of `/v1/commands/{id}`, with the deliveries in some stages.
-#[derive(Deserialize, Serialize)]
-struct Progress {
-    command: Value,
-    deliveries: Vec<Value>,
+/// Output of `muster commands show` in JSON and YAML.
+#[derive(Serialize)]
+struct ShowOutput {
+    command: Received<Command>,
+    deliveries: Received<Vec<CommandDelivery>>,
     total: usize,
 }
 
-/// Fields of a command that show its progress.
-#[derive(Deserialize)]
-struct Head {
-    state: String,
-    finished: bool,
-    deliveries: usize,
-    stages: Map<String, Value>,
-}
-
-impl Progress {
-    /// Returns a table of the deliveries with a title. It is empty if there are none.
-    fn section(&self, title: &str, columns: &[Column]) -> String {
-        if self.total == 0 {
-            return String::new();
-        }
-        let more = self.total.saturating_sub(self.deliveries.len());
-        let more = if more > 0 { format!("and {more} more\n") } else { String::new() };
-        format!("\n{title}:\n{}{more}", table(&self.deliveries, columns))
-    }
-
-    /// Returns the first agents, and until when the command waits for those that have received it.
-    fn waits_for(&self) -> String {
-        let agents: Vec<String> = self.deliveries.iter().take(NAMED).map(|delivery| cell(&delivery["agent"])).collect();
-        if agents.is_empty() {
-            return String::new();
-        }
-        let others = self.total.saturating_sub(agents.len());
-        let others = if others > 0 { format!(" and {others} more") } else { String::new() };
-        let sent = self.deliveries.iter().filter(|delivery| delivery["stage"] != "queued");
-        // The time limit is some minutes, so the date is not necessary.
-        let until = sent.filter_map(|delivery| delivery["prove_by"].as_str()).max().and_then(|time| time.get(11..19));
-        let until = until.map(|time| format!(" until {time} UTC")).unwrap_or_default();
-        format!("; waits for {}{others}{until}", agents.join(", "))
+impl ShowOutput {
+    fn new(response: Received<CommandDeliveries>) -> Self {
+        let (total, command) = (response.value.total, received_field!(response.clone(), command));
+        Self { command, deliveries: received_field!(response, deliveries), total }
     }
 }
 
-/// Returns the progress of a command, with the deliveries that failed or were cancelled.
-async fn progress(client: &mut Client, command: u64) -> anyhow::Result<Progress> {
-    deliveries(client, command, |stage| stage.is_failure() || stage == Stage::Cancelled).await
+/// Returns a table of the first of `total` deliveries, with a title. It is empty if there are none.
+fn section(title: &str, deliveries: &[CommandDelivery], total: usize, columns: &[Column<CommandDelivery>]) -> String {
+    if total == 0 {
+        return String::new();
+    }
+    let more = total.saturating_sub(deliveries.len());
+    let more = if more > 0 { format!("and {more} more\n") } else { String::new() };
+    format!("\n{title}:\n{}{more}", table(deliveries, columns))
 }
 
-/// Returns the progress of a command, with the deliveries that it waits for. Each has its time limit.
-async fn open_deliveries(client: &mut Client, command: u64) -> anyhow::Result<Progress> {
-    let mut open = deliveries(client, command, Stage::is_in_flight).await?;
-    for delivery in open.deliveries.iter_mut().filter(|delivery| delivery["stage"] == "queued") {
-        delivery["prove_by"] = open.command["send_before"].clone();
+/// Returns the first of `total` agents, and until when the command waits for those that have received it.
+fn waits_for(open: &[CommandDelivery], total: usize) -> String {
+    let agents: Vec<String> = open.iter().take(NAMED).map(|open| cell(&open.delivery.agent)).collect();
+    if agents.is_empty() {
+        return String::new();
+    }
+    let others = total.saturating_sub(agents.len());
+    let others = if others > 0 { format!(" and {others} more") } else { String::new() };
+    let sent = open.iter().filter(|open| open.delivery.stage != api::Stage::Queued);
+    let until = sent.filter_map(|sent| sent.prove_by).map(|time| time.to_string()).max().unwrap_or_default();
+    // The time limit is some minutes, so the date is not necessary.
+    let until = until.get(11..19).map(|time| format!(" until {time} UTC")).unwrap_or_default();
+    format!("; waits for {}{others}{until}", agents.join(", "))
+}
+
+/// Returns the request for a command, with the deliveries that failed or were cancelled.
+fn failed_deliveries(command: u64) -> Request<CommandDeliveries> {
+    deliveries(command, |stage| stage.is_failure() || stage == Stage::Cancelled)
+}
+
+/// Reads a command, with the deliveries that it waits for. Each has its time limit.
+async fn open_deliveries(client: &mut Client, command: u64) -> anyhow::Result<CommandDeliveries> {
+    let mut open = client.send(deliveries(command, Stage::is_in_flight)).await?;
+    for queued in open.deliveries.iter_mut().filter(|open| open.delivery.stage == api::Stage::Queued) {
+        queued.prove_by = Some(open.command.send_before);
     }
     Ok(open)
 }
 
-async fn deliveries(client: &mut Client, command: u64, is_wanted: fn(Stage) -> bool) -> anyhow::Result<Progress> {
-    let stages: Vec<&str> = Stage::ALL.into_iter().filter(|stage| is_wanted(*stage)).map(Stage::as_str).collect();
-    client.ask_for(Method::GET, &format!("/v1/commands/{command}?stage={}&limit={SHOWN}", stages.join(","))).await
+fn deliveries(command: u64, is_selected: fn(Stage) -> bool) -> Request<CommandDeliveries> {
+    let stages: Vec<&str> = Stage::ALL.into_iter().filter(|stage| is_selected(*stage)).map(Stage::as_str).collect();
+    GetCommand::request(command).with_compact_parameter("stage", stages.join(",")).with_parameter("limit", SHOWN)
 }
 
 /// Shows the progress of a command until it has ended.
@@ -245,14 +245,15 @@ async fn show_until_end(client: &mut Client, command: u64, line: &mut ProgressLi
     let (mut last, mut changed_at) = (String::new(), Instant::now());
     loop {
         client.keep_login().await?;
-        let Progress { command: head, deliveries, total } = progress(client, command).await?;
-        let text = summary(&head)?;
-        let head: Head = serde_json::from_value(head)?;
+        let CommandDeliveries { command: head, deliveries, total, .. } =
+            client.send(failed_deliveries(command)).await?;
+        let text = summary(&head);
         if text != last {
             (last, changed_at) = (text.clone(), Instant::now());
         }
         if !head.finished && changed_at.elapsed() >= STALLED_AFTER {
-            line.show(&(text + &open_deliveries(client, command).await?.waits_for()));
+            let open = open_deliveries(client, command).await?;
+            line.show(&(text + &waits_for(&open.deliveries, open.total)));
         } else {
             line.show(&text);
         }
@@ -269,19 +270,19 @@ async fn show_until_end(client: &mut Client, command: u64, line: &mut ProgressLi
 }
 
 /// Returns a line for each of these stages that needs an explanation.
-fn explained(is_wanted: impl Fn(Stage) -> bool) -> String {
-    let stages = STAGES.into_iter().filter(|(stage, _)| is_wanted(*stage));
+fn explained(is_selected: impl Fn(Stage) -> bool) -> String {
+    let stages = STAGES.into_iter().filter(|(stage, _)| is_selected(*stage));
     let rows: Vec<[String; 2]> =
         stages.map(|(stage, text)| [format!("  {}", stage.as_str()), text.to_owned()]).collect();
     aligned(&rows)
 }
 
-/// Returns the state and the number of agents in each stage.
-fn summary(command: &Value) -> anyhow::Result<String> {
-    let head: Head = serde_json::from_value(command.clone())?;
-    let stages = head.stages.iter().filter(|(_, count)| count.as_u64() != Some(0));
-    let stages: Vec<String> = stages.map(|(stage, count)| format!("{count} {stage}")).collect();
-    Ok(format!("{}: {}", head.state, if stages.is_empty() { "no agents".to_owned() } else { stages.join(", ") }))
+/// Returns the state and the number of agents in each stage, in alphabetical order.
+fn summary(command: &Command) -> String {
+    let mut stages: Vec<_> = command.stages.iter().filter(|(_, count)| **count > 0).collect();
+    stages.sort_by_key(|(stage, _)| stage.as_str());
+    let stages: Vec<String> = stages.iter().map(|(stage, count)| format!("{count} {stage}")).collect();
+    format!("{}: {}", command.state, if stages.is_empty() { "no agents".to_owned() } else { stages.join(", ") })
 }
 
 #[cfg(test)]
@@ -290,29 +291,34 @@ mod tests {
 
     use super::*;
 
+    const AT: &str = "2027-01-15T08:00:00.000Z";
+
     #[test]
     fn the_progress_names_only_stages_with_agents() {
         let stages = json!({ "sent": 2, "confirmed": 3, "failed": 0 });
-        let command = json!({ "state": "running", "finished": false, "deliveries": 5, "stages": stages });
-        let text = summary(&command).unwrap();
-        assert!(text.starts_with("running: ") && text.contains("2 sent") && text.contains("3 confirmed"), "{text}");
-        assert!(!text.contains("failed"), "{text}");
+        let command = json!({
+            "id": 17, "kind": "restart", "selector": {}, "issued_at": AT, "send_before": AT, "revision": 17,
+            "state": "running", "finished": false, "deliveries": 5, "stages": stages,
+        });
+        assert_eq!(summary(&serde_json::from_value(command).unwrap()), "running: 3 confirmed, 2 sent");
     }
 
     #[test]
-    fn a_command_names_the_agents_that_it_waits_for_and_the_time_limit() {
-        let delivery =
-            |agent: &str, stage: &str, until: &str| json!({ "agent": agent, "stage": stage, "prove_by": until });
-        let open = |deliveries: Vec<Value>, total| Progress { command: json!({}), deliveries, total };
+    fn progress_names_open_deliveries_and_their_deadline() {
+        let delivery = |agent: &str, stage: &str, until: &str| -> CommandDelivery {
+            let delivery =
+                json!({ "agent": agent, "stage": stage, "prove_by": until, "attempts": 1, "since": AT, "revision": 1 });
+            serde_json::from_value(delivery).unwrap()
+        };
         let sent = delivery("003", "sent", "2027-01-15T08:02:00.000Z");
         let queued = delivery("004", "queued", "2027-01-15T09:00:00.000Z");
-        assert_eq!(open(vec![], 0).waits_for() + &open(vec![], 0).section("Waits for", &OPEN), "");
-        let both = open(vec![sent, queued.clone()], 5);
-        assert_eq!(both.waits_for(), "; waits for 003, 004 and 3 more until 08:02:00 UTC");
-        let table = both.section("Waits for", &OPEN);
+        assert_eq!(waits_for(&[], 0) + &section("Waits for", &[], 0, &OPEN), "");
+        let both = [sent, queued.clone()];
+        assert_eq!(waits_for(&both, 5), "; waits for 003, 004 and 3 more until 08:02:00 UTC");
+        let table = section("Waits for", &both, 5, &OPEN);
         assert!(table.contains("003") && table.contains("2027-01-15T08:02:00.000Z"), "{table}");
         assert!(table.ends_with("and 3 more\n"), "{table}");
-        assert_eq!(open(vec![queued], 1).waits_for(), "; waits for 004");
+        assert_eq!(waits_for(&[queued], 1), "; waits for 004");
     }
 
     #[test]

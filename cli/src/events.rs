@@ -7,13 +7,14 @@ use std::time::Duration;
 
 use anyhow::Context;
 use clap::{Args, ValueEnum};
+use muster_api::client::is_unavailable;
+use muster_api::watch::{Watch, WatchEvent};
 use serde_json::{Value, json};
 use time::OffsetDateTime;
 use tokio::time::error::Elapsed;
 use tokio::time::{sleep, timeout};
 
-use crate::client::{Client, ClusterArgs, encoded_path};
-use crate::failure::is_unavailable;
+use crate::client::{Client, ClusterArgs};
 use crate::output::{Format, OutputArgs, structured, write};
 use line::line;
 
@@ -48,12 +49,26 @@ enum Kind {
 }
 
 /// Change of an object.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug)]
 pub(crate) struct Event {
     /// Kind of the object.
-    pub(crate) kind: String,
-    /// The object after the change.
-    pub(crate) data: Value,
+    kind: String,
+    /// The object after the change, as the node sent it.
+    data: Value,
+    /// Kind and data together. `None` for an event that this version does not know.
+    pub(crate) typed: Option<WatchEvent>,
+}
+
+impl Event {
+    fn new(kind: &str, data: Value) -> Self {
+        let event = Self { kind: kind.to_owned(), data, typed: None };
+        Self { typed: serde_json::from_value(event.to_json()).ok(), ..event }
+    }
+
+    /// Returns the JSON of a [`WatchEvent`].
+    fn to_json(&self) -> Value {
+        json!({ "event": self.kind, "data": self.data })
+    }
 }
 
 /// Prints events until the user ends the command.
@@ -61,26 +76,25 @@ pub(crate) struct Event {
 /// # Errors
 /// Fails if the cluster refuses the request.
 pub async fn run(args: &EventsArgs) -> anyhow::Result<()> {
-    let mut client = Client::log_in(&args.cluster).await?;
+    let mut client = args.cluster.log_in().await?;
     let kinds = args.kind.iter().filter_map(ValueEnum::to_possible_value);
     let kinds: Vec<String> = kinds.map(|kind| kind.get_name().to_owned()).collect();
     follow(&mut client, &kinds.join(","), |event| Ok(write(&text(event, args.output.format)?)?)).await
 }
 
 fn text(event: &Event, format: Format) -> anyhow::Result<String> {
-    let Event { kind, data } = event;
-    let object = json!({ "event": kind, "data": data });
+    let object = event.to_json();
     Ok(match format {
         // The stream contains no time.
         Format::Table => line(event, OffsetDateTime::now_utc()),
         Format::Json => format!("{object}\n"), // one line for each event
         Format::Yaml => format!("---\n{}", structured(&object, Format::Yaml)?),
-        Format::Name => format!("{kind}\n"),
+        Format::Name => format!("{}\n", event.kind),
     })
 }
 
 /// Passes each change of objects of these kinds to `take`. Continues after lost connections without missing an event, and
-/// reports on standard error when no node answers.
+/// reports on standard error when no node responds.
 ///
 /// # Errors
 /// Fails if the cluster refuses the request or the login. Also returns the errors of `take`, except if the reader of the output has
@@ -90,18 +104,18 @@ pub(crate) async fn follow(
     kinds: &str,
     mut take: impl FnMut(&Event) -> anyhow::Result<()>,
 ) -> anyhow::Result<()> {
-    let path = if kinds.is_empty() { "/v1/watch".to_owned() } else { encoded_path("/v1/watch", &[("kinds", kinds)]) };
-    let mut last = None;
-    client.report_outages();
+    let watch = Watch::request().with_optional_parameter("kinds", Some(kinds).filter(|kinds| !kinds.is_empty()));
+    let mut last: Option<String> = None;
+    client.frontend().report_outages();
     loop {
-        let after = last.clone();
+        let request = last.iter().fold(watch.clone(), |request, id| request.with_header("last-event-id", id));
         let mut parser = Parser::default();
         let read = |part: &[u8]| {
             parser.push(part, |id, event| {
                 match event {
-                    Some(event) if event.kind == "gap" => eprintln!("some events are missing"),
-                    Some(event) if !["start", "end"].contains(&event.kind.as_str()) => take(&event)?,
-                    _ => {}
+                    Some(Event { typed: Some(WatchEvent::Gap(_)), .. }) => eprintln!("some events are missing"),
+                    Some(Event { typed: Some(WatchEvent::Start(_) | WatchEvent::End(_)), .. }) | None => {}
+                    Some(event) => take(&event)?,
                 }
                 last = id.or(last.take());
                 Ok(())
@@ -109,7 +123,7 @@ pub(crate) async fn follow(
         };
         let stream = async {
             client.keep_login().await?;
-            client.download_after(&path, after.as_deref(), read).await
+            client.download(request, read).await
         };
         match timeout(CONNECTION_LIFETIME, stream).await {
             Err(_) => {}
@@ -123,7 +137,7 @@ pub(crate) async fn follow(
     }
 }
 
-/// Returns whether no node could answer, or a node interrupted its response. All other errors are permanent, for example
+/// Returns whether no node could respond, or a node interrupted its response. All other errors are permanent, for example
 /// an expired login.
 fn is_connection_lost(error: &anyhow::Error) -> bool {
     is_unavailable(error) || error.is::<Elapsed>()
@@ -134,7 +148,7 @@ fn is_connection_lost(error: &anyhow::Error) -> bool {
 #[error("unexpected event, check that the node runs the same version of muster")]
 struct InvalidEvent;
 
-/// Reads server-sent events (WHATWG HTML, section 9.2) in the form that nodes write.
+/// Reads server-sent events (WHATWG HTML, section 9.2) in the format that nodes write.
 #[derive(Default)]
 struct Parser {
     /// Bytes of an incomplete event.
@@ -155,7 +169,7 @@ impl Parser {
             let field = |name: &str| block.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(": "));
             let event = field("event").zip(field("data")).map(|(kind, data)| {
                 let data = serde_json::from_str(data).context(InvalidEvent)?;
-                anyhow::Ok(Event { kind: kind.to_owned(), data })
+                anyhow::Ok(Event::new(kind, data))
             });
             take(field("id").map(str::to_owned), event.transpose()?)?;
         }
@@ -165,10 +179,10 @@ impl Parser {
 
 #[cfg(test)]
 mod tests {
+    use muster_api::client::Refusal;
     use reqwest::StatusCode;
 
     use super::*;
-    use crate::client::Refusal;
 
     #[test]
     fn events_continue_after_a_lost_majority() {
@@ -200,7 +214,7 @@ mod tests {
 
     #[test]
     fn json_has_one_line_for_each_event() {
-        let event = Event { kind: "group".to_owned(), data: json!({ "name": "web" }) };
+        let event = Event::new("group", json!({ "name": "web" }));
         let line = text(&event, Format::Json).unwrap();
         assert_eq!(line.lines().count(), 1);
         assert_eq!(serde_json::from_str::<Value>(&line).unwrap()["data"]["name"], "web");

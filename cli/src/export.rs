@@ -7,9 +7,10 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, anyhow, bail};
 use clap::{ArgGroup, Args};
+use muster_api::import::ExportClientKeys;
 use muster_wazuh::v4::KeyFile;
 
-use crate::client::{Client, ClusterArgs};
+use crate::client::ClusterArgs;
 use crate::failure::{Exit, Failure};
 use crate::private_files::write_private;
 
@@ -39,9 +40,9 @@ async fn export(args: &ExportArgs) -> anyhow::Result<()> {
     for (path, content) in [(&args.client_keys, "keys"), (&args.groups, "group files")] {
         path.as_deref().map_or(Ok(()), |path| check_new(path, content))?;
     }
-    let mut client = Client::log_in(&args.cluster).await?;
+    let mut client = args.cluster.log_in().await?;
     if let Some(path) = &args.client_keys {
-        let text = client.get("/v1/export/client-keys").await?;
+        let text = client.text(ExportClientKeys::request()).await?;
         // Parses the file first, because a manager must be able to read it.
         let wrong = |errors: Vec<_>| anyhow!("the cluster returned an invalid client.keys: {}", errors[0]);
         let file = KeyFile::parse(text.as_bytes()).map_err(wrong)?;

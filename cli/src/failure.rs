@@ -3,9 +3,8 @@
 use std::fmt;
 use std::process::ExitCode;
 
-use reqwest::StatusCode;
+use muster_api::client::is_unavailable;
 
-use crate::client::{ConnectionError, Refusal};
 use crate::input::UsageError;
 
 /// Exit codes. They follow sysexits.h where it has a suitable code.
@@ -62,13 +61,6 @@ impl Failure {
     }
 }
 
-/// Returns whether a request failed because no node can answer it now.
-pub(crate) fn is_unavailable(error: &anyhow::Error) -> bool {
-    error.is::<reqwest::Error>()
-        || error.is::<ConnectionError>()
-        || error.downcast_ref::<Refusal>().is_some_and(|refusal| refusal.status == StatusCode::SERVICE_UNAVAILABLE)
-}
-
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut lines = self.message.lines().map(str::trim).filter(|line| !line.is_empty());
@@ -79,10 +71,13 @@ impl fmt::Display for Failure {
 
 #[cfg(test)]
 mod tests {
+    use muster_api::client::Refusal;
+    use reqwest::StatusCode;
+
     use super::*;
 
     #[test]
-    fn a_mistake_of_the_user_has_its_own_exit_code() {
+    fn usage_error_has_its_own_exit_code() {
         let mistake = || anyhow::Error::new(UsageError("no agents selected".to_owned())).context("restart");
         assert_eq!(Failure::new(Exit::Other, mistake()).exit, Exit::Usage);
         assert_eq!(Failure::of_request(mistake()).exit, Exit::Usage);

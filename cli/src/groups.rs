@@ -68,13 +68,15 @@ fn check(args: &CheckArgs) -> Result<(), Failure> {
     let text = text_for_agents(bytes).map_err(|error| rejected(&error))?;
     let conf = AgentConf::parse(&text).map_err(|error| rejected(&error))?;
     let findings = conf.check();
-    let tell = |line: &str| print(&format!("{name}: {line}\n")).map_err(|error| Failure::new(Exit::Other, error));
-    findings.report(Severity::Ignored, usize::MAX).iter().try_for_each(|line| tell(line))?;
+    let report = |line: &str| print(&format!("{name}: {line}\n")).map_err(|error| Failure::new(Exit::Other, error));
+    findings.report(Severity::Ignored, usize::MAX).iter().try_for_each(|line| report(line))?;
     match findings.worst() {
         Some(severity) if severity > Severity::RejectedByWazuh5 => Err(rejected(&severity)),
-        Some(Severity::RejectedByWazuh5) => tell("agents of Wazuh 4.x accept this file"),
-        _ if !conf.has_elements() => tell(&format!("{NO_BLOCK}: agents accept it, but `groups configure` refuses it")),
-        _ => tell("agents accept this file"),
+        Some(Severity::RejectedByWazuh5) => report("agents of Wazuh 4.x accept this file"),
+        _ if !conf.has_elements() => {
+            report(&format!("{NO_BLOCK}: agents accept it, but `groups configure` refuses it"))
+        }
+        _ => report("agents accept this file"),
     }
 }
 

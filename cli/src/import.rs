@@ -26,7 +26,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use anyhow::Context;
-use muster_api::import::{AgentImportResult, ImportCommitResult, SecurityImport, SecurityImportResult};
+use muster_api::import::{ImportAgents, ImportCommitResult, ImportSecurity, SecurityImport};
 use muster_control::AgentId;
 
 pub use args::ImportArgs;
@@ -41,28 +41,22 @@ use group_files::GroupDirectories;
 use plan::ImportPlan;
 use progress::Progress;
 use rbac_plan::RbacImportPlan;
-use rbac_report::RightsReport;
+use rbac_report::RbacReport;
 use report::Report;
 use ruleset_report::RulesetReport;
 use sources::Sources;
 use staged_upload::Transfer;
-
-/// Path for batches of agents.
-const PATH: &str = "/v1/import/agents";
-
-/// Path for users, roles, policies and rules.
-const RIGHTS_PATH: &str = "/v1/import/security";
 
 /// Runs `muster import`.
 ///
 /// # Errors
 /// Fails if a file is invalid, the cluster is unreachable, or agents conflict with agents of the cluster.
 pub async fn run(args: &ImportArgs) -> Result<(), Failure> {
-    let Sources { plan, files, rights, ruleset } =
+    let Sources { plan, files, rbac, ruleset } =
         Sources::read(args).map_err(|error| Failure::new(Exit::Data, error))?;
     let failed = |error| Failure::new(Exit::Other, error);
-    let mut client = Client::log_in(&args.cluster).await.map_err(failed)?;
-    let mut found = compare(&mut client, args, plan.as_ref(), files.as_ref(), rights).await.map_err(failed)?;
+    let mut client = args.cluster.log_in().await.map_err(failed)?;
+    let mut found = compare(&mut client, args, plan.as_ref(), files.as_ref(), rbac).await.map_err(failed)?;
     if let Some(local) = &ruleset {
         let plan = RulesetPlan::new(local, &status::read(&mut client).await.map_err(failed)?);
         found.ruleset = Some(RulesetReport { plan, is_written: false });
@@ -72,8 +66,8 @@ pub async fn run(args: &ImportArgs) -> Result<(), Failure> {
         return Err(Failure::message(Exit::Data, stopped(found.conflicts(), "nothing was written")));
     }
     if !args.dry_run {
-        let is_taken = take_over(&mut client, args, plan.as_ref(), &mut found).await.map_err(failed)?;
-        if !is_taken {
+        let is_applied = apply(&mut client, args, plan.as_ref(), &mut found).await.map_err(failed)?;
+        if !is_applied {
             found.show().map_err(failed)?;
             let why = "nothing was written, because the cluster has changed or refuses a file";
             return Err(Failure::message(Exit::Data, stopped(found.conflicts(), why)));
@@ -99,7 +93,7 @@ async fn show_hosts(client: &mut Client, args: &ImportArgs) {
 struct Found<'a> {
     agents: Option<Report<'a>>,
     files: Option<FilesReport<'a>>,
-    rights: Option<RightsReport>,
+    rbac: Option<RbacReport>,
     ruleset: Option<RulesetReport<'a>>,
 }
 
@@ -108,34 +102,34 @@ impl Found<'_> {
         self.agents.as_ref().map_or(0, Report::conflicts)
             + self.ruleset.as_ref().map_or(0, RulesetReport::conflicts)
             + self.files.as_ref().map_or(0, |files| files.conflicts.len())
-            + self.rights.as_ref().map_or(0, RightsReport::conflicts)
+            + self.rbac.as_ref().map_or(0, RbacReport::conflicts)
     }
 
     /// Adds the result of the commit. Returns whether the cluster applied the import.
-    fn judge(&mut self, answer: ImportCommitResult) -> bool {
-        let ImportCommitResult { stopped_by, agents, file, objects } = answer;
-        let is_taken = stopped_by.is_none();
+    fn record_commit(&mut self, result: ImportCommitResult) -> bool {
+        let ImportCommitResult { stopped_by, agents, file, objects } = result;
+        let is_applied = stopped_by.is_none();
         if let Some(report) = &mut self.agents {
-            report.judge(is_taken, &agents);
+            report.record_commit(is_applied, &agents);
         }
         if let Some(ruleset) = &mut self.ruleset {
-            ruleset.is_written = is_taken;
+            ruleset.is_written = is_applied;
         }
         if let Some(files) = &mut self.files {
-            files.judge(stopped_by, file);
+            files.record_commit(stopped_by, file);
         }
-        if let Some(rights) = &mut self.rights {
-            rights.judge(is_taken, objects);
+        if let Some(rbac) = &mut self.rbac {
+            rbac.record_commit(is_applied, objects);
         }
-        is_taken
+        is_applied
     }
 
     fn show(&self) -> anyhow::Result<()> {
         let files = self.files.as_ref().map(ToString::to_string).unwrap_or_default();
-        let rights = self.rights.as_ref().map(ToString::to_string).unwrap_or_default();
+        let rbac = self.rbac.as_ref().map(ToString::to_string).unwrap_or_default();
         let agents = self.agents.as_ref().map(ToString::to_string).unwrap_or_default();
         let ruleset = self.ruleset.as_ref().map(ToString::to_string).unwrap_or_default();
-        Ok(print(&format!("{agents}{files}{rights}{ruleset}"))?)
+        Ok(print(&format!("{agents}{files}{rbac}{ruleset}"))?)
     }
 
     /// Returns the agents with conflicts.
@@ -150,15 +144,15 @@ async fn compare<'a>(
     args: &ImportArgs,
     plan: Option<&'a ImportPlan>,
     files: Option<&'a GroupDirectories>,
-    rights: Option<RbacImportPlan>,
+    rbac: Option<RbacImportPlan>,
 ) -> anyhow::Result<Found<'a>> {
-    let mut found = Found { agents: None, files: None, rights: None, ruleset: None };
+    let mut found = Found { agents: None, files: None, rbac: None, ruleset: None };
     let Some(plan) = plan else { return Ok(found) };
     let mut agents = Report::new(plan);
     let mut progress = Progress::new("compared", "agents", plan.agents.len());
     for batch in plan.batches(&BTreeSet::new(), true) {
-        let answer: AgentImportResult = client.post(PATH, &batch).await?;
-        agents.compared(&answer);
+        let result = client.send(ImportAgents::request(&batch)).await?;
+        agents.compared(&result);
         progress.add(batch.agents.len());
     }
     progress.show();
@@ -166,18 +160,18 @@ async fn compare<'a>(
     if let Some(files) = files {
         found.files = Some(group_file_upload::compare(client, files).await?);
     }
-    if let Some(mut rights) = rights {
-        rights.leave_out(&found.colliding());
-        let import = SecurityImport { dry_run: true, ..permissions_of(&rights, args) };
-        let compared: SecurityImportResult = client.post(RIGHTS_PATH, &import).await?;
-        found.rights = Some(RightsReport::new(rights, compared));
+    if let Some(mut rbac) = rbac {
+        rbac.leave_out(&found.colliding());
+        let import = SecurityImport { dry_run: true, ..permissions_of(&rbac, args) };
+        let compared = client.send(ImportSecurity::request(&import)).await?;
+        found.rbac = Some(RbacReport::new(rbac, compared));
     }
     Ok(found)
 }
 
 /// Sends everything without conflicts, and commits it. Returns whether the cluster applied the import. It applies all
 /// parts or none.
-async fn take_over(
+async fn apply(
     client: &mut Client,
     args: &ImportArgs,
     plan: Option<&ImportPlan>,
@@ -190,8 +184,8 @@ async fn take_over(
         return Ok(false);
     }
     // Without parts, the cluster has all files of the ruleset already.
-    let answer = if transfer.parts() == 0 { ImportCommitResult::default() } else { transfer.commit().await? };
-    Ok(found.judge(answer))
+    let result = if transfer.parts() == 0 { ImportCommitResult::default() } else { transfer.commit().await? };
+    Ok(found.record_commit(result))
 }
 
 /// Sends all parts. Returns `false` if the cluster refuses a file and conflicts are not skipped.
@@ -214,14 +208,14 @@ async fn send(
         transfer.add_ruleset(&part).await?;
     }
     // Users are sent last, because the import may change the password of the user that runs it.
-    if let Some(rights) = &found.rights {
-        transfer.add_rights(&permissions_of(rights.plan(), args)).await?;
+    if let Some(rbac) = &found.rbac {
+        transfer.add_security(&permissions_of(rbac.plan(), args)).await?;
     }
     Ok(true)
 }
 
-fn permissions_of(rights: &RbacImportPlan, args: &ImportArgs) -> SecurityImport {
-    SecurityImport { skip_conflicts: args.skip_conflicts, ..rights.import.clone() }
+fn permissions_of(rbac: &RbacImportPlan, args: &ImportArgs) -> SecurityImport {
+    SecurityImport { skip_conflicts: args.skip_conflicts, ..rbac.import.clone() }
 }
 
 fn stopped(conflicts: usize, state: &str) -> String {

@@ -1,8 +1,9 @@
 //! The commands of `muster` that use only the API of a cluster, or local files. This crate links no server.
 //!
-//! Each command has a module with its arguments and a `run` function; the program `muster` dispatches to them. `client`
-//! sends the requests and fails over between nodes. [`output`] prints tables, JSON and YAML, and [`Failure`] has the
-//! exit code. [`input`] parses durations, paths and files, also for the configuration of a node and for the simulator.
+//! Each command has a module with its arguments and a `run` function; the program `muster` dispatches to them. They send
+//! the operations of [`muster_api`] with its client, which `client` connects to the options and to the saved login.
+//! [`output`] prints tables, JSON and YAML, and [`Failure`] has the exit code.
+//! [`input`] parses durations, paths and files, also for the configuration of a node and for the simulator.
 
 #[macro_use]
 mod print_macros; // first, because a macro applies only to the modules after it

@@ -1,10 +1,10 @@
 //! `muster login` and `muster logout`.
 
 use clap::Args;
-use reqwest::{Method, Url};
-use serde::Deserialize;
+use muster_api::cluster::GetCluster;
+use reqwest::Url;
 
-use crate::client::{Client, ClusterArgs, SavedLogin, TrustedCa, api_url};
+use crate::client::{ClusterArgs, SavedLogin, TrustedCa, api_url, end_login, first_login, into_login};
 use crate::input::UsageError;
 
 /// Arguments of `muster login`.
@@ -16,18 +16,6 @@ pub struct LoginArgs {
     nodes: Vec<String>,
     #[command(flatten)]
     cluster: ClusterArgs,
-}
-
-/// Response of `/v1/cluster`.
-#[derive(Deserialize)]
-struct Cluster {
-    members: Vec<Member>,
-}
-
-#[derive(Deserialize)]
-struct Member {
-    /// Missing before the node has registered.
-    address: Option<String>,
 }
 
 /// Logs in and stores the login.
@@ -49,12 +37,12 @@ pub async fn log_in(args: &LoginArgs) -> anyhow::Result<()> {
     let user = args.cluster.user.clone().or_else(|| last.map(|last| last.user));
     let password_file = args.cluster.password_file.as_ref().map(std::path::absolute).transpose()?;
     let ca_pem = ca.pem.clone();
-    let mut client = Client::first_login(nodes.clone(), ca, user, password_file).await?;
+    let mut client = first_login(nodes.clone(), ca, user, password_file).await?;
     // Users without the permission for the cluster use the nodes that they name.
-    let found = client.ask_for::<Cluster>(Method::GET, "/v1/cluster").await;
-    let others = found.map(|cluster| other_nodes(&nodes[0], &cluster.members)).unwrap_or_default();
-    client.add_nodes(others);
-    let login = client.into_login(ca_pem);
+    let members = client.send(GetCluster::request()).await.map(|cluster| cluster.members).unwrap_or_default();
+    let hosts: Vec<String> = members.into_iter().filter_map(|member| Some(member.registered?.address)).collect();
+    client.add_nodes(other_nodes(&nodes[0], &hosts));
+    let login = into_login(client, ca_pem);
     login.save()?;
     eprintln!("logged in as {}; nodes: {}", login.user, login.nodes.join(", "));
     Ok(())
@@ -68,7 +56,7 @@ pub async fn log_out() -> anyhow::Result<()> {
     let saved = SavedLogin::load().unwrap_or_default(); // a damaged file has no token
     let existed = SavedLogin::delete()?;
     if let Some(saved) = saved
-        && let Err(error) = Client::end_login(saved).await
+        && let Err(error) = end_login(saved).await
     {
         eprintln!("muster: warning: the cluster did not end the login, so a copy of its token still works: {error:#}");
     }
@@ -76,17 +64,16 @@ pub async fn log_out() -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Returns the URLs of the members, with the port of `node`.
-fn other_nodes(node: &str, members: &[Member]) -> Vec<String> {
+/// Returns the URLs of the hosts, with the port of `node`.
+fn other_nodes(node: &str, hosts: &[String]) -> Vec<String> {
     let Some(port) = Url::parse(node).ok().filter(|url| url.path() == "/").and_then(|url| url.port()) else {
         return Vec::new(); // a proxy or a balancer
     };
-    let url = |member: &Member| {
-        let host = member.address.as_deref()?;
-        let host = if host.contains(':') { format!("[{host}]") } else { host.to_owned() };
+    let url = |host: &String| {
+        let host = if host.contains(':') { format!("[{host}]") } else { host.clone() };
         api_url(&format!("https://{host}:{port}")).ok()
     };
-    members.iter().filter_map(url).collect()
+    hosts.iter().filter_map(url).collect()
 }
 
 #[cfg(test)]
@@ -95,10 +82,9 @@ mod tests {
 
     #[test]
     fn other_nodes_have_the_port_of_the_first_one() {
-        let member = |address: Option<&str>| Member { address: address.map(str::to_owned) };
-        let members = [member(Some("node2")), member(Some("2001:db8::1")), member(None)];
-        let found = other_nodes("https://node1:55000", &members);
+        let hosts = ["node2", "2001:db8::1"].map(str::to_owned);
+        let found = other_nodes("https://node1:55000", &hosts);
         assert_eq!(found, ["https://node2:55000", "https://[2001:db8::1]:55000"]);
-        assert!(other_nodes("https://balancer.example/muster", &members).is_empty());
+        assert!(other_nodes("https://balancer.example/muster", &hosts).is_empty());
     }
 }

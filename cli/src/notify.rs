@@ -1,14 +1,18 @@
 //! `muster notify list`: lists the notifications that the cluster has sent.
 
 use clap::Args;
-use reqwest::Method;
-use serde::Deserialize;
-use serde_json::Value;
+use muster_api::notifications::{ListNotifications, Notification, NotificationReceiver, ReceiverFailure};
+use muster_api::received_field;
 
-use crate::client::{Client, ClusterArgs, encoded_path};
-use crate::output::{Column, Format, OutputArgs, print_list};
+use crate::client::ClusterArgs;
+use crate::output::{Column, OutputArgs, cell, print_list};
 
-const COLUMNS: [Column; 4] = [("AT", "/at"), ("KIND", "/kind"), ("TITLE", "/title"), ("RECEIVERS", "/state")];
+const COLUMNS: [Column<Notification>; 4] = [
+    ("AT", |notification| cell(&notification.at)),
+    ("KIND", |notification| cell(&notification.kind)),
+    ("TITLE", |notification| cell(&notification.title)),
+    ("RECEIVERS", |notification| cell(&states(&notification.receivers))),
+];
 
 /// Arguments of `muster notify list`.
 #[derive(Debug, Args)]
@@ -27,33 +31,20 @@ pub struct ListArgs {
 /// # Errors
 /// Fails if the cluster is unreachable or refuses the request.
 pub async fn list(args: &ListArgs) -> anyhow::Result<()> {
-    #[derive(Deserialize)]
-    struct Notifications {
-        notifications: Vec<Value>,
-        failures: Vec<Value>,
-    }
-    let mut client = Client::log_in(&args.cluster).await?;
-    let path = encoded_path("/v1/notifications", &[("limit", &*args.limit.to_string())]);
-    let Notifications { mut notifications, failures } = client.ask_for(Method::GET, &path).await?;
-    if args.output.format == Format::Table {
-        notifications.iter_mut().for_each(|notification| notification["state"] = states(notification).into());
-    }
-    print_list(&notifications, args.output.format, &COLUMNS, "id")?;
-    for failure in &failures {
-        let [receiver, since, error] = ["receiver", "since", "error"].map(|key| failure[key].as_str().unwrap_or("-"));
+    let mut client = args.cluster.log_in().await?;
+    let response = client.send(ListNotifications::request().with_parameter("limit", args.limit).keep_json()).await?;
+    let failures = response.value.failures.clone();
+    let notifications = received_field!(response, notifications).into_items();
+    print_list(&notifications, args.output.format, &COLUMNS, |notification| cell(&notification.id))?;
+    for ReceiverFailure { receiver, since, error } in failures {
         eprintln!("muster: warning: {receiver} accepts no notifications since {since}: {error}");
     }
     Ok(())
 }
 
 /// Returns the state of a notification for each receiver.
-fn states(notification: &Value) -> String {
-    let receivers = notification["receivers"].as_array().into_iter().flatten();
-    let state = |receiver: &Value| {
-        let [name, state] = ["name", "state"].map(|key| receiver[key].as_str().unwrap_or("-"));
-        format!("{name} {state}")
-    };
-    receivers.map(state).collect::<Vec<_>>().join(", ")
+fn states(receivers: &[NotificationReceiver]) -> String {
+    receivers.iter().map(|receiver| format!("{} {}", receiver.name, receiver.state)).collect::<Vec<_>>().join(", ")
 }
 
 #[cfg(test)]
@@ -63,7 +54,8 @@ mod tests {
     #[test]
     fn the_state_names_each_receiver() {
         let receivers = serde_json::json!([{"name": "ops", "state": "sent"}, {"name": "mail", "state": "waiting"}]);
-        assert_eq!(states(&serde_json::json!({ "receivers": receivers })), "ops sent, mail waiting");
-        assert_eq!(states(&serde_json::json!({})), "");
+        let receivers: Vec<NotificationReceiver> = serde_json::from_value(receivers).unwrap();
+        assert_eq!(states(&receivers), "ops sent, mail waiting");
+        assert_eq!(states(&[]), "");
     }
 }

@@ -4,6 +4,8 @@ use std::io;
 use std::io::{IsTerminal, Write};
 
 use clap::{Args, ValueEnum};
+use muster_api::Received;
+use serde::Serialize;
 use serde_json::Value;
 
 /// Format of the output.
@@ -28,17 +30,23 @@ pub struct OutputArgs {
     pub format: Format,
 }
 
-/// Column of a table: its header, and the JSON pointer of its value (RFC 6901).
-pub(crate) type Column = (&'static str, &'static str);
+/// Column of a table: its header, and the function that returns the [`cell`] of an item.
+pub(crate) type Column<T> = (&'static str, fn(&T) -> String);
 
-/// Prints a list of objects. `name` is the field that identifies an object.
+/// Prints a list of objects. `name` returns the cell that identifies an object. JSON and YAML show what the node sent.
 ///
 /// # Errors
 /// Fails if standard output cannot be written.
-pub(crate) fn print_list(items: &[Value], format: Format, columns: &[Column], name: &str) -> anyhow::Result<()> {
+pub(crate) fn print_list<T>(
+    items: &[Received<T>],
+    format: Format,
+    columns: &[Column<T>],
+    name: fn(&T) -> String,
+) -> anyhow::Result<()> {
+    let values = items.iter().map(|item| &item.value);
     let text = match format {
-        Format::Table => table(items, columns),
-        Format::Name => items.iter().map(|item| cell(&item[name]) + "\n").collect(),
+        Format::Table => table(values, columns),
+        Format::Name => values.map(|item| name(item) + "\n").collect(),
         Format::Json | Format::Yaml => structured(&items, format)?,
     };
     Ok(print(&text)?)
@@ -47,8 +55,8 @@ pub(crate) fn print_list(items: &[Value], format: Format, columns: &[Column], na
 /// Returns a value as JSON or YAML.
 ///
 /// # Errors
-/// Fails if the value has no such form.
-pub fn structured(value: &impl serde::Serialize, format: Format) -> anyhow::Result<String> {
+/// Fails if the value cannot be serialized.
+pub fn structured(value: &impl Serialize, format: Format) -> anyhow::Result<String> {
     if format == Format::Yaml {
         let yaml = serde_saphyr::to_string(value)?;
         // YAML has escapes only in double quotes. JSON has all texts in them, and is YAML too.
@@ -60,10 +68,10 @@ pub fn structured(value: &impl serde::Serialize, format: Format) -> anyhow::Resu
 }
 
 /// Returns a table with a header.
-pub(crate) fn table(items: &[Value], columns: &[Column]) -> String {
+pub(crate) fn table<'a, T: 'a>(items: impl IntoIterator<Item = &'a T>, columns: &[Column<T>]) -> String {
     let header = columns.iter().map(|(header, _)| (*header).to_owned()).collect();
-    let row = |item: &Value| columns.iter().map(|(_, at)| item.pointer(at).map_or("-".to_owned(), cell)).collect();
-    let rows: Vec<Vec<String>> = std::iter::once(header).chain(items.iter().map(row)).collect();
+    let row = |item: &T| columns.iter().map(|(_, cell)| cell(item)).collect();
+    let rows: Vec<Vec<String>> = std::iter::once(header).chain(items.into_iter().map(row)).collect();
     aligned(&rows)
 }
 
@@ -83,11 +91,15 @@ pub fn aligned<R: AsRef<[String]>>(rows: &[R]) -> String {
 
 /// Returns a value as one line of text. Control characters are replaced: agents report some of the texts, and these could
 /// control the terminal.
-pub fn cell(value: &Value) -> String {
+pub fn cell<T: Serialize + ?Sized>(value: &T) -> String {
+    json_cell(&serde_json::to_value(value).unwrap_or_default())
+}
+
+fn json_cell(value: &Value) -> String {
     let text = match value {
         Value::Null => String::new(),
         Value::String(text) => text.replace(is_control, "\u{fffd}"),
-        Value::Array(items) => items.iter().map(cell).collect::<Vec<_>>().join(","),
+        Value::Array(items) => items.iter().map(json_cell).collect::<Vec<_>>().join(","),
         Value::Bool(_) | Value::Number(_) | Value::Object(_) => value.to_string(),
     };
     if text.is_empty() { "-".to_owned() } else { text }
@@ -172,11 +184,15 @@ mod tests {
 
     #[test]
     fn a_table_has_aligned_columns_and_no_control_characters() {
-        let agents = [
-            json!({ "id": "001", "name": "web-01", "os": { "name": "Debian" }, "group": ["web", "db"] }),
-            json!({ "id": "1002", "name": "\u{1b}[2J", "group": [] }),
+        type Row = (&'static str, &'static str, Option<&'static str>, Vec<&'static str>);
+        let agents: [Row; 2] =
+            [("001", "web-01", Some("Debian"), vec!["web", "db"]), ("1002", "\u{1b}[2J", None, vec![])];
+        let columns: [Column<Row>; 4] = [
+            ("ID", |row| cell(row.0)),
+            ("NAME", |row| cell(row.1)),
+            ("SYSTEM", |row| cell(&row.2)),
+            ("GROUPS", |row| cell(&row.3)),
         ];
-        let columns = [("ID", "/id"), ("NAME", "/name"), ("SYSTEM", "/os/name"), ("GROUPS", "/group")];
         let expected = "ID    NAME    SYSTEM  GROUPS\n001   web-01  Debian  web,db\n1002  \u{fffd}[2J    -       -\n";
         assert_eq!(table(&agents, &columns), expected);
     }

@@ -1,17 +1,14 @@
 //! `muster problems`: what an operator should look at.
 
 use clap::Args;
-use reqwest::Method;
-use serde::Deserialize;
-use serde_json::Value;
+use muster_api::problems::{ClusterProblem, ListProblems};
+use muster_api::received_field;
 
-use crate::client::{Client, ClusterArgs, encoded_path};
-use crate::output::{Column, OutputArgs, print_list};
+use crate::client::{ClusterArgs, MAX_LIMIT};
+use crate::output::{Column, OutputArgs, cell, print_list};
 
-const COLUMNS: [Column; 2] = [("KIND", "/kind"), ("PROBLEM", "/detail")];
-
-/// Largest page of the API.
-const ALL: (&str, &str) = ("limit", "100000");
+const COLUMNS: [Column<ClusterProblem>; 2] =
+    [("KIND", |problem| cell(&problem.kind)), ("PROBLEM", |problem| cell(&problem.detail))];
 
 /// Arguments of `muster problems`.
 #[derive(Debug, Args)]
@@ -22,24 +19,20 @@ pub struct ProblemsArgs {
     cluster: ClusterArgs,
 }
 
-/// Response of `/v1/problems`. The most serious problem comes first.
-#[derive(Deserialize)]
-struct Problems {
-    problems: Vec<Value>,
-}
-
-/// Prints the problems.
+/// Prints the problems. The most serious one comes first.
 ///
 /// # Errors
 /// Fails if the cluster is unreachable or refuses the request.
 pub async fn run(args: &ProblemsArgs) -> anyhow::Result<()> {
-    let mut client = Client::log_in(&args.cluster).await?;
-    let Problems { problems } = client.ask_for(Method::GET, &encoded_path("/v1/problems", &[ALL])).await?;
-    print_list(&problems, args.output.format, &COLUMNS, "kind")
+    let mut client = args.cluster.log_in().await?;
+    let response = client.send(ListProblems::request().with_parameter("limit", MAX_LIMIT).keep_json()).await?;
+    let problems = received_field!(response, problems).into_items();
+    print_list(&problems, args.output.format, &COLUMNS, |problem| cell(&problem.kind))
 }
 
 #[cfg(test)]
 mod tests {
+    use muster_api::problems::Problems;
     use serde_json::json;
 
     use super::*;
@@ -51,7 +44,7 @@ mod tests {
             { "kind": "lost_node", "node": "node-2", "detail": "Node node-2 does not run." },
             { "kind": "flapping_agent", "agent": "001", "detail": "Agent web connects again and again." },
         ] });
-        let Problems { problems } = serde_json::from_value(response).unwrap();
+        let Problems { problems, .. } = serde_json::from_value(response).unwrap();
         let expected = "\
 KIND            PROBLEM
 lost_node       Node node-2 does not run.

@@ -1,13 +1,10 @@
 //! `muster security`: security settings of a running cluster.
 
 use clap::{Args, Subcommand, ValueEnum};
-use reqwest::Method;
-use serde::{Deserialize, Serialize};
+use muster_api::security::{GetSecuritySettings, NewConfig, SetSecuritySettings};
 
-use crate::client::{Client, ClusterArgs};
+use crate::client::ClusterArgs;
 use crate::failure::{Exit, Failure};
-
-const CONFIG: &str = "/v1/security/config";
 
 /// Shows and changes the security settings of a running cluster.
 #[derive(Debug, Subcommand)]
@@ -49,33 +46,25 @@ enum Switch {
     Off,
 }
 
-/// Security settings in the format of the API.
-#[derive(Debug, Deserialize, Serialize)]
-struct Config {
-    strict_permissions: bool,
-}
-
 /// Runs `muster security`.
 ///
 /// # Errors
 /// Fails if the cluster is unreachable or refuses the request.
 pub async fn run(command: &SecurityCommand) -> Result<(), Failure> {
-    let config = match command {
+    let setting = match command {
         SecurityCommand::Status(args) => status(&args.cluster).await,
         SecurityCommand::StrictPermissions(args) => set(&args.cluster, args.state == Switch::On).await,
     };
-    let Config { strict_permissions } = config.map_err(|error| Failure::new(Exit::Other, error))?;
+    let strict_permissions = setting.map_err(|error| Failure::new(Exit::Other, error))?;
     println!("strict permissions: {}", if strict_permissions { "on" } else { "off" });
     Ok(())
 }
 
-async fn status(cluster: &ClusterArgs) -> anyhow::Result<Config> {
-    Client::log_in(cluster).await?.ask_for(Method::GET, CONFIG).await
+async fn status(cluster: &ClusterArgs) -> anyhow::Result<bool> {
+    Ok(cluster.log_in().await?.send(GetSecuritySettings::request()).await?.strict_permissions)
 }
 
-async fn set(cluster: &ClusterArgs, strict_permissions: bool) -> anyhow::Result<Config> {
-    let mut client = Client::log_in(cluster).await?;
-    let config = Config { strict_permissions };
-    let _: serde_json::Value = client.send(Method::PUT, CONFIG, &config).await?;
-    Ok(config)
+async fn set(cluster: &ClusterArgs, strict_permissions: bool) -> anyhow::Result<bool> {
+    cluster.log_in().await?.execute(SetSecuritySettings::request(&NewConfig { strict_permissions })).await?;
+    Ok(strict_permissions)
 }

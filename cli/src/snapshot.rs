@@ -5,8 +5,9 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::Context;
+use muster_api::cluster::GetSnapshot;
 
-use crate::client::{Client, ClusterArgs};
+use crate::client::ClusterArgs;
 
 /// Interval for printing the progress.
 const DISPLAY_INTERVAL: Duration = Duration::from_secs(2);
@@ -16,7 +17,7 @@ const DISPLAY_INTERVAL: Duration = Duration::from_secs(2);
 /// # Errors
 /// Fails if the cluster is unreachable or refuses the request, or if the file cannot be written.
 pub async fn download(cluster: &ClusterArgs, file: &mut impl Write, path: &Path) -> anyhow::Result<()> {
-    let mut client = Client::log_in(cluster).await?;
+    let mut client = cluster.log_in().await?;
     let (mut bytes, mut shown) = (0, Instant::now());
     let write = |part: &[u8]| {
         bytes += part.len();
@@ -26,6 +27,6 @@ pub async fn download(cluster: &ClusterArgs, file: &mut impl Write, path: &Path)
         }
         file.write_all(part).with_context(|| format!("cannot write {}", path.display()))
     };
-    client.download("/v1/cluster/snapshot", write).await?;
+    client.download(GetSnapshot::request(), write).await?;
     Ok(())
 }

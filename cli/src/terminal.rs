@@ -18,11 +18,11 @@ use crate::output::escaped;
 ///
 /// # Errors
 /// Fails if the terminal cannot be read.
-pub(crate) fn ask_password(question: &str) -> io::Result<Option<Secret>> {
+pub(crate) fn prompt_password(prompt: &str) -> io::Result<Option<Secret>> {
     if !io::stdin().is_terminal() {
         return Ok(None);
     }
-    let password = rpassword::prompt_password(escaped(question))?;
+    let password = rpassword::prompt_password(escaped(prompt))?;
     Ok(Some(password).filter(|password| !password.is_empty()).map(Secret::new))
 }
 
@@ -35,9 +35,9 @@ pub fn confirm(effect: &str) -> anyhow::Result<()> {
         return Err(UsageError(format!("{effect}: set --yes, because there is no terminal for a confirmation")).into());
     }
     eprint!("{effect}? [y/N] ");
-    let mut answer = String::new();
-    io::stdin().read_line(&mut answer)?;
-    ensure!(is_yes(&answer), "nothing was changed");
+    let mut input = String::new();
+    io::stdin().read_line(&mut input)?;
+    ensure!(is_yes(&input), "nothing was changed");
     Ok(())
 }
 
@@ -61,8 +61,8 @@ pub(crate) fn confirm_at_terminal(yes: bool, effect: &str) -> anyhow::Result<()>
     if yes || !io::stdin().is_terminal() { Ok(()) } else { confirm(effect) }
 }
 
-fn is_yes(answer: &str) -> bool {
-    ["y", "yes"].contains(&answer.trim().to_lowercase().as_str())
+fn is_yes(input: &str) -> bool {
+    ["y", "yes"].contains(&input.trim().to_lowercase().as_str())
 }
 
 #[cfg(test)]

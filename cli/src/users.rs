@@ -4,18 +4,24 @@ use std::path::PathBuf;
 
 use anyhow::{Context, ensure};
 use clap::{Args, Subcommand};
-use reqwest::Method;
-use serde_json::{Value, json};
+use muster_api::wazuh::security::{
+    ChangeUser, ChangedUser, CreateUser, LinkRoles, ListRoles, ListUsers, NewUser, RemoveUsers, Role, User,
+};
 
-use crate::client::{Client, ClusterArgs, ItemResponse, encoded_path};
+use crate::client::{Client, ClusterArgs, MAX_LIMIT, items};
 use crate::input::Secret;
 use crate::input::password_file;
-use crate::output::{Column, Format, OutputArgs, print, print_list};
+use crate::output::{Column, Format, OutputArgs, cell, print, print_list};
 use crate::terminal;
 
-const USERS: &str = "/security/users";
+/// User with the names of its roles.
+struct Row {
+    user: User,
+    roles: Vec<String>,
+}
 
-const COLUMNS: [Column; 3] = [("ID", "/id"), ("NAME", "/username"), ("ROLES", "/roles")];
+const COLUMNS: [Column<Row>; 3] =
+    [("ID", |row| cell(&row.user.id)), ("NAME", |row| cell(&row.user.username)), ("ROLES", |row| cell(&row.roles))];
 
 /// Shows and changes the users of the API.
 #[derive(Debug, Subcommand)]
@@ -92,9 +98,9 @@ impl NewPasswordArgs {
         if let Some(file) = &self.new_password_file {
             return password_file::read(file).with_context(|| format!("cannot read {}", file.display()));
         }
-        let password = terminal::ask_password(&format!("New password of {user}: "))?;
+        let password = terminal::prompt_password(&format!("New password of {user}: "))?;
         let password = password.context("no new password: set --new-password-file")?;
-        let again = terminal::ask_password("The same password again: ")?;
+        let again = terminal::prompt_password("The same password again: ")?;
         ensure!(again.as_ref() == Some(&password), "the passwords differ, nothing was changed");
         Ok(password)
     }
@@ -113,74 +119,77 @@ pub async fn run(command: &UsersCommand) -> anyhow::Result<()> {
     }
 }
 
-async fn read(client: &mut Client, path: &str) -> anyhow::Result<Vec<Value>> {
-    client.ask_for::<ItemResponse>(Method::GET, &encoded_path(path, &[("limit", "100000")])).await?.into_items()
+async fn read_roles(client: &mut Client) -> anyhow::Result<Vec<Role>> {
+    items::affected(client.send(ListRoles::request().with_parameter("limit", MAX_LIMIT)).await?)
 }
 
-/// Returns the ids of the objects with these names.
+/// Returns the ids of the users with these names.
+async fn user_ids(client: &mut Client, names: &[String]) -> anyhow::Result<Vec<String>> {
+    let users = items::affected(client.send(ListUsers::request().with_parameter("limit", MAX_LIMIT)).await?)?;
+    ids(users.into_iter().filter_map(|user| user.username.zip(user.id)), names)
+}
+
+/// Returns the ids of the roles with these names.
+fn role_ids(roles: Vec<Role>, names: &[String]) -> anyhow::Result<Vec<String>> {
+    ids(roles.into_iter().filter_map(|role| role.name.zip(role.id)), names)
+}
+
+/// Returns the ids for these names. `objects` are pairs of a name and an id.
 ///
 /// # Errors
 /// Fails if there is no object with a name.
-fn ids(objects: &[Value], field: &str, names: &[String]) -> anyhow::Result<Vec<String>> {
+fn ids(objects: impl Iterator<Item = (String, u64)>, names: &[String]) -> anyhow::Result<Vec<String>> {
+    let (known, ids): (Vec<String>, Vec<u64>) = objects.unzip();
     let id = |name: &String| {
-        let found = objects.iter().find(|object| object[field] == name.as_str());
-        let known = || objects.iter().filter_map(|object| object[field].as_str()).collect::<Vec<_>>().join(", ");
-        found.map(|object| object["id"].to_string()).with_context(|| format!("unknown: {name}; known: {}", known()))
+        let found = known.iter().position(|known| known == name);
+        found.map(|at| ids[at].to_string()).with_context(|| format!("unknown: {name}; known: {}", known.join(", ")))
     };
     names.iter().map(id).collect()
 }
 
 async fn list(args: &ListArgs) -> anyhow::Result<()> {
-    let mut client = Client::log_in(&args.cluster).await?;
-    let mut users = read(&mut client, USERS).await?;
-    if args.output.format == Format::Table {
-        let roles = read(&mut client, "/security/roles").await?;
-        users.iter_mut().for_each(|user| name_roles(user, &roles));
-    }
-    print_list(&users, args.output.format, &COLUMNS, "username")
+    let mut client = args.cluster.log_in().await?;
+    let request = ListUsers::request().with_parameter("limit", MAX_LIMIT);
+    let users = items::affected_with_json(client.send(request.keep_json()).await?)?;
+    let roles = if args.output.format == Format::Table { read_roles(&mut client).await? } else { Vec::new() };
+    let row = |user| Row { roles: role_names(&user, &roles), user };
+    let rows: Vec<_> = users.into_iter().map(|user| user.map(row)).collect();
+    print_list(&rows, args.output.format, &COLUMNS, |row| cell(&row.user.username))
 }
 
-/// Replaces the ids of the user's roles by their names.
-fn name_roles(user: &mut Value, roles: &[Value]) {
-    for role in user["roles"].as_array_mut().into_iter().flatten() {
-        if let Some(known) = roles.iter().find(|known| known["id"] == *role) {
-            *role = known["name"].clone();
-        }
-    }
+/// Returns the names of the user's roles, or the id of a role that is not listed.
+fn role_names(user: &User, roles: &[Role]) -> Vec<String> {
+    let name = |id: u64| roles.iter().find(|role| role.id == Some(id))?.name.clone();
+    user.roles.iter().flatten().map(|id| name(*id).unwrap_or_else(|| id.to_string())).collect()
 }
 
 async fn create(args: &CreateArgs) -> anyhow::Result<()> {
-    let mut client = Client::log_in(&args.cluster).await?;
-    let roles = ids(&read(&mut client, "/security/roles").await?, "name", &args.role)?;
+    let mut client = args.cluster.log_in().await?;
+    let roles = role_ids(read_roles(&mut client).await?, &args.role)?;
     let password = args.password.read(&args.name)?;
-    let user = json!({ "username": args.name, "password": password.reveal() });
-    client.send_once::<ItemResponse>(Method::POST, USERS, Some(&user)).await?.into_items()?;
+    let user = NewUser { username: args.name.clone(), password: password.reveal().to_owned() };
+    items::affected(client.send_once(CreateUser::request(&user)).await?)?;
     if !roles.is_empty() {
-        let users = read(&mut client, USERS).await?;
-        let id = ids(&users, "username", std::slice::from_ref(&args.name))?.concat();
-        let path = encoded_path(&format!("{USERS}/{id}/roles"), &[("role_ids", &roles.join(","))]);
-        client.send_once::<ItemResponse>(Method::POST, &path, None).await?.into_items()?;
+        let id = user_ids(&mut client, std::slice::from_ref(&args.name)).await?.concat();
+        items::affected(client.send_once(LinkRoles::request(id).with_parameter("role_ids", roles.join(","))).await?)?;
     }
     Ok(print(&format!("created: {}\n", args.name))?)
 }
 
 async fn set_password(args: &SetPasswordArgs) -> anyhow::Result<()> {
-    let mut client = Client::log_in(&args.cluster).await?;
-    let users = read(&mut client, USERS).await?;
-    let id = ids(&users, "username", std::slice::from_ref(&args.name))?.concat();
-    let password = args.password.read(&args.name)?;
-    let body = json!({ "password": password.reveal() });
-    client.send_once::<ItemResponse>(Method::PUT, &format!("{USERS}/{id}"), Some(&body)).await?.into_items()?;
+    let mut client = args.cluster.log_in().await?;
+    let id = user_ids(&mut client, std::slice::from_ref(&args.name)).await?.concat();
+    let change = ChangedUser { password: Some(args.password.read(&args.name)?.reveal().to_owned()) };
+    items::affected(client.send_once(ChangeUser::request(id, &change)).await?)?;
     Ok(print(&format!("changed: {}\n", args.name))?)
 }
 
 async fn remove(args: &RemoveArgs) -> anyhow::Result<()> {
-    let mut client = Client::log_in(&args.cluster).await?;
-    let users = ids(&read(&mut client, USERS).await?, "username", &args.names)?;
+    let mut client = args.cluster.log_in().await?;
+    let users = user_ids(&mut client, &args.names).await?;
     let names = args.names.join(", ");
     terminal::confirm_unless(args.yes, &format!("remove the user{} {names}", if users.len() == 1 { "" } else { "s" }))?;
-    let path = encoded_path(USERS, &[("user_ids", &users.join(","))]);
-    client.send_once::<ItemResponse>(Method::DELETE, &path, None).await?.into_items()?;
+    items::affected(client.send_once(RemoveUsers::request().with_parameter("user_ids", users.join(","))).await?)?;
     Ok(print(&format!("removed: {names}\n"))?)
 }
 
@@ -190,12 +199,12 @@ mod tests {
 
     #[test]
     fn names_are_converted_to_ids_and_back() {
-        let roles = [json!({ "id": 1, "name": "administrator" }), json!({ "id": 2, "name": "readonly" })];
-        assert_eq!(ids(&roles, "name", &["readonly".to_owned()]).unwrap(), ["2"]);
-        let error = ids(&roles, "name", &["reader".to_owned()]).unwrap_err().to_string();
+        let role = |id, name: &str| Role { id: Some(id), name: Some(name.to_owned()), ..Role::default() };
+        let roles = vec![role(1, "administrator"), role(2, "readonly")];
+        assert_eq!(role_ids(roles.clone(), &["readonly".to_owned()]).unwrap(), ["2"]);
+        let error = role_ids(roles.clone(), &["reader".to_owned()]).unwrap_err().to_string();
         assert_eq!(error, "unknown: reader; known: administrator, readonly");
-        let mut user = json!({ "username": "ops", "roles": [2, 7] });
-        name_roles(&mut user, &roles);
-        assert_eq!(user["roles"], json!(["readonly", 7]));
+        let user = User { roles: Some(vec![2, 7]), ..User::default() };
+        assert_eq!(role_names(&user, &roles), ["readonly", "7"]);
     }
 }

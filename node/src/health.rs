@@ -6,6 +6,9 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use clap::Args;
+use muster_api::Operation;
+use muster_api::client::error_detail;
+use muster_api::probes::{CheckReadiness, GetMetrics};
 use muster_cli::input::duration;
 use reqwest::{Client, Response};
 
@@ -61,7 +64,7 @@ pub(crate) async fn run(args: &HealthArgs) -> Result<(), Failure> {
 /// Fails if the node does not respond.
 pub(crate) async fn local_state(config: &Config) -> anyhow::Result<(String, Option<String>)> {
     let node = LocalNode::new(format!("https://{}", on_this_machine(config.api.listen[0])), POLL_INTERVAL)?;
-    let metrics = node.get("/metrics").await?.error_for_status()?.text().await?;
+    let metrics = node.get::<GetMetrics>().await?.error_for_status()?.text().await?;
     Ok((metrics, node.check_ready().await.err().map(|reason| reason.to_string())))
 }
 
@@ -131,7 +134,7 @@ impl LocalNode {
     /// Checks that no agents are missing. The number of a node that is not ready can be too low.
     async fn check_agents(&self) -> Result<(), NotReadyReason> {
         self.check_ready().await?;
-        let metrics = self.get("/metrics").await?.error_for_status()?.text().await?;
+        let metrics = self.get::<GetMetrics>().await?.error_for_status()?.text().await?;
         match returning_agents(&metrics) {
             Some(0) => Ok(()),
             Some(number) => Err(NotReadyReason::MissingAgents(number)),
@@ -140,16 +143,16 @@ impl LocalNode {
     }
 
     async fn check_ready(&self) -> Result<(), NotReadyReason> {
-        let response = self.get("/readyz").await?;
+        let response = self.get::<CheckReadiness>().await?;
         if response.status().is_success() {
             return Ok(());
         }
-        let problem: serde_json::Value = response.json().await.unwrap_or_default();
-        Err(NotReadyReason::NotReady(problem["detail"].as_str().unwrap_or("not ready").to_owned()))
+        let detail = error_detail(&response.text().await.unwrap_or_default());
+        Err(NotReadyReason::NotReady(detail.unwrap_or_else(|| "not ready".to_owned())))
     }
 
-    async fn get(&self, path: &str) -> reqwest::Result<Response> {
-        self.client.get(format!("{}{path}", self.url)).send().await
+    async fn get<O: Operation>(&self) -> reqwest::Result<Response> {
+        self.client.get(format!("{}{}", self.url, O::DECLARATION.path)).send().await
     }
 }
 

@@ -2,11 +2,13 @@
 
 use anyhow::ensure;
 use clap::Args;
-use reqwest::Method;
+use muster_api::wazuh::agents::RemoveAgents;
+use muster_api::wazuh::membership::{AssignAgents, UnassignAgents};
+use muster_api::{Items, Request};
 
 use super::listing::{Listing, Target};
 use super::selection::{TargetArgs, word};
-use crate::client::{Client, ClusterArgs, ItemResponse, encoded_path};
+use crate::client::{Client, ClusterArgs, items};
 use crate::input::UsageError;
 use crate::output;
 use crate::output::print;
@@ -46,8 +48,8 @@ pub(super) async fn remove(args: &RemoveArgs) -> anyhow::Result<()> {
     else {
         return Ok(());
     };
-    let parameters = [("status", "all"), ("older_than", "0s")];
-    change(&mut client, Method::DELETE, "/agents", &parameters, &agents, "removed").await
+    let request = RemoveAgents::request().with_parameter("status", "all").with_parameter("older_than", "0s");
+    change(&mut client, request, &agents, "removed").await
 }
 
 pub(super) async fn assign(args: &AssignArgs) -> anyhow::Result<()> {
@@ -60,29 +62,29 @@ pub(super) async fn assign(args: &AssignArgs) -> anyhow::Result<()> {
         None => format!("take {agents}{from}"),
     };
     let Some((mut client, agents)) = prepare(&args.targets, &args.cluster, effect, 2).await? else { return Ok(()) };
-    let path = "/agents/group";
     if let Some(group) = &args.to {
         let done = format!("added to {group}");
-        change(&mut client, Method::PUT, path, &[("group_id", group)], &agents, &done).await?;
+        change(&mut client, AssignAgents::request().with_parameter("group_id", group), &agents, &done).await?;
     }
     if let Some(group) = &args.from {
         let done = format!("removed from {group}");
-        change(&mut client, Method::DELETE, path, &[("group_id", group)], &agents, &done).await?;
+        change(&mut client, UnassignAgents::request().with_parameter("group_id", group), &agents, &done).await?;
     }
     Ok(())
 }
 
-/// Reads and names the agents, and asks for a confirmation if there are at least `ask_from`. Returns `None` after a dry run.
+/// Reads and names the agents, and prompts for a confirmation if there are at least `confirm_from`. Returns `None` after
+/// a dry run.
 ///
 /// `effect` describes the operation for a number of agents such as `3 agents`.
 pub(super) async fn prepare(
     targets: &TargetArgs,
     cluster: &ClusterArgs,
     effect: impl Fn(&str) -> String,
-    ask_from: usize,
+    confirm_from: usize,
 ) -> anyhow::Result<Option<(Client, Vec<Target>)>> {
     targets.check()?;
-    let mut client = Client::log_in(cluster).await?;
+    let mut client = cluster.log_in().await?;
     let agents = targets.read(&mut client).await?;
     let effect = effect(&output::agents(agents.len()));
     let listing = Listing::new(&agents);
@@ -91,7 +93,7 @@ pub(super) async fn prepare(
         return Ok(None);
     }
     eprint!("{}", listing.short());
-    if agents.len() >= ask_from {
+    if agents.len() >= confirm_from {
         confirm_unless(targets.yes, &effect)?;
     }
     Ok(Some((client, agents)))
@@ -106,9 +108,7 @@ pub(super) async fn prepare(
 /// that were changed before.
 pub(super) async fn change(
     client: &mut Client,
-    method: Method,
-    path: &str,
-    parameters: &[(&str, &str)],
+    request: Request<Items<String>>,
     agents: &[Target],
     done: &str,
 ) -> anyhow::Result<()> {
@@ -116,17 +116,15 @@ pub(super) async fn change(
     let mut listing = Listing::new(agents);
     for batch in agents.chunks(BATCH) {
         let ids: Vec<String> = batch.iter().map(|agent| agent.id.to_string()).collect();
-        // Commas stay as they are, because encoded ones would make the URL longer.
-        let path = format!("{}&agents_list={}", encoded_path(path, parameters), ids.join(","));
-        let sent: anyhow::Result<ItemResponse> = client.send_once(method.clone(), &path, None).await;
+        let sent = client.send_once(request.clone().with_compact_parameter("agents_list", ids.join(","))).await;
         let response =
             sent.inspect_err(|_| eprint!("{}", listing.short_skipped())).map_err(|error| match succeeded {
                 0 => error,
                 _ => error.context(format!("{done}: {succeeded} of {} agents before this error", agents.len())),
             })?;
-        succeeded += response.succeeded();
-        unchanged += response.unchanged();
-        listing.skip_failed(response.failed());
+        succeeded += response.data.affected_items.len();
+        unchanged += items::failed_with(&response.data.failed_items, items::IS_MEMBER).count();
+        listing.skip_failed(&response.data.failed_items);
     }
     eprint!("{}", listing.short_skipped());
     print(&format!("{done}: {succeeded} of {} agents\n", agents.len()))?;

@@ -1,20 +1,21 @@
 //! `muster agents list`
 
 use clap::Args;
+use muster_api::wazuh::agents::Agent;
 
 use super::selection::SelectionArgs;
-use crate::client::{Client, ClusterArgs};
-use crate::output::{Column, OutputArgs, print_list};
+use crate::client::ClusterArgs;
+use crate::output::{Column, OutputArgs, cell, print_list};
 
-const COLUMNS: [Column; 8] = [
-    ("ID", "/id"),
-    ("NAME", "/name"),
-    ("ADDRESS", "/ip"),
-    ("STATUS", "/status"),
-    ("NODE", "/node_name"),
-    ("VERSION", "/version"),
-    ("SYSTEM", "/os/name"),
-    ("GROUPS", "/group"),
+const COLUMNS: [Column<Agent>; 8] = [
+    ("ID", |agent| cell(&agent.id)),
+    ("NAME", |agent| cell(&agent.name)),
+    ("ADDRESS", |agent| cell(&agent.ip)),
+    ("STATUS", |agent| cell(&agent.status)),
+    ("NODE", |agent| cell(&agent.node_name)),
+    ("VERSION", |agent| cell(&agent.version)),
+    ("SYSTEM", |agent| cell(&agent.os.as_ref().and_then(|os| os.name.as_ref()))),
+    ("GROUPS", |agent| cell(&agent.group)),
 ];
 
 /// Arguments of `muster agents list`.
@@ -29,9 +30,9 @@ pub struct ListArgs {
 }
 
 pub(super) async fn run(args: &ListArgs) -> anyhow::Result<()> {
-    let mut client = Client::log_in(&args.cluster).await?;
+    let mut client = args.cluster.log_in().await?;
     let agents = args.selection.read(&mut client).await?;
-    print_list(&agents, args.output.format, &COLUMNS, "id")?;
+    print_list(&agents, args.output.format, &COLUMNS, |agent| cell(&agent.id))?;
     let unknown = args.selection.unknown_groups(&mut client, &agents).await;
     if !unknown.is_empty() {
         eprintln!("muster: warning: no such group: {}", unknown.join(", "));

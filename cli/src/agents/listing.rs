@@ -5,13 +5,14 @@ use std::fmt::Display;
 use std::io::{IsTerminal, stderr};
 
 use anyhow::Context;
+use muster_api::Failure;
+use muster_api::wazuh::agents::Agent;
 use muster_control::AgentId;
-use serde_json::Value;
 
-use crate::client::FailedItems;
+use crate::client::items;
 use crate::output::aligned;
 
-/// Largest number of agents above a question, and for one reason.
+/// Largest number of agents above a confirmation prompt, and for one reason.
 const SHOWN: usize = 20;
 
 /// Agent that the user has selected.
@@ -26,9 +27,16 @@ impl Target {
     ///
     /// # Errors
     /// Fails if the agent has no id.
-    pub(super) fn of(agent: &Value) -> anyhow::Result<Self> {
-        let id = agent["id"].as_str().and_then(|id| id.parse().ok()).context("an agent has no id")?;
-        Ok(Self { id, name: agent["name"].as_str().unwrap_or("-").to_owned() })
+    pub(super) fn of(agent: &Agent) -> anyhow::Result<Self> {
+        Self::new(agent.id.as_deref().unwrap_or_default(), agent.name.as_deref().unwrap_or("-"))
+    }
+
+    /// Creates a target from an id and a name in a response.
+    ///
+    /// # Errors
+    /// Fails if the id is invalid.
+    pub(super) fn new(id: &str, name: &str) -> anyhow::Result<Self> {
+        Ok(Self { id: id.parse().ok().context("an agent has no id")?, name: name.to_owned() })
     }
 }
 
@@ -50,10 +58,10 @@ impl<'a> Listing<'a> {
     }
 
     /// Skips the agents that the cluster has refused. Those that have a reason already keep it.
-    pub(super) fn skip_failed(&mut self, failed: &[FailedItems]) {
-        for items in failed {
-            for agent in items.agents() {
-                self.reasons.entry(agent).or_insert_with(|| items.message().to_owned());
+    pub(super) fn skip_failed(&mut self, failed: &[Failure]) {
+        for failure in failed {
+            for agent in items::agents(failure) {
+                self.reasons.entry(agent).or_insert_with(|| items::reason(failure).to_owned());
             }
         }
     }
@@ -131,7 +139,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_question_is_short_and_a_dry_run_is_whole() {
+    fn prompt_lists_20_agents_and_a_dry_run_lists_all() {
         let fleet: Vec<Target> =
             (1..=50_000).map(|id| Target { id: AgentId::new(id), name: format!("web-{id}") }).collect();
         let mut listing = Listing::new(&fleet);

@@ -3,11 +3,10 @@
 use std::cmp::Reverse;
 
 use clap::Args;
-use serde::Deserialize;
-use serde_json::{Value, json};
+use muster_api::commands::{FailureThreshold, NewCommandKind, Obstacle, UpgradeTo};
 
 use super::listing::Listing;
-use super::rollout::{Caution, RolloutArgs, start};
+use super::rollout::{DefaultLimits, RolloutArgs, start};
 use crate::output::{aligned, cell};
 
 /// Number of agents that move first, if the user sets none.
@@ -35,24 +34,17 @@ fn version(text: &str) -> Result<String, String> {
     }
 }
 
-/// Agents that cannot move for the same reason.
-#[derive(Debug, Deserialize)]
-pub(super) struct Obstacle {
-    reason: Value,
-    agents: Vec<String>,
-}
-
-impl Obstacle {
-    /// Adds the reason to each of its agents.
-    pub(super) fn add_to(&self, listing: &mut Listing<'_>) {
-        let reason = cell(&self.reason);
-        self.agents.iter().filter_map(|id| id.parse().ok()).for_each(|agent| listing.skip(agent, &reason));
-    }
+/// Adds the reason of an obstacle to each of its agents.
+pub(super) fn skip(listing: &mut Listing<'_>, obstacle: &Obstacle) {
+    let reason = cell(&obstacle.reason);
+    obstacle.agents.iter().filter_map(|id| id.parse().ok()).for_each(|agent| listing.skip(agent, &reason));
 }
 
 pub(super) async fn run(args: &MigrateArgs) -> anyhow::Result<()> {
-    let caution = Caution { canary: Some(CANARIES), stop_after_failures: json!(STOP_AFTER) };
-    start("upgrade", &args.rollout, json!({ "version": args.version }), caution).await
+    let stop_after_failures = Some(FailureThreshold::Percent(STOP_AFTER.to_owned()));
+    let limits = DefaultLimits { canary: Some(CANARIES), stop_after_failures };
+    let upgrade = UpgradeTo { version: Some(args.version.clone()), ..UpgradeTo::default() };
+    start(NewCommandKind::Upgrade, &args.rollout, Some(upgrade), limits).await
 }
 
 /// Returns the number of agents for each reason, the largest number first. The text is empty if there is no reason.
@@ -67,6 +59,8 @@ pub(super) fn counts(obstacles: &[Obstacle]) -> String {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::super::listing::Target;
     use super::*;
 
@@ -84,7 +78,7 @@ mod tests {
         let agents =
             [("002", "web"), ("1000", "db")].map(|(id, name)| Target { id: id.parse().unwrap(), name: name.into() });
         let mut listing = Listing::new(&agents);
-        obstacles.iter().for_each(|obstacle| obstacle.add_to(&mut listing));
+        obstacles.iter().for_each(|obstacle| skip(&mut listing, obstacle));
         assert_eq!(
             listing.whole(),
             "SKIPPED  NAME  REASON\n1000     db    its key is too short; its version is too old\n002      web   its version is too old\n"

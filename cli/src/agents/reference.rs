@@ -79,11 +79,11 @@ pub(super) fn resolve<'a>(references: &[AgentReference], found: &'a [Target]) ->
     let (mut agents, mut missing, mut ambiguous) = (Vec::new(), Vec::new(), Vec::new());
     for reference in references {
         let with_id = reference.id.and_then(|id| by_id.get(&id).copied());
-        let meant: BTreeSet<&Target> = with_id.into_iter().chain(reference.name.iter().flat_map(named)).collect();
-        match meant.len() {
+        let matches: BTreeSet<&Target> = with_id.into_iter().chain(reference.name.iter().flat_map(named)).collect();
+        match matches.len() {
             0 => missing.push(reference),
-            1 => agents.extend(meant),
-            _ => ambiguous.push(ambiguity(reference, &meant)),
+            1 => agents.extend(matches),
+            _ => ambiguous.push(ambiguity(reference, &matches)),
         }
     }
     if !ambiguous.is_empty() {
@@ -94,9 +94,9 @@ pub(super) fn resolve<'a>(references: &[AgentReference], found: &'a [Target]) ->
 }
 
 /// Returns the agents that an argument can mean, and how to select each.
-fn ambiguity(reference: &AgentReference, meant: &BTreeSet<&Target>) -> String {
+fn ambiguity(reference: &AgentReference, matches: &BTreeSet<&Target>) -> String {
     let choice = |Target { id, name }: &&Target| format!("id:{id} for the agent with the name {name}");
-    format!("{reference} is ambiguous: write {}", meant.iter().map(choice).collect::<Vec<_>>().join(", or "))
+    format!("{reference} is ambiguous: write {}", matches.iter().map(choice).collect::<Vec<_>>().join(", or "))
 }
 
 #[cfg(test)]
@@ -115,7 +115,7 @@ mod tests {
     }
 
     #[test]
-    fn an_argument_means_one_agent() {
+    fn an_argument_selects_one_agent() {
         assert_eq!(ids(&["1", "WEB", "DB-Main", "33333", "007"]), Ok(vec![1, 2, 1001, 1003, 7]));
         assert_eq!(ids(&["id:1001", "name:1001", "name:all"]), Ok(vec![1001, 1002, 8]));
         assert_eq!(ids(&["\u{feff}web\r", "2\r"]), Ok(vec![1, 2]));
@@ -138,7 +138,7 @@ mod tests {
     }
 
     #[test]
-    fn a_whole_fleet_can_be_named() {
+    fn resolving_50000_agents_takes_less_than_a_minute() {
         let references: Vec<AgentReference> = (1..=50_000).map(|id| id.to_string().parse().unwrap()).collect();
         let found: Vec<Target> =
             (1..=50_000).map(|id| Target { id: AgentId::new(id), name: format!("web-{id}") }).collect();

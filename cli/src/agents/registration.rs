@@ -1,13 +1,12 @@
 //! `muster agents rename` and `approve`: changes of a registration that keep id, groups and history.
 
 use clap::Args;
-use reqwest::Method;
-use serde_json::{Value, json};
+use muster_api::agents::{ApproveReenrollment, NewName, RenameAgent};
 
 use super::change::{change, prepare};
 use super::reference::AgentReference;
 use super::selection::{TargetArgs, read_one};
-use crate::client::{Client, ClusterArgs};
+use crate::client::ClusterArgs;
 use crate::output::print;
 
 /// Arguments of `muster agents rename`.
@@ -40,18 +39,17 @@ pub struct ApproveArgs {
 }
 
 pub(super) async fn rename(args: &RenameArgs) -> anyhow::Result<()> {
-    let mut client = Client::log_in(&args.cluster).await?;
+    let mut client = args.cluster.log_in().await?;
     let (id, _) = read_one(&mut client, &args.agent).await?;
-    let body = json!({ "name": args.name });
-    client.send_once::<Value>(Method::PUT, &format!("/v1/agents/{id}/name"), Some(&body)).await?;
+    client.send_once(RenameAgent::request(id, &NewName { name: args.name.clone() })).await?;
     Ok(print(&format!("renamed: {id} is now {}\n", args.name))?)
 }
 
 pub(super) async fn approve(args: &ApproveArgs) -> anyhow::Result<()> {
     let effect = |agents: &str| format!("approve {agents}");
     let Some((mut client, agents)) = prepare(&args.targets, &args.cluster, effect, 2).await? else { return Ok(()) };
-    let address = args.address.as_deref().map(|address| ("address", address));
-    let parameters: Vec<_> = [("valid_for", args.valid_for.as_str())].into_iter().chain(address).collect();
+    let request = ApproveReenrollment::request().with_parameter("valid_for", &args.valid_for);
+    let request = request.with_optional_parameter("address", args.address.as_ref());
     let done = format!("may enroll again for {}", args.valid_for);
-    change(&mut client, Method::PUT, "/v1/agents/reenrollment", &parameters, &agents, &done).await
+    change(&mut client, request, &agents, &done).await
 }

@@ -1,30 +1,36 @@
 //! `muster agents retention`: policies that remove agents which have been gone for a long time.
 
+use anyhow::bail;
 use clap::{Args, Subcommand};
-use reqwest::Method;
-use serde::Deserialize;
-use serde_json::{Value, json};
+use muster_api::agents::{
+    ConfirmRetentionPolicy, DueAgent, GetRetentionPolicy, ListRetentionPolicies, NewPolicy, RemoveRetentionPolicy,
+    RetentionPolicy, RetentionPreview, SetRetentionPolicy, SetRetentionResult,
+};
+use muster_api::{Confirmation, Request, received_field};
 
 use super::listing::{Listing, Target};
 use super::selection::word;
-use crate::client::{Client, ClusterArgs};
+use crate::client::{ClusterArgs, MAX_LIMIT, UNEXPECTED_RESPONSE};
 use crate::input::duration;
-use crate::output::{Column, Format, OutputArgs, agents, print, print_list, structured, table};
+use crate::output::{Column, Format, OutputArgs, agents, cell, print, print_list, structured, table};
 use crate::terminal::confirm;
 
-const POLICIES: &str = "/v1/agents/retention";
-
-const COLUMNS: [Column; 7] = [
-    ("GROUP", "/group"),
-    ("DISCONNECTED", "/disconnected_for"),
-    ("NEVER CONNECTED", "/never_connected_for"),
-    ("MAX %", "/max_percent"),
-    ("DUE", "/due"),
-    ("WITHIN 7 DAYS", "/due_within_7_days"),
-    ("PAUSED SINCE", "/paused_since"),
+const COLUMNS: [Column<RetentionPolicy>; 7] = [
+    ("GROUP", |policy| cell(&policy.group)),
+    ("DISCONNECTED", |policy| cell(&policy.disconnected_for)),
+    ("NEVER CONNECTED", |policy| cell(&policy.never_connected_for)),
+    ("MAX %", |policy| cell(&policy.max_percent)),
+    ("DUE", |policy| cell(&policy.due)),
+    ("WITHIN 7 DAYS", |policy| cell(&policy.due_within_7_days)),
+    ("PAUSED SINCE", |policy| cell(&policy.paused_since)),
 ];
 
-const AGENTS: [Column; 4] = [("ID", "/id"), ("NAME", "/name"), ("STATUS", "/status"), ("REMOVED FROM", "/due_at")];
+const AGENTS: [Column<DueAgent>; 4] = [
+    ("ID", |agent| cell(&agent.id)),
+    ("NAME", |agent| cell(&agent.name)),
+    ("STATUS", |agent| cell(&agent.status)),
+    ("REMOVED FROM", |agent| cell(&agent.due_at)),
+];
 
 /// Shows and changes the policies that remove agents.
 #[derive(Debug, Subcommand)]
@@ -100,27 +106,6 @@ pub struct PolicyArgs {
     cluster: ClusterArgs,
 }
 
-/// Response to the request for one policy.
-#[derive(Deserialize)]
-struct Preview {
-    policy: Counts,
-    /// Time until which no agent is removed.
-    waits_until: Option<String>,
-}
-
-#[derive(Deserialize)]
-struct Counts {
-    due: usize,
-    due_within_7_days: usize,
-    paused_since: Option<String>,
-}
-
-/// Response to a change.
-#[derive(Deserialize)]
-struct Done {
-    message: String,
-}
-
 /// Parses the name of a group, or `all`.
 fn policy(text: &str) -> Result<String, String> {
     if text == "all" { Ok(text.to_owned()) } else { word(text) }
@@ -141,109 +126,89 @@ pub(super) async fn run(command: &RetentionCommand) -> anyhow::Result<()> {
         RetentionCommand::List(args) => list(args).await,
         RetentionCommand::Show(args) => show(args).await,
         RetentionCommand::Set(args) => set(args).await,
-        RetentionCommand::Confirm(args) => change(args, Method::POST, "/confirm").await,
-        RetentionCommand::Remove(args) => change(args, Method::DELETE, "").await,
+        RetentionCommand::Confirm(args) => change(args, ConfirmRetentionPolicy::request(&args.group)).await,
+        RetentionCommand::Remove(args) => change(args, RemoveRetentionPolicy::request(&args.group)).await,
     }
 }
 
 async fn list(args: &ListArgs) -> anyhow::Result<()> {
-    let mut client = Client::log_in(&args.cluster).await?;
-    let mut response: Value = client.ask_for(Method::GET, POLICIES).await?;
-    let mut policies: Vec<Value> = serde_json::from_value(response["policies"].take())?;
-    if matches!(args.output.format, Format::Table | Format::Name)
-        && let Some(general) = policies.iter_mut().find(|policy| policy["group"].is_null())
-    {
-        general["group"] = json!("all");
+    let mut client = args.cluster.log_in().await?;
+    let response = client.send(ListRetentionPolicies::request().keep_json()).await?;
+    let mut policies = received_field!(response, policies).into_items();
+    if let Some(general) = policies.iter_mut().find(|policy| policy.value.group.is_none()) {
+        general.value.group = Some("all".to_owned());
     }
-    print_list(&policies, args.output.format, &COLUMNS, "group")
+    print_list(&policies, args.output.format, &COLUMNS, |policy| cell(&policy.group))
 }
 
 async fn show(args: &ShowArgs) -> anyhow::Result<()> {
-    let mut client = Client::log_in(&args.cluster).await?;
-    let path = format!("{POLICIES}/{}?limit=100000", args.group);
-    let response: Value = client.ask_for(Method::GET, &path).await?;
-    let agents = response["agents"].as_array().map(Vec::as_slice).unwrap_or_default();
+    let mut client = args.cluster.log_in().await?;
+    let request = GetRetentionPolicy::request(&args.group).with_parameter("limit", MAX_LIMIT);
+    let response = client.send(request.keep_json()).await?;
+    let preview = &response.value;
     let text = match args.output.format {
-        Format::Table => {
-            let preview = Preview::deserialize(&response)?;
-            format!("{}\n{}", preview.summary(&args.group), table(agents, &AGENTS))
-        }
-        Format::Name => return print_list(agents, Format::Name, &AGENTS, "id"),
+        Format::Table => format!("{}\n{}", summary(preview, &args.group), table(&preview.agents, &AGENTS)),
+        Format::Name => preview.agents.iter().map(|agent| cell(&agent.id) + "\n").collect(),
         format => structured(&response, format)?,
     };
     Ok(print(&text)?)
 }
 
 async fn set(args: &SetArgs) -> anyhow::Result<()> {
-    let mut client = Client::log_in(&args.cluster).await?;
-    let path = format!("{POLICIES}/{}", args.group);
-    let body = args.body();
-    let response: Value = client.send(Method::PUT, &format!("{path}?dry_run=true&limit=100000"), &body).await?;
-    let preview = Preview::deserialize(&response)?;
-    let due = response["agents"].as_array().map(Vec::as_slice).unwrap_or_default();
-    let effect = preview.policy.effect();
+    let mut client = args.cluster.log_in().await?;
+    let policy = NewPolicy {
+        disconnected_for: args.disconnected.clone(),
+        never_connected_for: args.never_connected.clone(),
+        max_percent: Some(args.max_percent),
+    };
+    let request = SetRetentionPolicy::request(&args.group, &policy);
+    let dry_run = request.clone().with_parameter("dry_run", true).with_parameter("limit", MAX_LIMIT);
+    let SetRetentionResult::DryRun(preview) = client.send(dry_run).await? else { bail!(UNEXPECTED_RESPONSE) };
+    let effect = format!("remove {}", due_agents(&preview.policy));
     if args.dry_run {
-        let due = if due.is_empty() { String::new() } else { table(due, &AGENTS) };
+        let due = if preview.agents.is_empty() { String::new() } else { table(&preview.agents, &AGENTS) };
         return Ok(print(&format!("would {effect}\n{due}"))?);
     }
-    let due: Vec<Target> = due.iter().map(Target::of).collect::<Result<_, _>>()?;
-    eprint!("{}", Listing::new(&due).short());
+    let due = preview.agents.iter().map(|agent| Target::new(&agent.id, &agent.name));
+    eprint!("{}", Listing::new(&due.collect::<Result<Vec<_>, _>>()?).short());
     if preview.policy.due_within_7_days > 0 && !args.yes {
         confirm(&effect)?;
     }
-    let done: Done = client.send_once(Method::PUT, &path, Some(&body)).await?;
-    Ok(print(&format!("{}\n{}", done.message, preview.summary(&args.group)))?)
+    let SetRetentionResult::Set(done) = client.send_once(request).await? else { bail!(UNEXPECTED_RESPONSE) };
+    Ok(print(&format!("{}\n{}", done.message, summary(&preview, &args.group)))?)
 }
 
-async fn change(args: &PolicyArgs, method: Method, action: &str) -> anyhow::Result<()> {
-    let mut client = Client::log_in(&args.cluster).await?;
-    let done: Done = client.send_once(method, &format!("{POLICIES}/{}{action}", args.group), None).await?;
+async fn change(args: &PolicyArgs, request: Request<Confirmation>) -> anyhow::Result<()> {
+    let done = args.cluster.log_in().await?.send_once(request).await?;
     Ok(print(&format!("{}\n", done.message))?)
 }
 
-impl SetArgs {
-    fn body(&self) -> Value {
-        json!({
-            "disconnected_for": self.disconnected,
-            "never_connected_for": self.never_connected,
-            "max_percent": self.max_percent,
-        })
+/// Returns how many agents the policy for `group` removes, and what it waits for, in one line each.
+fn summary(preview: &RetentionPreview, group: &str) -> String {
+    let mut text = format!("Due for removal: {}\n", due_agents(&preview.policy));
+    if let Some(since) = &preview.policy.paused_since {
+        text += &format!("Paused since {since}. To continue: muster agents retention confirm {group}\n");
     }
+    if let Some(until) = &preview.waits_until {
+        text += &format!("All nodes started recently. Agents can connect until {until}, and none is removed before.\n");
+    }
+    text
 }
 
-impl Preview {
-    /// Returns how many agents the policy for `group` removes, and what it waits for, in one line each.
-    fn summary(&self, group: &str) -> String {
-        let mut text = format!("Due for removal: {}\n", self.policy.agents());
-        if let Some(since) = &self.policy.paused_since {
-            text += &format!("Paused since {since}. To continue: muster agents retention confirm {group}\n");
-        }
-        if let Some(until) = &self.waits_until {
-            text +=
-                &format!("All nodes started recently. Agents can connect until {until}, and none is removed before.\n");
-        }
-        text
-    }
-}
-
-impl Counts {
-    /// Returns what the policy does, for example `remove 3 agents now, and 12 more within 7 days`.
-    fn effect(&self) -> String {
-        format!("remove {}", self.agents())
-    }
-
-    fn agents(&self) -> String {
-        let later = self.due_within_7_days.saturating_sub(self.due);
-        format!("{} now, and {later} more within 7 days", agents(self.due))
-    }
+/// Returns the agents that a policy removes, for example `3 agents now, and 12 more within 7 days`.
+fn due_agents(policy: &RetentionPolicy) -> String {
+    let later = policy.due_within_7_days.saturating_sub(policy.due);
+    format!("{} now, and {later} more within 7 days", agents(policy.due))
 }
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
 
     #[test]
-    fn all_is_a_policy_and_a_path_is_none() {
+    fn policy_name_accepts_all_and_refuses_a_path() {
         assert_eq!(policy("all").as_deref(), Ok("all"));
         assert_eq!(policy("web").as_deref(), Ok("web"));
         assert!(policy("a/b").is_err() && policy("").is_err());
@@ -251,9 +216,12 @@ mod tests {
 
     #[test]
     fn the_effect_counts_each_agent_once() {
-        let effect = |due, due_within_7_days| Counts { due, due_within_7_days, paused_since: None }.effect();
-        assert_eq!(effect(1, 1), "remove 1 agent now, and 0 more within 7 days");
-        assert_eq!(effect(3, 15), "remove 3 agents now, and 12 more within 7 days");
+        let effect = |due: usize, within: usize| {
+            let policy = json!({ "max_percent": 10, "due": due, "due_within_7_days": within });
+            due_agents(&serde_json::from_value(policy).unwrap())
+        };
+        assert_eq!(effect(1, 1), "1 agent now, and 0 more within 7 days");
+        assert_eq!(effect(3, 15), "3 agents now, and 12 more within 7 days");
     }
 
     #[test]
@@ -267,8 +235,9 @@ mod tests {
     #[test]
     fn the_summary_names_what_removals_wait_for() {
         let preview = |paused_since: Option<&str>, waits_until: Option<&str>| {
-            let policy = json!({ "due": 5, "due_within_7_days": 5, "paused_since": paused_since });
-            Preview::deserialize(json!({ "policy": policy, "waits_until": waits_until })).unwrap().summary("web")
+            let policy = json!({ "max_percent": 10, "due": 5, "due_within_7_days": 5, "paused_since": paused_since });
+            let preview = json!({ "policy": policy, "agents": [], "waits_until": waits_until, "total": 5, "index": 7 });
+            summary(&serde_json::from_value(preview).unwrap(), "web")
         };
         assert_eq!(preview(None, None), "Due for removal: 5 agents now, and 0 more within 7 days\n");
         assert!(preview(None, Some("2027-01-15T08:15:00Z")).contains("until 2027-01-15T08:15:00Z"));

@@ -1,22 +1,21 @@
 //! `muster agents restart`, `reconnect` and `upgrade`: commands that go out in steps.
 
-use anyhow::ensure;
+use anyhow::{Context, ensure};
 use clap::Args;
-use reqwest::Method;
-use serde::Deserialize;
-use serde_json::{Value, json};
+use muster_api::Failure;
+use muster_api::commands::{
+    CommandDryRun, CommandIssued, CreateCommand, CreateCommandResult, FailureThreshold, NewCommand, NewCommandKind,
+    Obstacle, Offline, Targets, UpgradeTo,
+};
 
 use super::listing::{Listing, Target};
 use super::migration;
-use super::migration::Obstacle;
 use super::selection::TargetArgs;
-use crate::client::{Client, ClusterArgs, FailedItems};
+use crate::client::{ClusterArgs, UNEXPECTED_RESPONSE, items};
 use crate::commands::follow;
 use crate::output;
 use crate::output::print;
 use crate::terminal::confirm;
-
-const COMMANDS: &str = "/v1/commands";
 
 /// Arguments of `muster agents restart` and `reconnect`.
 #[derive(Debug, Args)]
@@ -31,7 +30,7 @@ pub struct RolloutArgs {
     max_in_flight: Option<u32>,
     /// Number of failures after which the command stops, or their percentage, for example 5%.
     #[arg(long, value_name = "N|N%", value_parser = threshold)]
-    stop_after_failures: Option<Value>,
+    stop_after_failures: Option<FailureThreshold>,
     /// Also reach agents that are not connected, when they connect within the next hour.
     #[arg(long)]
     wait_for_offline: bool,
@@ -56,56 +55,54 @@ pub struct UpgradeArgs {
 }
 
 /// Parses a number or a percentage. The cluster checks its range.
-fn threshold(text: &str) -> Result<Value, String> {
+fn threshold(text: &str) -> Result<FailureThreshold, String> {
     match text.strip_suffix('%').unwrap_or(text).parse::<u32>() {
-        Ok(_) if text.ends_with('%') => Ok(json!(text)),
-        Ok(count) => Ok(json!(count)),
+        Ok(_) if text.ends_with('%') => Ok(FailureThreshold::Percent(text.to_owned())),
+        Ok(count) => Ok(FailureThreshold::Count(count)),
         Err(_) => Err("expected a number or a percentage, for example 5 or 5%".to_owned()),
     }
 }
 
 /// Limits of a command that apply if the user sets none.
 #[derive(Default)]
-pub(super) struct Caution {
+pub(super) struct DefaultLimits {
     pub(super) canary: Option<u32>,
-    pub(super) stop_after_failures: Value,
+    pub(super) stop_after_failures: Option<FailureThreshold>,
 }
 
-/// Response to a new command, or to its dry run.
-#[derive(Deserialize)]
+/// Agents that a new command or its dry run reaches, and those that it skips.
 struct Recipients {
+    /// Number of the command. A dry run has none.
+    command: Option<u64>,
     targets: usize,
     total_failed_items: usize,
-    failed_items: Vec<FailedItems>,
+    failed_items: Vec<Failure>,
     /// Agents that cannot move, for an upgrade to Wazuh 5.x.
-    #[serde(default)]
     obstacles: Vec<Obstacle>,
 }
 
-/// Response to a new command.
-#[derive(Deserialize)]
-struct Created {
-    command: u64,
-    #[serde(flatten)]
-    recipients: Recipients,
-}
-
 pub(super) async fn upgrade(args: &UpgradeArgs) -> anyhow::Result<()> {
-    let upgrade = json!({ "version": args.version, "force": args.force });
-    start("upgrade", &args.rollout, upgrade, Caution::default()).await
+    let upgrade = UpgradeTo { version: args.version.clone(), force: args.force, package_type: None };
+    start(NewCommandKind::Upgrade, &args.rollout, Some(upgrade), DefaultLimits::default()).await
 }
 
-/// Runs a command of this kind: `restart` or `reconnect`.
-pub(super) async fn run(kind: &str, args: &RolloutArgs) -> anyhow::Result<()> {
-    start(kind, args, Value::Null, Caution::default()).await
+/// Runs a restart or a reconnect.
+pub(super) async fn run(kind: NewCommandKind, args: &RolloutArgs) -> anyhow::Result<()> {
+    start(kind, args, None, DefaultLimits::default()).await
 }
 
-pub(super) async fn start(kind: &str, args: &RolloutArgs, upgrade: Value, caution: Caution) -> anyhow::Result<()> {
+pub(super) async fn start(
+    kind: NewCommandKind,
+    args: &RolloutArgs,
+    upgrade: Option<UpgradeTo>,
+    limits: DefaultLimits,
+) -> anyhow::Result<()> {
     args.targets.check()?;
-    let mut client = Client::log_in(&args.cluster).await?;
+    let mut client = args.cluster.log_in().await?;
     let agents = args.targets.read(&mut client).await?;
-    let body = args.body(kind, &agents, upgrade, caution);
-    let preview: Recipients = client.post(&format!("{COMMANDS}?dry_run=true"), &body).await?;
+    let request = CreateCommand::request(&NewCommand { upgrade, ..args.command(kind, &agents, limits) });
+    let preview = Recipients::from(client.send(request.clone().with_parameter("dry_run", true)).await?);
+    let kind = verb(kind);
     let effect = preview.effect(kind);
     let (obstacles, listing) = (migration::counts(&preview.obstacles), preview.listing(&agents));
     if args.targets.dry_run {
@@ -120,7 +117,8 @@ pub(super) async fn start(kind: &str, args: &RolloutArgs, upgrade: Value, cautio
     if preview.targets > 1 && !args.targets.yes {
         confirm(&effect)?;
     }
-    let Created { command, recipients } = client.send_once(Method::POST, COMMANDS, Some(&body)).await?;
+    let recipients = Recipients::from(client.send_once(request).await?);
+    let command = recipients.command.context(UNEXPECTED_RESPONSE)?;
     eprintln!("command {command}: {}", recipients.effect(kind));
     eprint!("{}", recipients.listing(&agents).without_reasons_of(&listing).short_skipped());
     if args.no_wait {
@@ -133,21 +131,40 @@ pub(super) async fn start(kind: &str, args: &RolloutArgs, upgrade: Value, cautio
     Ok(())
 }
 
+fn verb(kind: NewCommandKind) -> &'static str {
+    match kind {
+        NewCommandKind::Restart => "restart",
+        NewCommandKind::Reconnect => "reconnect",
+        NewCommandKind::Upgrade => "upgrade",
+    }
+}
+
 impl RolloutArgs {
-    fn body(&self, kind: &str, agents: &[Target], upgrade: Value, caution: Caution) -> Value {
-        let agents: Vec<String> = agents.iter().map(|agent| agent.id.to_string()).collect();
-        let mut body = json!({
-            "kind": kind,
-            "selector": { "agents": agents },
-            "canary": self.canary.or(caution.canary),
-            "max_in_flight": self.max_in_flight,
-            "stop_after_failures": self.stop_after_failures.clone().unwrap_or(caution.stop_after_failures),
-            "offline": if self.wait_for_offline { "wait" } else { "fail" },
-        });
-        if !upgrade.is_null() {
-            body["upgrade"] = upgrade;
+    fn command(&self, kind: NewCommandKind, agents: &[Target], limits: DefaultLimits) -> NewCommand {
+        let agents = Some(agents.iter().map(|agent| agent.id.to_string()).collect());
+        NewCommand {
+            canary: self.canary.or(limits.canary),
+            max_in_flight: self.max_in_flight,
+            stop_after_failures: self.stop_after_failures.clone().or(limits.stop_after_failures),
+            offline: Some(if self.wait_for_offline { Offline::Wait } else { Offline::Fail }),
+            ..NewCommand::new(kind, Targets { agents, ..Targets::default() })
         }
-        body
+    }
+}
+
+impl From<CreateCommandResult> for Recipients {
+    fn from(result: CreateCommandResult) -> Self {
+        let command = match &result {
+            CreateCommandResult::Issued(issued) => Some(issued.command),
+            CreateCommandResult::DryRun(_) => None,
+        };
+        let (CreateCommandResult::Issued(CommandIssued {
+            targets, total_failed_items, failed_items, obstacles, ..
+        })
+        | CreateCommandResult::DryRun(CommandDryRun {
+            targets, total_failed_items, failed_items, obstacles, ..
+        })) = result;
+        Self { command, targets, total_failed_items, failed_items, obstacles: obstacles.unwrap_or_default() }
     }
 }
 
@@ -155,14 +172,18 @@ impl Recipients {
     /// Returns the selected agents, with the reasons for those that the command skips.
     fn listing<'a>(&self, selected: &'a [Target]) -> Listing<'a> {
         let mut listing = Listing::new(selected);
-        self.obstacles.iter().for_each(|obstacle| obstacle.add_to(&mut listing));
+        self.obstacles.iter().for_each(|obstacle| migration::skip(&mut listing, obstacle));
         listing.skip_failed(&self.failed_items);
         listing
     }
 
     /// Returns one line for each reason why agents cannot receive the command, except that they need no upgrade.
     fn refusals(&self) -> Vec<String> {
-        self.failed_items.iter().filter(|items| !items.are_up_to_date()).map(FailedItems::reason).collect()
+        self.failed_items
+            .iter()
+            .filter(|failure| failure.error.code != items::UP_TO_DATE)
+            .map(items::describe)
+            .collect()
     }
 
     /// Returns whether all agents need no upgrade.
@@ -172,8 +193,7 @@ impl Recipients {
 
     /// Returns what the command does, for example `restart 3 agents; 1 other cannot receive the command now`.
     fn effect(&self, kind: &str) -> String {
-        let up_to_date: usize =
-            self.failed_items.iter().filter(|items| items.are_up_to_date()).map(FailedItems::count).sum();
+        let up_to_date = items::failed_with(&self.failed_items, items::UP_TO_DATE).count();
         let mut effect = format!("{kind} {}", output::agents(self.targets));
         if up_to_date > 0 {
             effect += &format!("; {up_to_date} up to date already");
@@ -188,12 +208,14 @@ impl Recipients {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::{Value, json};
+
     use super::*;
 
     #[test]
     fn a_threshold_is_a_number_or_a_percentage() {
-        assert_eq!(threshold("5"), Ok(json!(5)));
-        assert_eq!(threshold("5%"), Ok(json!("5%")));
+        assert_eq!(threshold("5"), Ok(FailureThreshold::Count(5)));
+        assert_eq!(threshold("5%"), Ok(FailureThreshold::Percent("5%".to_owned())));
         for text in ["", "%", "five", "-1", "5%%"] {
             assert!(threshold(text).is_err(), "{text}");
         }
@@ -207,19 +229,19 @@ mod tests {
         };
         let total: usize = others.iter().map(|(_, count)| count).sum();
         let failed: Vec<Value> = others.iter().map(failed).collect();
-        let response = json!({ "targets": targets, "total_failed_items": total, "failed_items": failed });
-        serde_json::from_value(response).unwrap()
+        let response = json!({ "command": 7, "targets": targets, "total_failed_items": total, "failed_items": failed, "index": 9 });
+        serde_json::from_value::<CreateCommandResult>(response).unwrap().into()
     }
 
     #[test]
-    fn an_agent_that_is_left_out_is_an_error_unless_it_is_up_to_date() {
+    fn skipped_agent_is_an_error_unless_it_is_up_to_date() {
         assert_eq!(recipients(0, &[(1707, 1), (1822, 2)]).refusals(), ["002: The reason"]);
         assert!(recipients(0, &[(1822, 2)]).is_up_to_date());
         assert!(!recipients(0, &[(1707, 1), (1822, 2)]).is_up_to_date() && !recipients(0, &[]).is_up_to_date());
     }
 
     #[test]
-    fn the_effect_counts_agents_that_are_left_out() {
+    fn the_effect_counts_skipped_agents() {
         for (targets, others, effect) in [
             (1, &[][..], "upgrade 1 agent"),
             (3, &[(1707, 1)], "upgrade 3 agents; 1 other cannot receive the command now"),
@@ -235,9 +257,8 @@ mod tests {
     }
 
     #[test]
-    fn the_response_to_a_new_command_has_its_number_and_its_recipients() {
-        let response = json!({ "command": 7, "targets": 2, "total_failed_items": 0, "failed_items": [], "index": 9 });
-        let Created { command, recipients } = serde_json::from_value(response).unwrap();
-        assert_eq!((command, recipients.effect("restart").as_str()), (7, "restart 2 agents"));
+    fn issued_command_has_its_number_and_its_recipients() {
+        let recipients = recipients(2, &[]);
+        assert_eq!((recipients.command, recipients.effect("restart").as_str()), (Some(7), "restart 2 agents"));
     }
 }

@@ -4,15 +4,19 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context, ensure};
 use clap::{Args, ValueEnum};
+use muster_api::Received;
+use muster_api::client::Refusal;
+use muster_api::wazuh::agents::{Agent, ListAgents};
+use muster_api::wazuh::groups::ListGroups;
 use muster_control::AgentId;
-use reqwest::{Method, StatusCode};
-use serde_json::Value;
+use reqwest::StatusCode;
 
 use super::listing::{Target, first_of};
 use super::reference::{AgentReference, resolve};
-use crate::client::{Client, ItemResponse, Refusal, encoded_path};
+use crate::client::{Client, items};
 use crate::input::UsageError;
 use crate::input::text_file::trim_word;
+use crate::output::cell;
 
 /// Number of agents per request.
 const PAGE: usize = 10_000;
@@ -20,7 +24,7 @@ const PAGE: usize = 10_000;
 const NAMED: usize = 100;
 
 /// Agents of the API, by id.
-type Found = BTreeMap<AgentId, Value>;
+type Found = BTreeMap<AgentId, Received<Agent>>;
 
 /// Agents that a command means. Conditions of different kinds must all be met.
 #[derive(Clone, Debug, Default, Args)]
@@ -112,12 +116,12 @@ impl SelectionArgs {
     ///
     /// # Errors
     /// Fails if the cluster refuses the query, or if an agent that the user named is ambiguous or not selected.
-    pub(super) async fn read(&self, client: &mut Client) -> anyhow::Result<Vec<Value>> {
+    pub(super) async fn read(&self, client: &mut Client) -> anyhow::Result<Vec<Received<Agent>>> {
         self.read_fields(client, None).await
     }
 
     /// Reads some fields of the selected agents, like [`SelectionArgs::read`]. They include `id`, `name` and `group`.
-    async fn read_fields(&self, client: &mut Client, fields: Option<&str>) -> anyhow::Result<Vec<Value>> {
+    async fn read_fields(&self, client: &mut Client, fields: Option<&str>) -> anyhow::Result<Vec<Received<Agent>>> {
         if self.agents.is_empty() {
             return Ok(self.read_matching(client, &[self.conditions()], fields).await?.into_values().collect());
         }
@@ -153,7 +157,7 @@ impl SelectionArgs {
                 return Err(error);
             }
         }
-        found.retain(|_, agent| self.is_in_group(agent));
+        found.retain(|_, agent| self.is_in_group(&agent.value));
         Ok(found)
     }
 
@@ -163,30 +167,28 @@ impl SelectionArgs {
     /// Fails if the cluster refuses the query.
     async fn check_query(&self, client: &mut Client) -> anyhow::Result<()> {
         if let Some(query) = &self.query {
-            let _: Value =
-                client.ask_for(Method::GET, &encoded_path("/agents", &[("q", query), ("limit", "1")])).await?;
+            client.execute(ListAgents::request().with_parameter("q", query).with_parameter("limit", 1)).await?;
         }
         Ok(())
     }
 
     /// Returns the groups that the user named and that do not exist. `found` are the selected agents. Users who may not read
     /// groups get no names.
-    pub(super) async fn unknown_groups(&self, client: &mut Client, found: &[Value]) -> Vec<String> {
-        let groups = found.iter().filter_map(|agent| agent["group"].as_array());
-        let used: BTreeSet<&str> = groups.flatten().filter_map(Value::as_str).collect();
+    pub(super) async fn unknown_groups(&self, client: &mut Client, found: &[Received<Agent>]) -> Vec<String> {
+        let groups = found.iter().filter_map(|agent| agent.value.group.as_ref());
+        let used: BTreeSet<&str> = groups.flatten().map(String::as_str).collect();
         let unused: Vec<&str> = self.group.iter().map(String::as_str).filter(|group| !used.contains(group)).collect();
         if unused.is_empty() {
             return Vec::new();
         }
-        let path = encoded_path("/groups", &[("groups_list", &*unused.join(","))]);
-        let response: anyhow::Result<ItemResponse> = client.ask_for(Method::GET, &path).await;
-        response.map(|response| response.unknown_groups()).unwrap_or_default()
+        let response = client.send(ListGroups::request().with_parameter("groups_list", unused.join(","))).await;
+        let failures = response.map(|response| response.data.failed_items).unwrap_or_default();
+        items::failed_with(&failures, items::UNKNOWN_GROUP).map(cell).collect()
     }
 
     /// Returns whether an agent is in a group that the user named. Queries ignore case, but `web` and `Web` are two groups.
-    fn is_in_group(&self, agent: &Value) -> bool {
-        let mut groups = agent["group"].as_array().into_iter().flatten().filter_map(Value::as_str);
-        self.group.is_empty() || groups.any(|group| self.group.iter().any(|named| named == group))
+    fn is_in_group(&self, agent: &Agent) -> bool {
+        self.group.is_empty() || agent.group.iter().flatten().any(|group| self.group.contains(group))
     }
 }
 
@@ -194,7 +196,10 @@ impl SelectionArgs {
 ///
 /// # Errors
 /// Fails if the argument means no agent, or several.
-pub(super) async fn read_one(client: &mut Client, agent: &AgentReference) -> anyhow::Result<(AgentId, Value)> {
+pub(super) async fn read_one(
+    client: &mut Client,
+    agent: &AgentReference,
+) -> anyhow::Result<(AgentId, Received<Agent>)> {
     let (_, mut found) = read_named(client, std::slice::from_ref(agent), None).await?;
     found.pop_first().with_context(|| format!("no such agent: {agent}"))
 }
@@ -209,7 +214,7 @@ async fn read_named(
     for some in references.chunks(NAMED) {
         read_all(client, any(some.iter().flat_map(AgentReference::clauses)).as_slice(), fields, &mut found).await?;
     }
-    let candidates: Vec<Target> = found.values().map(Target::of).collect::<Result<_, _>>()?;
+    let candidates: Vec<Target> = found.values().map(|agent| Target::of(&agent.value)).collect::<Result<_, _>>()?;
     let ids: Vec<AgentId> = resolve(references, &candidates)?.iter().map(|agent| agent.id).collect();
     let named = ids.iter().filter_map(|id| found.remove_entry(id)).collect();
     Ok((ids, named))
@@ -233,18 +238,16 @@ async fn read_all(
     fields: Option<&str>,
     found: &mut Found,
 ) -> anyhow::Result<()> {
-    let limit = PAGE.to_string();
     let mut last = 0;
     loop {
         // The next page begins after the last id, so agents that enroll or leave meanwhile shift nothing.
         let query = [conditions, &[format!("id>{last}")]].concat().join(";");
-        let mut parameters = vec![("q", query.as_str()), ("limit", limit.as_str())];
-        parameters.extend(fields.map(|fields| ("select", fields)));
-        let path = encoded_path("/agents", &parameters);
-        let page = client.ask_for::<ItemResponse>(Method::GET, &path).await?.into_items()?;
+        let request = ListAgents::request().with_parameter("q", query).with_parameter("limit", PAGE);
+        let request = request.with_optional_parameter("select", fields);
+        let page = items::affected_with_json(client.send(request.keep_json()).await?)?;
         let is_last = page.len() < PAGE;
         for agent in page {
-            let id = Target::of(&agent)?.id;
+            let id = Target::of(&agent.value)?.id;
             last = id.get();
             found.insert(id, agent);
         }
@@ -260,11 +263,11 @@ impl TargetArgs {
     /// # Errors
     /// Fails if the user has selected nothing, or if no agent matches.
     pub(super) async fn read(&self, client: &mut Client) -> anyhow::Result<Vec<Target>> {
-        client.state_selection(&self.selection.conditions().join(";"));
+        client.set_selection(&self.selection.conditions().join(";"));
         // Whole records of 50,000 agents are 30 MB.
         let agents = self.selection.read_fields(client, Some("id,name,group")).await?;
         ensure!(!agents.is_empty(), "no agent matches");
-        agents.iter().map(Target::of).collect()
+        agents.iter().map(|agent| Target::of(&agent.value)).collect()
     }
 
     /// Checks that the user has selected agents. A command without conditions must not change all of them by mistake.
@@ -319,10 +322,11 @@ mod tests {
 
     #[test]
     fn groups_with_another_case_are_other_groups() {
+        let agent = |agent| serde_json::from_value::<Agent>(agent).unwrap();
         let selection = SelectionArgs { group: vec!["web".to_owned()], ..SelectionArgs::default() };
-        assert!(selection.is_in_group(&json!({ "group": ["default", "web"] })));
-        assert!(!selection.is_in_group(&json!({ "group": ["Web"] })));
-        assert!(SelectionArgs::default().is_in_group(&json!({})));
+        assert!(selection.is_in_group(&agent(json!({ "group": ["default", "web"] }))));
+        assert!(!selection.is_in_group(&agent(json!({ "group": ["Web"] }))));
+        assert!(SelectionArgs::default().is_in_group(&agent(json!({}))));
     }
 
     #[test]
@@ -349,7 +353,7 @@ mod tests {
     }
 
     #[test]
-    fn all_agents_are_selected_only_on_purpose() {
+    fn selecting_all_agents_needs_the_all_flag() {
         let targets = |agent: Option<&str>, all| {
             let agents = agent.iter().map(|agent| agent.parse().unwrap()).collect();
             let selection = SelectionArgs { agents, ..SelectionArgs::default() };

@@ -1,28 +1,35 @@
 //! `muster agents show`
 
 use clap::Args;
-use reqwest::Method;
-use serde_json::{Value, json};
+use muster_api::agents::{AgentTransition, GetAgentHistory};
+use muster_api::received_field;
+use muster_api::wazuh::agents::Agent;
+use serde_json::json;
 
-use super::explanation::AgentStatus;
+use super::explanation::explain;
 use super::reference::AgentReference;
 use super::selection::read_one;
-use crate::client::{Client, ClusterArgs};
+use crate::client::ClusterArgs;
 use crate::output::{Column, Format, OutputArgs, cell, print, structured, table};
 
-/// Properties in the output: name and JSON pointer.
-const PROPERTIES: [Column; 8] = [
-    ("id", "/id"),
-    ("name", "/name"),
-    ("address", "/ip"),
-    ("version", "/version"),
-    ("system", "/os/name"),
-    ("groups", "/group"),
-    ("group files", "/group_config_status"),
-    ("registered", "/dateAdd"),
+/// Properties in the output.
+const PROPERTIES: [Column<Agent>; 8] = [
+    ("id", |agent| cell(&agent.id)),
+    ("name", |agent| cell(&agent.name)),
+    ("address", |agent| cell(&agent.ip)),
+    ("version", |agent| cell(&agent.version)),
+    ("system", |agent| cell(&agent.os.as_ref().and_then(|os| os.name.as_ref()))),
+    ("groups", |agent| cell(&agent.group)),
+    ("group files", |agent| cell(&agent.group_config_status)),
+    ("registered", |agent| cell(&agent.date_add)),
 ];
 
-const HISTORY: [Column; 4] = [("SINCE", "/at"), ("STATUS", "/status"), ("NODE", "/node"), ("REASON", "/reason")];
+const HISTORY: [Column<AgentTransition>; 4] = [
+    ("SINCE", |change| cell(&change.at)),
+    ("STATUS", |change| cell(&change.status)),
+    ("NODE", |change| cell(&change.node)),
+    ("REASON", |change| cell(&change.reason)),
+];
 
 /// Arguments of `muster agents show`.
 #[derive(Debug, Args)]
@@ -37,12 +44,12 @@ pub struct ShowArgs {
 }
 
 pub(super) async fn run(args: &ShowArgs) -> anyhow::Result<()> {
-    let mut client = Client::log_in(&args.cluster).await?;
+    let mut client = args.cluster.log_in().await?;
     let (id, agent) = read_one(&mut client, &args.agent).await?;
-    let mut changes: Value = client.ask_for(Method::GET, &format!("/v1/agents/{id}/history")).await?;
-    let history = changes["history"].take();
+    let response = client.send(GetAgentHistory::request(id).keep_json()).await?;
+    let history = received_field!(response, history);
     let text = match args.output.format {
-        Format::Table => description(&agent, &history)?,
+        Format::Table => description(&agent.value, &history.value),
         Format::Name => format!("{id}\n"),
         format => structured(&json!({ "agent": agent, "history": history }), format)?,
     };
@@ -50,15 +57,12 @@ pub(super) async fn run(args: &ShowArgs) -> anyhow::Result<()> {
 }
 
 /// Returns the explanation of the status, the properties and the history, newest first.
-fn description(agent: &Value, history: &Value) -> anyhow::Result<String> {
-    let status: AgentStatus = serde_json::from_value(agent.clone())?;
-    let last_change = history.as_array().and_then(|changes| changes.last());
-    let explanation = cell(&Value::String(status.explain(last_change)));
-    let property = |(name, at): &Column| format!("{name:<13}{}\n", agent.pointer(at).map_or("-".to_owned(), cell));
-    let properties: String = PROPERTIES.iter().map(property).collect();
-    let changes: Vec<Value> = history.as_array().into_iter().flatten().rev().cloned().collect();
-    let changes = if changes.is_empty() { String::new() } else { format!("\n{}", table(&changes, &HISTORY)) };
-    Ok(format!("{explanation}\n\n{properties}{changes}"))
+fn description(agent: &Agent, history: &[AgentTransition]) -> String {
+    let explanation = cell(&explain(agent, history.last()));
+    let properties: String = PROPERTIES.iter().map(|(name, cell)| format!("{name:<13}{}\n", cell(agent))).collect();
+    let changes =
+        if history.is_empty() { String::new() } else { format!("\n{}", table(history.iter().rev(), &HISTORY)) };
+    format!("{explanation}\n\n{properties}{changes}")
 }
 
 #[cfg(test)]
@@ -66,21 +70,22 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_explanation_comes_first_and_the_newest_change_before_older_ones() {
+    fn explanation_precedes_the_history_in_newest_first_order() {
         let agent =
             json!({ "id": "007", "name": "web-07", "status": "disconnected", "status_code": 3, "group": ["web"] });
         let history = json!([
-            { "at": "first", "status": "active", "node": "n" },
-            { "at": "last", "status": "disconnected", "reason": "shutdown" },
+            { "index": 1, "epoch": 1, "at": "2027-01-15T08:00:00Z", "status": "active", "node": "n" },
+            { "index": 2, "epoch": 1, "at": "2027-01-15T09:00:00Z", "status": "disconnected", "reason": "shutdown" },
         ]);
-        let text = description(&agent, &history).unwrap();
+        let history: Vec<AgentTransition> = serde_json::from_value(history).unwrap();
+        let text = description(&serde_json::from_value(agent).unwrap(), &history);
         assert!(text.starts_with("web-07 is disconnected since"), "{text}");
         assert!(text.contains("\ngroups       web\n"), "{text}");
-        assert!(
-            text.ends_with(
-                "SINCE  STATUS        NODE  REASON\nlast   disconnected  -     shutdown\nfirst  active        n     -\n"
-            ),
-            "{text}"
-        );
+        let changes = "\
+SINCE                 STATUS        NODE  REASON
+2027-01-15T09:00:00Z  disconnected  -     shutdown
+2027-01-15T08:00:00Z  active        n     -
+";
+        assert!(text.ends_with(changes), "{text}");
     }
 }

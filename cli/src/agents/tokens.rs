@@ -1,24 +1,22 @@
 //! `muster agents tokens`: tokens with which agents of Wazuh 5.x enroll.
 
 use clap::{Args, Subcommand};
+use muster_api::wazuh::enrollment_tokens::{
+    CreateEnrollmentToken, EnrollmentToken, ListEnrollmentTokens, NewEnrollmentToken, NewToken, RevokeEnrollmentToken,
+};
 use muster_control::EnrollmentTokenId;
-use reqwest::Method;
-use serde::Deserialize;
-use serde_json::{Value, json};
 
-use crate::client::{Client, ClusterArgs, ItemResponse};
-use crate::output::{Column, OutputArgs, print, print_list};
+use crate::client::{ClusterArgs, items};
+use crate::output::{Column, OutputArgs, cell, print, print_list};
 
-const TOKENS: &str = "/agents/enrollment-tokens";
-
-const COLUMNS: [Column; 7] = [
-    ("ID", "/id"),
-    ("STATE", "/state"),
-    ("USES", "/uses"),
-    ("MAX USES", "/max_uses"),
-    ("CREATED", "/created_at"),
-    ("EXPIRES", "/expires_at"),
-    ("CREATED BY", "/created_by"),
+const COLUMNS: [Column<EnrollmentToken>; 7] = [
+    ("ID", |token| cell(&token.id)),
+    ("STATE", |token| cell(&token.state)),
+    ("USES", |token| cell(&token.uses)),
+    ("MAX USES", |token| cell(&token.max_uses)),
+    ("CREATED", |token| cell(&token.created_at)),
+    ("EXPIRES", |token| cell(&token.expires_at)),
+    ("CREATED BY", |token| cell(&token.created_by)),
 ];
 
 /// Creates, lists and revokes enrollment tokens for agents of Wazuh 5.x.
@@ -82,34 +80,22 @@ pub(super) async fn run(command: &TokensCommand) -> anyhow::Result<()> {
 }
 
 async fn create(args: &CreateArgs) -> anyhow::Result<()> {
-    #[derive(Deserialize)]
-    struct Response {
-        data: Created,
-    }
-    #[derive(Deserialize)]
-    struct Created {
-        id: String,
-        token: String,
-    }
-    let mut client = Client::log_in(&args.cluster).await?;
-    let body = json!({"address": args.address, "valid_for": args.valid_for, "max_uses": args.max_uses});
-    let Response { data: Created { id, token } } = client.send_once(Method::POST, TOKENS, Some(&body)).await?;
+    let mut client = args.cluster.log_in().await?;
+    let body =
+        NewToken { address: args.address.clone(), valid_for: Some(args.valid_for.clone()), max_uses: args.max_uses };
+    let NewEnrollmentToken { id, token } = client.send_once(CreateEnrollmentToken::request(&body)).await?.data;
     eprintln!("created the token {id}, valid for {}", args.valid_for);
     Ok(print(&format!("{token}\n"))?)
 }
 
 async fn list(args: &ListArgs) -> anyhow::Result<()> {
-    let mut client = Client::log_in(&args.cluster).await?;
-    let tokens: Vec<Value> = client.ask_for::<ItemResponse>(Method::GET, TOKENS).await?.into_items()?;
-    print_list(&tokens, args.output.format, &COLUMNS, "id")
+    let mut client = args.cluster.log_in().await?;
+    let tokens = items::affected_with_json(client.send(ListEnrollmentTokens::request().keep_json()).await?)?;
+    print_list(&tokens, args.output.format, &COLUMNS, |token| cell(&token.id))
 }
 
 async fn revoke(args: &RevokeArgs) -> anyhow::Result<()> {
-    #[derive(Deserialize)]
-    struct Response {
-        message: String,
-    }
-    let mut client = Client::log_in(&args.cluster).await?;
-    let response: Response = client.send_once(Method::DELETE, &format!("{TOKENS}/{}", args.id), None).await?;
+    let mut client = args.cluster.log_in().await?;
+    let response = client.send_once(RevokeEnrollmentToken::request(args.id)).await?;
     Ok(print(&format!("{}\n", response.message))?)
 }

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use clap::Args;
-use serde_json::Value;
+use muster_api::watch::{SessionEvent, SessionRemoved, Update, WatchEvent};
 
 use super::selection::SelectionArgs;
-use crate::client::{Client, ClusterArgs};
+use crate::client::ClusterArgs;
 use crate::events::follow;
 use crate::output::{cell, write};
 
@@ -20,27 +20,34 @@ pub struct WatchArgs {
 }
 
 pub(super) async fn run(args: &WatchArgs) -> anyhow::Result<()> {
-    let mut client = Client::log_in(&args.cluster).await?;
+    let mut client = args.cluster.log_in().await?;
     let agents = args.selection.read(&mut client).await?;
     let names: BTreeMap<String, String> =
-        agents.iter().map(|agent| (cell(&agent["id"]), cell(&agent["name"]))).collect();
+        agents.iter().map(|agent| (cell(&agent.value.id), cell(&agent.value.name))).collect();
     eprintln!("watching {} agents", names.len());
     let is_all = args.selection.is_empty();
-    follow(&mut client, "session", |event| match line(&event.data, &names, is_all) {
-        Some(line) => Ok(write(&line)?),
-        None => Ok(()),
+    follow(&mut client, "session", |event| {
+        let Some(WatchEvent::Session(session)) = &event.typed else { return Ok(()) };
+        Ok(line(session, &names, is_all).map_or(Ok(()), |line| write(&line))?)
     })
     .await
 }
 
 /// Returns a line for the new or ended session of an agent. `None` if the agent is not selected. With `is_all`, agents
 /// without a name are selected too: they enrolled later.
-fn line(session: &Value, names: &BTreeMap<String, String>, is_all: bool) -> Option<String> {
-    let id = cell(&session["agent"]);
+fn line(
+    session: &Update<SessionEvent, SessionRemoved>,
+    names: &BTreeMap<String, String>,
+    is_all: bool,
+) -> Option<String> {
+    let (Update::Changed(SessionEvent { agent, .. }) | Update::Removed(SessionRemoved { agent, .. })) = session;
+    let id = cell(agent);
     let name = names.get(&id).map(String::as_str).or(is_all.then_some("(new)"))?;
-    Some(match &session["node"] {
-        Value::Null => format!("{id} {name} disconnected\n"),
-        node => format!("{id} {name} connected to {} at {}\n", cell(node), cell(&session["opened_at"])),
+    Some(match session {
+        Update::Changed(SessionEvent { node: Some(node), opened_at, .. }) => {
+            format!("{id} {name} connected to {} at {}\n", cell(node), cell(opened_at))
+        }
+        _ => format!("{id} {name} disconnected\n"),
     })
 }
 
@@ -53,9 +60,10 @@ mod tests {
     #[test]
     fn only_selected_agents_are_shown() {
         let names = BTreeMap::from([("001".to_owned(), "web-01".to_owned())]);
-        let opened = json!({ "agent": "001", "node": "node-2", "opened_at": "now" });
-        assert_eq!(line(&opened, &names, false).unwrap(), "001 web-01 connected to node-2 at now\n");
-        let ended = json!({ "agent": "002", "removed": true });
+        let opened = json!({ "agent": "001", "epoch": 1, "node": "node-2", "opened_at": "2027-01-15T08:00:00Z" });
+        let opened = serde_json::from_value(opened).unwrap();
+        assert_eq!(line(&opened, &names, false).unwrap(), "001 web-01 connected to node-2 at 2027-01-15T08:00:00Z\n");
+        let ended = serde_json::from_value(json!({ "agent": "002", "removed": true })).unwrap();
         assert_eq!(line(&ended, &names, false), None);
         assert_eq!(line(&ended, &names, true).unwrap(), "002 (new) disconnected\n");
     }

@@ -1,16 +1,12 @@
 //! `muster audit retention`: how long the cluster keeps audit records.
 
 use clap::{Args, value_parser};
+use muster_api::audit::{GetAuditRetention, NewAuditRetention, SetAuditRetention};
 use muster_control::AuditRetention;
-use reqwest::Method;
-use serde::Deserialize;
-use serde_json::{Value, json};
 
-use crate::client::{Client, ClusterArgs};
+use crate::client::ClusterArgs;
 use crate::input::UsageError;
 use crate::output::print;
-
-const PATH: &str = "/v1/audit/retention";
 
 /// Arguments of `muster audit retention`.
 #[derive(Debug, Args)]
@@ -32,29 +28,20 @@ fn wide(range: std::ops::RangeInclusive<u32>) -> std::ops::RangeInclusive<i64> {
     i64::from(*range.start())..=i64::from(*range.end())
 }
 
-/// Response of `/v1/audit/retention`.
-#[derive(Deserialize)]
-struct Retention {
-    days: u32,
-    size_mib: u32,
-    used_bytes: u64,
-    removed_early: u64,
-}
-
 /// Changes the settings that the arguments name, and prints all.
 ///
 /// # Errors
 /// Fails if the cluster is unreachable or refuses the request, or if a lower value is not confirmed.
 pub(super) async fn run(args: &RetentionArgs) -> anyhow::Result<()> {
-    let mut client = Client::log_in(&args.cluster).await?;
-    let old: Retention = client.ask_for(Method::GET, PATH).await?;
+    let mut client = args.cluster.log_in().await?;
+    let old = client.send(GetAuditRetention::request()).await?;
     let (days, size_mib) = (args.days.unwrap_or(old.days), args.size_mib.unwrap_or(old.size_mib));
     if (days < old.days || size_mib < old.size_mib) && !args.yes {
         let now = format!("{} days and {} MiB", old.days, old.size_mib);
         return Err(UsageError(format!("less than {now} removes audit records: set --yes")).into());
     }
     if (days, size_mib) != (old.days, old.size_mib) {
-        let _: Value = client.send(Method::PUT, PATH, &json!({"days": days, "size_mib": size_mib})).await?;
+        client.execute(SetAuditRetention::request(&NewAuditRetention { days, size_mib })).await?;
     }
     let (used, early) = (old.used_bytes.div_ceil(1 << 20), old.removed_early);
     Ok(print(&format!("days: {days}\nsize: {size_mib} MiB\nused: {used} MiB\nrecords removed early: {early}\n"))?)

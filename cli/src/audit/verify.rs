@@ -4,13 +4,11 @@ use std::fmt::Write as _;
 use std::path::PathBuf;
 
 use clap::Args;
-use reqwest::Method;
-use serde::Deserialize;
-use serde_json::Value;
+use muster_api::audit::GetAuditChain;
 
 use super::chain_check::{Anchor, ChainCheck, Intact, NotIntact};
 use super::stream_file;
-use crate::client::{Client, ClusterArgs};
+use crate::client::ClusterArgs;
 use crate::failure::{Exit, Failure};
 use crate::output::print;
 
@@ -29,22 +27,6 @@ pub(super) struct VerifyArgs {
     anchor: Vec<Anchor>,
     #[command(flatten)]
     cluster: ClusterArgs,
-}
-
-/// Response of `/v1/audit/chain`.
-#[derive(Deserialize)]
-struct Page {
-    records: Vec<Value>,
-    removed: Vec<Removed>,
-    next: Option<u64>,
-    last_sequence: u64,
-    last_hash: String,
-}
-
-#[derive(Deserialize)]
-struct Removed {
-    from: u64,
-    to: u64,
 }
 
 /// Checks the records, and prints what was checked.
@@ -75,15 +57,15 @@ pub(super) async fn run(args: &VerifyArgs) -> Result<(), Failure> {
 
 /// Reads the records of the cluster. Also returns the end of the chain, if there is one.
 async fn read_cluster(args: &VerifyArgs) -> anyhow::Result<(ChainCheck, Option<Anchor>)> {
-    let mut client = Client::log_in(&args.cluster).await?;
+    let mut client = args.cluster.log_in().await?;
     let from = args.from.unwrap_or(1);
     let (mut check, mut after) = (ChainCheck::new(Some(from)), from - 1);
     loop {
-        let page: Page = client.ask_for(Method::GET, &format!("/v1/audit/chain?after={after}")).await?;
+        let page = client.send(GetAuditChain::request().with_parameter("after", after)).await?;
         page.removed.iter().for_each(|removed| check.allow_removed(removed.from, removed.to));
         for record in page.records {
-            let place = format!("log index {}", record["index"]);
-            check.add(record, place);
+            let place = format!("log index {}", record.parse()?.index);
+            check.add(serde_json::from_str(record.as_str())?, place);
         }
         match page.next {
             Some(next) if next > after => after = next,

@@ -144,7 +144,7 @@ impl Credentials {
             Some(node) => (format!(" at {node}"), format!(" for {node}, which is not a node of `muster login`")),
             None => Default::default(),
         };
-        terminal::ask_password(&format!("Password of {}{place}: ", self.user))?.ok_or_else(|| {
+        terminal::prompt_password(&format!("Password of {}{place}: ", self.user))?.ok_or_else(|| {
             let next_step = "set --password-file or the environment variable MUSTER_PASSWORD";
             UsageError(format!("no password{reason}: {next_step}")).into()
         })
@@ -195,7 +195,7 @@ mod tests {
     use crate::input::self_signed;
 
     #[test]
-    fn the_url_of_a_node_may_be_short() {
+    fn short_node_urls_get_scheme_and_port() {
         for (text, url) in [
             ("https://127.0.0.1:28000", "https://127.0.0.1:28000"),
             ("https://node1:55000/", "https://node1:55000"),
@@ -267,7 +267,7 @@ mod tests {
     }
 
     #[test]
-    fn files_in_options_are_read_as_people_save_them() {
+    fn der_certificate_and_password_with_bom_are_accepted() {
         let directory = tempfile::tempdir().unwrap();
         let write = |name: &str, content: &[u8]| {
             let path = directory.path().join(name);

@@ -28,3 +28,19 @@ impl OutageNotice {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn outage_is_reported_once_until_it_ends() {
+        let (mut outage, error) = (OutageNotice::Ready, anyhow::Error::msg("no majority"));
+        for _ in 0..2 {
+            outage.failed(&error);
+            assert_eq!(outage, OutageNotice::Shown);
+        }
+        outage.succeeded();
+        assert_eq!(outage, OutageNotice::Ready);
+    }
+}

@@ -111,7 +111,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_login_is_that_of_a_user_and_a_cluster() {
+    fn logins_are_equal_if_user_and_cluster_match() {
         let login = |node: &str, user: &str| SavedLogin {
             nodes: vec![node.to_owned()],
             user: user.to_owned(),

@@ -3,9 +3,9 @@
 use std::time::{Duration, Instant};
 
 use anyhow::ensure;
+use muster_api::cluster::ClusterMember;
 
 use super::POLL_INTERVAL;
-use super::members::Member;
 
 /// Wait of a command for one node.
 pub(super) struct NodeWait {
@@ -26,7 +26,7 @@ impl NodeWait {
     ///
     /// # Errors
     /// Fails after the timeout. The error contains the address and the state of the node.
-    pub(super) async fn next_poll(&mut self, member: &Member, state: String) -> anyhow::Result<()> {
+    pub(super) async fn next_poll(&mut self, member: &ClusterMember, state: String) -> anyhow::Result<()> {
         let node = self.node;
         ensure!(self.start.elapsed() < self.timeout, "timeout: node {node} at {}: {state}", member.peer_address);
         if state != self.shown {

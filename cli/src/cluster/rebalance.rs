@@ -1,12 +1,9 @@
 //! `muster cluster rebalance`: moves agents from nodes with too many to the others.
 
-use reqwest::Method;
+use muster_api::cluster::{Members, Rebalance};
 
-use super::members::Members;
-use super::{POLL_INTERVAL, check_level, read_members};
+use super::{POLL_INTERVAL, check_level, member, members, read_members};
 use crate::client::{Client, ClusterArgs};
-
-const REBALANCE: &str = "/v1/cluster/rebalance";
 
 /// Moves agents until no node has too many, or the remaining ones cannot move. With `is_dry_run`, it only prints them.
 ///
@@ -16,22 +13,22 @@ const REBALANCE: &str = "/v1/cluster/rebalance";
 /// # Errors
 /// Fails if the cluster refuses the request.
 pub(super) async fn rebalance(cluster: &ClusterArgs, is_dry_run: bool) -> anyhow::Result<Members> {
-    let mut client = Client::log_in(cluster).await?;
+    let mut client = cluster.log_in().await?;
     let mut members = read_members(&mut client).await?;
     check_level(&members)?;
     loop {
-        let surplus = members.surplus_agents();
+        let surplus = members::surplus_agents(&members);
         if surplus == 0 {
             eprintln!("no node has too many agents");
             return Ok(members);
         }
-        members.surplus().for_each(|line| eprintln!("{line}"));
+        members::surplus(&members).for_each(|line| eprintln!("{line}"));
         if is_dry_run {
             return Ok(members);
         }
-        let _: serde_json::Value = client.ask_for(Method::PUT, REBALANCE).await?;
+        client.execute(Rebalance::request()).await?;
         members = until_moved(&mut client).await?;
-        let left = members.surplus_agents();
+        let left = members::surplus_agents(&members);
         if left >= surplus {
             eprintln!("{left} agents stay, because they know no other node, or use UDP");
             return Ok(members);
@@ -44,10 +41,10 @@ async fn until_moved(client: &mut Client) -> anyhow::Result<Members> {
     let mut shown = None;
     loop {
         let members = read_members(client).await?;
-        if !members.are_rebalancing() {
+        if !members.members.iter().any(member::is_rebalancing) {
             return Ok(members);
         }
-        let left = members.surplus_agents();
+        let left = members::surplus_agents(&members);
         if shown.replace(left) != Some(left) {
             eprintln!("{left} agents remaining");
         }

@@ -3,10 +3,10 @@
 use std::path::Path;
 
 use anyhow::Context;
+use muster_api::wazuh::groups::{GetGroupFile, ListGroups};
 use muster_control::{FilePath, GroupName};
-use reqwest::Method;
 
-use crate::client::{Client, ItemResponse, encoded_path};
+use crate::client::{Client, MAX_LIMIT, items};
 use crate::private_files::{create_dir, write_private};
 
 /// Writes the groups, and returns the numbers of groups and files. The directory appears only when it is complete.
@@ -23,17 +23,12 @@ pub(super) async fn export(client: &mut Client, directory: &Path) -> anyhow::Res
 }
 
 async fn write_groups(client: &mut Client, root: &Path) -> anyhow::Result<(usize, usize)> {
-    let list: ItemResponse = client.ask_for(Method::GET, &encoded_path("/groups", &[("limit", "100000")])).await?;
-    let (groups, mut count) = (list.into_items()?, 0);
+    let groups = items::affected(client.send(ListGroups::request().with_parameter("limit", MAX_LIMIT)).await?)?;
+    let mut count = 0;
     for group in &groups {
-        let name: GroupName = group["name"].as_str().unwrap_or_default().parse().context("invalid name of a group")?;
-        // One request has all files of a group from the same moment.
-        let mut bundle = Vec::new();
-        let take = |part: &[u8]| {
-            bundle.extend_from_slice(part);
-            Ok(())
-        };
-        client.download(&format!("/groups/{name}/files/merged.mg?raw=true"), take).await?;
+        let name: GroupName = group.name.as_deref().unwrap_or_default().parse().context("invalid name of a group")?;
+        // One request has all files of a group from the same state.
+        let bundle = client.bytes(GetGroupFile::request(&name, "merged.mg").with_parameter("raw", true)).await?;
         for (path, content) in files(&bundle).with_context(|| format!("the files of the group {name} are damaged"))? {
             let path = root.join(name.as_str()).join(path.to_string());
             let written = create_dir(path.parent().unwrap_or(root)).and_then(|()| write_private(&path, content));

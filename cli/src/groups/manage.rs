@@ -4,21 +4,24 @@ use std::path::PathBuf;
 
 use anyhow::{Context, ensure};
 use clap::Args;
+use muster_api::groups::PutGroupFile;
+use muster_api::wazuh::groups::{
+    CreateGroup, GetGroupFile, Group, GroupFile, ListGroupFiles, ListGroups, NewGroup, RemoveGroups,
+};
 use muster_wazuh::agent_conf::AgentConf;
-use reqwest::Method;
-use serde_json::{Value, json};
 
 use super::{NO_BLOCK, read, text_for_agents};
-use crate::client::{Client, ClusterArgs, ItemResponse, encoded_path};
+use crate::client::{Client, ClusterArgs, MAX_LIMIT, items};
 use crate::input::text_file::trim_word;
-use crate::output::{Column, OutputArgs, agents, print, print_file, print_list};
+use crate::output::{Column, OutputArgs, agents, cell, print, print_file, print_list};
 use crate::terminal::confirm_unless;
 
-const GROUPS: [Column; 3] = [("NAME", "/name"), ("AGENTS", "/count"), ("AGENT.CONF", "/configSum")];
-const FILES: [Column; 2] = [("FILE", "/filename"), ("HASH", "/hash")];
-
-/// Largest page of a list.
-const ALL: (&str, &str) = ("limit", "100000");
+const GROUPS: [Column<Group>; 3] = [
+    ("NAME", |group| cell(&group.name)),
+    ("AGENTS", |group| cell(&group.count)),
+    ("AGENT.CONF", |group| cell(&group.config_sum)),
+];
+const FILES: [Column<GroupFile>; 2] = [("FILE", |file| cell(&file.filename)), ("HASH", |file| cell(&file.hash))];
 
 /// Arguments of `muster groups list`.
 #[derive(Debug, Args)]
@@ -92,33 +95,26 @@ fn group(text: &str) -> Result<String, String> {
 }
 
 pub(super) async fn list(args: &ListArgs) -> anyhow::Result<()> {
-    let mut client = Client::log_in(&args.cluster).await?;
-    let response: ItemResponse = client.ask_for(Method::GET, &encoded_path("/groups", &[ALL])).await?;
-    print_list(&response.into_items()?, args.output.format, &GROUPS, "name")
+    let mut client = args.cluster.log_in().await?;
+    let response = client.send(ListGroups::request().with_parameter("limit", MAX_LIMIT).keep_json()).await?;
+    print_list(&items::affected_with_json(response)?, args.output.format, &GROUPS, |group| cell(&group.name))
 }
 
 pub(super) async fn show(args: &ShowArgs) -> anyhow::Result<()> {
-    let mut client = Client::log_in(&args.cluster).await?;
-    let path = format!("/groups/{}/files", args.group);
+    let mut client = args.cluster.log_in().await?;
     if let Some(file) = &args.file {
-        let file = encoded_path("", &[("", file)]).split_off("?=".len());
-        let mut content = Vec::new();
-        let take = |part: &[u8]| {
-            content.extend_from_slice(part);
-            Ok(())
-        };
-        client.download(&format!("{path}/{file}?raw=true"), take).await?;
+        let content = client.bytes(GetGroupFile::request(&args.group, file).with_parameter("raw", true)).await?;
         return Ok(print_file(&content)?);
     }
-    let response: ItemResponse = client.ask_for(Method::GET, &encoded_path(&path, &[ALL])).await?;
-    print_list(&response.into_items()?, args.output.format, &FILES, "filename")
+    let request = ListGroupFiles::request(&args.group).with_parameter("limit", MAX_LIMIT);
+    let files = items::affected_with_json(client.send(request.keep_json()).await?)?;
+    print_list(&files, args.output.format, &FILES, |file| cell(&file.filename))
 }
 
 pub(super) async fn create(args: &CreateArgs) -> anyhow::Result<()> {
-    let mut client = Client::log_in(&args.cluster).await?;
+    let mut client = args.cluster.log_in().await?;
     for group in &args.groups {
-        let created: anyhow::Result<Value> =
-            client.send_once(Method::POST, "/groups", Some(&json!({ "group_id": group }))).await;
+        let created = client.send_once(CreateGroup::request(&NewGroup { group_id: group.clone() })).await;
         created.with_context(|| format!("cannot create {group}"))?;
         print(&format!("created: {group}\n"))?;
     }
@@ -126,12 +122,11 @@ pub(super) async fn create(args: &CreateArgs) -> anyhow::Result<()> {
 }
 
 pub(super) async fn remove(args: &RemoveArgs) -> anyhow::Result<()> {
-    let mut client = Client::log_in(&args.cluster).await?;
+    let mut client = args.cluster.log_in().await?;
     let groups = args.groups.join(",");
     let count = count_agents(&mut client, &groups).await?;
     confirm_unless(args.yes, &format!("remove {groups} with {}", agents(count)))?;
-    let path = encoded_path("/groups", &[("groups_list", &groups)]);
-    client.send_once::<ItemResponse>(Method::DELETE, &path, None).await?.into_items()?;
+    items::affected(client.send_once(RemoveGroups::request().with_parameter("groups_list", &groups)).await?)?;
     Ok(print(&format!("removed: {groups}\n"))?)
 }
 
@@ -144,13 +139,13 @@ pub(super) async fn configure(args: &ConfigureArgs) -> anyhow::Result<()> {
         "{}: {NO_BLOCK}, nothing was changed; to remove all settings of the group, write <agent_config></agent_config>",
         args.file.display(),
     );
-    let mut client = Client::log_in(&args.cluster).await?;
+    let mut client = args.cluster.log_in().await?;
     let count = count_agents(&mut client, &args.group).await?;
     if count > 1 {
         confirm_unless(args.yes, &format!("configure {} with {}", args.group, agents(count)))?;
     }
-    let path = format!("/v1/groups/{}/files/agent.conf", args.group);
-    client.put(&path, ("muster-configuration-check", "enforce"), &text).await?;
+    let request = PutGroupFile::request(&args.group, "agent.conf").with_header("muster-configuration-check", "enforce");
+    client.execute(request.with_body("application/octet-stream", text)).await?;
     Ok(print(&format!("configured: {}\n", args.group))?)
 }
 
@@ -159,9 +154,8 @@ pub(super) async fn configure(args: &ConfigureArgs) -> anyhow::Result<()> {
 /// # Errors
 /// Fails if a group does not exist.
 async fn count_agents(client: &mut Client, groups: &str) -> anyhow::Result<usize> {
-    let path = encoded_path("/groups", &[("groups_list", groups), ALL]);
-    let found = client.ask_for::<ItemResponse>(Method::GET, &path).await?.into_items()?;
-    Ok(found.iter().filter_map(|group| group["count"].as_u64()).sum::<u64>() as usize)
+    let request = ListGroups::request().with_parameter("groups_list", groups).with_parameter("limit", MAX_LIMIT);
+    Ok(items::affected(client.send(request).await?)?.iter().filter_map(|group| group.count).sum())
 }
 
 #[cfg(test)]

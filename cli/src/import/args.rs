@@ -100,7 +100,7 @@ mod tests {
     }
 
     #[test]
-    fn manager_stands_for_the_sources_that_exist() {
+    fn manager_option_selects_the_existing_sources() {
         let home = tempfile::tempdir().unwrap();
         ["etc/rules", "etc/shared"].iter().for_each(|path| std::fs::create_dir_all(home.path().join(path)).unwrap());
         let below = |path: &str| Some(home.path().join(path));

@@ -32,7 +32,7 @@ impl<'a> FilesReport<'a> {
 
     /// Adds the result of the commit. `stopped_by` is the part that prevented it, and `why` is the reason if this part
     /// is a file.
-    pub(super) fn judge(&mut self, stopped_by: Option<u32>, why: Option<String>) {
+    pub(super) fn record_commit(&mut self, stopped_by: Option<u32>, why: Option<String>) {
         self.written = stopped_by.is_none();
         if let (Some(part), Some(why)) = (stopped_by, why) {
             let place = part.saturating_sub(self.first_part) as usize;
@@ -62,7 +62,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_report_tells_of_each_file_that_was_not_taken_and_counts_the_others() {
+    fn report_lists_skipped_files_and_counts_the_others() {
         let file = |path: &str| SharedFile {
             group: "web".parse().unwrap(),
             path: path.parse().unwrap(),
@@ -76,9 +76,9 @@ mod tests {
         let mut report = FilesReport::new(&found);
         (report.new, report.first_part, report.unchanged) = (vec![&found.files[0], &found.files[2]], 7, 1);
         assert!(report.to_string().contains("group files: 3, 2 to import, 1 unchanged, 0 in conflict"));
-        report.judge(Some(8), Some("another one".to_owned()));
+        report.record_commit(Some(8), Some("another one".to_owned()));
         assert!(report.to_string().contains("group files: 3, 1 to import, 1 unchanged, 1 in conflict"));
-        report.judge(None, None);
+        report.record_commit(None, None);
         assert_eq!(
             report.to_string(),
             "conflict: file c of group web: another one\n\

@@ -2,22 +2,22 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use anyhow::Context;
+use muster_api::client::Refusal;
+use muster_api::wazuh::groups::ListGroupFiles;
 use muster_control::{EMPTY_AGENT_CONF, GroupName};
 use reqwest::StatusCode;
-use serde::Deserialize;
 
 use super::files_report::FilesReport;
 use super::group_files::{GroupDirectories, SharedFile, sha256};
 use super::progress::Progress;
 use super::staged_upload::Transfer;
-use crate::client::{Client, Refusal};
+use crate::client::Client;
 
 /// Number of files per request.
 const PAGE: usize = 500;
 
 /// Checksums of the files of a group, by path.
-type Sums = BTreeMap<String, String>;
+type Checksums = BTreeMap<String, String>;
 
 /// Result of the comparison for one file.
 #[derive(Debug, PartialEq, Eq)]
@@ -25,23 +25,6 @@ enum Comparison {
     New,
     Unchanged,
     Conflict(&'static str),
-}
-
-#[derive(Deserialize)]
-struct Listing {
-    data: Page,
-}
-
-#[derive(Deserialize)]
-struct Page {
-    affected_items: Vec<Listed>,
-    total_affected_items: usize,
-}
-
-#[derive(Deserialize)]
-struct Listed {
-    filename: String,
-    hash: String,
 }
 
 /// Compares all files with the cluster.
@@ -52,7 +35,7 @@ pub(super) async fn compare<'a>(client: &mut Client, found: &'a GroupDirectories
     let mut report = FilesReport::new(found);
     let mut progress = Progress::new("compared", "files", found.files.len());
     for files in found.files.chunk_by(|one, other| one.group == other.group) {
-        let existing = sums(client, &files[0].group).await?;
+        let existing = checksums(client, &files[0].group).await?;
         let paths = folded(existing.keys().map(String::as_str).chain(files.iter().map(|file| file.path.as_str())));
         for file in files {
             match compare_file(file, &existing, &paths) {
@@ -73,10 +56,10 @@ fn folded<'a>(paths: impl Iterator<Item = &'a str>) -> BTreeSet<String> {
 }
 
 /// Compares one file. `paths` contains all existing and new files of the group in lower case.
-fn compare_file(file: &SharedFile, existing: &Sums, paths: &BTreeSet<String>) -> Comparison {
+fn compare_file(file: &SharedFile, existing: &Checksums, paths: &BTreeSet<String>) -> Comparison {
     let path = file.path.as_str();
-    if let Some(sum) = existing.get(path) {
-        return if *sum == file.sha256 {
+    if let Some(checksum) = existing.get(path) {
+        return if *checksum == file.sha256 {
             Comparison::Unchanged
         } else {
             Comparison::Conflict("the group has a different file with this name")
@@ -94,21 +77,20 @@ fn compare_file(file: &SharedFile, existing: &Sums, paths: &BTreeSet<String>) ->
 
 /// Returns the checksums of a group's files. An unknown group has no files. The empty `agent.conf` that the cluster
 /// creates with each group does not count, because the import may replace it.
-async fn sums(client: &mut Client, group: &GroupName) -> anyhow::Result<Sums> {
-    let mut sums = Sums::new();
+async fn checksums(client: &mut Client, group: &GroupName) -> anyhow::Result<Checksums> {
+    let mut checksums = Checksums::new();
     let mut offset = 0;
     loop {
-        let path = format!("/groups/{group}/files?hash=sha256&limit={PAGE}&offset={offset}");
-        let answer = client.get(&path).await?;
-        let Listing { data } = serde_json::from_str(&answer).with_context(|| {
-            format!("{path}: unexpected response, check that the node runs the same version of muster")
-        })?;
+        let request = ListGroupFiles::request(group).with_parameter("hash", "sha256");
+        let data = client.send(request.with_parameter("limit", PAGE).with_parameter("offset", offset)).await?.data;
         offset += data.affected_items.len();
         let is_last = data.affected_items.is_empty() || offset >= data.total_affected_items;
-        let files = data.affected_items.into_iter().map(|file| (file.filename, file.hash));
-        sums.extend(files.filter(|(path, sum)| path != "agent.conf" || *sum != sha256(EMPTY_AGENT_CONF.as_bytes())));
+        let files = data.affected_items.into_iter().filter_map(|file| file.filename.zip(file.hash));
+        checksums.extend(
+            files.filter(|(path, checksum)| path != "agent.conf" || *checksum != sha256(EMPTY_AGENT_CONF.as_bytes())),
+        );
         if is_last {
-            return Ok(sums);
+            return Ok(checksums);
         }
     }
 }
@@ -150,9 +132,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_file_collides_with_another_one_of_its_name_and_with_what_stands_in_its_way() {
-        let existing: Sums = [("same", "1"), ("other", "2"), ("a.txt", "3"), ("a/b", "4"), ("file", "5")]
-            .map(|(path, sum)| (path.to_owned(), sum.to_owned()))
+    fn file_conflicts_with_same_name_or_directory_path() {
+        let existing: Checksums = [("same", "1"), ("other", "2"), ("a.txt", "3"), ("a/b", "4"), ("file", "5")]
+            .map(|(path, checksum)| (path.to_owned(), checksum.to_owned()))
             .into();
         let compared = |path: &str| {
             let (group, path) = ("web".parse().unwrap(), path.parse().unwrap());

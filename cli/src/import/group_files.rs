@@ -243,7 +243,7 @@ mod tests {
     }
 
     #[test]
-    fn directories_are_groups_and_files_are_not() {
+    fn only_directories_become_groups() {
         let root = shared(&[("ar.conf", b"")]);
         fs::create_dir(root.path().join("web")).unwrap();
         let found = read(&root);
@@ -253,7 +253,7 @@ mod tests {
     }
 
     #[test]
-    fn files_are_taken_from_all_directories_of_a_group_and_what_a_manager_makes_is_not() {
+    fn nested_files_are_read_and_generated_files_skipped() {
         let root = shared(&[
             ("web/agent.conf", b"<agent_config/>"),
             ("web/rules/deep/ar.conf", b"abc"),
@@ -281,7 +281,7 @@ mod tests {
     }
 
     #[test]
-    fn what_agents_could_not_take_is_left_out_with_the_reason() {
+    fn files_unusable_for_agents_are_skipped_with_a_reason() {
         let root = shared(&[
             ("web/agent.conf", b"<agent_config>\n</agent_conf>"),
             ("db/agent.conf", b"<agent_config>\n<wodle/></agent_config>"),
@@ -314,7 +314,7 @@ mod tests {
     }
 
     #[test]
-    fn a_configuration_that_agents_reject_is_imported_with_a_warning_for_each_mistake() {
+    fn invalid_agent_conf_is_imported_with_warnings() {
         let mistakes =
             b"<agent_config>\r\n<syscheck>\r\n<disabled>true</disabled><colour/>\r\n</syscheck></agent_config>";
         // Managers store ampersands, which are not valid XML, and texts in Latin-1.
@@ -334,7 +334,7 @@ mod tests {
     }
 
     #[test]
-    fn no_link_and_no_pipe_leads_out_of_the_directory() {
+    fn links_and_pipes_are_not_followed() {
         let elsewhere = shared(&[("secret/key", b"k")]);
         let root = shared(&[("web/ok", b"x")]);
         let secret = elsewhere.path().join("secret");
@@ -358,7 +358,7 @@ mod tests {
     }
 
     #[test]
-    fn more_than_a_cluster_takes_stops_the_import() {
+    fn files_above_the_cluster_limits_stop_the_import() {
         let root = tempfile::tempdir().unwrap();
         fs::create_dir(root.path().join("web")).unwrap();
         let large = vec![b'x'; GroupFiles::FILE_BYTES_LIMIT];

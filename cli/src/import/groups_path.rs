@@ -55,7 +55,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_directory_above_or_below_the_groups_is_refused_with_the_right_one() {
+    fn wrong_directory_level_error_names_the_right_path() {
         let manager = tempfile::tempdir().unwrap();
         let shared = manager.path().join("etc/shared");
         for group in ["default", "web"] {
@@ -72,7 +72,7 @@ mod tests {
     }
 
     #[test]
-    fn groups_of_another_directory_are_accepted_and_a_directory_without_groups_is_not() {
+    fn directory_is_accepted_only_if_it_has_groups() {
         let root = tempfile::tempdir().unwrap();
         fs::write(root.path().join("ar.conf"), "").unwrap();
         assert_eq!(check(root.path()), Err(WrongDirectory::NoGroups));

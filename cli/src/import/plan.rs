@@ -164,7 +164,7 @@ mod tests {
     }
 
     #[test]
-    fn the_key_file_says_who_there_is_and_the_database_what_is_known_of_them() {
+    fn agents_come_from_the_key_file_and_info_from_the_database() {
         let db = GlobalDb {
             agents: BTreeMap::from([
                 (1, known("web-01", &["web", "a b", "db", "web"])),
@@ -201,7 +201,7 @@ mod tests {
     }
 
     #[test]
-    fn batches_are_bounded_and_bring_the_groups_their_agents_are_in() {
+    fn batches_are_bounded_and_include_their_groups() {
         let text: String = (1..=BATCH + 1).map(|id| format!("{id:03} web-{id} any k{id}\n")).collect();
         let last = BATCH as i64 + 1;
         let db = GlobalDb {

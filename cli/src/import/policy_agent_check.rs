@@ -15,12 +15,12 @@ const GROUP: &str = "agent:group:";
 const AGENT: &str = "agent:id:";
 
 /// Resource that selects all agents.
-const EVERYBODY: &str = "agent:id:*";
+const ALL_AGENTS: &str = "agent:id:*";
 
 impl RbacImportPlan {
     /// Returns errors for policies that refer to groups whose members are unknown or would change. A policy that denies
     /// access would otherwise have no effect.
-    pub(super) fn without_meaning(&self, plan: &ImportPlan, has_memberships: bool) -> Vec<String> {
+    pub(super) fn group_errors(&self, plan: &ImportPlan, has_memberships: bool) -> Vec<String> {
         let mut lost: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
         for (agent, group) in &plan.lost_groups {
             lost.entry(group).or_default().push(agent);
@@ -84,8 +84,8 @@ impl RbacImportPlan {
 /// Returns the groups that affect the agents of a policy. There are none if the policy selects all agents.
 fn groups_of(policy: &PolicyImport) -> BTreeSet<&str> {
     let resources = &policy.policy.resources;
-    let is_of_all = resources.iter().any(|resource| resource == EVERYBODY);
-    let decides = |resource: &&String| !is_of_all || resource.contains('&');
+    let selects_all = resources.iter().any(|resource| resource == ALL_AGENTS);
+    let decides = |resource: &&String| !selects_all || resource.contains('&');
     let parts = resources.iter().filter(decides).flat_map(|resource| resource.split('&'));
     parts.filter_map(|part| part.strip_prefix(GROUP)).collect()
 }
@@ -103,7 +103,7 @@ mod tests {
     use super::*;
 
     /// Returns a plan with two users, each with a role and a policy.
-    fn rights(first: &str, second: &str) -> RbacImportPlan {
+    fn rbac(first: &str, second: &str) -> RbacImportPlan {
         let policy = |id, resource: &str| PolicyImport {
             id,
             name: format!("policy-{id}"),
@@ -131,27 +131,27 @@ mod tests {
     }
 
     #[test]
-    fn policies_that_speak_of_groups_are_not_taken_without_their_members() {
-        let rights = rights("agent:id:001", "agent:id:002&agent:group:secret");
-        let errors = rights.without_meaning(&agents(&[]), false);
+    fn group_policies_need_the_group_memberships() {
+        let rbac = rbac("agent:id:001", "agent:id:002&agent:group:secret");
+        let errors = rbac.group_errors(&agents(&[]), false);
         assert_eq!(errors, ["policy 101 (policy-101) refers to agent groups; add --global-db"]);
-        assert!(rights.without_meaning(&agents(&[("003", "web")]), true).is_empty());
+        assert!(rbac.group_errors(&agents(&[("003", "web")]), true).is_empty());
     }
 
     #[test]
-    fn groups_do_not_matter_to_what_is_said_of_all_agents() {
-        let mut rights = rights("agent:group:*", "agent:group:*&agent:id:001");
-        for policy in &mut rights.import.policies {
+    fn policy_for_all_agents_needs_no_memberships() {
+        let mut rbac = rbac("agent:group:*", "agent:group:*&agent:id:001");
+        for policy in &mut rbac.import.policies {
             policy.policy.resources.push("agent:id:*".to_owned());
         }
-        let errors = rights.without_meaning(&agents(&[]), false);
+        let errors = rbac.group_errors(&agents(&[]), false);
         assert!(errors.len() == 1 && errors[0].starts_with("policy 101 "), "{errors:?}");
     }
 
     #[test]
-    fn policies_that_speak_of_a_group_whose_member_lost_it_are_not_taken() {
-        let rights = rights("agent:group:*", "agent:group:secret");
-        let errors = rights.without_meaning(&agents(&[("003", "secret"), ("004", "web")]), true);
+    fn policy_on_a_group_that_loses_members_is_refused() {
+        let rbac = rbac("agent:group:*", "agent:group:secret");
+        let errors = rbac.group_errors(&agents(&[("003", "secret"), ("004", "web")]), true);
         let expected = [("100", "secret", "003"), ("100", "web", "004"), ("101", "secret", "003")];
         assert_eq!(errors.len(), expected.len(), "{errors:?}");
         for (error, (policy, group, agent)) in errors.iter().zip(expected) {
@@ -161,14 +161,14 @@ mod tests {
     }
 
     #[test]
-    fn what_speaks_of_an_agent_that_is_another_here_is_left_out_with_all_that_is_linked_to_it() {
-        let mut rights = rights("agent:id:001", "agent:id:002");
-        rights.leave_out(&["002".parse().unwrap()].into());
-        let SecurityImport { users, roles, policies, .. } = &rights.import;
+    fn policy_on_a_conflicting_agent_is_skipped_with_its_links() {
+        let mut rbac = rbac("agent:id:001", "agent:id:002");
+        rbac.leave_out(&["002".parse().unwrap()].into());
+        let SecurityImport { users, roles, policies, .. } = &rbac.import;
         assert_eq!((users.len(), roles.len(), policies.len()), (1, 1, 1));
         assert_eq!((users[0].id, roles[0].id, policies[0].id), (100, 100, 100));
         assert_eq!(
-            rights.conflicts,
+            rbac.conflicts,
             [
                 "policy 101 (policy-101): it refers to agent 002, which is not imported",
                 "role 101 (role-101): it is linked to a skipped policy",

@@ -7,7 +7,7 @@ use muster_api::import::{ObjectConflict, SecurityImport, SecurityImportResult};
 use super::rbac_plan::RbacImportPlan;
 
 /// Result for users, roles, policies and rules.
-pub(super) struct RightsReport {
+pub(super) struct RbacReport {
     plan: RbacImportPlan,
     written: bool,
     added: usize,
@@ -15,7 +15,7 @@ pub(super) struct RightsReport {
     conflicts: Vec<ObjectConflict>,
 }
 
-impl RightsReport {
+impl RbacReport {
     /// Creates the report from the result of the comparison.
     pub(super) fn new(plan: RbacImportPlan, compared: SecurityImportResult) -> Self {
         let SecurityImportResult { added, unchanged, conflicts, .. } = compared;
@@ -28,8 +28,8 @@ impl RightsReport {
     }
 
     /// Adds the result of the commit. New conflicts come from changes in the cluster since the comparison.
-    pub(super) fn judge(&mut self, is_taken: bool, conflicts: Vec<ObjectConflict>) {
-        self.written = is_taken;
+    pub(super) fn record_commit(&mut self, is_applied: bool, conflicts: Vec<ObjectConflict>) {
+        self.written = is_applied;
         for conflict in conflicts {
             if !self.conflicts.iter().any(|known| (&known.kind, known.id) == (&conflict.kind, conflict.id)) {
                 self.added = self.added.saturating_sub(1);
@@ -44,7 +44,7 @@ impl RightsReport {
     }
 }
 
-impl fmt::Display for RightsReport {
+impl fmt::Display for RbacReport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { plan, written, added, unchanged, conflicts } = self;
         plan.conflicts.iter().try_for_each(|line| writeln!(f, "conflict: {line}"))?;
@@ -87,13 +87,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn objects_that_collide_only_when_they_are_taken_over_are_not_counted_as_taken() {
+    fn conflicts_at_commit_are_not_counted_as_imported() {
         let remarks = vec!["role one-4x is a copy".to_owned()];
         let plan = RbacImportPlan { import: SecurityImport::default(), remarks, conflicts: vec!["role 1".to_owned()] };
-        let answer = |added, unchanged, conflicts| SecurityImportResult { written: true, added, unchanged, conflicts };
-        let mut report = RightsReport::new(plan, answer(3, 1, vec![]));
+        let result = |added, unchanged, conflicts| SecurityImportResult { written: true, added, unchanged, conflicts };
+        let mut report = RbacReport::new(plan, result(3, 1, vec![]));
         let late = ObjectConflict { kind: "user".into(), id: 100, reason: "its name is taken".to_owned() };
-        report.judge(true, vec![late]);
+        report.record_commit(true, vec![late]);
         assert_eq!(
             report.to_string(),
             "conflict: role 1\n\

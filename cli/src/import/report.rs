@@ -26,16 +26,16 @@ impl<'a> Report<'a> {
     }
 
     /// Adds the result of the comparison for one batch.
-    pub(super) fn compared(&mut self, answer: &AgentImportResult) {
-        self.registered += answer.added.len();
-        self.unchanged += answer.unchanged;
-        self.add_conflicts(&answer.conflicts);
+    pub(super) fn compared(&mut self, result: &AgentImportResult) {
+        self.registered += result.added.len();
+        self.unchanged += result.unchanged;
+        self.add_conflicts(&result.conflicts);
     }
 
     /// Adds the result of the commit. New conflicts come from changes in the cluster since the comparison. These agents
     /// are not registered.
-    pub(super) fn judge(&mut self, is_taken: bool, conflicts: &[ImportConflict]) {
-        self.written = is_taken;
+    pub(super) fn record_commit(&mut self, is_applied: bool, conflicts: &[ImportConflict]) {
+        self.written = is_applied;
         self.registered = self.registered.saturating_sub(self.add_conflicts(conflicts));
     }
 
@@ -84,7 +84,7 @@ mod tests {
 
     use super::*;
 
-    fn answer(added: &[&str], unchanged: usize, conflicts: &[&str]) -> AgentImportResult {
+    fn result(added: &[&str], unchanged: usize, conflicts: &[&str]) -> AgentImportResult {
         let conflict = |id: &&str| ImportConflict { id: (*id).to_owned(), reason: "a node has this name".to_owned() };
         AgentImportResult {
             written: true,
@@ -95,15 +95,15 @@ mod tests {
     }
 
     #[test]
-    fn a_report_tells_what_was_taken_what_was_not_and_why() {
+    fn report_lists_imported_agents_and_conflicts() {
         let text = "001 web-01 any k1\n002 web-02 any k2\n003 node-1 any k3\n004 late any k4\n009 !old any k9\n";
         let mut plan = ImportPlan::new(&KeyFile::parse(text.as_bytes()).unwrap(), None, ["web".to_owned()].into());
         plan.left_out.push("something".to_owned());
         plan.notes.push("a file is missing".to_owned());
         let mut report = Report::new(&plan);
-        report.compared(&answer(&["001", "004"], 1, &["003"]));
+        report.compared(&result(&["001", "004"], 1, &["003"]));
         assert!(report.to_string().contains("2 to register, 1 unchanged, 1 in conflict"), "{report}");
-        report.judge(true, &answer(&[], 0, &["004"]).conflicts);
+        report.record_commit(true, &result(&[], 0, &["004"]).conflicts);
         assert_eq!(
             report.to_string(),
             "conflict: agent 003 (node-1): a node has this name\n\

@@ -70,7 +70,7 @@ pub(super) enum SourceError {
     },
     /// The permissions database has invalid objects.
     #[error("{path}: {errors}; nothing was imported")]
-    Rights {
+    Rbac {
         /// Path of the file.
         path: String,
         /// First errors.
@@ -101,7 +101,7 @@ pub(super) struct Sources {
     /// It is `None` if only the ruleset is imported.
     pub(super) plan: Option<ImportPlan>,
     pub(super) files: Option<GroupDirectories>,
-    pub(super) rights: Option<RbacImportPlan>,
+    pub(super) rbac: Option<RbacImportPlan>,
     pub(super) ruleset: Option<LocalRuleset>,
 }
 
@@ -118,13 +118,13 @@ impl Sources {
         }
         let files = paths.groups.as_deref().map(GroupDirectories::read).transpose()?;
         let plan = paths.client_keys.as_deref().map(|keys| agents(keys, &paths, files.as_ref())).transpose()?;
-        let rights = paths.rbac_db.as_deref().zip(plan.as_ref()).map(|(path, plan)| rights(path, args, &paths, plan));
+        let rbac = paths.rbac_db.as_deref().zip(plan.as_ref()).map(|(path, plan)| rbac(path, args, &paths, plan));
         let ruleset = paths.ruleset.as_deref().map(LocalRuleset::read).transpose().map_err(SourceError::Ruleset)?;
-        Ok(Self { rights: rights.transpose()?, plan, files, ruleset })
+        Ok(Self { rbac: rbac.transpose()?, plan, files, ruleset })
     }
 }
 
-fn rights(
+fn rbac(
     path: &Path,
     args: &ImportArgs,
     paths: &SourcePaths,
@@ -132,11 +132,11 @@ fn rights(
 ) -> Result<RbacImportPlan, SourceError> {
     let name = || path.display().to_string();
     let db = RbacDb::read(path).map_err(|source| SourceError::Database { path: name(), source })?;
-    let rights = RbacImportPlan::new(db, args.reserved_passwords).and_then(|rights| {
-        let errors = rights.without_meaning(agents, paths.global_db.is_some());
-        if errors.is_empty() { Ok(rights) } else { Err(errors) }
+    let rbac = RbacImportPlan::new(db, args.reserved_passwords).and_then(|rbac| {
+        let errors = rbac.group_errors(agents, paths.global_db.is_some());
+        if errors.is_empty() { Ok(rbac) } else { Err(errors) }
     });
-    rights.map_err(|errors| SourceError::Rights { path: name(), errors: listed(&errors) })
+    rbac.map_err(|errors| SourceError::Rbac { path: name(), errors: listed(&errors) })
 }
 
 fn agents(keys: &Path, paths: &SourcePaths, directories: Option<&GroupDirectories>) -> Result<ImportPlan, SourceError> {
@@ -174,7 +174,7 @@ mod tests {
 
     use super::*;
 
-    fn told(bytes: &[u8]) -> String {
+    fn message(bytes: &[u8]) -> String {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("client.keys");
         fs::write(&path, bytes).unwrap();
@@ -182,14 +182,14 @@ mod tests {
     }
 
     #[test]
-    fn the_first_wrong_lines_are_told_and_the_others_counted() {
-        assert!(told(b"001 web-01 any k1\n002 web\n").contains("client.keys: line 2: expected id, name"));
-        let many = told(&b"broken\n".repeat(SHOWN + 2));
+    fn first_invalid_lines_are_listed_and_the_rest_counted() {
+        assert!(message(b"001 web-01 any k1\n002 web\n").contains("client.keys: line 2: expected id, name"));
+        let many = message(&b"broken\n".repeat(SHOWN + 2));
         assert!(many.contains("line 20: ") && !many.contains("line 21: ") && many.contains("and 2 more"), "{many}");
     }
 
     #[test]
-    fn key_files_are_read_as_people_save_them() {
+    fn key_files_with_bom_or_crlf_are_read() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("client.keys");
         let read = |bytes: &[u8]| {
@@ -209,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_without_end_is_not_read_to_its_end() {
+    fn reading_an_endless_file_stops_at_the_limit() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("client.keys");
         File::create(&path).unwrap().set_len(MAX_FILE_BYTES + 1).unwrap(); // sparse

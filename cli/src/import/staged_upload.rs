@@ -3,17 +3,18 @@
 use std::collections::BTreeSet;
 
 use anyhow::Context;
-use muster_api::import::{AgentImportResult, ImportCommitResult, SecurityImport, SecurityImportResult};
-use muster_api::ruleset::RulesetEdits;
+use muster_api::Request;
+use muster_api::groups::PutGroupFile;
+use muster_api::import::{
+    CommitImport, DiscardImport, ImportAgents, ImportCommitResult, ImportSecurity, SecurityImport,
+};
+use muster_api::ruleset::{RulesetEdits, StageRulesetEdits};
 use muster_control::AgentId;
-use reqwest::Method;
-use serde_json::Value;
 
 use super::group_files::SharedFile;
 use super::plan::ImportPlan;
 use super::progress::Progress;
-use super::{PATH, RIGHTS_PATH};
-use crate::client::{Client, encoded_file};
+use crate::client::Client;
 
 /// Import that has no effect before [`Transfer::commit`].
 pub(super) struct Transfer<'a> {
@@ -35,9 +36,11 @@ impl<'a> Transfer<'a> {
         self.parts
     }
 
-    /// Returns the query parameters for the next part.
-    fn place(&self) -> String {
-        format!("import={}&part={}", self.name, self.parts)
+    /// Sends a request as the next part.
+    async fn add_part<T>(&mut self, request: Request<T>) -> anyhow::Result<()> {
+        self.client.execute(request.with_parameter("import", &self.name).with_parameter("part", self.parts)).await?;
+        self.parts += 1;
+        Ok(())
     }
 
     /// Adds all agents except the given ones, and the groups and ids of removed agents.
@@ -47,8 +50,7 @@ impl<'a> Transfer<'a> {
     pub(super) async fn add_agents(&mut self, plan: &ImportPlan, without: &BTreeSet<AgentId>) -> anyhow::Result<()> {
         let mut progress = Progress::new("sent", "agents", plan.agents.len().saturating_sub(without.len()));
         for batch in plan.batches(without, false) {
-            let _: AgentImportResult = self.client.post(&format!("{PATH}?{}", self.place()), &batch).await?;
-            self.parts += 1;
+            self.add_part(ImportAgents::request(&batch)).await?;
             progress.add(batch.agents.len());
         }
         progress.show();
@@ -58,15 +60,13 @@ impl<'a> Transfer<'a> {
     /// Adds a group file.
     ///
     /// # Errors
-    /// Fails if the cluster does not store the file. A permanent error contains a [`Refusal`](crate::client::Refusal).
+    /// Fails if the cluster does not store the file. A permanent error contains a [`Refusal`](muster_api::client::Refusal).
     pub(super) async fn add_file(&mut self, file: &SharedFile) -> anyhow::Result<()> {
         // With `keep=true`, a file that was created meanwhile is not replaced. The report lists the mistakes in an
         // `agent.conf`, so the node must not refuse it.
-        let path =
-            format!("/v1/groups/{}/files{}?keep=true&{}", file.group, encoded_file(file.path.as_str()), self.place());
-        self.client.put(&path, ("muster-configuration-check", "warn"), &file.content).await?;
-        self.parts += 1;
-        Ok(())
+        let request = PutGroupFile::request(&file.group, file.path.as_str()).with_parameter("keep", true);
+        let request = request.with_header("muster-configuration-check", "warn");
+        self.add_part(request.with_body("application/octet-stream", file.content.clone())).await
     }
 
     /// Adds edits of rules, decoders and lists.
@@ -74,19 +74,15 @@ impl<'a> Transfer<'a> {
     /// # Errors
     /// Fails if the cluster does not store them.
     pub(super) async fn add_ruleset(&mut self, edits: &RulesetEdits) -> anyhow::Result<()> {
-        let _: Value = self.client.post(&format!("/v1/ruleset/parts?{}", self.place()), edits).await?;
-        self.parts += 1;
-        Ok(())
+        self.add_part(StageRulesetEdits::request(edits)).await
     }
 
     /// Adds users, roles, policies and rules.
     ///
     /// # Errors
     /// Fails if the cluster does not store them.
-    pub(super) async fn add_rights(&mut self, import: &SecurityImport) -> anyhow::Result<()> {
-        let _: SecurityImportResult = self.client.post(&format!("{RIGHTS_PATH}?{}", self.place()), import).await?;
-        self.parts += 1;
-        Ok(())
+    pub(super) async fn add_security(&mut self, import: &SecurityImport) -> anyhow::Result<()> {
+        self.add_part(ImportSecurity::request(import)).await
     }
 
     /// Applies all parts, or none if one of them now conflicts with the cluster.
@@ -94,16 +90,15 @@ impl<'a> Transfer<'a> {
     /// # Errors
     /// Fails if it is unknown whether the cluster applied the import.
     pub(super) async fn commit(self) -> anyhow::Result<ImportCommitResult> {
-        let path = format!("/v1/imports/{}?parts={}", self.name, self.parts);
+        let request = CommitImport::request(&self.name).with_parameter("parts", self.parts);
         let unknown =
             "the cluster applied the whole import or nothing; run the command again, existing data does not change";
-        self.client.post_once(&path, &self.name).await.context(unknown)
+        self.client.send(request.with_header("idempotency-key", &self.name)).await.context(unknown)
     }
 
     /// Discards all parts.
     pub(super) async fn discard(self) {
-        let forgotten = self.client.ask_for::<Value>(Method::DELETE, &format!("/v1/imports/{}", self.name)).await;
-        if let Err(error) = forgotten {
+        if let Err(error) = self.client.execute(DiscardImport::request(&self.name)).await {
             eprintln!("cannot discard the sent data, the cluster deletes it after ten minutes: {error:#}");
         }
     }

@@ -71,7 +71,7 @@ mod tests {
     }
 
     #[test]
-    fn a_directory_is_no_exposed_file() {
+    fn directory_is_not_reported_as_exposed() {
         assert_eq!(ExposedFile::check(Path::new("/")), None);
     }
 }

@@ -79,7 +79,7 @@ mod tests {
     }
 
     #[test]
-    fn a_path_that_cannot_be_meant_is_refused() {
+    fn implausible_path_is_refused() {
         assert_eq!(expanded(""), Err(InvalidPath::Empty));
         assert_eq!(expanded("~ops/x"), Err(InvalidPath::OtherHome("~ops".to_owned())));
         for home in [None, Some(PathBuf::new())] {

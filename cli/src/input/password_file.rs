@@ -28,8 +28,8 @@ pub fn first_line(text: &str) -> io::Result<Secret> {
     Err(io::Error::new(io::ErrorKind::InvalidData, error))
 }
 
-/// Returns whether a password begins or ends with a blank. Usually this is a mistake in the file.
-pub fn has_outer_blank(password: &Secret) -> bool {
+/// Returns whether a password begins or ends with white space. Usually this is a mistake in the file.
+pub fn has_outer_space(password: &Secret) -> bool {
     password.reveal().trim() != password.reveal()
 }
 
@@ -38,13 +38,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_line_end_is_no_part_of_the_password() {
+    fn line_end_is_removed_from_the_password() {
         for text in ["secret", "secret\n", "secret\r\n", "secret\r", "secret\nmore\n"] {
             let password = first_line(text).unwrap();
-            assert_eq!((password.reveal(), has_outer_blank(&password)), ("secret", false), "{text:?}");
+            assert_eq!((password.reveal(), has_outer_space(&password)), ("secret", false), "{text:?}");
         }
         let password = first_line(" a b \n").unwrap();
-        assert_eq!((password.reveal(), has_outer_blank(&password)), (" a b ", true));
+        assert_eq!((password.reveal(), has_outer_space(&password)), (" a b ", true));
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! Files with certificates and private keys, as people save them. The errors tell what a file contains instead.
+//! Files with certificates and private keys, as people save them. The errors name what a file contains instead.
 
 use std::io;
 use std::path::Path;
@@ -127,7 +127,7 @@ mod tests {
     }
 
     #[test]
-    fn a_certificate_may_have_any_usual_form() {
+    fn common_certificate_formats_are_accepted() {
         let pem = self_signed().0;
         let utf16: Vec<u8> = format!("\u{feff}{pem}").encode_utf16().flat_map(u16::to_le_bytes).collect();
         for form in [
@@ -146,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_certificate_is_named() {
+    fn certificate_error_names_the_actual_content() {
         let (certificate, key) = self_signed();
         let damaged = certificate.replace("\nMII", "\nM!I");
         for (file, found) in [
@@ -163,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_private_key_is_named() {
+    fn private_key_error_names_the_actual_content() {
         let (certificate, key) = self_signed();
         assert_eq!(with(format!("\u{feff}{key}").as_bytes(), private_key).unwrap(), key);
         let encrypted = key.replace("PRIVATE KEY", "ENCRYPTED PRIVATE KEY");

@@ -62,7 +62,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_that_is_no_text_is_refused() {
+    fn binary_file_is_refused() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("file");
         for bytes in [&b"\xff\xfea"[..], b"\xff\xfe\x00\xdc", b"M\xfcller"] {

@@ -90,7 +90,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn missing_folders_and_links_are_not_differences() {
+    fn missing_folders_and_links_cause_no_differences() {
         let local = LocalRuleset {
             folders: vec![FileKind::Rules],
             files: ["rules/same", "rules/changed", "rules/new"]
@@ -112,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn small_files_share_a_request_and_large_ones_are_cut() {
+    fn small_files_share_a_request_and_large_ones_are_split() {
         let (mut parts, path) = (Parts::default(), "lists/a".parse().unwrap());
         parts.write(EditAction::Create, &path, &vec![0; PART_BYTES + 1]);
         parts.write(EditAction::Replace, &path, b"");

@@ -5,10 +5,11 @@ use std::path::PathBuf;
 
 use anyhow::{Context as _, ensure};
 use clap::Args;
+use muster_api::ruleset::GetRulesetFile;
 use muster_control::{RulesetFile, RulesetPath};
 
 use super::status;
-use crate::client::{Client, ClusterArgs, encoded_file};
+use crate::client::ClusterArgs;
 use crate::output::print;
 
 /// Arguments of `muster ruleset pull`.
@@ -28,7 +29,7 @@ pub struct PullArgs {
 /// # Errors
 /// Fails if the cluster is unreachable, or if a file cannot be written or would be replaced.
 pub(super) async fn run(args: &PullArgs) -> anyhow::Result<()> {
-    let mut client = Client::log_in(&args.cluster).await?;
+    let mut client = args.cluster.log_in().await?;
     let (files, mut downloads) = (status::read(&mut client).await?.files, Vec::new());
     for file in &files {
         let path: RulesetPath = file.path.parse()?; // so that it stays in the directory
@@ -38,13 +39,7 @@ pub(super) async fn run(args: &PullArgs) -> anyhow::Result<()> {
         }
         let is_free = args.overwrite || target.symlink_metadata().is_err();
         ensure!(is_free, "nothing was written: {} differs from the cluster, --overwrite replaces it", target.display());
-        let mut content = Vec::new();
-        client
-            .download(&format!("/v1/ruleset/files{}", encoded_file(path.as_str())), |part| {
-                content.extend_from_slice(part);
-                Ok(())
-            })
-            .await?;
+        let content = client.bytes(GetRulesetFile::request(path.as_str())).await?;
         ensure!(
             RulesetFile::checksum_of(&content) == file.sha256,
             "nothing was written: {path} has changed, try again"

@@ -4,9 +4,9 @@ use std::path::PathBuf;
 
 use anyhow::Context as _;
 use clap::Args;
-use muster_api::ruleset::{ChangeState, EditAction, RulesetChangeInfo, RulesetEdits};
-use reqwest::Method;
-use serde_json::{Value, json};
+use muster_api::ruleset::{
+    ChangeState, CreateRulesetChange, EditAction, GetRulesetChange, RulesetChangeInfo, RulesetEdits, StageRulesetEdits,
+};
 use tokio::time::sleep;
 
 use super::folder::LocalRuleset;
@@ -49,7 +49,7 @@ pub(super) async fn run(args: &PushArgs) -> Result<(), Failure> {
 
 /// Shows the differences and sends them. Returns the change if it was refused.
 async fn push(args: &PushArgs, local: &LocalRuleset) -> anyhow::Result<Option<RulesetChangeInfo>> {
-    let mut client = Client::log_in(&args.cluster).await?;
+    let mut client = args.cluster.log_in().await?;
     let plan = RulesetPlan::new(local, &status::read(&mut client).await?);
     print(&differences(&plan, args.delete))?;
     let parts = edits(&plan, args.delete);
@@ -105,17 +105,18 @@ fn edits(plan: &RulesetPlan<'_>, deletes: bool) -> Vec<RulesetEdits> {
 async fn send(client: &mut Client, parts: &[RulesetEdits]) -> anyhow::Result<RulesetChangeInfo> {
     let (name, staged) = (format!("{:032x}", rand::random::<u128>()), parts.len() - 1);
     for (number, part) in parts[..staged].iter().enumerate() {
-        let path = format!("/v1/ruleset/parts?import={name}&part={number}");
-        let _: Value = client.post(&path, part).await.context("nothing was changed")?;
+        let request = StageRulesetEdits::request(part).with_parameter("import", &name).with_parameter("part", number);
+        client.execute(request).await.context("nothing was changed")?;
     }
-    let query = if staged == 0 { String::new() } else { format!("?import={name}&parts={staged}") };
-    let (path, last) = (format!("/v1/ruleset/changes{query}"), json!(parts[staged]));
-    let mut change: RulesetChangeInfo = client.send_once(Method::POST, &path, Some(&last)).await?;
-    let path = format!("/v1/ruleset/changes/{}", change.change);
+    let mut request = CreateRulesetChange::request(&parts[staged]);
+    if staged > 0 {
+        request = request.with_parameter("import", &name).with_parameter("parts", staged);
+    }
+    let mut change = client.send_once(request).await?;
     while change.state == ChangeState::Trying {
         sleep(POLL_INTERVAL).await;
-        change =
-            client.ask_for(Method::GET, &path).await.context("the result is unknown: see `muster ruleset status`")?;
+        let request = GetRulesetChange::request(change.change);
+        change = client.send(request).await.context("the result is unknown: see `muster ruleset status`")?;
     }
     Ok(change)
 }

@@ -3,10 +3,8 @@
 use std::time::{Duration, Instant};
 
 use clap::Args;
-use muster_api::ruleset::{LoadState, RulesetHostInfo, RulesetStatus};
+use muster_api::ruleset::{GetRuleset, LoadState, RulesetFileInfo, RulesetHostInfo, RulesetStatus};
 use muster_control::FileKind;
-use reqwest::Method;
-use serde_json::{Value, json};
 use tokio::time::sleep;
 
 use crate::client::{Client, ClusterArgs};
@@ -18,8 +16,10 @@ pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// Time for which a command waits until the running hosts have reported on a change.
 const HOSTS_TIMEOUT: Duration = Duration::from_secs(30);
 
-const FILES: [Column; 3] = [("FILE", "/path"), ("BYTES", "/size"), ("REVISION", "/revision")];
-const HOSTS: [Column; 3] = [("HOST", "/node"), ("STATE", "/state"), ("REVISION", "/revision")];
+const FILES: [Column<RulesetFileInfo>; 3] =
+    [("FILE", |file| cell(&file.path)), ("BYTES", |file| cell(&file.size)), ("REVISION", |file| cell(&file.revision))];
+const HOSTS: [Column<RulesetHostInfo>; 3] =
+    [("HOST", |host| cell(&host.node)), ("STATE", |host| cell(&host.state)), ("REVISION", |host| cell(&host.revision))];
 
 /// Arguments of `muster ruleset status`.
 #[derive(Debug, Args)]
@@ -35,7 +35,7 @@ pub struct StatusArgs {
 /// # Errors
 /// Fails if the cluster is unreachable or refuses the request.
 pub(super) async fn run(args: &StatusArgs) -> anyhow::Result<()> {
-    let status = read(&mut Client::log_in(&args.cluster).await?).await?;
+    let status = read(&mut args.cluster.log_in().await?).await?;
     let text = match args.output.format {
         Format::Table => overview(&status),
         Format::Name => status.files.iter().map(|file| format!("{}\n", file.path)).collect(),
@@ -45,7 +45,7 @@ pub(super) async fn run(args: &StatusArgs) -> anyhow::Result<()> {
 }
 
 pub(crate) async fn read(client: &mut Client) -> anyhow::Result<RulesetStatus> {
-    client.ask_for(Method::GET, "/v1/ruleset").await
+    client.send(GetRuleset::request()).await
 }
 
 /// Returns the hosts as soon as each running one has reported on the current revision, or after a timeout.
@@ -61,8 +61,7 @@ pub(crate) async fn wait_for_hosts(client: &mut Client) -> anyhow::Result<Vec<Ru
 }
 
 fn overview(status: &RulesetStatus) -> String {
-    let files: Vec<Value> = status.files.iter().map(|file| json!(file)).collect();
-    let mut text = format!("{}\nrevision: {}\n", table(&files, &FILES), status.revision);
+    let mut text = format!("{}\nrevision: {}\n", table(&status.files, &FILES), status.revision);
     text.extend(status.on_trial.map(|change| format!("a host is trying change {change}\n")));
     let open = FileKind::ALL
         .map(FileKind::folder)
@@ -79,8 +78,7 @@ fn overview(status: &RulesetStatus) -> String {
 
 /// Returns the states of the hosts, and their messages except those that the user has seen.
 pub(crate) fn hosts_table(hosts: &[RulesetHostInfo], seen: &[String]) -> String {
-    let rows: Vec<Value> = hosts.iter().map(|host| json!(host)).collect();
-    let mut text = if rows.is_empty() { String::new() } else { table(&rows, &HOSTS) };
+    let mut text = if hosts.is_empty() { String::new() } else { table(hosts, &HOSTS) };
     for RulesetHostInfo { node, messages, .. } in hosts {
         text.extend(
             messages.iter().filter(|line| !seen.contains(line)).map(|line| format!("{node}: {}\n", printable(line))),
@@ -91,5 +89,5 @@ pub(crate) fn hosts_table(hosts: &[RulesetHostInfo], seen: &[String]) -> String 
 
 /// Returns a message of a host without control characters. It can quote any file.
 pub(super) fn printable(message: &str) -> String {
-    cell(&message.into())
+    cell(message)
 }

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use muster_api::probes::CheckReadiness;
+
 use super::layout::Layout;
 
 /// Interval between two readiness checks.
@@ -14,7 +16,7 @@ pub(super) async fn all(layout: &Layout) {
         return std::future::pending().await;
     };
     for node in layout.nodes() {
-        let url = format!("https://{}/readyz", node.api);
+        let url = format!("https://{}{}", node.api, CheckReadiness::request().target());
         while !client.get(&url).send().await.is_ok_and(|response| response.status().is_success()) {
             tokio::time::sleep(POLL_INTERVAL).await;
         }

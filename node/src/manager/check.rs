@@ -132,7 +132,7 @@ fn running_node(metrics: &str, reason: Option<String>) -> Vec<Finding> {
 fn table(findings: &[Finding]) -> String {
     let mut rows = Vec::new();
     for Finding { check, ok, detail, fix } in findings {
-        let row = |result: &str, check: &str, text: String| [result.to_owned(), check.to_owned(), cell(&text.into())];
+        let row = |result: &str, check: &str, text: String| [result.to_owned(), check.to_owned(), cell(&text)];
         rows.push(row(if *ok { "ok" } else { "FAILED" }, check, detail.clone()));
         rows.extend(fix.iter().map(|fix| row("", "", format!("fix: {fix}"))));
     }

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use muster_cli::input::exposed_file::ExposedFile;
 use muster_cli::input::password_file;
-use muster_cli::input::password_file::has_outer_blank;
+use muster_cli::input::password_file::has_outer_space;
 use time::OffsetDateTime;
 
 use super::{certificate_expiry, tls};
@@ -59,7 +59,7 @@ impl Warning {
         if is_open && !enrollment.listen.ip().to_canonical().is_loopback() {
             warnings.push(Self::OpenEnrollment(enrollment.listen));
         }
-        let has_space = |file: &&PathBuf| password_file::read(file).is_ok_and(|found| has_outer_blank(&found));
+        let has_space = |file: &&PathBuf| password_file::read(file).is_ok_and(|found| has_outer_space(&found));
         warnings.extend(upstream.filter(has_space).cloned().map(Self::OuterSpace));
         warnings
     }

@@ -9,7 +9,7 @@ use std::process::{Command, Output, Stdio};
 
 use serde_json::{Value, json};
 
-use crate::mock_api::MockApi;
+use crate::mock_api::{MockApi, items_response};
 use crate::program::{Running, Single, muster, only_line, read, signal, wait_for};
 
 /// User with a configuration directory of their own.
@@ -251,11 +251,14 @@ fn a_dry_run_names_the_skipped_agent_and_the_reason() {
     let api = MockApi::start(|request| {
         let agents = json!([{ "id": "001", "name": "aix-01" }, { "id": "002", "name": "pop-01" }]);
         let failed = json!([{ "error": { "code": 1819, "message": "There are no packages" }, "id": ["001"] }]);
-        let response = match request.starts_with("GET /agents") {
-            true => json!({ "data": { "affected_items": agents } }),
-            false => json!({ "targets": 1, "total_failed_items": 1, "failed_items": failed }),
-        };
-        (200, response.to_string())
+        let dry_run = json!({
+            "targets": 1, "connected": 1, "nodes": [], "groups": [], "versions": [], "systems": [],
+            "total_failed_items": 1, "failed_items": failed, "index": 7,
+        });
+        (
+            200,
+            if request.starts_with("GET /agents") { items_response(&agents, &json!([])) } else { dry_run.to_string() },
+        )
     });
     let output = api.run("agents upgrade aix-01 pop-01 --dry-run");
     let expected = "would upgrade 1 agent; 1 other cannot receive the command now\n\
@@ -268,7 +271,7 @@ fn a_dry_run_names_the_skipped_agent_and_the_reason() {
 fn output_escapes_terminal_control_characters() {
     const TEXT: &str = "a\u{1b}[2J\u{7f}\u{9b}\u{202e}\u{2067}\rb";
     let agents = json!([{ "id": "001", "name": "web", "os": { "name": TEXT }, "version": "\u{202e}1v" }]);
-    let response = json!({ "data": { "affected_items": agents } }).to_string();
+    let response = items_response(&agents, &json!([]));
     let api = MockApi::start(move |request| match request.starts_with("GET /agents") {
         true => (200, response.clone()),
         false => (400, json!({ "detail": TEXT }).to_string()),
@@ -316,8 +319,8 @@ fn agent_conf_is_converted_and_never_erased() {
 #[test]
 fn partial_failure_reports_the_number_of_changed_agents() {
     let agents: Vec<Value> = (1..=4_001).map(|id| json!({ "id": format!("{id:0>3}"), "name": "web" })).collect();
-    let items = |items: &[Value]| json!({ "data": { "affected_items": items } }).to_string();
-    let (all, changed) = (items(&agents), items(&agents[1..]));
+    let changed: Vec<&Value> = agents[1..].iter().map(|agent| &agent["id"]).collect();
+    let [all, changed] = [json!(agents), json!(changed)].map(|items| items_response(&items, &json!([])));
     let api = MockApi::start(move |request| match request.split_once("agents_list=") {
         None => (200, all.clone()),
         Some((_, ids)) if ids.contains(',') => (200, changed.clone()),
@@ -333,9 +336,10 @@ fn partial_failure_reports_the_number_of_changed_agents() {
 
 #[test]
 fn wait_for_a_node_reports_its_address_and_state() {
-    let members = json!({ "set_at": 7, "leader": 1, "changing": false, "members": [
-        { "node_id": 2, "peer_address": "192.0.2.2:1516", "voter": true, "last_contact_ms": 0, "connected_agents": 5 },
-        { "node_id": 4, "peer_address": "192.0.2.4:1516", "voter": false, "last_contact_ms": null },
+    let members = json!({ "set_at": 7, "leader": 1, "feature_level": 3, "changing": false, "members": [
+        { "node_id": 2, "peer_address": "192.0.2.2:1516", "voter": true, "leader": false, "last_contact_ms": 0,
+          "connected_agents": 5 },
+        { "node_id": 4, "peer_address": "192.0.2.4:1516", "voter": false, "leader": false, "last_contact_ms": null },
     ] });
     let api = MockApi::start(move |_| (200, members.to_string()));
     let is_silent = "timeout: node 4 at 192.0.2.4:1516: no contact with the leader";

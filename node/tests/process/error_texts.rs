@@ -4,13 +4,13 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use serde_json::json;
 
-use crate::mock_api::MockApi;
+use crate::mock_api::{MockApi, items_response};
 
 #[test]
 fn the_error_names_the_group_that_exists() {
     let requests = AtomicUsize::new(0);
     let api = MockApi::start(move |_| match requests.fetch_add(1, Ordering::Relaxed) {
-        0 => (200, json!({ "message": "created" }).to_string()),
+        0 => (200, json!({ "message": "created", "error": 0 }).to_string()),
         _ => (400, json!({ "detail": "The group already exists" }).to_string()),
     });
     let output = api.run("groups create new web");
@@ -44,7 +44,7 @@ fn a_list_names_the_groups_that_do_not_exist() {
             }
             _ => return (404, json!({ "detail": request }).to_string()),
         };
-        (200, json!({ "data": { "affected_items": items, "failed_items": failed } }).to_string())
+        (200, items_response(&items, &failed))
     });
     let output = api.run("agents list --group web,empty,nosuch -o name");
     let messages = String::from_utf8(output.stderr).expect("UTF-8");

@@ -12,6 +12,7 @@ use rustls::crypto::ring;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::{ServerConfig, ServerConnection, StreamOwned};
+use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use crate::program::muster;
@@ -57,6 +58,16 @@ impl MockApi {
         command.arg(self.directory.path().join("api.pem")).env("MUSTER_PASSWORD", "password");
         command.stdin(Stdio::null()).output().expect("the program runs")
     }
+}
+
+/// Returns a response of the Wazuh API with these affected items and failed items.
+pub(crate) fn items_response(affected: &Value, failed: &Value) -> String {
+    let count = |items: &Value| items.as_array().map_or(0, Vec::len);
+    let data = json!({
+        "affected_items": affected, "total_affected_items": count(affected),
+        "failed_items": failed, "total_failed_items": count(failed),
+    });
+    json!({ "data": data, "message": "", "error": 0 }).to_string()
 }
 
 /// Responds to the requests of one connection. They have no body.

@@ -4,6 +4,7 @@ use flate2::Compression;
 use flate2::write::GzEncoder;
 use muster_control::{AuditChange, AuditHash, AuditKind, AuditReport, Change, ChangeId, Control, Entry};
 use muster_control::{FeatureLevel, Timestamp};
+use serde_json::Value;
 
 use super::*;
 
@@ -46,7 +47,7 @@ fn assert_fault(result: Result<Intact, String>, beginning: &str) {
 }
 
 #[test]
-fn files_as_people_have_them_are_intact() {
+fn intact_stream_files_pass_verification() {
     let lines = stream("ops");
     let old = line(1, r#"{"index":1,"at":"1970-01-01T00:00:00.000Z","user":"ops","change":"create_group"}"#);
     let mut oldest = GzEncoder::new(Vec::new(), Compression::fast());
@@ -99,7 +100,7 @@ fn an_anchor_reveals_a_cut_or_a_new_chain() {
 }
 
 #[test]
-fn only_records_that_the_cluster_removed_may_lack() {
+fn only_records_removed_by_the_cluster_may_be_missing() {
     let lines = stream("ops");
     let with_removed = |removed: &[(u64, u64)]| {
         let mut check = ChainCheck::new(Some(1));

@@ -51,7 +51,7 @@ fn text(text: &str) -> Option<String> {
 }
 
 #[test]
-fn everything_an_agent_told_is_read() {
+fn all_agent_info_is_read() {
     let database = Database::new(SCHEMA);
     let rows = r#"
         INSERT INTO "group" VALUES (1, 'default'), (2, 'web'), (3, 'db'), (4, 'spare');
@@ -99,7 +99,7 @@ fn everything_an_agent_told_is_read() {
 }
 
 #[test]
-fn columns_and_tables_that_older_versions_lack_tell_nothing() {
+fn missing_columns_and_tables_give_empty_values() {
     let database = Database::new(
         r#"CREATE TABLE agent (last_keepalive INTEGER, "group" TEXT, name TEXT, more BLOB, id INTEGER);
            INSERT INTO agent VALUES (5, 'web,db', 'web-01', x'00', 1), (NULL, NULL, 'new', NULL, 2);"#,
@@ -112,7 +112,7 @@ fn columns_and_tables_that_older_versions_lack_tell_nothing() {
 }
 
 #[test]
-fn another_schema_is_refused_with_what_it_lacks() {
+fn unknown_schema_error_names_the_missing_parts() {
     let broken_belongs = format!("{SCHEMA} ALTER TABLE belongs RENAME COLUMN priority TO rank;");
     for (sql, words) in [
         ("CREATE TABLE agents (id INTEGER)", "no table agent"),
@@ -126,7 +126,7 @@ fn another_schema_is_refused_with_what_it_lacks() {
 }
 
 #[test]
-fn a_file_that_was_cut_off_anywhere_is_refused() {
+fn truncated_database_is_refused() {
     let database = Database::new(SCHEMA);
     let rows = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 500)
         INSERT INTO agent (id, name, internal_key) SELECT i, 'web-' || i, hex(zeroblob(32)) FROM n";
@@ -145,7 +145,7 @@ fn a_file_that_was_cut_off_anywhere_is_refused() {
 }
 
 #[test]
-fn a_database_that_is_written_to_is_refused_in_time() {
+fn locked_database_is_refused_within_the_timeout() {
     let database = Database::new(SCHEMA);
     let writer = database.connection();
     writer.execute_batch("BEGIN EXCLUSIVE").unwrap();
@@ -155,7 +155,7 @@ fn a_database_that_is_written_to_is_refused_in_time() {
 }
 
 #[test]
-fn a_database_with_a_write_ahead_log_is_read_with_it_and_left_as_it_is_without() {
+fn write_ahead_log_is_read_and_never_created() {
     let database = Database::new(&format!("PRAGMA journal_mode = WAL; {SCHEMA}"));
     assert_eq!(database.files(), 1, "the last connection deletes the log");
     assert_eq!(database.read().unwrap().agents.len(), 0);
@@ -166,7 +166,7 @@ fn a_database_with_a_write_ahead_log_is_read_with_it_and_left_as_it_is_without()
 }
 
 #[test]
-fn a_database_that_was_copied_without_its_log_is_told() {
+fn database_copied_without_its_log_is_reported() {
     let database = Database::new("PRAGMA journal_mode = WAL");
     let writer = database.connection();
     writer.execute_batch(&format!("PRAGMA wal_autocheckpoint = 0; {SCHEMA}")).unwrap();

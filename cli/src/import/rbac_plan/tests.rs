@@ -75,7 +75,7 @@ fn users_keep_their_ids_hashes_and_roles_in_their_order() {
 }
 
 #[test]
-fn a_reserved_role_that_says_something_else_there_is_taken_as_a_copy_for_who_has_it() {
+fn modified_reserved_role_is_copied_for_its_users() {
     let plan = Database::new(DATABASE).plan(false).unwrap();
     let roles: Vec<_> = plan.import.roles.iter().map(|role| (role.id, &*role.name, &role.policies[..])).collect();
     let expected =
@@ -88,7 +88,7 @@ fn a_reserved_role_that_says_something_else_there_is_taken_as_a_copy_for_who_has
 }
 
 #[test]
-fn copies_that_nobody_has_are_not_taken() {
+fn unused_copies_are_not_imported() {
     let without = "DELETE FROM user_roles WHERE user_id = 103";
     let plan = Database::new(DATABASE).change(without).plan(false).unwrap();
     assert!(plan.import.roles.iter().all(|role| role.id != 105));
@@ -96,7 +96,7 @@ fn copies_that_nobody_has_are_not_taken() {
 }
 
 #[test]
-fn what_a_user_named_like_a_copy_is_not_taken_for_one() {
+fn object_named_like_a_copy_is_not_treated_as_one() {
     let named = "INSERT INTO roles (id, name) VALUES (110, 'mine-4x');
                  INSERT INTO policies (id, name, policy) VALUES
                     (110, 'mine-4x', '{\"actions\":[\"agent:read\"],\"resources\":[\"agent:id:001\"],\"effect\":\"allow\"}')";
@@ -107,7 +107,7 @@ fn what_a_user_named_like_a_copy_is_not_taken_for_one() {
 }
 
 #[test]
-fn of_links_to_policies_that_say_the_same_the_last_one_counts() {
+fn last_link_to_equal_policies_is_kept() {
     let twin = "INSERT INTO policies (id, name, policy) SELECT 102, 'twin', policy FROM policies WHERE id = 100;
                 INSERT INTO roles_policies VALUES (7, 104, 102, 3)";
     let plan = Database::new(DATABASE).change(twin).plan(false).unwrap();
@@ -116,7 +116,7 @@ fn of_links_to_policies_that_say_the_same_the_last_one_counts() {
 }
 
 #[test]
-fn the_first_users_keep_their_passwords_unless_they_are_asked_for_and_are_not_those_of_every_manager() {
+fn reserved_passwords_are_imported_on_request_unless_default() {
     let database = Database::new(DATABASE);
     assert!(database.plan(false).unwrap().import.users.iter().all(|user| user.id != 1));
     assert!(database.plan(true).unwrap().import.users.iter().any(|user| user.id == 1));
@@ -129,7 +129,7 @@ fn the_first_users_keep_their_passwords_unless_they_are_asked_for_and_are_not_th
 }
 
 #[test]
-fn a_user_whose_hash_is_not_supported_keeps_no_other_user_out() {
+fn unsupported_hash_does_not_block_other_users() {
     let strange = "UPDATE users SET password = 'md5$salt$00' WHERE id = 103";
     let plan = Database::new(DATABASE).change(strange).plan(false).unwrap();
     assert_eq!(plan.import.users.iter().map(|user| user.id).collect::<Vec<_>>(), [100]);
@@ -141,7 +141,7 @@ fn a_user_whose_hash_is_not_supported_keeps_no_other_user_out() {
 }
 
 #[test]
-fn users_of_a_manager_since_4_9_are_imported_with_their_passwords() {
+fn users_of_wazuh_4_9_and_later_keep_their_passwords() {
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(file.path(), include_bytes!("../../../tests/fixtures/rbac-4.14.db")).unwrap();
     let plan = RbacImportPlan::new(RbacDb::read(file.path()).unwrap(), true).unwrap();
@@ -151,7 +151,7 @@ fn users_of_a_manager_since_4_9_are_imported_with_their_passwords() {
 }
 
 #[test]
-fn what_cannot_be_read_stops_the_import_since_it_may_be_what_denies() {
+fn unreadable_rbac_object_stops_the_import() {
     let broken = "UPDATE policies SET policy = '{\"actions\": 1}' WHERE id = 100;
                   UPDATE rules SET rule = '[]' WHERE id = 100";
     let errors = Database::new(DATABASE).change(broken).plan(false).unwrap_err();
@@ -160,7 +160,7 @@ fn what_cannot_be_read_stops_the_import_since_it_may_be_what_denies() {
 }
 
 #[test]
-fn a_rule_that_nobody_would_meet_here_stops_the_import_if_it_gives_a_role() {
+fn unsupported_rule_with_a_role_stops_the_import() {
     let unreadable = r#"UPDATE rules SET rule = '{"MATCH": {"r''(?=a)''": "b"}}' WHERE id = 100"#;
     let database = Database::new(DATABASE).change(unreadable);
     let errors = database.plan(false).expect_err("it gives two roles");
@@ -170,24 +170,24 @@ fn a_rule_that_nobody_would_meet_here_stops_the_import_if_it_gives_a_role() {
 }
 
 #[test]
-fn other_databases_are_told_apart() {
-    let told = |database: &Database| database.read().unwrap_err().to_string();
+fn database_of_another_kind_is_refused() {
+    let message = |database: &Database| database.read().unwrap_err().to_string();
     let agents = Database::new("CREATE TABLE agent (id INTEGER)");
     assert!(
-        told(&agents).contains("not an rbac.db of a Wazuh 4.x manager: there is no table users"),
+        message(&agents).contains("not an rbac.db of a Wazuh 4.x manager: there is no table users"),
         "{}",
-        told(&agents)
+        message(&agents)
     );
     let renamed = Database::new(DATABASE).change("ALTER TABLE users RENAME COLUMN password TO secret");
-    assert!(told(&renamed).contains("the table users has no column password"), "{}", told(&renamed));
+    assert!(message(&renamed).contains("the table users has no column password"), "{}", message(&renamed));
     let text = Database::new(DATABASE).change("UPDATE user_roles SET level = 'x'");
-    assert!(told(&text).contains("level in the table user_roles is not a number"), "{}", told(&text));
+    assert!(message(&text).contains("level in the table user_roles is not a number"), "{}", message(&text));
     let older = Database::new(DATABASE).change("ALTER TABLE user_roles DROP COLUMN level");
     assert!(older.read().is_ok(), "without levels, links are ordered by id");
 }
 
 #[test]
-fn a_database_that_is_cut_off_or_locked_is_told() {
+fn truncated_or_locked_database_is_reported() {
     let database = Database::new(DATABASE);
     let whole = std::fs::read(database.path()).unwrap();
     for length in [0, 50, 100, whole.len() / 2, whole.len() - 1] {

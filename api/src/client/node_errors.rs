@@ -13,7 +13,7 @@ pub(super) struct NodeErrors(BTreeMap<usize, NodeError>);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum NodeError {
-    /// The node did not answer.
+    /// The node did not respond.
     Silent,
     /// The node runs, and has no contact with a majority.
     NoMajority,
@@ -22,7 +22,7 @@ enum NodeError {
 }
 
 impl NodeErrors {
-    /// Stores the error of a node. It replaces the former one.
+    /// Stores the error of a node. It replaces the previous one.
     pub(super) fn add(&mut self, node: usize, error: &anyhow::Error) {
         let error = match error.downcast_ref::<Refusal>() {
             None => NodeError::Silent,
@@ -39,39 +39,41 @@ impl NodeErrors {
 
     /// Returns the error of a request that no node could process. This is `last`, the error of the node that was tried
     /// last, unless another node has reported that the majority is lost.
-    pub(super) fn explain(&self, urls: &[String], last: anyhow::Error) -> anyhow::Error {
+    pub(super) fn explain(&self, urls: &[String], last: anyhow::Error, hint: &'static str) -> anyhow::Error {
         match self.nodes_with(NodeError::NoMajority, urls).next() {
-            Some(node) => NoMajority::error(node, self.nodes_with(NodeError::Silent, urls).cloned().collect()),
+            Some(node) => NoMajority::error(node, self.nodes_with(NodeError::Silent, urls).cloned().collect(), hint),
             None => last,
         }
     }
 
-    fn nodes_with<'a>(&'a self, wanted: NodeError, urls: &'a [String]) -> impl Iterator<Item = &'a String> {
-        let nodes = self.0.iter().filter(move |(_, error)| **error == wanted);
+    fn nodes_with<'a>(&'a self, kind: NodeError, urls: &'a [String]) -> impl Iterator<Item = &'a String> {
+        let nodes = self.0.iter().filter(move |(_, error)| **error == kind);
         nodes.map(move |(node, _)| &urls[*node])
     }
 }
 
 /// Context of the error of a node that runs, while a majority of the nodes does not.
 #[derive(Debug)]
-pub(crate) struct NoMajority {
+pub struct NoMajority {
     /// URL of the node.
     node: String,
-    /// URLs of the nodes that do not answer.
+    /// URLs of the nodes that do not respond.
     silent: Vec<String>,
+    /// Next step, with its separator.
+    hint: &'static str,
 }
 
 impl NoMajority {
     /// Returns the error. Its cause is a [`Refusal`], like every error response.
-    pub(super) fn error(node: &str, silent: Vec<String>) -> anyhow::Error {
+    pub(super) fn error(node: &str, silent: Vec<String>, hint: &'static str) -> anyhow::Error {
         // The response also says that nothing was changed. An earlier attempt may have changed something.
         let refusal = Refusal { status: StatusCode::SERVICE_UNAVAILABLE, detail: "no quorum".to_owned() };
-        anyhow::Error::new(refusal).context(Self { node: node.to_owned(), silent })
+        anyhow::Error::new(refusal).context(Self { node: node.to_owned(), silent, hint })
     }
 
     /// Describes the cause without the next step.
-    pub(crate) fn cause(&self) -> String {
-        let Self { node, silent } = self;
+    pub fn cause(&self) -> String {
+        let Self { node, silent, .. } = self;
         let silent = if silent.is_empty() { String::new() } else { format!(": no answer from {}", silent.join(", ")) };
         format!("{node} runs, but the cluster has no majority{silent}")
     }
@@ -79,17 +81,17 @@ impl NoMajority {
 
 impl fmt::Display for NoMajority {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}; `muster cluster status` shows the nodes", self.cause())
+        write!(f, "{}{}", self.cause(), self.hint)
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use super::super::is_unavailable;
     use super::*;
-    use crate::failure::is_unavailable;
 
     #[test]
-    fn a_lost_majority_is_the_cause_whichever_node_was_tried_last() {
+    fn lost_majority_takes_priority_over_the_last_error() {
         let urls = ["https://a", "https://b", "https://c"].map(str::to_owned);
         let silent = || anyhow::Error::msg("nothing listens at https://c");
         let refused = |detail: &str| {
@@ -99,7 +101,7 @@ mod tests {
         errors.add(0, &refused("no quorum within the request timeout; nothing was read or changed"));
         errors.add(1, &silent());
         errors.add(2, &silent());
-        let error = errors.explain(&urls, silent());
+        let error = errors.explain(&urls, silent(), "; `muster cluster status` shows the nodes");
         assert!(is_unavailable(&error) && error.is::<NoMajority>());
         assert_eq!(
             format!("{error:#}"),
@@ -108,6 +110,6 @@ mod tests {
         );
 
         errors.add(0, &refused("too many proposals are in flight, try again later"));
-        assert_eq!(errors.explain(&urls, silent()).to_string(), "nothing listens at https://c");
+        assert_eq!(errors.explain(&urls, silent(), "").to_string(), "nothing listens at https://c");
     }
 }

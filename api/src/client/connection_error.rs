@@ -8,19 +8,19 @@ use rustls::{CertificateError, InvalidMessage};
 /// Failed connection to a node. The message names the URL, the cause and the next step.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
-pub(crate) struct ConnectionError(String);
+pub struct ConnectionError(String);
 
 impl ConnectionError {
     /// Describes an error. Returns `None` if it does not come from the connection, or if its cause is unusual.
     ///
-    /// `ca` is the source of the trusted certificates.
-    pub(super) fn of(error: &reqwest::Error, url: &str, ca: &str) -> Option<Self> {
+    /// `ca` is the source of the trusted certificates, and `hint` the next step if they do not fit.
+    pub(super) fn of(error: &reqwest::Error, url: &str, ca: &str, hint: &str) -> Option<Self> {
         if !error.is_connect() {
             return None;
         }
         let io_errors = || causes(error).filter_map(|cause| cause.downcast_ref::<io::Error>());
         if let Some(error) = causes(error).find_map(|cause| cause.downcast_ref::<rustls::Error>()) {
-            Some(Self(describe_tls(error, url, ca)))
+            Some(Self(describe_tls(error, url, ca, hint)))
         } else if error.is_dns() {
             Some(Self(format!("cannot find the host of {url}: check its name")))
         } else if error.is_timeout() {
@@ -33,7 +33,7 @@ impl ConnectionError {
     }
 }
 
-fn describe_tls(error: &rustls::Error, url: &str, ca: &str) -> String {
+fn describe_tls(error: &rustls::Error, url: &str, ca: &str, hint: &str) -> String {
     let certificate = match error {
         rustls::Error::InvalidCertificate(certificate) => certificate,
         rustls::Error::InvalidMessage(InvalidMessage::InvalidContentType) => {
@@ -43,10 +43,9 @@ fn describe_tls(error: &rustls::Error, url: &str, ca: &str) -> String {
     };
     match certificate {
         // The second error means that a trusted certificate has the right name, but another key.
-        CertificateError::UnknownIssuer | CertificateError::BadSignature => format!(
-            "the certificate of {url} was not signed by the CA in {ca}: \
-             set --ca to the certificate of this API, or of the authority that signed it"
-        ),
+        CertificateError::UnknownIssuer | CertificateError::BadSignature => {
+            format!("the certificate of {url} was not signed by the CA in {ca}{hint}")
+        }
         CertificateError::Expired | CertificateError::ExpiredContext { .. } => {
             format!("the certificate of {url} has expired: replace it, or correct the clock of this machine")
         }
@@ -88,7 +87,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_usual_error_of_tls_has_its_own_next_step() {
+    fn each_common_tls_error_names_its_next_step() {
         let now = UnixTime::now();
         let presented = ["DnsName(\"node-1\")", "IpAddress(192.0.2.1)", "UniformResourceIdentifier(\"raft://a/1\")"];
         let expected = ServerName::try_from("node-9").unwrap();
@@ -101,7 +100,7 @@ mod tests {
             (CertificateError::NotValidForNameContext { expected, presented }, "but for node-1, 192.0.2.1: use"),
             (CertificateError::Revoked, "is not usable: Revoked"),
         ] {
-            let text = describe_tls(&error.into(), "https://node-9:55000", "--ca ca.pem");
+            let text = describe_tls(&error.into(), "https://node-9:55000", "--ca ca.pem", ": set --ca");
             assert!(text.starts_with("the certificate of https://node-9:55000 ") && text.contains(words), "{text}");
         }
     }

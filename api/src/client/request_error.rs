@@ -3,16 +3,24 @@
 use std::time::Duration;
 
 use reqwest::{Response, StatusCode, header};
+use serde::Deserialize;
+
+use super::{ConnectionError, NoMajority};
 
 /// Delay before a retry if the response has no `Retry-After` header.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
+/// Number of characters of a path that an error contains. A list of thousands of agents would hide the reason.
+const SHOWN_PATH: usize = 200;
+
 /// Error response of a node. Callers find it in the chain of causes of an error.
 #[derive(Debug, thiserror::Error)]
 #[error("{}: {detail}", status.as_u16())]
-pub(crate) struct Refusal {
-    pub(crate) status: StatusCode,
-    pub(crate) detail: String,
+pub struct Refusal {
+    /// HTTP status.
+    pub status: StatusCode,
+    /// Reason that the node gave.
+    pub detail: String,
 }
 
 impl Refusal {
@@ -23,8 +31,24 @@ impl Refusal {
 }
 
 /// Returns whether a node gives a lost majority as the reason why it cannot process requests.
-pub(crate) fn names_lost_majority(reason: &str) -> bool {
+pub fn names_lost_majority(reason: &str) -> bool {
     ["no quorum", "no leader", "reads fail"].into_iter().any(|words| reason.contains(words))
+}
+
+/// Returns whether a request failed because no node can process it now.
+pub fn is_unavailable(error: &anyhow::Error) -> bool {
+    error.is::<reqwest::Error>()
+        || error.is::<ConnectionError>()
+        || error.downcast_ref::<Refusal>().is_some_and(|refusal| refusal.status == StatusCode::SERVICE_UNAVAILABLE)
+}
+
+/// Returns the reason in the body of an error response. A proxy may send a body without one.
+pub fn error_detail(body: &str) -> Option<String> {
+    #[derive(Deserialize)]
+    struct Problem {
+        detail: String,
+    }
+    serde_json::from_str::<Problem>(body).ok().map(|problem| problem.detail)
 }
 
 /// Reason for a failed request.
@@ -55,8 +79,7 @@ pub(super) async fn check_status(sent: Result<Response, reqwest::Error>) -> Resu
     let seconds = |value: &header::HeaderValue| value.to_str().ok()?.parse().ok();
     let delay = response.headers().get(header::RETRY_AFTER).and_then(seconds).map_or(RETRY_DELAY, Duration::from_secs);
     let text = response.text().await.map_err(temporary)?;
-    let problem: serde_json::Value = serde_json::from_str(&text).unwrap_or_default();
-    let detail = problem["detail"].as_str().unwrap_or("no reason given").to_owned();
+    let detail = error_detail(&text).unwrap_or_else(|| "no reason given".to_owned());
     let error = anyhow::Error::new(Refusal { status, detail });
     Err(match status {
         StatusCode::UNAUTHORIZED => RequestError::Unauthorized(error),
@@ -65,4 +88,18 @@ pub(super) async fn check_status(sent: Result<Response, reqwest::Error>) -> Resu
         }
         _ => RequestError::Permanent(error),
     })
+}
+
+/// Adds the place of an error, unless its description is complete.
+pub(super) fn at(place: &str, error: anyhow::Error) -> anyhow::Error {
+    let is_complete = error.is::<ConnectionError>() || error.is::<NoMajority>();
+    if is_complete { error } else { error.context(shorten(place)) }
+}
+
+/// Returns the beginning of a long path.
+pub(super) fn shorten(path: &str) -> String {
+    match path.get(..SHOWN_PATH) {
+        Some(start) if start.len() < path.len() => format!("{start}..."),
+        _ => path.to_owned(),
+    }
 }

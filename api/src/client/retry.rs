@@ -1,0 +1,147 @@
+//! Retries of a request, and the failover to the next node.
+
+use std::time::{Duration, Instant};
+
+use reqwest::{Response, StatusCode};
+use tokio::time::sleep;
+
+use super::request_error::{RequestError, at, shorten};
+use super::{Client, ConnectionError, Frontend, Hint, REQUEST_TIMEOUT, RETRY_TIMEOUT, Refusal};
+use crate::Request;
+
+impl<F: Frontend> Client<F> {
+    /// Repeats a request like [`Client::send_until`], for [`RETRY_TIMEOUT`].
+    pub(super) async fn send_with_retries<T, R>(
+        &mut self,
+        request: &Request<T>,
+        timeout: Option<Duration>,
+        read: impl AsyncFn(Result<Response, reqwest::Error>) -> Result<R, RequestError>,
+    ) -> anyhow::Result<R> {
+        self.send_until(Instant::now() + RETRY_TIMEOUT, request, timeout, read).await
+    }
+
+    /// Repeats a request until `read` accepts the response, the error is permanent, or the time is over. Tries each node
+    /// at least once. `timeout` replaces [`REQUEST_TIMEOUT`].
+    pub(super) async fn send_until<T, R>(
+        &mut self,
+        deadline: Instant,
+        request: &Request<T>,
+        timeout: Option<Duration>,
+        read: impl AsyncFn(Result<Response, reqwest::Error>) -> Result<R, RequestError>,
+    ) -> anyhow::Result<R> {
+        let mut has_authenticated = false;
+        loop {
+            let attempt = self.build(&self.nodes[self.node], request).bearer_auth(&self.token);
+            let attempt =
+                self.selection.iter().fold(attempt, |attempt, query| attempt.header("muster-selection", query));
+            match read(attempt.timeout(timeout.unwrap_or(REQUEST_TIMEOUT)).send().await).await {
+                Ok(response) => {
+                    self.clear_errors();
+                    self.frontend.available();
+                    return Ok(response);
+                }
+                Err(RequestError::Unauthorized(_)) if !has_authenticated => {
+                    has_authenticated = true; // the token may have expired
+                    self.authenticate(deadline).await?;
+                }
+                Err(RequestError::Temporary(error, delay)) => {
+                    self.prepare_retry(deadline, request.target(), error, delay).await?;
+                }
+                Err(RequestError::Unauthorized(error) | RequestError::Permanent(error)) => {
+                    return Err(error.context(shorten(request.target())));
+                }
+            }
+        }
+    }
+
+    /// Selects the next node after a temporary error. If all nodes have failed, waits for `delay`.
+    ///
+    /// # Errors
+    /// Fails if the deadline would pass meanwhile. The error names `place`.
+    pub(super) async fn prepare_retry(
+        &mut self,
+        deadline: Instant,
+        place: &str,
+        error: anyhow::Error,
+        delay: Duration,
+    ) -> anyhow::Result<()> {
+        let error = self.describe(error);
+        if self.use_next_node(&error) {
+            return Ok(());
+        }
+        let error = self.errors.explain(&self.nodes, error, self.frontend.hint(Hint::NoMajority));
+        self.frontend.unavailable(&error);
+        if Instant::now() + delay >= deadline {
+            return Err(at(place, at("request failed after all retries", error)));
+        }
+        sleep(delay).await;
+        Ok(())
+    }
+
+    /// Replaces an error of the connection to the current node by its description.
+    fn describe(&self, error: anyhow::Error) -> anyhow::Error {
+        let url = &self.nodes[self.node];
+        let hint = self.frontend.hint(Hint::UnknownIssuer);
+        let sent = error.downcast_ref::<reqwest::Error>();
+        match sent.and_then(|error| ConnectionError::of(error, url, &self.ca_source, hint)) {
+            Some(described) => described.into(),
+            None => error,
+        }
+    }
+
+    /// Continues with the next node after a temporary error. Returns `false` if the client has to wait first, because all
+    /// nodes have failed, or because a node limits the rate of its requests.
+    fn use_next_node(&mut self, error: &anyhow::Error) -> bool {
+        self.errors.add(self.node, error);
+        let refusal = error.downcast_ref::<Refusal>();
+        if refusal.is_some_and(|refusal| refusal.status == StatusCode::TOO_MANY_REQUESTS) {
+            return false;
+        }
+        self.node = (self.node + 1) % self.nodes.len();
+        self.failed = (self.failed + 1) % self.nodes.len();
+        self.failed != 0
+    }
+
+    pub(super) fn clear_errors(&mut self) {
+        self.failed = 0;
+        self.errors.clear();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::cell::Cell;
+
+    use super::*;
+    use crate::wazuh::agents::ListAgents;
+
+    struct User;
+
+    impl Frontend for User {
+        fn user(&self) -> &str {
+            "ops"
+        }
+
+        fn password(&mut self) -> anyhow::Result<String> {
+            Ok("password".to_owned())
+        }
+    }
+
+    #[tokio::test]
+    async fn request_fails_with_the_lost_majority_as_its_cause() {
+        let _ = rustls::crypto::ring::default_provider().install_default();
+        let pem = rcgen::generate_simple_self_signed(["node".to_owned()]).unwrap().cert.pem();
+        let nodes = ["node 1", "node 2", "node 3"].map(str::to_owned).to_vec(); // no URLs, so nothing is sent
+        let mut client = Client::new(nodes, &pem, "the test".to_owned(), User).unwrap();
+        let requests = Cell::new(0);
+        let respond = async |_: Result<Response, reqwest::Error>| -> Result<(), RequestError> {
+            requests.set(requests.get() + 1);
+            let refusal = Refusal { status: StatusCode::SERVICE_UNAVAILABLE, detail: "no quorum".to_owned() };
+            let error = if requests.get() == 1 { refusal.into() } else { anyhow::Error::msg("nothing listens") };
+            Err(RequestError::Temporary(error, Duration::from_secs(1)))
+        };
+        let sent = client.send_until(Instant::now(), &ListAgents::request(), None, respond).await;
+        let error = sent.unwrap_err().to_string();
+        assert_eq!(error, "node 1 runs, but the cluster has no majority: no answer from node 2, node 3");
+    }
+}

@@ -1,0 +1,75 @@
+//! The terminal and the files behind the client of a command.
+
+use muster_api::client::{Frontend, Hint};
+
+use super::SavedLogin;
+use super::cluster_args::Credentials;
+use super::outage_notice::OutageNotice;
+use crate::input::{UsageError, password_file};
+
+/// Credentials and notices of one command.
+pub(crate) struct Session {
+    pub(super) credentials: Credentials,
+    /// Login to which new tokens are written.
+    saved: Option<SavedLogin>,
+    /// Whether the password begins or ends with white space.
+    has_outer_space: bool,
+    outage: OutageNotice,
+}
+
+impl Session {
+    pub(super) fn new(credentials: Credentials, saved: Option<SavedLogin>) -> Self {
+        Self { credentials, saved, has_outer_space: false, outage: OutageNotice::Off }
+    }
+
+    /// Reports on standard error when no node responds, and when one responds again. For commands that follow events.
+    pub(crate) fn report_outages(&mut self) {
+        self.outage = OutageNotice::Ready;
+    }
+}
+
+impl Frontend for Session {
+    fn user(&self) -> &str {
+        &self.credentials.user
+    }
+
+    fn password(&mut self) -> anyhow::Result<String> {
+        let password = self.credentials.password().map_err(|error| match &self.saved {
+            Some(_) => UsageError(format!("the login has expired, run `muster login` again: {error:#}")).into(),
+            None => error,
+        })?;
+        self.has_outer_space = password_file::has_outer_space(&password);
+        Ok(password.reveal().to_owned())
+    }
+
+    /// Stores the token for the next command. Without it, the next command only has to log in again.
+    fn token_changed(&mut self, token: &str) {
+        if let Some(saved) = &mut self.saved {
+            token.clone_into(&mut saved.token);
+            if let Err(error) = saved.save_token() {
+                eprintln!("muster: warning: {error:#}");
+            }
+        }
+    }
+
+    fn hint(&self, hint: Hint) -> &'static str {
+        match hint {
+            Hint::WrongPassword if self.has_outer_space => "; it begins or ends with a blank, check the password file",
+            Hint::WrongPassword => "",
+            Hint::UnknownIssuer => ": set --ca to the certificate of this API, or of the authority that signed it",
+            Hint::NoMajority => "; `muster cluster status` shows the nodes",
+        }
+    }
+
+    fn reports_outages(&self) -> bool {
+        self.outage != OutageNotice::Off
+    }
+
+    fn unavailable(&mut self, cause: &anyhow::Error) {
+        self.outage.failed(cause);
+    }
+
+    fn available(&mut self) {
+        self.outage.succeeded();
+    }
+}

@@ -1,0 +1,92 @@
+//! State of one member of a cluster, and its row in a table.
+
+use muster_api::cluster::ClusterMember;
+
+/// Number of log entries that a learner may lack before a promotion. The leader makes the final decision.
+const MAX_LAG: u64 = 100;
+
+/// Time without contact to the leader after which a member is shown as silent.
+const CONTACT_TIMEOUT_MS: u64 = 2_000;
+
+/// Returns whether the member is in contact with the leader and lacks at most [`MAX_LAG`] entries.
+pub(super) fn has_caught_up(member: &ClusterMember) -> bool {
+    !is_silent(member) && member.lag.is_some_and(|lag| lag <= MAX_LAG)
+}
+
+/// Returns whether the member has a lease.
+pub(super) fn is_running(member: &ClusterMember) -> bool {
+    member.registered.as_ref().is_some_and(|node| node.lease_until.is_some())
+}
+
+/// Returns whether the member has to restart, or restarts now.
+pub(super) fn is_restarting(member: &ClusterMember) -> bool {
+    member.registered.as_ref().is_some_and(|node| node.restarting)
+}
+
+/// Returns whether the member moves agents to other nodes.
+pub(super) fn is_rebalancing(member: &ClusterMember) -> bool {
+    member.registered.as_ref().is_some_and(|node| node.rebalancing)
+}
+
+fn is_silent(member: &ClusterMember) -> bool {
+    member.last_contact_ms.is_none_or(|ago| ago > CONTACT_TIMEOUT_MS)
+}
+
+/// Returns the number of connected agents on the member.
+pub(super) fn agents(member: &ClusterMember) -> usize {
+    reported_agents(member).unwrap_or_default()
+}
+
+/// Returns the number of connected agents. Earlier versions report only the active ones, without those that are pending.
+fn reported_agents(member: &ClusterMember) -> Option<usize> {
+    member.connected_agents.or(member.active_agents.map(|count| count as usize))
+}
+
+/// Returns what is missing until the member runs. `None` if nothing is.
+pub(super) fn missing(member: &ClusterMember) -> Option<String> {
+    if !has_caught_up(member) {
+        Some(progress(member))
+    } else if !is_running(member) {
+        Some("starting".to_owned())
+    } else {
+        is_restarting(member).then(|| "restart ordered".to_owned())
+    }
+}
+
+/// Describes how far the member has caught up.
+pub(super) fn progress(member: &ClusterMember) -> String {
+    match member.lag {
+        _ if is_silent(member) => "no contact with the leader".to_owned(),
+        Some(lag) => format!("{lag} log entries missing"),
+        None => "waiting for the first contact with the leader".to_owned(),
+    }
+}
+
+/// Returns the cells of the table: id, name, peer address, role, missing log entries, agents, version and state.
+pub(super) fn row(member: &ClusterMember, leader: Option<u64>) -> [String; 8] {
+    let text = |text: Option<String>| text.unwrap_or_else(|| "-".to_owned());
+    let node = member.registered.as_ref();
+    let role = match member.voter {
+        _ if Some(member.node_id) == leader => "leader",
+        true => "voter",
+        false => "learner",
+    };
+    let state = match node.and_then(|node| node.draining_since) {
+        _ if is_silent(member) => "silent",
+        Some(_) => "draining",
+        None if is_restarting(member) => "restarting",
+        None if is_rebalancing(member) => "rebalancing",
+        None if member.outdated => "to be upgraded",
+        None => "",
+    };
+    [
+        member.node_id.to_string(),
+        text(node.map(|node| node.name.clone())),
+        member.peer_address.clone(),
+        role.to_owned(),
+        text(member.lag.map(|lag| lag.to_string())),
+        text(reported_agents(member).map(|count| count.to_string())),
+        text(node.map(|node| node.version.clone())),
+        state.to_owned(),
+    ]
+}
