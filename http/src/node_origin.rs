@@ -59,7 +59,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn addresses_have_the_form_that_browsers_send() {
+    fn origins_have_the_format_that_browsers_send() {
         for (text, expected) in [
             ("https://Node-1.example:55000", Some("https://node-1.example:55000")),
             ("https://192.0.2.1:443/", Some("https://192.0.2.1")),

@@ -79,7 +79,7 @@ mod tests {
     }
 
     #[test]
-    fn a_user_has_few_versions_and_its_own_only() {
+    fn pinned_views_are_limited_and_private_per_user() {
         let (kept, now) = (PinnedViews::default(), Instant::now());
         keep(&kept, "ann", 1, now);
         for index in [2, 3, 3, 4] {
@@ -100,7 +100,7 @@ mod tests {
     }
 
     #[test]
-    fn a_version_is_given_up_after_a_while_also_when_it_is_used() {
+    fn pinned_view_expires_even_when_in_use() {
         let (kept, begin) = (PinnedViews::default(), Instant::now());
         keep(&kept, "ann", 1, begin);
         assert!(has(&kept, "ann", 1, begin + PIN_LIFETIME - Duration::from_secs(1)));

@@ -178,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn the_newest_lines_are_kept_and_given_in_parts_that_nodes_can_carry() {
+    fn newest_lines_are_returned_in_bounded_parts() {
         // JSON escapes each of these bytes with six characters.
         for text in ["short", &"\u{1}".repeat(MAX_LINE_BYTES * 2)] {
             let newest: Vec<u64> = (500..MAX_LINES as u64 + 500).rev().collect();
@@ -188,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn lines_that_are_gone_when_the_next_part_is_asked_for_are_left_out() {
+    fn lines_evicted_between_parts_are_omitted() {
         let book = book(MAX_LINES, "x");
         assert!(book.part(Some(10)).lines.len() == 10 && book.part(Some(0)).lines.is_empty());
         for _ in 0..20 {

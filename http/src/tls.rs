@@ -69,7 +69,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unusable_certificate_is_told_before_anything_listens() {
+    fn unusable_certificate_fails_at_startup() {
         let (one, other) = (TlsIdentity::self_signed(vec![]).unwrap(), TlsIdentity::self_signed(vec![]).unwrap());
         let mixed = TlsIdentity { certificate_pem: one.certificate_pem.clone(), key_pem: other.key_pem };
         assert!(matches!(mixed.server_config(), Err(TlsError::Unusable(_))));

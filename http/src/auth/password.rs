@@ -151,7 +151,7 @@ mod tests {
     const CLIENT: PasswordClient = PasswordClient::User(None);
 
     #[tokio::test]
-    async fn only_the_right_password_of_a_known_user_is_taken() {
+    async fn only_the_correct_password_is_accepted() {
         let passwords = Passwords::new(2).unwrap();
         let hash = hash_password("Secret.1").unwrap();
         assert!(hash.as_str().starts_with("$argon2id$"), "{hash}");
@@ -170,7 +170,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn an_imported_hash_is_answered_with_one_of_ours_if_the_password_is_right() {
+    async fn imported_hash_is_upgraded_at_login() {
         let passwords = Passwords::new(1).unwrap();
         for (hash, password) in [(PBKDF2_SAMPLE, "password"), (SCRYPT_SAMPLE, "Sommer-2026!")] {
             let imported = ShortText::truncated(hash);
@@ -190,7 +190,7 @@ mod tests {
     }
 
     #[test]
-    fn hashes_of_argon2_are_taken_whole_and_within_their_bounds() {
+    fn argon2_hashes_must_be_complete_and_within_limits() {
         let ours = hash_password("x").unwrap();
         assert!(is_supported_hash(ours.as_str()), "{ours}");
         let (salt, hash) = ("c29tZXNhbHQ", "G5ajKOcCU1IOvz1fFVhu/2ODw1bJxhvkAAAAAAAAAAA");
@@ -211,7 +211,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_damaged_hash_is_an_error_and_no_refusal() {
+    async fn damaged_hash_is_an_internal_error() {
         let passwords = Passwords::new(1).unwrap();
         assert!(
             passwords

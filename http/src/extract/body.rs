@@ -259,14 +259,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn depth_is_that_of_brackets_outside_of_strings() {
+    fn depth_ignores_brackets_in_strings() {
         assert_eq!(parsed_bytes(br#"{"a": "[[[[[[", "b\"[[[[": []}"#, 2), Some(OBJECT_BYTES + 5 * VALUE_BYTES));
         assert_eq!(parsed_bytes("[".repeat(65).as_bytes(), 64), None);
         assert!(parsed_bytes("[]".repeat(1000).as_bytes(), 1).is_some());
     }
 
     #[test]
-    fn a_body_has_no_effect_if_it_names_nothing() {
+    fn body_without_values_has_no_effect() {
         let blanks = ["", " \r\n", "{}", " {\n}\r\n", "null", "null\n", "\"\""];
         for nothing in blanks.into_iter().chain([r#"{"wait_for_complete":true,"pretty":false}"#]) {
             assert!(is_without_effect(nothing.as_bytes()), "{nothing}");
@@ -306,7 +306,7 @@ mod tests {
     }
 
     #[test]
-    fn a_body_with_parameters_of_its_type_is_taken() {
+    fn content_type_may_have_parameters() {
         let mut headers = HeaderMap::new();
         headers.insert(header::CONTENT_TYPE, "Application/JSON; charset=utf-8".parse().unwrap());
         assert!(check_type(&headers, "application/json").is_ok());

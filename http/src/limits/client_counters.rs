@@ -71,7 +71,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn clients_are_forgotten_before_there_are_too_many_the_oldest_first() {
+    fn oldest_clients_are_evicted_at_capacity() {
         let (mut counts, start) = (ClientCounters::new(Duration::from_secs(60)), Instant::now());
         let last = MAX_CLIENTS as u64 + 100;
         for client in 0..=last {

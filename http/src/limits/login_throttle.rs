@@ -149,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn one_more_than_the_limit_is_blocked_for_the_whole_span() {
+    fn exceeding_the_limit_blocks_for_the_block_time() {
         let (throttle, start) = throttle(50, 0);
         let login = login("192.0.2.1", "anna");
         assert!((0..50).all(|_| throttle.attempt(&login, start).is_ok()));
@@ -159,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn wrong_passwords_of_one_user_block_neither_others_at_its_address_nor_the_user_elsewhere() {
+    fn block_applies_to_one_user_at_one_address() {
         let (throttle, now) = throttle(1, 200);
         assert!(throttle.attempt(&login("192.0.2.1", "anna"), now).is_ok());
         assert!((0..1000).all(|_| throttle.attempt(&login("192.0.2.1", "anna"), now).is_err()));
@@ -168,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn an_address_that_tries_many_user_names_is_blocked_but_for_users_that_logged_in_from_it() {
+    fn password_spraying_blocks_an_address_for_new_users() {
         let (throttle, start) = throttle(2, 10);
         let (anna, ben) = (login("192.0.2.1", "anna"), login("192.0.2.1", "ben"));
         throttle.attempt(&anna, start).unwrap();
@@ -183,7 +183,7 @@ mod tests {
     }
 
     #[test]
-    fn texts_that_are_no_user_names_share_one_limit() {
+    fn invalid_user_names_share_one_limit() {
         let (throttle, now) = throttle(1, 0);
         let long = "x".repeat(10_000);
         assert!(throttle.attempt(&login("192.0.2.1", &long), now).is_ok());
@@ -191,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn a_limit_for_addresses_is_never_lower_than_that_for_users_and_zero_blocks_nothing() {
+    fn address_limit_is_at_least_the_user_limit() {
         for (per_user, per_address, taken) in [(20, 10, 20), (20, 0, 100), (0, 10, 100)] {
             let (throttle, now) = throttle(per_user, per_address);
             let tried = |name: u32| throttle.attempt(&login("192.0.2.1", &format!("user-{name}")), now).is_ok();
@@ -216,7 +216,7 @@ mod tests {
     }
 
     #[test]
-    fn a_successful_login_gives_its_attempt_back() {
+    fn successful_login_does_not_count_as_an_attempt() {
         let (throttle, now) = throttle(2, 2);
         let login = login("192.0.2.1", "anna");
         assert!(throttle.attempt(&login, now).is_ok());

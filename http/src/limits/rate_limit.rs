@@ -97,7 +97,7 @@ mod tests {
     }
 
     #[test]
-    fn logins_of_one_user_do_not_use_up_the_window_of_others_at_its_address() {
+    fn login_rate_is_limited_per_user_and_address() {
         let (limit, now) = (RateLimit::new(9), Instant::now());
         let address = [192, 0, 2, 1].into();
         let login = |name: &str| Login::new(address, name.parse().ok());

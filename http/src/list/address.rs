@@ -64,7 +64,7 @@ mod tests {
     }
 
     #[test]
-    fn the_start_of_an_address_may_have_either_form() {
+    fn address_prefix_matches_in_both_notations() {
         assert!(begins_with(FULL, "2001:db8:") && begins_with("2001:db8::5", "2001:0db8:0000"));
         assert!(!begins_with(FULL, "2001:db9:") && !begins_with(FULL, ":5") && !begins_with("10.0.0.5", "10"));
     }

@@ -196,7 +196,7 @@ mod tests {
     }
 
     #[test]
-    fn a_page_is_cut_by_ids_unless_the_objects_are_asked() {
+    fn pages_are_cut_by_id_unless_objects_are_needed() {
         let cut = |raw: &str| {
             let list = ObjectList::take(&mut Query::parse(Some(raw)).unwrap(), &["id", "name"]).unwrap();
             list.cut(vec![9, 10, 100])
@@ -222,7 +222,7 @@ mod tests {
     }
 
     #[test]
-    fn search_and_conditions_reach_into_lists_and_fields_of_fields() {
+    fn search_and_conditions_cover_nested_values() {
         assert_eq!(ids("search=DENY"), [10]);
         assert_eq!(ids("search=-agent"), [0_u64; 0]);
         assert_eq!(ids("q=policy.effect=allow;id<100"), [9]);
@@ -232,7 +232,7 @@ mod tests {
     }
 
     #[test]
-    fn fields_that_an_object_lacks_are_left_out_unless_it_lacks_all() {
+    fn select_omits_missing_fields_unless_all_are_missing() {
         assert_eq!(try_list("select=name,nope&limit=1").unwrap()[1], json!([{"id": 9, "name": "b"}]));
         let nested = json!([2, [{"policy": {"effect": "allow"}}, {"policy": {"effect": "deny"}}]]);
         assert_eq!(try_list("select=policy.effect&distinct=true").unwrap(), nested);

@@ -73,7 +73,7 @@ mod tests {
     }
 
     #[test]
-    fn without_parameters_the_first_500_are_answered() {
+    fn default_page_has_the_first_500_items() {
         assert_eq!(page("", Overflow::Refused).unwrap(), Page { offset: 0, limit: 500 });
     }
 
@@ -86,7 +86,7 @@ mod tests {
     }
 
     #[test]
-    fn an_offset_beyond_64_bits_is_refused_or_empty_as_the_list_says() {
+    fn offset_overflow_is_refused_or_gives_an_empty_page() {
         let raw = "offset=99999999999999999999";
         assert!(page(raw, Overflow::Refused).is_err());
         assert_eq!(page(raw, Overflow::Empty).unwrap().of(0..9).count(), 0);

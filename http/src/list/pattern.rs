@@ -164,7 +164,7 @@ mod tests {
     }
 
     #[test]
-    fn wildcards_work_as_clients_know_them() {
+    fn wildcards_match_as_in_sql_like() {
         assert!(finds("w_b", "my-WXb"));
         assert!(finds("a%z", "xx a 123 z"));
         assert!(!finds("w_b", "wb"));
@@ -200,7 +200,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn patterns_agree_with_a_search_that_tries_every_way(needle in "[abAé%_]{0,6}", hay in "[abBé]{0,10}") {
+        fn patterns_agree_with_a_backtracking_matcher(needle in "[abAé%_]{0,6}", hay in "[abBé]{0,10}") {
             let anywhere: Vec<char> = std::iter::once('%').chain(needle.chars()).collect();
             let expected = is_like_naively(&hay.chars().collect::<Vec<_>>(), &anywhere);
             prop_assert_eq!(finds(&needle, &hay), expected);

@@ -67,13 +67,13 @@ mod tests {
     }
 
     #[test]
-    fn case_does_not_count() {
+    fn search_ignores_case() {
         assert!(search("WEB").is_in("my-web-1"));
         assert!(!search("web").is_in("we-b"));
     }
 
     #[test]
-    fn a_leading_minus_keeps_the_others() {
+    fn leading_minus_negates_the_search() {
         let without = search("-web");
         assert!(without.keeps(without.is_in("db")) && !without.keeps(without.is_in("web")));
         let nothing = search("-");

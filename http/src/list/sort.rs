@@ -94,7 +94,7 @@ mod tests {
     }
 
     #[test]
-    fn a_plus_that_became_a_blank_is_a_plus() {
+    fn leading_space_sorts_ascending() {
         assert_eq!(sort("sort=+name").unwrap(), Some(Sort { fields: vec![1], descending: false }));
         assert_eq!(sort("sort=+name,+id").unwrap(), Some(Sort { fields: vec![1, 0], descending: false }));
     }

@@ -171,14 +171,14 @@ mod tests {
     }
 
     #[test]
-    fn texts_are_sorted_without_regard_to_case_and_pages_keep_the_total() {
+    fn sort_ignores_case_and_pages_keep_the_total() {
         let expected = serde_json::json!([3, [{"name": "A", "count": 2}, {"name": "b", "count": 2}]]);
         assert_eq!(listed("sort=name&limit=2"), expected);
         assert_eq!(listed("sort=-count,name&limit=1"), serde_json::json!([3, [{"name": "b", "count": 2}]]));
     }
 
     #[test]
-    fn the_first_field_is_added_unless_distinct_is_asked_for() {
+    fn first_field_is_added_unless_distinct_is_set() {
         assert_eq!(listed("select=count&limit=1"), serde_json::json!([3, [{"name": "b", "count": 2}]]));
         assert_eq!(listed("select=count&distinct=true"), serde_json::json!([2, [{"count": 2}, {"count": 1}]]));
     }
@@ -191,13 +191,13 @@ mod tests {
     }
 
     #[test]
-    fn search_looks_at_all_fields() {
+    fn search_covers_all_fields() {
         assert_eq!(listed("search=1&select=name"), serde_json::json!([1, [{"name": "c"}]]));
         assert_eq!(listed("search=-a&select=name"), serde_json::json!([2, [{"name": "b"}, {"name": "c"}]]));
     }
 
     #[test]
-    fn conditions_hold_of_all_that_is_listed() {
+    fn conditions_filter_the_listed_items() {
         assert_eq!(listed("q=count=2;name!=A&select=name"), serde_json::json!([1, [{"name": "b"}]]));
         assert_eq!(listed("q=sum!=x"), serde_json::json!([0, []]));
     }

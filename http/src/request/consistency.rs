@@ -89,7 +89,7 @@ mod tests {
     }
 
     #[test]
-    fn other_words_are_refused() {
+    fn unknown_consistency_values_are_refused() {
         for header in [(CONSISTENCY, "Stale"), (REVISION, "-1"), (REVISION, ""), (REVISION, "99999999999999999999")] {
             assert_eq!(asked(&[header], &Method::GET), None);
         }

@@ -189,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn formats_follow_the_contract() {
+    fn formats_match_as_documented() {
         check(AGENT_ID, &["000", "001", "1234", "99999999999"], &["1", "01", "all", "00a", "-01", "0 1"]);
         check(AGENT_ID_OR_ALL, &["all", "001"], &["ALL", "1"]);
         check(NAMES, &["web-1.x_%"], &["a b", "é", "a/b"]);
@@ -207,7 +207,7 @@ mod tests {
     }
 
     #[test]
-    fn spans_are_seconds_and_saturate() {
+    fn durations_are_seconds_and_saturate() {
         assert_eq!(timeframe("7d"), Some(604_800));
         assert_eq!(timeframe("10"), Some(10));
         assert_eq!(timeframe("99999999999999999999d"), Some(u64::MAX));

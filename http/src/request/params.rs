@@ -410,7 +410,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn listed_agents_are_in_order_and_each_once() {
+    fn agent_lists_are_sorted_and_deduplicated() {
         let mut query = Query::parse(Some("l=1000,002,0002&l=99999999999")).unwrap();
         let list = AgentList::take(&mut query, "l").unwrap().unwrap();
         assert_eq!(list.ids, [AgentId::new(2), AgentId::new(1000)]);
@@ -426,7 +426,7 @@ mod tests {
     }
 
     #[test]
-    fn pretty_and_wait_for_complete_are_taken_where_the_contract_says() {
+    fn common_parameters_are_accepted_where_documented() {
         assert!(parse::<NoParams>(Some("pretty=true&wait_for_complete=false")).is_ok());
         for raw in ["pretty=1", "pretty=", "nope=1", "agents_list=001"] {
             assert!(parse::<NoParams>(Some(raw)).is_err(), "{raw}");

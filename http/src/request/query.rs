@@ -268,7 +268,7 @@ mod tests {
     }
 
     #[test]
-    fn what_nobody_takes_is_refused() {
+    fn unknown_parameters_are_refused() {
         let mut query = query("pretty=true&nope=1");
         assert!(query.flag("pretty").unwrap());
         assert!(query.finish().is_err());
@@ -314,7 +314,7 @@ mod tests {
     }
 
     #[test]
-    fn blanks_around_the_items_of_a_list_do_not_count() {
+    fn spaces_around_list_items_are_ignored() {
         let items = query("l=001,+002+,%20003").list("l", format::AGENT_ID).unwrap();
         assert_eq!(items, Some(vec!["001".into(), "002".into(), "003".into()]));
     }
@@ -331,7 +331,7 @@ mod tests {
     }
 
     #[test]
-    fn words_are_taken_in_either_case() {
+    fn keywords_are_case_insensitive() {
         assert_eq!(query("s=ACTIVE,b").words("s", &[("active", 1), ("b", 2)]).unwrap(), Some(vec![1, 2]));
         assert!(query("s=c").words("s", &[("active", 1)]).is_err());
     }
@@ -345,7 +345,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_taken_tells_what_is_required() {
+    fn parsing_records_which_parameters_are_required() {
         let taken = Query::taken_by(|query| {
             query.flag("raw")?;
             required("ids", query.list("ids", format::AGENT_ID)?)?;

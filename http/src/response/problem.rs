@@ -353,7 +353,7 @@ mod tests {
     }
 
     #[test]
-    fn problems_of_our_own_paths_follow_rfc_9457() {
+    fn problems_of_native_paths_follow_rfc_9457() {
         let body = json(&Problem::nothing_there("no such command"), true);
         assert_eq!(body["type"], "/problems/not-found");
         assert_eq!(body["status"], 404);

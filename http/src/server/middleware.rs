@@ -184,7 +184,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_continue_can_be_expected_and_only_for_bodies_that_are_taken() {
+    fn expect_allows_only_continue_within_the_body_limit() {
         let headers = |expect: &str, length: &str| {
             let pairs = [(header::EXPECT, expect.parse().unwrap()), (header::CONTENT_LENGTH, length.parse().unwrap())];
             HeaderMap::from_iter(pairs)
@@ -196,7 +196,7 @@ mod tests {
     }
 
     #[test]
-    fn pretty_is_read_even_where_the_operation_refuses_the_rest() {
+    fn pretty_applies_even_to_an_invalid_query() {
         assert!(wants_pretty(Some("nope=1&pretty=true")));
         for query in [None, Some("pretty=false"), Some("pretty=1"), Some("x=pretty")] {
             assert!(!wants_pretty(query), "{query:?}");

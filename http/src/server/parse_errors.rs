@@ -246,7 +246,7 @@ mod tests {
     const BARE: &str = "HTTP/1.1 431 Request Header Fields Too Large\r\nconnection: close\r\ncontent-length: 0\r\n\r\n";
 
     #[tokio::test]
-    async fn only_what_hyper_says_by_itself_is_replaced() {
+    async fn only_error_responses_of_hyper_are_replaced() {
         let requests = Requests::default();
         let under_way = requests.under_way.clone();
         let mut connection = Outgoing::new(Vec::new(), requests);

@@ -109,7 +109,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_life_of_a_token_is_what_it_tells() {
+    fn token_lifetime_is_read_from_its_claims() {
         let token = |claims: &str| format!("head.{}.signature", URL_SAFE_NO_PAD.encode(claims));
         assert_eq!(life(&token(r#"{"iss":"wazuh","nbf":1000,"exp":1900}"#)), Some(Duration::from_secs(900)));
         for claims in [r#"{"exp":1900}"#, r#"{"nbf":2,"exp":1}"#, "x"] {

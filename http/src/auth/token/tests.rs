@@ -103,7 +103,7 @@ fn a_token_of_an_earlier_version_is_valid() {
 }
 
 #[test]
-fn a_token_ends_with_its_last_second_even_when_it_is_remembered() {
+fn cached_token_expires_after_its_last_second() {
     let (tokens, state) = tokens();
     let token = state.issue(&tokens, 1000);
     assert!(tokens.verify(&state.0, &token, 1899).is_ok());
@@ -124,7 +124,7 @@ fn tokens_of_another_key_or_without_signature_are_refused() {
 }
 
 #[test]
-fn a_token_of_a_former_signing_key_is_refused_whatever_it_says() {
+fn token_of_a_replaced_signing_key_is_refused() {
     let (tokens, mut state) = tokens();
     // An owner of the key can issue a token with any start time.
     let (before, later) = (state.issue(&tokens, 1000), state.issue(&tokens, 1_000_000));
@@ -152,7 +152,7 @@ fn a_token_of_a_former_signing_key_is_refused_whatever_it_says() {
 }
 
 #[test]
-fn a_token_of_the_second_of_a_revocation_is_dead_and_one_of_the_next_is_not() {
+fn revocation_covers_tokens_of_the_same_second() {
     let (tokens, mut state) = tokens();
     state.revoke(1000);
     for (nbf, good) in [(999, false), (1000, false), (1001, true)] {
@@ -164,7 +164,7 @@ fn a_token_of_the_second_of_a_revocation_is_dead_and_one_of_the_next_is_not() {
 }
 
 #[test]
-fn a_token_without_its_user_or_with_other_roles_or_of_another_lifetime_or_mode_is_refused() {
+fn token_is_refused_after_user_or_settings_change() {
     let (tokens, mut state) = tokens();
     let token = state.issue(&tokens, 1000);
     let claims = Claims::clone(&tokens.verify(&state.0, &token, 1000).unwrap());
@@ -197,7 +197,7 @@ fn a_token_carries_the_roles_of_its_user_in_order() {
 }
 
 #[test]
-fn remembered_tokens_are_bounded() {
+fn token_cache_is_bounded() {
     let (tokens, state) = tokens();
     let keys = tokens.keys(&state.0).unwrap();
     let claims = tokens.verify(&state.0, &state.issue(&tokens, 1000), 1000).unwrap();

@@ -103,7 +103,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn moments_are_read_in_the_forms_of_the_contract() {
+    fn timestamps_parse_in_the_documented_formats() {
         let noon = 1_709_985_600;
         for (text, expected) in [
             ("2024-03-09", noon - 12 * 3600),
@@ -132,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn anything_else_is_no_time() {
+    fn invalid_times_are_refused() {
         for text in [
             "",
             "zz",

@@ -35,7 +35,7 @@ async fn listed(server: &Server) -> Vec<Value> {
 }
 
 #[tokio::test]
-async fn a_token_is_told_once_and_listed_without_its_secret() {
+async fn token_secret_is_returned_only_at_creation() {
     let server = start().await;
     let body = json!({"address": "wazuh.example.com", "valid_for": "7d", "max_uses": 5});
     let created = server.send_json(&format!("POST {TOKENS}"), body).await.json()["data"].clone();

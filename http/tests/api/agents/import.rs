@@ -17,7 +17,7 @@ async fn import(server: &Server, body: Value) -> Value {
 }
 
 #[tokio::test]
-async fn imported_agents_are_listed_as_the_other_manager_had_them() {
+async fn imported_agents_keep_their_fields() {
     let server = Server::start().await;
     let told = json!({
         "id": "007", "name": "web-07", "address": "10.1.2.3/8", "key": "k7", "groups": ["web", "db"],
@@ -52,7 +52,7 @@ async fn imported_agents_are_listed_as_the_other_manager_had_them() {
 }
 
 #[tokio::test]
-async fn a_dry_run_tells_what_a_run_would_do_and_changes_nothing() {
+async fn import_dry_run_reports_and_changes_nothing() {
     let server = Server::start().await;
     server.never_connected("here").await;
     let body = |more: Value| {
@@ -73,7 +73,7 @@ async fn a_dry_run_tells_what_a_run_would_do_and_changes_nothing() {
 }
 
 #[tokio::test]
-async fn a_batch_that_breaks_a_rule_is_refused_whole_and_shows_no_key() {
+async fn invalid_batch_is_refused_without_leaking_keys() {
     let server = Server::start().await;
     for (body, words) in [
         (json!({"agents": []}), "through"),
@@ -96,7 +96,7 @@ async fn a_batch_that_breaks_a_rule_is_refused_whole_and_shows_no_key() {
 }
 
 #[tokio::test]
-async fn an_import_in_parts_is_there_once_it_is_committed_whole_and_a_repetition_is_told_the_same() {
+async fn staged_import_commits_atomically_and_idempotently() {
     let server = Server::start().await;
     let part = async |import: &str, number: u32, agents: Value| {
         let batch = json!({"through": "009", "groups": ["web"], "agents": agents});
@@ -143,7 +143,7 @@ async fn an_import_in_parts_is_there_once_it_is_committed_whole_and_a_repetition
 }
 
 #[tokio::test]
-async fn the_key_file_names_all_agents_and_holds_the_place_of_the_last_id() {
+async fn key_export_has_all_agents_and_reserves_the_last_id() {
     let server = Server::start().await;
     assert_eq!(server.send("GET /v1/export/client-keys").await.text, "");
     let agents = json!([agent("002", "web-02"), agent("1234", "web-1234"), agent("1235", "gone")]);

@@ -46,7 +46,7 @@ async fn the_manager_is_listed_first_and_the_others_after_it() {
 }
 
 #[tokio::test]
-async fn an_agent_is_pending_until_it_has_told_its_system_and_commanded_before() {
+async fn agent_is_pending_until_it_sends_agent_info() {
     let server = Server::start().await;
     let agent = server.never_connected("new").await;
     let epoch = server.open(agent, 1, true).await;
@@ -68,7 +68,7 @@ async fn an_agent_is_pending_until_it_has_told_its_system_and_commanded_before()
 }
 
 #[tokio::test]
-async fn each_status_has_the_fields_of_the_reference() {
+async fn each_status_has_the_fields_of_wazuh() {
     let server = Server::start().await;
     server.active("active1", 1, "Wazuh v4.14.7").await;
     let never = server.never_connected("never1").await;
@@ -106,7 +106,7 @@ async fn listed_ids_that_do_not_exist_are_reported() {
 }
 
 #[tokio::test]
-async fn wrong_parameters_are_refused_as_the_reference_does() {
+async fn invalid_parameters_are_refused_as_in_wazuh() {
     let server = Server::start().await;
     assert_like("unknown_parameter", &server.send("GET /agents?nope=1").await, &[]);
     assert_like("schema_violation", &server.send("GET /agents?limit=0").await, &[]);
@@ -157,7 +157,7 @@ async fn wrong_parameters_are_refused_as_the_reference_does() {
 }
 
 #[tokio::test]
-async fn only_selected_fields_are_answered() {
+async fn only_selected_fields_are_returned() {
     let server = Server::start().await;
     server.active("agent1", 1, "Wazuh v4.14.7").await;
     let answer = server.send("GET /agents?select=os.name,version&limit=1&offset=1").await;
@@ -171,7 +171,7 @@ async fn only_selected_fields_are_answered() {
 }
 
 #[tokio::test]
-async fn filters_search_and_sort_work_together_and_pages_do_not_overlap() {
+async fn filters_search_sort_and_paging_combine() {
     let server = Server::start().await;
     for (name, version) in
         [("web-1", "Wazuh v4.9.0"), ("web-2", "Wazuh v4.14.7"), ("db-1", "Wazuh v4.10.1"), ("DB-2", "Wazuh v3.13.2")]
@@ -259,7 +259,7 @@ async fn contains_is_literal_and_reads_only_its_columns() {
 }
 
 #[tokio::test]
-async fn a_search_tells_agents_apart_that_share_most_texts() {
+async fn search_distinguishes_similar_agents() {
     let server = Server::start().await;
     for (name, version) in
         [("a1", "Wazuh v4.9.0"), ("a2", "Wazuh v4.14.7"), ("a3", "Wazuh v4.9.0"), ("a4", "Wazuh v4.14.7")]
@@ -284,7 +284,7 @@ async fn a_search_tells_agents_apart_that_share_most_texts() {
 }
 
 #[tokio::test]
-async fn the_query_language_chooses_agents() {
+async fn query_language_selects_agents() {
     let server = Server::start().await;
     server.active("web-1", 1, "Wazuh v4.9.0").await;
     server.active("DB-1", 2, "Wazuh v4.14.7").await;
@@ -340,7 +340,7 @@ async fn the_query_language_chooses_agents() {
 }
 
 #[tokio::test]
-async fn pages_in_order_of_names_are_the_same_whether_found_by_the_index_or_by_sorting() {
+async fn name_index_pages_equal_sorted_pages() {
     let server = Server::start().await;
     for name in ["web-1", "DB-2", "a1", "node010", "zz"] {
         server.active(name, 1, "Wazuh v4.14.7").await;
@@ -359,7 +359,7 @@ async fn pages_in_order_of_names_are_the_same_whether_found_by_the_index_or_by_s
 }
 
 #[tokio::test]
-async fn pages_in_order_of_versions_or_systems_are_the_same_whether_found_by_their_counts_or_by_sorting() {
+async fn version_and_os_index_pages_equal_sorted_pages() {
     let server = Server::start().await;
     let label = |text: &str| Some(ShortText::truncated(text));
     // Some values are equal, some similar, and some missing.
@@ -398,7 +398,7 @@ async fn pages_in_order_of_versions_or_systems_are_the_same_whether_found_by_the
 }
 
 #[tokio::test]
-async fn a_long_list_is_that_of_its_pages_in_one() {
+async fn long_list_equals_its_concatenated_pages() {
     let server = Server::start().await;
     server.many(2_500, "Wazuh v4.14.7").await;
     let query = "q=id!=100&sort=-name&select=name,status";
@@ -470,7 +470,7 @@ async fn force_replaces_an_agent_that_may_be_replaced() {
 }
 
 #[tokio::test]
-async fn an_agent_is_inserted_under_an_id_and_with_a_key_of_choice() {
+async fn insert_accepts_an_id_and_a_key() {
     let server = Server::start().await;
     let insert = async |body: Value| server.send_json("POST /agents/insert", body).await;
     let key = "Az09".repeat(16);
@@ -523,7 +523,7 @@ async fn an_agent_is_inserted_under_an_id_and_with_a_key_of_choice() {
 }
 
 #[tokio::test]
-async fn an_insertion_replaces_who_may_be_replaced_unless_it_says_otherwise() {
+async fn insert_replaces_eligible_agents_by_default() {
     let server = Server::start().await;
     server.never_connected("agent1").await;
     let insert = async |force: Value| {
@@ -538,7 +538,7 @@ async fn an_insertion_replaces_who_may_be_replaced_unless_it_says_otherwise() {
 }
 
 #[tokio::test]
-async fn who_says_nothing_of_force_replaces_an_old_agent_by_insertion_only() {
+async fn only_insert_replaces_an_agent_without_force() {
     let server = Server::start().await;
     let old = |id: &str| json!({"id": id, "name": id, "address": "any", "key": id, "registered_at": 1_700_000_000});
     let import = json!({"through": "002", "agents": [old("001"), old("002")]});
@@ -553,7 +553,7 @@ async fn who_says_nothing_of_force_replaces_an_old_agent_by_insertion_only() {
 }
 
 #[tokio::test]
-async fn removal_tells_each_listed_agent_that_stays() {
+async fn removal_reports_each_listed_agent_that_it_skips() {
     let server = Server::start().await;
     server.never_connected("agent1").await;
     assert_like("agents_delete_missing_parameter", &server.send("DELETE /agents?agents_list=001").await, &[]);
@@ -577,7 +577,7 @@ async fn removal_tells_each_listed_agent_that_stays() {
 }
 
 #[tokio::test]
-async fn removal_of_all_hides_what_stays() {
+async fn removal_of_all_does_not_report_skipped_agents() {
     let server = Server::start().await;
     server.active("agent1", 1, "Wazuh v4.14.7").await;
     server.never_connected("agent2").await;
@@ -592,7 +592,7 @@ async fn removal_of_all_hides_what_stays() {
 }
 
 #[tokio::test]
-async fn the_key_of_the_manager_and_of_nobody_is_not_told() {
+async fn manager_and_unknown_agents_have_no_key() {
     let server = Server::start().await;
     assert_like("agent_key_000", &server.send("GET /agents/000/key").await, &[]);
     assert_eq!(server.send("GET /agents/999/key").await.failed(), [(1701, vec!["999".to_owned()])]);

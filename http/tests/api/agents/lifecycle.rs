@@ -115,7 +115,7 @@ async fn a_policy_is_previewed_before_it_is_set_and_lists_what_it_will_remove() 
 }
 
 #[tokio::test]
-async fn the_name_of_a_group_is_not_shown_to_callers_who_may_not_read_its_agents() {
+async fn group_name_is_hidden_without_read_permission() {
     let server = Server::start().await;
     for group in ["web", "secret"] {
         server.group(group).await;
@@ -130,7 +130,7 @@ async fn the_name_of_a_group_is_not_shown_to_callers_who_may_not_read_its_agents
 }
 
 #[tokio::test]
-async fn who_may_only_read_agents_changes_no_registration() {
+async fn reader_cannot_change_registrations() {
     let server = Server::start().await;
     server.never_connected("web-01").await;
     let reader = server.user_who("reader", &[("allow", &["agent:read"], &["agent:id:*"])]).await;

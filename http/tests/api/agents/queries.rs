@@ -62,7 +62,7 @@ async fn each_value_of_an_agent_finds_the_agent() {
 }
 
 #[tokio::test]
-async fn an_ipv6_address_is_found_in_any_form() {
+async fn ipv6_address_is_found_in_any_notation() {
     let server = fleet().await;
     for (field, forms) in [
         ("registerIP", ["2001:db8::5", "2001:DB8:0:0:0:0:0:5", "[2001:db8::5]"]),

@@ -11,7 +11,7 @@ fn config_of(component: &'static str, section: &'static str) -> ComponentQuery {
 }
 
 #[tokio::test]
-async fn a_section_of_an_agents_configuration_is_asked_for_and_told_as_it_is() {
+async fn agent_configuration_is_returned_unchanged() {
     let server = Server::start().await;
     let agent = server.active("agent1", 2, "Wazuh v4.14.7").await;
     for (path, question, answer) in [
@@ -34,7 +34,7 @@ async fn a_section_of_an_agents_configuration_is_asked_for_and_told_as_it_is() {
 }
 
 #[tokio::test]
-async fn only_pairs_of_the_contract_reach_an_agent() {
+async fn only_documented_sections_are_queried() {
     let server = Server::start().await;
     let agent = server.active("agent1", 1, "Wazuh v4.14.7").await;
     for (path, status, code) in [
@@ -56,7 +56,7 @@ async fn only_pairs_of_the_contract_reach_an_agent() {
 }
 
 #[tokio::test]
-async fn who_cannot_be_asked_for_its_configuration_is_told_apart() {
+async fn configuration_query_reports_unavailable_agents() {
     let server = Server::start().await;
     let never = server.never_connected("never").await;
     let old = server.active("old", 1, "Wazuh v3.6.1").await;
@@ -84,7 +84,7 @@ async fn who_cannot_be_asked_for_its_configuration_is_told_apart() {
 }
 
 #[tokio::test]
-async fn each_reason_for_no_answer_has_an_error_of_its_own() {
+async fn each_cause_of_a_missing_reply_has_its_own_error() {
     let server = Server::start().await;
     let agent = server.active("agent1", 2, "Wazuh v4.14.7").await;
     for (why, status, code, words) in [
@@ -146,7 +146,7 @@ async fn the_state_of_a_component_is_one_item() {
 }
 
 #[tokio::test]
-async fn statistics_that_are_not_told_are_failed_items() {
+async fn missing_statistics_are_failed_items() {
     let server = Server::start().await;
     let agent = server.active("agent1", 1, "Wazuh v4.14.7").await;
     let never = server.never_connected("never").await;
@@ -189,7 +189,7 @@ async fn statistics_that_are_not_told_are_failed_items() {
 }
 
 #[tokio::test]
-async fn daemons_that_are_not_here_tell_nothing() {
+async fn absent_daemons_have_no_statistics() {
     let server = Server::start().await;
     let agent = server.active("agent1", 1, "Wazuh v4.14.7").await;
     let never = server.never_connected("never").await;

@@ -11,7 +11,7 @@ fn ids(answer: &Answer) -> Vec<String> {
 }
 
 #[tokio::test]
-async fn a_scan_of_one_revision_neither_skips_nor_repeats_what_changes_meanwhile() {
+async fn pinned_scan_is_stable_under_concurrent_changes() {
     let server = Server::start().await;
     for number in 1..=5 {
         server.never_connected(&format!("agent-{number}")).await;
@@ -33,7 +33,7 @@ async fn a_scan_of_one_revision_neither_skips_nor_repeats_what_changes_meanwhile
 }
 
 #[tokio::test]
-async fn a_revision_is_read_by_who_may_now_and_never_for_secrets_or_changes() {
+async fn pinned_view_uses_current_permissions_and_no_secrets() {
     let server = Server::start().await;
     server.never_connected("agent").await;
     let kept = page(&server, "/agents", "keep").await;

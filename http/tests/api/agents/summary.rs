@@ -99,7 +99,7 @@ async fn an_overview_has_all_counts_and_the_newest_agent() {
 }
 
 #[tokio::test]
-async fn what_a_caller_may_not_read_is_counted_nowhere() {
+async fn counts_exclude_unreadable_agents() {
     let server = fleet().await;
     let some = server.user_who("some", SOME).await;
     let summary = json!({
@@ -177,7 +177,7 @@ async fn combinations_of_fields_are_counted() {
 }
 
 #[tokio::test]
-async fn as_many_combinations_as_agents_are_made_while_they_are_sent() {
+async fn large_distinct_lists_are_streamed() {
     let server = Server::start().await;
     server.many(2_500, "Wazuh v4.14.7").await;
     let whole = server.send("GET /agents/stats/distinct?limit=100000&sort=-name").await;
@@ -199,7 +199,7 @@ async fn as_many_combinations_as_agents_are_made_while_they_are_sent() {
 }
 
 #[tokio::test]
-async fn agents_without_group_and_outdated_ones_have_lists_of_their_own() {
+async fn ungrouped_and_outdated_agents_are_listed() {
     let server = fleet().await;
     server.never_connected("alone").await;
     let ids = async |path: &str| -> Vec<String> {
@@ -221,7 +221,7 @@ async fn agents_without_group_and_outdated_ones_have_lists_of_their_own() {
 }
 
 #[tokio::test]
-async fn whether_an_agent_holds_its_files_is_told_by_a_deprecated_operation() {
+async fn deprecated_operation_reports_group_sync() {
     let server = fleet().await;
     let synced = server.send("GET /agents/001/group/is_sync").await;
     assert_eq!(synced.items(), [json!({"id": "001", "synced": true})]);
@@ -246,7 +246,7 @@ async fn whether_an_agent_holds_its_files_is_told_by_a_deprecated_operation() {
 }
 
 #[tokio::test]
-async fn who_may_uninstall_agents_is_told_so_in_the_words_that_agents_compare() {
+async fn uninstall_check_has_the_text_that_agents_expect() {
     let server = Server::start().await;
     let may = server.send("GET /agents/uninstall").await;
     assert_eq!(may.json(), json!({"message": "User has permission to uninstall agents", "error": 0}));

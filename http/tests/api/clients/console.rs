@@ -20,7 +20,7 @@ fn header<'a>(response: &'a Response, name: &str) -> &'a str {
 }
 
 #[tokio::test]
-async fn browsers_get_the_console_and_clients_of_the_wazuh_api_get_what_they_always_got() {
+async fn root_serves_the_console_only_to_browsers() {
     let server = Server::start().await;
     let page = fetch(&server, Method::GET, "/", &[("accept", BROWSER)]).await;
     assert_eq!((page.status(), header(&page, "content-type")), (StatusCode::OK, "text/html; charset=utf-8"));
@@ -55,7 +55,7 @@ async fn browsers_get_the_console_and_clients_of_the_wazuh_api_get_what_they_alw
 }
 
 #[tokio::test]
-async fn a_page_of_another_node_can_use_the_api_and_a_page_of_another_site_cannot() {
+async fn cross_origin_requests_are_allowed_only_from_nodes() {
     let nodes = ["https://node-2.example:55000".parse().unwrap(), "https://node-3.example".parse().unwrap()];
     let server = Server::start_with(ApiConfig { console_nodes: nodes.to_vec(), ..config() }).await;
     let ask = async |origin: &str, method: Method, more: &[(&str, &str)]| {

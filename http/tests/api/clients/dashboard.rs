@@ -23,7 +23,7 @@ fn with_password() -> ApiConfig {
 }
 
 #[tokio::test]
-async fn the_page_for_new_agents_finds_ports_protocols_and_the_password_of_each_node() {
+async fn deploy_page_finds_ports_protocols_and_password() {
     let server = Server::start_with(with_password()).await;
     let settings = ManagerSettings { udp: false, ..ManagerSettings::default() };
     let api = server.start_other(ApiConfig { manager: settings, ..config() }).await;
@@ -54,7 +54,7 @@ async fn the_page_for_new_agents_finds_ports_protocols_and_the_password_of_each_
 }
 
 #[tokio::test]
-async fn a_node_tells_its_settings_as_a_manager_does_and_the_api_does_not_change_them() {
+async fn manager_settings_are_read_only() {
     let server = Server::start_with(with_password()).await;
     let whole = item(&server, &server.token, "/manager/configuration").await;
     assert_eq!((&whole["cluster"]["node_name"], &whole["cluster"]["key"]), (&json!("node01"), &json!("*****")));
@@ -92,7 +92,7 @@ async fn a_node_tells_its_settings_as_a_manager_does_and_the_api_does_not_change
 }
 
 #[tokio::test]
-async fn statistics_are_those_of_muster_and_the_analysis_has_none() {
+async fn statistics_cover_muster_but_not_analysis() {
     let server = Server::start().await;
     let daemons = server.send("GET /manager/daemons/stats?daemons_list=wazuh-remoted").await;
     let received = &daemons.items()[0];
@@ -120,7 +120,7 @@ const ANALYSIS: [&str; 9] = [
 ];
 
 #[tokio::test]
-async fn an_analysis_that_does_not_exist_has_no_results_and_the_message_says_why() {
+async fn missing_analysis_daemon_gives_empty_results() {
     let server = Server::start().await;
     server.silent("agent1", 2).await;
     for path in ANALYSIS {
@@ -155,7 +155,7 @@ async fn an_analysis_that_does_not_exist_has_no_results_and_the_message_says_why
 }
 
 #[tokio::test]
-async fn results_that_a_manager_has_are_not_told_as_none() {
+async fn results_of_an_upstream_manager_are_not_hidden() {
     let manager = ManagerSettings { has_analysis: true, ..ManagerSettings::default() };
     let server = Server::start_with(ApiConfig { manager, ..config() }).await;
     server.silent("agent1", 1).await;

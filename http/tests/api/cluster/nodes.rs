@@ -26,7 +26,7 @@ async fn lead(server: &Server, node: u64) {
 }
 
 #[tokio::test]
-async fn the_api_tells_what_it_is() {
+async fn root_returns_the_api_info() {
     let server = Server::start().await;
     let root = server.send("GET /").await;
     assert_like("root", &root, &[]);
@@ -69,7 +69,7 @@ async fn the_leader_is_the_master_and_the_others_are_workers() {
 }
 
 #[tokio::test]
-async fn the_health_check_tells_workers_status_and_active_agents() {
+async fn health_check_reports_workers_and_active_agents() {
     let server = Server::start().await;
     server.silent("agent1", 2).await;
     let health = server.send("GET /cluster/healthcheck").await;
@@ -86,7 +86,7 @@ async fn the_health_check_tells_workers_status_and_active_agents() {
 }
 
 #[tokio::test]
-async fn the_health_check_tells_since_when_a_worker_is_lost() {
+async fn health_check_reports_when_a_worker_was_lost() {
     let server = Server::start().await;
     lead(&server, 1).await;
     let last_keepalive = async || {
@@ -106,7 +106,7 @@ async fn the_health_check_tells_since_when_a_worker_is_lost() {
 }
 
 #[tokio::test]
-async fn a_node_tells_what_it_is_and_which_parts_of_it_run() {
+async fn node_reports_its_info_and_daemon_status() {
     let server = Server::start().await;
     for path in ["/cluster/node01/status", "/manager/status"] {
         let status = server.send(&format!("GET {path}")).await;
@@ -136,7 +136,7 @@ async fn a_node_tells_what_it_is_and_which_parts_of_it_run() {
 }
 
 #[tokio::test]
-async fn a_node_without_a_lease_runs_nothing_and_is_not_vouched_for() {
+async fn node_without_a_lease_reports_stopped_daemons() {
     let server = Server::start().await;
     let synced = server.send("GET /cluster/ruleset/synchronization").await;
     assert_like("cluster_ruleset_synchronization", &synced, &[]);
@@ -162,7 +162,7 @@ async fn a_node_without_a_lease_runs_nothing_and_is_not_vouched_for() {
 }
 
 #[tokio::test]
-async fn a_node_tells_its_own_settings_and_no_secret() {
+async fn node_returns_its_settings_without_secrets() {
     let server = Server::start().await;
     let local = &server.send("GET /cluster/local/config").await.items()[0];
     let kind = if server.leads() { "master" } else { "worker" };
@@ -183,7 +183,7 @@ async fn a_node_tells_its_own_settings_and_no_secret() {
 }
 
 #[tokio::test]
-async fn a_node_tells_its_log_the_newest_line_first() {
+async fn node_returns_its_log_newest_first() {
     let log = ProcessLog::default();
     let write = |at_ms, level, tag: &str, text: &str| {
         log.write(LogLine { at_ms, level, tag: tag.to_owned(), text: text.to_owned() });
@@ -229,7 +229,7 @@ async fn a_node_tells_its_log_the_newest_line_first() {
 }
 
 #[tokio::test]
-async fn a_restart_is_accepted_for_nodes_that_are_there_and_told_before_it_is_done() {
+async fn restart_of_known_nodes_is_accepted_asynchronously() {
     let start_anew = CancellationToken::new();
     let server = Server::alone(ApiConfig { start_anew: Arc::new(start_anew.clone()), ..config() }).await;
     let unknown = server.send("PUT /cluster/restart?nodes_list=nope").await;
@@ -256,7 +256,7 @@ async fn a_restart_is_accepted_for_nodes_that_are_there_and_told_before_it_is_do
 }
 
 #[tokio::test]
-async fn a_node_that_does_not_lead_restarts_nobody_whatever_it_was_told_before() {
+async fn follower_does_not_run_a_rolling_restart() {
     let start_anew = CancellationToken::new();
     let server = Server::start_with(ApiConfig { start_anew: Arc::new(start_anew.clone()), ..config() }).await;
     lead(&server, 2).await;
@@ -273,7 +273,7 @@ async fn a_node_that_does_not_lead_restarts_nobody_whatever_it_was_told_before()
 }
 
 #[tokio::test]
-async fn members_tell_which_nodes_have_too_many_agents_and_how_many_agents_have_no_node() {
+async fn members_report_overload_and_agents_without_a_node() {
     let server = Server::start().await;
     for number in 1..=5 {
         server.silent(&format!("agent{number}"), 2).await;

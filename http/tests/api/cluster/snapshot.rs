@@ -5,7 +5,7 @@ use muster_raft::SavedState;
 use crate::support::server::{Server, eventually};
 
 #[tokio::test]
-async fn a_saved_state_does_not_make_its_reader_an_administrator() {
+async fn snapshot_does_not_allow_privilege_escalation() {
     let server = Server::start().await;
     let key = server.view().await.control.signing_key().unwrap().pkcs8.clone();
     let keeper = server.user_who("keeper", &[("allow", &["cluster:snapshot"], &["*:*:*"])]).await;
@@ -21,7 +21,7 @@ async fn a_saved_state_does_not_make_its_reader_an_administrator() {
 }
 
 #[tokio::test]
-async fn a_state_is_saved_whole_by_who_may_and_by_nobody_else() {
+async fn snapshot_download_is_complete_and_needs_permission() {
     let server = Server::start().await;
     server.never_connected("agent1").await;
     let may_all_but_that: &[_] = &[("allow", &["agent:export", "security:read", "cluster:read"][..], &["*:*:*"][..])];

@@ -8,7 +8,7 @@ use serde_json::json;
 use crate::support::server::{Answer, Server, config, eventually};
 
 #[tokio::test]
-async fn the_cluster_tells_members_leader_and_indexes() {
+async fn cluster_reports_members_leader_and_indexes() {
     let server = Server::start().await;
     let mut answer = server.send("GET /v1/cluster").await;
     assert_eq!(answer.status, 200, "{answer:?}");
@@ -91,7 +91,7 @@ async fn probes_need_no_token_and_count_for_no_limit() {
 }
 
 #[tokio::test]
-async fn without_a_quorum_reads_and_writes_say_so_in_time() {
+async fn reads_and_writes_fail_in_time_without_a_quorum() {
     let config = ApiConfig { request_timeout: Duration::from_secs(1), ..config() };
     let server = Server::unfounded(config, 3).await;
     for (line, kind) in [
@@ -115,7 +115,7 @@ async fn without_a_quorum_reads_and_writes_say_so_in_time() {
 }
 
 #[tokio::test]
-async fn a_transfer_of_leadership_that_a_repetition_would_repeat_refuses_an_idempotency_key() {
+async fn untargeted_transfer_refuses_an_idempotency_key() {
     let server = Server::start().await;
     let request = server.request("PUT", "/v1/cluster/leader").header("idempotency-key", "once");
     let answer = Answer::of(request).await;

@@ -29,7 +29,7 @@ fn assert_problem(answer: &Answer, status: u16, kind: &str) {
 }
 
 #[tokio::test]
-async fn a_manager_is_asked_as_muster_was_and_its_answer_comes_back_as_it_is() {
+async fn request_and_response_are_forwarded_unchanged() {
     let manager = Manager::start().await;
     let server = before(manager.config()).await;
     let list = server.send("GET /rules?limit=3&q=id%3E5;level=3&pretty=true").await;
@@ -56,7 +56,7 @@ async fn a_manager_is_asked_as_muster_was_and_its_answer_comes_back_as_it_is() {
 }
 
 #[tokio::test]
-async fn a_long_answer_is_passed_on_part_by_part_and_made_no_faster_than_it_is_read() {
+async fn long_response_is_streamed_with_backpressure() {
     let manager = Manager::start().await;
     let server = before(manager.config()).await;
     manager.desk.parts.add_permits(1);
@@ -87,7 +87,7 @@ async fn a_long_answer_is_passed_on_part_by_part_and_made_no_faster_than_it_is_r
 }
 
 #[tokio::test]
-async fn a_token_is_renewed_before_it_ends_and_once_when_it_is_not_taken() {
+async fn upstream_token_is_renewed_on_expiry_or_rejection() {
     let manager = Manager::start().await;
     let server = before(manager.config()).await;
     let desk = &manager.desk;
@@ -112,7 +112,7 @@ async fn a_token_is_renewed_before_it_ends_and_once_when_it_is_not_taken() {
 }
 
 #[tokio::test]
-async fn whoever_may_not_is_refused_and_the_manager_hears_nothing_of_it() {
+async fn denied_request_is_not_forwarded() {
     let manager = Manager::start().await;
     let server = before(manager.config()).await;
     server.group("web").await;
@@ -178,7 +178,7 @@ async fn whoever_may_not_is_refused_and_the_manager_hears_nothing_of_it() {
 }
 
 #[tokio::test]
-async fn what_another_node_knows_or_agents_have_to_do_is_not_asked_of_a_manager() {
+async fn cluster_and_agent_operations_are_not_forwarded() {
     let manager = Manager::start().await;
     let server = before(manager.config()).await;
     let of_node = async |name: &str| server.send(&format!("GET /cluster/{name}/configuration")).await.failed();
@@ -197,7 +197,7 @@ async fn what_another_node_knows_or_agents_have_to_do_is_not_asked_of_a_manager(
 }
 
 #[tokio::test]
-async fn what_concerns_another_node_is_asked_of_the_manager_of_that_node() {
+async fn request_for_another_node_goes_to_its_manager() {
     let (own, other) = (Manager::start().await, Manager::start().await);
     let server = before(own.config()).await;
     let api = server.start_other(ApiConfig { upstream: Some(other.config()), ..config() }).await;
@@ -226,7 +226,7 @@ async fn what_concerns_another_node_is_asked_of_the_manager_of_that_node() {
 }
 
 #[tokio::test]
-async fn a_path_that_another_would_read_differently_never_reaches_the_manager() {
+async fn ambiguous_path_never_reaches_the_manager() {
     let manager = Manager::start().await;
     let server = before(manager.config()).await;
     for path in [
@@ -260,7 +260,7 @@ async fn a_path_that_another_would_read_differently_never_reaches_the_manager() 
 }
 
 #[tokio::test]
-async fn a_manager_that_hangs_is_told_in_time_and_holds_up_nobody_else() {
+async fn hanging_manager_times_out_and_blocks_no_others() {
     let manager = Manager::start().await;
     let limits = UpstreamConfig { timeout: Duration::from_secs(5), max_requests: 1, ..manager.config() };
     let server = before(limits).await;
@@ -302,7 +302,7 @@ async fn one_user_has_half_of_the_requests_to_the_manager() {
 }
 
 #[tokio::test]
-async fn nobody_there_and_somebody_else_there_are_told_apart() {
+async fn unreachable_and_untrusted_managers_differ_in_error() {
     let (manager, other) = (Manager::start().await, Manager::start().await);
     let stranger = UpstreamConfig { certificates_pem: other.certificate_pem.clone(), ..manager.config() };
     for (upstream, word) in [(stranger, "upstream.ca"), (nobody(), "upstream.url")] {
@@ -316,7 +316,7 @@ async fn nobody_there_and_somebody_else_there_are_told_apart() {
 }
 
 #[tokio::test]
-async fn a_way_that_leads_nowhere_is_told_before_anything_listens() {
+async fn invalid_upstream_config_fails_at_startup() {
     let manager = Manager::start().await;
     let server = Server::start().await;
     for upstream in [

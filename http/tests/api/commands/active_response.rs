@@ -23,7 +23,7 @@ async fn run(server: &Server, list: &str, body: Value) -> Answer {
 }
 
 #[tokio::test]
-async fn of_all_agents_those_that_are_not_active_are_told_of_too() {
+async fn inactive_agents_are_reported_without_a_list() {
     let server = mixed().await;
     let answer = run(&server, "", json!({"command": "!firewall-drop", "arguments": ["-", "10.0.0.9"]})).await;
     assert_eq!((answer.items(), answer.error()), (vec![json!("001"), json!("002")], 2));
@@ -33,7 +33,7 @@ async fn of_all_agents_those_that_are_not_active_are_told_of_too() {
 }
 
 #[tokio::test]
-async fn of_listed_agents_each_that_cannot_be_told_is_told_of_and_the_manager_is_passed_over() {
+async fn unreachable_agents_fail_and_the_manager_is_skipped() {
     let server = mixed().await;
     let list = "?agents_list=000,001,003,999,99999999999";
     let answer = run(&server, list, json!({"command": "restart-wazuh0", "alert": {"data": {"a": 1}}})).await;
@@ -47,7 +47,7 @@ async fn of_listed_agents_each_that_cannot_be_told_is_told_of_and_the_manager_is
 }
 
 #[tokio::test]
-async fn a_command_that_is_in_no_table_fails_agent_by_agent() {
+async fn unknown_command_fails_for_each_agent() {
     let server = mixed().await;
     let answer = run(&server, "?agents_list=001,003", json!({"command": "firewall-drop"})).await;
     assert_eq!((answer.items(), answer.error()), (Vec::new(), 1));
@@ -56,7 +56,7 @@ async fn a_command_that_is_in_no_table_fails_agent_by_agent() {
 }
 
 #[tokio::test]
-async fn a_body_that_says_something_else_is_refused_and_changes_nothing() {
+async fn invalid_body_is_refused_and_changes_nothing() {
     let server = mixed().await;
     for body in [
         json!({}),
@@ -78,7 +78,7 @@ async fn a_body_that_says_something_else_is_refused_and_changes_nothing() {
 }
 
 #[tokio::test]
-async fn a_delivery_ends_as_written_and_tells_no_arguments() {
+async fn delivery_ends_as_written_and_hides_arguments() {
     let server = mixed().await;
     let secret =
         json!({"command": "!firewall-drop", "arguments": ["very-secret"], "alert": {"data": {"a": "as-well"}}});
@@ -132,7 +132,7 @@ fn triggered(agent: AgentId, node: &str) -> Change {
 }
 
 #[tokio::test]
-async fn what_rules_trigger_is_listed_apart_from_commands_of_users() {
+async fn triggered_commands_are_listed_separately() {
     let server = Server::start().await;
     let agent = server.active("web-01", 1, "Wazuh v4.14.7").await;
     run(&server, "?agents_list=001", json!({"command": "!by-hand"})).await;

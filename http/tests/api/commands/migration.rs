@@ -86,7 +86,7 @@ async fn agents_that_cannot_move_are_listed_by_reason_and_left_out() {
 }
 
 #[tokio::test]
-async fn an_upgrade_without_force_names_the_reason_for_each_agent_that_cannot_move() {
+async fn upgrade_without_force_reports_migration_blockers() {
     let server = Server::start().await;
     listen(&server, 1, "node-1", None).await;
     for (name, node, version) in
@@ -124,7 +124,7 @@ async fn an_upgrade_without_force_names_the_reason_for_each_agent_that_cannot_mo
 }
 
 #[tokio::test]
-async fn a_custom_package_of_wazuh_5_is_checked_like_a_release_if_its_name_has_the_version() {
+async fn custom_5x_package_is_checked_like_a_release() {
     let server = Server::start().await;
     for name in ["one", "two"] {
         server.active(name, 1, "Wazuh v4.14.7").await;

@@ -48,7 +48,7 @@ async fn restarting_all_reaches_active_agents_and_hides_the_others() {
 }
 
 #[tokio::test]
-async fn groups_and_nodes_are_restarted_without_a_word_on_inactive_agents() {
+async fn group_and_node_restarts_omit_inactive_agents() {
     let server = Server::start().await;
     server.group("g1").await;
     server.group("g2").await;
@@ -75,7 +75,7 @@ async fn groups_and_nodes_are_restarted_without_a_word_on_inactive_agents() {
 }
 
 #[tokio::test]
-async fn reconnect_is_answered_like_restart() {
+async fn reconnect_responds_like_restart() {
     let server = Server::start().await;
     server.disconnected("gone", 1).await;
     server.silent("there", 1).await;
@@ -88,7 +88,7 @@ async fn reconnect_is_answered_like_restart() {
 }
 
 #[tokio::test]
-async fn an_agent_that_does_not_know_the_reconnect_command_is_refused_alone() {
+async fn reconnect_fails_for_agents_without_support() {
     let server = Server::quiet(config()).await;
     server.active("old", 1, "Wazuh v4.2.7").await;
     server.active("new", 1, "Wazuh v4.3.0").await;
@@ -101,7 +101,7 @@ async fn an_agent_that_does_not_know_the_reconnect_command_is_refused_alone() {
 }
 
 #[tokio::test]
-async fn an_agent_that_has_said_nothing_since_its_start_is_not_active_yet() {
+async fn agent_is_not_active_right_after_its_startup() {
     let server = Server::start().await;
     let pending = server.never_connected("pending").await;
     server.open(pending, 1, false).await;
@@ -149,7 +149,7 @@ async fn a_body_never_turns_into_a_restart_of_everything() {
 }
 
 #[tokio::test]
-async fn a_body_that_names_nothing_is_taken_for_no_body() {
+async fn body_without_values_counts_as_no_body() {
     let server = Server::start().await;
     server.group("g1").await;
     server.silent("there", 1).await;
@@ -205,7 +205,7 @@ async fn a_command_can_be_followed_by_the_id_in_the_header() {
 }
 
 #[tokio::test]
-async fn a_delivery_tells_as_which_message_it_was_sent() {
+async fn delivery_reports_its_message_format() {
     let server = Server::start().await;
     let agent = server.silent("there", 1).await;
     let answer = server.send("PUT /agents/restart").await;

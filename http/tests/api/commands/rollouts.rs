@@ -29,7 +29,7 @@ async fn commands(server: &Server) -> Value {
 }
 
 #[tokio::test]
-async fn a_command_goes_out_by_its_plan_and_tells_how_far_it_is() {
+async fn rollout_proceeds_in_steps_and_reports_progress() {
     let server = Server::start().await;
     for number in 0..5 {
         server.silent(&format!("agent{number}"), 1).await;
@@ -102,7 +102,7 @@ async fn a_command_is_paused_resumed_and_cancelled() {
 }
 
 #[tokio::test]
-async fn each_listed_agent_is_taken_or_fails_alone() {
+async fn listed_agents_are_accepted_or_fail_individually() {
     let server = Server::start().await;
     server.disconnected("gone", 1).await;
     server.active("there", 1, "Wazuh v4.14.7").await;
@@ -124,7 +124,7 @@ async fn each_listed_agent_is_taken_or_fails_alone() {
 }
 
 #[tokio::test]
-async fn groups_and_nodes_may_be_several_and_have_to_be_there() {
+async fn selector_accepts_several_existing_groups_or_nodes() {
     let server = Server::start().await;
     for (name, group) in [("one", "g1"), ("two", "g2"), ("three", "g3")] {
         server.group(group).await;
@@ -146,7 +146,7 @@ async fn groups_and_nodes_may_be_several_and_have_to_be_there() {
 }
 
 #[tokio::test]
-async fn a_query_means_those_that_can_be_reached_and_fails_nobody() {
+async fn query_selects_only_reachable_agents() {
     let server = Server::start().await;
     for (name, version) in [("web-1", "Wazuh v4.14.7"), ("web-2", "Wazuh v4.9.0"), ("db-1", "Wazuh v4.9.0")] {
         server.active(name, 1, version).await;
@@ -167,7 +167,7 @@ async fn a_query_means_those_that_can_be_reached_and_fails_nobody() {
 }
 
 #[tokio::test]
-async fn a_dry_run_tells_who_would_be_reached_and_writes_nothing() {
+async fn dry_run_lists_the_selection_and_writes_nothing() {
     let server = Server::quiet(config()).await;
     server.group("g1").await;
     for (name, node, version) in
@@ -199,7 +199,7 @@ async fn a_dry_run_tells_who_would_be_reached_and_writes_nothing() {
 }
 
 #[tokio::test]
-async fn a_caller_commands_and_steers_what_it_may() {
+async fn issuing_and_controlling_commands_needs_permission() {
     let server = Server::start().await;
     for number in 1..3 {
         server.silent(&format!("agent{number}"), 1).await;
@@ -228,7 +228,7 @@ async fn a_caller_commands_and_steers_what_it_may() {
 }
 
 #[tokio::test]
-async fn a_query_tells_nothing_of_agents_that_the_caller_may_not_both_read_and_command() {
+async fn query_requires_read_and_command_permission() {
     let server = Server::start().await;
     for name in ["seen", "told", "both", "none"] {
         server.silent(name, 1).await;
@@ -259,7 +259,7 @@ async fn a_query_tells_nothing_of_agents_that_the_caller_may_not_both_read_and_c
 }
 
 #[tokio::test]
-async fn who_reads_a_command_reads_no_names_of_groups_and_nodes_by_it() {
+async fn command_does_not_leak_group_or_node_names() {
     let server = Server::start().await;
     for group in ["g1", "g2"] {
         server.group(group).await;
@@ -306,7 +306,7 @@ async fn send_under(server: &Server, key: &str, line: &str, body: Value) -> Answ
 }
 
 #[tokio::test]
-async fn a_request_under_a_key_is_carried_out_once() {
+async fn request_with_an_idempotency_key_runs_once() {
     let server = Server::start().await;
     server.active("one", 1, "Wazuh v4.14.7").await;
     let line = "POST /v1/commands";
@@ -344,7 +344,7 @@ async fn a_request_under_a_key_is_carried_out_once() {
 }
 
 #[tokio::test]
-async fn a_key_also_belongs_to_writes_of_files_and_groups() {
+async fn idempotency_keys_cover_file_and_group_writes() {
     let server = Server::start().await;
     let put = async |key: &str, text: &'static str| {
         let path = "/v1/groups/default/files/a.txt";
@@ -365,7 +365,7 @@ async fn a_key_also_belongs_to_writes_of_files_and_groups() {
 }
 
 #[tokio::test]
-async fn what_cannot_be_meant_is_refused_and_issues_nothing() {
+async fn invalid_request_issues_no_command() {
     let server = Server::start().await;
     server.silent("there", 1).await;
     let all = || json!({"all": true});

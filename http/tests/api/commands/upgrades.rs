@@ -39,7 +39,7 @@ async fn listed_agents_get_a_task_or_a_reason() {
 }
 
 #[tokio::test]
-async fn of_all_agents_only_those_are_told_of_that_are_upgraded() {
+async fn upgrade_of_all_lists_only_upgraded_agents() {
     let server = mixed().await;
     let answer = server.send("PUT /agents/upgrade?agents_list=all&version=v4.3.11").await;
     assert_eq!((answer.items(), answer.error()), (vec![json!({"agent": "001", "task_id": 1})], 0));
@@ -51,7 +51,7 @@ async fn of_all_agents_only_those_are_told_of_that_are_upgraded() {
 }
 
 #[tokio::test]
-async fn a_task_is_told_from_its_beginning_to_its_end() {
+async fn task_status_follows_the_upgrade() {
     let server = mixed().await;
     assert_eq!(server.send("GET /tasks/status").await.items(), Vec::<Value>::new());
     let none = server.send("GET /agents/upgrade_result?agents_list=001").await;
@@ -85,7 +85,7 @@ async fn a_task_is_told_from_its_beginning_to_its_end() {
 }
 
 #[tokio::test]
-async fn tasks_are_found_sorted_and_cut_like_other_lists() {
+async fn tasks_support_filters_sort_and_paging() {
     let server = Server::start().await;
     for name in ["web-1", "web-2", "web-3"] {
         server.active(name, 1, "Wazuh v4.3.11").await;

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use crate::support::server::{Server, config};
 
 #[tokio::test]
-async fn who_asked_for_what_is_told_newest_first_and_with_the_reason_if_nothing_was_done() {
+async fn audit_lists_user_action_and_result_newest_first() {
     let server = Server::start().await;
     server.group("web").await;
     server.send_json("POST /groups", json!({"group_id": "web"})).await;
@@ -46,7 +46,7 @@ async fn records_are_selected_by_time_and_by_the_object_that_they_name() {
 }
 
 #[tokio::test]
-async fn where_an_agent_was_is_told_for_any_moment_that_is_remembered() {
+async fn history_returns_the_session_at_a_timestamp() {
     let server = Server::start().await;
     let agent = server.active("web-01", 2, "Wazuh v4.14.7").await;
     let close = CloseSession { agent, epoch: Epoch::new(1), cause: CloseCause::Shutdown };
@@ -68,7 +68,7 @@ async fn where_an_agent_was_is_told_for_any_moment_that_is_remembered() {
 }
 
 #[tokio::test]
-async fn another_machine_with_the_key_is_shown_with_the_history_of_the_agent() {
+async fn key_conflict_appears_in_the_agent_history() {
     let server = Server::quiet(config()).await;
     let agent = server.active("web-01", 2, "Wazuh v4.14.7").await;
     let conflict = async || server.send("GET /v1/agents/001/history").await.json()["key_conflict"].clone();

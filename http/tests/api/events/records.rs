@@ -30,7 +30,7 @@ async fn records(server: &Server, kind: RecordKind, after: Option<&str>) -> Vec<
 }
 
 #[tokio::test]
-async fn records_have_the_content_of_the_api_and_continue_after_any_of_them() {
+async fn records_match_the_api_and_resume_at_any_position() {
     let server = Server::quiet(config()).await;
     server.group("web").await;
     server.send_json("POST /groups", json!({"group_id": "web"})).await; // refused
@@ -100,7 +100,7 @@ async fn missing_events_are_reported_and_all_stored_ones_follow() {
 }
 
 #[tokio::test]
-async fn a_stream_that_is_ahead_of_a_restored_cluster_continues_with_its_changes() {
+async fn stream_resumes_after_a_cluster_restore() {
     let server = Server::quiet(config()).await;
     server.group("web").await;
     for kind in [RecordKind::Audit, RecordKind::Events] {

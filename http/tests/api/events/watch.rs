@@ -125,7 +125,7 @@ async fn issue(server: &Server) -> CommandId {
 }
 
 #[tokio::test]
-async fn each_object_is_told_as_the_lists_tell_it_in_the_order_of_the_log() {
+async fn events_match_the_lists_and_follow_log_order() {
     let server = Server::quiet(config()).await;
     let before = index(&server).await;
     let mut watch = Watch::of(server.request("GET", "/v1/watch")).await;
@@ -177,7 +177,7 @@ async fn each_object_is_told_as_the_lists_tell_it_in_the_order_of_the_log() {
 }
 
 #[tokio::test]
-async fn only_what_is_asked_for_is_told_and_what_leaves_a_filter_is_gone() {
+async fn filters_select_events_and_report_departures() {
     let server = Server::quiet(config()).await;
     let agents = [server.never_connected("one").await, server.never_connected("two").await];
     server.group("web").await;
@@ -229,7 +229,7 @@ async fn agents_without_a_connection_have_sessions_without_a_node() {
 }
 
 #[tokio::test]
-async fn a_client_that_comes_back_misses_nothing_and_is_told_nothing_twice() {
+async fn resumed_watch_has_no_gaps_or_duplicates() {
     let server = Server::quiet(config()).await;
     let count = server.many(1_500, "Wazuh v4.14.7").await;
     let from = index(&server).await; // the entry that opens all sessions
@@ -258,7 +258,7 @@ async fn a_client_that_comes_back_misses_nothing_and_is_told_nothing_twice() {
 }
 
 #[tokio::test]
-async fn what_cannot_be_told_any_more_is_a_gap_and_what_follows_is_told() {
+async fn expired_position_gives_a_gap_event() {
     let server = Server::quiet(config()).await;
     let from = index(&server).await + 1;
     server.group("known").await;
@@ -284,7 +284,7 @@ async fn what_cannot_be_told_any_more_is_a_gap_and_what_follows_is_told() {
 }
 
 #[tokio::test]
-async fn a_client_is_told_what_it_may_read_and_nothing_else() {
+async fn watch_sends_only_readable_objects() {
     let server = Server::quiet(config()).await;
     server.never_connected("agent1").await;
     let from = index(&server).await;
@@ -304,7 +304,7 @@ async fn a_client_is_told_what_it_may_read_and_nothing_else() {
 }
 
 #[tokio::test]
-async fn a_token_that_is_not_good_any_more_ends_what_its_client_watches() {
+async fn revoked_token_ends_the_watch() {
     let server = Server::quiet(ApiConfig { token_lifetime: Duration::from_secs(10), ..config() }).await;
     let mut expiring = Watch::start(&server, "").await;
     let token = server.log_in("other").await;
@@ -321,7 +321,7 @@ async fn a_token_that_is_not_good_any_more_ends_what_its_client_watches() {
 }
 
 #[tokio::test]
-async fn requests_that_mean_nothing_are_refused() {
+async fn invalid_watch_requests_are_refused() {
     let server = Server::quiet(config()).await;
     for query in [
         "from=x",
@@ -348,7 +348,7 @@ async fn requests_that_mean_nothing_are_refused() {
 }
 
 #[tokio::test]
-async fn so_many_watch_at_a_time_and_no_more_and_a_node_that_stops_tells_them() {
+async fn watches_are_limited_and_notified_at_shutdown() {
     let server = Server::quiet(ApiConfig { max_watchers: 1, ..config() }).await;
     let watch = Watch::start(&server, "").await;
     let refused = server.send("GET /v1/watch").await;
@@ -371,7 +371,7 @@ async fn so_many_watch_at_a_time_and_no_more_and_a_node_that_stops_tells_them() 
 }
 
 #[tokio::test]
-async fn while_nothing_happens_that_is_told_a_comment_tells_how_far_it_is() {
+async fn idle_watch_reports_its_position_in_comments() {
     let server = Server::quiet(config()).await;
     let mut watch = Watch::start(&server, "kinds=node").await;
     server.group("web").await;

@@ -84,7 +84,7 @@ async fn all_vectors_have_the_result_of_agents_as_a_file() {
 }
 
 #[tokio::test]
-async fn files_that_users_have_are_stored_for_agents_and_told_as_objects() {
+async fn real_files_are_stored_and_returned_as_json() {
     let server = Server::quiet(crate::support::server::config()).await;
     for name in ["usual", "eventchannel"] {
         assert_eq!(put(&server, CONFIGURATION, read(&format!("cases/{name}.conf"))).await.error(), 0);
@@ -103,7 +103,7 @@ async fn files_that_users_have_are_stored_for_agents_and_told_as_objects() {
 }
 
 #[tokio::test]
-async fn a_file_that_agents_reject_is_stored_only_if_the_client_wants_it() {
+async fn file_that_agents_reject_needs_an_override() {
     let server = Server::quiet(crate::support::server::config()).await;
     let wrong = "<agent_config>\n  <localfile>\n    <log_format>syslogg</log_format>\n    <location>/a</location>\n\
                  </localfile>\n</agent_config>\n";

@@ -30,7 +30,7 @@ async fn synced(server: &Server) -> (serde_json::Value, serde_json::Value) {
 }
 
 #[tokio::test]
-async fn a_configuration_is_put_and_told_as_objects() {
+async fn uploaded_configuration_is_returned_as_json() {
     let server = Server::start().await;
     server.group("web").await;
     let other = json!({"filters": {}, "config": {}});
@@ -56,7 +56,7 @@ async fn a_configuration_is_put_and_told_as_objects() {
 }
 
 #[tokio::test]
-async fn what_is_no_configuration_is_refused_and_changes_nothing() {
+async fn invalid_configuration_is_refused() {
     let server = Server::start().await;
     for (media_type, body, status, error) in [
         ("application/json", CONF.as_bytes().to_vec(), 415, None),
@@ -83,7 +83,7 @@ async fn what_is_no_configuration_is_refused_and_changes_nothing() {
 }
 
 #[tokio::test]
-async fn a_configuration_that_takes_long_to_compare_is_refused_and_unread_for_a_caller_who_may_not_give_it() {
+async fn expensive_configuration_is_refused() {
     let server = Server::start().await;
     let nobody = server.user_who("nobody", &[]).await;
     let attributes: String = (0..900_000).map(|number| format!(" a{number}=''")).collect();
@@ -142,7 +142,7 @@ async fn any_file_is_put_listed_read_and_removed() {
 }
 
 #[tokio::test]
-async fn paths_that_lead_elsewhere_and_files_that_do_not_get_to_agents_are_refused() {
+async fn path_traversal_and_undeliverable_files_are_refused() {
     let server = Server::start().await;
     for path in ["..%2F..%2Fetc%2Fpasswd", ".hidden", "a//b", "merged.mg", "ar.conf", "a%00b", "a%0Ab", "c:%5Ca"] {
         let answer = put(&server, &format!("/v1/groups/default/files/{path}"), "x").await;
@@ -167,7 +167,7 @@ async fn paths_that_lead_elsewhere_and_files_that_do_not_get_to_agents_are_refus
 }
 
 #[tokio::test]
-async fn groups_tell_the_sums_of_their_files() {
+async fn groups_report_the_checksums_of_their_files() {
     let server = Server::start().await;
     server.group("web").await;
     put(&server, "/v1/groups/web/files/a", "1").await;
@@ -186,7 +186,7 @@ async fn groups_tell_the_sums_of_their_files() {
 }
 
 #[tokio::test]
-async fn agents_are_synced_while_they_report_the_sum_of_their_groups() {
+async fn agents_are_synced_while_their_checksum_matches() {
     let server = Server::start().await;
     let agent = server.never_connected("agent1").await;
     assert_eq!(agent, AgentId::new(1));
@@ -210,7 +210,7 @@ async fn agents_are_synced_while_they_report_the_sum_of_their_groups() {
 }
 
 #[tokio::test]
-async fn a_name_may_have_blanks_brackets_and_accents() {
+async fn file_names_allow_spaces_brackets_and_accents() {
     let server = Server::start().await;
     for (name, encoded) in [
         ("Sysmon Config.xml", "Sysmon%20Config.xml"),

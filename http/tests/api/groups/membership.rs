@@ -56,7 +56,7 @@ async fn groups_are_listed_with_their_members_counted() {
 }
 
 #[tokio::test]
-async fn removed_groups_are_left_by_their_members() {
+async fn removing_a_group_unassigns_its_members() {
     let server = Server::start().await;
     for name in ["sg1", "sg2", "sg0"] {
         server.group(name).await;

@@ -76,7 +76,7 @@ fn verdict(operation: &Operation<'_>, answer: &Answer) -> &'static str {
 }
 
 #[tokio::test]
-async fn every_operation_of_the_contract_answers_or_says_that_it_is_absent_as_the_documents_tell() {
+async fn every_operation_has_its_documented_support() {
     let server = Server::alone(ApiConfig { upstream: Some(nobody()), ..config() }).await;
     let unbacked = Server::start().await;
     let mut table =

@@ -94,7 +94,7 @@ async fn connections_count_for_the_client_that_a_balancer_reports() {
 }
 
 #[tokio::test]
-async fn a_balancer_without_a_header_is_a_client_and_may_check_the_health_of_a_node() {
+async fn balancer_may_check_health_without_a_header() {
     let server = Server::start_with(with_balancer()).await;
     for header in [LOCAL, b"PROXY UNKNOWN\r\n", b""] {
         // The node is not ready while its reads take seconds.
@@ -110,7 +110,7 @@ async fn a_balancer_without_a_header_is_a_client_and_may_check_the_health_of_a_n
 }
 
 #[tokio::test]
-async fn a_header_that_is_malformed_or_from_any_other_address_closes_the_connection() {
+async fn malformed_or_untrusted_header_closes_the_connection() {
     let server = Server::start_with(with_balancer()).await;
     for (from, header) in [
         ([127, 0, 0, 1], version_1("198.51.100.1")),
@@ -126,7 +126,7 @@ async fn a_header_that_is_malformed_or_from_any_other_address_closes_the_connect
 }
 
 #[tokio::test]
-async fn a_header_that_does_not_arrive_is_waited_for_as_long_as_a_handshake() {
+async fn missing_header_times_out_like_a_handshake() {
     // Long enough for the handshakes of other clients.
     let limits = ApiConfig { handshake_timeout: Duration::from_secs(3), ..with_balancer() };
     let server = Server::start_with(limits).await;

@@ -6,7 +6,7 @@ use crate::support::recorded_samples::assert_like;
 use crate::support::server::{Answer, Server, USER};
 
 #[tokio::test]
-async fn unknown_paths_and_methods_are_told_before_the_token_is_looked_at() {
+async fn unknown_routes_are_refused_before_authentication() {
     let server = Server::start().await;
     assert_like("unknown_route", &server.send("GET /nosuch").await, &[]);
     assert_like("unknown_route", &Answer::of(server.bare("GET", "/nosuch")).await, &[]);
@@ -20,7 +20,7 @@ async fn unknown_paths_and_methods_are_told_before_the_token_is_looked_at() {
 }
 
 #[tokio::test]
-async fn head_is_answered_like_get_without_a_body() {
+async fn head_responds_like_get_without_a_body() {
     let server = Server::start().await;
     let head = Answer::of(server.request("HEAD", "/agents")).await;
     assert_eq!((head.status.as_u16(), head.text.as_str()), (200, ""));
@@ -31,7 +31,7 @@ async fn head_is_answered_like_get_without_a_body() {
 }
 
 #[tokio::test]
-async fn every_answer_carries_the_fixed_headers_and_the_index_it_rests_on() {
+async fn responses_have_fixed_headers_and_the_log_index() {
     let server = Server::start().await;
     let index = |answer: &Answer| answer.header("muster-index").unwrap().parse::<u64>().unwrap();
     for line in ["GET /agents", "GET /nosuch", "PATCH /agents", "GET /agents?nope=1", "GET /groups/nope/agents"] {
@@ -57,7 +57,7 @@ async fn every_answer_carries_the_fixed_headers_and_the_index_it_rests_on() {
 }
 
 #[tokio::test]
-async fn pretty_answers_are_indented_by_three_spaces_errors_too() {
+async fn pretty_indents_responses_and_errors() {
     let server = Server::start().await;
     let pretty = server.send("GET /groups?pretty=true").await;
     assert!(pretty.text.starts_with("{\n   \"data\": {\n      \"affected_items\": ["), "{}", pretty.text);
@@ -69,7 +69,7 @@ async fn pretty_answers_are_indented_by_three_spaces_errors_too() {
 }
 
 #[tokio::test]
-async fn what_tells_secrets_or_gives_rights_is_never_stale() {
+async fn secrets_and_logins_refuse_stale_reads() {
     let server = Server::start().await;
     server.active("agent1", 1, "Wazuh v4.14.7").await;
     let put = server.request("PUT", "/v1/groups/default/files/agent.conf").body("<agent_config/>");
@@ -92,7 +92,7 @@ async fn what_tells_secrets_or_gives_rights_is_never_stale() {
 }
 
 #[tokio::test]
-async fn a_read_may_be_stale_if_it_says_so_and_a_write_may_not() {
+async fn only_reads_accept_stale_consistency() {
     let server = Server::start().await;
     let with = |method, path, value| Answer::of(server.request(method, path).header("muster-consistency", value));
     assert_eq!(with("GET", "/agents", "stale").await.status, 200);
@@ -105,7 +105,7 @@ async fn a_read_may_be_stale_if_it_says_so_and_a_write_may_not() {
 }
 
 #[tokio::test]
-async fn bodies_are_json_of_the_right_type_size_and_depth() {
+async fn body_type_size_and_depth_are_checked() {
     let server = Server::start().await;
     let post = |body: Vec<u8>, media_type: &'static str| {
         Answer::of(server.request("POST", "/agents").header("content-type", media_type).body(body))
@@ -130,7 +130,7 @@ async fn bodies_are_json_of_the_right_type_size_and_depth() {
 }
 
 #[tokio::test]
-async fn expectations_that_cannot_be_met_are_told() {
+async fn unsupported_expect_header_is_refused() {
     let server = Server::start().await;
     let nonsense = Answer::of(server.request("GET", "/agents").header("expect", "nonsense")).await;
     assert_like("expectation_failed", &nonsense, &[]);
@@ -140,7 +140,7 @@ async fn expectations_that_cannot_be_met_are_told() {
 }
 
 #[tokio::test]
-async fn no_parameter_is_answered_with_a_fault() {
+async fn no_parameter_causes_a_server_error() {
     let server = Server::start().await;
     server.disconnected("agent1", 1).await;
     let lines = [

@@ -33,7 +33,7 @@ async fn the_rate_limit_counts_everything_and_comes_first() {
 }
 
 #[tokio::test]
-async fn what_one_client_uses_up_is_not_taken_from_others() {
+async fn rate_limit_is_per_client() {
     let server = Server::start_with(ApiConfig { requests_per_minute: 5, ..config() }).await;
     let other = server.log_in("other").await;
     // Requests without a token count for the client's address, like the two logins.
@@ -50,7 +50,7 @@ async fn what_one_client_uses_up_is_not_taken_from_others() {
 }
 
 #[tokio::test]
-async fn a_thousand_half_open_connections_disturb_nothing_and_are_closed() {
+async fn half_open_connections_are_harmless_and_time_out() {
     const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
     let server = Server::start_with(ApiConfig { handshake_timeout: HANDSHAKE_TIMEOUT, ..config() }).await;
     let mut half_open = Vec::with_capacity(1000);
@@ -70,7 +70,7 @@ async fn a_thousand_half_open_connections_disturb_nothing_and_are_closed() {
 }
 
 #[tokio::test]
-async fn a_head_that_never_ends_is_cut_off() {
+async fn incomplete_request_head_times_out() {
     // Long enough for the login at the start.
     let server = Server::start_with(ApiConfig { header_timeout: Duration::from_secs(2), ..config() }).await;
     let mut stream = tls(&server).await;
@@ -95,7 +95,7 @@ async fn raw(server: &Server, request: &str) -> String {
 }
 
 #[tokio::test]
-async fn an_address_or_head_that_is_too_long_is_refused_in_words_whatever_is_asked_for() {
+async fn oversized_uri_or_head_gets_an_error_body() {
     let server = Server::start().await;
     let ids = |ids: std::ops::Range<u32>| ids.map(|id| id.to_string()).collect::<Vec<_>>().join(",");
     let long = [format!("q={}", "x".repeat(64 << 10)), format!("agents_list={}", ids(10_000_000..10_010_000))];
@@ -126,7 +126,7 @@ async fn an_address_or_head_that_is_too_long_is_refused_in_words_whatever_is_ask
 }
 
 #[tokio::test]
-async fn who_asks_and_reads_no_answers_is_cut_off() {
+async fn client_that_reads_no_responses_is_disconnected() {
     let limits = ApiConfig { write_timeout: Duration::from_millis(300), ..config() };
     let server = Server::start_with(limits).await;
     let mut greedy = tls(&server).await;
@@ -138,7 +138,7 @@ async fn who_asks_and_reads_no_answers_is_cut_off() {
 }
 
 #[tokio::test]
-async fn one_connection_too_many_is_closed_at_once() {
+async fn connection_above_the_limit_is_closed_at_once() {
     // No client has logged in, so no earlier connection is open. The handshake timeout ends none of them.
     let limits = ApiConfig { max_connections: 3, handshake_timeout: WAIT_TIMEOUT * 10, ..config() };
     let server = Server::unfounded(limits, 1).await;
@@ -173,7 +173,7 @@ pub(crate) async fn crowd(server: &Server, address: [u8; 4], count: usize) -> Ve
 }
 
 #[tokio::test]
-async fn an_address_that_does_not_log_in_keeps_out_no_other_and_ends_no_authenticated_connection() {
+async fn unauthenticated_address_cannot_displace_others() {
     let server = Server::start_with(ApiConfig { max_connections: 18, ..config() }).await;
     let busy = [127, 0, 0, 2];
     let watch = client_at(busy.into()).get(server.url("/v1/watch")).bearer_auth(&server.token);
@@ -215,7 +215,7 @@ async fn stopping_is_bounded_and_frees_the_port() {
 }
 
 #[tokio::test]
-async fn both_families_are_served_on_one_port() {
+async fn ipv4_and_ipv6_are_served_on_one_port() {
     let server = Server::start().await;
     let identity = TlsIdentity::self_signed(vec!["localhost".into()]).unwrap();
     let mut second = None;
@@ -237,7 +237,7 @@ async fn both_families_are_served_on_one_port() {
 }
 
 #[tokio::test]
-async fn a_port_in_use_is_told() {
+async fn port_in_use_is_reported() {
     let server = Server::start().await;
     let listen = vec![server.address];
     let identity = TlsIdentity::self_signed(vec!["localhost".into()]).unwrap();

@@ -26,7 +26,7 @@ fn filled_in(path: &str, methods: &Value) -> String {
 }
 
 #[tokio::test]
-async fn the_document_has_the_paths_and_methods_that_are_served_and_no_others() {
+async fn document_lists_exactly_the_served_operations() {
     let server = Server::start().await;
     let told = Answer::of(server.bare("GET", "/openapi.json")).await;
     assert_eq!(told.json(), *DOCUMENT);
@@ -48,7 +48,7 @@ async fn the_document_has_the_paths_and_methods_that_are_served_and_no_others() 
 }
 
 #[tokio::test]
-async fn the_page_shows_every_operation_and_needs_nothing_from_elsewhere() {
+async fn docs_page_is_complete_and_self_contained() {
     let server = Server::start().await;
     let page = Answer::of(server.bare("GET", "/docs")).await;
     assert_eq!((page.status.as_u16(), page.header("content-type")), (200, Some("text/html; charset=utf-8")));

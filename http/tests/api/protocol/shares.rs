@@ -130,7 +130,7 @@ async fn a_denied_list_is_not_replicated_in_full() {
 }
 
 #[tokio::test]
-async fn connections_of_one_user_keep_out_nobody_else() {
+async fn connections_of_one_user_do_not_block_others() {
     let server = Server::start_with(ApiConfig { max_connections: 12, ..config() }).await;
     let busy = server.log_in("other").await;
     let mut held = Vec::new();

@@ -14,7 +14,7 @@ fn linked(answer: &Answer, field: &str) -> (u64, Value) {
 }
 
 #[tokio::test]
-async fn roles_of_a_user_have_an_order_that_links_decide() {
+async fn link_position_orders_the_roles_of_a_user() {
     let server = Server::start().await;
     let user = server.create("/security/users", json!({"username": "operator", "password": "Secret.1"})).await;
     let link = async |query: &str| server.send(&format!("POST /security/users/{user}/roles?{query}")).await;
@@ -43,7 +43,7 @@ async fn roles_of_a_user_have_an_order_that_links_decide() {
 }
 
 #[tokio::test]
-async fn links_of_what_is_reserved_or_unknown_are_told_as_the_contract_has_it() {
+async fn links_to_reserved_or_unknown_objects_fail() {
     let server = Server::start().await;
     for (line, code, id) in [
         ("POST /security/users/1/roles?role_ids=2", 4008, 1),

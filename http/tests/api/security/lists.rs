@@ -8,7 +8,7 @@ use crate::support::recorded_samples::assert_like;
 use crate::support::server::Server;
 
 #[tokio::test]
-async fn every_cluster_has_the_objects_of_the_contract() {
+async fn new_cluster_has_the_default_security_objects() {
     let server = Server::start().await;
     let users = server.done("GET /security/users").await;
     let user = |id: u64, name: &str| json!({"id": id, "username": name, "allow_run_as": true, "roles": [1]});
@@ -38,7 +38,7 @@ async fn every_cluster_has_the_objects_of_the_contract() {
 }
 
 #[tokio::test]
-async fn lists_are_searched_sorted_selected_and_cut() {
+async fn lists_support_search_sort_select_and_paging() {
     let server = Server::start().await;
     for (line, expected) in [
         ("GET /security/roles?sort=-name&limit=2", vec![3, 2]),
@@ -79,7 +79,7 @@ async fn lists_are_searched_sorted_selected_and_cut() {
 }
 
 #[tokio::test]
-async fn objects_that_do_not_exist_are_told_by_their_numbers_and_rules_as_texts() {
+async fn missing_ids_are_numbers_except_for_rules() {
     let server = Server::start().await;
     for (line, code, id) in [
         ("GET /security/users?user_ids=1,777", 5001, json!(777)),
@@ -94,7 +94,7 @@ async fn objects_that_do_not_exist_are_told_by_their_numbers_and_rules_as_texts(
 }
 
 #[tokio::test]
-async fn ten_thousand_numbers_are_answered_one_by_one() {
+async fn ten_thousand_ids_are_reported_individually() {
     let server = Server::start().await;
     let numbers: Vec<String> = (1..=10_000).map(|number| number.to_string()).collect();
     let numbers = numbers.join(",");
@@ -111,7 +111,7 @@ async fn ten_thousand_numbers_are_answered_one_by_one() {
 }
 
 #[tokio::test]
-async fn a_caller_is_told_who_it_is_and_what_it_may() {
+async fn caller_reads_its_own_user_and_permissions() {
     let server = Server::start().await;
     let token = server.user_who("ops", AGENT_001).await;
     let me = server.send_as(&token, "GET /security/users/me").await;

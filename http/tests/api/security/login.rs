@@ -36,7 +36,7 @@ fn forged(server: &Server, claims: &Value) -> String {
 }
 
 #[tokio::test]
-async fn all_three_ways_to_log_in_are_answered_like_the_reference() {
+async fn all_three_login_operations_respond_like_wazuh() {
     let server = Server::start().await;
     assert_like("authenticate_post_ok", &try_log_in(&server, USER.0, USER.1).await, &[]);
     let get = Answer::of(server.bare("GET", LOGIN).basic_auth(USER.0, Some(USER.1))).await;
@@ -49,7 +49,7 @@ async fn all_three_ways_to_log_in_are_answered_like_the_reference() {
 }
 
 #[tokio::test]
-async fn wrong_password_unknown_user_and_no_credentials_are_answered_alike() {
+async fn failed_logins_are_indistinguishable() {
     let server = Server::start().await;
     let wrong = try_log_in(&server, USER.0, "wrong").await;
     assert_like("authenticate_bad_password", &wrong, &[]);
@@ -60,7 +60,7 @@ async fn wrong_password_unknown_user_and_no_credentials_are_answered_alike() {
 }
 
 #[tokio::test]
-async fn a_request_without_a_good_token_is_refused() {
+async fn request_without_a_valid_token_is_refused() {
     let server = Server::start().await;
     assert_like("no_token", &Answer::of(server.bare("GET", "/agents")).await, &[]);
     let good = claims(&server.token);
@@ -101,7 +101,7 @@ async fn a_request_without_a_good_token_is_refused() {
 }
 
 #[tokio::test]
-async fn logging_out_kills_the_tokens_of_the_user_at_once_and_of_nobody_else() {
+async fn logout_revokes_only_the_tokens_of_the_user() {
     let server = Server::start().await;
     let (second, other) = (server.log_in(USER.0).await, server.log_in("other").await);
     assert_eq!(agents_with(&server, &format!("Bearer {second}")).await.status, 200);
@@ -137,7 +137,7 @@ async fn statuses(server: &Server, token: &str) -> [u16; 3] {
 }
 
 #[tokio::test]
-async fn a_revocation_of_everybody_and_a_new_signing_key_end_tokens_of_a_stolen_key() {
+async fn key_rotation_invalidates_tokens_of_a_stolen_key() {
     let server = Server::quiet(config()).await;
     for (line, status) in [("PUT /security/user/revoke", 200), ("POST /v1/cluster/signing-key", 200)] {
         let token = server.log_in(USER.0).await;
@@ -194,7 +194,7 @@ async fn a_removed_node_cannot_sign_tokens() {
 /// The token is checked before the body arrives, on a state without the revocation, as on a node that is behind. The
 /// change is applied after the revocation, and must fail.
 #[tokio::test]
-async fn a_token_that_dies_between_the_head_and_the_body_of_a_request_changes_nothing() {
+async fn token_revoked_during_a_request_changes_nothing() {
     let server = Server::start().await;
     let mut stream = tls(&server).await;
     let body = json!({"group_id": "late"}).to_string();
@@ -218,7 +218,7 @@ async fn a_token_that_dies_between_the_head_and_the_body_of_a_request_changes_no
 }
 
 #[tokio::test]
-async fn writes_take_no_token_that_reads_do_not_take() {
+async fn writes_refuse_the_tokens_that_reads_refuse() {
     let server = Server::start().await;
     let dead = server.token.clone();
     server.send("DELETE /security/user/authenticate").await;
@@ -244,7 +244,7 @@ async fn writes_take_no_token_that_reads_do_not_take() {
 }
 
 #[tokio::test]
-async fn an_address_is_blocked_after_too_many_failed_logins_for_the_right_password_too() {
+async fn failed_logins_also_block_the_correct_password() {
     let server = Server::start_with(ApiConfig { failed_logins: 3, ..config() }).await;
     for _ in 0..3 {
         assert_eq!(try_log_in(&server, USER.0, "wrong").await.status, 401);
@@ -255,7 +255,7 @@ async fn an_address_is_blocked_after_too_many_failed_logins_for_the_right_passwo
 }
 
 #[tokio::test]
-async fn wrong_passwords_of_one_user_keep_no_other_from_logging_in_at_its_address() {
+async fn failed_logins_do_not_block_other_users() {
     let server = Server::start_with(ApiConfig { failed_logins: 3, requests_per_minute: 9, ..config() }).await;
     for status in [401, 401, 401, 403, 403, 403, 403, 403, 403, 403, 429, 429] {
         assert_eq!(try_log_in(&server, "other", "wrong").await.status, status);
@@ -265,7 +265,7 @@ async fn wrong_passwords_of_one_user_keep_no_other_from_logging_in_at_its_addres
 }
 
 #[tokio::test]
-async fn an_address_that_tries_many_user_names_is_blocked_but_for_users_that_logged_in_from_it() {
+async fn password_spraying_blocks_an_address_for_new_users() {
     let limits = ApiConfig { failed_logins: 2, failed_logins_per_address: 5, ..config() };
     let server = Server::start_with(limits).await; // USER logs in here
     for name in 0..5 {

@@ -67,7 +67,7 @@ async fn a_policy_is_created_changed_and_removed() {
 }
 
 #[tokio::test]
-async fn what_is_no_policy_is_refused_and_a_malformed_one_is_told_of() {
+async fn invalid_and_malformed_policies_are_refused() {
     let server = Server::start().await;
     let id = server.policy("known", "allow", &["agent:read"], &["agent:id:001"]).await;
     let good = policy(&["agent:read"], &["agent:id:*"], "allow");
@@ -141,7 +141,7 @@ async fn a_rule_is_created_changed_and_removed() {
 }
 
 #[tokio::test]
-async fn what_is_removed_leaves_no_link_behind() {
+async fn removing_an_object_removes_its_links() {
     let server = Server::start().await;
     let (role, other) = (server.role("one").await, server.role("two").await);
     let policy = server.policy("one", "allow", &["agent:read"], &["agent:id:001"]).await;

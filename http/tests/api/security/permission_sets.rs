@@ -116,7 +116,7 @@ async fn in_black_mode(server: &Server) {
 }
 
 #[tokio::test]
-async fn the_white_set_of_the_reference_for_agents_allows_what_it_says_and_nothing_else() {
+async fn wazuh_white_set_for_agents_is_enforced() {
     let readable = [&["agent:id:000"][..], &EVEN].concat();
     let modifiable =
         ["000", "001", "002", "003", "005", "006", "007", "008", "011", "999"].map(|id| format!("agent:id:{id}"));
@@ -186,7 +186,7 @@ async fn the_white_set_of_the_reference_for_agents_allows_what_it_says_and_nothi
 }
 
 #[tokio::test]
-async fn the_black_set_of_the_reference_for_agents_denies_what_it_says_and_nothing_else() {
+async fn wazuh_black_set_for_agents_is_enforced() {
     let removable = [&["agent:id:000"][..], &EVEN].concat();
     let on_agents =
         ["agent:read", "agent:delete", "agent:reconnect", "agent:restart", "agent:upgrade", "agent:modify_group"];
@@ -249,7 +249,7 @@ async fn the_black_set_of_the_reference_for_agents_denies_what_it_says_and_nothi
 }
 
 #[tokio::test]
-async fn the_other_white_sets_of_the_reference_allow_what_they_say_and_nothing_else() {
+async fn other_wazuh_white_sets_are_enforced() {
     let server = Server::with_permissions_of_wazuh().await;
     populate(&server).await;
     let asking = Asking::with(&server, "responding", &[("allow", &["active-response:command"], RESPONDERS)]).await;
@@ -297,7 +297,7 @@ async fn the_other_white_sets_of_the_reference_allow_what_they_say_and_nothing_e
 }
 
 #[tokio::test]
-async fn the_other_black_sets_of_the_reference_deny_what_they_say_and_nothing_else() {
+async fn other_wazuh_black_sets_are_enforced() {
     let server = Server::with_permissions_of_wazuh().await;
     populate(&server).await;
     in_black_mode(&server).await;

@@ -75,7 +75,7 @@ pub(crate) fn assert_denied(answer: &Answer, what: &str) {
 }
 
 #[tokio::test]
-async fn denials_are_told_like_the_reference_tells_them() {
+async fn denials_have_the_format_of_wazuh() {
     let server = Server::start().await;
     for name in ["agent1", "agent2", "agent3"] {
         server.never_connected(name).await;
@@ -92,7 +92,7 @@ async fn denials_are_told_like_the_reference_tells_them() {
 }
 
 #[tokio::test]
-async fn nobody_without_rights_reads_or_changes_anything() {
+async fn user_without_permissions_reads_and_changes_nothing() {
     let server = Server::start().await;
     let agent = server.silent("agent1", 1).await;
     server.group("web").await;
@@ -257,7 +257,7 @@ async fn nobody_without_rights_reads_or_changes_anything() {
 }
 
 #[tokio::test]
-async fn who_may_do_something_to_some_agents_sees_and_commands_those() {
+async fn caller_sees_and_commands_only_permitted_agents() {
     let server = Server::start().await;
     server.group("web").await;
     let mut agents = Vec::new();
@@ -316,7 +316,7 @@ async fn who_may_do_something_to_some_agents_sees_and_commands_those() {
 }
 
 #[tokio::test]
-async fn what_a_filter_says_of_an_agent_is_told_only_to_who_may_remove_it() {
+async fn removal_filter_results_require_delete_permission() {
     let server = Server::start().await;
     for name in ["agent1", "agent2", "agent3"] {
         server.silent(name, 1).await;
@@ -339,7 +339,7 @@ async fn what_a_filter_says_of_an_agent_is_told_only_to_who_may_remove_it() {
 }
 
 #[tokio::test]
-async fn ids_that_no_agent_can_have_are_as_denied_as_those_of_agents() {
+async fn impossible_ids_are_denied_like_existing_ones() {
     let server = Server::start().await;
     server.group("web").await;
     server.silent("agent1", 1).await;
@@ -361,7 +361,7 @@ async fn ids_that_no_agent_can_have_are_as_denied_as_those_of_agents() {
 }
 
 #[tokio::test]
-async fn in_black_mode_everything_is_allowed_that_is_not_denied_but_what_only_muster_has() {
+async fn black_mode_allows_only_wazuh_actions_by_default() {
     let server = Server::start().await;
     for name in ["agent1", "agent2"] {
         server.never_connected(name).await;
@@ -382,7 +382,7 @@ async fn in_black_mode_everything_is_allowed_that_is_not_denied_but_what_only_mu
 }
 
 #[tokio::test]
-async fn a_right_that_was_taken_away_is_gone_with_the_next_request() {
+async fn revoked_permission_applies_to_the_next_request() {
     let server = Server::start().await;
     let said: &[Said<'_>] = &[("allow", &["group:create"], &["*:*:*"])];
     let token = server.user_who("ops", said).await;
@@ -415,7 +415,7 @@ fn import_of(id: u64, name: &str) -> Value {
 }
 
 #[tokio::test]
-async fn an_imported_user_logs_in_with_its_old_password_which_is_hashed_anew_and_has_the_rights_it_had() {
+async fn imported_user_keeps_password_and_permissions() {
     let server = Server::start().await;
     let answer = server.send_json("POST /v1/import/security", import_of(105, "ops")).await.json();
     assert_eq!(answer, json!({"written": true, "added": 3, "unchanged": 0, "conflicts": []}));
@@ -447,7 +447,7 @@ const SCRYPT_HASH: &str = "scrypt:32768:8:1$NaCl4salt$\
     e2b944c270f7a6e836fcb816857e615243f55d4419fdb264a82c874adf9d9a04";
 
 #[tokio::test]
-async fn a_user_of_a_manager_since_4_9_logs_in_with_the_old_password() {
+async fn user_imported_from_wazuh_4_9_can_log_in() {
     let server = Server::quiet(config()).await;
     let mut import = import_of(105, "ops");
     import["users"][0]["password_hash"] = json!(SCRYPT_HASH);
@@ -465,7 +465,7 @@ async fn a_user_of_a_manager_since_4_9_logs_in_with_the_old_password() {
 }
 
 #[tokio::test]
-async fn an_import_of_rights_that_collides_is_told_and_not_taken() {
+async fn conflicting_security_import_is_refused() {
     let server = Server::start().await;
     server.send_json("POST /v1/import/security", import_of(105, "ops")).await;
     let other = import_of(105, "other");

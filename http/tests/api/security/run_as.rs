@@ -43,7 +43,7 @@ fn roles(answer: &Answer) -> Vec<u64> {
 }
 
 #[tokio::test]
-async fn rules_give_the_roles_of_whoever_a_user_logs_in_for() {
+async fn role_mappings_give_roles_to_a_run_as_login() {
     let server = Server::start().await;
     server.rule("agents", &json!({"FIND": {"r'^group'": ["agents"]}}), 5).await;
     server.rule("not-guests", &json!({"NOT": {"MATCH": {"guest": true}}}), 2).await;
@@ -83,7 +83,7 @@ async fn rules_give_the_roles_of_whoever_a_user_logs_in_for() {
 }
 
 #[tokio::test]
-async fn a_token_for_somebody_else_dies_with_what_gave_its_roles() {
+async fn run_as_token_ends_when_its_role_mapping_changes() {
     let server = Server::start().await;
     let rule = server.rule("agents", &json!({"MATCH": {"team": "agents"}}), 5).await;
     let user = server.view().await.control.user(&USER.0.parse().unwrap()).unwrap().id;
@@ -105,7 +105,7 @@ async fn a_token_for_somebody_else_dies_with_what_gave_its_roles() {
 }
 
 #[tokio::test]
-async fn patterns_that_explode_give_no_role_and_hold_up_nobody_for_long() {
+async fn expensive_patterns_time_out_and_give_no_role() {
     let server = Server::start().await;
     for (name, pattern) in [("nested", "(a+)+$"), ("alternatives", "(a|aa)+$"), ("huge", "((a{99}){99}){99}")] {
         server.rule(name, &json!({"FIND": {"key": format!("r'{pattern}'")}}), 5).await;
@@ -135,7 +135,7 @@ async fn patterns_that_explode_give_no_role_and_hold_up_nobody_for_long() {
 }
 
 #[tokio::test]
-async fn rules_are_judged_for_so_long_and_nobody_else_waits_for_them() {
+async fn role_mapping_times_out_and_blocks_no_other_login() {
     const PATIENCE: Duration = Duration::from_secs(6);
     let server = Server::start_with(ApiConfig { request_timeout: PATIENCE, ..config() }).await;
     assert_eq!(
@@ -193,7 +193,7 @@ async fn rules_are_judged_for_so_long_and_nobody_else_waits_for_them() {
 }
 
 #[tokio::test]
-async fn who_may_not_speak_for_others_is_told_so_after_its_password_and_its_body() {
+async fn run_as_flag_is_checked_after_password_and_body() {
     let server = Server::start().await;
     server.user_who("ops", &[]).await;
     assert_like("run_as_refused", &server.run_as("ops", &json!({})).await, &[]);

@@ -7,7 +7,7 @@ use crate::security::login::claims;
 use crate::support::server::Server;
 
 #[tokio::test]
-async fn the_catalog_is_told_to_everybody_with_a_token() {
+async fn catalog_requires_only_a_token() {
     let server = Server::start().await;
     let token = server.user_who("nobody", &[]).await;
     let get = async |path: &str| server.send_as(&token, &format!("GET /security/{path}")).await;
@@ -55,7 +55,7 @@ impl Server {
 }
 
 #[tokio::test]
-async fn the_mode_and_the_life_of_tokens_are_changed_one_by_one_and_reset_together() {
+async fn mode_and_token_lifetime_can_be_set_and_reset() {
     let mut server = Server::start().await;
     let config = |secs: u64, mode: &str| json!({"auth_token_exp_timeout": secs, "rbac_mode": mode});
     assert_eq!(server.security_config().await, config(900, "white"));
@@ -76,7 +76,7 @@ async fn the_mode_and_the_life_of_tokens_are_changed_one_by_one_and_reset_togeth
 }
 
 #[tokio::test]
-async fn a_configuration_that_is_none_is_refused_and_ends_no_token() {
+async fn invalid_security_config_revokes_no_token() {
     let server = Server::start().await;
     for body in [
         json!({}),

@@ -29,7 +29,7 @@ async fn set_strict(server: &Server, strict: bool) {
 }
 
 #[tokio::test]
-async fn a_new_cluster_gives_the_key_of_an_agent_only_with_the_permission_to_export_keys() {
+async fn agent_keys_require_the_export_permission() {
     let server = Server::quiet(config()).await;
     assert_eq!(is_strict(&server).await, true);
     server.never_connected("agent1").await;
@@ -50,7 +50,7 @@ async fn a_new_cluster_gives_the_key_of_an_agent_only_with_the_permission_to_exp
 }
 
 #[tokio::test]
-async fn an_administrator_turns_strict_permissions_off_for_clients_that_read_keys() {
+async fn administrator_can_disable_strict_permissions() {
     let server = Server::quiet(config()).await;
     server.never_connected("agent1").await;
     let (_, reader) = with_role(&server, "reader", 2).await;

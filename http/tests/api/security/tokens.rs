@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use crate::support::server::{Answer, Server};
 
 #[tokio::test]
-async fn what_changes_the_rights_of_a_user_ends_its_tokens_at_once() {
+async fn permission_change_revokes_the_tokens_of_the_user() {
     let server = Server::start().await;
     let user = server
         .create("/security/users", json!({"username": "operator", "password": crate::support::server::USER.1}))
@@ -48,7 +48,7 @@ async fn what_changes_the_rights_of_a_user_ends_its_tokens_at_once() {
 }
 
 #[tokio::test]
-async fn a_revocation_of_everybody_ends_the_callers_token_too() {
+async fn global_revocation_includes_the_callers_token() {
     let mut server = Server::start().await;
     let other = server.log_in("other").await;
     let token = server.user_who("ops", &[]).await;

@@ -40,7 +40,7 @@ async fn a_user_is_created_logs_in_gets_another_password_and_is_removed() {
 }
 
 #[tokio::test]
-async fn what_is_no_user_is_not_created() {
+async fn invalid_user_is_not_created() {
     let server = Server::start().await;
     let create = async |body: Value| server.send_json("POST /security/users", body).await;
     let taken = create(json!({"username": USER.0, "password": PASSWORD})).await;
@@ -71,7 +71,7 @@ async fn what_is_no_user_is_not_created() {
 }
 
 #[tokio::test]
-async fn what_cannot_be_done_with_a_user_is_told_of_it() {
+async fn refused_user_changes_are_failed_items() {
     let server = Server::start().await;
     let change = async |line: &str, body: Value| server.send_json(line, body).await;
     let new = json!({"password": PASSWORD});
@@ -95,7 +95,7 @@ async fn what_cannot_be_done_with_a_user_is_told_of_it() {
 }
 
 #[tokio::test]
-async fn users_are_removed_one_by_one_and_some_stay() {
+async fn removal_skips_protected_users() {
     let server = Server::start().await;
     let (first, second) = (user(&server, "first").await, user(&server, "second").await);
     server.done(&format!("POST /security/users/{first}/roles?role_ids=1")).await;
@@ -118,7 +118,7 @@ async fn users_are_removed_one_by_one_and_some_stay() {
 }
 
 #[tokio::test]
-async fn who_may_log_in_for_others_is_set_by_a_flag() {
+async fn run_as_is_enabled_by_a_flag() {
     let server = Server::start().await;
     let id = user(&server, "front").await;
     let answer = server.done(&format!("PUT /security/users/{id}/run_as?allow_run_as=true")).await;

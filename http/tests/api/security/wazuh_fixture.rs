@@ -78,7 +78,7 @@ async fn populate(server: &Server, said: &[Said<'_>]) -> String {
 }
 
 #[tokio::test]
-async fn the_population_of_the_reference_can_be_imported_and_is_listed_as_it_is() {
+async fn wazuh_fixture_is_imported_and_listed_unchanged() {
     let server = Server::with_permissions_of_wazuh().await;
     populate(&server, &[]).await;
     let item = async |line: &str| server.done(line).await.items()[0].clone();
@@ -99,7 +99,7 @@ async fn the_population_of_the_reference_can_be_imported_and_is_listed_as_it_is(
 }
 
 #[tokio::test]
-async fn a_rule_that_gives_a_role_and_cannot_be_read_stops_an_import() {
+async fn invalid_linked_rule_stops_an_import() {
     let server = Server::with_permissions_of_wazuh().await;
     let import = |rules: &[u64], dry_run: bool| {
         let rule = json!({"id": 1_000, "name": "unknown", "rule": {"IS": {"definition": "one"}}});
@@ -148,7 +148,7 @@ impl Asking<'_> {
 }
 
 #[tokio::test]
-async fn the_white_set_of_the_reference_allows_what_it_says_and_nothing_else() {
+async fn wazuh_white_set_for_security_is_enforced() {
     let said: &[Said<'_>] = &[
         (&["security:read"], &["user:id:100", "user:id:101", "user:id:103", "user:id:105"], "allow"),
         (&["security:read"], &["role:id:*", "rule:id:*"], "allow"),
@@ -206,7 +206,7 @@ async fn the_white_set_of_the_reference_allows_what_it_says_and_nothing_else() {
 }
 
 #[tokio::test]
-async fn the_black_set_of_the_reference_denies_what_it_says_and_nothing_else() {
+async fn wazuh_black_set_for_security_is_enforced() {
     let said: &[Said<'_>] = &[
         (&["security:read"], &["user:id:100", "user:id:101", "user:id:103", "user:id:105"], "deny"),
         (&["security:read"], &["role:id:*", "rule:id:103"], "deny"),

@@ -103,7 +103,7 @@ fn found(text: &str) -> Vec<u64> {
 }
 
 #[test]
-fn clauses_mean_what_the_contract_says() {
+fn clauses_match_as_documented() {
     let (none, all): ([u64; 0], [u64; 4]) = ([], [1, 2, 10, 21]);
     for (text, expected) in [
         // Numbers in different formats.
@@ -196,7 +196,7 @@ fn clauses_mean_what_the_contract_says() {
 }
 
 #[test]
-fn refusals_have_the_codes_of_the_contract_and_the_place() {
+fn errors_have_the_documented_code_and_position() {
     use ErrorCode::{Query, QueryDate, QueryField, QueryOperator, Store};
     let deep = format!("{}id=1{}", "(".repeat(51), ")".repeat(51));
     for (text, code, place) in [
@@ -246,7 +246,7 @@ fn refusals_have_the_codes_of_the_contract_and_the_place() {
 }
 
 #[test]
-fn refusals_name_the_valid_forms() {
+fn errors_name_the_valid_syntax() {
     for (text, advice) in [
         ("seen>yesterday", "2024-03-09T14:22:03+02:00, or an age"),
         ("name=Server 2008, Enterprise", "between backquotes"),
@@ -273,7 +273,7 @@ fn long_queries_and_many_clauses_are_refused() {
 }
 
 #[test]
-fn dates_are_found_wherever_they_are() {
+fn dates_are_parsed_in_any_clause() {
     let has_dates = |text: &str| parse(text).unwrap().unwrap().has_dates();
     assert!(has_dates("id=1,(name=x;seen>1d)"));
     assert!(!has_dates("id=1,(name=x;lost=1),seen=all"));
@@ -349,7 +349,7 @@ fn naive() -> impl Strategy<Value = Naive> {
 
 proptest! {
     #[test]
-    fn any_text_is_understood_or_refused(text in "\\PC{0,40}|[a-z01=!<>~;,().` ]{0,40}|((id|seen|group)[=~]?[0-9();,]{0,3}){0,9}") {
+    fn arbitrary_text_is_parsed_or_refused(text in "\\PC{0,40}|[a-z01=!<>~;,().` ]{0,40}|((id|seen|group)[=~]?[0-9();,]{0,3}){0,9}") {
         if let Ok(Some(conditions)) = parse(&text) {
             AGENTS.iter().for_each(|agent| _ = conditions.hold(agent, Timestamp::from_secs(NOON)));
         }
@@ -366,14 +366,14 @@ proptest! {
     }
 
     #[test]
-    fn queries_agree_with_what_they_are_made_of(query in naive()) {
+    fn compound_queries_agree_with_their_clauses(query in naive()) {
         let expected: Vec<u64> = AGENTS.iter().filter(|agent| query.holds(agent)).map(|agent| agent.id).collect();
         prop_assert_eq!(found(&query.text()), expected, "{}", query.text());
     }
 
     /// `;` binds tighter than `,`.
     #[test]
-    fn without_parentheses_a_query_is_alternatives_of_what_holds_together(
+    fn and_binds_tighter_than_or(
         query in prop::collection::vec(prop::collection::vec(0..3_u64, 1..4), 1..4)
     ) {
         let all = |ids: &Vec<u64>| ids.iter().map(|id| format!("id<{id}")).collect::<Vec<_>>().join(";");

@@ -41,7 +41,7 @@ fn found(text: &str) -> Vec<u64> {
 }
 
 #[test]
-fn clauses_mean_what_the_contract_says() {
+fn clauses_match_as_documented() {
     let none: [u64; 0] = [];
     for (text, expected) in [
         ("username=wazuh", &[1][..]),
@@ -106,7 +106,7 @@ fn versions_are_ordered_by_their_numbers() {
 }
 
 #[test]
-fn what_is_no_query_is_refused_with_its_place() {
+fn syntax_error_reports_its_position() {
     for (text, place) in [
         ("id", 3),
         ("id;id=1", 3),
@@ -132,7 +132,7 @@ fn what_is_no_query_is_refused_with_its_place() {
 
 proptest! {
     #[test]
-    fn any_text_is_understood_or_refused(text in "\\PC{0,40}|[a-z=!<>~;,().` ]{0,40}") {
+    fn arbitrary_text_is_parsed_or_refused(text in "\\PC{0,40}|[a-z=!<>~;,().` ]{0,40}") {
         if let Ok(conditions) = parse(&text) {
             USERS.iter().for_each(|user| _ = conditions.hold(user));
         }

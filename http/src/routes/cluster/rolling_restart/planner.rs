@@ -200,7 +200,7 @@ mod tests {
     }
 
     #[test]
-    fn the_next_node_waits_for_the_agents_of_the_one_before() {
+    fn next_restart_waits_until_agents_have_reconnected() {
         let mut state = State::with_nodes(&[1, 2, 3]);
         state.connect(1..=9, 2);
         state.connect(10..=11, 3);
@@ -262,7 +262,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_that_is_switched_off_ends_the_restarts_at_once_and_one_that_starts_delays_them() {
+    fn stopped_node_aborts_and_starting_node_delays() {
         let mut state = State::with_nodes(&[1, 2, 3]);
         let left = orders(&state, &[1, 2]);
         state.stop(3, 1);
@@ -291,7 +291,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_that_another_restart_stopped_blocks_no_order() {
+    fn node_stopped_by_another_restart_does_not_block() {
         let mut state = State::with_nodes(&[1, 2]);
         let order = MaintainNodes { nodes: vec![NodeId::new(2)], step: MaintenanceStep::OrderRestarts };
         state.apply(Change::MaintainNodes(order));
@@ -310,7 +310,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_restarts_only_while_a_majority_is_there_without_it_if_there_can_be() {
+    fn restart_preserves_the_quorum_if_possible() {
         let can = |members: &[Member], up: &[u64]| {
             missing_voters(NodeId::new(1), members, &State::with_nodes(up).control).is_empty()
         };
