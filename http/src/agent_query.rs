@@ -45,10 +45,10 @@ pub enum AgentQueryError {
 }
 
 /// Pending reply of an agent.
-pub type AnswerOfAgent<'a> = Pin<Box<dyn Future<Output = Result<Vec<u8>, AgentQueryError>> + Send + 'a>>;
+pub type AgentReplyFuture<'a> = Pin<Box<dyn Future<Output = Result<Vec<u8>, AgentQueryError>> + Send + 'a>>;
 
 /// Sends queries to agents on any node.
 pub trait AgentQueryClient: Send + Sync + 'static {
     /// Returns the agent's reply. The query fails at `deadline`.
-    fn ask(&self, agent: AgentId, question: ComponentQuery, deadline: Instant) -> AnswerOfAgent<'_>;
+    fn query(&self, agent: AgentId, query: ComponentQuery, deadline: Instant) -> AgentReplyFuture<'_>;
 }

@@ -40,7 +40,7 @@ pub struct Api {
     stopping: CancellationToken,
     audit: Arc<AuditReporter>,
     /// Requests from other nodes that this node handles.
-    asked: [NodeRpc; 3],
+    node_rpcs: [NodeRpc; 3],
 }
 
 struct Running {
@@ -90,20 +90,20 @@ impl Api {
         }
         let replica = app.replica();
         tokio::spawn(app.stopping.clone().run_until_cancelled_owned(replace_exposed(replica.clone())));
-        let restarts = RollingRestart::new(replica.clone(), Arc::clone(&config.start_anew));
+        let restarts = RollingRestart::new(replica.clone(), Arc::clone(&config.restart_handler));
         tokio::spawn(app.stopping.clone().run_until_cancelled_owned(restarts.clone().run()));
         let audit = Arc::clone(&app.audit);
         tokio::spawn(app.stopping.clone().run_until_cancelled_owned(async move { audit.run().await }));
-        let answered = |node_rpc: NodeRpc, answerer: Arc<dyn NodeRpcHandler>| {
-            node_rpc.set_handler(answerer);
+        let serve = |node_rpc: NodeRpc, handler: Arc<dyn NodeRpcHandler>| {
+            node_rpc.set_handler(handler);
             node_rpc
         };
-        let asked = [
-            answered(replica.node_rpc().with_topic(NodeRpcTopic::Log), Arc::new(config.log.clone())),
-            answered(rolling_restart::node_rpc(replica), Arc::new(restarts)),
-            answered(replica.node_rpc().with_topic(NodeRpcTopic::Api), Arc::new(NodeRequestHandler::new(app.clone()))),
+        let node_rpcs = [
+            serve(replica.node_rpc().with_topic(NodeRpcTopic::Log), Arc::new(config.log.clone())),
+            serve(rolling_restart::node_rpc(replica), Arc::new(restarts)),
+            serve(replica.node_rpc().with_topic(NodeRpcTopic::Api), Arc::new(NodeRequestHandler::new(app.clone()))),
         ];
-        Ok(Self { servers, stopping: app.stopping.clone(), audit: Arc::clone(&app.audit), asked })
+        Ok(Self { servers, stopping: app.stopping.clone(), audit: Arc::clone(&app.audit), node_rpcs })
     }
 
     /// Returns the addresses in the order of the configuration, with the selected ports.
@@ -115,7 +115,7 @@ impl Api {
     /// remaining connections.
     pub async fn stop(self, grace: Duration) {
         self.stopping.cancel();
-        self.asked.iter().for_each(NodeRpc::clear_handler);
+        self.node_rpcs.iter().for_each(NodeRpc::clear_handler);
         for server in &self.servers {
             server.handle.graceful_shutdown(Some(grace));
         }

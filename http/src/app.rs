@@ -81,7 +81,7 @@ pub(crate) struct App {
     pub(crate) passwords: Passwords,
     pub(crate) throttle: LoginThrottle,
     pub(crate) rate: RateLimit,
-    pub(crate) kept: PinnedViews,
+    pub(crate) pinned_views: PinnedViews,
     pub(crate) metrics: Metrics,
     pub(crate) registry: Registry,
     pub(crate) request_memory: Arc<RequestMemory>,
@@ -117,7 +117,7 @@ impl App {
                 block: config.login_block,
             }),
             rate: RateLimit::new(config.requests_per_minute),
-            kept: PinnedViews::default(),
+            pinned_views: PinnedViews::default(),
             watchers: Shares::new(config.max_watchers, config.max_watchers.div_ceil(WATCH_SHARES)),
             request_memory: Arc::new(RequestMemory::new(config.max_body_bytes)),
             saves: Arc::new(Semaphore::new(MAX_CONCURRENT_SNAPSHOTS)),
@@ -167,10 +167,10 @@ impl App {
     ///
     /// # Errors
     /// If the query fails, or if there is no reply within the request timeout.
-    pub(crate) async fn ask(&self, agent: AgentId, question: ComponentQuery) -> Result<Vec<u8>, AgentQueryError> {
+    pub(crate) async fn query_agent(&self, agent: AgentId, query: ComponentQuery) -> Result<Vec<u8>, AgentQueryError> {
         let deadline = Instant::now() + self.config.request_timeout;
         let _turn = self.remote_turn(deadline).await.ok_or(AgentQueryError::Busy)?;
-        self.agents.ask(agent, question, deadline).await
+        self.agents.query(agent, query, deadline).await
     }
 
     /// Waits until the user of the request may send another request to an agent or to a node. Returns `None` at the
@@ -183,22 +183,22 @@ impl App {
     /// this thread.
     ///
     /// # Errors
-    /// Those of `look`, or if the scan cannot start within the request timeout.
+    /// Those of `read`, or if the scan cannot start within the request timeout.
     pub(crate) async fn scan<T: Send + 'static>(
         &self,
         view: View,
         agents: usize,
-        look: impl FnOnce(&View) -> Result<T, Problem> + Send + 'static,
+        read: impl FnOnce(&View) -> Result<T, Problem> + Send + 'static,
     ) -> Result<T, Problem> {
         if agents <= MAX_INLINE_SCAN {
-            return look(&view);
+            return read(&view);
         }
         let Some(turn) = self.within(self.scans.turn(current_user::get())).await else {
             return Err(Problem::unavailable("too many large reads in progress"));
         };
         let found = tokio::task::spawn_blocking(move || {
             let _turn = turn; // Held until the scan ends, even if the client disconnects.
-            look(&view)
+            read(&view)
         });
         found.await.unwrap_or_else(|error| Err(Problem::internal(&error)))
     }

@@ -78,7 +78,7 @@ pub struct ApiConfig {
     /// Newest log lines of the process. Default: empty.
     pub log: ProcessLog,
     /// Restarts the process when a client requests it.
-    pub start_anew: Arc<dyn RestartHandler>,
+    pub restart_handler: Arc<dyn RestartHandler>,
     /// Writes enrollment tokens. Default: none, so this node creates no tokens.
     pub enrollment_lines: Option<Arc<dyn EnrollmentLineWriter>>,
 }
@@ -98,12 +98,12 @@ pub trait RestartHandler: Debug + Send + Sync {
     ///
     /// # Errors
     /// With the reason, if the process does not restart.
-    fn start_anew(&self) -> Result<(), String>;
+    fn restart(&self) -> Result<(), String>;
 }
 
 /// Cancels the token to request a restart.
 impl RestartHandler for CancellationToken {
-    fn start_anew(&self) -> Result<(), String> {
+    fn restart(&self) -> Result<(), String> {
         self.cancel();
         Ok(())
     }
@@ -138,7 +138,7 @@ impl ApiConfig {
             upstream: None,
             manager: ManagerSettings::default(),
             log: ProcessLog::default(),
-            start_anew: Arc::new(CancellationToken::new()),
+            restart_handler: Arc::new(CancellationToken::new()),
             enrollment_lines: None,
         }
     }

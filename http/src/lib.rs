@@ -47,7 +47,7 @@ mod server;
 mod tls;
 mod upstream;
 
-pub use agent_query::{AgentQueryClient, AgentQueryError, AnswerOfAgent, ComponentQuery};
+pub use agent_query::{AgentQueryClient, AgentQueryError, AgentReplyFuture, ComponentQuery};
 pub use api::Api;
 pub use app::StartError;
 pub use auth::password::{HashError, hash_password};

@@ -22,7 +22,7 @@ mod name {
     pub(super) const IN_FLIGHT: &str = "muster_http_requests_in_flight";
     pub(super) const CONNECTIONS: &str = "muster_http_connections";
     pub(super) const WATCHERS: &str = "muster_http_watchers";
-    pub(super) const TURNED_AWAY: &str = "muster_http_connections_turned_away";
+    pub(super) const CONNECTIONS_REJECTED: &str = "muster_http_connections_turned_away";
     pub(super) const LOGINS: &str = "muster_http_logins";
     pub(super) const TERM: &str = "muster_raft_term";
     pub(super) const IS_LEADER: &str = "muster_raft_is_leader";
@@ -56,7 +56,7 @@ pub(crate) struct Metrics {
     /// Clients that watch changes.
     pub(crate) watchers: Gauge,
     /// Connections that were closed because of the connection limit.
-    pub(crate) turned_away: Counter,
+    pub(crate) rejected: Counter,
     logins: Family<LoginLabels, Counter>,
 }
 
@@ -85,7 +85,7 @@ impl Metrics {
             in_flight: Gauge::default(),
             connections: Gauge::default(),
             watchers: Gauge::default(),
-            turned_away: Counter::default(),
+            rejected: Counter::default(),
             logins: Family::default(),
         };
         registry.register(name::REQUESTS, "HTTP responses", metrics.requests.clone());
@@ -94,9 +94,9 @@ impl Metrics {
         registry.register(name::CONNECTIONS, "Open connections", metrics.connections.clone());
         registry.register(name::WATCHERS, "Clients that watch changes", metrics.watchers.clone());
         registry.register(
-            name::TURNED_AWAY,
+            name::CONNECTIONS_REJECTED,
             "Connections closed because of the connection limit",
-            metrics.turned_away.clone(),
+            metrics.rejected.clone(),
         );
         registry.register(name::LOGINS, "Logins", metrics.logins.clone());
         registry.register_collector(Box::new(ReplicaMetrics { read }));
@@ -104,7 +104,7 @@ impl Metrics {
     }
 
     /// Counts one response.
-    pub(crate) fn answered(&self, method: &Method, route: Option<&str>, status: u16, elapsed: Duration) {
+    pub(crate) fn record_response(&self, method: &Method, route: Option<&str>, status: u16, elapsed: Duration) {
         let (method, route) = (known(method), route.unwrap_or("none").to_owned());
         self.requests.get_or_create(&RequestLabels { method, route, status }).inc();
         self.seconds.observe(elapsed.as_secs_f64());
@@ -140,7 +140,7 @@ pub fn sample_metrics(registry: &mut Registry) {
         }
     };
     let metrics = Metrics::register_with(registry, Box::new(read));
-    metrics.answered(&Method::GET, None, 200, Duration::ZERO);
+    metrics.record_response(&Method::GET, None, 200, Duration::ZERO);
     metrics.login(true);
 }
 

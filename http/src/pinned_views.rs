@@ -30,23 +30,23 @@ impl PinnedViews {
     /// Returns `false` if other users have all views.
     #[must_use]
     pub(crate) fn keep(&self, user: &UserName, view: &View, now: Instant) -> bool {
-        let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut views = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let is_same = |version: &Version| version.user == *user && version.view.index == view.index;
-        kept.retain(|version| !is_same(version) && version.is_fresh(now));
-        let own = kept.iter().filter(|version| version.user == *user).count();
-        if own == VIEWS_OF_USER || kept.len() == VIEWS_MAX {
-            let Some(oldest) = kept.iter().position(|version| version.user == *user) else { return false };
-            kept.remove(oldest);
+        views.retain(|version| !is_same(version) && version.is_fresh(now));
+        let own = views.iter().filter(|version| version.user == *user).count();
+        if own == VIEWS_OF_USER || views.len() == VIEWS_MAX {
+            let Some(oldest) = views.iter().position(|version| version.user == *user) else { return false };
+            views.remove(oldest);
         }
-        kept.push(Version { user: user.clone(), view: view.clone(), since: now });
+        views.push(Version { user: user.clone(), view: view.clone(), since: now });
         true
     }
 
     /// Returns the pinned view of a user at this log index.
     pub(crate) fn find(&self, user: &UserName, index: LogIndex, now: Instant) -> Option<View> {
-        let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        kept.retain(|version| version.is_fresh(now));
-        let found = kept.iter().find(|version| version.user == *user && version.view.index == index);
+        let mut views = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        views.retain(|version| version.is_fresh(now));
+        let found = views.iter().find(|version| version.user == *user && version.view.index == index);
         found.map(|version| version.view.clone())
     }
 }
@@ -69,41 +69,41 @@ mod tests {
         name.parse().unwrap()
     }
 
-    fn keep(kept: &PinnedViews, name: &str, index: u64, now: Instant) -> bool {
+    fn keep(views: &PinnedViews, name: &str, index: u64, now: Instant) -> bool {
         let view = View { index: LogIndex::new(index), control: Arc::new(Control::default()) };
-        kept.keep(&user(name), &view, now)
+        views.keep(&user(name), &view, now)
     }
 
-    fn has(kept: &PinnedViews, name: &str, index: u64, now: Instant) -> bool {
-        kept.find(&user(name), LogIndex::new(index), now).is_some()
+    fn has(views: &PinnedViews, name: &str, index: u64, now: Instant) -> bool {
+        views.find(&user(name), LogIndex::new(index), now).is_some()
     }
 
     #[test]
     fn pinned_views_are_limited_and_private_per_user() {
-        let (kept, now) = (PinnedViews::default(), Instant::now());
-        keep(&kept, "ann", 1, now);
+        let (views, now) = (PinnedViews::default(), Instant::now());
+        keep(&views, "ann", 1, now);
         for index in [2, 3, 3, 4] {
-            keep(&kept, "bob", index, now);
+            keep(&views, "bob", index, now);
         }
-        assert!(has(&kept, "ann", 1, now) && has(&kept, "bob", 3, now) && has(&kept, "bob", 4, now));
-        assert!(!has(&kept, "bob", 2, now) && !has(&kept, "bob", 1, now) && !has(&kept, "ann", 4, now));
+        assert!(has(&views, "ann", 1, now) && has(&views, "bob", 3, now) && has(&views, "bob", 4, now));
+        assert!(!has(&views, "bob", 2, now) && !has(&views, "bob", 1, now) && !has(&views, "ann", 4, now));
     }
 
     #[test]
     fn no_user_replaces_the_views_of_others() {
-        let (kept, now) = (PinnedViews::default(), Instant::now());
+        let (views, now) = (PinnedViews::default(), Instant::now());
         for number in 0..=VIEWS_MAX as u64 {
-            assert_eq!(keep(&kept, &format!("user-{number}"), number, now), number < VIEWS_MAX as u64);
+            assert_eq!(keep(&views, &format!("user-{number}"), number, now), number < VIEWS_MAX as u64);
         }
-        assert!(keep(&kept, "user-1", 99, now));
-        assert!(has(&kept, "user-0", 0, now) && !has(&kept, "user-1", 1, now));
+        assert!(keep(&views, "user-1", 99, now));
+        assert!(has(&views, "user-0", 0, now) && !has(&views, "user-1", 1, now));
     }
 
     #[test]
     fn pinned_view_expires_even_when_in_use() {
-        let (kept, begin) = (PinnedViews::default(), Instant::now());
-        keep(&kept, "ann", 1, begin);
-        assert!(has(&kept, "ann", 1, begin + PIN_LIFETIME - Duration::from_secs(1)));
-        assert!(!has(&kept, "ann", 1, begin + PIN_LIFETIME));
+        let (views, begin) = (PinnedViews::default(), Instant::now());
+        keep(&views, "ann", 1, begin);
+        assert!(has(&views, "ann", 1, begin + PIN_LIFETIME - Duration::from_secs(1)));
+        assert!(!has(&views, "ann", 1, begin + PIN_LIFETIME));
     }
 }

@@ -66,14 +66,14 @@ pub struct ProcessLog(Arc<Mutex<Lines>>);
 #[derive(Debug, Default)]
 struct Lines {
     /// Stored lines, oldest first.
-    kept: VecDeque<LogLine>,
+    retained: VecDeque<LogLine>,
     /// Number of lines that were removed before them.
     gone: u64,
 }
 
 /// Request to another node.
 #[derive(Debug, Default, Deserialize, Serialize)]
-struct Question {
+struct LogRequest {
     /// Return lines before the line with this number. `None` starts with the newest line.
     before: Option<u64>,
 }
@@ -92,11 +92,11 @@ impl ProcessLog {
     pub fn write(&self, mut line: LogLine) {
         line.text.truncate(line.text.floor_char_boundary(MAX_LINE_BYTES));
         let mut lines = self.lock();
-        if lines.kept.len() == MAX_LINES {
-            lines.kept.pop_front();
+        if lines.retained.len() == MAX_LINES {
+            lines.retained.pop_front();
             lines.gone += 1;
         }
-        lines.kept.push_back(line);
+        lines.retained.push_back(line);
     }
 
     fn lock(&self) -> std::sync::MutexGuard<'_, Lines> {
@@ -109,8 +109,8 @@ impl ProcessLog {
         let before =
             before.map_or(usize::MAX, |before| usize::try_from(before.saturating_sub(lines.gone)).unwrap_or(0));
         let mut bytes = 0;
-        let first = before.min(lines.kept.len());
-        let fitting = lines.kept.range(..first).rev().take_while(|line| {
+        let first = before.min(lines.retained.len());
+        let fitting = lines.retained.range(..first).rev().take_while(|line| {
             let fits = bytes < PART;
             bytes += serde_json::to_vec(line).map_or(0, |json| json.len() + 1);
             fits
@@ -122,8 +122,8 @@ impl ProcessLog {
 }
 
 impl NodeRpcHandler for ProcessLog {
-    fn reply(&self, question: Bytes, _: Instant) -> Pin<Box<dyn Future<Output = Bytes> + Send>> {
-        let Question { before } = serde_json::from_slice(&question).unwrap_or_default();
+    fn reply(&self, request: Bytes, _: Instant) -> Pin<Box<dyn Future<Output = Bytes> + Send>> {
+        let LogRequest { before } = serde_json::from_slice(&request).unwrap_or_default();
         let part = serde_json::to_vec(&self.part(before)).expect("all keys are strings");
         Box::pin(ready(Bytes::from(part)))
     }
@@ -138,14 +138,14 @@ pub(crate) async fn lines_of(
     node: NodeId,
     deadline: Instant,
 ) -> Result<Vec<LogLine>, NodeRpcError> {
-    let (mut lines, mut question) = (Vec::new(), Question::default());
+    let (mut lines, mut request) = (Vec::new(), LogRequest::default());
     while lines.len() < MAX_LINES {
-        let asked = serde_json::to_vec(&question).expect("all keys are strings");
-        let answer = node_rpc.request(node, asked.into(), deadline).await?;
-        let part: Part = serde_json::from_slice(&answer).map_err(|_| NodeRpcError::NoReply)?;
+        let encoded = serde_json::to_vec(&request).expect("all keys are strings");
+        let reply = node_rpc.request(node, encoded.into(), deadline).await?;
+        let part: Part = serde_json::from_slice(&reply).map_err(|_| NodeRpcError::NoReply)?;
         lines.extend(part.lines);
         match part.next {
-            Some(next) => question.before = Some(next),
+            Some(next) => request.before = Some(next),
             None => break,
         }
     }

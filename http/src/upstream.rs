@@ -91,7 +91,7 @@ pub(crate) enum UpstreamRequestError {
     /// The manager is unreachable.
     Unreachable,
     /// The certificate of the server is not trusted.
-    Stranger,
+    Untrusted,
     /// The manager rejected the login of muster.
     LoginRefused,
     /// The response is not one of a working Wazuh API.
@@ -149,13 +149,13 @@ impl Upstream {
     ///
     /// # Errors
     /// If the response does not start in time.
-    pub(crate) async fn ask(&self, errand: &UpstreamRequest) -> Result<Response<Body>, UpstreamRequestError> {
+    pub(crate) async fn forward(&self, forwarded: &UpstreamRequest) -> Result<Response<Body>, UpstreamRequestError> {
         let deadline = Instant::now() + self.timeout;
-        let turn = timeout_at(deadline, self.turns.turn(errand.user.clone())).await;
+        let turn = timeout_at(deadline, self.turns.turn(forwarded.user.clone())).await;
         let Ok(turn) = turn else { return Err(UpstreamRequestError::Busy) };
-        let answered = self.ask_as_known(errand, deadline).await;
-        self.tell(answered.as_ref().err().copied());
-        let (parts, body) = answered?.into_parts();
+        let result = self.send_authenticated(forwarded, deadline).await;
+        self.log_status(result.as_ref().err().copied());
+        let (parts, body) = result?.into_parts();
         let mut response = Response::new(Body::new(UpstreamBody::new(body, turn)));
         *response.status_mut() = parts.status;
         if let Some(media_type) = parts.headers.get(header::CONTENT_TYPE) {
@@ -167,9 +167,9 @@ impl Upstream {
 
     /// Sends the request with the stored token. If the manager rejects the token, logs in and sends the request once
     /// more.
-    async fn ask_as_known(
+    async fn send_authenticated(
         &self,
-        errand: &UpstreamRequest,
+        forwarded: &UpstreamRequest,
         deadline: Instant,
     ) -> Result<Response<reqwest::Body>, UpstreamRequestError> {
         let door = self.url("/security/user/authenticate", Some("raw=true"));
@@ -177,7 +177,7 @@ impl Upstream {
         loop {
             let login = self.login.token(&self.client, &door, refused.as_ref());
             let token = timeout_at(deadline, login).await.unwrap_or(Err(UpstreamRequestError::Silent))?;
-            let response = self.send(errand, &token, deadline).await?;
+            let response = self.send(forwarded, &token, deadline).await?;
             match response.status() {
                 // The manager did not process the request, so it is safe to send it again.
                 StatusCode::UNAUTHORIZED if refused.is_none() => refused = Some(token),
@@ -192,20 +192,23 @@ impl Upstream {
 
     async fn send(
         &self,
-        errand: &UpstreamRequest,
+        forwarded: &UpstreamRequest,
         token: &HeaderValue,
         deadline: Instant,
     ) -> Result<Response<reqwest::Body>, UpstreamRequestError> {
-        let url = self.url(&errand.path, errand.query.as_deref());
-        let mut request = self.client.request(errand.method.clone(), url).header(header::AUTHORIZATION, token);
-        if let Some(media_type) = &errand.media_type {
+        let url = self.url(&forwarded.path, forwarded.query.as_deref());
+        let mut request = self.client.request(forwarded.method.clone(), url).header(header::AUTHORIZATION, token);
+        if let Some(media_type) = &forwarded.media_type {
             request = request.header(header::CONTENT_TYPE, media_type);
         }
-        if !errand.body.is_empty() {
-            request = request.body(errand.body.clone());
+        if !forwarded.body.is_empty() {
+            request = request.body(forwarded.body.clone());
         }
-        let lost =
-            if errand.method.is_safe() { UpstreamRequestError::Silent } else { UpstreamRequestError::OutcomeUnknown };
+        let lost = if forwarded.method.is_safe() {
+            UpstreamRequestError::Silent
+        } else {
+            UpstreamRequestError::OutcomeUnknown
+        };
         match timeout_at(deadline, request.send()).await {
             Ok(Ok(response)) => Ok(response.into()),
             Ok(Err(error)) => Err(before_it_was_sent(error).unwrap_or(lost)),
@@ -220,7 +223,7 @@ impl Upstream {
         url
     }
 
-    fn tell(&self, failure: Option<UpstreamRequestError>) {
+    fn log_status(&self, failure: Option<UpstreamRequestError>) {
         match failure {
             Some(UpstreamRequestError::Busy) => {}
             Some(why) => {
@@ -243,7 +246,7 @@ fn before_it_was_sent(error: reqwest::Error) -> Option<UpstreamRequestError> {
     tracing::debug!(?error, "upstream request failed");
     match () {
         () if !error.is_connect() => None,
-        () if is_about_tls(&error) => Some(UpstreamRequestError::Stranger),
+        () if is_about_tls(&error) => Some(UpstreamRequestError::Untrusted),
         () => Some(UpstreamRequestError::Unreachable),
     }
 }

@@ -34,9 +34,9 @@ pub(crate) enum PasswordCheck {
     /// The password is wrong, or the user does not exist.
     Wrong,
     /// The password is correct.
-    Right,
+    Correct,
     /// The password is correct, and its hash is one of a Wazuh manager. Contains a new argon2id hash to replace it.
-    RightWith(ShortText),
+    CorrectWith(ShortText),
 }
 
 /// Client that waits for a password hash. One client gets at most half of the turns.
@@ -55,7 +55,7 @@ pub(crate) enum PasswordClient {
 pub(crate) struct Passwords {
     turns: FairQueue<PasswordClient>,
     /// Hash for unknown users, so that their logins take as long as those with a wrong password.
-    nobody: ShortText,
+    dummy_hash: ShortText,
 }
 
 impl Passwords {
@@ -65,7 +65,7 @@ impl Passwords {
     /// If the system provides no random numbers.
     pub(crate) fn new(at_once: usize) -> Result<Self, HashError> {
         let password = hex::encode(rand::random::<[u8; 32]>());
-        Ok(Self { turns: FairQueue::new(at_once, at_once.div_ceil(2)), nobody: hash_password(&password)? })
+        Ok(Self { turns: FairQueue::new(at_once, at_once.div_ceil(2)), dummy_hash: hash_password(&password)? })
     }
 
     /// Checks a password against a hash. Without a hash, the result is `Wrong` after the same time.
@@ -86,7 +86,7 @@ impl Passwords {
     ) -> Result<PasswordCheck, Problem> {
         let turn = self.turns.turn(client).await;
         let known = hash.is_some();
-        let hash = hash.unwrap_or(&self.nobody).clone();
+        let hash = hash.unwrap_or(&self.dummy_hash).clone();
         let verdict = tokio::task::spawn_blocking(move || {
             let _turn = turn; // Held until the check ends, even if the client disconnects.
             let verdict = compare(&password, hash.as_str())?;
@@ -124,11 +124,11 @@ fn compare(password: &str, hash: &str) -> Result<PasswordCheck, String> {
         if !imported.is_of(password) {
             return Ok(PasswordCheck::Wrong);
         }
-        return hash_password(password).map(PasswordCheck::RightWith).map_err(|error| error.to_string());
+        return hash_password(password).map(PasswordCheck::CorrectWith).map_err(|error| error.to_string());
     }
     let hash = PasswordHash::new(hash).map_err(|error| error.to_string())?;
-    let is_right = Argon2::default().verify_password(password.as_bytes(), &hash).is_ok();
-    Ok(if is_right { PasswordCheck::Right } else { PasswordCheck::Wrong })
+    let is_correct = Argon2::default().verify_password(password.as_bytes(), &hash).is_ok();
+    Ok(if is_correct { PasswordCheck::Correct } else { PasswordCheck::Wrong })
 }
 
 /// Hash of `password` by Python's `hashlib.pbkdf2_hmac`.
@@ -157,7 +157,7 @@ mod tests {
         assert!(hash.as_str().starts_with("$argon2id$"), "{hash}");
         assert_eq!(
             passwords.verify(CLIENT, "Secret.1".into(), Some(&hash), ImportedWork::default()).await.unwrap(),
-            PasswordCheck::Right
+            PasswordCheck::Correct
         );
         assert_eq!(
             passwords.verify(CLIENT, "secret.1".into(), Some(&hash), ImportedWork::default()).await.unwrap(),
@@ -180,11 +180,11 @@ mod tests {
                 PasswordCheck::Wrong
             );
             let verdict = passwords.verify(CLIENT, password.into(), Some(&imported), work.clone()).await.unwrap();
-            let PasswordCheck::RightWith(ours) = verdict else { panic!("{verdict:?}") };
+            let PasswordCheck::CorrectWith(ours) = verdict else { panic!("{verdict:?}") };
             assert!(ours.as_str().starts_with("$argon2id$"), "{ours}");
             assert_eq!(
                 passwords.verify(CLIENT, password.into(), Some(&ours), work).await.unwrap(),
-                PasswordCheck::Right
+                PasswordCheck::Correct
             );
         }
     }

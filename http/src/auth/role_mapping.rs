@@ -55,34 +55,34 @@ fn is_for(rule: RuleId, user: UserId) -> bool {
     !rule.is_reserved() || user == DASHBOARD
 }
 
-fn is_met(rule: &Rule, context: &Map<String, Value>, patience: &Rc<EvaluationBudget>) -> Result<bool, OutOfTime> {
-    if !patience.lasts() {
+fn is_met(rule: &Rule, context: &Map<String, Value>, budget: &Rc<EvaluationBudget>) -> Result<bool, OutOfTime> {
+    if !budget.lasts() {
         return Err(OutOfTime);
     }
     let read = serde_json::from_str(rule.body.as_str()).map_err(|_| Unusable::Unknown);
-    match read.and_then(|body| RuleExpression::read(&body, patience)) {
+    match read.and_then(|body| RuleExpression::read(&body, budget)) {
         Ok(demand) => {
             let is_met = demand.is_met_by(context);
-            if patience.is_over() {
+            if budget.is_over() {
                 return Err(OutOfTime);
             }
-            if patience.is_spent() {
-                tell_now_and_then(rule, "role mapping rule exceeds its evaluation limit, it gives no role");
+            if budget.is_spent() {
+                warn_throttled(rule, "role mapping rule exceeds its evaluation limit, it gives no role");
             }
-            Ok(is_met && !patience.is_spent())
+            Ok(is_met && !budget.is_spent())
         }
         Err(Unusable::OutOfTime) => Err(OutOfTime),
         Err(Unusable::Unknown) => {
-            tell_now_and_then(rule, "invalid role mapping rule, it gives no role");
+            warn_throttled(rule, "invalid role mapping rule, it gives no role");
             Ok(false)
         }
     }
 }
 
 /// Logs a warning about a rule. One limit applies to all rules, because every login evaluates them.
-fn tell_now_and_then(rule: &Rule, what: &str) {
-    static TOLD: LazyLock<LogThrottle> = LazyLock::new(|| LogThrottle::new(LOG_INTERVAL));
-    if let Some(kept_back) = TOLD.pass(Instant::now().into()) {
-        tracing::warn!(rule_id = rule.id.get(), rule = rule.name.as_str(), kept_back, "{what}");
+fn warn_throttled(rule: &Rule, what: &str) {
+    static THROTTLE: LazyLock<LogThrottle> = LazyLock::new(|| LogThrottle::new(LOG_INTERVAL));
+    if let Some(suppressed) = THROTTLE.pass(Instant::now().into()) {
+        tracing::warn!(rule_id = rule.id.get(), rule = rule.name.as_str(), suppressed, "{what}");
     }
 }

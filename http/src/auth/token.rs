@@ -57,7 +57,7 @@ impl Tokens {
         now: u64,
     ) -> Result<String, Problem> {
         let security = control.security();
-        let roles = on_behalf.as_ref().map_or(&user.access.roles, |somebody| &somebody.roles);
+        let roles = on_behalf.as_ref().map_or(&user.access.roles, |run_as| &run_as.roles);
         let claims = Claims {
             iss: ISSUER.to_owned(),
             aud: AUDIENCE.to_owned(),
@@ -67,7 +67,7 @@ impl Tokens {
             run_as: on_behalf.is_some(),
             rbac_roles: roles.iter().map(|role| role.get()).collect(),
             rbac_mode: security.mode().as_str().to_owned(),
-            hash_auth_context: on_behalf.map(|somebody| somebody.context),
+            hash_auth_context: on_behalf.map(|run_as| run_as.context),
             auth_time: None,
             login_id: Some(rand::random::<u64>() >> 11), // 53 bits, so that every JSON parser reads it exactly
             key_set_at: control.signing_key_set_at(),
@@ -113,10 +113,10 @@ impl Tokens {
         if control.has_ended(&author.user, claims.login()) {
             return Err(invalid());
         }
-        let rights = security.permissions_of(&author).map_err(|_| invalid())?;
+        let permissions = security.permissions_of(&author).map_err(|_| invalid())?;
         let own = security.user(&author.user).map(|user| &user.access.roles);
         let has_own_roles = claims.run_as || own.is_some_and(|own| *own == claims.roles());
-        if has_own_roles && self.is_of_now(claims, security) { Ok(rights) } else { Err(expired()) }
+        if has_own_roles && self.is_of_now(claims, security) { Ok(permissions) } else { Err(expired()) }
     }
 
     /// Returns whether a new token would have the same mode and lifetime.

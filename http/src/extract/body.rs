@@ -188,18 +188,18 @@ async fn read(mut request: Request, limit: usize, too_large: fn(usize) -> Proble
 async fn collect(body: &mut Body, admit: impl Fn(usize, usize) -> Result<(), Problem>) -> Result<Bytes, Problem> {
     let mut admitted = usize::try_from(body.size_hint().lower()).unwrap_or(usize::MAX);
     admit(0, admitted)?;
-    let mut kept = Vec::with_capacity(admitted);
+    let mut buffer = Vec::with_capacity(admitted);
     while let Some(frame) = poll_fn(|context| Pin::new(&mut *body).poll_frame(context)).await {
         let frame = frame.map_err(|_| Problem::schema("the connection closed before the end of the body"))?;
         let Ok(chunk) = frame.into_data() else { continue };
-        let size = kept.len() + chunk.len();
+        let size = buffer.len() + chunk.len();
         if size > admitted {
             admit(admitted, size)?;
             admitted = size;
         }
-        kept.extend_from_slice(&chunk);
+        buffer.extend_from_slice(&chunk);
     }
-    Ok(kept.into())
+    Ok(buffer.into())
 }
 
 /// Drops the rest of a refused body while the response is sent, and then closes the connection. Many clients read the

@@ -75,8 +75,10 @@ impl App {
         cost: usize,
     ) -> Result<Option<Proposed>, Problem> {
         let known = self.replica().view();
-        let rights = known.control.security().permissions_of(&writer.author());
-        if rights.is_ok_and(|rights| rights.is_administrator()) || self.denial(known, change, cost).await?.is_none() {
+        let permissions = known.control.security().permissions_of(&writer.author());
+        if permissions.is_ok_and(|permissions| permissions.is_administrator())
+            || self.denial(known, change, cost).await?.is_none()
+        {
             return Ok(None);
         }
         // The state of this node may lack a new permission.

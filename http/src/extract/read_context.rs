@@ -37,7 +37,7 @@ pub(crate) struct ReadContext {
     consistency: Consistency,
     claims: Arc<Claims>,
     author: Author,
-    rights: Permissions,
+    permissions: Permissions,
     /// Address of the client.
     address: Option<ShortText>,
 }
@@ -49,8 +49,8 @@ impl ReadContext {
     /// If the token is revoked.
     pub(crate) fn new(app: &App, claims: &Arc<Claims>, view: View, consistency: Consistency) -> Result<Self, Problem> {
         let admitted = app.tokens.admit(claims, &view.control);
-        let rights = admitted.map_err(|problem| problem.at(view.index))?;
-        Ok(Self { view, consistency, claims: Arc::clone(claims), author: claims.author()?, rights, address: None })
+        let permissions = admitted.map_err(|problem| problem.at(view.index))?;
+        Ok(Self { view, consistency, claims: Arc::clone(claims), author: claims.author()?, permissions, address: None })
     }
 
     /// Returns the caller and the roles of its token.
@@ -69,13 +69,13 @@ impl ReadContext {
     }
 
     /// Returns the permissions of the caller.
-    pub(crate) fn rights(&self) -> &Permissions {
-        &self.rights
+    pub(crate) fn permissions(&self) -> &Permissions {
+        &self.permissions
     }
 
     /// Returns the resources on which the caller may perform an action.
     pub(crate) fn scope(&self, action: Action) -> Scope {
-        self.rights.scope(action)
+        self.permissions.scope(action)
     }
 
     /// Checks the permission for an action on one resource, or on none.
@@ -83,7 +83,7 @@ impl ReadContext {
     /// # Errors
     /// If the caller does not have the permission.
     pub(crate) fn authorize(&self, action: Action, resource: Resource<'_>) -> Result<(), Problem> {
-        self.rights.authorize(action, resource).map_err(|refusal| Problem::from_refusal(refusal, self.view.index))
+        self.permissions.authorize(action, resource).map_err(|refusal| Problem::from_refusal(refusal, self.view.index))
     }
 
     /// Like [`ReadContext::authorize`], for one agent of the request. The agent need not exist.
@@ -151,11 +151,11 @@ impl ReadContext {
         match consistency {
             Consistency::Linearizable | Consistency::Stale => Ok(caller),
             // Its lists are empty, so it needs no further pages.
-            Consistency::Pin if caller.rights.allows_nothing() => Ok(caller),
-            Consistency::Pin if app.kept.keep(&caller.author.user, &caller.view, Instant::now()) => Ok(caller),
+            Consistency::Pin if caller.permissions.allows_nothing() => Ok(caller),
+            Consistency::Pin if app.pinned_views.keep(&caller.author.user, &caller.view, Instant::now()) => Ok(caller),
             Consistency::Pin => Err(Problem::share_used("other users have all pinned views of this node")),
             // Permissions come from the current state, the data comes from the pinned view.
-            Consistency::Pinned(index) => match app.kept.find(&caller.author.user, index, Instant::now()) {
+            Consistency::Pinned(index) => match app.pinned_views.find(&caller.author.user, index, Instant::now()) {
                 Some(view) => Ok(Self { view, ..caller }),
                 None => Err(Problem::revision_gone(index).at(caller.view.index)),
             },
@@ -168,8 +168,8 @@ impl FromRequestParts<Arc<App>> for ReadContext {
 
     async fn from_request_parts(parts: &mut Parts, app: &Arc<App>) -> Result<Self, Problem> {
         let caller = Self::admit(parts, app).await?;
-        NodeVisibility::tell(&parts.extensions, app, &caller.rights);
-        OpenRequest::admit(&parts.extensions, &caller.author, &caller.rights)?;
+        NodeVisibility::record(&parts.extensions, app, &caller.permissions);
+        OpenRequest::admit(&parts.extensions, &caller.author, &caller.permissions)?;
         Ok(Self { address: audit::address(&parts.extensions), ..caller })
     }
 }

@@ -173,12 +173,12 @@ impl WriteContext {
             return Err(Problem::invalid_token().at(view.index));
         }
         // Either the token is not valid any more, or this node does not know the user or its roles yet.
-        let rights = match security.permissions_of(&writer.author) {
-            Ok(rights) if !writer.claims.has_ended(&view.control) => rights,
-            _ => writer.read(app).await?.rights().clone(),
+        let permissions = match security.permissions_of(&writer.author) {
+            Ok(permissions) if !writer.claims.has_ended(&view.control) => permissions,
+            _ => writer.read(app).await?.permissions().clone(),
         };
-        NodeVisibility::tell(&parts.extensions, app, &rights);
-        OpenRequest::admit(&parts.extensions, &writer.author, &rights)?;
+        NodeVisibility::record(&parts.extensions, app, &permissions);
+        OpenRequest::admit(&parts.extensions, &writer.author, &permissions)?;
         Ok(writer)
     }
 }

@@ -10,7 +10,7 @@ const MAX_CLIENTS: usize = 65_536;
 /// Counters that expire after a fixed time.
 #[derive(Debug)]
 pub(crate) struct ClientCounters<K> {
-    span: Duration,
+    window: Duration,
     counts: HashMap<K, Count>,
 }
 
@@ -23,8 +23,8 @@ pub(crate) struct Count {
 
 impl<K: Eq + Hash> ClientCounters<K> {
     /// Creates counters that expire after `span`.
-    pub(crate) fn new(span: Duration) -> Self {
-        Self { span, counts: HashMap::new() }
+    pub(crate) fn new(window: Duration) -> Self {
+        Self { window, counts: HashMap::new() }
     }
 
     /// Returns the counter of a client. If there is none, or if it has expired, starts a new one.
@@ -34,7 +34,7 @@ impl<K: Eq + Hash> ClientCounters<K> {
         }
         let fresh = Count { times: 0, since: now };
         let count = self.counts.entry(client).or_insert(fresh);
-        if now.duration_since(count.since) >= self.span {
+        if now.duration_since(count.since) >= self.window {
             *count = fresh;
         }
         count
@@ -42,7 +42,7 @@ impl<K: Eq + Hash> ClientCounters<K> {
 
     /// Returns whether the client has a counter that has not expired.
     pub(crate) fn is_counted(&self, client: &K, now: Instant) -> bool {
-        self.counts.get(client).is_some_and(|count| now.duration_since(count.since) < self.span)
+        self.counts.get(client).is_some_and(|count| now.duration_since(count.since) < self.window)
     }
 
     /// Subtracts one event.
@@ -56,7 +56,7 @@ impl<K: Eq + Hash> ClientCounters<K> {
     }
 
     fn forget_some(&mut self, now: Instant) {
-        self.counts.retain(|_, count| now.duration_since(count.since) < self.span);
+        self.counts.retain(|_, count| now.duration_since(count.since) < self.window);
         if self.counts.len() >= MAX_CLIENTS {
             let mut moments: Vec<Instant> = self.counts.values().map(|count| count.since).collect();
             let (_, median, _) = moments.select_nth_unstable(MAX_CLIENTS / 2);

@@ -192,10 +192,10 @@ mod tests {
 
     #[test]
     fn address_limit_is_at_least_the_user_limit() {
-        for (per_user, per_address, taken) in [(20, 10, 20), (20, 0, 100), (0, 10, 100)] {
+        for (per_user, per_address, accepted) in [(20, 10, 20), (20, 0, 100), (0, 10, 100)] {
             let (throttle, now) = throttle(per_user, per_address);
             let tried = |name: u32| throttle.attempt(&login("192.0.2.1", &format!("user-{name}")), now).is_ok();
-            assert_eq!((0..100).filter(|name| tried(*name)).count(), taken, "{per_user} {per_address}");
+            assert_eq!((0..100).filter(|name| tried(*name)).count(), accepted, "{per_user} {per_address}");
         }
     }
 

@@ -83,14 +83,14 @@ impl RateLimit {
 mod tests {
     use super::*;
 
-    fn somebody() -> Client {
+    fn any_client() -> Client {
         Client::at([192, 0, 2, 1].into())
     }
 
     #[test]
     fn a_window_starts_with_its_first_request_and_ends_after_a_minute() {
         let (limit, start) = (RateLimit::new(3), Instant::now());
-        let passed = |now| (0..10).filter(|_| limit.count(somebody, now).is_ok()).count();
+        let passed = |now| (0..10).filter(|_| limit.count(any_client, now).is_ok()).count();
         assert_eq!(passed(start), 4);
         assert_eq!(passed(start + Duration::from_secs(59)), 0);
         assert_eq!(passed(start + WINDOW), 4);
@@ -114,6 +114,6 @@ mod tests {
     #[test]
     fn zero_means_no_limit() {
         let limit = RateLimit::new(0);
-        assert!((0..1000).all(|_| limit.count(somebody, Instant::now()).is_ok()));
+        assert!((0..1000).all(|_| limit.count(any_client, Instant::now()).is_ok()));
     }
 }

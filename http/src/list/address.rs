@@ -36,7 +36,7 @@ fn pattern(text: &str) -> Option<AddressPattern> {
 /// Returns whether `text` is an IPv6 address or network whose short or full form begins with `start`.
 pub(crate) fn begins_with(text: &str, start: &str) -> bool {
     let Ok(address) = text.split(['/', '%']).next().unwrap_or_default().parse::<Ipv6Addr>() else { return false };
-    let begins = |form: String| form.get(..start.len()).is_some_and(|part| part.eq_ignore_ascii_case(start));
+    let begins = |notation: String| notation.get(..start.len()).is_some_and(|part| part.eq_ignore_ascii_case(start));
     begins(address.to_string()) || begins(AddressPattern::Host(address.into()).to_string())
 }
 

@@ -75,11 +75,11 @@ impl ObjectList {
     /// If an object has none of the selected fields. If it has some, the response contains these.
     pub(crate) fn list(&self, objects: impl Iterator<Item = Value>) -> Result<ListedObjects, Problem> {
         let Self { conditions, paths, list } = self;
-        let is_wanted = |object: &Value| {
-            conditions.as_ref().is_none_or(|conditions| conditions.hold(&Asked { object, paths }))
+        let is_selected = |object: &Value| {
+            conditions.as_ref().is_none_or(|conditions| conditions.hold(&QueriedObject { object, paths }))
                 && list.search.as_ref().is_none_or(|search| search.keeps(is_in(search, object)))
         };
-        let mut objects: Vec<Value> = objects.filter(is_wanted).collect();
+        let mut objects: Vec<Value> = objects.filter(is_selected).collect();
         if let Some(sort) = &list.sort {
             objects.sort_by(|left, right| {
                 let orders = sort.fields.iter().map(|field| order(&left[*field], &right[*field]));
@@ -120,29 +120,29 @@ fn is_in(search: &Search, value: &Value) -> bool {
 
 /// Returns the object with the selected fields only. Dots separate the names of nested fields.
 fn selected(object: &Value, fields: &[String], with_id: bool) -> Result<Value, Problem> {
-    let mut kept = Map::new();
+    let mut result = Map::new();
     for path in fields {
         if let Some(value) = path.split('.').try_fold(object, |value, name| value.get(name)) {
-            keep(&mut kept, path, value.clone());
+            keep(&mut result, path, value.clone());
         }
     }
-    if kept.is_empty() {
+    if result.is_empty() {
         let detail = format!("{}: '{}'", ErrorCode::SelectField.message(), fields.join(","));
         return Err(Problem::refused_for(ErrorCode::SelectField, detail));
     }
     if with_id && let Some(id) = object.get(ID) {
-        kept.insert(ID.to_owned(), id.clone());
+        result.insert(ID.to_owned(), id.clone());
     }
-    Ok(Value::Object(kept))
+    Ok(Value::Object(result))
 }
 
 /// Inserts a value at a path. If a part of the path has another value than an object, that value was selected as a
 /// whole and stays.
-fn keep(kept: &mut Map<String, Value>, path: &str, value: Value) {
+fn keep(result: &mut Map<String, Value>, path: &str, value: Value) {
     match path.split_once('.') {
-        None => _ = kept.insert(path.to_owned(), value),
+        None => _ = result.insert(path.to_owned(), value),
         Some((first, rest)) => {
-            if let Value::Object(inner) = kept.entry(first).or_insert_with(|| Value::Object(Map::new())) {
+            if let Value::Object(inner) = result.entry(first).or_insert_with(|| Value::Object(Map::new())) {
                 keep(inner, rest, value);
             }
         }
@@ -150,12 +150,12 @@ fn keep(kept: &mut Map<String, Value>, path: &str, value: Value) {
 }
 
 /// Object whose fields a query compares.
-struct Asked<'a> {
+struct QueriedObject<'a> {
     object: &'a Value,
     paths: &'a [String],
 }
 
-impl FieldSource<usize> for Asked<'_> {
+impl FieldSource<usize> for QueriedObject<'_> {
     fn any(&self, field: usize, mut holds: impl FnMut(FieldValue<'_>) -> bool) -> bool {
         any_at(self.object, self.paths[field].split('.'), &mut holds)
     }
@@ -203,8 +203,8 @@ mod tests {
         };
         assert_eq!(cut("offset=1&limit=1&sort=id"), Ok((vec![10], 3)));
         assert_eq!(cut("limit=2"), Ok((vec![9, 10], 3)));
-        for asked in ["sort=-id", "sort=name", "search=a", "q=id>9", "select=name", "distinct=true"] {
-            assert_eq!(cut(asked), Err(vec![9, 10, 100]), "{asked}");
+        for parameters in ["sort=-id", "sort=name", "search=a", "q=id>9", "select=name", "distinct=true"] {
+            assert_eq!(cut(parameters), Err(vec![9, 10, 100]), "{parameters}");
         }
     }
 

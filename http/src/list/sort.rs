@@ -48,31 +48,31 @@ pub(crate) fn first_in_order<T>(
     count: usize,
     order: impl Fn(&T, &T) -> Ordering,
 ) -> (Vec<T>, usize) {
-    let mut kept: Vec<T> = Vec::new();
+    let mut smallest: Vec<T> = Vec::new();
     let mut full = false;
     let mut total = 0;
     if count == 0 {
-        return (kept, items.count());
+        return (smallest, items.count());
     }
     for item in items {
         total += 1;
         // If `count` smaller items are known, a greater item is not on the page.
-        if full && order(&item, &kept[count - 1]) != Ordering::Less {
+        if full && order(&item, &smallest[count - 1]) != Ordering::Less {
             continue;
         }
-        kept.push(item);
-        if kept.len() >= count.saturating_mul(2) {
-            kept.select_nth_unstable_by(count - 1, &order);
-            kept.truncate(count);
+        smallest.push(item);
+        if smallest.len() >= count.saturating_mul(2) {
+            smallest.select_nth_unstable_by(count - 1, &order);
+            smallest.truncate(count);
             full = true;
         }
     }
-    if kept.len() > count {
-        kept.select_nth_unstable_by(count - 1, &order);
-        kept.truncate(count);
+    if smallest.len() > count {
+        smallest.select_nth_unstable_by(count - 1, &order);
+        smallest.truncate(count);
     }
-    kept.sort_unstable_by(&order);
-    (kept, total)
+    smallest.sort_unstable_by(&order);
+    (smallest, total)
 }
 
 #[cfg(test)]

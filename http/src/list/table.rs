@@ -72,15 +72,15 @@ impl<const N: usize> Table<N> {
     }
 
     /// Filters, sorts and cuts the list. Without the parameter `sort`, the order of the objects stays.
-    pub(crate) fn list(&self, records: impl Iterator<Item = Record<N>>, asked: &TableList) -> Listed<'_, N> {
-        let TableList { conditions, list, is_exact } = asked;
+    pub(crate) fn list(&self, records: impl Iterator<Item = Record<N>>, params: &TableList) -> Listed<'_, N> {
+        let TableList { conditions, list, is_exact } = params;
         let found =
             |record: &Record<N>| record.iter().any(|cell| cell.text().is_some_and(|text| contains(list, &text)));
-        let wanted = |record: &Record<N>| {
+        let is_selected = |record: &Record<N>| {
             conditions.as_ref().is_none_or(|conditions| conditions.hold(record))
                 && list.search.as_ref().is_none_or(|search| search.keeps(found(record)))
         };
-        let mut records: Vec<Record<N>> = records.filter(wanted).collect();
+        let mut records: Vec<Record<N>> = records.filter(is_selected).collect();
         if let Some(sort) = &list.sort {
             records.sort_by(|left, right| {
                 let orders = sort.fields.iter().map(|field| left[*field].compare(&right[*field]));
@@ -100,9 +100,9 @@ impl<const N: usize> Table<N> {
 
     fn object(&self, record: Record<N>, list: &List<usize>, is_exact: bool) -> Object<'_, N> {
         let is_added = |index: usize| index == 0 && !list.distinct && !is_exact;
-        let wanted =
+        let is_selected =
             |index: usize| list.select.as_ref().is_none_or(|fields| fields.contains(&index) || is_added(index));
-        let cells = self.0.iter().zip(record).enumerate().filter(|(index, _)| wanted(*index));
+        let cells = self.0.iter().zip(record).enumerate().filter(|(index, _)| is_selected(*index));
         Object { cells: cells.map(|(_, (name, cell))| (*name, cell)).collect() }
     }
 }

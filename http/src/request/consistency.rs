@@ -45,7 +45,7 @@ pub(crate) fn consistency(headers: &HeaderMap, method: &Method) -> Result<Consis
         Some(b"stale") => true,
         Some(_) => return Err(Problem::schema("header 'muster-consistency' must be 'linearizable' or 'stale'")),
     };
-    let asked = match headers.get(REVISION).map(|value| value.as_bytes()) {
+    let requested = match headers.get(REVISION).map(|value| value.as_bytes()) {
         None if is_stale => Consistency::Stale,
         None => Consistency::Linearizable,
         Some(_) if is_stale => {
@@ -60,39 +60,39 @@ pub(crate) fn consistency(headers: &HeaderMap, method: &Method) -> Result<Consis
         }
     };
     let is_read = matches!(*method, Method::GET | Method::HEAD);
-    if asked != Consistency::Linearizable && !is_read {
+    if requested != Consistency::Linearizable && !is_read {
         return Err(Problem::schema("only GET and HEAD requests accept stale reads and 'muster-revision'"));
     }
-    Ok(asked)
+    Ok(requested)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn asked(headers: &[(HeaderName, &str)], method: &Method) -> Option<Consistency> {
+    fn requested(headers: &[(HeaderName, &str)], method: &Method) -> Option<Consistency> {
         let headers = headers.iter().map(|(name, value)| (name.clone(), value.parse().unwrap()));
         consistency(&headers.collect(), method).ok()
     }
 
     #[test]
     fn only_reads_can_be_stale_or_of_a_revision() {
-        assert_eq!(asked(&[], &Method::PUT), Some(Consistency::Linearizable));
+        assert_eq!(requested(&[], &Method::PUT), Some(Consistency::Linearizable));
         for (name, value, meaning) in [
             (CONSISTENCY, "stale", Consistency::Stale),
             (REVISION, "keep", Consistency::Pin),
             (REVISION, "17", Consistency::Pinned(LogIndex::new(17))),
         ] {
-            assert_eq!(asked(&[(name.clone(), value)], &Method::GET), Some(meaning));
-            assert_eq!(asked(&[(name, value)], &Method::PUT), None, "{value}");
+            assert_eq!(requested(&[(name.clone(), value)], &Method::GET), Some(meaning));
+            assert_eq!(requested(&[(name, value)], &Method::PUT), None, "{value}");
         }
     }
 
     #[test]
     fn unknown_consistency_values_are_refused() {
         for header in [(CONSISTENCY, "Stale"), (REVISION, "-1"), (REVISION, ""), (REVISION, "99999999999999999999")] {
-            assert_eq!(asked(&[header], &Method::GET), None);
+            assert_eq!(requested(&[header], &Method::GET), None);
         }
-        assert_eq!(asked(&[(CONSISTENCY, "stale"), (REVISION, "keep")], &Method::GET), None);
+        assert_eq!(requested(&[(CONSISTENCY, "stale"), (REVISION, "keep")], &Method::GET), None);
     }
 }

@@ -86,7 +86,7 @@ fn take<T: FromQuery>(query: &mut Query) -> Result<T, Problem> {
 impl<T: FromQuery> DescribeOperation for Params<T> {
     fn document(operation: &mut Operation) {
         operation.may_fail(&[ProblemKind::Schema]);
-        Query::taken_by(take::<T>).into_iter().for_each(|taken| operation.takes(taken));
+        Query::specs_of(take::<T>).into_iter().for_each(|spec| operation.takes(spec));
     }
 }
 

@@ -19,7 +19,7 @@ const MAX_SHOWN_BYTES: usize = 100;
 pub(crate) struct Query {
     pairs: Vec<(String, String)>,
     /// Parameters that were read, for the OpenAPI document.
-    taken: Option<Vec<ParameterSpec>>,
+    specs: Option<Vec<ParameterSpec>>,
 }
 
 impl Query {
@@ -33,23 +33,23 @@ impl Query {
             let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
             pairs.push((decode(name)?, decode(value)?));
         }
-        Ok(Self { pairs, taken: None })
+        Ok(Self { pairs, specs: None })
     }
 
     /// Returns the parameters that `take` reads. It calls `take` repeatedly: if `take` fails, the last parameter that
     /// it read is required, so the next call gets an example value for it.
-    pub(crate) fn taken_by<T>(take: impl Fn(&mut Self) -> Result<T, Problem>) -> Vec<ParameterSpec> {
+    pub(crate) fn specs_of<T>(take: impl Fn(&mut Self) -> Result<T, Problem>) -> Vec<ParameterSpec> {
         let mut given: Vec<(String, String)> = Vec::new();
         loop {
-            let mut query = Self { pairs: given.clone(), taken: Some(Vec::new()) };
+            let mut query = Self { pairs: given.clone(), specs: Some(Vec::new()) };
             let result = take(&mut query);
-            let mut taken = query.taken.unwrap_or_default();
-            let is_given = |taken: &ParameterSpec| given.iter().any(|(name, _)| *name == taken.name);
-            match taken.last().filter(|last| result.is_err() && !is_given(last)) {
+            let mut specs = query.specs.unwrap_or_default();
+            let is_given = |spec: &ParameterSpec| given.iter().any(|(name, _)| *name == spec.name);
+            match specs.last().filter(|last| result.is_err() && !is_given(last)) {
                 Some(missing) => given.push((missing.name.clone(), schema::example(&missing.schema))),
                 None => {
-                    taken.iter_mut().for_each(|taken| taken.is_required = is_given(taken));
-                    return taken;
+                    specs.iter_mut().for_each(|spec| spec.is_required = is_given(spec));
+                    return specs;
                 }
             }
         }
@@ -189,10 +189,10 @@ impl Query {
     /// Records a parameter for the OpenAPI document. The first call for a name has the most specific schema, so later
     /// calls are ignored.
     pub(crate) fn note(&mut self, name: &str, schema: impl FnOnce() -> Value, is_list: bool) {
-        if let Some(taken) = &mut self.taken
-            && taken.iter().all(|taken| taken.name != name)
+        if let Some(specs) = &mut self.specs
+            && specs.iter().all(|spec| spec.name != name)
         {
-            taken.push(ParameterSpec { name: name.to_owned(), schema: schema(), is_list, is_required: false });
+            specs.push(ParameterSpec { name: name.to_owned(), schema: schema(), is_list, is_required: false });
         }
     }
 
@@ -324,8 +324,11 @@ mod tests {
         let refusal = |raw: &str, format| format!("{:?}", query(raw).list("l", format).unwrap_err());
         let agent = refusal("l=001,1", format::AGENT_ID);
         assert!(agent.contains("'1' is not a valid agent id (at least 3 digits, such as 001)"), "{agent}");
-        let span = refusal("l=1w", format::TIMEFRAME);
-        assert!(span.contains("'1w' is not a valid duration (digits and one of the units d, h, m and s"), "{span}");
+        let duration = refusal("l=1w", format::TIMEFRAME);
+        assert!(
+            duration.contains("'1w' is not a valid duration (digits and one of the units d, h, m and s"),
+            "{duration}"
+        );
         let long = refusal(&format!("l={}", "é".repeat(5_000)), format::AGENT_ID);
         assert!(long.len() < 1_000, "{long}");
     }
@@ -346,15 +349,15 @@ mod tests {
 
     #[test]
     fn parsing_records_which_parameters_are_required() {
-        let taken = Query::taken_by(|query| {
+        let specs = Query::specs_of(|query| {
             query.flag("raw")?;
             required("ids", query.list("ids", format::AGENT_ID)?)?;
             required("status", query.words("status", &[("active", 1), ("all", 2)])?)?;
             query.maybe_empty("q")
         });
-        let told: Vec<_> = taken.iter().map(|taken| (&*taken.name, taken.is_list, taken.is_required)).collect();
-        assert_eq!(told, [("raw", false, false), ("ids", true, true), ("status", true, true), ("q", false, false)]);
-        assert_eq!(taken[2].schema["enum"], serde_json::json!(["active", "all"]));
+        let summary: Vec<_> = specs.iter().map(|spec| (&*spec.name, spec.is_list, spec.is_required)).collect();
+        assert_eq!(summary, [("raw", false, false), ("ids", true, true), ("status", true, true), ("q", false, false)]);
+        assert_eq!(specs[2].schema["enum"], serde_json::json!(["active", "all"]));
     }
 
     proptest! {

@@ -48,7 +48,7 @@ codes! {
     /// Unexpected internal error.
     Internal = 1000, "Internal error", "Look into the log of the node that answered";
     /// A file cannot be stored at this path.
-    FileNotTaken = 1005, "The file cannot be written";
+    FileNotWritable = 1005, "The file cannot be written";
     /// The file does not exist.
     UnknownFile = 1006, "The file does not exist", "List the files, for example with GET /groups/{group_id}/files";
     /// The request needs the agent's version, which is unknown.
@@ -74,7 +74,7 @@ codes! {
     /// The component does not exist or does not reply.
     ComponentUnreachable = 1117, "The component cannot be reached", "See whether it is there and runs";
     /// There was no reply, or a malformed one.
-    NoAnswer = 1118, "The component gave no answer", "Ask again";
+    NoReply = 1118, "The component gave no answer", "Ask again";
     /// The API does not change the configuration of nodes.
     NotWritable = 1126, "The API cannot change the configuration of a muster node", "Edit the configuration file of the node and restart it";
     /// The section belongs to another component.
@@ -269,7 +269,7 @@ impl ErrorCode {
         match why {
             AgentQueryError::UnknownAgent => Some(Self::UnknownAgent),
             AgentQueryError::NotActive => Some(Self::NotActive),
-            AgentQueryError::Moving | AgentQueryError::NotInTime => Some(Self::NoAnswer),
+            AgentQueryError::Moving | AgentQueryError::NotInTime => Some(Self::NoReply),
             AgentQueryError::NotKnown(_) => Some(Self::NoConfiguration),
             AgentQueryError::Component(_) => Some(Self::ComponentUnreachable),
             AgentQueryError::NodeUnreachable(_) => Some(Self::NodeUnreachable),
@@ -306,12 +306,12 @@ impl From<Refusal> for ErrorCode {
             Refusal::TooManyGroups => Self::TooManyGroups,
             Refusal::TooManyDeliveries | Refusal::TooManyRollouts | Refusal::StagingFull => Self::NotReady,
             Refusal::Quota(QuotaRefusal::Deliveries) => Self::NotReady,
-            Refusal::Quota(QuotaRefusal::GroupFiles | QuotaRefusal::OwnFiles) => Self::FileNotTaken,
+            Refusal::Quota(QuotaRefusal::GroupFiles | QuotaRefusal::OwnFiles) => Self::FileNotWritable,
             Refusal::Quota(_) => Self::TooManyObjects,
             Refusal::UnknownFile => Self::UnknownFile,
             Refusal::FileBinary => Self::FileType,
             Refusal::FileDiffers | Refusal::FileTooLarge | Refusal::PathConflict | Refusal::FilesFull => {
-                Self::FileNotTaken
+                Self::FileNotWritable
             }
             Refusal::UnderUpgrade => Self::UnderUpgrade,
             Refusal::LastNode => Self::NotReady,
@@ -365,7 +365,7 @@ impl From<RulesetRefusal> for ErrorCode {
             | RulesetRefusal::Full
             | RulesetRefusal::InTheWay
             | RulesetRefusal::NothingToContinue
-            | RulesetRefusal::NotRead => Self::FileNotTaken,
+            | RulesetRefusal::NotRead => Self::FileNotWritable,
             RulesetRefusal::NoTrial => Self::Internal,
         }
     }

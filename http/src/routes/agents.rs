@@ -185,7 +185,7 @@ pub(super) async fn is_sync(
         none: "No sync info was returned",
     };
     caller.need_agent(Action::AgentRead, &agent)?;
-    let sums = App::bytes_cost(caller.view.control.unsummed_bytes());
+    let checksum_cost = App::bytes_cost(caller.view.control.unsummed_bytes());
     let read = move |view: &View| {
         let (mut synced, mut failures) = (Vec::new(), FailedItems::default());
         match (&agent, agent.record(&view.control)) {
@@ -199,7 +199,7 @@ pub(super) async fn is_sync(
         let response = ApiResponse::items(view.index, synced, &failures, MESSAGES)?;
         Ok(response.deprecated("</agents>; rel=\"Deprecated\""))
     };
-    app.scan(caller.view, sums, read).await
+    app.scan(caller.view, checksum_cost, read).await
 }
 
 /// Checks whether the caller may uninstall agents. An agent sends this request before it is uninstalled from its host.

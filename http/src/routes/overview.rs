@@ -122,11 +122,11 @@ pub(super) async fn status(
     State(app): State<Arc<App>>,
     _: Params<NoParams>,
 ) -> Result<ApiResponse<Object<AgentStatusSummary>>, Problem> {
-    let sums = App::bytes_cost(caller.view.control.unsummed_bytes());
+    let checksum_cost = App::bytes_cost(caller.view.control.unsummed_bytes());
     let respond = |view: &View, counts: &AgentCounts<'_>, scope: &Scope| {
         ApiResponse::new(view.index, &Object::new(status_summary(&view.control, counts, scope)))
     };
-    count(caller, &app, sums, respond).await
+    count(caller, &app, checksum_cost, respond).await
 }
 
 /// Lists the platforms of agents.
@@ -157,7 +157,7 @@ pub(super) async fn overview(
 ) -> Result<ApiResponse<Object<AgentOverview>>, Problem> {
     let group_scope = caller.scope(Action::GroupRead);
     let control = &caller.view.control;
-    let sums = App::bytes_cost(control.unsummed_bytes()).saturating_add(groups::cost(control));
+    let checksum_cost = App::bytes_cost(control.unsummed_bytes()).saturating_add(groups::cost(control));
     let respond = move |view: &View, counts: &AgentCounts<'_>, scope: &Scope| {
         let text = |text: Option<&str>| text.unwrap_or(PLACEHOLDER).to_owned();
         let node =
@@ -177,7 +177,7 @@ pub(super) async fn overview(
         };
         ApiResponse::new(view.index, &Object::new(overview))
     };
-    count(caller, &app, sums, respond).await
+    count(caller, &app, checksum_cost, respond).await
 }
 
 pub(super) struct DistinctParams(CombinationParams);

@@ -40,7 +40,7 @@ pub(super) async fn problems(
     State(app): State<Arc<App>>,
     Params(ProblemsParams(page)): Params<ProblemsParams>,
 ) -> Result<ApiResponse<Problems>, Problem> {
-    let scopes = ReadScopes::of(caller.rights());
+    let scopes = ReadScopes::of(caller.permissions());
     let cost = cost(&caller.view.control);
     let certificate_expiry = app.config().certificate_expiry;
     let restored = app.replica().status().restored;

@@ -35,7 +35,7 @@ pub(crate) struct ConnectionLimiter {
     shares: Arc<ConnectionShares>,
     balancers: Arc<Balancers>,
     open: Gauge,
-    turned_away: Counter,
+    rejected: Counter,
     write_timeout: Duration,
 }
 
@@ -47,7 +47,7 @@ impl ConnectionLimiter {
             shares: ConnectionShares::new(config.connections_per_user.min(config.max_connections.div_ceil(MIN_SHARES))),
             balancers: Arc::new(Balancers::new("api.balancers", config.balancers.clone())),
             open: metrics.connections.clone(),
-            turned_away: metrics.turned_away.clone(),
+            rejected: metrics.rejected.clone(),
             write_timeout: config.write_timeout,
         }
     }
@@ -56,19 +56,19 @@ impl ConnectionLimiter {
         let peer = stream.peer_addr()?.ip().to_canonical();
         let mut place = self.shares.admit(peer);
         let Some(mut permit) = self.limit.admit(peer) else {
-            self.turned_away.inc();
+            self.rejected.inc();
             return Err(too_many());
         };
         let open = InFlightGuard::new(&self.open);
         let displaced = |permit: &ConnectionPermit, place: &Place| -> Displaced {
-            let (by_other, by_own, turned_away) = (permit.displaced(), place.replaced(), self.turned_away.clone());
+            let (by_other, by_own, rejected) = (permit.displaced(), place.replaced(), self.rejected.clone());
             Box::pin(async move {
                 tokio::select! {
                     biased;
                     () = by_other => {}
                     () = by_own => {}
                 }
-                turned_away.inc();
+                rejected.inc();
             })
         };
         let address = tokio::select! {

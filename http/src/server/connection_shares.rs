@@ -25,7 +25,7 @@ const MAX_WITHOUT_PERMISSIONS: usize = 32;
 
 /// Client for which a connection counts.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-enum Holder {
+enum ShareOwner {
     Address(IpAddr),
     User(UserName),
 }
@@ -34,7 +34,7 @@ enum Holder {
 #[derive(Debug)]
 pub(super) struct ConnectionShares {
     limit: usize,
-    holders: Mutex<HashMap<Holder, Vec<Arc<Activity>>>>,
+    holders: Mutex<HashMap<ShareOwner, Vec<Arc<Activity>>>>,
 }
 
 /// What a connection does.
@@ -54,7 +54,7 @@ struct Activity {
 pub(super) struct Place {
     shares: Arc<ConnectionShares>,
     activity: Arc<Activity>,
-    holder: Mutex<Holder>,
+    owner: Mutex<ShareOwner>,
 }
 
 impl ConnectionShares {
@@ -66,15 +66,15 @@ impl ConnectionShares {
     /// Adds a connection from this address. At the limit, it replaces the oldest one without a request in progress, or
     /// else the oldest one.
     pub(super) fn admit(self: &Arc<Self>, address: IpAddr) -> Place {
-        let (holder, activity) = (Holder::Address(client_network(address)), Arc::default());
+        let (owner, activity) = (ShareOwner::Address(client_network(address)), Arc::default());
         let mut holders = lock(&self.holders);
-        let own = holders.entry(holder.clone()).or_default();
+        let own = holders.entry(owner.clone()).or_default();
         if own.len() >= self.limit.max(1) {
             let idle = own.iter().position(|other| !other.is_busy.load(Relaxed));
             own.remove(idle.unwrap_or(0)).replaced.cancel();
         }
         own.push(Arc::clone(&activity));
-        Place { shares: Arc::clone(self), activity, holder: Mutex::new(holder) }
+        Place { shares: Arc::clone(self), activity, owner: Mutex::new(owner) }
     }
 }
 
@@ -90,19 +90,19 @@ impl Place {
     /// With the limit, if the user has reached it.
     pub(super) fn assign(&self, user: &UserName, has_permissions: bool) -> Result<(), usize> {
         self.activity.has_token.store(true, Relaxed);
-        let mut holder = lock(&self.holder);
-        if matches!(&*holder, Holder::User(known) if known == user) {
+        let mut owner = lock(&self.owner);
+        if matches!(&*owner, ShareOwner::User(known) if known == user) {
             return Ok(());
         }
         let limit = if has_permissions { self.shares.limit } else { self.shares.limit.min(MAX_WITHOUT_PERMISSIONS) };
-        let user = Holder::User(user.clone());
+        let user = ShareOwner::User(user.clone());
         let mut holders = lock(&self.shares.holders);
         if holders.get(&user).is_some_and(|own| own.len() >= limit) {
             return Err(limit);
         }
-        self.leave(&mut holders, &holder);
+        self.leave(&mut holders, &owner);
         holders.entry(user.clone()).or_default().push(Arc::clone(&self.activity));
-        *holder = user;
+        *owner = user;
         Ok(())
     }
 
@@ -135,28 +135,28 @@ impl Place {
         if before >= HEAVY_BYTES || before + bytes < HEAVY_BYTES {
             return;
         }
-        let holder = lock(&self.holder);
+        let owner = lock(&self.owner);
         let mut holders = lock(&self.shares.holders);
-        let Some(own) = holders.get_mut(&*holder) else { return };
+        let Some(own) = holders.get_mut(&*owner) else { return };
         let heavy: Vec<usize> = (0..own.len()).filter(|at| own[*at].buffered.load(Relaxed) >= HEAVY_BYTES).collect();
         if heavy.len() > MAX_HEAVY {
             own.remove(heavy[0]).replaced.cancel();
         }
     }
 
-    fn leave(&self, holders: &mut HashMap<Holder, Vec<Arc<Activity>>>, holder: &Holder) {
-        let Some(own) = holders.get_mut(holder) else { return };
+    fn leave(&self, holders: &mut HashMap<ShareOwner, Vec<Arc<Activity>>>, owner: &ShareOwner) {
+        let Some(own) = holders.get_mut(owner) else { return };
         own.retain(|other| !Arc::ptr_eq(other, &self.activity));
         if own.is_empty() {
-            holders.remove(holder);
+            holders.remove(owner);
         }
     }
 }
 
 impl Drop for Place {
     fn drop(&mut self) {
-        let holder = lock(&self.holder);
-        self.leave(&mut lock(&self.shares.holders), &holder);
+        let owner = lock(&self.owner);
+        self.leave(&mut lock(&self.shares.holders), &owner);
     }
 }
 

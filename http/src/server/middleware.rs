@@ -60,19 +60,19 @@ pub(crate) async fn handle(State(app): State<Arc<App>>, mut request: Request, ne
 
     let node_name = NodeVisibility::default();
     request.extensions_mut().insert(node_name.clone());
-    let answered = async {
+    let record_response = async {
         let admitted = if is_probe { Ok(()) } else { app.rate.count(|| client(&app, &request), start) };
         match admitted.and_then(|()| check_expectation(request.headers(), app.config().max_body_bytes)) {
             Ok(()) => next.run(request).await,
             Err(problem) => problem.into_response(),
         }
     };
-    let mut response = answered.instrument(span.clone()).await;
+    let mut response = record_response.instrument(span.clone()).await;
 
     if let Some(problem) = response.extensions_mut().remove::<Problem>() {
-        let asked = RequestInfo { native: is_native, node: node_name.shown(&app), request_id };
+        let request_info = RequestInfo { native: is_native, node: node_name.shown(&app), request_id };
         let allow = response.headers_mut().remove(header::ALLOW);
-        response = problem.render(&asked);
+        response = problem.render(&request_info);
         if let Some(allow) = allow {
             response.headers_mut().insert(header::ALLOW, allow);
         }
@@ -85,7 +85,7 @@ pub(crate) async fn handle(State(app): State<Arc<App>>, mut request: Request, ne
     }
     response.headers_mut().extend(COMMON_HEADERS);
     let (status, elapsed) = (response.status().as_u16(), start.elapsed());
-    app.metrics.answered(&method, route.as_ref().map(MatchedPath::as_str), status, elapsed);
+    app.metrics.record_response(&method, route.as_ref().map(MatchedPath::as_str), status, elapsed);
     span.in_scope(|| tracing::debug!(status, elapsed_ms = elapsed.as_millis(), "request finished"));
     response
 }
@@ -97,8 +97,8 @@ pub(crate) struct NodeVisibility(Arc<AtomicBool>);
 
 impl NodeVisibility {
     /// Sets the visibility from the permissions of the caller.
-    pub(crate) fn tell(extensions: &Extensions, app: &App, rights: &Permissions) {
-        let may = rights.authorize(Action::ClusterRead, Resource::Node(&app.config().node_name)).is_ok();
+    pub(crate) fn record(extensions: &Extensions, app: &App, permissions: &Permissions) {
+        let may = permissions.authorize(Action::ClusterRead, Resource::Node(&app.config().node_name)).is_ok();
         if let Some(Self(hidden)) = extensions.get() {
             hidden.store(!may, Ordering::Relaxed);
         }

@@ -59,14 +59,14 @@ impl OpenRequest {
     ///
     /// # Errors
     /// If the user has used up a share.
-    pub(crate) fn admit(extensions: &Extensions, author: &Author, rights: &Permissions) -> Result<(), Problem> {
+    pub(crate) fn admit(extensions: &Extensions, author: &Author, permissions: &Permissions) -> Result<(), Problem> {
         let Some(open) = extensions.get::<Self>() else { return Ok(()) };
         current_user::set(&author.user);
         // A dashboard uses the same connections for all its `run_as` logins.
-        let has_permissions = author.run_as.is_some() || !rights.allows_nothing();
+        let has_permissions = author.run_as.is_some() || !permissions.allows_nothing();
         open.0.connection.authenticate(&author.user, has_permissions).inspect_err(|_| open.close_connection())?;
         *open.account() = Some(MemoryAccount::new(author.user.clone()));
-        if rights.is_administrator() {
+        if permissions.is_administrator() {
             open.permit();
         }
         open.take_memory(open.0.head_bytes * HEAD_COST)

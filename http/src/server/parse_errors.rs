@@ -55,7 +55,7 @@ where
 #[derive(Clone, Default)]
 struct Requests {
     /// Number of responses in progress.
-    under_way: Gauge,
+    in_flight: Gauge,
     /// Whether a request has reached the service since the last request line.
     is_served: Arc<AtomicBool>,
     /// Characters that were replaced in the current request line.
@@ -84,26 +84,26 @@ where
     }
 
     fn call(&mut self, mut request: Request<B>) -> Self::Future {
-        let under_way = InFlightGuard::new(&self.requests.under_way);
+        let in_flight = InFlightGuard::new(&self.requests.in_flight);
         self.requests.is_served.store(true, Ordering::Release);
         self.requests.replaced.restore(request.uri_mut());
         let answering = self.service.call(request);
         Box::pin(async {
             let mut response = answering.await?;
             let request = response.extensions_mut().remove();
-            Ok(response.map(|body| Body::new(Answer { body, _under_way: under_way, _request: request })))
+            Ok(response.map(|body| Body::new(TrackedBody { body, _in_flight: in_flight, _request: request })))
         })
     }
 }
 
 /// Response body. hyper drops it after it has read all of it.
-struct Answer {
+struct TrackedBody {
     body: Body,
-    _under_way: InFlightGuard,
+    _in_flight: InFlightGuard,
     _request: Option<OpenRequest>,
 }
 
-impl HttpBody for Answer {
+impl HttpBody for TrackedBody {
     type Data = Bytes;
     type Error = axum::Error;
 
@@ -146,7 +146,7 @@ impl<S> Outgoing<S> {
 impl<S: AsyncWrite + Unpin> Outgoing<S> {
     /// Checks whether these bytes are an error response of hyper. If so, prepares the replacement.
     fn replaces(&mut self, bytes: &[u8]) -> bool {
-        let is_head = std::mem::take(&mut self.is_flushed) && self.requests.under_way.get() == 0;
+        let is_head = std::mem::take(&mut self.is_flushed) && self.requests.in_flight.get() == 0;
         let instead = if is_head { worded(bytes) } else { None };
         self.instead = instead.unwrap_or_default();
         !self.instead.is_empty()
@@ -191,7 +191,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for Outgoing<S> {
     ) -> Poll<io::Result<()>> {
         let before = buffer.filled().len();
         ready!(Pin::new(&mut self.stream).poll_read(context, buffer))?;
-        if self.requests.under_way.get() == 0 && self.requests.is_served.swap(false, Ordering::Acquire) {
+        if self.requests.in_flight.get() == 0 && self.requests.is_served.swap(false, Ordering::Acquire) {
             self.queries.next_request();
         }
         self.queries.filter(&mut buffer.filled_mut()[before..]);
@@ -248,24 +248,24 @@ mod tests {
     #[tokio::test]
     async fn only_error_responses_of_hyper_are_replaced() {
         let requests = Requests::default();
-        let under_way = requests.under_way.clone();
+        let in_flight = requests.in_flight.clone();
         let mut connection = Outgoing::new(Vec::new(), requests);
         let ours = BARE.replace("\r\n\r\n", "\r\nserver: Wazuh\r\n\r\n");
         connection.write_all(ours.as_bytes()).await.unwrap();
         connection.write_all(BARE.as_bytes()).await.unwrap(); // more of the first response
         connection.flush().await.unwrap();
-        let answer = InFlightGuard::new(&under_way);
+        let guard = InFlightGuard::new(&in_flight);
         connection.write_all(BARE.as_bytes()).await.unwrap(); // part of a long file
         connection.flush().await.unwrap();
-        drop(answer);
+        drop(guard);
         assert_eq!(String::from_utf8(std::mem::take(&mut connection.stream)).unwrap(), format!("{ours}{BARE}{BARE}"));
 
         connection.write_all(BARE.as_bytes()).await.unwrap();
         connection.flush().await.unwrap();
-        let said = String::from_utf8(connection.stream).unwrap();
-        let (head, body) = said.split_once("\r\n\r\n").unwrap();
-        assert!(head.starts_with("HTTP/1.1 431 ") && head.contains("connection: close"), "{said}");
-        assert!(head.contains(&format!("content-length: {}\r\n", body.len())), "{said}");
-        assert!(body.contains("Request Header Fields Too Large"), "{said}");
+        let written = String::from_utf8(connection.stream).unwrap();
+        let (head, body) = written.split_once("\r\n\r\n").unwrap();
+        assert!(head.starts_with("HTTP/1.1 431 ") && head.contains("connection: close"), "{written}");
+        assert!(head.contains(&format!("content-length: {}\r\n", body.len())), "{written}");
+        assert!(body.contains("Request Header Fields Too Large"), "{written}");
     }
 }

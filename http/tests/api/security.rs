@@ -16,14 +16,14 @@ mod wazuh_fixture;
 
 use serde_json::{Value, json};
 
-use crate::support::server::{Answer, Server};
+use crate::support::server::{ApiResponse, Server};
 
 impl Server {
     /// Creates an object and returns its id.
     pub(crate) async fn create(&self, path: &str, body: Value) -> u64 {
-        let answer = self.send_json(&format!("POST {path}"), body).await;
-        assert_eq!((answer.status.as_u16(), answer.error()), (200, 0), "{answer:?}");
-        answer.items()[0]["id"].as_u64().unwrap()
+        let response = self.send_json(&format!("POST {path}"), body).await;
+        assert_eq!((response.status.as_u16(), response.error()), (200, 0), "{response:?}");
+        response.items()[0]["id"].as_u64().unwrap()
     }
 
     pub(crate) async fn role(&self, name: &str) -> u64 {
@@ -40,42 +40,42 @@ impl Server {
     }
 
     /// Sends a request that must succeed.
-    pub(crate) async fn done(&self, line: &str) -> Answer {
-        let answer = self.send(line).await;
-        assert_eq!((answer.status.as_u16(), answer.error()), (200, 0), "{line}: {answer:?}");
-        answer
+    pub(crate) async fn done(&self, line: &str) -> ApiResponse {
+        let response = self.send(line).await;
+        assert_eq!((response.status.as_u16(), response.error()), (200, 0), "{line}: {response:?}");
+        response
     }
 }
 
 /// Checks that the only item failed, with this code and id.
 #[track_caller]
-fn assert_fails(answer: &Answer, code: u64, id: impl Into<Value>, what: &str) {
-    assert_eq!((answer.status.as_u16(), answer.error()), (200, 1), "{what}: {answer:?}");
-    assert_eq!(failed(answer), [(code, vec![id.into()])], "{what}");
-    assert!(answer.items().is_empty(), "{what}: {answer:?}");
+fn assert_fails(response: &ApiResponse, code: u64, id: impl Into<Value>, what: &str) {
+    assert_eq!((response.status.as_u16(), response.error()), (200, 1), "{what}: {response:?}");
+    assert_eq!(failed(response), [(code, vec![id.into()])], "{what}");
+    assert!(response.items().is_empty(), "{what}: {response:?}");
 }
 
 /// Checks that the whole request was refused.
 #[track_caller]
-fn assert_refused(answer: &Answer, status: u16, code: Option<u64>, what: &str) {
-    let told = answer.json().get("error").and_then(Value::as_u64);
-    assert_eq!((answer.status.as_u16(), told), (status, code), "{what}: {answer:?}");
+fn assert_refused(response: &ApiResponse, status: u16, code: Option<u64>, what: &str) {
+    let actual = response.json().get("error").and_then(Value::as_u64);
+    assert_eq!((response.status.as_u16(), actual), (status, code), "{what}: {response:?}");
 }
 
 /// Returns the error codes and the unconverted ids of the failed items.
 #[track_caller]
-fn failed(answer: &Answer) -> Vec<(u64, Vec<Value>)> {
-    let json = answer.json();
+fn failed(response: &ApiResponse) -> Vec<(u64, Vec<Value>)> {
+    let json = response.json();
     let group = |group: &Value| (group["error"]["code"].as_u64().unwrap(), group["id"].as_array().unwrap().clone());
-    json["data"]["failed_items"].as_array().unwrap_or_else(|| panic!("{answer:?}")).iter().map(group).collect()
+    json["data"]["failed_items"].as_array().unwrap_or_else(|| panic!("{response:?}")).iter().map(group).collect()
 }
 
 #[track_caller]
-fn ids(answer: &Answer) -> Vec<u64> {
-    answer.items().iter().map(|item| item["id"].as_u64().unwrap()).collect()
+fn ids(response: &ApiResponse) -> Vec<u64> {
+    response.items().iter().map(|item| item["id"].as_u64().unwrap()).collect()
 }
 
 #[track_caller]
-fn total(answer: &Answer) -> u64 {
-    answer.json()["data"]["total_affected_items"].as_u64().unwrap()
+fn total(response: &ApiResponse) -> u64 {
+    response.json()["data"]["total_affected_items"].as_u64().unwrap()
 }

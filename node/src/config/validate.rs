@@ -194,11 +194,11 @@ fn api(raw: &RawConfig, node_name: NodeName) -> Result<ApiConfig, ConfigError> {
             .iter()
             .map(|text| parse("api.console_nodes", text))
             .collect::<Result<_, _>>()?,
-        upstream: None,                                 // read from files at startup
-        manager: ManagerSettings::default(),            // read from files at startup
-        log: ProcessLog::default(),                     // replaced when the log starts
-        start_anew: Arc::new(CancellationToken::new()), // replaced when the node starts
-        enrollment_lines: None,                         // read from files at startup
+        upstream: None,                                      // read from files at startup
+        manager: ManagerSettings::default(),                 // read from files at startup
+        log: ProcessLog::default(),                          // replaced when the log starts
+        restart_handler: Arc::new(CancellationToken::new()), // replaced when the node starts
+        enrollment_lines: None,                              // read from files at startup
     })
 }
 

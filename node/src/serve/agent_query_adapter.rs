@@ -2,7 +2,7 @@
 
 use muster_control::{AgentId, ShortText};
 use muster_gateway::v4::{Relay, RelayError};
-use muster_http::{AgentQueryClient, AgentQueryError, AnswerOfAgent, ComponentQuery};
+use muster_http::{AgentQueryClient, AgentQueryError, AgentReplyFuture, ComponentQuery};
 use muster_wazuh::v4::AgentQuery;
 use tokio::time::Instant;
 
@@ -10,7 +10,7 @@ use tokio::time::Instant;
 pub(super) struct AgentQueryAdapter(pub(super) Relay);
 
 impl AgentQueryClient for AgentQueryAdapter {
-    fn ask(&self, agent: AgentId, query: ComponentQuery, deadline: Instant) -> AnswerOfAgent<'_> {
+    fn query(&self, agent: AgentId, query: ComponentQuery, deadline: Instant) -> AgentReplyFuture<'_> {
         Box::pin(async move {
             let ComponentQuery { component, section, is_next_page } = query;
             let query = AgentQuery::read(component, section)

@@ -56,7 +56,7 @@ pub(super) struct Node {
 
 impl Node {
     /// Starts the replica and the streams, initializes a new cluster, acquires the session lease, and then starts
-    /// notifications, the gateway and the HTTP API. Clients can restart the node through `start_anew`. Returns `None` if `stop` is
+    /// notifications, the gateway and the HTTP API. Clients can restart the node through `restart_handler`. Returns `None` if `stop` is
     /// cancelled before the replica runs.
     ///
     /// # Errors
@@ -64,7 +64,7 @@ impl Node {
     pub(super) async fn start(
         config: &Config,
         log: ProcessLog,
-        start_anew: Arc<dyn RestartHandler>,
+        restart_handler: Arc<dyn RestartHandler>,
         kept_socket: Arc<KeptSocket>,
         stop: &CancellationToken,
     ) -> Result<Option<Self>, Failure> {
@@ -82,7 +82,7 @@ impl Node {
         } = Files::read(config)?;
         let manager = manager::settings::of(config, &agents);
         let enrollment_lines = https_agents.as_ref().map(HttpsAgents::enrollment_lines).transpose()?.flatten();
-        let api = ApiConfig { upstream, manager, log, start_anew, enrollment_lines, ..config.api.clone() };
+        let api = ApiConfig { upstream, manager, log, restart_handler, enrollment_lines, ..config.api.clone() };
         let replica = match Replica::start_until(replica, stop.clone()).await {
             Err(StartError::Stopped) => return Ok(None),
             replica => replica?,
@@ -135,9 +135,9 @@ impl Node {
     }
 
     /// Runs until a restart is requested, `stop` is cancelled, or a fatal error occurs. Returns the fatal error.
-    pub(super) async fn run(&mut self, start_anew: &CancellationToken, stop: &CancellationToken) -> Option<Failure> {
+    pub(super) async fn run(&mut self, restart: &CancellationToken, stop: &CancellationToken) -> Option<Failure> {
         tokio::select! {
-            () = start_anew.cancelled() => None,
+            () = restart.cancelled() => None,
             () = stop.cancelled() => None,
             fatal = self.replica.failed() => Some(fatal.into()),
             failure = self.lease.lost() => Some(failure),

@@ -22,7 +22,7 @@ pub(super) struct CheckedRestart {
 }
 
 impl RestartHandler for CheckedRestart {
-    fn start_anew(&self) -> Result<(), String> {
+    fn restart(&self) -> Result<(), String> {
         if self.restart_requested.is_cancelled() {
             return Ok(()); // the agents are moving to other nodes, and then the process restarts
         }

@@ -55,8 +55,8 @@ pub(crate) struct RunAs {
 impl RunAs {
     /// Creates the context from its roles and content.
     pub(crate) fn new(roles: Vec<RoleId>, context: Map<String, Value>) -> Self {
-        let sum = Blake2b::<U16>::digest(Value::Object(context).to_string());
-        Self { roles, context: hex::encode(sum) }
+        let digest = Blake2b::<U16>::digest(Value::Object(context).to_string());
+        Self { roles, context: hex::encode(digest) }
     }
 }
 

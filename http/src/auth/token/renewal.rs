@@ -49,9 +49,9 @@ mod tests {
             users: vec![user],
             signing_key: generate_signing_key().unwrap(),
         });
-        let stamp = Timestamp::from_secs(1);
+        let timestamp = Timestamp::from_secs(1);
         let (index, change_id) = (control.index().next(), ChangeId::new([1; 16]));
-        control.apply(&Entry { index, timestamp: stamp, change_id, fingerprint: 0, change });
+        control.apply(&Entry { index, timestamp, change_id, fingerprint: 0, change });
         control
     }
 
@@ -76,8 +76,8 @@ mod tests {
     fn roles_of_an_authorization_context_are_not_renewed() {
         let (tokens, control) = (Tokens::new(Duration::from_secs(900)), state());
         let user = control.users().next().unwrap();
-        let somebody = RunAs::new(vec![RoleId::new(1)], Map::new());
-        let token = tokens.issue(&control, user, Some(somebody), 1_000).unwrap();
+        let run_as = RunAs::new(vec![RoleId::new(1)], Map::new());
+        let token = tokens.issue(&control, user, Some(run_as), 1_000).unwrap();
         let claims = tokens.verify(&control, &token, 1_000).unwrap();
         assert!(tokens.renew(&control, &claims, 1_000).is_err());
     }

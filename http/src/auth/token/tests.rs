@@ -30,8 +30,8 @@ impl State {
         let index = self.0.index().next();
         let mut id = [0; 16];
         id[..8].copy_from_slice(&index.get().to_be_bytes());
-        let stamp = Timestamp::from_millis(self.1 * 1000 + 500);
-        self.0.apply(&Entry { index, timestamp: stamp, change_id: ChangeId::new(id), fingerprint: 0, change });
+        let timestamp = Timestamp::from_millis(self.1 * 1000 + 500);
+        self.0.apply(&Entry { index, timestamp, change_id: ChangeId::new(id), fingerprint: 0, change });
     }
 
     fn revoke(&mut self, second: u64) {
@@ -71,9 +71,9 @@ fn a_token_has_the_claims_of_wazuh_and_a_login_id() {
         "rbac_roles": [1], "rbac_mode": "white",
     });
     assert_eq!(payload(&token), expected);
-    let told = Map::from_iter([("user".to_owned(), "ann".into())]);
-    let somebody = RunAs::new(vec![RoleId::new(7), RoleId::new(2)], told);
-    let token = tokens.issue(&state.0, state.user(), Some(somebody), 1000).unwrap();
+    let context = Map::from_iter([("user".to_owned(), "ann".into())]);
+    let run_as = RunAs::new(vec![RoleId::new(7), RoleId::new(2)], context);
+    let token = tokens.issue(&state.0, state.user(), Some(run_as), 1000).unwrap();
     expected["run_as"] = true.into();
     expected["rbac_roles"] = serde_json::json!([7, 2]);
     // Hash of `{"user":"ann"}` by Python's `hashlib.blake2b`.
@@ -130,7 +130,7 @@ fn token_of_a_replaced_signing_key_is_refused() {
     let (before, later) = (state.issue(&tokens, 1000), state.issue(&tokens, 1_000_000));
     let claims = tokens.verify(&state.0, &later, 1000).unwrap();
     assert!(state.admits(&tokens, &claims) && !may_have_later_key(&later, &state.0));
-    let former = state.0.clone();
+    let previous = state.0.clone();
     let cause = ReplacementCause::Request;
     let replace = ReplaceSigningKey { signing_key: generate_signing_key().unwrap(), cause };
     state.apply(Change::ReplaceSigningKey(replace));
@@ -146,9 +146,9 @@ fn token_of_a_replaced_signing_key_is_refused() {
     let claims = tokens.verify(&state.0, &fresh, 1000).unwrap();
     assert!(state.admits(&tokens, &claims));
     assert_eq!(claims.author().unwrap().key_set_at, Some(state.0.index()));
-    assert!(tokens.verify(&former, &fresh, 1000).is_err());
-    assert!(may_have_later_key(&fresh, &former), "a node that is behind reads the newest state");
-    assert!(!may_have_later_key("x", &former) && !may_have_later_key("", &former));
+    assert!(tokens.verify(&previous, &fresh, 1000).is_err());
+    assert!(may_have_later_key(&fresh, &previous), "a node that is behind reads the newest state");
+    assert!(!may_have_later_key("x", &previous) && !may_have_later_key("", &previous));
 }
 
 #[test]

@@ -5,7 +5,7 @@ use std::cmp::Ordering;
 use muster_control::{Millis, Timestamp};
 
 use super::expression::Tree;
-use super::time::{FORMS, Time, moment};
+use super::time::{FORMATS, Time, parse_timestamp};
 use super::version::Version;
 use super::{Clause, FieldSource, FieldValue, Operator, parser};
 use crate::list::address::{Address, begins_with};
@@ -202,7 +202,7 @@ impl Check {
             }
         }
         if kind == FieldType::Seconds
-            && let Some(secs) = moment(value)
+            && let Some(secs) = parse_timestamp(value)
         {
             return Ok(Self::At(operator, secs));
         }
@@ -222,9 +222,11 @@ impl Check {
             }
             (FieldType::Date, _) => match (Time::parse(value), operator) {
                 (Some(Time::At(secs)), _) => Self::At(operator, secs),
-                (Some(Time::Age(span)), Operator::Less | Operator::Equal) => Self::Younger(span),
-                (Some(Time::Age(span)), _) => Self::Older(span),
-                (None, _) => return Err(clause.refused(ErrorCode::QueryDate, &format!("'{value}': expected {FORMS}"))),
+                (Some(Time::Age(duration)), Operator::Less | Operator::Equal) => Self::Younger(duration),
+                (Some(Time::Age(duration)), _) => Self::Older(duration),
+                (None, _) => {
+                    return Err(clause.refused(ErrorCode::QueryDate, &format!("'{value}': expected {FORMATS}")));
+                }
             },
             (FieldType::List, Operator::Equal) => Self::IsAmong(whole),
             (FieldType::List, Operator::NotEqual) => Self::IsNotAmong(whole),
@@ -250,7 +252,7 @@ impl Check {
                 !whole.is(text) && Version::parse(text) != Some(*version)
             }
             (Self::VersionOrder(operator, version), FieldValue::Text(text)) => {
-                Version::find(text).is_some_and(|told| operator.accepts(told.cmp(version)))
+                Version::find(text).is_some_and(|reported| operator.accepts(reported.cmp(version)))
             }
             (Self::Contains(pattern), FieldValue::Text(text)) => pattern.is_in(text),
             (Self::IsAddress(address), FieldValue::Text(text)) => address.is(text),
@@ -259,15 +261,15 @@ impl Check {
                 pattern.is_in(text) || begins_with(text, start) || whole.as_ref().is_some_and(|whole| whole.is(text))
             }
             (Self::Number(operator, number), FieldValue::Number(value)) => is_number(*operator, value, *number),
-            (Self::Number(operator, number), FieldValue::At(stamp)) => is_number(*operator, stamp.as_secs(), *number),
+            (Self::Number(operator, number), FieldValue::At(at)) => is_number(*operator, at.as_secs(), *number),
             (Self::NoNumber(operator), FieldValue::Number(_) | FieldValue::At(_)) => operator.accepts(Ordering::Less),
             (Self::Digits(pattern), FieldValue::Number(value)) => pattern.is_in_number(value),
-            (Self::Digits(pattern), FieldValue::At(stamp)) => pattern.is_in_number(stamp.as_secs()),
-            (Self::At(operator, secs), FieldValue::At(stamp)) => {
-                operator.accepts(i64::try_from(stamp.as_secs()).unwrap_or(i64::MAX).cmp(secs))
+            (Self::Digits(pattern), FieldValue::At(at)) => pattern.is_in_number(at.as_secs()),
+            (Self::At(operator, secs), FieldValue::At(at)) => {
+                operator.accepts(i64::try_from(at.as_secs()).unwrap_or(i64::MAX).cmp(secs))
             }
-            (Self::Younger(span), FieldValue::At(stamp)) => now.since(stamp) < *span,
-            (Self::Older(span), FieldValue::At(stamp)) => now.since(stamp) > *span,
+            (Self::Younger(duration), FieldValue::At(at)) => now.since(at) < *duration,
+            (Self::Older(duration), FieldValue::At(at)) => now.since(at) > *duration,
             _ => false,
         }
     }

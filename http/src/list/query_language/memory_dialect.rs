@@ -3,7 +3,7 @@
 use std::cmp::Ordering;
 
 use super::expression::Tree;
-use super::time::moment;
+use super::time::parse_timestamp;
 use super::version::Version;
 use super::{Clause, FieldSource, FieldValue, Operator, parser};
 use crate::request::query::Query;
@@ -28,7 +28,7 @@ struct Test<F> {
     /// The text as a number, for comparisons with numbers.
     number: Option<i128>,
     /// The text as a timestamp in seconds since the Unix epoch, for comparisons with timestamps.
-    moment: Option<i64>,
+    timestamp: Option<i64>,
     /// The text as a version, to compare which one is greater.
     version: Option<Version>,
 }
@@ -64,7 +64,7 @@ impl<F> Test<F> {
             field: field(&clause.field),
             operator,
             number: text.parse().ok(),
-            moment: moment(&text),
+            timestamp: parse_timestamp(&text),
             version: if is_ordered { Version::parse(&text) } else { None },
             text,
             with_parentheses: clause.with_parentheses,
@@ -84,9 +84,9 @@ impl<F> Test<F> {
             }
             FieldValue::Text(text) if self.operator == Operator::Like => return text.contains(&self.text),
             FieldValue::Number(number) => self.number.map(|value| i128::from(number).cmp(&value)),
-            FieldValue::At(stamp) => self.moment.map(|value| i128::from(stamp.as_secs()).cmp(&i128::from(value))),
-            FieldValue::Text(text) => match (self.moment, moment(text)) {
-                (Some(value), Some(moment)) => Some(moment.cmp(&value)),
+            FieldValue::At(at) => self.timestamp.map(|value| i128::from(at.as_secs()).cmp(&i128::from(value))),
+            FieldValue::Text(text) => match (self.timestamp, parse_timestamp(text)) {
+                (Some(value), Some(parsed)) => Some(parsed.cmp(&value)),
                 (Some(_), None) | (None, _) => match (self.version, Version::parse(text)) {
                     (Some(value), Some(version)) => Some(version.cmp(&value)),
                     (Some(_), None) | (None, _) => Some(text.cmp(&self.text)),

@@ -171,13 +171,13 @@ impl<'a> Scanner<'a> {
         self.take_while(|c| c == ' ');
     }
 
-    fn take_while(&mut self, mut wanted: impl FnMut(char) -> bool) -> String {
-        let mut taken = String::new();
-        while let Some(c) = self.peek().filter(|c| wanted(*c)) {
-            taken.push(c);
+    fn take_while(&mut self, mut predicate: impl FnMut(char) -> bool) -> String {
+        let mut consumed = String::new();
+        while let Some(c) = self.peek().filter(|c| predicate(*c)) {
+            consumed.push(c);
             self.bump();
         }
-        taken
+        consumed
     }
 
     /// Parses a clause. `code` is the error code for an incomplete clause.
@@ -258,7 +258,7 @@ impl<'a> Scanner<'a> {
     }
 
     /// Returns the error for the next character. A character that no query can contain always has the same code.
-    fn unexpected(&mut self, code: ErrorCode, wanted: &str) -> Problem {
+    fn unexpected(&mut self, code: ErrorCode, predicate: &str) -> Problem {
         let place = self.place();
         let (code, found) = match self.peek() {
             Some(c @ (';' | ',' | '(' | ')')) => (code, format!("'{c}'")),
@@ -267,7 +267,7 @@ impl<'a> Scanner<'a> {
         };
         // The separator before this clause may be a part of the former value.
         let advice = if self.clauses > 0 { format!(": {QUOTE_ADVICE}") } else { String::new() };
-        refused(code, place, &format!("expected {wanted}, found {found}{advice}"))
+        refused(code, place, &format!("expected {predicate}, found {found}{advice}"))
     }
 }
 

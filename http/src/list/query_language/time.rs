@@ -3,7 +3,7 @@
 use muster_control::Millis;
 
 /// Examples of all forms of a [`Time`], for error messages.
-pub(super) const FORMS: &str = "a time such as 2024-03-09, 2024-03-09 14:22:03, 2024-03-09T14:22:03Z or \
+pub(super) const FORMATS: &str = "a time such as 2024-03-09, 2024-03-09 14:22:03, 2024-03-09T14:22:03Z or \
     2024-03-09T14:22:03+02:00, or an age such as 90, 2h or 1d12h";
 
 /// Timestamp or age in a clause.
@@ -18,13 +18,13 @@ pub(super) enum Time {
 impl Time {
     /// Parses a timestamp, or an age such as `90`, `1d` or `1d12h`.
     pub(super) fn parse(text: &str) -> Option<Self> {
-        age(text).map(Self::Age).or_else(|| moment(text).map(Self::At))
+        age(text).map(Self::Age).or_else(|| parse_timestamp(text).map(Self::At))
     }
 }
 
 /// Parses a timestamp in the format `YYYY-MM-DD`, `YYYY-MM-DD HH:MM:SS` or `YYYY-MM-DDTHH:MM:SS`. `Z` or an offset may follow
 /// the time. Default: UTC. Returns seconds since the Unix epoch. Fractions of seconds are ignored.
-pub(super) fn moment(text: &str) -> Option<i64> {
+pub(super) fn parse_timestamp(text: &str) -> Option<i64> {
     let (date, rest) = text.split_at_checked(10)?;
     let [year, month, day] = numbers(date, '-', [4, 2, 2])?;
     let month = time::Month::try_from(u8::try_from(month).ok()?).ok()?;

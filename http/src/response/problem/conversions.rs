@@ -143,15 +143,15 @@ impl From<MembersError> for Problem {
 
 impl From<AgentQueryError> for Problem {
     fn from(why: AgentQueryError) -> Self {
-        let told = |code: ErrorCode, text: &str| Self::refused_for(code, format!("{}: {text}", code.message()));
+        let with_text = |code: ErrorCode, text: &str| Self::refused_for(code, format!("{}: {text}", code.message()));
         match why {
             AgentQueryError::UnknownAgent => Self::not_found(ErrorCode::UnknownAgent),
             AgentQueryError::NotActive => Self::refused(ErrorCode::OnlyActive),
-            AgentQueryError::NotInTime => Self::refused(ErrorCode::NoAnswer),
-            AgentQueryError::NotKnown(text) => told(ErrorCode::NoConfiguration, &text),
-            AgentQueryError::Component(text) => told(ErrorCode::ComponentUnreachable, &text),
+            AgentQueryError::NotInTime => Self::refused(ErrorCode::NoReply),
+            AgentQueryError::NotKnown(text) => with_text(ErrorCode::NoConfiguration, &text),
+            AgentQueryError::Component(text) => with_text(ErrorCode::ComponentUnreachable, &text),
             AgentQueryError::Moving => Self {
-                code: Some(ErrorCode::NoAnswer),
+                code: Some(ErrorCode::NoReply),
                 ..Self::unavailable("the agent is moving between nodes; try again")
             },
             AgentQueryError::NodeUnreachable(node) => {
@@ -176,7 +176,7 @@ impl From<UpstreamRequestError> for Problem {
             UpstreamRequestError::Unreachable => {
                 gateway("the upstream manager is unreachable: check that its API runs at upstream.url")
             }
-            UpstreamRequestError::Stranger => {
+            UpstreamRequestError::Untrusted => {
                 gateway("the certificate of the upstream manager is not trusted: check upstream.ca")
             }
             UpstreamRequestError::LoginRefused => {

@@ -45,24 +45,24 @@ pub(super) async fn request(
             break;
         }
         let query = ComponentQuery { component, section: None, is_next_page: page > 0 };
-        let reply = match app.ask(id, query).await {
+        let reply = match app.query_agent(id, query).await {
             Ok(reply) => reply,
             Err(why) => return ErrorCode::of_agent(&why).map(Err).ok_or_else(|| why.into()),
         };
-        let Ok(Value::Object(mut reply)) = serde_json::from_slice(&reply) else { return Ok(Err(ErrorCode::NoAnswer)) };
+        let Ok(Value::Object(mut reply)) = serde_json::from_slice(&reply) else { return Ok(Err(ErrorCode::NoReply)) };
         // For example in the first minute of a process: "Statistics unavailable".
         if reply.get("error").is_some_and(|error| error.as_u64() != Some(0)) {
             return Ok(Err(ErrorCode::ComponentUnreachable));
         }
         let has_more = reply.get("remaining").and_then(Value::as_bool) == Some(true);
-        let Some(Value::Object(data)) = reply.remove("data") else { return Ok(Err(ErrorCode::NoAnswer)) };
+        let Some(Value::Object(data)) = reply.remove("data") else { return Ok(Err(ErrorCode::NoReply)) };
         let is_new = statistics.add(data);
         // An agent that does not know the request for the next page repeats the first one.
         if !has_more || !is_new {
             return Ok(Ok(statistics.finish()));
         }
     }
-    Ok(Err(ErrorCode::NoAnswer))
+    Ok(Err(ErrorCode::NoReply))
 }
 
 impl Statistics {

@@ -160,7 +160,7 @@ impl Filter {
     pub(crate) fn accepts(&self, row: &Row<'_>, now: Timestamp) -> bool {
         self.only.is_none_or(|only| only.is_met_by(row))
             && self.statuses.as_ref().is_none_or(|statuses| has_status(row, statuses))
-            && self.older_than.is_none_or(|span| is_older(row, span, now))
+            && self.older_than.is_none_or(|duration| is_older(row, duration, now))
             && self.synced.as_ref().is_none_or(|expected| row.text(Field::GroupConfigStatus) == Some(expected))
             && self.group.as_ref().is_none_or(|group| is_member(row, group))
             && self.texts.iter().all(|(field, expected)| row.text(*field).is_some_and(|text| expected.is(text)))
@@ -241,7 +241,7 @@ fn do_hold(conditions: &Database<Field>, row: &Row<'_>, now: Timestamp) -> bool 
 }
 
 /// Checks the age. It never matches agent 000.
-fn is_older(row: &Row<'_>, span: Millis, now: Timestamp) -> bool {
+fn is_older(row: &Row<'_>, duration: Millis, now: Timestamp) -> bool {
     match row {
         Row::Agent(agent, _) => {
             let sign = match agent.status {
@@ -250,7 +250,7 @@ fn is_older(row: &Row<'_>, span: Millis, now: Timestamp) -> bool {
                     agent.last_keepalive.unwrap_or(agent.registered_at)
                 }
             };
-            now.since(sign) >= span
+            now.since(sign) >= duration
         }
         Row::Manager(_) => false,
     }

@@ -66,14 +66,14 @@ impl AgentParams {
         let is_in_order = list.sort.as_ref().is_none_or(|sort| sort.fields == [Field::Name]);
         let is_plain = is_in_order && list.search.is_none() && !list.distinct && self.filter.is_empty();
         // Whether an agent is synchronized can depend on a checksum that was not computed yet.
-        let sums = App::bytes_cost(control.unsummed_bytes());
+        let checksum_cost = App::bytes_cost(control.unsummed_bytes());
         let agents = match source {
             Source::All if is_plain && scope.has_all_agents() => list.page.end().min(control.agents().len()),
             Source::All => control.agents().len(),
             Source::Listed(ids) => ids.ids.len(),
             Source::Group(name) => control.agents().group_len(name),
         };
-        agents.saturating_add(sums)
+        agents.saturating_add(checksum_cost)
     }
 }
 

@@ -69,7 +69,7 @@ struct ForceBody {
     disconnected_time: DisconnectedTime,
     /// Minimum time since the registration of the registered agent, in seconds or as text such as `1h`. Default: `1h`.
     #[schemars(with = "SpanBody")]
-    after_registration_time: Span,
+    after_registration_time: ForceDuration,
 }
 
 #[derive(Debug, Deserialize, JsonSchema)]
@@ -79,13 +79,13 @@ struct DisconnectedTime {
     enabled: bool,
     /// Duration in seconds or as text such as `1h`. Default: `1h`.
     #[schemars(with = "SpanBody")]
-    value: Span,
+    value: ForceDuration,
 }
 
 /// A duration: a number of seconds, or a text such as `1h`.
 #[derive(Clone, Copy, Debug, Deserialize)]
 #[serde(try_from = "SpanBody")]
-struct Span(Millis);
+struct ForceDuration(Millis);
 
 #[derive(Deserialize, JsonSchema)]
 #[serde(untagged)]
@@ -94,7 +94,7 @@ enum SpanBody {
     Text(String),
 }
 
-impl TryFrom<SpanBody> for Span {
+impl TryFrom<SpanBody> for ForceDuration {
     type Error = &'static str;
 
     fn try_from(body: SpanBody) -> Result<Self, Self::Error> {
@@ -106,7 +106,7 @@ impl TryFrom<SpanBody> for Span {
     }
 }
 
-impl Default for Span {
+impl Default for ForceDuration {
     fn default() -> Self {
         Self(Millis::from_secs(3600))
     }
@@ -114,13 +114,17 @@ impl Default for Span {
 
 impl Default for DisconnectedTime {
     fn default() -> Self {
-        Self { enabled: true, value: Span::default() }
+        Self { enabled: true, value: ForceDuration::default() }
     }
 }
 
 impl Default for ForceBody {
     fn default() -> Self {
-        Self { enabled: true, disconnected_time: DisconnectedTime::default(), after_registration_time: Span::default() }
+        Self {
+            enabled: true,
+            disconnected_time: DisconnectedTime::default(),
+            after_registration_time: ForceDuration::default(),
+        }
     }
 }
 

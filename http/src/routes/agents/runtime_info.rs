@@ -151,11 +151,11 @@ pub(crate) async fn configuration(
             return Err(absent(component, "agents have"));
         }
         let query = ComponentQuery { component: component.name, section: Some(section), is_next_page: false };
-        Ok(app.ask(record.id, query).await?)
+        Ok(app.query_agent(record.id, query).await?)
     };
     let reply = reply.await.map_err(|problem| problem.at(index))?;
     let reply = if reply.is_empty() { Some(Map::new()) } else { serde_json::from_slice(&reply).ok() };
-    let reply: Map<String, Value> = reply.ok_or_else(|| Problem::refused(ErrorCode::NoAnswer).at(index))?;
+    let reply: Map<String, Value> = reply.ok_or_else(|| Problem::refused(ErrorCode::NoReply).at(index))?;
     ApiResponse::new(index, &Object::new(reply.into()))
 }
 

@@ -4,9 +4,9 @@ use sha2::{Digest as _, Sha256};
 
 /// Returns a UUID (version 8) that is derived from the cluster's name. It is the same on all nodes.
 pub(crate) fn uuid(cluster_name: &str) -> String {
-    let sum = Sha256::digest(format!("muster cluster {cluster_name}"));
+    let digest = Sha256::digest(format!("muster cluster {cluster_name}"));
     let mut bytes = [0; 16];
-    bytes.copy_from_slice(&sum[..16]);
+    bytes.copy_from_slice(&digest[..16]);
     bytes[6] = bytes[6] & 0x0f | 0x80;
     bytes[8] = bytes[8] & 0x3f | 0x80;
     let digits = hex::encode(bytes);

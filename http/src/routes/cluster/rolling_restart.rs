@@ -50,7 +50,7 @@ impl RestartMessage {
     const PROBE: Self = Self::StartAnew(0);
 
     /// Sends the message. Returns the reason if the node refuses, or an empty text.
-    async fn tell(&self, node_rpc: &NodeRpc, node: NodeId) -> Result<Bytes, NodeRpcError> {
+    async fn send(&self, node_rpc: &NodeRpc, node: NodeId) -> Result<Bytes, NodeRpcError> {
         let order = serde_json::to_vec(self).expect("the message has only string keys");
         node_rpc.request(node, order.into(), Instant::now() + REQUEST_TIMEOUT).await
     }
@@ -62,8 +62,8 @@ impl RestartMessage {
 /// If the leader did not receive the request, or if this is unknown.
 pub(super) async fn restart_without_log(replica: &Replica, nodes: BTreeSet<u64>) -> Result<(), ProposeError> {
     let leader = replica.status().leader.ok_or(NotApplied::NoLeader)?;
-    let told = RestartMessage::See(nodes).tell(&node_rpc(replica), leader).await;
-    told.map(|_| ()).map_err(|why| match why {
+    let reply = RestartMessage::See(nodes).send(&node_rpc(replica), leader).await;
+    reply.map(|_| ()).map_err(|why| match why {
         NodeRpcError::Busy => NotApplied::Overloaded.into(),
         NodeRpcError::NotAMember | NodeRpcError::NoHandler | NodeRpcError::TooLarge => NotApplied::NoLeader.into(),
         NodeRpcError::Unreachable | NodeRpcError::NoReply | NodeRpcError::Stopped => ProposeError::OutcomeUnknown,
@@ -80,7 +80,7 @@ pub(crate) fn node_rpc(replica: &Replica) -> NodeRpc {
 pub(crate) struct RollingRestart {
     replica: Replica,
     /// Restarts this process.
-    start_anew: Arc<dyn RestartHandler>,
+    restart_handler: Arc<dyn RestartHandler>,
     /// Orders that are not in the log, with the generation that has to restart.
     unlogged: Arc<Mutex<BTreeMap<NodeId, (Generation, NodeRestart)>>>,
 }
@@ -117,8 +117,8 @@ impl Progress {
 
 impl RollingRestart {
     /// Creates the handler without pending restarts.
-    pub(crate) fn new(replica: Replica, start_anew: Arc<dyn RestartHandler>) -> Self {
-        Self { replica, start_anew, unlogged: Arc::default() }
+    pub(crate) fn new(replica: Replica, restart_handler: Arc<dyn RestartHandler>) -> Self {
+        Self { replica, restart_handler, unlogged: Arc::default() }
     }
 
     /// Restarts nodes whenever this node leads and restarts are ordered.
@@ -183,7 +183,7 @@ impl RollingRestart {
             }
             Some(Step::Restart(node, generation)) => {
                 // The message is repeated, because the request or its reply can be lost.
-                match RestartMessage::StartAnew(generation.get()).tell(&node_rpc(&self.replica), node).await {
+                match RestartMessage::StartAnew(generation.get()).send(&node_rpc(&self.replica), node).await {
                     Ok(refusal) if refusal.is_empty() => {}
                     Ok(refusal) => return Err(format!("node {node}: {}", String::from_utf8_lossy(&refusal))),
                     Err(why) => tracing::debug!(peer = %node, %why, "node does not answer restart requests"),
@@ -199,7 +199,7 @@ impl RollingRestart {
         let restarted = control.nodes().filter(|other| is_up(other) && other.started_at >= ordered_at);
         let restarted: Vec<NodeId> = restarted.map(|other| other.id).collect();
         for other in restarted {
-            if RestartMessage::PROBE.tell(&node_rpc(&self.replica), other).await.is_err() {
+            if RestartMessage::PROBE.send(&node_rpc(&self.replica), other).await.is_err() {
                 return Some(other);
             }
         }
@@ -259,12 +259,12 @@ impl RollingRestart {
 }
 
 impl NodeRpcHandler for RollingRestart {
-    fn reply(&self, question: Bytes, _: Instant) -> Pin<Box<dyn Future<Output = Bytes> + Send>> {
+    fn reply(&self, request: Bytes, _: Instant) -> Pin<Box<dyn Future<Output = Bytes> + Send>> {
         let mut refusal = Bytes::new();
-        match serde_json::from_slice(&question) {
+        match serde_json::from_slice(&request) {
             Ok(RestartMessage::See(nodes)) => self.accept(nodes),
             Ok(RestartMessage::StartAnew(generation)) if generation == self.replica.generation().get() => {
-                if let Err(why) = self.start_anew.start_anew() {
+                if let Err(why) = self.restart_handler.restart() {
                     refusal = why.into();
                 }
             }

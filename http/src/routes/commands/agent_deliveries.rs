@@ -38,7 +38,7 @@ pub(in crate::routes) async fn deliveries(
     let index = caller.view.index;
     let id = caller.agent(&agent).ok_or_else(|| Problem::not_found(ErrorCode::UnknownAgent).at(index))?.id;
     let cost = caller.view.control.commands().count();
-    let scopes = ReadScopes::of(caller.rights());
+    let scopes = ReadScopes::of(caller.permissions());
     let list = move |view: &View| {
         let commands = view.control.commands().rev();
         let found: Vec<_> = commands.filter_map(|command| Some((command, command.deliveries.get(&id)?))).collect();

@@ -129,7 +129,7 @@ fn file_bytes(control: &Control) -> usize {
 /// Returns the address at which an agent reaches its node. Returns `None` if the agent does not report it in time.
 async fn address_of(app: &App, agent: AgentId) -> Option<String> {
     let query = ComponentQuery { component: "agent", section: Some("client"), is_next_page: false };
-    let reply = timeout(ADDRESS_TIMEOUT, app.ask(agent, query)).await.ok()?.ok()?;
+    let reply = timeout(ADDRESS_TIMEOUT, app.query_agent(agent, query)).await.ok()?.ok()?;
     let reply: Value = serde_json::from_slice(&reply).ok()?;
     reply["client"]["server"][0]["address"].as_str().map(str::to_owned)
 }

@@ -64,7 +64,7 @@ pub(in crate::routes) async fn create(
     let obstacles = checked.map(|checked| checked.narrow(&mut roll_out.issue.selector, &mut failures).into());
     if dry_run {
         let caller = writer.read(&app).await?;
-        let permissions = caller.rights().clone();
+        let permissions = caller.permissions().clone();
         let agents = caller.view.control.agents().len();
         let result = move |view: &View| {
             let result = dry_run::result(view, &roll_out, &permissions, failures, obstacles)?;

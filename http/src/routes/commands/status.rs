@@ -43,7 +43,7 @@ pub(in crate::routes) async fn commands(
     State(app): State<Arc<App>>,
     Params(params): Params<CommandsParams>,
 ) -> Result<ApiResponse<Commands>, Problem> {
-    let scopes = ReadScopes::of(caller.rights());
+    let scopes = ReadScopes::of(caller.permissions());
     let deliveries = |command: &Arc<Command>| command.deliveries.len();
     let cost = if scopes.agents.has_all_agents() { 0 } else { caller.view.control.commands().map(deliveries).sum() };
     let list = move |view: &View| {
@@ -88,7 +88,7 @@ pub(in crate::routes) async fn command(
     PathParams(id): PathParams<CommandId>,
     Params(CommandParams { stages, page }): Params<CommandParams>,
 ) -> Result<ApiResponse<CommandDeliveries>, Problem> {
-    let scopes = ReadScopes::of(caller.rights());
+    let scopes = ReadScopes::of(caller.permissions());
     let unknown = |index| Problem::unknown_command().at(index);
     let known = caller.view.control.command(id);
     let cost = known.ok_or_else(|| unknown(caller.view.index))?.deliveries.len();

@@ -44,7 +44,7 @@ pub(in crate::routes) async fn changes(
     State(app): State<Arc<App>>,
     Params(ChangesParams { group, page }): Params<ChangesParams>,
 ) -> Result<ApiResponse<GroupChanges>, Problem> {
-    let scopes = ReadScopes::of(caller.rights());
+    let scopes = ReadScopes::of(caller.permissions());
     let reads_audit_log = caller.authorize(Action::SecurityReadConfig, Resource::Nothing).is_ok();
     let cost = caller.view.control.agents().len();
     let respond = move |view: &View| {

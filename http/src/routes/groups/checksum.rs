@@ -50,18 +50,18 @@ impl Checksum {
     /// Returns the checksum of bytes in several pieces, in hex.
     pub(crate) fn of<P: AsRef<[u8]>>(self, pieces: &[P]) -> String {
         match self {
-            Self::Md5 => sum::<md5::Md5, P>(pieces),
-            Self::Sha1 => sum::<sha1::Sha1, P>(pieces),
-            Self::Sha224 => sum::<sha2::Sha224, P>(pieces),
-            Self::Sha256 => sum::<sha2::Sha256, P>(pieces),
-            Self::Sha384 => sum::<sha2::Sha384, P>(pieces),
-            Self::Sha512 => sum::<sha2::Sha512, P>(pieces),
-            Self::Blake2b => sum::<blake2::Blake2b512, P>(pieces),
-            Self::Blake2s => sum::<blake2::Blake2s256, P>(pieces),
-            Self::Sha3_224 => sum::<sha3::Sha3_224, P>(pieces),
-            Self::Sha3_256 => sum::<sha3::Sha3_256, P>(pieces),
-            Self::Sha3_384 => sum::<sha3::Sha3_384, P>(pieces),
-            Self::Sha3_512 => sum::<sha3::Sha3_512, P>(pieces),
+            Self::Md5 => hex_digest::<md5::Md5, P>(pieces),
+            Self::Sha1 => hex_digest::<sha1::Sha1, P>(pieces),
+            Self::Sha224 => hex_digest::<sha2::Sha224, P>(pieces),
+            Self::Sha256 => hex_digest::<sha2::Sha256, P>(pieces),
+            Self::Sha384 => hex_digest::<sha2::Sha384, P>(pieces),
+            Self::Sha512 => hex_digest::<sha2::Sha512, P>(pieces),
+            Self::Blake2b => hex_digest::<blake2::Blake2b512, P>(pieces),
+            Self::Blake2s => hex_digest::<blake2::Blake2s256, P>(pieces),
+            Self::Sha3_224 => hex_digest::<sha3::Sha3_224, P>(pieces),
+            Self::Sha3_256 => hex_digest::<sha3::Sha3_256, P>(pieces),
+            Self::Sha3_384 => hex_digest::<sha3::Sha3_384, P>(pieces),
+            Self::Sha3_512 => hex_digest::<sha3::Sha3_512, P>(pieces),
         }
     }
 
@@ -79,7 +79,7 @@ impl Checksum {
     }
 }
 
-fn sum<D: Digest, P: AsRef<[u8]>>(pieces: &[P]) -> String {
+fn hex_digest<D: Digest, P: AsRef<[u8]>>(pieces: &[P]) -> String {
     let mut digest = D::new();
     pieces.iter().for_each(|piece| digest.update(piece));
     hex::encode(digest.finalize())
@@ -91,7 +91,7 @@ mod tests {
 
     #[test]
     fn each_algorithm_matches_its_test_vector() {
-        let sums = Checksum::WORDS.map(|(word, kind)| (word, kind.of(&[b"a".as_slice(), b"bc"])));
+        let checksums = Checksum::WORDS.map(|(word, kind)| (word, kind.of(&[b"a".as_slice(), b"bc"])));
         for (word, start, digits) in [
             ("md5", "900150983cd24fb0", 32),
             ("sha1", "a9993e364706816a", 40),
@@ -106,8 +106,8 @@ mod tests {
             ("sha3_384", "ec01498288516fc9", 96),
             ("sha3_512", "b751850b1a57168a", 128),
         ] {
-            let (_, sum) = sums.iter().find(|(known, _)| *known == word).unwrap();
-            assert!(sum.starts_with(start) && sum.len() == digits, "{word}: {sum}");
+            let (_, hex_digest) = checksums.iter().find(|(known, _)| *known == word).unwrap();
+            assert!(hex_digest.starts_with(start) && hex_digest.len() == digits, "{word}: {hex_digest}");
         }
     }
 }

@@ -88,7 +88,7 @@ async fn forward(upstream: &Upstream, request: NodeRequest) -> Result<Response, 
         tracing::info!(user, %method, path, "forwarding a change to the upstream manager");
     }
     let media_type = media_type.and_then(|media_type| HeaderValue::from_str(&media_type).ok());
-    Ok(upstream.ask(&UpstreamRequest { user, method, path, query, media_type, body }).await?)
+    Ok(upstream.forward(&UpstreamRequest { user, method, path, query, media_type, body }).await?)
 }
 
 /// Source of the responses of a node without an upstream manager.

@@ -128,7 +128,7 @@ pub(super) async fn upload<F: Folder>(
         (Ok(path), Ok(text)) => {
             let edit = edit(path.clone(), FileContent::new(text.as_bytes()));
             // The log refuses and records a change without the permission. Other errors must not reveal files.
-            let is_allowed = edit.authorize(caller.rights()).is_ok();
+            let is_allowed = edit.authorize(caller.permissions()).is_ok();
             let wrong = is_allowed.then(|| check_upload(caller.view.control.ruleset().files(), &path, text)).flatten();
             wrong.map_or(Ok(edit), Err)
         }
@@ -205,7 +205,7 @@ async fn change(
             return failed(
                 index,
                 code,
-                (code == ErrorCode::FileNotTaken).then(|| refusal.to_string()),
+                (code == ErrorCode::FileNotWritable).then(|| refusal.to_string()),
                 shown,
                 messages,
             );

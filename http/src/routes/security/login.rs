@@ -258,7 +258,7 @@ async fn check_password<'a>(
         Ok(Ok(right)) => {
             let user = user.ok_or_else(wrong)?;
             app.throttle.succeeded(&login, Instant::now());
-            if let PasswordCheck::RightWith(better) = right {
+            if let PasswordCheck::CorrectWith(better) = right {
                 keep_better_hash(app, user, better);
             }
             Ok(user)

@@ -68,7 +68,7 @@ pub(in crate::routes) async fn my_policies(
     State(app): State<Arc<App>>,
     _: Params<OnlyPretty>,
 ) -> Result<ApiResponse<MyPolicies>, Problem> {
-    let permissions = caller.rights().clone();
+    let permissions = caller.permissions().clone();
     let cost = permissions.policy_pairs();
     let read = move |view: &View| {
         let actions = permissions

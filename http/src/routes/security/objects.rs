@@ -53,17 +53,17 @@ pub(in crate::routes) async fn list<K: ObjectType>(
         let security = view.control.security();
         let mut failures = FailedItems::default();
         let may = |id: ObjectId| scope.allows(id.into());
-        let mut wanted: Vec<ObjectId> = match ids {
+        let mut selected: Vec<ObjectId> = match ids {
             None => kind.all(security).into_iter().filter(|id| may(*id)).collect(),
             Some(ids) => {
                 let listed = permitted(ids, scope.action(), |id| may(kind.id(*id)), &mut failures)?;
                 listed.into_iter().map(|number| kind.id(number)).collect()
             }
         };
-        wanted.sort_unstable();
-        wanted.dedup();
+        selected.sort_unstable();
+        selected.dedup();
         let known = kind.all(security);
-        wanted.retain(|id| {
+        selected.retain(|id| {
             let is_known = known.binary_search(id).is_ok();
             if !is_known {
                 failures.add_item(kind.unknown(), number(*id));
@@ -76,7 +76,7 @@ pub(in crate::routes) async fn list<K: ObjectType>(
             let written = objects.filter_map(|object| K::from_object(&object)).map(serde_json::to_value);
             written.collect::<Result<_, _>>().map_err(|error| Problem::internal(&error))
         };
-        let (items, total) = match list.cut(wanted) {
+        let (items, total) = match list.cut(selected) {
             Ok((page, total)) => (made(page)?, total),
             Err(all) => {
                 let listed = list.list(made(all)?.into_iter()).map_err(|problem| problem.at(view.index))?;

@@ -71,7 +71,7 @@ impl Watcher {
             changes: app.replica().follow(position.before()),
             claims: Arc::clone(caller.claims()),
             filter: Arc::new(filter),
-            scopes: Scopes::of(caller.rights()),
+            scopes: Scopes::of(caller.permissions()),
             security: caller.view.control.security().clone(),
             position,
             current: None,

@@ -6,7 +6,7 @@ use muster_control::{EnrollmentTokenId, EnrollmentTokenSecret};
 use muster_http::{ApiConfig, EnrollmentLineWriter};
 use serde_json::{Value, json};
 
-use crate::support::server::{Answer, Server, config};
+use crate::support::server::{ApiResponse, Server, config};
 
 const TOKENS: &str = "/agents/enrollment-tokens";
 
@@ -26,8 +26,8 @@ async fn start() -> Server {
     Server::start_with(ApiConfig { enrollment_lines: Some(Arc::new(Lines)), ..config() }).await
 }
 
-async fn create(server: &Server, key: &str, body: &Value) -> Answer {
-    Answer::of(server.request("POST", TOKENS).header("idempotency-key", key).json(body)).await
+async fn create(server: &Server, key: &str, body: &Value) -> ApiResponse {
+    ApiResponse::of(server.request("POST", TOKENS).header("idempotency-key", key).json(body)).await
 }
 
 async fn listed(server: &Server) -> Vec<Value> {
@@ -83,7 +83,7 @@ async fn no_token_is_created_that_agents_cannot_use() {
 #[tokio::test]
 async fn a_token_ends_when_its_author_is_removed() {
     let server = start().await;
-    let ops = server.user_who("ops", &[("allow", &["agent:create"], &["*:*:*"])]).await;
+    let ops = server.user_with("ops", &[("allow", &["agent:create"], &["*:*:*"])]).await;
     let created = server.send_json_as(&ops, &format!("POST {TOKENS}"), json!({"address": "wazuh.example.com"})).await;
     assert_eq!(created.status, 200);
     let token = listed(&server).await.remove(0);

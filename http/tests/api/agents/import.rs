@@ -3,32 +3,31 @@
 use muster_control::{AgentSet, Change, Millis, RemoveAgents};
 use serde_json::{Value, json};
 
-use crate::support::server::{Answer, Server};
+use crate::support::server::{ApiResponse, Server};
 
 fn agent(id: &str, name: &str) -> Value {
     json!({"id": id, "name": name, "address": "any", "key": format!("{id:0>64}")})
 }
 
 async fn import(server: &Server, body: Value) -> Value {
-    let answer = server.send_json("POST /v1/import/agents", body).await;
-    assert_eq!(answer.status, 200, "{answer:?}");
-    assert!(answer.header("muster-index").is_some());
-    answer.json()
+    let response = server.send_json("POST /v1/import/agents", body).await;
+    assert_eq!(response.status, 200, "{response:?}");
+    assert!(response.header("muster-index").is_some());
+    response.json()
 }
 
 #[tokio::test]
 async fn imported_agents_keep_their_fields() {
     let server = Server::start().await;
-    let told = json!({
+    let expected = json!({
         "id": "007", "name": "web-07", "address": "10.1.2.3/8", "key": "k7", "groups": ["web", "db"],
         "registered_at": 1_700_000_000,
         "past": {"last_keepalive": 1_700_000_100, "status_code": 4, "node_name": "node02"},
         "report": {"version": "Wazuh v4.14.7", "os_platform": "debian", "os_name": "Debian", "ip": "10.1.2.3"},
     });
-    let body =
-        json!({"through": "1000", "groups": ["web", "db"], "agents": [told, agent("009", "new")], "removed": ["8"]});
-    let answer = import(&server, body.clone()).await;
-    assert_eq!(answer, json!({"written": true, "added": ["007", "009"], "unchanged": 0, "conflicts": []}));
+    let body = json!({"through": "1000", "groups": ["web", "db"], "agents": [expected, agent("009", "new")], "removed": ["8"]});
+    let response = import(&server, body.clone()).await;
+    assert_eq!(response, json!({"written": true, "added": ["007", "009"], "unchanged": 0, "conflicts": []}));
     let listed = server.send("GET /agents?agents_list=007,009&sort=id").await.items();
     for (field, value) in [
         ("name", json!("web-07")),
@@ -75,7 +74,7 @@ async fn import_dry_run_reports_and_changes_nothing() {
 #[tokio::test]
 async fn invalid_batch_is_refused_without_leaking_keys() {
     let server = Server::start().await;
-    for (body, words) in [
+    for (body, detail) in [
         (json!({"agents": []}), "through"),
         (json!({"through": "001", "agents": [agent("001", "web-01"), agent("x", "web-02")]}), "agents[1]: 'x'"),
         (json!({"through": "001", "nope": 1}), "nope"),
@@ -84,14 +83,18 @@ async fn invalid_batch_is_refused_without_leaking_keys() {
             "agents[0]",
         ),
     ] {
-        let answer = server.send_json("POST /v1/import/agents", body).await;
-        assert_eq!((answer.status.as_u16(), &answer.json()["type"]), (400, &json!("/problems/schema")), "{answer:?}");
-        assert!(answer.text.contains(words) && !answer.text.contains("SECRET"), "{answer:?}");
+        let response = server.send_json("POST /v1/import/agents", body).await;
+        assert_eq!(
+            (response.status.as_u16(), &response.json()["type"]),
+            (400, &json!("/problems/schema")),
+            "{response:?}"
+        );
+        assert!(response.text.contains(detail) && !response.text.contains("SECRET"), "{response:?}");
     }
     assert_eq!(server.send("GET /agents?agents_list=001").await.items(), Vec::<Value>::new());
-    let nobody = Answer::of(server.bare("POST", "/v1/import/agents").json(&json!({"through": "001"}))).await;
-    assert_eq!(nobody.status, 401);
-    assert_eq!(Answer::of(server.bare("GET", "/v1/export/client-keys")).await.status, 401);
+    let anonymous = ApiResponse::of(server.bare("POST", "/v1/import/agents").json(&json!({"through": "001"}))).await;
+    assert_eq!(anonymous.status, 401);
+    assert_eq!(ApiResponse::of(server.bare("GET", "/v1/export/client-keys")).await.status, 401);
     server.stop().await;
 }
 
@@ -100,23 +103,23 @@ async fn staged_import_commits_atomically_and_idempotently() {
     let server = Server::start().await;
     let part = async |import: &str, number: u32, agents: Value| {
         let batch = json!({"through": "009", "groups": ["web"], "agents": agents});
-        let answer = server.send_json(&format!("POST /v1/import/agents?import={import}&part={number}"), batch).await;
-        assert_eq!(answer.json(), json!({"written": false, "added": [], "unchanged": 0, "conflicts": []}));
+        let response = server.send_json(&format!("POST /v1/import/agents?import={import}&part={number}"), batch).await;
+        assert_eq!(response.json(), json!({"written": false, "added": [], "unchanged": 0, "conflicts": []}));
     };
     let file = async |import: &str, number: u32, text: &'static str| {
         let path = format!("/v1/groups/web/files/a.txt?keep=true&import={import}&part={number}");
-        assert_eq!(Answer::of(server.request("PUT", &path).body(text)).await.status, 200);
+        assert_eq!(ApiResponse::of(server.request("PUT", &path).body(text)).await.status, 200);
     };
     let commit = async |import: &str, parts: u32| {
         let path = format!("/v1/imports/{import}?parts={parts}");
-        Answer::of(server.request("POST", &path).header("idempotency-key", import)).await
+        ApiResponse::of(server.request("POST", &path).header("idempotency-key", import)).await
     };
     let agents = async || server.send("GET /agents?agents_list=001,002,003").await.items().len();
 
     part("one", 0, json!([agent("001", "web-01")])).await;
     file("one", 1, "a rule").await;
-    let rights = json!({"users": [], "roles": [], "policies": [], "rules": []});
-    assert_eq!(server.send_json("POST /v1/import/security?import=one&part=2", rights).await.status, 200);
+    let security = json!({"users": [], "roles": [], "policies": [], "rules": []});
+    assert_eq!(server.send_json("POST /v1/import/security?import=one&part=2", security).await.status, 200);
     let early = commit("one", 4).await;
     assert_eq!((early.status.as_u16(), agents().await), (409, 0), "{early:?}");
     part("one", 3, json!([agent("002", "web-02")])).await;
@@ -171,8 +174,8 @@ async fn a_padded_id_is_refused_if_the_agent_may_have_it() {
         ("POST /v1/import/agents", json!({"through": "150", "agents": [agent("00150", "web-04")]})),
         ("POST /v1/import/agents", json!({"through": "150", "agents": [agent("7", "web-07")]})),
     ] {
-        let answer = server.send_json(line, body).await;
-        assert!(answer.status == 400 && answer.text.contains("has to enroll again"), "{line}: {answer:?}");
+        let response = server.send_json(line, body).await;
+        assert!(response.status == 400 && response.text.contains("has to enroll again"), "{line}: {response:?}");
     }
     let without_key = server.send_json("POST /agents/insert", json!({"id": "00150", "name": "web-04"})).await;
     assert_eq!(without_key.json()["data"]["id"], "150", "the agent gets its key file from the response");
@@ -183,8 +186,8 @@ async fn a_padded_id_is_refused_if_the_agent_may_have_it() {
 async fn operators_can_give_names_with_a_percent_sign() {
     let server = Server::start().await;
     for (line, name) in [("POST /agents", "a%s"), ("POST /agents/insert", "b%07"), ("PUT /v1/agents/001/name", "a%n")] {
-        let answer = server.send_json(line, json!({"name": name})).await;
-        assert_eq!(answer.status, 200, "{line}: {answer:?}");
+        let response = server.send_json(line, json!({"name": name})).await;
+        assert_eq!(response.status, 200, "{line}: {response:?}");
     }
     assert_eq!(server.send("POST /agents/insert/quick?agent_name=c%2541").await.status, 200);
     let keys = server.send("GET /v1/export/client-keys").await.text;

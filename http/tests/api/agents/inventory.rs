@@ -14,9 +14,9 @@ use crate::support::server::{Server, config, report};
 const MANAGER_LACKS: [&str; 2] = ["group", "disconnection_time"];
 
 async fn ids(server: &Server, query: &str) -> Vec<String> {
-    let answer = server.send(&format!("GET /agents?{query}")).await;
-    assert_eq!(answer.status, 200, "{answer:?}");
-    answer.items().iter().map(|item| item["id"].as_str().unwrap().to_owned()).collect()
+    let response = server.send(&format!("GET /agents?{query}")).await;
+    assert_eq!(response.status, 200, "{response:?}");
+    response.items().iter().map(|item| item["id"].as_str().unwrap().to_owned()).collect()
 }
 
 async fn total(server: &Server, query: &str) -> u64 {
@@ -27,9 +27,9 @@ async fn total(server: &Server, query: &str) -> u64 {
 async fn the_manager_is_listed_first_and_the_others_after_it() {
     let server = Server::start().await;
     server.active("agent1", 1, "Wazuh v4.14.7").await;
-    let answer = server.send("GET /agents?limit=2").await;
-    assert_like("agents_list", &answer, &MANAGER_LACKS);
-    let items = answer.items();
+    let response = server.send("GET /agents?limit=2").await;
+    assert_like("agents_list", &response, &MANAGER_LACKS);
+    let items = response.items();
     assert_eq!(items[0]["id"], "000");
     assert_eq!((&items[0]["version"], &items[0]["manager"]), (&json!("Wazuh v4.14.7"), &json!("host")));
     assert_eq!(items[0]["lastKeepAlive"], "9999-12-31T23:59:59+00:00");
@@ -59,7 +59,7 @@ async fn agent_is_pending_until_it_sends_agent_info() {
     server.group("web").await;
     server.assign(agent, "web").await;
     assert_eq!(server.send("PUT /agents/restart?agents_list=001").await.items(), [json!("001")]);
-    server.tell(agent, epoch, report("Wazuh v4.14.7")).await;
+    server.send_agent_info(agent, epoch, report("Wazuh v4.14.7")).await;
     assert_eq!(statuses().await, (json!("active"), Vec::new(), json!(0), json!(1)));
     // It is active at its next first message.
     server.open(agent, 2, true).await;
@@ -76,7 +76,7 @@ async fn each_status_has_the_fields_of_wazuh() {
     server.disconnected("gone1", 1).await;
     let pending = server.never_connected("pending1").await;
     let epoch = server.open(pending, 1, true).await;
-    server.tell(pending, epoch, report("Wazuh v3.13.2")).await;
+    server.send_agent_info(pending, epoch, report("Wazuh v3.13.2")).await;
     server.sync(pending).await;
     server.open(pending, 1, false).await;
     assert_like("agents_active", &server.send("GET /agents?status=active&limit=1&offset=1").await, &[]);
@@ -150,8 +150,8 @@ async fn invalid_parameters_are_refused_as_in_wazuh() {
         "%zz=1",
         "q=internal_key=x",
     ] {
-        let answer = server.send(&format!("GET /agents?{query}")).await;
-        assert_eq!(answer.status, 400, "{query}: {answer:?}");
+        let response = server.send(&format!("GET /agents?{query}")).await;
+        assert_eq!(response.status, 400, "{query}: {response:?}");
     }
     server.stop().await;
 }
@@ -160,10 +160,10 @@ async fn invalid_parameters_are_refused_as_in_wazuh() {
 async fn only_selected_fields_are_returned() {
     let server = Server::start().await;
     server.active("agent1", 1, "Wazuh v4.14.7").await;
-    let answer = server.send("GET /agents?select=os.name,version&limit=1&offset=1").await;
-    assert_like("agents_select", &answer, &[]);
+    let response = server.send("GET /agents?select=os.name,version&limit=1&offset=1").await;
+    assert_like("agents_select", &response, &[]);
     let expected = json!({"id": "001", "os": {"name": "Debian GNU/Linux"}, "version": "Wazuh v4.14.7"});
-    assert_eq!(answer.items(), [expected]);
+    assert_eq!(response.items(), [expected]);
     let distinct = server.send("GET /agents?select=os.platform&distinct=true").await;
     assert_eq!(distinct.items(), [json!({"os": {"platform": "debian"}})]);
     assert_eq!(distinct.json()["data"]["total_affected_items"], 1);
@@ -363,7 +363,7 @@ async fn version_and_os_index_pages_equal_sorted_pages() {
     let server = Server::start().await;
     let label = |text: &str| Some(ShortText::truncated(text));
     // Some values are equal, some similar, and some missing.
-    let told = [
+    let expected = [
         ("Wazuh v4.14.9", "12", "debian"),
         ("Wazuh v4.9.0", "9.3", "rhel"),
         ("", "12.1", ""),
@@ -371,12 +371,12 @@ async fn version_and_os_index_pages_equal_sorted_pages() {
         ("Wazuh v4.9.0", "", "debian"),
         ("Wazuh v4.14.9", "12", "rhel"),
     ];
-    for (number, (version, release, platform)) in told.into_iter().enumerate() {
+    for (number, (version, release, platform)) in expected.into_iter().enumerate() {
         let agent = server.silent(&format!("web-{number}"), 1).await;
         let mut report = report(version);
         let system = report.os.make_mut();
         (system.version, system.platform, system.build) = (label(release), label(platform), label(release));
-        server.tell(agent, Epoch::new(1), report).await;
+        server.send_agent_info(agent, Epoch::new(1), report).await;
         server.never_connected(&format!("new-{number}")).await;
     }
     server.silent("silent", 2).await;
@@ -406,9 +406,9 @@ async fn long_list_equals_its_concatenated_pages() {
     assert_eq!((whole.header("content-length"), whole.header("transfer-encoding")), (None, Some("chunked")));
     let mut pages = Vec::new();
     for page in 0..6 {
-        let answer = server.send(&format!("GET /agents?offset={}&{query}", page * 500)).await;
-        assert!(answer.header("content-length").is_some());
-        pages.extend(answer.items());
+        let response = server.send(&format!("GET /agents?offset={}&{query}", page * 500)).await;
+        assert!(response.header("content-length").is_some());
+        pages.extend(response.items());
     }
     assert_eq!((whole.items().len(), whole.items()), (2_500, pages));
     let partial = server.send("GET /agents?limit=100000&agents_list=001,99999").await;
@@ -449,8 +449,8 @@ async fn an_agent_is_registered_once_under_one_name_and_address() {
         ("empty", "", 400),
         ("with space", "any", 400),
     ] {
-        let answer = server.send_json("POST /agents", json!({"name": name, "ip": ip})).await;
-        assert_eq!(answer.status, status, "{name}: {answer:?}");
+        let response = server.send_json("POST /agents", json!({"name": name, "ip": ip})).await;
+        assert_eq!(response.status, status, "{name}: {response:?}");
     }
     server.stop().await;
 }
@@ -496,8 +496,8 @@ async fn insert_accepts_an_id_and_a_key() {
         (json!({"name": "sample5", "id": "4003"}), 1708),
         (json!({"name": "sample5", "id": "4003", "force": {"after_registration_time": 0}}), 1708),
     ] {
-        let answer = insert(body.clone()).await;
-        assert_eq!((answer.status.as_u16(), answer.error()), (400, error), "{body}");
+        let response = insert(body.clone()).await;
+        assert_eq!((response.status.as_u16(), response.error()), (400, error), "{body}");
     }
     for body in [
         json!({"name": "x1", "key": "short"}),
@@ -510,13 +510,13 @@ async fn insert_accepts_an_id_and_a_key() {
         json!({"name": "x1", "nope": 1}),
         json!({"id": "5000"}),
     ] {
-        let answer = insert(body.clone()).await;
-        assert_eq!((answer.status.as_u16(), answer.json().get("error")), (400, None), "{body}");
+        let response = insert(body.clone()).await;
+        assert_eq!((response.status.as_u16(), response.json().get("error")), (400, None), "{body}");
     }
     let long = format!("agent_name={}", "x".repeat(129));
     for query in ["", "agent_name=", "agent_name=a%20b", &long, "agent_name=x1&ip=any"] {
-        let answer = server.send(&format!("POST /agents/insert/quick?{query}")).await;
-        assert_eq!((answer.status.as_u16(), answer.json().get("error")), (400, None), "{query}");
+        let response = server.send(&format!("POST /agents/insert/quick?{query}")).await;
+        assert_eq!((response.status.as_u16(), response.json().get("error")), (400, None), "{query}");
     }
     assert_eq!(server.send("POST /agents/insert/quick?agent_name=sample5").await.error(), 1705);
     server.stop().await;
@@ -560,8 +560,8 @@ async fn removal_reports_each_listed_agent_that_it_skips() {
     assert_eq!(server.send("DELETE /agents?status=all").await.status, 400);
     let young = server.send("DELETE /agents?agents_list=001&status=all").await;
     assert_like("agents_delete_not_eligible", &young, &[]);
-    let nobody = server.send("DELETE /agents?agents_list=all&status=never_connected&name=nobody").await;
-    assert_like("agents_delete_implicit_none", &nobody, &[]);
+    let empty = server.send("DELETE /agents?agents_list=all&status=never_connected&name=nobody").await;
+    assert_like("agents_delete_implicit_none", &empty, &[]);
     let other = server.send("DELETE /agents?agents_list=001,9999&status=all&older_than=0s&name=nobody").await;
     assert_eq!(other.failed(), [(1701, vec!["9999".to_owned()]), (1731, vec!["001".to_owned()])]);
     let wrong_status = server.send("DELETE /agents?agents_list=001&status=active&older_than=0s").await;
@@ -582,11 +582,11 @@ async fn removal_of_all_does_not_report_skipped_agents() {
     server.active("agent1", 1, "Wazuh v4.14.7").await;
     server.never_connected("agent2").await;
     server.never_connected("agent3").await;
-    let answer =
+    let response =
         server.send("DELETE /agents?agents_list=all,9999&status=never_connected&older_than=0s&q=name=agent2").await;
-    assert_eq!((answer.items(), answer.error()), (vec![json!("002")], 0));
-    let answer = server.send("DELETE /agents?agents_list=all&status=never_connected&older_than=0s&purge=true").await;
-    assert_eq!((answer.items(), answer.error()), (vec![json!("003")], 0));
+    assert_eq!((response.items(), response.error()), (vec![json!("002")], 0));
+    let response = server.send("DELETE /agents?agents_list=all&status=never_connected&older_than=0s&purge=true").await;
+    assert_eq!((response.items(), response.error()), (vec![json!("003")], 0));
     assert_eq!(ids(&server, "").await, ["000", "001"]);
     server.stop().await;
 }
@@ -617,11 +617,11 @@ async fn the_manager_of_an_agent_is_the_host_of_its_node() {
     assert_eq!(server.propose(Change::RenewLease(renew)).await, Outcome::Done);
     server.active("agent1", 1, "Wazuh v4.14.7").await;
     server.active("agent2", 2, "Wazuh v4.14.7").await;
-    let told = server.send("GET /agents?q=id!=000&select=manager,node_name").await;
+    let listed = server.send("GET /agents?q=id!=000&select=manager,node_name").await;
     let expected = [
         json!({"id": "001", "manager": "host", "node_name": "node01"}),
         json!({"id": "002", "manager": "host02", "node_name": "node02"}),
     ];
-    assert_eq!(told.items(), expected);
+    assert_eq!(listed.items(), expected);
     server.stop().await;
 }

@@ -13,8 +13,8 @@ async fn a_renamed_agent_has_the_new_name_everywhere_but_in_its_key() {
     server.never_connected("web-02").await;
     let key = server.send("GET /agents/001/key").await.items();
     let rename = async |agent: &str, name: &str| {
-        let answer = server.send_json(&format!("PUT /v1/agents/{agent}/name"), json!({"name": name})).await;
-        answer.status.as_u16()
+        let response = server.send_json(&format!("PUT /v1/agents/{agent}/name"), json!({"name": name})).await;
+        response.status.as_u16()
     };
     assert_eq!(rename("001", "shop").await, 200);
     let named = server.send("GET /agents?name=shop").await.items();
@@ -48,10 +48,10 @@ async fn an_approved_agent_keeps_its_registration_when_it_enrolls_again() {
         ..EnrollAgent::new("web-01".parse().unwrap(), "ab".repeat(32).parse().unwrap())
     };
     let outcome = server.propose(Change::EnrollAgents(EnrollAgents { enrollments: vec![request] })).await;
-    let Outcome::Enrollments(answers) = outcome else { panic!("{outcome:?}") };
+    let Outcome::Enrollments(results) = outcome else { panic!("{outcome:?}") };
     assert!(
-        matches!(&answers[..], [EnrollmentOutcome::Continued(continued)] if continued.agent == agent),
-        "{answers:?}"
+        matches!(&results[..], [EnrollmentOutcome::Continued(continued)] if continued.agent == agent),
+        "{results:?}"
     );
     let used = &server.send("GET /v1/audit?object=agent%20001").await.json()["deeds"][0];
     assert_eq!((&used["change"], &used["target"]), (&json!("reenroll_agent"), &json!("001 from 10.0.0.5")), "{used}");
@@ -85,8 +85,8 @@ async fn a_policy_is_previewed_before_it_is_set_and_lists_what_it_will_remove() 
     assert_eq!(server.send("GET /v1/agents/retention/all").await.status, 404);
 
     for (group, policy) in [("all", soon()), ("web", json!({}))] {
-        let answer = server.send_json(&format!("PUT /v1/agents/retention/{group}"), policy).await;
-        assert_eq!(answer.status, 200, "{answer:?}");
+        let response = server.send_json(&format!("PUT /v1/agents/retention/{group}"), policy).await;
+        assert_eq!(response.status, 200, "{response:?}");
     }
     let without_unit = server.send_json("PUT /v1/agents/retention/all", json!({"never_connected_for": "5"})).await;
     assert_eq!(without_unit.status, 400);
@@ -96,8 +96,8 @@ async fn a_policy_is_previewed_before_it_is_set_and_lists_what_it_will_remove() 
     let listed = server.send("GET /v1/agents/retention").await.json();
     assert!(listed["next_check"].is_string(), "{listed}");
     let policies = listed["policies"].as_array().unwrap();
-    let told: Vec<_> = policies.iter().map(|policy| (&policy["group"], counts(policy))).collect();
-    assert_eq!(told, [(&json!(null), (Some(0), Some(1))), (&json!("web"), (Some(0), Some(0)))]);
+    let actual: Vec<_> = policies.iter().map(|policy| (&policy["group"], counts(policy))).collect();
+    assert_eq!(actual, [(&json!(null), (Some(0), Some(1))), (&json!("web"), (Some(0), Some(0)))]);
     assert_eq!(server.send("GET /v1/agents/retention/all").await.json()["agents"][0]["name"], "db-01");
 
     for (line, status) in [
@@ -122,7 +122,7 @@ async fn group_name_is_hidden_without_read_permission() {
         let path = format!("PUT /v1/agents/retention/{group}");
         assert_eq!(server.send_json(&path, json!({"never_connected_for": "5d"})).await.status, 200);
     }
-    let reader = server.user_who("reader", &[("allow", &["agent:read"], &["agent:group:web"])]).await;
+    let reader = server.user_with("reader", &[("allow", &["agent:read"], &["agent:group:web"])]).await;
     let listed = server.send_as(&reader, "GET /v1/agents/retention").await.json();
     let groups: Vec<_> = listed["policies"].as_array().unwrap().iter().map(|policy| &policy["group"]).collect();
     assert_eq!(groups, [&json!("web")]);
@@ -133,7 +133,7 @@ async fn group_name_is_hidden_without_read_permission() {
 async fn reader_cannot_change_registrations() {
     let server = Server::start().await;
     server.never_connected("web-01").await;
-    let reader = server.user_who("reader", &[("allow", &["agent:read"], &["agent:id:*"])]).await;
+    let reader = server.user_with("reader", &[("allow", &["agent:read"], &["agent:id:*"])]).await;
     assert_eq!(server.send_as(&reader, "GET /v1/agents/retention").await.status, 200);
     for (line, body) in [
         ("PUT /v1/agents/001/name", json!({"name": "shop"})),
@@ -147,7 +147,7 @@ async fn reader_cannot_change_registrations() {
     for line in ["PUT /v1/agents/reenrollment?agents_list=001", "DELETE /v1/agents/retention/all"] {
         assert_denied(&server.send_as(&reader, line).await, line);
     }
-    let nobody = server.user_who("nobody", &[]).await;
-    assert_denied(&server.send_as(&nobody, "GET /v1/agents/retention").await, "no agents");
+    let unprivileged = server.user_with("nobody", &[]).await;
+    assert_denied(&server.send_as(&unprivileged, "GET /v1/agents/retention").await, "no agents");
     server.stop().await;
 }

@@ -27,16 +27,16 @@ async fn fleet() -> Server {
         })
     };
     let agents: Vec<Value> = (1..).zip(SYSTEMS).map(agent).collect();
-    let answer = server.send_json("POST /v1/import/agents", json!({"through": "006", "agents": agents})).await;
-    assert_eq!(answer.json()["written"], true, "{answer:?}");
+    let response = server.send_json("POST /v1/import/agents", json!({"through": "006", "agents": agents})).await;
+    assert_eq!(response.json()["written"], true, "{response:?}");
     server
 }
 
 async fn ids(server: &Server, name: &str, value: &str) -> Vec<String> {
     let url = Url::parse_with_params("https://node", [(name, value)]).unwrap();
-    let answer = server.send(&format!("GET /agents?{}", url.query().unwrap())).await;
-    assert_eq!(answer.status, 200, "{name}={value}: {answer:?}");
-    answer.items().iter().map(|agent| agent["id"].as_str().unwrap().to_owned()).collect()
+    let response = server.send(&format!("GET /agents?{}", url.query().unwrap())).await;
+    assert_eq!(response.status, 200, "{name}={value}: {response:?}");
+    response.items().iter().map(|agent| agent["id"].as_str().unwrap().to_owned()).collect()
 }
 
 #[tokio::test]
@@ -64,15 +64,15 @@ async fn each_value_of_an_agent_finds_the_agent() {
 #[tokio::test]
 async fn ipv6_address_is_found_in_any_notation() {
     let server = fleet().await;
-    for (field, forms) in [
+    for (field, notations) in [
         ("registerIP", ["2001:db8::5", "2001:DB8:0:0:0:0:0:5", "[2001:db8::5]"]),
         ("ip", ["fd00::5", "FD00:0000:0000:0000:0000:0000:0000:0005", "fd00::0:5"]),
     ] {
-        for form in forms {
-            assert_eq!(ids(&server, field, form).await, ["005"]);
-            assert_eq!(ids(&server, "q", &format!("{field}={form}")).await, ["005"]);
-            assert_eq!(ids(&server, "q", &format!("{field}~{form}")).await, ["005"]);
-            assert_eq!(ids(&server, "q", &format!("{field}!={form};id>3")).await, ["004", "006"]);
+        for notation in notations {
+            assert_eq!(ids(&server, field, notation).await, ["005"]);
+            assert_eq!(ids(&server, "q", &format!("{field}={notation}")).await, ["005"]);
+            assert_eq!(ids(&server, "q", &format!("{field}~{notation}")).await, ["005"]);
+            assert_eq!(ids(&server, "q", &format!("{field}!={notation};id>3")).await, ["004", "006"]);
         }
     }
     assert_eq!(ids(&server, "q", "registerIP~2001:db8:").await.len(), 6);
@@ -113,8 +113,8 @@ async fn a_parameter_may_repeat_in_another_spelling() {
     ] {
         let name = path.split_once('?').unwrap().1;
         for (second, status) in [(same, 200), (other, 400)] {
-            let answer = server.send(&format!("GET {path}={one}&{name}={second}")).await;
-            assert_eq!(answer.status, status, "{path}={one} and {second}: {answer:?}");
+            let response = server.send(&format!("GET {path}={one}&{name}={second}")).await;
+            assert_eq!(response.status, status, "{path}={one} and {second}: {response:?}");
         }
     }
     server.stop().await;

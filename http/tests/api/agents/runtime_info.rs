@@ -4,7 +4,7 @@ use muster_control::{AgentId, NodeId};
 use muster_http::{AgentQueryError, ComponentQuery};
 use serde_json::json;
 
-use crate::support::server::{Answer, Server};
+use crate::support::server::{ApiResponse, Server};
 
 fn config_of(component: &'static str, section: &'static str) -> ComponentQuery {
     ComponentQuery { component, section: Some(section), is_next_page: false }
@@ -14,7 +14,7 @@ fn config_of(component: &'static str, section: &'static str) -> ComponentQuery {
 async fn agent_configuration_is_returned_unchanged() {
     let server = Server::start().await;
     let agent = server.active("agent1", 2, "Wazuh v4.14.7").await;
-    for (path, question, answer) in [
+    for (path, component_query, reply) in [
         ("agent/client", config_of("agent", "client"), json!({"client": {"notify_time": 20, "server": [{}]}})),
         ("agent/anti_tampering", config_of("agent", "anti_tampering"), json!({})),
         ("com/active-response", config_of("com", "active-response"), json!({"active-response": {"disabled": "no"}})),
@@ -22,12 +22,12 @@ async fn agent_configuration_is_returned_unchanged() {
         ("syscheck/rootcheck", config_of("syscheck", "rootcheck"), json!({"rootcheck": {}})),
         ("wmodules/wmodules", config_of("wmodules", "wmodules"), json!({"wmodules": []})),
     ] {
-        server.agents.answer(Ok(&answer.to_string()));
-        let told = server.send(&format!("GET /agents/{agent}/config/{path}")).await;
-        assert_eq!((told.status.as_u16(), told.json()), (200, json!({"data": answer, "error": 0})), "{path}");
-        assert_eq!(server.agents.asked(), [(agent, question)], "{path}");
+        server.agents.set_reply(Ok(&reply.to_string()));
+        let actual = server.send(&format!("GET /agents/{agent}/config/{path}")).await;
+        assert_eq!((actual.status.as_u16(), actual.json()), (200, json!({"data": reply, "error": 0})), "{path}");
+        assert_eq!(server.agents.queries(), [(agent, component_query)], "{path}");
     }
-    server.agents.answer(Ok(""));
+    server.agents.set_reply(Ok(""));
     let nothing = server.send(&format!("GET /agents/{agent}/config/agent/labels?pretty=true")).await;
     assert_eq!(nothing.json(), json!({"data": {}, "error": 0}));
     server.stop().await;
@@ -48,10 +48,10 @@ async fn only_documented_sections_are_queried() {
         ("analysis/rules", 400, Some(1117)), // a component that agents do not have
         ("wazuh-db/wdb", 400, Some(1117)),
     ] {
-        let told = server.send(&format!("GET /agents/{agent}/config/{path}")).await;
-        assert_eq!((told.status.as_u16(), told.json()["error"].as_u64()), (status, code), "{path}: {told:?}");
+        let actual = server.send(&format!("GET /agents/{agent}/config/{path}")).await;
+        assert_eq!((actual.status.as_u16(), actual.json()["error"].as_u64()), (status, code), "{path}: {actual:?}");
     }
-    assert_eq!(server.agents.asked(), []);
+    assert_eq!(server.agents.queries(), []);
     server.stop().await;
 }
 
@@ -70,16 +70,16 @@ async fn configuration_query_reports_unavailable_agents() {
         ("000", "analysis/global", 400, 1117),
         ("000", "com/internal", 400, 1117),
     ] {
-        let told = server.send(&format!("GET /agents/{id}/config/{path}")).await;
-        assert_eq!((told.status.as_u16(), told.error()), (status, code), "{id} {path}: {told:?}");
+        let actual = server.send(&format!("GET /agents/{id}/config/{path}")).await;
+        assert_eq!((actual.status.as_u16(), actual.error()), (status, code), "{id} {path}: {actual:?}");
     }
-    assert_eq!(server.agents.asked(), []);
-    server.agents.answer(Ok("{}"));
-    let told = server.send(&format!("GET /agents/{silent}/config/agent/client")).await;
-    assert_eq!(told.status, 200, "an agent without a reported version receives the request: {told:?}");
-    assert_eq!(Answer::of(server.bare("GET", "/agents/001/config/agent/client")).await.status, 401);
+    assert_eq!(server.agents.queries(), []);
+    server.agents.set_reply(Ok("{}"));
+    let actual = server.send(&format!("GET /agents/{silent}/config/agent/client")).await;
+    assert_eq!(actual.status, 200, "an agent without a reported version receives the request: {actual:?}");
+    assert_eq!(ApiResponse::of(server.bare("GET", "/agents/001/config/agent/client")).await.status, 401);
     let stale = server.request("GET", &format!("/agents/{silent}/config/agent/client"));
-    assert_eq!(Answer::of(stale.header("muster-consistency", "stale")).await.status, 400);
+    assert_eq!(ApiResponse::of(stale.header("muster-consistency", "stale")).await.status, 400);
     server.stop().await;
 }
 
@@ -87,7 +87,7 @@ async fn configuration_query_reports_unavailable_agents() {
 async fn each_cause_of_a_missing_reply_has_its_own_error() {
     let server = Server::start().await;
     let agent = server.active("agent1", 2, "Wazuh v4.14.7").await;
-    for (why, status, code, words) in [
+    for (why, status, code, cause) in [
         (AgentQueryError::NotActive, 400, 1740, "active"),
         (AgentQueryError::UnknownAgent, 404, 1701, "not exist"),
         (AgentQueryError::NotInTime, 400, 1118, "no answer"),
@@ -100,17 +100,17 @@ async fn each_cause_of_a_missing_reply_has_its_own_error() {
         (AgentQueryError::NoQuorum, 503, 1017, "no quorum"),
         (AgentQueryError::Stopping, 503, 1017, "stops"),
     ] {
-        server.agents.answer(Err(why.clone()));
-        let told = server.send(&format!("GET /agents/{agent}/config/agent/client")).await;
-        assert_eq!((told.status.as_u16(), told.error()), (status, code), "{why:?}: {told:?}");
-        let json = told.json();
-        assert!(json["detail"].as_str().is_some_and(|detail| detail.contains(words)), "{why:?}: {told:?}");
-        assert_eq!(told.header("retry-after").is_some(), status == 503, "{why:?}");
+        server.agents.set_reply(Err(why.clone()));
+        let actual = server.send(&format!("GET /agents/{agent}/config/agent/client")).await;
+        assert_eq!((actual.status.as_u16(), actual.error()), (status, code), "{why:?}: {actual:?}");
+        let json = actual.json();
+        assert!(json["detail"].as_str().is_some_and(|detail| detail.contains(cause)), "{why:?}: {actual:?}");
+        assert_eq!(actual.header("retry-after").is_some(), status == 503, "{why:?}");
     }
     for garbage in ["not JSON", "[]", "\u{0}"] {
-        server.agents.answer(Ok(garbage));
-        let told = server.send(&format!("GET /agents/{agent}/config/agent/client")).await;
-        assert_eq!((told.status.as_u16(), told.error()), (400, 1118), "{garbage:?}");
+        server.agents.set_reply(Ok(garbage));
+        let actual = server.send(&format!("GET /agents/{agent}/config/agent/client")).await;
+        assert_eq!((actual.status.as_u16(), actual.error()), (400, 1118), "{garbage:?}");
     }
     server.stop().await;
 }
@@ -124,11 +124,11 @@ async fn the_state_of_a_component_is_one_item() {
             "msg_count": 0, "msg_sent": 4, "msg_buffer": 0, "buffer_enabled": true})
     };
     let (of_agent, of_api) = (|time: &str| format!("2026-11-22 {time}"), |time: &str| format!("2026-11-22T{time}Z"));
-    server.agents.answer(Ok(&json!({"error": 0, "data": state(&of_agent)}).to_string()));
-    let told = server.send(&format!("GET /agents/{agent}/stats/agent")).await;
-    assert_eq!((told.items(), told.error()), (vec![state(&of_api)], 0));
+    server.agents.set_reply(Ok(&json!({"error": 0, "data": state(&of_agent)}).to_string()));
+    let actual = server.send(&format!("GET /agents/{agent}/stats/agent")).await;
+    assert_eq!((actual.items(), actual.error()), (vec![state(&of_api)], 0));
     let first_page = |component| (agent, ComponentQuery { component, section: None, is_next_page: false });
-    assert_eq!(server.agents.asked(), [first_page("agent")]);
+    assert_eq!(server.agents.queries(), [first_page("agent")]);
     // Together, the files have more than the 64 KiB of one message.
     let file = |number: u32| json!({"location": format!("/var/log/{number}.log"), "events": number, "bytes": 1});
     let section = |time: &dyn Fn(&str) -> String, files: std::ops::Range<u32>| json!({"start": time("08:15:55"), "end": time("08:16:55"), "files": files.map(file).collect::<Vec<_>>()});
@@ -136,12 +136,12 @@ async fn the_state_of_a_component_is_one_item() {
         let data = json!({"global": section(&of_agent, files.clone()), "interval": section(&of_agent, files)});
         json!({"error": 0, "remaining": remaining, "json_updated": false, "data": data}).to_string()
     };
-    server.agents.answer_in_turn(&[&page(0..500, true), &page(500..1_000, true), &page(1_000..1_200, false)]);
-    let told = server.send(&format!("GET /agents/{agent}/stats/logcollector")).await;
+    server.agents.set_replies(&[&page(0..500, true), &page(500..1_000, true), &page(1_000..1_200, false)]);
+    let actual = server.send(&format!("GET /agents/{agent}/stats/logcollector")).await;
     let whole = section(&of_api, 0..1_200);
-    assert_eq!(told.items(), [json!({"global": whole, "interval": whole})]);
+    assert_eq!(actual.items(), [json!({"global": whole, "interval": whole})]);
     let next_page = (agent, ComponentQuery { component: "logcollector", section: None, is_next_page: true });
-    assert_eq!(server.agents.asked(), [first_page("logcollector"), next_page, next_page]);
+    assert_eq!(server.agents.queries(), [first_page("logcollector"), next_page, next_page]);
     server.stop().await;
 }
 
@@ -162,11 +162,11 @@ async fn missing_statistics_are_failed_items() {
         ("000", "agent", 1310),
         ("000", "logcollector", 1117),
     ] {
-        let told = server.send(&format!("GET /agents/{id}/stats/{component}")).await;
-        assert_eq!((told.status.as_u16(), told.error()), (200, 1), "{id}: {told:?}");
-        assert_eq!(told.failed(), [(code, vec![id.to_owned()])], "{component}");
+        let actual = server.send(&format!("GET /agents/{id}/stats/{component}")).await;
+        assert_eq!((actual.status.as_u16(), actual.error()), (200, 1), "{id}: {actual:?}");
+        assert_eq!(actual.failed(), [(code, vec![id.to_owned()])], "{component}");
     }
-    assert_eq!(server.agents.asked(), []);
+    assert_eq!(server.agents.queries(), []);
     for (why, code) in [
         (AgentQueryError::NotActive, 1707),
         (AgentQueryError::NotInTime, 1118),
@@ -175,14 +175,14 @@ async fn missing_statistics_are_failed_items() {
         (AgentQueryError::Component("No such file or directory".into()), 1117),
         (AgentQueryError::NodeUnreachable(NodeId::new(2)), 3022),
     ] {
-        server.agents.answer(Err(why));
-        let told = server.send(&format!("GET /agents/{agent}/stats/agent")).await;
-        assert_eq!(told.failed(), [(code, vec![agent.clone()])]);
+        server.agents.set_reply(Err(why));
+        let actual = server.send(&format!("GET /agents/{agent}/stats/agent")).await;
+        assert_eq!(actual.failed(), [(code, vec![agent.clone()])]);
     }
-    server.agents.answer(Ok(r#"{"error":1,"data":{},"message":"Statistics unavailable"}"#));
+    server.agents.set_reply(Ok(r#"{"error":1,"data":{},"message":"Statistics unavailable"}"#));
     let early = server.send(&format!("GET /agents/{agent}/stats/logcollector")).await;
     assert_eq!(early.failed(), [(1117, vec![agent.clone()])]);
-    server.agents.answer(Err(AgentQueryError::Busy));
+    server.agents.set_reply(Err(AgentQueryError::Busy));
     assert_eq!(server.send(&format!("GET /agents/{agent}/stats/agent")).await.status, 503);
     assert_eq!(server.send(&format!("GET /agents/{agent}/stats/com")).await.status, 400);
     server.stop().await;
@@ -200,9 +200,9 @@ async fn absent_daemons_have_no_statistics() {
         ("999".to_owned(), 1701),
     ] {
         for query in ["", "?daemons_list=wazuh-remoted", "?daemons_list=wazuh-analysisd,wazuh-remoted"] {
-            let told = server.send(&format!("GET /agents/{id}/daemons/stats{query}")).await;
+            let actual = server.send(&format!("GET /agents/{id}/daemons/stats{query}")).await;
             assert_eq!(
-                (told.items(), told.failed(), told.error()),
+                (actual.items(), actual.failed(), actual.error()),
                 (vec![], vec![(code, vec![id.clone()])], 1),
                 "{id}"
             );

@@ -1,13 +1,13 @@
 //! Lists that clients read page by page while they change.
 
-use crate::support::server::{Answer, Server};
+use crate::support::server::{ApiResponse, Server};
 
-async fn page(server: &Server, path: &str, revision: &str) -> Answer {
-    Answer::of(server.request("GET", path).header("muster-revision", revision)).await
+async fn page(server: &Server, path: &str, revision: &str) -> ApiResponse {
+    ApiResponse::of(server.request("GET", path).header("muster-revision", revision)).await
 }
 
-fn ids(answer: &Answer) -> Vec<String> {
-    answer.items().iter().map(|item| item["id"].as_str().unwrap().to_owned()).collect()
+fn ids(response: &ApiResponse) -> Vec<String> {
+    response.items().iter().map(|item| item["id"].as_str().unwrap().to_owned()).collect()
 }
 
 #[tokio::test]
@@ -36,16 +36,16 @@ async fn pinned_scan_is_stable_under_concurrent_changes() {
 async fn pinned_view_uses_current_permissions_and_no_secrets() {
     let server = Server::start().await;
     server.never_connected("agent").await;
-    let kept = page(&server, "/agents", "keep").await;
-    let revision = kept.header("muster-index").unwrap();
+    let pinned = page(&server, "/agents", "keep").await;
+    let revision = pinned.header("muster-index").unwrap();
     for path in ["/agents/001/key", "/security/users/me"] {
         assert_eq!(page(&server, path, revision).await.status, 400, "{path}");
     }
     let other = server.log_in("other").await;
     let of_another = server.bare("GET", "/agents").bearer_auth(other).header("muster-revision", revision);
-    assert_eq!(Answer::of(of_another).await.status, 410);
+    assert_eq!(ApiResponse::of(of_another).await.status, 410);
     let change = server.request("PUT", "/agents/reconnect").header("muster-revision", revision);
-    assert_eq!(Answer::of(change).await.status, 400);
+    assert_eq!(ApiResponse::of(change).await.status, 400);
     let gone = page(&server, "/agents", "1").await;
     assert_eq!((gone.status.as_u16(), &gone.json()["type"]), (410, &"/problems/revision-gone".into()));
     assert_eq!(server.send("DELETE /security/user/authenticate").await.status, 200);

@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use muster_control::{AgentId, AgentInfo, Epoch, ShortText};
 use serde_json::{Value, json};
 
-use crate::security::permissions::Said;
+use crate::security::permissions::PolicySpec;
 use crate::support::recorded_samples::assert_like;
 use crate::support::server::{Server, report};
 
 /// All agents except the third, and one group. For callers with limited permissions, the counts are not taken from the
 /// state.
-const SOME: &[Said<'_>] = &[
+const SOME: &[PolicySpec<'_>] = &[
     ("allow", &["agent:read", "group:read"], &["agent:id:*", "group:id:g1"]),
     ("deny", &["agent:read"], &["agent:id:003"]),
 ];
@@ -28,7 +28,7 @@ async fn fleet() -> Server {
     let epoch = server.open(old, 2, true).await;
     let version = Some(ShortText::truncated("Wazuh v3.13.2"));
     let uname = Some(ShortText::truncated("Linux"));
-    server.tell(old, epoch, AgentInfo { version, uname, ..AgentInfo::default() }).await;
+    server.send_agent_info(old, epoch, AgentInfo { version, uname, ..AgentInfo::default() }).await;
     server.disconnected("agent3", 1).await;
     let never = server.never_connected("never").await;
     server.assign(AgentId::new(1), "g1").await;
@@ -39,9 +39,9 @@ async fn fleet() -> Server {
 }
 
 async fn data_as(server: &Server, token: &str, path: &str) -> Value {
-    let answer = server.send_as(token, &format!("GET {path}")).await;
-    assert_eq!(answer.status, 200, "{path}: {answer:?}");
-    answer.json()["data"].clone()
+    let response = server.send_as(token, &format!("GET {path}")).await;
+    assert_eq!(response.status, 200, "{path}: {response:?}");
+    response.json()["data"].clone()
 }
 
 async fn data(server: &Server, path: &str) -> Value {
@@ -101,7 +101,7 @@ async fn an_overview_has_all_counts_and_the_newest_agent() {
 #[tokio::test]
 async fn counts_exclude_unreadable_agents() {
     let server = fleet().await;
-    let some = server.user_who("some", SOME).await;
+    let some = server.user_with("some", SOME).await;
     let summary = json!({
         "status": {"active": 2, "disconnected": 0, "never_connected": 1, "pending": 0},
         "os": {"debian": 1}, "groups": {"default": 2, "g1": 1, "g2": 1},
@@ -120,7 +120,7 @@ async fn counts_exclude_unreadable_agents() {
     let expected = json!([{"node_name": "node01", "count": 2}, {"node_name": "node02", "count": 1}, {"node_name": "unknown", "count": 1}]);
     assert_eq!((&distinct["affected_items"], &distinct["total_affected_items"]), (&expected, &json!(4)));
 
-    let none = server.user_who("none", &[("allow", &["group:read"], &["group:id:gempty"])]).await;
+    let none = server.user_with("none", &[("allow", &["group:read"], &["group:id:gempty"])]).await;
     let overview = data_as(&server, &none, "/overview/agents").await;
     for list in ["nodes", "agent_os", "agent_version", "last_registered_agent"] {
         assert_eq!(overview[list], json!([]), "{list}");
@@ -137,8 +137,8 @@ async fn combinations_of_fields_are_counted() {
         let data = data(&server, &format!("/agents/stats/distinct?{query}")).await;
         (data["affected_items"].clone(), data["total_affected_items"].as_u64().unwrap())
     };
-    let answer = server.send("GET /agents/stats/distinct?fields=status,os.platform").await;
-    assert_like("stats_distinct", &answer, &[]);
+    let response = server.send("GET /agents/stats/distinct?fields=status,os.platform").await;
+    assert_like("stats_distinct", &response, &[]);
     let combination = |status: &str, platform: &str, count: u32| json!({"status": status, "os": {"platform": platform}, "count": count});
     let all = [
         combination("active", "debian", 2),
@@ -170,8 +170,8 @@ async fn combinations_of_fields_are_counted() {
         ("select=id", None),
         ("distinct=true", None),
     ] {
-        let answer = server.send(&format!("GET /agents/stats/distinct?{query}")).await;
-        assert_eq!((answer.status.as_u16(), answer.json()["error"].as_u64()), (400, error), "{query}");
+        let response = server.send(&format!("GET /agents/stats/distinct?{query}")).await;
+        assert_eq!((response.status.as_u16(), response.json()["error"].as_u64()), (400, error), "{query}");
     }
     server.stop().await;
 }
@@ -185,9 +185,9 @@ async fn large_distinct_lists_are_streamed() {
     assert_eq!(whole.json()["data"]["total_affected_items"], 2_501);
     let mut pages = Vec::new();
     for page in 0..6 {
-        let answer = server.send(&format!("GET /agents/stats/distinct?sort=-name&offset={}", page * 500)).await;
-        assert!(answer.header("content-length").is_some());
-        pages.extend(answer.items());
+        let response = server.send(&format!("GET /agents/stats/distinct?sort=-name&offset={}", page * 500)).await;
+        assert!(response.header("content-length").is_some());
+        pages.extend(response.items());
     }
     assert_eq!((whole.items().len(), whole.items()), (2_501, pages));
     let items = whole.items();
@@ -214,7 +214,7 @@ async fn ungrouped_and_outdated_agents_are_listed() {
     for path in ["no_group?distinct=true", "outdated?status=active", "outdated?select=nope"] {
         assert_eq!(server.send(&format!("GET /agents/{path}")).await.status, 400, "{path}");
     }
-    let some = server.user_who("some", SOME).await;
+    let some = server.user_with("some", SOME).await;
     let readable = server.send_as(&some, "GET /agents/outdated").await;
     assert_eq!((readable.items().len(), readable.error()), (1, 0));
     server.stop().await;
@@ -227,19 +227,19 @@ async fn deprecated_operation_reports_group_sync() {
     assert_eq!(synced.items(), [json!({"id": "001", "synced": true})]);
     assert_eq!((synced.header("deprecated"), synced.header("link").is_some()), (Some("true"), true));
     assert_eq!(server.send("GET /agents/004/group/is_sync").await.items(), [json!({"id": "004", "synced": false})]);
-    server.tell(AgentId::new(1), Epoch::new(1), report("Wazuh v4.14.9")).await;
+    server.send_agent_info(AgentId::new(1), Epoch::new(1), report("Wazuh v4.14.9")).await;
     let xml = server.request("PUT", "/groups/g1/configuration").header("content-type", "application/xml");
     let put = xml.body("<agent_config/>").send().await.unwrap();
     assert_eq!(put.status(), 200);
     assert_eq!(server.send("GET /agents/001/group/is_sync").await.items(), [json!({"id": "001", "synced": false})]);
     for (agent, code) in [("000", 1703), ("999", 1701), ("99999999999", 1701)] {
-        let answer = server.send(&format!("GET /agents/{agent}/group/is_sync")).await;
-        assert_eq!(answer.failed(), [(code, vec![agent.to_owned()])]);
+        let response = server.send(&format!("GET /agents/{agent}/group/is_sync")).await;
+        assert_eq!(response.failed(), [(code, vec![agent.to_owned()])]);
     }
     assert_eq!(server.send("GET /agents/001/group/g1").await.status, 405);
     server.group("is_sync").await;
     server.assign(AgentId::new(2), "is_sync").await;
-    let some = server.user_who("some", SOME).await;
+    let some = server.user_with("some", SOME).await;
     let denied = server.send_as(&some, "GET /agents/003/group/is_sync").await;
     assert_eq!((denied.status.as_u16(), denied.error()), (403, 4000));
     server.stop().await;
@@ -250,7 +250,7 @@ async fn uninstall_check_has_the_text_that_agents_expect() {
     let server = Server::start().await;
     let may = server.send("GET /agents/uninstall").await;
     assert_eq!(may.json(), json!({"message": "User has permission to uninstall agents", "error": 0}));
-    let other = server.user_who("some", SOME).await;
+    let other = server.user_with("some", SOME).await;
     let denied = server.send_as(&other, "GET /agents/uninstall").await;
     assert_eq!((denied.status.as_u16(), denied.error()), (403, 4000));
     server.stop().await;

@@ -5,7 +5,7 @@ use muster_http::ApiConfig;
 use reqwest::{Method, Response, StatusCode};
 use serde_json::{Value, json};
 
-use crate::support::server::{Answer, Server, config, report};
+use crate::support::server::{ApiResponse, Server, config, report};
 
 const BROWSER: &str = "text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8";
 
@@ -58,7 +58,7 @@ async fn root_serves_the_console_only_to_browsers() {
 async fn cross_origin_requests_are_allowed_only_from_nodes() {
     let nodes = ["https://node-2.example:55000".parse().unwrap(), "https://node-3.example".parse().unwrap()];
     let server = Server::start_with(ApiConfig { console_nodes: nodes.to_vec(), ..config() }).await;
-    let ask = async |origin: &str, method: Method, more: &[(&str, &str)]| {
+    let send = async |origin: &str, method: Method, more: &[(&str, &str)]| {
         let headers: Vec<_> = [("origin", origin)].into_iter().chain(more.iter().copied()).collect();
         fetch(&server, method, "/v1/commands", &headers).await
     };
@@ -66,17 +66,17 @@ async fn cross_origin_requests_are_allowed_only_from_nodes() {
     let bearer = format!("Bearer {}", server.token);
     let token = [("authorization", &*bearer)];
     for origin in ["https://node-2.example:55000", "https://node-3.example"] {
-        let permission = ask(origin, Method::OPTIONS, &preflight).await;
+        let permission = send(origin, Method::OPTIONS, &preflight).await;
         assert_eq!(permission.status(), StatusCode::NO_CONTENT);
         assert_eq!(header(&permission, "access-control-allow-origin"), origin);
         assert!(header(&permission, "access-control-allow-headers").contains("authorization"));
-        let list = ask(origin, Method::GET, &token).await;
+        let list = send(origin, Method::GET, &token).await;
         assert_eq!((list.status(), header(&list, "access-control-allow-origin")), (StatusCode::OK, origin));
     }
     for origin in ["https://node-2.example", "http://node-3.example", "https://evil.example", "null"] {
-        let permission = ask(origin, Method::OPTIONS, &preflight).await;
+        let permission = send(origin, Method::OPTIONS, &preflight).await;
         assert_eq!(permission.status(), StatusCode::METHOD_NOT_ALLOWED);
-        assert_eq!(header(&ask(origin, Method::GET, &token).await, "access-control-allow-origin"), "", "{origin}");
+        assert_eq!(header(&send(origin, Method::GET, &token).await, "access-control-allow-origin"), "", "{origin}");
     }
     server.stop().await;
 }
@@ -87,13 +87,13 @@ async fn a_login_is_renewed_without_the_password_until_it_is_revoked() {
     let renewed = server.send("POST /v1/token").await.json()["token"].as_str().unwrap().to_owned();
     let status = async |token: &str| {
         let request = server.bare("GET", "/agents").bearer_auth(token);
-        Answer::of(request).await.status.as_u16()
+        ApiResponse::of(request).await.status.as_u16()
     };
     assert_eq!(status(&renewed).await, 200);
-    assert_eq!(Answer::of(server.bare("POST", "/v1/token")).await.status, 401);
+    assert_eq!(ApiResponse::of(server.bare("POST", "/v1/token")).await.status, 401);
     assert_eq!(server.send("DELETE /security/user/authenticate").await.status, 200);
     assert_eq!(status(&renewed).await, 401);
-    assert_eq!(Answer::of(server.bare("POST", "/v1/token").bearer_auth(&renewed)).await.status, 401);
+    assert_eq!(ApiResponse::of(server.bare("POST", "/v1/token").bearer_auth(&renewed)).await.status, 401);
     server.stop().await;
 }
 
@@ -105,9 +105,12 @@ async fn an_agent_has_the_deliveries_of_its_commands_newest_first() {
     for path in ["/agents/restart?agents_list=001", "/agents/restart?agents_list=002", "/agents/reconnect"] {
         assert_eq!(server.send(&format!("PUT {path}")).await.status, 200);
     }
-    let told = server.send(&format!("GET /v1/agents/{agent}/deliveries?limit=1")).await.json();
-    let newest = &told["deliveries"][0];
-    assert_eq!((&told["total"], &newest["kind"], &newest["issuer"]), (&json!(2), &json!("reconnect"), &json!("wazuh")));
+    let actual = server.send(&format!("GET /v1/agents/{agent}/deliveries?limit=1")).await.json();
+    let newest = &actual["deliveries"][0];
+    assert_eq!(
+        (&actual["total"], &newest["kind"], &newest["issuer"]),
+        (&json!(2), &json!("reconnect"), &json!("wazuh"))
+    );
     assert_eq!((&newest["agent"], &newest["stage"]), (&json!("001"), &json!("queued")));
     assert_eq!(server.send("GET /v1/agents/999/deliveries").await.status, 404);
     server.stop().await;
@@ -118,7 +121,7 @@ async fn a_configuration_is_checked_by_line_and_not_stored() {
     let server = Server::start().await;
     let check = async |text: &'static str| {
         let request = server.request("POST", "/v1/agent-conf/check").header("content-type", "application/octet-stream");
-        Answer::of(request.body(text)).await.json()
+        ApiResponse::of(request.body(text)).await.json()
     };
     let wrong = check("<agent_config>\n<syscheck>\n<disabled>maybe</disabled>\n</syscheck>\n</agent_config>").await;
     assert_eq!((&wrong["accepted"], &wrong["findings"][0]["line"]), (&json!(false), &json!(3)), "{wrong}");
@@ -140,17 +143,17 @@ async fn problems_name_the_object_that_needs_attention() {
     for _ in 0..8 {
         server.open(flapping, 1, true).await;
     }
-    let told = server.send("GET /v1/problems").await.json();
+    let actual = server.send("GET /v1/problems").await.json();
     let of = |kind: &str| -> Vec<Value> {
-        told["problems"].as_array().unwrap().iter().filter(|problem| problem["kind"] == kind).cloned().collect()
+        actual["problems"].as_array().unwrap().iter().filter(|problem| problem["kind"] == kind).cloned().collect()
     };
     let (files, agents) = (of("rejected_file"), of("flapping_agent"));
-    assert_eq!((files.len(), &files[0]["group"]), (1, &json!("web")), "{told}");
-    assert!(files[0]["detail"].as_str().unwrap().contains("line 3"), "{told}");
-    assert_eq!((agents.len(), &agents[0]["agent"]), (1, &json!(flapping.to_string())), "{told} {steady}");
-    assert_eq!(told["total"], before + 2);
-    let kinds: Vec<&str> = told["problems"].as_array().unwrap().iter().filter_map(|it| it["kind"].as_str()).collect();
-    assert_eq!(kinds.last(), Some(&"flapping_agent"), "the most serious problems come first: {told}");
+    assert_eq!((files.len(), &files[0]["group"]), (1, &json!("web")), "{actual}");
+    assert!(files[0]["detail"].as_str().unwrap().contains("line 3"), "{actual}");
+    assert_eq!((agents.len(), &agents[0]["agent"]), (1, &json!(flapping.to_string())), "{actual} {steady}");
+    assert_eq!(actual["total"], before + 2);
+    let kinds: Vec<&str> = actual["problems"].as_array().unwrap().iter().filter_map(|it| it["kind"].as_str()).collect();
+    assert_eq!(kinds.last(), Some(&"flapping_agent"), "the most serious problems come first: {actual}");
     server.stop().await;
 }
 
@@ -163,12 +166,12 @@ async fn agents_that_refused_their_group_files_are_one_problem() {
         let info = report("Wazuh v4.14.7");
         let refused =
             RefusedFiles { checksum: info.merged_sum.clone().unwrap(), part: ShortText::truncated("localfile") };
-        server.tell(agent, epoch, AgentInfo { refused_files: Some(Shared::new(refused)), ..info }).await;
+        server.send_agent_info(agent, epoch, AgentInfo { refused_files: Some(Shared::new(refused)), ..info }).await;
     }
-    let told = server.send("GET /v1/problems").await.json();
-    let problems = told["problems"].as_array().unwrap().iter();
+    let actual = server.send("GET /v1/problems").await.json();
+    let problems = actual["problems"].as_array().unwrap().iter();
     let refused: Vec<&Value> = problems.filter(|problem| problem["kind"] == "refused_files").collect();
-    assert_eq!((refused.len(), &refused[0]["agent"]), (1, &json!("001")), "{told}");
-    assert!(refused[0]["detail"].as_str().unwrap().contains(": 2."), "{told}");
+    assert_eq!((refused.len(), &refused[0]["agent"]), (1, &json!("001")), "{actual}");
+    assert!(refused[0]["detail"].as_str().unwrap().contains(": 2."), "{actual}");
     server.stop().await;
 }

@@ -8,13 +8,13 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
 use crate::protocol::limits::tls;
 use crate::security::permissions::assert_denied;
-use crate::support::server::{Answer, Server, USER, config};
+use crate::support::server::{ApiResponse, Server, USER, config};
 
 /// Returns the first item of a successful response.
 async fn item(server: &Server, token: &str, path: &str) -> Value {
-    let answer = server.send_as(token, &format!("GET {path}")).await;
-    assert_eq!((answer.status.as_u16(), answer.error()), (200, 0), "{path}: {answer:?}");
-    answer.items().into_iter().next().unwrap_or_default()
+    let response = server.send_as(token, &format!("GET {path}")).await;
+    assert_eq!((response.status.as_u16(), response.error()), (200, 0), "{path}: {response:?}");
+    response.items().into_iter().next().unwrap_or_default()
 }
 
 fn with_password() -> ApiConfig {
@@ -27,7 +27,7 @@ async fn deploy_page_finds_ports_protocols_and_password() {
     let server = Server::start_with(with_password()).await;
     let settings = ManagerSettings { udp: false, ..ManagerSettings::default() };
     let api = server.start_other(ApiConfig { manager: settings, ..config() }).await;
-    let reader = server.user_who("reader", &[("allow", &["cluster:read"], &["node:id:*"])]).await;
+    let reader = server.user_with("reader", &[("allow", &["cluster:read"], &["node:id:*"])]).await;
     for node in ["cluster/node01", "manager"] {
         let remote = item(&server, &reader, &format!("/{node}/configuration/request/remote")).await;
         assert_eq!(
@@ -75,8 +75,8 @@ async fn manager_settings_are_read_only() {
         ("PUT /cluster/node01/configuration", 1126),
         ("PUT /manager/analysisd/reload", 1914),
     ] {
-        let answer = server.send(line).await;
-        assert_eq!((answer.status.as_u16(), answer.failed()), (200, vec![(code, node())]), "{line}: {answer:?}");
+        let response = server.send(line).await;
+        assert_eq!((response.status.as_u16(), response.failed()), (200, vec![(code, node())]), "{line}: {response:?}");
     }
     for (line, status) in [
         ("GET /manager/configuration/auth/remote", 400),
@@ -124,9 +124,16 @@ async fn missing_analysis_daemon_gives_empty_results() {
     let server = Server::start().await;
     server.silent("agent1", 2).await;
     for path in ANALYSIS {
-        let answer = server.send(&format!("GET {path}")).await;
-        assert_eq!((answer.status.as_u16(), answer.items(), answer.error()), (200, vec![], 0), "{path}: {answer:?}");
-        assert!(answer.json()["message"].as_str().unwrap().contains("muster does not analyze events"), "{answer:?}");
+        let response = server.send(&format!("GET {path}")).await;
+        assert_eq!(
+            (response.status.as_u16(), response.items(), response.error()),
+            (200, vec![], 0),
+            "{path}: {response:?}"
+        );
+        assert!(
+            response.json()["message"].as_str().unwrap().contains("muster does not analyze events"),
+            "{response:?}"
+        );
     }
     let scan = item(&server, &server.token, "/syscheck/001/last_scan").await;
     assert_eq!(scan, json!({"start": null, "end": null}));
@@ -139,15 +146,15 @@ async fn missing_analysis_daemon_gives_empty_results() {
             "{line}"
         );
     }
-    let nobody = server.user_who("nobody", &[]).await;
+    let unprivileged = server.user_with("nobody", &[]).await;
     let node = ["/manager/stats", "/cluster/node02/configuration", "/manager/configuration/auth/auth"];
     for path in ANALYSIS.into_iter().chain(node) {
-        assert_denied(&server.send_as(&nobody, &format!("GET {path}")).await, path);
+        assert_denied(&server.send_as(&unprivileged, &format!("GET {path}")).await, path);
     }
     for line in ["PUT /syscheck", "PUT /logtest", "DELETE /syscheck/001", "PUT /manager/configuration"] {
-        assert_denied(&server.send_as(&nobody, line).await, line);
+        assert_denied(&server.send_as(&unprivileged, line).await, line);
     }
-    assert_eq!(Answer::of(server.bare("GET", "/rules")).await.status, 401);
+    assert_eq!(ApiResponse::of(server.bare("GET", "/rules")).await.status, 401);
     for line in ["GET /ruleset", "GET /rules/x"] {
         assert_eq!(server.send(line).await.status, 404, "{line}");
     }
@@ -160,8 +167,8 @@ async fn results_of_an_upstream_manager_are_not_hidden() {
     let server = Server::start_with(ApiConfig { manager, ..config() }).await;
     server.silent("agent1", 1).await;
     for (path, id) in [("/sca/001", "001"), ("/rules", "node01"), ("/manager/stats/analysisd", "node01")] {
-        let answer = server.send(&format!("GET {path}")).await;
-        assert_eq!((answer.status.as_u16(), answer.failed()), (200, vec![(3098, vec![id.to_owned()])]), "{path}");
+        let response = server.send(&format!("GET {path}")).await;
+        assert_eq!((response.status.as_u16(), response.failed()), (200, vec![(3098, vec![id.to_owned()])]), "{path}");
     }
     server.stop().await;
 }
@@ -196,14 +203,14 @@ async fn a_query_needs_no_percent_encoding_for_comparisons() {
         let request =
             format!("GET {target} HTTP/1.1\r\nhost: x\r\nreferer: /?a=\"<>\"\r\nauthorization: Bearer {token}\r\n\r\n");
         stream.write_all(request.as_bytes()).await.unwrap();
-        let mut answer = String::new();
-        while !answer.contains("\"error\":") {
+        let mut response = String::new();
+        while !response.contains("\"error\":") {
             let mut bytes = [0; 4096];
             let read = stream.read(&mut bytes).await.unwrap();
-            assert_ne!(read, 0, "{target}: {answer}");
-            answer.push_str(std::str::from_utf8(&bytes[..read]).unwrap());
+            assert_ne!(read, 0, "{target}: {response}");
+            response.push_str(std::str::from_utf8(&bytes[..read]).unwrap());
         }
-        assert_eq!(answer.matches("\"id\":").count(), expected, "{target}: {answer}");
+        assert_eq!(response.matches("\"id\":").count(), expected, "{target}: {response}");
     }
     server.stop().await;
 }
@@ -211,14 +218,14 @@ async fn a_query_needs_no_percent_encoding_for_comparisons() {
 #[tokio::test]
 async fn a_refused_login_or_token_names_the_credentials_to_use() {
     let server = Server::start().await;
-    let login = Answer::of(server.bare("POST", "/security/user/authenticate").basic_auth("x", Some("y"))).await;
+    let login = ApiResponse::of(server.bare("POST", "/security/user/authenticate").basic_auth("x", Some("y"))).await;
     assert_eq!(
         (login.status.as_u16(), login.header("www-authenticate")),
         (401, Some("Basic realm=\"muster\", charset=\"UTF-8\""))
     );
-    let missing = Answer::of(server.bare("GET", "/agents")).await;
+    let missing = ApiResponse::of(server.bare("GET", "/agents")).await;
     assert_eq!((missing.status.as_u16(), missing.header("www-authenticate")), (401, Some("Bearer realm=\"muster\"")));
-    let invalid = Answer::of(server.bare("GET", "/v1/cluster").bearer_auth("x.y.z")).await;
+    let invalid = ApiResponse::of(server.bare("GET", "/v1/cluster").bearer_auth("x.y.z")).await;
     let expected = "Bearer realm=\"muster\", error=\"invalid_token\"";
     assert_eq!((invalid.status.as_u16(), invalid.header("www-authenticate")), (401, Some(expected)));
     server.stop().await;
@@ -249,7 +256,7 @@ async fn a_write_is_done_once_under_its_idempotency_key() {
     let keyed = async |key: &'static str, line: &str, body: Value| {
         let (method, path) = line.split_once(' ').unwrap();
         let request = server.request(method, path).header("idempotency-key", key);
-        Answer::of(if body.is_null() { request } else { request.json(&body) }).await
+        ApiResponse::of(if body.is_null() { request } else { request.json(&body) }).await
     };
     for (key, line, body) in [
         ("restart", "PUT /agents/restart", json!(null)),
@@ -294,10 +301,10 @@ async fn a_refusal_names_the_cause() {
             "body: offline: expected \"fail\" or \"wait\", found true",
         ),
     ] {
-        let answer = if body.is_null() { server.send(line).await } else { server.send_json(line, body).await };
-        let json = answer.json();
-        assert_eq!(answer.status, 400, "{line}");
-        assert!(json["detail"].as_str().unwrap().contains(cause), "{line}: {answer:?}");
+        let response = if body.is_null() { server.send(line).await } else { server.send_json(line, body).await };
+        let json = response.json();
+        assert_eq!(response.status, 400, "{line}");
+        assert!(json["detail"].as_str().unwrap().contains(cause), "{line}: {response:?}");
     }
     server.stop().await;
 }

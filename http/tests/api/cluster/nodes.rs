@@ -12,7 +12,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::security::permissions::assert_denied;
 use crate::support::recorded_samples::assert_like;
-use crate::support::server::{Answer, Server, WAIT_TIMEOUT, config, eventually};
+use crate::support::server::{ApiResponse, Server, WAIT_TIMEOUT, config, eventually};
 
 /// Returns the names of the leader and of the other node.
 fn master_and_worker(server: &Server) -> [&'static str; 2] {
@@ -36,7 +36,7 @@ async fn root_returns_the_api_info() {
     );
     assert_eq!(server.send("GET /?wait_for_complete=true").await.status, 400);
     assert_eq!(server.send("GET /?pretty=true").await.status, 200);
-    assert_like("no_token", &Answer::of(server.bare("GET", "/")).await, &[]);
+    assert_like("no_token", &ApiResponse::of(server.bare("GET", "/")).await, &[]);
     server.stop().await;
 }
 
@@ -193,8 +193,8 @@ async fn node_returns_its_log_newest_first() {
     write(1_709_994_125_000, LogLevel::Error, "muster-raft", "disk full");
     let server = Server::start_with(ApiConfig { log, ..config() }).await;
     let texts = async |query: &str| {
-        let answer = server.send(&format!("GET /manager/logs{query}")).await;
-        answer.items().iter().map(|line| line["description"].clone()).collect::<Vec<_>>()
+        let response = server.send(&format!("GET /manager/logs{query}")).await;
+        response.items().iter().map(|line| line["description"].clone()).collect::<Vec<_>>()
     };
     let all = server.send("GET /cluster/node01/logs").await;
     let first = json!({
@@ -223,30 +223,30 @@ async fn node_returns_its_log_newest_first() {
         assert_eq!(failed("nope").await, [(1730, vec!["nope".to_owned()])]);
         assert_eq!(failed("node02").await, [(3022, vec!["node02".to_owned()])], "node02 does not run");
     }
-    let token = server.user_who("nobody", &[]).await;
+    let token = server.user_with("nobody", &[]).await;
     assert_denied(&server.send_as(&token, "GET /manager/logs").await, "logs");
     server.stop().await;
 }
 
 #[tokio::test]
 async fn restart_of_known_nodes_is_accepted_asynchronously() {
-    let start_anew = CancellationToken::new();
-    let server = Server::alone(ApiConfig { start_anew: Arc::new(start_anew.clone()), ..config() }).await;
+    let restart_handler = CancellationToken::new();
+    let server = Server::alone(ApiConfig { restart_handler: Arc::new(restart_handler.clone()), ..config() }).await;
     let unknown = server.send("PUT /cluster/restart?nodes_list=nope").await;
     assert_eq!((unknown.status.as_u16(), unknown.error()), (202, 1));
     assert_eq!(unknown.failed(), [(1730, vec!["nope".to_owned()])]);
     assert_eq!(server.send("PUT /manager/restart?wait_for_complete=true").await.status, 400);
     let keyed = server.request("PUT", "/cluster/restart").header("idempotency-key", "once");
-    assert_eq!(Answer::of(keyed).await.status, 400, "the log does not know which restarts were handled");
-    let reader = server.user_who("reader", &[("allow", &["cluster:read"], &["*:*:*"])]).await;
+    assert_eq!(ApiResponse::of(keyed).await.status, 400, "the log does not know which restarts were handled");
+    let reader = server.user_with("reader", &[("allow", &["cluster:read"], &["*:*:*"])]).await;
     for line in ["PUT /manager/restart", "PUT /cluster/restart", "PUT /cluster/analysisd/reload"] {
         assert_denied(&server.send_as(&reader, line).await, line);
     }
-    assert!(!start_anew.is_cancelled(), "this node was not restarted yet");
+    assert!(!restart_handler.is_cancelled(), "this node was not restarted yet");
 
     let restarted = server.send("PUT /manager/restart").await;
     assert_eq!((restarted.status.as_u16(), restarted.items()), (202, vec![json!("node01")]));
-    timeout(WAIT_TIMEOUT, start_anew.cancelled()).await.expect("the process receives the restart request");
+    timeout(WAIT_TIMEOUT, restart_handler.cancelled()).await.expect("the process receives the restart request");
 
     let release = ReleaseLease { node: NodeId::new(2), generation: Generation::new(1) };
     assert_eq!(server.propose(Change::ReleaseLease(release)).await, Outcome::Done);
@@ -257,18 +257,18 @@ async fn restart_of_known_nodes_is_accepted_asynchronously() {
 
 #[tokio::test]
 async fn follower_does_not_run_a_rolling_restart() {
-    let start_anew = CancellationToken::new();
-    let server = Server::start_with(ApiConfig { start_anew: Arc::new(start_anew.clone()), ..config() }).await;
+    let restart_handler = CancellationToken::new();
+    let server = Server::start_with(ApiConfig { restart_handler: Arc::new(restart_handler.clone()), ..config() }).await;
     lead(&server, 2).await;
     // The other node may have sent this request while this node was the leader.
     let node_rpc = server.replica().node_rpc().with_topic(NodeRpcTopic::Restarts);
-    let told = node_rpc.request(NodeId::new(1), r#"{"See":[1]}"#.into(), Instant::now() + WAIT_TIMEOUT).await;
-    told.expect("it hears");
-    assert!(timeout(Duration::from_secs(2), start_anew.cancelled()).await.is_err(), "another node is the leader");
+    let reply = node_rpc.request(NodeId::new(1), r#"{"See":[1]}"#.into(), Instant::now() + WAIT_TIMEOUT).await;
+    reply.expect("it hears");
+    assert!(timeout(Duration::from_secs(2), restart_handler.cancelled()).await.is_err(), "another node is the leader");
 
     lead(&server, 1).await;
     assert_eq!(server.send("PUT /manager/restart").await.status, 202);
-    timeout(WAIT_TIMEOUT, start_anew.cancelled()).await.expect("this node restarts as the leader");
+    timeout(WAIT_TIMEOUT, restart_handler.cancelled()).await.expect("this node restarts as the leader");
     server.stop().await;
 }
 
@@ -298,7 +298,7 @@ async fn members_report_overload_and_agents_without_a_node() {
     assert_eq!(server.propose(Change::ReleaseLease(release)).await, Outcome::Done);
     let (member, returning) = second().await;
     assert_eq!((&member["rebalancing"], returning), (&Value::Null, json!(6)), "{member}");
-    let metrics = Answer::of(server.bare("GET", "/metrics")).await.text;
+    let metrics = ApiResponse::of(server.bare("GET", "/metrics")).await.text;
     assert!(metrics.contains("\nmuster_agents_returning 6\n"), "`muster health` reads this line: {metrics}");
     server.stop().await;
 }

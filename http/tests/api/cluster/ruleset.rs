@@ -10,14 +10,14 @@ use muster_control::{
 use muster_http::ApiConfig;
 use serde_json::{Value, json};
 
-use crate::cluster::upstream::nobody;
-use crate::support::server::{Answer, Server, WAIT_TIMEOUT, config};
+use crate::cluster::upstream::unreachable_upstream;
+use crate::support::server::{ApiResponse, Server, WAIT_TIMEOUT, config};
 
 const RULE: &str = "<group name=\"a,\">\r\n<rule id=\"100001\" level=\"5\"><match>b</match></rule></group>";
 
 /// Starts a cluster in which the other node has a manager. A forwarded request gets the status 502.
 async fn start() -> Server {
-    let server = Server::start_with(ApiConfig { upstream: Some(nobody()), ..config() }).await;
+    let server = Server::start_with(ApiConfig { upstream: Some(unreachable_upstream()), ..config() }).await;
     report(&server, LogIndex::default(), HostState::Loaded).await;
     server
 }
@@ -47,13 +47,15 @@ async fn judge(server: &Server, verdict: Verdict, messages: &[&str]) {
     }
 }
 
-async fn send(server: &Server, line: &str, body: &str) -> Answer {
+async fn send(server: &Server, line: &str, body: &str) -> ApiResponse {
     let (method, path) = line.split_once(' ').unwrap();
-    Answer::of(server.request(method, path).header("content-type", "application/octet-stream").body(body.to_owned()))
-        .await
+    ApiResponse::of(
+        server.request(method, path).header("content-type", "application/octet-stream").body(body.to_owned()),
+    )
+    .await
 }
 
-async fn tried(server: &Server, line: &str, body: &str, verdict: Verdict, messages: &[&str]) -> Answer {
+async fn tried(server: &Server, line: &str, body: &str, verdict: Verdict, messages: &[&str]) -> ApiResponse {
     tokio::join!(send(server, line, body), judge(server, verdict, messages)).0
 }
 
@@ -106,11 +108,11 @@ async fn refused_upload_has_the_code_of_wazuh_and_the_reason() {
         ("PUT /decoders/files/a.xml", RULE, RulesetRefusal::NotRead, 1505),
         ("DELETE /decoders/files/a.xml", "", RulesetRefusal::Invalid, 1907),
     ] {
-        let answer = tried(&server, line, body, Verdict::Refused(refusal), &["Invalid option"]).await;
-        assert!(answer.failed()[0].0 == code && answer.text.contains("on node02: Invalid option"), "{answer:?}");
+        let response = tried(&server, line, body, Verdict::Refused(refusal), &["Invalid option"]).await;
+        assert!(response.failed()[0].0 == code && response.text.contains("on node02: Invalid option"), "{response:?}");
     }
-    let answer = tried(&server, "PUT /rules/files/a.xml", RULE, Verdict::Unable, &["it does not run"]).await;
-    assert!(answer.status == 503 && answer.text.contains("node02: it does not run"), "{answer:?}");
+    let response = tried(&server, "PUT /rules/files/a.xml", RULE, Verdict::Unable, &["it does not run"]).await;
+    assert!(response.status == 503 && response.text.contains("node02: it does not run"), "{response:?}");
     assert_eq!(server.send("GET /v1/ruleset").await.json()["files"], json!([]));
     server.stop().await;
 }

@@ -8,7 +8,7 @@ use crate::support::server::{Server, eventually};
 async fn snapshot_does_not_allow_privilege_escalation() {
     let server = Server::start().await;
     let key = server.view().await.control.signing_key().unwrap().pkcs8.clone();
-    let keeper = server.user_who("keeper", &[("allow", &["cluster:snapshot"], &["*:*:*"])]).await;
+    let keeper = server.user_with("keeper", &[("allow", &["cluster:snapshot"], &["*:*:*"])]).await;
     let response = server.bare("GET", "/v1/cluster/snapshot").bearer_auth(&keeper).send().await.unwrap();
     assert_eq!(response.status(), 200);
     let file = response.bytes().await.unwrap();
@@ -25,11 +25,11 @@ async fn snapshot_download_is_complete_and_needs_permission() {
     let server = Server::start().await;
     server.never_connected("agent1").await;
     let may_all_but_that: &[_] = &[("allow", &["agent:export", "security:read", "cluster:read"][..], &["*:*:*"][..])];
-    let token = server.user_who("exporter", may_all_but_that).await;
+    let token = server.user_with("exporter", may_all_but_that).await;
     let refused = server.send_as(&token, "GET /v1/cluster/snapshot").await;
     assert_eq!((refused.status.as_u16(), refused.error()), (403, 4000), "{refused:?}");
 
-    let keeper = server.user_who("keeper", &[("allow", &["cluster:snapshot"], &["*:*:*"])]).await;
+    let keeper = server.user_with("keeper", &[("allow", &["cluster:snapshot"], &["*:*:*"])]).await;
     let administrator = server.log_in("wazuh").await;
     for token in [keeper, administrator] {
         eventually("the snapshot contains the current state", async || {

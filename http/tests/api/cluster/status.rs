@@ -5,24 +5,24 @@ use std::time::Duration;
 use muster_http::ApiConfig;
 use serde_json::json;
 
-use crate::support::server::{Answer, Server, config, eventually};
+use crate::support::server::{ApiResponse, Server, config, eventually};
 
 #[tokio::test]
 async fn cluster_reports_members_leader_and_indexes() {
     let server = Server::start().await;
-    let mut answer = server.send("GET /v1/cluster").await;
-    assert_eq!(answer.status, 200, "{answer:?}");
+    let mut response = server.send("GET /v1/cluster").await;
+    assert_eq!(response.status, 200, "{response:?}");
     // The node is not ready while its reads take seconds.
     eventually("the node is ready", async || {
-        answer = server.send("GET /v1/cluster").await;
-        answer.json()["local"]["ready"] == true
+        response = server.send("GET /v1/cluster").await;
+        response.json()["local"]["ready"] == true
     })
     .await;
-    let cluster = answer.json();
+    let cluster = response.json();
     let leads = server.leads();
     let leader = if leads { 1 } else { 2 };
     assert_eq!((&cluster["leader"], &cluster["name"]), (&json!(leader), &json!("wazuh")));
-    assert_eq!(cluster["index"].to_string(), answer.header("muster-index").unwrap());
+    assert_eq!(cluster["index"].to_string(), response.header("muster-index").unwrap());
     let member = &cluster["members"][0];
     assert_eq!((&member["name"], &member["voter"], &member["leader"]), (&json!("node01"), &json!(true), &json!(leads)));
     assert_eq!(cluster["local"]["role"], if leads { "leader" } else { "follower" });
@@ -52,9 +52,9 @@ async fn problems_under_v1_follow_rfc_9457() {
     assert_eq!(unknown.json()["type"], "/problems/not-found");
     assert_eq!(unknown.header("content-type").unwrap(), "application/problem+json; charset=utf-8");
     assert_eq!(server.send("GET /v1/commands/x").await.json()["type"], "/problems/schema");
-    let nobody = Answer::of(server.bare("GET", "/v1/commands")).await;
-    assert_eq!((nobody.status.as_u16(), &nobody.json()["type"]), (401, &json!("/problems/unauthorized")));
-    assert_eq!(Answer::of(server.bare("GET", "/v1/nope")).await.json()["type"], "/problems/no-route");
+    let anonymous = ApiResponse::of(server.bare("GET", "/v1/commands")).await;
+    assert_eq!((anonymous.status.as_u16(), &anonymous.json()["type"]), (401, &json!("/problems/unauthorized")));
+    assert_eq!(ApiResponse::of(server.bare("GET", "/v1/nope")).await.json()["type"], "/problems/no-route");
     server.stop().await;
 }
 
@@ -62,16 +62,16 @@ async fn problems_under_v1_follow_rfc_9457() {
 async fn probes_need_no_token_and_count_for_no_limit() {
     let server = Server::start_with(ApiConfig { requests_per_minute: 10, ..config() }).await;
     for _ in 0..20 {
-        assert_eq!(Answer::of(server.bare("GET", "/healthz")).await.json(), json!({"status": "ok"}));
+        assert_eq!(ApiResponse::of(server.bare("GET", "/healthz")).await.json(), json!({"status": "ok"}));
     }
     // The node is not ready while its reads take seconds.
     eventually("the node is ready", async || {
-        Answer::of(server.bare("GET", "/readyz")).await.json() == json!({"status": "ready"})
+        ApiResponse::of(server.bare("GET", "/readyz")).await.json() == json!({"status": "ready"})
     })
     .await;
     server.send("PUT /agents/restart").await;
     server.view().await; // waits until the node has applied the changes that it counts
-    let metrics = Answer::of(server.bare("GET", "/metrics")).await;
+    let metrics = ApiResponse::of(server.bare("GET", "/metrics")).await;
     assert_eq!(metrics.status, 200);
     for line in [
         "muster_http_requests_total{method=\"PUT\",route=\"/agents/restart\",status=\"200\"} 1",
@@ -93,24 +93,24 @@ async fn probes_need_no_token_and_count_for_no_limit() {
 #[tokio::test]
 async fn reads_and_writes_fail_in_time_without_a_quorum() {
     let config = ApiConfig { request_timeout: Duration::from_secs(1), ..config() };
-    let server = Server::unfounded(config, 3).await;
+    let server = Server::uninitialized(config, 3).await;
     for (line, kind) in [
         ("GET /agents", "/problems/unavailable"),
         ("PUT /agents/restart", "/problems/not-applied"),
         ("GET /v1/cluster", "/problems/unavailable"),
     ] {
         let (method, path) = line.split_once(' ').unwrap();
-        let answer = Answer::of(server.bare(method, path).bearer_auth("x")).await;
-        assert_eq!(answer.status, 503, "{line}: {answer:?}");
-        assert_eq!(answer.json()["type"], kind);
-        assert_eq!(answer.header("retry-after").unwrap(), "1");
-        assert_eq!(answer.error(), 1017);
+        let response = ApiResponse::of(server.bare(method, path).bearer_auth("x")).await;
+        assert_eq!(response.status, 503, "{line}: {response:?}");
+        assert_eq!(response.json()["type"], kind);
+        assert_eq!(response.header("retry-after").unwrap(), "1");
+        assert_eq!(response.error(), 1017);
     }
-    assert_eq!(Answer::of(server.bare("GET", "/healthz")).await.status, 200);
-    let ready = Answer::of(server.bare("GET", "/readyz")).await;
+    assert_eq!(ApiResponse::of(server.bare("GET", "/healthz")).await.status, 200);
+    let ready = ApiResponse::of(server.bare("GET", "/readyz")).await;
     assert_eq!((ready.status.as_u16(), &ready.json()["type"]), (503, &json!("/problems/unavailable")));
     let login = server.bare("POST", "/security/user/authenticate").basic_auth("wazuh", Some("x"));
-    assert_eq!(Answer::of(login).await.status, 503);
+    assert_eq!(ApiResponse::of(login).await.status, 503);
     server.stop().await;
 }
 
@@ -118,8 +118,8 @@ async fn reads_and_writes_fail_in_time_without_a_quorum() {
 async fn untargeted_transfer_refuses_an_idempotency_key() {
     let server = Server::start().await;
     let request = server.request("PUT", "/v1/cluster/leader").header("idempotency-key", "once");
-    let answer = Answer::of(request).await;
-    assert_eq!(answer.status, 400, "{answer:?}");
-    assert!(answer.json()["detail"].as_str().unwrap().contains("idempotency-key"), "{answer:?}");
+    let response = ApiResponse::of(request).await;
+    assert_eq!(response.status, 400, "{response:?}");
+    assert!(response.json()["detail"].as_str().unwrap().contains("idempotency-key"), "{response:?}");
     server.stop().await;
 }

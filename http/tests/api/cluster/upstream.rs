@@ -10,22 +10,22 @@ use prometheus_client::registry::Registry;
 use serde_json::json;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
-pub(crate) use manager::nobody;
+pub(crate) use manager::unreachable_upstream;
 use manager::{Manager, PART};
 
 use crate::protocol::limits::tls;
 use crate::protocol::shares::begin;
-use crate::security::permissions::{Said, assert_denied};
-use crate::support::server::{Answer, Server, WAIT_TIMEOUT, config, eventually};
+use crate::security::permissions::{PolicySpec, assert_denied};
+use crate::support::server::{ApiResponse, Server, WAIT_TIMEOUT, config, eventually};
 
 async fn before(upstream: UpstreamConfig) -> Server {
     Server::start_with(ApiConfig { upstream: Some(upstream), ..config() }).await
 }
 
 #[track_caller]
-fn assert_problem(answer: &Answer, status: u16, kind: &str) {
-    assert_eq!((answer.status.as_u16(), &answer.json()["type"]), (status, &json!(kind)), "{answer:?}");
-    assert!(answer.header("content-type").unwrap().starts_with("application/problem+json"));
+fn assert_problem(response: &ApiResponse, status: u16, kind: &str) {
+    assert_eq!((response.status.as_u16(), &response.json()["type"]), (status, &json!(kind)), "{response:?}");
+    assert!(response.header("content-type").unwrap().starts_with("application/problem+json"));
 }
 
 #[tokio::test]
@@ -38,20 +38,20 @@ async fn request_and_response_are_forwarded_unchanged() {
     assert_eq!((list.header("server"), list.header("cache-control")), (Some("Wazuh"), Some("no-store")));
     let upload = server.request("PUT", "/rules/files/a.xml?overwrite=true");
     let upload = upload.header("content-type", "application/octet-stream").header("cookie", "a=b").body("<group/>");
-    let upload = Answer::of(upload).await;
+    let upload = ApiResponse::of(upload).await;
     assert_eq!((upload.status.as_u16(), upload.header("content-type")), (418, Some("text/odd")));
     assert_eq!(upload.text, "as it is");
 
-    let heard = std::mem::take(&mut *manager.desk.heard.lock().unwrap());
-    let lines: Vec<_> = heard.iter().map(|heard| &*heard.line).collect();
+    let received = std::mem::take(&mut *manager.state.received.lock().unwrap());
+    let lines: Vec<_> = received.iter().map(|received| &*received.line).collect();
     assert_eq!(lines, ["GET /rules?limit=3&q=id%3E5;level=3&pretty=true", "PUT /rules/files/a.xml?overwrite=true"]);
-    assert_eq!(&*heard[1].body, b"<group/>");
-    assert_eq!(heard[1].headers["content-type"], "application/octet-stream");
-    for heard in heard {
-        assert!(!format!("{heard:?}").contains(&server.token), "the caller's token left muster: {heard:?}");
-        assert!(!heard.headers.contains_key("cookie"), "{heard:?}");
+    assert_eq!(&*received[1].body, b"<group/>");
+    assert_eq!(received[1].headers["content-type"], "application/octet-stream");
+    for received in received {
+        assert!(!format!("{received:?}").contains(&server.token), "the caller's token left muster: {received:?}");
+        assert!(!received.headers.contains_key("cookie"), "{received:?}");
     }
-    assert_eq!(manager.desk.logins.load(SeqCst), 1, "one login for all");
+    assert_eq!(manager.state.logins.load(SeqCst), 1, "one login for all");
     server.stop().await;
 }
 
@@ -59,23 +59,23 @@ async fn request_and_response_are_forwarded_unchanged() {
 async fn long_response_is_streamed_with_backpressure() {
     let manager = Manager::start().await;
     let server = before(manager.config()).await;
-    manager.desk.parts.add_permits(1);
+    manager.state.parts.add_permits(1);
     let mut response = server.request("GET", "/rules/files/long.xml").send().await.unwrap();
     let mut first = 0;
     while first < PART {
         first += response.chunk().await.unwrap().unwrap().len();
     }
     assert_eq!(
-        (first, manager.desk.made.load(SeqCst)),
+        (first, manager.state.made.load(SeqCst)),
         (PART, 1),
         "the first part arrives before the second one exists"
     );
 
     const MANY: usize = 4096;
-    manager.desk.parts.add_permits(MANY);
+    manager.state.parts.add_permits(MANY);
     let (mut seen, mut rests) = (0, 0);
     eventually("without a reader, no more parts are created", async || {
-        let made = manager.desk.made.load(SeqCst);
+        let made = manager.state.made.load(SeqCst);
         rests = if made == seen { rests + 1 } else { 0 };
         seen = made;
         rests == 50
@@ -90,24 +90,24 @@ async fn long_response_is_streamed_with_backpressure() {
 async fn upstream_token_is_renewed_on_expiry_or_rejection() {
     let manager = Manager::start().await;
     let server = before(manager.config()).await;
-    let desk = &manager.desk;
+    let state = &manager.state;
     assert_eq!(server.send("GET /rules").await.status, 200);
-    desk.forgets.store(true, SeqCst);
+    state.forgets.store(true, SeqCst);
     assert_eq!(server.send("GET /rules").await.status, 200);
-    assert_eq!((desk.logins.load(SeqCst), desk.lines().len()), (2, 3), "the request is repeated with a new token");
+    assert_eq!((state.logins.load(SeqCst), state.lines().len()), (2, 3), "the request is repeated with a new token");
 
-    desk.life.store(0, SeqCst);
-    desk.forgets.store(true, SeqCst);
+    state.life.store(0, SeqCst);
+    state.forgets.store(true, SeqCst);
     for _ in 0..2 {
         assert_eq!(server.send("GET /rules").await.status, 200);
     }
-    assert_eq!((desk.logins.load(SeqCst), desk.lines().len()), (4, 3), "an expiring token is not sent");
+    assert_eq!((state.logins.load(SeqCst), state.lines().len()), (4, 3), "an expiring token is not sent");
 
-    desk.refuses.store(true, SeqCst);
+    state.refuses.store(true, SeqCst);
     for _ in 0..5 {
         assert_problem(&server.send("GET /rules").await, 502, "/problems/upstream");
     }
-    assert_eq!(desk.logins.load(SeqCst), 5, "a manager blocks users after too many failed logins");
+    assert_eq!(state.logins.load(SeqCst), 5, "a manager blocks users after too many failed logins");
     server.stop().await;
 }
 
@@ -120,7 +120,7 @@ async fn denied_request_is_not_forwarded() {
         server.silent(name, 1).await;
     }
     server.assign("001".parse().unwrap(), "web").await;
-    let said: &[Said<'_>] = &[
+    let statements: &[PolicySpec<'_>] = &[
         ("allow", &["rules:read", "rules:delete"], &["rule:file:mine.xml"]),
         ("allow", &["rules:update", "task:status"], &["*:*:*"]),
         ("allow", &["lists:read"], &["list:file:*", "list:file:open"]),
@@ -128,7 +128,7 @@ async fn denied_request_is_not_forwarded() {
         ("allow", &["syscheck:read"], &["agent:group:web"]),
         ("allow", &["cluster:read"], &["node:id:node01"]),
     ];
-    let token = server.user_who("ops", said).await;
+    let token = server.user_with("ops", statements).await;
     for line in [
         "GET /rules",
         "GET /rules/files",
@@ -156,10 +156,10 @@ async fn denied_request_is_not_forwarded() {
     ] {
         assert_denied(&server.send_as(&token, line).await, line);
     }
-    assert_eq!(Answer::of(server.bare("GET", "/rules")).await.status, 401);
+    assert_eq!(ApiResponse::of(server.bare("GET", "/rules")).await.status, 401);
     let stale = server.request("GET", "/rules").header("muster-consistency", "stale");
-    assert_eq!(Answer::of(stale).await.status, 400, "permissions require the current state");
-    assert_eq!((manager.desk.lines(), manager.desk.logins.load(SeqCst)), (vec![], 0));
+    assert_eq!(ApiResponse::of(stale).await.status, 400, "permissions require the current state");
+    assert_eq!((manager.state.lines(), manager.state.logins.load(SeqCst)), (vec![], 0));
 
     let may = [
         ("GET /rules/files/mine.xml", "GET /rules/files/mine.xml"),
@@ -170,9 +170,9 @@ async fn denied_request_is_not_forwarded() {
         ("GET /manager/stats/hourly", "GET /manager/stats/hourly"),
         ("GET /cluster/node01/stats?date=2026-01-01", "GET /manager/stats?date=2026-01-01"),
     ];
-    for (line, heard) in may {
+    for (line, received) in may {
         assert_eq!(server.send_as(&token, line).await.status, 418, "{line}");
-        assert_eq!(manager.desk.lines(), [heard]);
+        assert_eq!(manager.state.lines(), [received]);
     }
     server.stop().await;
 }
@@ -192,7 +192,7 @@ async fn cluster_and_agent_operations_are_not_forwarded() {
     }
     assert_eq!(server.send("GET /rules/x").await.status, 404, "Wazuh has no such path");
     assert_eq!(server.send("PUT /rules").await.status, 405);
-    assert_eq!(manager.desk.lines(), [""; 0]);
+    assert_eq!(manager.state.lines(), [""; 0]);
     server.stop().await;
 }
 
@@ -202,24 +202,24 @@ async fn request_for_another_node_goes_to_its_manager() {
     let server = before(own.config()).await;
     let api = server.start_other(ApiConfig { upstream: Some(other.config()), ..config() }).await;
     server.silent("agent1", 2).await;
-    for (line, heard) in [
+    for (line, received) in [
         ("GET /cluster/node02/configuration?section=auth", "GET /manager/configuration?section=auth"),
         ("GET /cluster/node02/stats/hourly", "GET /manager/stats/hourly"),
         ("PUT /cluster/node02/configuration", "PUT /manager/configuration"),
         ("GET /sca/001?limit=3", "GET /sca/001?limit=3"),
     ] {
-        let answer = server.send(line).await;
-        assert_eq!((answer.status.as_u16(), &*answer.text), (418, "as it is"), "{line}: {answer:?}");
-        assert_eq!((other.desk.lines(), own.desk.lines()), (vec![heard.to_owned()], vec![]), "{line}");
+        let response = server.send(line).await;
+        assert_eq!((response.status.as_u16(), &*response.text), (418, "as it is"), "{line}: {response:?}");
+        assert_eq!((other.state.lines(), own.state.lines()), (vec![received.to_owned()], vec![]), "{line}");
     }
     // The reply is longer than a message between nodes.
     let long = server.send("GET /syscheck/001?long=true").await;
     assert_eq!((long.status.as_u16(), long.text.len()), (200, 9 * PART));
 
-    let reader = server.user_who("reader", &[("allow", &["cluster:read"], &["node:id:*"])]).await;
+    let reader = server.user_with("reader", &[("allow", &["cluster:read"], &["node:id:*"])]).await;
     assert_denied(&server.send_as(&reader, "GET /cluster/node02/configuration").await, "it contains secrets");
-    other.desk.refuses.store(true, SeqCst);
-    other.desk.forgets.store(true, SeqCst);
+    other.state.refuses.store(true, SeqCst);
+    other.state.forgets.store(true, SeqCst);
     assert_problem(&server.send("GET /cluster/node02/stats").await, 502, "/problems/upstream");
     api.stop(Duration::from_millis(500)).await;
     server.stop().await;
@@ -250,11 +250,11 @@ async fn ambiguous_path_never_reaches_the_manager() {
             server.token
         );
         stream.write_all(head.as_bytes()).await.unwrap();
-        let mut answer = Vec::new();
-        _ = stream.read_to_end(&mut answer).await; // the connection may end without a TLS close message
-        let answer = String::from_utf8(answer).unwrap();
-        assert!(answer.starts_with("HTTP/1.1 40"), "{path}: {answer}");
-        assert_eq!(manager.desk.lines(), [""; 0], "{path}");
+        let mut response = Vec::new();
+        _ = stream.read_to_end(&mut response).await; // the connection may end without a TLS close message
+        let response = String::from_utf8(response).unwrap();
+        assert!(response.starts_with("HTTP/1.1 40"), "{path}: {response}");
+        assert_eq!(manager.state.lines(), [""; 0], "{path}");
     }
     server.stop().await;
 }
@@ -265,19 +265,19 @@ async fn hanging_manager_times_out_and_blocks_no_others() {
     let limits = UpstreamConfig { timeout: Duration::from_secs(5), max_requests: 1, ..manager.config() };
     let server = before(limits).await;
     assert_eq!(server.send("GET /rules").await.status, 200);
-    manager.desk.hangs.store(true, SeqCst);
+    manager.state.hangs.store(true, SeqCst);
     let start = Instant::now();
     let (first, second, other) =
         tokio::join!(server.send("GET /rules"), server.send("GET /rules"), server.send("GET /agents"));
     assert_eq!(other.status, 200);
-    let mut kinds = [&first, &second].map(|answer| answer.json()["type"].as_str().unwrap().to_owned());
+    let mut kinds = [&first, &second].map(|response| response.json()["type"].as_str().unwrap().to_owned());
     kinds.sort();
     // The second request started when the first one timed out, or it did not start at all.
     assert!(kinds.iter().all(|kind| ["/problems/upstream-timeout", "/problems/unavailable"].contains(&&**kind)));
     assert!(kinds.contains(&"/problems/upstream-timeout".to_owned()), "{kinds:?}");
     assert_problem(&server.send("DELETE /rules/files/a.xml").await, 504, "/problems/outcome-unknown");
     assert!(start.elapsed() < WAIT_TIMEOUT, "{:?}", start.elapsed());
-    manager.desk.hangs.store(false, SeqCst);
+    manager.state.hangs.store(false, SeqCst);
     assert_eq!(server.send("GET /rules").await.status, 200, "no permit was lost");
     assert_problem(&server.send("GET /mitre/tactics").await, 502, "/problems/upstream");
     server.stop().await;
@@ -288,31 +288,31 @@ async fn one_user_has_half_of_the_requests_to_the_manager() {
     let manager = Manager::start().await;
     let server = before(UpstreamConfig { timeout: WAIT_TIMEOUT * 10, max_requests: 2, ..manager.config() }).await;
     let busy = server.log_in("other").await;
-    manager.desk.hangs.store(true, SeqCst);
+    manager.state.hangs.store(true, SeqCst);
     let mut held = Vec::new();
     for _ in 0..3 {
         held.push(begin(&server, &busy, "GET /rules", "").await);
     }
-    let has_heard = |count| manager.desk.heard.lock().unwrap().len() >= count;
-    eventually("the first request reaches the manager", async || has_heard(1)).await;
+    let has_received = |count| manager.state.received.lock().unwrap().len() >= count;
+    eventually("the first request reaches the manager", async || has_received(1)).await;
     held.push(begin(&server, &server.token, "GET /decoders", "").await);
-    eventually("a second request reaches the manager", async || has_heard(2)).await;
-    assert_eq!(manager.desk.lines(), ["GET /rules", "GET /decoders"]);
+    eventually("a second request reaches the manager", async || has_received(2)).await;
+    assert_eq!(manager.state.lines(), ["GET /rules", "GET /decoders"]);
     server.stop().await;
 }
 
 #[tokio::test]
 async fn unreachable_and_untrusted_managers_differ_in_error() {
     let (manager, other) = (Manager::start().await, Manager::start().await);
-    let stranger = UpstreamConfig { certificates_pem: other.certificate_pem.clone(), ..manager.config() };
-    for (upstream, word) in [(stranger, "upstream.ca"), (nobody(), "upstream.url")] {
+    let untrusted = UpstreamConfig { certificates_pem: other.certificate_pem.clone(), ..manager.config() };
+    for (upstream, word) in [(untrusted, "upstream.ca"), (unreachable_upstream(), "upstream.url")] {
         let server = before(upstream).await;
-        let answer = server.send("GET /rules").await;
-        assert_problem(&answer, 502, "/problems/upstream");
-        assert!(answer.json()["detail"].as_str().unwrap().contains(word), "{answer:?}");
+        let response = server.send("GET /rules").await;
+        assert_problem(&response, 502, "/problems/upstream");
+        assert!(response.json()["detail"].as_str().unwrap().contains(word), "{response:?}");
         server.stop().await;
     }
-    assert_eq!(manager.desk.logins.load(SeqCst), 0, "an unknown server receives no password");
+    assert_eq!(manager.state.logins.load(SeqCst), 0, "an unknown server receives no password");
 }
 
 #[tokio::test]

@@ -6,7 +6,7 @@ use muster_control::{
 };
 use serde_json::{Value, json};
 
-use crate::support::server::{Answer, Server};
+use crate::support::server::{ApiResponse, Server};
 
 /// Starts a server with agents of an early and a late version, a disconnected one, and one without a reported version.
 async fn mixed() -> Server {
@@ -18,17 +18,17 @@ async fn mixed() -> Server {
     server
 }
 
-async fn run(server: &Server, list: &str, body: Value) -> Answer {
+async fn run(server: &Server, list: &str, body: Value) -> ApiResponse {
     server.send_json(&format!("PUT /active-response{list}"), body).await
 }
 
 #[tokio::test]
 async fn inactive_agents_are_reported_without_a_list() {
     let server = mixed().await;
-    let answer = run(&server, "", json!({"command": "!firewall-drop", "arguments": ["-", "10.0.0.9"]})).await;
-    assert_eq!((answer.items(), answer.error()), (vec![json!("001"), json!("002")], 2));
-    assert_eq!(answer.failed(), [(1015, vec!["004".to_owned()]), (1707, vec!["003".to_owned()])]);
-    assert_eq!(answer.json()["message"], "Active response command was not sent to some agents");
+    let response = run(&server, "", json!({"command": "!firewall-drop", "arguments": ["-", "10.0.0.9"]})).await;
+    assert_eq!((response.items(), response.error()), (vec![json!("001"), json!("002")], 2));
+    assert_eq!(response.failed(), [(1015, vec!["004".to_owned()]), (1707, vec!["003".to_owned()])]);
+    assert_eq!(response.json()["message"], "Active response command was not sent to some agents");
     server.stop().await;
 }
 
@@ -36,10 +36,10 @@ async fn inactive_agents_are_reported_without_a_list() {
 async fn unreachable_agents_fail_and_the_manager_is_skipped() {
     let server = mixed().await;
     let list = "?agents_list=000,001,003,999,99999999999";
-    let answer = run(&server, list, json!({"command": "restart-wazuh0", "alert": {"data": {"a": 1}}})).await;
-    assert_eq!((answer.items(), answer.error()), (vec![json!("001")], 2));
+    let response = run(&server, list, json!({"command": "restart-wazuh0", "alert": {"data": {"a": 1}}})).await;
+    assert_eq!((response.items(), response.error()), (vec![json!("001")], 2));
     let unknown = ["999", "99999999999"].map(str::to_owned).to_vec();
-    assert_eq!(answer.failed(), [(1701, unknown), (1707, vec!["003".to_owned()])]);
+    assert_eq!(response.failed(), [(1701, unknown), (1707, vec!["003".to_owned()])]);
     let manager = run(&server, "?agents_list=000", json!({"command": "!x"})).await;
     assert_eq!((manager.items(), manager.error()), (Vec::new(), 0));
     assert_eq!(run(&server, "?agents_list=all", json!({"command": "!x"})).await.status, 400);
@@ -49,9 +49,9 @@ async fn unreachable_agents_fail_and_the_manager_is_skipped() {
 #[tokio::test]
 async fn unknown_command_fails_for_each_agent() {
     let server = mixed().await;
-    let answer = run(&server, "?agents_list=001,003", json!({"command": "firewall-drop"})).await;
-    assert_eq!((answer.items(), answer.error()), (Vec::new(), 1));
-    assert_eq!(answer.failed(), [(1652, vec!["001".to_owned()]), (1707, vec!["003".to_owned()])]);
+    let response = run(&server, "?agents_list=001,003", json!({"command": "firewall-drop"})).await;
+    assert_eq!((response.items(), response.error()), (Vec::new(), 1));
+    assert_eq!(response.failed(), [(1652, vec!["001".to_owned()]), (1707, vec!["003".to_owned()])]);
     server.stop().await;
 }
 
@@ -68,9 +68,9 @@ async fn invalid_body_is_refused_and_changes_nothing() {
         json!({"command": "!x", "alert": {"rule": {}}}),
         json!(["!x"]),
     ] {
-        let answer = run(&server, "?agents_list=001", body.clone()).await;
-        assert_eq!(answer.status, 400, "{body}: {answer:?}");
-        assert!(answer.json().get("error").is_none(), "{answer:?}");
+        let response = run(&server, "?agents_list=001", body.clone()).await;
+        assert_eq!(response.status, 400, "{body}: {response:?}");
+        assert!(response.json().get("error").is_none(), "{response:?}");
     }
     assert_eq!(server.send("PUT /active-response").await.status, 400);
     assert_eq!(server.send("GET /v1/commands").await.json()["total"], 0);
@@ -82,27 +82,27 @@ async fn delivery_ends_as_written_and_hides_arguments() {
     let server = mixed().await;
     let secret =
         json!({"command": "!firewall-drop", "arguments": ["very-secret"], "alert": {"data": {"a": "as-well"}}});
-    let answer = run(&server, "?agents_list=002", secret).await;
-    let id = answer.header("muster-command").unwrap().to_owned();
+    let response = run(&server, "?agents_list=002", secret).await;
+    let id = response.header("muster-command").unwrap().to_owned();
     let (agent, epoch, command) = ("002".parse().unwrap(), Epoch::new(1), CommandId::new(id.parse().unwrap()));
     server
         .propose(Change::MarkSent(MarkSent {
             sends: vec![Send { agent, epoch, command, attempt: Some(1), heard: None }],
         }))
         .await;
-    let told = async || server.send(&format!("GET /v1/commands/{id}")).await;
-    let sent = told().await;
+    let status = async || server.send(&format!("GET /v1/commands/{id}")).await;
+    let sent = status().await;
     assert_eq!(sent.json()["deliveries"][0]["form"], "execd_text");
     let receipt = Receipt { agent, epoch, command: Some(command), evidence: Evidence::Written, attempt: Some(1) };
     server.propose(Change::Receipts(Receipts { receipts: vec![receipt] })).await;
-    let written = told().await;
+    let written = status().await;
     let head = &written.json()["command"];
     assert_eq!((&head["kind"], &head["active_response"]), (&json!("active_response"), &json!("!firewall-drop")));
     assert_eq!((&head["finished"], &head["stages"]["written"]), (&json!(true), &json!(1)));
     let delivery = &written.json()["deliveries"][0];
     assert_eq!((&delivery["stage"], &delivery["reason"]), (&json!("written"), &json!("no_answer_expected")));
-    for answer in [sent, written] {
-        assert!(!answer.text.contains("secret") && !answer.text.contains("as-well"), "{answer:?}");
+    for response in [sent, written] {
+        assert!(!response.text.contains("secret") && !response.text.contains("as-well"), "{response:?}");
     }
     assert_eq!(server.send("GET /v1/commands?kind=active_response").await.json()["total"], 1);
     server.stop().await;
@@ -112,8 +112,8 @@ async fn delivery_ends_as_written_and_hides_arguments() {
 async fn more_than_five_hundred_agents_of_a_node_are_reached() {
     let server = Server::start().await;
     let agents = server.many(600, "Wazuh v4.14.7").await;
-    let answer = run(&server, "", json!({"command": "!firewall-drop"})).await;
-    assert_eq!((answer.items().len(), answer.error()), (agents, 0));
+    let response = run(&server, "", json!({"command": "!firewall-drop"})).await;
+    assert_eq!((response.items().len(), response.error()), (agents, 0));
     server.stop().await;
 }
 
@@ -161,7 +161,7 @@ async fn triggered_commands_are_listed_separately() {
         (&json!("issue_command"), &json!("active_response firewall-drop0: 001"))
     );
 
-    let token = server.user_who("reader", &[("allow", &["agent:read"], &["agent:id:*"])]).await;
+    let token = server.user_with("reader", &[("allow", &["agent:read"], &["agent:id:*"])]).await;
     let list = server.send_as(&token, "GET /v1/commands?triggered=true").await.json();
     assert_eq!(list["commands"][0]["issuer"], "analysis", "the caller may not read the node");
     server.stop().await;

@@ -7,7 +7,7 @@ use muster_control::{
 use reqwest::header;
 use serde_json::{Value, json};
 
-use crate::support::server::{Answer, Server, report};
+use crate::support::server::{ApiResponse, Server, report};
 
 const DRY_RUN: &str = "POST /v1/commands?dry_run=true";
 
@@ -43,7 +43,7 @@ async fn agents_that_cannot_move_are_listed_by_reason_and_left_out() {
     server.group("web").await;
     let conf = "<agent_config><global><white_list>10.0.0.1</white_list></global></agent_config>";
     let request = server.request("PUT", "/groups/web/configuration").header(header::CONTENT_TYPE, "application/xml");
-    let stored = Answer::of(request.body(conf)).await;
+    let stored = ApiResponse::of(request.body(conf)).await;
     assert!(stored.text.contains("agents of Wazuh 5.x may reject the whole file"), "{stored:?}");
     for (name, node, version) in [
         ("good", 1, "Wazuh v4.14.7"),
@@ -96,8 +96,8 @@ async fn upgrade_without_force_reports_migration_blockers() {
     }
     server.disconnected("gone", 1).await;
     let request = |list: &str| format!("PUT /agents/upgrade?upgrade_version=5.0.0&agents_list={list}");
-    let failed = |answer: &Answer, position: usize| {
-        let response = answer.json();
+    let failed = |response: &ApiResponse, position: usize| {
+        let response = response.json();
         let failed = &response["data"]["failed_items"][position];
         (failed["id"].clone(), failed["error"]["message"].as_str().unwrap().to_owned())
     };
@@ -113,7 +113,7 @@ async fn upgrade_without_force_reports_migration_blockers() {
     let listed = server.send(&request("001,002,003,004,999")).await;
     let expected = [(1701, "999"), (1707, "004"), (1820, "001"), (1899, "003"), (1899, "002")];
     assert_eq!(listed.failed(), expected.map(|(code, id)| (code, vec![id.to_owned()])));
-    let token = server.user_who("ops", &[("allow", &["agent:read", "agent:upgrade"], &["agent:id:003"])]).await;
+    let token = server.user_with("ops", &[("allow", &["agent:read", "agent:upgrade"], &["agent:id:003"])]).await;
     let permitted = server.send_as(&token, &request("001,003")).await;
     assert_eq!(permitted.failed(), [(1899, vec!["003".to_owned()]), (4000, vec!["001".to_owned()])]);
 
@@ -146,7 +146,7 @@ async fn custom_5x_package_is_checked_like_a_release() {
 async fn trap_3_the_certificate_must_name_the_address_that_agents_use() {
     let server = Server::start().await;
     server.active("one", 1, "Wazuh v4.14.7").await;
-    server.agents.answer(Ok(r#"{"client":{"server":[{"address":"wazuh.example.com","port":1514}]}}"#));
+    server.agents.set_reply(Ok(r#"{"client":{"server":[{"address":"wazuh.example.com","port":1514}]}}"#));
     let preview = async || server.send_json(DRY_RUN, upgrade(json!({"agents": ["001"]}))).await.json();
     for (host, fault, reason) in [
         ("node-1", None, "does not name wazuh.example.com"),

@@ -4,7 +4,7 @@ use muster_control::{Change, CommandId, Epoch, Evidence, MarkSent, Receipt, Rece
 use serde_json::{Value, json};
 
 use crate::support::recorded_samples::assert_like;
-use crate::support::server::{Answer, Server, config};
+use crate::support::server::{ApiResponse, Server, config};
 
 fn none() -> Vec<Value> {
     Vec::new()
@@ -33,8 +33,8 @@ async fn each_listed_agent_is_accepted_or_refused_alone() {
 #[tokio::test]
 async fn restarting_all_reaches_active_agents_and_hides_the_others() {
     let server = Server::start().await;
-    let nobody = server.send("PUT /agents/restart").await;
-    assert_eq!((nobody.items(), nobody.error()), (none(), 0));
+    let empty = server.send("PUT /agents/restart").await;
+    assert_eq!((empty.items(), empty.error()), (none(), 0));
     server.active("there", 1, "Wazuh v4.14.7").await;
     server.disconnected("gone", 1).await;
     server.never_connected("never").await;
@@ -92,9 +92,9 @@ async fn reconnect_fails_for_agents_without_support() {
     let server = Server::quiet(config()).await;
     server.active("old", 1, "Wazuh v4.2.7").await;
     server.active("new", 1, "Wazuh v4.3.0").await;
-    let answer = server.send("PUT /agents/reconnect?agents_list=001,002").await;
-    let failure = answer.json()["data"]["failed_items"][0].clone();
-    assert_eq!((answer.items(), &failure["error"]["code"]), (vec![json!("002")], &json!(1735)), "{failure}");
+    let response = server.send("PUT /agents/reconnect?agents_list=001,002").await;
+    let failure = response.json()["data"]["failed_items"][0].clone();
+    assert_eq!((response.items(), &failure["error"]["code"]), (vec![json!("002")], &json!(1735)), "{failure}");
     assert_eq!(failure["id"], json!(["001"]));
     assert_eq!(server.send("PUT /agents/restart?agents_list=001").await.items(), [json!("001")]);
     server.stop().await;
@@ -107,15 +107,15 @@ async fn agent_is_not_active_right_after_its_startup() {
     server.open(pending, 1, false).await;
     assert_eq!(server.send("GET /agents?agents_list=001").await.items()[0]["status"], "pending");
     for operation in ["restart", "reconnect", "upgrade"] {
-        let answer = server.send(&format!("PUT /agents/{operation}?agents_list=001")).await;
-        assert_eq!(answer.failed(), [(1707, vec!["001".to_owned()])], "{operation}");
+        let response = server.send(&format!("PUT /agents/{operation}?agents_list=001")).await;
+        assert_eq!(response.failed(), [(1707, vec!["001".to_owned()])], "{operation}");
     }
     let body = json!({"command": "!firewall-drop"});
     let response = server.send_json("PUT /active-response?agents_list=001", body).await;
     assert_eq!(response.failed(), [(1707, vec!["001".to_owned()])]);
     let configuration = server.send("GET /agents/001/config/agent/client").await;
     assert_eq!((configuration.status.as_u16(), configuration.error()), (400, 1740));
-    assert_eq!(server.agents.asked(), []);
+    assert_eq!(server.agents.queries(), []);
     server.stop().await;
 }
 
@@ -137,12 +137,12 @@ async fn a_body_never_turns_into_a_restart_of_everything() {
     ] {
         let named = json!({"wait_for_complete": true, "agents_list": ["001"]});
         for body in [named, json!({"agents": ["001"]}), json!(["001"]), json!([]), json!("x")] {
-            let answer = server.send_json(line, body).await;
-            assert_eq!(answer.status, 400, "{line}: {answer:?}");
+            let response = server.send_json(line, body).await;
+            assert_eq!(response.status, 400, "{line}: {response:?}");
         }
     }
     let chunked = server.request("PUT", "/agents/restart").header("transfer-encoding", "chunked").body("[\"001\"]");
-    assert_eq!(Answer::of(chunked).await.status, 400);
+    assert_eq!(ApiResponse::of(chunked).await.status, 400);
     assert_eq!(server.send("GET /v1/commands").await.json()["total"], before);
     assert_eq!(server.send("GET /agents/summary/status").await.json()["data"]["connection"]["active"], 1);
     server.stop().await;
@@ -165,8 +165,8 @@ async fn body_without_values_counts_as_no_body() {
         let parameters = json!({"wait_for_complete": true, "pretty": false});
         for body in [json!({}), json!(""), json!(null), parameters] {
             server.send("PUT /agents/001/group/g1").await; // the agent may have left it
-            let answer = server.send_json(line, body).await;
-            assert_eq!(answer.status, 200, "{line}: {answer:?}");
+            let response = server.send_json(line, body).await;
+            assert_eq!(response.status, 200, "{line}: {response:?}");
         }
     }
     server.stop().await;
@@ -178,9 +178,9 @@ async fn a_command_can_be_followed_by_the_id_in_the_header() {
     for number in 0..5 {
         server.silent(&format!("agent{number}"), 1).await;
     }
-    let answer = server.send("PUT /agents/restart").await;
-    let id = answer.header("muster-command").unwrap().to_owned();
-    assert_eq!(answer.header("muster-index").unwrap(), id);
+    let response = server.send("PUT /agents/restart").await;
+    let id = response.header("muster-command").unwrap().to_owned();
+    assert_eq!(response.header("muster-index").unwrap(), id);
     let command = server.send(&format!("GET /v1/commands/{id}?limit=2&offset=1")).await.json();
     assert_eq!(command["total"], 5);
     let agents: Vec<&Value> = command["deliveries"].as_array().unwrap().iter().map(|life| &life["agent"]).collect();
@@ -208,8 +208,8 @@ async fn a_command_can_be_followed_by_the_id_in_the_header() {
 async fn delivery_reports_its_message_format() {
     let server = Server::start().await;
     let agent = server.silent("there", 1).await;
-    let answer = server.send("PUT /agents/restart").await;
-    let id = answer.header("muster-command").unwrap().to_owned();
+    let response = server.send("PUT /agents/restart").await;
+    let id = response.header("muster-command").unwrap().to_owned();
     let (epoch, command) = (Epoch::new(1), CommandId::new(id.parse().unwrap()));
     let delivery = async || server.send(&format!("GET /v1/commands/{id}")).await.json()["deliveries"][0].clone();
     let queued = delivery().await;

@@ -3,7 +3,7 @@
 use muster_control::{Change, CloseCause, CloseSession, CloseSessions, CommandId, Epoch, MarkSent, Send};
 use serde_json::{Value, json};
 
-use crate::support::server::{Answer, Server, config};
+use crate::support::server::{ApiResponse, Server, config};
 
 fn restart(selector: Value, more: Value) -> Value {
     let mut body = json!({"kind": "restart", "selector": selector});
@@ -12,11 +12,11 @@ fn restart(selector: Value, more: Value) -> Value {
 }
 
 async fn issue(server: &Server, body: Value) -> (u64, Value) {
-    let answer = server.send_json("POST /v1/commands", body).await;
-    assert_eq!(answer.status, 200, "{answer:?}");
-    let json = answer.json();
-    assert_eq!(answer.header("muster-command"), Some(&*json["command"].to_string()));
-    assert_eq!(answer.header("muster-index"), Some(&*json["index"].to_string()));
+    let response = server.send_json("POST /v1/commands", body).await;
+    assert_eq!(response.status, 200, "{response:?}");
+    let json = response.json();
+    assert_eq!(response.header("muster-command"), Some(&*json["command"].to_string()));
+    assert_eq!(response.header("muster-index"), Some(&*json["index"].to_string()));
     (json["command"].as_u64().unwrap(), json)
 }
 
@@ -42,21 +42,24 @@ async fn rollout_proceeds_in_steps_and_reports_progress() {
     let plan = json!({"max_in_flight": 2, "stop_after_failures": "40%", "canary": 1, "offline": "wait"});
     let (id, created) = issue(&server, restart(json!({"all": true}), plan)).await;
     assert_eq!((&created["targets"], &created["failed_items"]), (&json!(5), &json!([])));
-    let told = command(&server, id).await["command"].clone();
+    let actual = command(&server, id).await["command"].clone();
     let rollout = json!({
         "max_in_flight": 2, "stop_after_failures": "40%", "canary": 1, "not_before": null, "offline": "wait",
     });
-    assert_eq!(told["rollout"], rollout);
-    assert_eq!((&told["state"], &told["in_flight"], &told["failures"]), (&json!("running"), &json!(1), &json!(0)));
-    assert_eq!((&told["stages"]["queued"], &told["stages"]["held"]), (&json!(1), &json!(4)));
+    assert_eq!(actual["rollout"], rollout);
+    assert_eq!(
+        (&actual["state"], &actual["in_flight"], &actual["failures"]),
+        (&json!("running"), &json!(1), &json!(0))
+    );
+    assert_eq!((&actual["stages"]["queued"], &actual["stages"]["held"]), (&json!(1), &json!(4)));
     let (agent, epoch, command_id) = ("001".parse().unwrap(), Epoch::new(1), CommandId::new(id));
     let send = Send { agent, epoch, command: command_id, attempt: Some(1), heard: None };
     server.propose(Change::MarkSent(MarkSent { sends: vec![send] })).await;
     let close = CloseSession { agent, epoch, cause: CloseCause::Shutdown };
     server.propose(Change::CloseSessions(CloseSessions { closes: vec![close] })).await;
     server.open(agent, 1, true).await;
-    let told = command(&server, id).await["command"].clone();
-    assert_eq!((&told["stages"]["confirmed"], &told["in_flight"]), (&json!(1), &json!(2)), "{told}");
+    let actual = command(&server, id).await["command"].clone();
+    assert_eq!((&actual["stages"]["confirmed"], &actual["in_flight"]), (&json!(1), &json!(2)), "{actual}");
     server.stop().await;
 }
 
@@ -68,16 +71,19 @@ async fn a_command_is_paused_resumed_and_cancelled() {
     }
     let (id, _) = issue(&server, restart(json!({"agents": ["001", "002"]}), json!({"max_in_flight": 1}))).await;
     let state = async || command(&server, id).await["command"]["state"].clone();
-    for (verb, told) in [("pause", "paused"), ("pause", "paused"), ("resume", "running")] {
-        let answer = server.send(&format!("POST /v1/commands/{id}/{verb}")).await;
-        assert_eq!((answer.status.as_u16(), answer.error()), (200, 0), "{answer:?}");
-        assert_eq!(state().await, told);
+    for (verb, actual) in [("pause", "paused"), ("pause", "paused"), ("resume", "running")] {
+        let response = server.send(&format!("POST /v1/commands/{id}/{verb}")).await;
+        assert_eq!((response.status.as_u16(), response.error()), (200, 0), "{response:?}");
+        assert_eq!(state().await, actual);
     }
     assert_eq!(server.send(&format!("POST /v1/commands/{id}/cancel")).await.status, 200);
-    let told = command(&server, id).await;
-    assert_eq!((&told["command"]["state"], &told["command"]["stopped_by"]), (&json!("stopped"), &json!("cancelled")));
+    let actual = command(&server, id).await;
     assert_eq!(
-        (&told["deliveries"][1]["stage"], &told["deliveries"][1]["reason"]),
+        (&actual["command"]["state"], &actual["command"]["stopped_by"]),
+        (&json!("stopped"), &json!("cancelled"))
+    );
+    assert_eq!(
+        (&actual["deliveries"][1]["stage"], &actual["deliveries"][1]["reason"]),
         (&json!("cancelled"), &json!("cancelled"))
     );
     for (line, status, kind) in [
@@ -87,8 +93,12 @@ async fn a_command_is_paused_resumed_and_cancelled() {
         (format!("POST /v1/commands/{id}/stop"), 404, "/problems/no-route"),
         (format!("PUT /v1/commands/{id}/pause"), 405, "/problems/method"),
     ] {
-        let answer = server.send(&line).await;
-        assert_eq!((answer.status.as_u16(), &answer.json()["type"]), (status, &json!(kind)), "{line}: {answer:?}");
+        let response = server.send(&line).await;
+        assert_eq!(
+            (response.status.as_u16(), &response.json()["type"]),
+            (status, &json!(kind)),
+            "{line}: {response:?}"
+        );
     }
     let plain = server.send("PUT /agents/003/restart").await;
     let plain = plain.header("muster-command").unwrap();
@@ -138,8 +148,8 @@ async fn selector_accepts_several_existing_groups_or_nodes() {
     assert_eq!(targets(json!({"nodes": ["node01", "node02"]})).await, 4);
     let before = commands(&server).await;
     for (selector, status) in [(json!({"groups": ["g1", "nope"]}), 404), (json!({"nodes": ["node01", "nope"]}), 400)] {
-        let answer = server.send_json("POST /v1/commands", restart(selector, json!({}))).await;
-        assert_eq!(answer.status, status, "{answer:?}");
+        let response = server.send_json("POST /v1/commands", restart(selector, json!({}))).await;
+        assert_eq!(response.status, status, "{response:?}");
     }
     assert_eq!(commands(&server).await, before);
     server.stop().await;
@@ -156,9 +166,9 @@ async fn query_selects_only_reachable_agents() {
     let (id, created) = issue(&server, restart(selector(), json!({}))).await;
     assert_eq!((&created["targets"], &created["total_failed_items"]), (&json!(1), &json!(0)));
     assert_eq!(command(&server, id).await["deliveries"][0]["agent"], "002");
-    let told =
+    let actual =
         server.send_json("POST /v1/commands?dry_run=true", restart(selector(), json!({"offline": "wait"}))).await;
-    assert_eq!(told.json()["targets"], 1, "{told:?}");
+    assert_eq!(actual.json()["targets"], 1, "{actual:?}");
     let both = server.send_json("POST /v1/commands?dry_run=true", restart(json!({"q": "name~web"}), json!({}))).await;
     assert_eq!(both.json()["targets"], 2, "{both:?}");
     let wrong = server.send_json("POST /v1/commands", restart(json!({"q": "nope=1"}), json!({}))).await;
@@ -180,17 +190,17 @@ async fn dry_run_lists_the_selection_and_writes_nothing() {
     server.disconnected("gone", 1).await;
     let index = server.send("GET /v1/commands").await.json()["index"].clone();
     let list = json!({"agents": ["001", "002", "003", "004", "005", "999"]});
-    let told = server.send_json("POST /v1/commands?dry_run=true", restart(list, json!({"offline": "wait"}))).await;
-    assert_eq!(told.status, 200, "{told:?}");
-    let told = told.json();
-    assert_eq!((&told["targets"], &told["connected"]), (&json!(5), &json!(4)));
+    let actual = server.send_json("POST /v1/commands?dry_run=true", restart(list, json!({"offline": "wait"}))).await;
+    assert_eq!(actual.status, 200, "{actual:?}");
+    let actual = actual.json();
+    assert_eq!((&actual["targets"], &actual["connected"]), (&json!(5), &json!(4)));
     let share = |name: Value, agents: u64| json!({"name": name, "agents": agents});
-    assert_eq!(told["nodes"], json!([share(json!(null), 1), share(json!("node01"), 2), share(json!("node02"), 2)]));
-    assert_eq!(told["groups"], json!([share(json!("default"), 5), share(json!("g1"), 1)]));
+    assert_eq!(actual["nodes"], json!([share(json!(null), 1), share(json!("node01"), 2), share(json!("node02"), 2)]));
+    assert_eq!(actual["groups"], json!([share(json!("default"), 5), share(json!("g1"), 1)]));
     let versions = [share(json!(null), 1), share(json!("Wazuh v4.14.7"), 3), share(json!("Wazuh v4.9.0"), 1)];
-    assert_eq!(told["versions"], json!(versions));
-    assert_eq!(told["systems"], json!([share(json!(null), 1), share(json!("Debian GNU/Linux 12"), 4)]));
-    assert_eq!(told["failed_items"][0]["id"], json!(["999"]));
+    assert_eq!(actual["versions"], json!(versions));
+    assert_eq!(actual["systems"], json!([share(json!(null), 1), share(json!("Debian GNU/Linux 12"), 4)]));
+    assert_eq!(actual["failed_items"][0]["id"], json!(["999"]));
     let unknown = restart(json!({"groups": ["nope"]}), json!({}));
     assert_eq!(server.send_json("POST /v1/commands?dry_run=true", unknown).await.status, 404);
     let after = server.send("GET /v1/commands").await.json();
@@ -204,25 +214,25 @@ async fn issuing_and_controlling_commands_needs_permission() {
     for number in 1..3 {
         server.silent(&format!("agent{number}"), 1).await;
     }
-    let token = server.user_who("ops", &[("allow", &["agent:restart"], &["agent:id:001"])]).await;
+    let token = server.user_with("ops", &[("allow", &["agent:restart"], &["agent:id:001"])]).await;
     let both = restart(json!({"agents": ["001", "002"]}), json!({"max_in_flight": 1}));
     let own = server.send_json_as(&token, "POST /v1/commands", both.clone()).await.json();
     assert_eq!((&own["targets"], &own["failed_items"][0]["error"]["code"]), (&json!(1), &json!(4000)));
-    let told = server.send_json_as(&token, "POST /v1/commands?dry_run=true", both.clone()).await.json();
-    assert_eq!((&told["targets"], &told["nodes"]), (&json!(1), &json!([])), "the caller may read no node");
+    let actual = server.send_json_as(&token, "POST /v1/commands?dry_run=true", both.clone()).await.json();
+    assert_eq!((&actual["targets"], &actual["nodes"]), (&json!(1), &json!([])), "the caller may read no node");
     let (id, _) = issue(&server, both).await;
     let any = || restart(json!({"q": "id>000"}), json!({}));
     for line in ["POST /v1/commands", "POST /v1/commands?dry_run=true"] {
         let blind = server.send_json_as(&token, line, any()).await;
         assert_eq!(blind.status, 403, "a query needs the permission to read: {blind:?}");
     }
-    let token = server.user_who("eyes", &[("allow", &["agent:restart", "agent:read"], &["agent:id:001"])]).await;
+    let token = server.user_with("eyes", &[("allow", &["agent:restart", "agent:read"], &["agent:id:001"])]).await;
     let mine = server.send_json_as(&token, "POST /v1/commands", any()).await.json();
     assert_eq!((&mine["targets"], &mine["total_failed_items"]), (&json!(1), &json!(0)));
     let (foreign, _) = issue(&server, restart(json!({"agents": ["002"]}), json!({}))).await;
     for (command, status) in [(mine["command"].as_u64().unwrap(), 200), (id, 403), (foreign, 404)] {
-        let answer = server.send_as(&token, &format!("POST /v1/commands/{command}/cancel")).await;
-        assert_eq!(answer.status, status, "{answer:?}");
+        let response = server.send_as(&token, &format!("POST /v1/commands/{command}/cancel")).await;
+        assert_eq!(response.status, status, "{response:?}");
     }
     server.stop().await;
 }
@@ -233,25 +243,25 @@ async fn query_requires_read_and_command_permission() {
     for name in ["seen", "told", "both", "none"] {
         server.silent(name, 1).await;
     }
-    let said: [(&str, &[&str], &[&str]); 2] = [
+    let statements: [(&str, &[&str], &[&str]); 2] = [
         ("allow", &["agent:read"], &["agent:id:001", "agent:id:003"]),
         ("allow", &["agent:restart"], &["agent:id:002", "agent:id:003"]),
     ];
-    let token = server.user_who("half", &said).await;
-    for (query, meant) in [("id>000", 1), ("name=both", 1), ("name=seen", 0), ("name=told", 0), ("name=none", 0)] {
+    let token = server.user_with("half", &statements).await;
+    for (query, selected) in [("id>000", 1), ("name=both", 1), ("name=seen", 0), ("name=told", 0), ("name=none", 0)] {
         let body = || restart(json!({"q": query}), json!({}));
-        let told = server.send_json_as(&token, "POST /v1/commands?dry_run=true", body()).await.json();
-        assert_eq!(told["targets"], meant, "{query}: {told}");
+        let actual = server.send_json_as(&token, "POST /v1/commands?dry_run=true", body()).await.json();
+        assert_eq!(actual["targets"], selected, "{query}: {actual}");
         let issued = server.send_json_as(&token, "POST /v1/commands", body()).await.json();
-        assert_eq!(issued["targets"], meant, "{query}: {issued}");
+        assert_eq!(issued["targets"], selected, "{query}: {issued}");
         let kept = command(&server, issued["command"].as_u64().unwrap()).await;
-        assert_eq!(kept["command"]["selector"], json!({"among": meant}), "{query}: other agents are not counted");
+        assert_eq!(kept["command"]["selector"], json!({"among": selected}), "{query}: other agents are not counted");
     }
     for (name, action) in [("reads", "agent:read"), ("restarts", "agent:restart")] {
-        let token = server.user_who(name, &[("allow", &[action], &["agent:id:*"])]).await;
+        let token = server.user_with(name, &[("allow", &[action], &["agent:id:*"])]).await;
         for line in ["POST /v1/commands", "POST /v1/commands?dry_run=true"] {
-            let answer = server.send_json_as(&token, line, restart(json!({"q": "id>000"}), json!({}))).await;
-            assert_eq!(answer.status, 403, "{name}: {answer:?}");
+            let response = server.send_json_as(&token, line, restart(json!({"q": "id>000"}), json!({}))).await;
+            assert_eq!(response.status, 403, "{name}: {response:?}");
         }
     }
     assert_eq!(commands(&server).await, 5);
@@ -272,8 +282,8 @@ async fn command_does_not_leak_group_or_node_names() {
         ids.push(issue(&server, restart(selector, json!({}))).await.0);
     }
     for line in ["PUT /agents/group/g1/restart", "PUT /agents/node/node01/restart"] {
-        let answer = server.send(line).await;
-        ids.push(answer.header("muster-command").unwrap().parse().unwrap());
+        let response = server.send(line).await;
+        ids.push(response.header("muster-command").unwrap().parse().unwrap());
     }
     let read = ("allow", &["agent:read"][..], &["agent:id:001"][..]);
     let some = [
@@ -282,7 +292,7 @@ async fn command_does_not_leak_group_or_node_names() {
         ("allow", &["cluster:read"][..], &["node:id:node01"][..]),
     ];
     let only = ("allow", &["agent:read"][..], &["agent:id:001", "agent:id:002"][..]);
-    let tokens = [server.user_who("none", &[only]).await, server.user_who("some", &some).await];
+    let tokens = [server.user_with("none", &[only]).await, server.user_with("some", &some).await];
     let expected = [
         [json!({"groups": []}), json!({"nodes": []}), json!({"group": null}), json!({"node": null})],
         [json!({"groups": ["g2"]}), json!({"nodes": ["node01"]}), json!({"group": null}), json!({"node": "node01"})],
@@ -290,8 +300,8 @@ async fn command_does_not_leak_group_or_node_names() {
     for (token, expected) in tokens.iter().zip(expected) {
         let list = server.send_as(token, "GET /v1/commands").await.json();
         for (id, expected) in ids.iter().zip(expected) {
-            let told = server.send_as(token, &format!("GET /v1/commands/{id}")).await.json();
-            assert_eq!(told["command"]["selector"], expected, "{told}");
+            let actual = server.send_as(token, &format!("GET /v1/commands/{id}")).await.json();
+            assert_eq!(actual["command"]["selector"], expected, "{actual}");
             let listed = list["commands"].as_array().unwrap().iter().find(|command| command["id"] == *id);
             assert_eq!(listed.unwrap()["selector"], expected, "{list}");
         }
@@ -300,9 +310,9 @@ async fn command_does_not_leak_group_or_node_names() {
 }
 
 /// Sends a body with an idempotency key.
-async fn send_under(server: &Server, key: &str, line: &str, body: Value) -> Answer {
+async fn send_under(server: &Server, key: &str, line: &str, body: Value) -> ApiResponse {
     let (method, path) = line.split_once(' ').unwrap();
-    Answer::of(server.request(method, path).header("idempotency-key", key).json(&body)).await
+    ApiResponse::of(server.request(method, path).header("idempotency-key", key).json(&body)).await
 }
 
 #[tokio::test]
@@ -329,9 +339,9 @@ async fn request_with_an_idempotency_key_runs_once() {
     assert_eq!(commands(&server).await, 1);
     let next = send_under(&server, "deploy-8", line, body()).await;
     assert_ne!(next.json()["command"], id);
-    let told = send_under(&server, "deploy-7", "POST /v1/commands?dry_run=true", body()).await;
+    let actual = send_under(&server, "deploy-7", "POST /v1/commands?dry_run=true", body()).await;
     assert_eq!(
-        (told.status.as_u16(), &told.json()["targets"]),
+        (actual.status.as_u16(), &actual.json()["targets"]),
         (200, &json!(1)),
         "a dry run ignores the idempotency key"
     );
@@ -339,7 +349,7 @@ async fn request_with_an_idempotency_key_runs_once() {
         assert_eq!(send_under(&server, key, line, body()).await.status, 400, "{key:?}");
     }
     let twice = server.request("POST", "/v1/commands").header("idempotency-key", "a").header("idempotency-key", "b");
-    assert_eq!(Answer::of(twice.json(&body())).await.status, 400);
+    assert_eq!(ApiResponse::of(twice.json(&body())).await.status, 400);
     server.stop().await;
 }
 
@@ -348,7 +358,7 @@ async fn idempotency_keys_cover_file_and_group_writes() {
     let server = Server::start().await;
     let put = async |key: &str, text: &'static str| {
         let path = "/v1/groups/default/files/a.txt";
-        Answer::of(server.request("PUT", path).header("idempotency-key", key).body(text)).await
+        ApiResponse::of(server.request("PUT", path).header("idempotency-key", key).body(text)).await
     };
     let first = put("file", "one").await;
     assert_eq!(put("other", "two").await.status, 200);
@@ -358,8 +368,8 @@ async fn idempotency_keys_cover_file_and_group_writes() {
     assert_eq!(kept.text, "two", "{kept:?}");
     assert_eq!(put("file", "three").await.status, 409);
     for (name, status) in [("one", 200), ("one", 200), ("two", 409)] {
-        let answer = send_under(&server, "same", "POST /groups", json!({"group_id": name})).await;
-        assert_eq!(answer.status, status, "{answer:?}");
+        let response = send_under(&server, "same", "POST /groups", json!({"group_id": name})).await;
+        assert_eq!(response.status, status, "{response:?}");
     }
     server.stop().await;
 }
@@ -383,13 +393,13 @@ async fn invalid_request_issues_no_command() {
         restart(all(), json!({"deadline": "2020-01-01T00:00:00Z"})),
         restart(all(), json!({"agents_list": ["001"]})),
     ] {
-        let answer = server.send_json("POST /v1/commands", body.clone()).await;
-        assert_eq!((answer.status.as_u16(), &answer.json()["type"]), (400, &json!("/problems/schema")), "{body}");
+        let response = server.send_json("POST /v1/commands", body.clone()).await;
+        assert_eq!((response.status.as_u16(), &response.json()["type"]), (400, &json!("/problems/schema")), "{body}");
     }
     let unknown = server.send_json("POST /v1/commands?dry=true", restart(all(), json!({}))).await;
     assert_eq!(unknown.status, 400);
-    let nobody = Answer::of(server.bare("POST", "/v1/commands").json(&restart(all(), json!({})))).await;
-    assert_eq!(nobody.status, 401);
+    let anonymous = ApiResponse::of(server.bare("POST", "/v1/commands").json(&restart(all(), json!({})))).await;
+    assert_eq!(anonymous.status, 401);
     assert_eq!(commands(&server).await, 0);
     server.stop().await;
 }

@@ -14,8 +14,8 @@ async fn audit_lists_user_action_and_result_newest_first() {
     server.send_json("POST /groups", json!({"group_id": "web"})).await;
     server.send("PUT /agents/restart?agents_list=001").await;
     let body = server.send("GET /v1/audit?limit=3").await.json();
-    let told = |deed: &Value| (deed["change"].clone(), deed["target"].clone(), deed["refused"].is_null());
-    let deeds: Vec<_> = body["deeds"].as_array().unwrap().iter().map(told).collect();
+    let summary = |record: &Value| (record["change"].clone(), record["target"].clone(), record["refused"].is_null());
+    let deeds: Vec<_> = body["deeds"].as_array().unwrap().iter().map(summary).collect();
     let expected =
         [("issue_command", "restart: 001", false), ("create_group", "web", false), ("create_group", "web", true)];
     assert_eq!(deeds, expected.map(|(change, target, is_done)| (json!(change), json!(target), is_done)));
@@ -53,12 +53,12 @@ async fn history_returns_the_session_at_a_timestamp() {
     server.propose(Change::CloseSessions(CloseSessions { closes: vec![close] })).await;
     let body = server.send("GET /v1/agents/001/history").await.json();
     let history = body["history"].as_array().unwrap();
-    let statuses: Vec<_> = history.iter().map(|told| told["status"].as_str().unwrap()).collect();
+    let statuses: Vec<_> = history.iter().map(|summary| summary["status"].as_str().unwrap()).collect();
     assert_eq!((statuses.last(), &body["complete"]), (Some(&"disconnected"), &json!(true)), "{body}");
-    assert!(history.iter().any(|told| told["status"] == "active" && told["node"] == "node02"), "{body}");
-    let reasons: Vec<_> = history.iter().filter_map(|told| told["reason"].as_str()).collect();
+    assert!(history.iter().any(|summary| summary["status"] == "active" && summary["node"] == "node02"), "{body}");
+    let reasons: Vec<_> = history.iter().filter_map(|summary| summary["reason"].as_str()).collect();
     assert_eq!(reasons, ["shutdown"], "{body}");
-    let at = async |moment: &str| server.send(&format!("GET /v1/agents/001/history?at={moment}")).await;
+    let at = async |timestamp: &str| server.send(&format!("GET /v1/agents/001/history?at={timestamp}")).await;
     assert_eq!(at("2020-01-01T00:00:00Z").await.json()["history"], json!([]));
     let last = at("2999-01-01T00:00:00Z").await.json()["history"].clone();
     assert_eq!(last, json!([history.last().unwrap()]));
@@ -79,8 +79,8 @@ async fn key_conflict_appears_in_the_agent_history() {
     let conflict = conflict().await;
     assert_eq!(conflict["refused_peer"], "10.0.0.9:40000", "{conflict}");
     assert_eq!(conflict["since"], conflict["last_refused_at"], "{conflict}");
-    let told = server.send("GET /v1/problems").await.json();
-    let mut problems = told["problems"].as_array().unwrap().iter();
-    assert!(problems.any(|problem| problem["kind"] == "key_conflict" && problem["agent"] == "001"), "{told}");
+    let summary = server.send("GET /v1/problems").await.json();
+    let mut problems = summary["problems"].as_array().unwrap().iter();
+    assert!(problems.any(|problem| problem["kind"] == "key_conflict" && problem["agent"] == "001"), "{summary}");
     server.stop().await;
 }

@@ -6,12 +6,12 @@ use muster_api::audit::AuditRecord;
 use muster_control::AuditHash;
 use serde_json::{Value, json};
 
-use crate::support::server::{Answer, Server, USER, client_at, config, eventually};
+use crate::support::server::{ApiResponse, Server, USER, client_at, config, eventually};
 
 async fn records(server: &Server, query: &str) -> Vec<Value> {
-    let answer = server.send(&format!("GET /v1/audit?{query}")).await;
-    assert_eq!(answer.status, 200, "{answer:?}");
-    let records = answer.json()["deeds"].as_array().unwrap().clone();
+    let response = server.send(&format!("GET /v1/audit?{query}")).await;
+    assert_eq!(response.status, 200, "{response:?}");
+    let records = response.json()["deeds"].as_array().unwrap().clone();
     for record in &records {
         let typed: AuditRecord = serde_json::from_value(record.clone()).unwrap();
         assert_eq!(&json!(typed), record, "the type of the API has the fields that the state machine writes");
@@ -31,7 +31,7 @@ async fn a_user_without_roles_fills_neither_log() {
     server.group("web").await;
     let token = idle_user(&server).await;
     let (before, index) = (records(&server, "user=wazuh").await, server.view().await.index.get());
-    let remove = async || Answer::of(server.bare("DELETE", "/groups?groups_list=all").bearer_auth(&token)).await;
+    let remove = async || ApiResponse::of(server.bare("DELETE", "/groups?groups_list=all").bearer_auth(&token)).await;
     let first = remove().await;
     for _ in 0..300 {
         let again = remove().await;
@@ -50,8 +50,8 @@ async fn a_denied_upload_and_a_logout_are_recorded() {
     let server = Server::start().await;
     let token = idle_user(&server).await;
     let upload = server.bare("PUT", "/v1/groups/default/files/a.txt").bearer_auth(&token).body("a".repeat(8_000));
-    assert_eq!(Answer::of(upload).await.status, 403);
-    assert_eq!(Answer::of(server.bare("DELETE", "/v1/token").bearer_auth(&token)).await.status, 200);
+    assert_eq!(ApiResponse::of(upload).await.status, 403);
+    assert_eq!(ApiResponse::of(server.bare("DELETE", "/v1/token").bearer_auth(&token)).await.status, 200);
     assert_eq!(records(&server, "user=idle&action=logout&result=done").await.len(), 1);
     let denied = "user=idle&result=refused&address=127.0.0.1&object=file%20default/a.txt";
     eventually("the upload has a record", async || records(&server, denied).await.len() == 1).await;
@@ -63,7 +63,9 @@ async fn logins_are_recorded_with_their_address() {
     let server = Server::start().await;
     let client = client_at(Ipv4Addr::new(127, 0, 0, 7));
     let log_in = async |user: &str, password: &str| {
-        Answer::of(client.post(server.url("/security/user/authenticate")).basic_auth(user, Some(password))).await.status
+        ApiResponse::of(client.post(server.url("/security/user/authenticate")).basic_auth(user, Some(password)))
+            .await
+            .status
     };
     for _ in 0..3 {
         assert_eq!(log_in("other", USER.1).await, 200);
@@ -77,7 +79,7 @@ async fn logins_are_recorded_with_their_address() {
     assert!(done.len() == 1 && done[0]["address"] == "127.0.0.7", "{done:?}");
     // Status 400 confirms the password.
     let probe = client.post(server.url("/security/user/authenticate?unknown=1")).basic_auth("other", Some(USER.1));
-    assert_eq!(Answer::of(probe).await.status, 400);
+    assert_eq!(ApiResponse::of(probe).await.status, 400);
     eventually("the probe has a record", async || failed().await.len() == 3).await;
     server.stop().await;
 }
@@ -89,7 +91,7 @@ async fn a_stopping_node_records_its_counts() {
     let url = format!("https://{}/security/user/authenticate", other.addresses().next().unwrap());
     for _ in 0..4 {
         assert_eq!(
-            Answer::of(crate::support::server::client().post(&url).basic_auth("other", Some(USER.1))).await.status,
+            ApiResponse::of(crate::support::server::client().post(&url).basic_auth("other", Some(USER.1))).await.status,
             200
         );
     }
@@ -114,11 +116,11 @@ async fn keys_snapshots_and_members_are_recorded() {
     ] {
         let (method, path) = line.split_once(' ').unwrap();
         server.request(method, path).send().await.unwrap().bytes().await.unwrap();
-        assert_eq!(Answer::of(server.bare(method, path).bearer_auth(&token)).await.status, 403, "{line}");
+        assert_eq!(ApiResponse::of(server.bare(method, path).bearer_auth(&token)).await.status, 403, "{line}");
         let found = async || records(&server, &format!("action={action}&address=127.0.0.1")).await;
         eventually("both requests have a record", async || found().await.len() == 2).await;
-        let told: Vec<_> = found().await.iter().map(|record| json!([record["user"], record["result"]])).collect();
-        assert_eq!(told, [json!(["idle", "refused"]), json!(["wazuh", result])], "{line}");
+        let actual: Vec<_> = found().await.iter().map(|record| json!([record["user"], record["result"]])).collect();
+        assert_eq!(actual, [json!(["idle", "refused"]), json!(["wazuh", result])], "{line}");
     }
     assert_eq!(records(&server, "object=agent%20db-01&action=read_key&result=done").await.len(), 1);
     assert_eq!(records(&server, "object=node%209&result=done").await.len(), 1);
@@ -134,7 +136,7 @@ async fn a_restart_of_a_group_names_the_group() {
     server.send("PUT /agents/group/db/restart").await;
     server.send_json("POST /v1/commands", json!({"kind": "restart", "selector": {"q": "group=db"}})).await;
     let listed = server.request("POST", "/v1/commands").header("muster-selection", "(group=db)");
-    Answer::of(listed.json(&json!({"kind": "restart", "selector": {"agents": ["001"]}}))).await;
+    ApiResponse::of(listed.json(&json!({"kind": "restart", "selector": {"agents": ["001"]}}))).await;
     server.send("PUT /agents/restart?agents_list=001").await;
     let found = records(&server, "action=restart&selector=group&object=group%20db").await;
     assert_eq!(found.iter().map(|record| &record["target"]).collect::<Vec<_>>(), ["restart: group db"; 3]);

@@ -47,7 +47,7 @@ async fn notifications_are_listed_with_the_receivers_that_got_them() {
     assert_eq!(body["failures"], json!([failure]));
 
     // A caller who may not read all agents sees no names of agents.
-    let token = server.user_who("nodes", &[("allow", &["cluster:read"], &["node:id:*"])]).await;
+    let token = server.user_with("nodes", &[("allow", &["cluster:read"], &["node:id:*"])]).await;
     let body = server.send_as(&token, "GET /v1/notifications").await.json();
     assert_eq!((&body["total"], &body["notifications"][0]["title"]), (&json!(1), &json!("Node node02 is lost")));
     server.stop().await;

@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use tokio::time::timeout;
 
 use crate::security::permissions::AGENT_001;
-use crate::support::server::{Answer, Server, WAIT_TIMEOUT, config, eventually, report};
+use crate::support::server::{ApiResponse, Server, WAIT_TIMEOUT, config, eventually, report};
 
 /// A client of `/v1/watch`.
 struct Watch {
@@ -161,10 +161,10 @@ async fn events_match_the_lists_and_follow_log_order() {
     assert_eq!((&session["agent"], &session["node"], &session["epoch"]), (&json!("001"), &json!("node01"), &json!(1)));
 
     let role = server.send_json("POST /security/roles", json!({"name": "readers"})).await;
-    let mut told = watch.next().await;
-    assert_eq!(told.name, "security");
-    assert_eq!(told.data.as_object_mut().unwrap().remove("kind"), Some(json!("role")));
-    assert_eq!(told.data, role.items()[0]);
+    let mut received = watch.next().await;
+    assert_eq!(received.name, "security");
+    assert_eq!(received.data.as_object_mut().unwrap().remove("kind"), Some(json!("role")));
+    assert_eq!(received.data, role.items()[0]);
 
     server.send("DELETE /agents?agents_list=001&status=all&older_than=0s").await;
     events = watch.until(index(&server).await).await;
@@ -197,8 +197,8 @@ async fn filters_select_events_and_report_departures() {
     assert_eq!(events[4].data, json!({"agent": "001", "removed": true}));
     let event = second.next().await;
     assert_eq!((&event.data["id"], &event.data["status"]), (&json!("002"), &json!("pending")));
-    let told: Vec<Value> = sessions.take(2).await.into_iter().map(|event| event.data["agent"].clone()).collect();
-    assert_eq!(told, ["001", "002"], "each session once, independent of the agent's groups");
+    let received: Vec<Value> = sessions.take(2).await.into_iter().map(|event| event.data["agent"].clone()).collect();
+    assert_eq!(received, ["001", "002"], "each session once, independent of the agent's groups");
     server.open(agents[0], 2, true).await;
     assert_eq!(sessions.next().await.data["node"], "node02");
     server.stop().await;
@@ -214,7 +214,7 @@ async fn agents_without_a_connection_have_sessions_without_a_node() {
         let at = Timestamp::from_millis(second * 1_000);
         let poll = Poll { agent, kind, at, read_at, report: Some(report("Wazuh v5.0.0")), started_at: None };
         let outcome = server.propose(Change::RecordPolls(RecordPolls { polls: vec![poll] })).await;
-        assert!(matches!(&outcome, Outcome::Agents(answer) if answer.refused.is_empty()), "{outcome:?}");
+        assert!(matches!(&outcome, Outcome::Agents(response) if response.refused.is_empty()), "{outcome:?}");
     }
     let events = watch.take(5).await;
     assert_eq!(names(&events), ["agent", "session", "agent", "agent", "session"], "{events:?}");
@@ -240,7 +240,7 @@ async fn resumed_watch_has_no_gaps_or_duplicates() {
     let all: Vec<String> = (1..=count).map(|id| AgentId::new(u32::try_from(id).unwrap()).to_string()).collect();
     // The connection ends in the middle of an entry, between its parts, and at its end.
     for (first, second) in [(1, 700), (250, 250), (500, 1), (1_499, 0)] {
-        let mut told = Vec::new();
+        let mut received = Vec::new();
         let mut last: Option<String> = None;
         for part in [first, second, count - first - second] {
             let request = server.request("GET", &query);
@@ -250,9 +250,9 @@ async fn resumed_watch_has_no_gaps_or_duplicates() {
             assert_eq!(start.name, "start");
             let events = watch.take(part).await;
             last = events.last().map(|event| event.id.clone()).or(last);
-            told.extend(ids(&events));
+            received.extend(ids(&events));
         }
-        assert_eq!(told, all, "{first} and {second}");
+        assert_eq!(received, all, "{first} and {second}");
     }
     server.stop().await;
 }
@@ -288,7 +288,7 @@ async fn watch_sends_only_readable_objects() {
     let server = Server::quiet(config()).await;
     server.never_connected("agent1").await;
     let from = index(&server).await;
-    let token = server.user_who("reader", AGENT_001).await;
+    let token = server.user_with("reader", AGENT_001).await;
     let other = server.never_connected("agent2").await;
     server.group("web").await;
     server.open(other, 1, true).await;
@@ -310,8 +310,8 @@ async fn revoked_token_ends_the_watch() {
     let token = server.log_in("other").await;
     let mut revoked = Watch::of(server.bare("GET", "/v1/watch").bearer_auth(&token)).await;
     assert_eq!(revoked.next().await.name, "start");
-    let answer = Answer::of(server.bare("DELETE", "/security/user/authenticate").bearer_auth(&token)).await;
-    assert_eq!(answer.status, 200, "{answer:?}");
+    let response = ApiResponse::of(server.bare("DELETE", "/security/user/authenticate").bearer_auth(&token)).await;
+    assert_eq!(response.status, 200, "{response:?}");
     let end = revoked.next().await;
     assert_eq!((end.name.as_str(), end.data), ("end", json!({"reason": "token_revoked"})));
     assert_eq!(revoked.block().await, None);
@@ -335,15 +335,15 @@ async fn invalid_watch_requests_are_refused() {
         "pretty=true",
         "limit=1",
     ] {
-        let answer = server.send(&format!("GET /v1/watch?{query}")).await;
-        assert_eq!((answer.status.as_u16(), &answer.json()["type"]), (400, &json!("/problems/schema")), "{query}");
+        let response = server.send(&format!("GET /v1/watch?{query}")).await;
+        assert_eq!((response.status.as_u16(), &response.json()["type"]), (400, &json!("/problems/schema")), "{query}");
     }
     for (name, value) in [("last-event-id", "x"), ("last-event-id", "1000000.1"), ("muster-consistency", "stale")] {
-        let answer = Answer::of(server.request("GET", "/v1/watch").header(name, value)).await;
-        assert_eq!(answer.status, 400, "{name}: {value}");
+        let response = ApiResponse::of(server.request("GET", "/v1/watch").header(name, value)).await;
+        assert_eq!(response.status, 400, "{name}: {value}");
     }
     assert_eq!(server.send("POST /v1/watch").await.status, 405);
-    assert_eq!(Answer::of(server.bare("GET", "/v1/watch")).await.status, 401);
+    assert_eq!(ApiResponse::of(server.bare("GET", "/v1/watch")).await.status, 401);
     server.stop().await;
 }
 
@@ -359,7 +359,7 @@ async fn watches_are_limited_and_notified_at_shutdown() {
     })
     .await;
     eventually("the stream is no longer counted", async || {
-        let metrics = Answer::of(server.bare("GET", "/metrics")).await;
+        let metrics = ApiResponse::of(server.bare("GET", "/metrics")).await;
         metrics.text.contains("muster_http_watchers 0")
     })
     .await;

@@ -6,7 +6,7 @@ use std::path::Path;
 use reqwest::header;
 use serde_json::{Value, json};
 
-use crate::support::server::{Answer, Server};
+use crate::support::server::{ApiResponse, Server};
 
 const CONFIGURATION: &str = "/groups/default/configuration";
 const FILE: &str = "/v1/groups/default/files/agent.conf";
@@ -17,16 +17,16 @@ fn read(name: &str) -> Vec<u8> {
     fs::read(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
 }
 
-async fn put(server: &Server, path: &str, body: impl Into<Vec<u8>>) -> Answer {
+async fn put(server: &Server, path: &str, body: impl Into<Vec<u8>>) -> ApiResponse {
     let request = server.request("PUT", path).header(header::CONTENT_TYPE, "application/xml");
-    Answer::of(request.body(body.into())).await
+    ApiResponse::of(request.body(body.into())).await
 }
 
-async fn put_anyway(server: &Server, path: &str, body: impl Into<Vec<u8>>) -> Answer {
-    Answer::of(server.request("PUT", path).header(CHECK, "warn").body(body.into())).await
+async fn put_anyway(server: &Server, path: &str, body: impl Into<Vec<u8>>) -> ApiResponse {
+    ApiResponse::of(server.request("PUT", path).header(CHECK, "warn").body(body.into())).await
 }
 
-async fn raw(server: &Server) -> Answer {
+async fn raw(server: &Server) -> ApiResponse {
     server.send("GET /groups/default/files/agent.conf?raw=true").await
 }
 
@@ -47,10 +47,10 @@ async fn all_vectors_have_the_result_of_wazuh_as_an_upload() {
     let vectors = vectors.as_object().unwrap();
     assert_eq!(vectors.len(), 75);
     for (name, vector) in vectors {
-        let answer = put(&server, CONFIGURATION, read(&format!("vectors/{name}.conf"))).await;
-        assert_eq!(answer.error(), upload_error(vector), "{name}: {answer:?}");
+        let response = put(&server, CONFIGURATION, read(&format!("vectors/{name}.conf"))).await;
+        assert_eq!(response.error(), upload_error(vector), "{name}: {response:?}");
         let json = vector.get("json").or(vector.get("json_after_upload"));
-        if let (0, Some(json), None) = (answer.error(), json, vector.get("json_left_out")) {
+        if let (0, Some(json), None) = (response.error(), json, vector.get("json_left_out")) {
             assert_eq!(json!(server.send(&format!("GET {CONFIGURATION}")).await.items()), *json, "{name}");
         }
     }
@@ -63,7 +63,7 @@ async fn all_vectors_have_the_result_of_agents_as_a_file() {
     let vectors: Value = serde_json::from_slice(&read("vectors/vectors.json")).unwrap();
     for (name, vector) in vectors.as_object().unwrap() {
         let bytes = read(&format!("vectors/{name}.conf"));
-        let answer = put(&server, FILE, bytes.clone()).await;
+        let response = put(&server, FILE, bytes.clone()).await;
         let anyway = put_anyway(&server, FILE, bytes.clone()).await;
         let expected = match (vector["reader"].as_str().unwrap(), vector["verify"].as_str().unwrap()) {
             (_, "ok") => (0, 0),
@@ -71,7 +71,7 @@ async fn all_vectors_have_the_result_of_agents_as_a_file() {
             (_, "refused") => (1114, 0),
             _ => (1115, 1115),
         };
-        assert_eq!((answer.error(), anyway.error()), expected, "{name}: {answer:?}, {anyway:?}");
+        assert_eq!((response.error(), anyway.error()), expected, "{name}: {response:?}, {anyway:?}");
         if anyway.error() == 0 {
             assert_eq!(raw(&server).await.text, String::from_utf8(bytes).unwrap(), "{name}");
         }
@@ -118,7 +118,7 @@ async fn file_that_agents_reject_needs_an_override() {
         assert_eq!((stored.status.as_u16(), stored.json()["warnings"].clone()), (200, json!([finding])), "{stored:?}");
         assert_eq!(raw(&server).await.text, wrong);
         assert_eq!(put(&server, FILE, before.clone()).await.error(), 0);
-        let unclear = Answer::of(server.request("PUT", path).header(CHECK, "yes").body(wrong)).await;
+        let unclear = ApiResponse::of(server.request("PUT", path).header(CHECK, "yes").body(wrong)).await;
         assert_eq!(unclear.status, 400, "{unclear:?}");
     }
     let many = format!("<agent_config>{}</agent_config>", "<syscheck><disabled>1</disabled></syscheck>".repeat(12));
@@ -142,8 +142,8 @@ async fn text_files_name_their_charset_if_they_are_in_utf_8() {
         ("rules.txt", b"K\xf6ln", "text/plain"),
     ] {
         assert_eq!(put(&server, &format!("/v1/groups/default/files/{path}"), body).await.error(), 0);
-        let answer = server.send(&format!("GET /groups/default/files/{path}?raw=true")).await;
-        assert_eq!(answer.header("content-type"), Some(expected), "{path}");
+        let response = server.send(&format!("GET /groups/default/files/{path}?raw=true")).await;
+        assert_eq!(response.header("content-type"), Some(expected), "{path}");
     }
     server.stop().await;
 }

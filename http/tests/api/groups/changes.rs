@@ -2,21 +2,21 @@
 
 use serde_json::{Value, json};
 
-use crate::support::server::{Answer, Server, config};
+use crate::support::server::{ApiResponse, Server, config};
 
 async fn write(server: &Server, path: &str, text: &'static str) {
-    let answer = Answer::of(server.request("PUT", path).body(text)).await;
-    assert_eq!(answer.status, 200, "{answer:?}");
+    let response = ApiResponse::of(server.request("PUT", path).body(text)).await;
+    assert_eq!(response.status, 200, "{response:?}");
 }
 
 async fn last_changes(server: &Server, query: &str) -> Vec<Value> {
-    let told = server.send(&format!("GET /v1/group-changes{query}")).await.json();
-    let changes = told["changes"].as_array().unwrap().clone();
-    assert_eq!(told["total"], changes.len());
+    let actual = server.send(&format!("GET /v1/group-changes{query}")).await.json();
+    let changes = actual["changes"].as_array().unwrap().clone();
+    assert_eq!(actual["total"], changes.len());
     changes
 }
 
-async fn undo(server: &Server, change: &Value) -> Answer {
+async fn undo(server: &Server, change: &Value) -> ApiResponse {
     server.send(&format!("POST /v1/group-changes/{}/undo", change["index"])).await
 }
 

@@ -4,18 +4,18 @@ use muster_control::{AgentId, AgentInfo, EMPTY_AGENT_CONF, Epoch, ShortText};
 use reqwest::header;
 use serde_json::json;
 
-use crate::support::server::{Answer, Server};
+use crate::support::server::{ApiResponse, Server};
 
 const CONF: &str = "<agent_config os=\"Linux\">\n  <localfile><log_format>syslog</log_format><location>/a</location>\
                     </localfile>\n</agent_config>\n";
 
-async fn put(server: &Server, path: &str, body: impl Into<reqwest::Body>) -> Answer {
-    Answer::of(server.request("PUT", path).body(body)).await
+async fn put(server: &Server, path: &str, body: impl Into<reqwest::Body>) -> ApiResponse {
+    ApiResponse::of(server.request("PUT", path).body(body)).await
 }
 
-async fn configure(server: &Server, group: &str, media_type: &str, body: impl Into<reqwest::Body>) -> Answer {
+async fn configure(server: &Server, group: &str, media_type: &str, body: impl Into<reqwest::Body>) -> ApiResponse {
     let request = server.request("PUT", &format!("/groups/{group}/configuration"));
-    Answer::of(request.header(header::CONTENT_TYPE, media_type).body(body)).await
+    ApiResponse::of(request.header(header::CONTENT_TYPE, media_type).body(body)).await
 }
 
 async fn names(server: &Server, path: &str) -> Vec<String> {
@@ -36,12 +36,12 @@ async fn uploaded_configuration_is_returned_as_json() {
     let other = json!({"filters": {}, "config": {}});
     let new = server.send("GET /groups/web/configuration").await;
     assert_eq!(new.items(), std::slice::from_ref(&other), "a new group has an empty one");
-    let answer = configure(&server, "web", "application/xml; charset=utf-8", format!("{CONF}<agent_config/>")).await;
-    assert_eq!((answer.status.as_u16(), answer.error()), (200, 0), "{answer:?}");
+    let response = configure(&server, "web", "application/xml; charset=utf-8", format!("{CONF}<agent_config/>")).await;
+    assert_eq!((response.status.as_u16(), response.error()), (200, 0), "{response:?}");
     let localfile = json!([{"log_format": "syslog", "location": "/a"}]);
     let block = json!({"filters": {"os": "Linux"}, "config": {"localfile": localfile}});
-    let told = server.send("GET /groups/web/configuration").await.json();
-    assert_eq!(told, json!({"data": {"total_affected_items": 2, "affected_items": [block, other]}, "error": 0}));
+    let actual = server.send("GET /groups/web/configuration").await.json();
+    assert_eq!(actual, json!({"data": {"total_affected_items": 2, "affected_items": [block, other]}, "error": 0}));
     let page = server.send("GET /groups/web/configuration?offset=1&limit=1").await.json();
     assert_eq!(page["data"], json!({"total_affected_items": 2, "affected_items": [other]}));
     let unknown = server.send("GET /groups/nope/configuration").await;
@@ -71,9 +71,9 @@ async fn invalid_configuration_is_refused() {
             Some(1113),
         ),
     ] {
-        let answer = configure(&server, "default", media_type, body).await;
-        assert_eq!(answer.status, status, "{answer:?}");
-        assert_eq!(answer.json()["error"].as_u64(), error, "{answer:?}");
+        let response = configure(&server, "default", media_type, body).await;
+        assert_eq!(response.status, status, "{response:?}");
+        assert_eq!(response.json()["error"].as_u64(), error, "{response:?}");
     }
     let broken = put(&server, "/v1/groups/default/files/agent.conf", "<agent_config>").await;
     assert_eq!((broken.status.as_u16(), broken.error()), (400, 1113));
@@ -85,14 +85,14 @@ async fn invalid_configuration_is_refused() {
 #[tokio::test]
 async fn expensive_configuration_is_refused() {
     let server = Server::start().await;
-    let nobody = server.user_who("nobody", &[]).await;
+    let unprivileged = server.user_with("nobody", &[]).await;
     let attributes: String = (0..900_000).map(|number| format!(" a{number}=''")).collect();
     let body = bytes::Bytes::from(format!("<agent_config{attributes}/>"));
     for (path, refused) in [("/groups/default/configuration", 1114), ("/v1/groups/default/files/agent.conf", 1113)] {
-        for (token, status, error) in [(&nobody, 403, 4000), (&server.token, 400, refused)] {
+        for (token, status, error) in [(&unprivileged, 403, 4000), (&server.token, 400, refused)] {
             let request = server.bare("PUT", path).bearer_auth(token).header(header::CONTENT_TYPE, "application/xml");
-            let answer = Answer::of(request.body(body.clone())).await;
-            assert_eq!((answer.status.as_u16(), answer.error()), (status, error), "{path}: {answer:?}");
+            let response = ApiResponse::of(request.body(body.clone())).await;
+            assert_eq!((response.status.as_u16(), response.error()), (status, error), "{path}: {response:?}");
         }
     }
     server.stop().await;
@@ -103,8 +103,8 @@ async fn any_file_is_put_listed_read_and_removed() {
     let server = Server::start().await;
     server.group("web").await;
     for (path, body) in [("rules/local.txt", "a rule"), ("agent.conf", CONF)] {
-        let answer = put(&server, &format!("/v1/groups/web/files/{path}"), body).await;
-        assert_eq!(answer.status, 200, "{answer:?}");
+        let response = put(&server, &format!("/v1/groups/web/files/{path}"), body).await;
+        assert_eq!(response.status, 200, "{response:?}");
     }
     let all = ["agent.conf", "ar.conf", "merged.mg", "rules/local.txt"];
     assert_eq!(names(&server, "GET /groups/web/files").await, all);
@@ -123,8 +123,8 @@ async fn any_file_is_put_listed_read_and_removed() {
     assert_eq!(merged.header("content-length"), Some(merged.text.len().to_string().as_str()));
     let merged = merged.text;
     assert!(merged.starts_with("#web\n!228 ar.conf\n") && merged.ends_with("!6 rules/local.txt\na rule"), "{merged}");
-    let told = server.send("GET /groups/web/files/agent.conf?type=conf").await;
-    assert_eq!(told.json()["data"]["total_affected_items"], 1);
+    let actual = server.send("GET /groups/web/files/agent.conf?type=conf").await;
+    assert_eq!(actual.json()["data"]["total_affected_items"], 1);
     for (line, status, error) in [
         ("GET /groups/web/files/nope", 400, 1006),
         ("GET /groups/nope/files/agent.conf", 404, 1710),
@@ -133,8 +133,8 @@ async fn any_file_is_put_listed_read_and_removed() {
         ("DELETE /v1/groups/web/files/nope", 400, 1006),
         ("DELETE /v1/groups/nope/files/a", 404, 1710),
     ] {
-        let answer = server.send(line).await;
-        assert_eq!((answer.status.as_u16(), answer.error()), (status, error), "{line}: {answer:?}");
+        let response = server.send(line).await;
+        assert_eq!((response.status.as_u16(), response.error()), (status, error), "{line}: {response:?}");
     }
     assert_eq!(server.send("DELETE /v1/groups/web/files/rules/local.txt").await.status, 200);
     assert_eq!(names(&server, "GET /groups/web/files").await, all[..3]);
@@ -145,8 +145,8 @@ async fn any_file_is_put_listed_read_and_removed() {
 async fn path_traversal_and_undeliverable_files_are_refused() {
     let server = Server::start().await;
     for path in ["..%2F..%2Fetc%2Fpasswd", ".hidden", "a//b", "merged.mg", "ar.conf", "a%00b", "a%0Ab", "c:%5Ca"] {
-        let answer = put(&server, &format!("/v1/groups/default/files/{path}"), "x").await;
-        assert_eq!(answer.status, 400, "{path}: {answer:?}");
+        let response = put(&server, &format!("/v1/groups/default/files/{path}"), "x").await;
+        assert_eq!(response.status, 400, "{path}: {response:?}");
     }
     let binary = put(&server, "/v1/groups/default/files/a", "x\0y").await;
     assert_eq!((binary.status.as_u16(), binary.error()), (400, 1104));
@@ -200,7 +200,7 @@ async fn agents_are_synced_while_their_checksum_matches() {
     assert_eq!(synced(&server).await, (json!("not synced"), counted(0)));
     let sum = server.send("GET /groups?groups_list=default").await.items()[0]["mergedSum"].clone();
     let merged_sum = Some(ShortText::truncated(sum.as_str().unwrap()));
-    server.tell(agent, epoch, AgentInfo { merged_sum, ..AgentInfo::default() }).await;
+    server.send_agent_info(agent, epoch, AgentInfo { merged_sum, ..AgentInfo::default() }).await;
     assert_eq!(synced(&server).await, (json!("synced"), counted(1)));
     let agents = server.send("GET /agents?select=mergedSum&agents_list=001").await;
     assert_eq!(agents.items()[0]["mergedSum"], sum);
@@ -227,8 +227,8 @@ async fn file_names_allow_spaces_brackets_and_accents() {
         assert_eq!(server.send(&format!("DELETE {path}")).await.status, 200);
     }
     for (encoded, cause) in [("pol%EDtica.yml", "not UTF-8"), ("a%0D%0A!1%20b", "U+000D"), ("ar.conf%20", "a blank")] {
-        let answer = put(&server, &format!("/v1/groups/default/files/{encoded}"), "x").await;
-        assert!(answer.status == 400 && answer.text.contains(cause), "{answer:?}");
+        let response = put(&server, &format!("/v1/groups/default/files/{encoded}"), "x").await;
+        assert!(response.status == 400 && response.text.contains(cause), "{response:?}");
     }
     server.stop().await;
 }

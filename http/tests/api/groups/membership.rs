@@ -147,8 +147,8 @@ async fn agents_leave_groups_alone_or_in_bulk_and_fall_back_to_default() {
         ("000/group", 400, 1703),
         ("999/group", 404, 1701),
     ] {
-        let answer = server.send(&format!("DELETE /agents/{path}")).await;
-        assert_eq!((answer.status.as_u16(), answer.error()), (status, error), "{path}: {answer:?}");
+        let response = server.send(&format!("DELETE /agents/{path}")).await;
+        assert_eq!((response.status.as_u16(), response.error()), (status, error), "{path}: {response:?}");
     }
     let unknown = server.send("DELETE /agents/group?group_id=nope&agents_list=001").await;
     assert_eq!((unknown.status.as_u16(), unknown.error()), (404, 1710));

@@ -5,8 +5,8 @@ use std::path::Path;
 
 use muster_http::ApiConfig;
 
-use crate::cluster::upstream::nobody;
-use crate::support::server::{Answer, Server, USER, config};
+use crate::cluster::upstream::unreachable_upstream;
+use crate::support::server::{ApiResponse, Server, USER, config};
 
 /// Number, tier, method, path, permission and section of each operation. The section is one of `docs/reference/wazuh-api.md`.
 const INDEX: &str = include_str!("../../index.tsv");
@@ -57,18 +57,18 @@ fn operations() -> impl Iterator<Item = Operation<'static>> {
 
 /// Returns how muster handles the operation: itself, through its upstream manager if it has one, or not at all.
 #[track_caller]
-fn verdict(operation: &Operation<'_>, answer: &Answer) -> &'static str {
-    let what = format!("{} {}: {answer:?}", operation.method, operation.path);
-    let is_unknown = answer.status == 405 || answer.status == 404 && answer.json()["title"] == "Not Found";
+fn verdict(operation: &Operation<'_>, response: &ApiResponse) -> &'static str {
+    let what = format!("{} {}: {response:?}", operation.method, operation.path);
+    let is_unknown = response.status == 405 || response.status == 404 && response.json()["title"] == "Not Found";
     assert!(!is_unknown, "{what}");
-    assert!(![401, 500, 503].contains(&answer.status.as_u16()), "{what}");
-    match answer.status.as_u16() {
+    assert!(![401, 500, 503].contains(&response.status.as_u16()), "{what}");
+    match response.status.as_u16() {
         501 => {
-            assert_eq!(answer.json()["type"], "/problems/not-implemented", "{what}");
+            assert_eq!(response.json()["type"], "/problems/not-implemented", "{what}");
             "501"
         }
         502 => {
-            assert_eq!(answer.json()["type"], "/problems/upstream", "{what}");
+            assert_eq!(response.json()["type"], "/problems/upstream", "{what}");
             "manager"
         }
         _ => "yes",
@@ -77,26 +77,26 @@ fn verdict(operation: &Operation<'_>, answer: &Answer) -> &'static str {
 
 #[tokio::test]
 async fn every_operation_has_its_documented_support() {
-    let server = Server::alone(ApiConfig { upstream: Some(nobody()), ..config() }).await;
+    let server = Server::alone(ApiConfig { upstream: Some(unreachable_upstream()), ..config() }).await;
     let unbacked = Server::start().await;
     let mut table =
         String::from("| tier | operation | permission | section | answered |\n| --- | --- | --- | --- | --- |\n");
     for operation in operations() {
-        let ask = async || {
+        let send = async || {
             let token = server.log_in("other").await; // some of the operations revoke it
-            Answer::of(server.bare(operation.method, &operation.filled_in()).bearer_auth(token)).await
+            ApiResponse::of(server.bare(operation.method, &operation.filled_in()).bearer_auth(token)).await
         };
         let is_login = operation.path.starts_with("/security/user/authenticate") && operation.method != "DELETE";
-        let answer = if is_login {
+        let response = if is_login {
             let login = server.bare(operation.method, operation.path).basic_auth(USER.0, Some(USER.1));
-            Answer::of(login.json(&serde_json::json!({}))).await
+            ApiResponse::of(login.json(&serde_json::json!({}))).await
         } else {
-            ask().await
+            send().await
         };
-        let verdict = verdict(&operation, &answer);
+        let verdict = verdict(&operation, &response);
         if verdict == "manager" {
-            let answer = unbacked.send(&format!("{} {}", operation.method, operation.filled_in())).await;
-            assert_eq!(answer.status, 200, "without an upstream manager, muster answers: {answer:?}");
+            let response = unbacked.send(&format!("{} {}", operation.method, operation.filled_in())).await;
+            assert_eq!(response.status, 200, "without an upstream manager, muster answers: {response:?}");
         }
         let Operation { tier, method, path, permission, section } = operation;
         writeln!(table, "| {tier} | `{method} {path}` | {permission} | {section} | {verdict} |").unwrap();
@@ -107,13 +107,13 @@ async fn every_operation_has_its_documented_support() {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/reference/wazuh-api-operations.md");
     let text = std::fs::read_to_string(&path).unwrap();
     let begin = text.find("| tier |").unwrap_or(text.len());
-    let told = &text[begin..];
+    let documented = &text[begin..];
     if std::env::var_os(WRITE).is_some() {
         std::fs::write(&path, format!("{}{table}", &text[..begin])).unwrap();
         return;
     }
     assert_eq!(
-        told, table,
+        documented, table,
         "docs/reference/wazuh-api-operations.md is out of date: run this test with {WRITE}=1 and check the diff"
     );
 }

@@ -11,7 +11,7 @@ use tokio::net::{TcpSocket, TcpStream};
 use tokio::time::timeout;
 
 use crate::protocol::limits::tls_on;
-use crate::support::server::{Answer, Server, USER, WAIT_TIMEOUT, client_at, config, eventually};
+use crate::support::server::{ApiResponse, Server, USER, WAIT_TIMEOUT, client_at, config, eventually};
 
 const BALANCER: [u8; 4] = [127, 0, 0, 2];
 
@@ -41,19 +41,19 @@ fn version_2(client: [u8; 4]) -> Vec<u8> {
 const LOCAL: &[u8] = b"\r\n\r\n\0\r\nQUIT\n\x20\0\0\0";
 
 /// Sends a request on a connection and returns the status of the response.
-async fn ask(server: &Server, stream: TcpStream, request: &str) -> u16 {
+async fn status_of(server: &Server, stream: TcpStream, request: &str) -> u16 {
     let mut stream = tls_on(server, stream).await.unwrap();
     let request = format!("{request}host: x\r\nconnection: close\r\n\r\n");
     stream.write_all(request.as_bytes()).await.unwrap();
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).await.unwrap();
-    answer.split(' ').nth(1).unwrap().parse().unwrap()
+    let mut response = String::new();
+    stream.read_to_string(&mut response).await.unwrap();
+    response.split(' ').nth(1).unwrap().parse().unwrap()
 }
 
 async fn log_in(server: &Server, header: &[u8], password: &str) -> u16 {
     let credentials = STANDARD.encode(format!("{}:{password}", USER.0));
     let request = format!("POST /security/user/authenticate HTTP/1.1\r\nauthorization: Basic {credentials}\r\n");
-    ask(server, connect(server, BALANCER, header).await, &request).await
+    status_of(server, connect(server, BALANCER, header).await, &request).await
 }
 
 #[tokio::test]
@@ -72,8 +72,9 @@ async fn failed_logins_count_for_the_client_that_a_balancer_reports() {
 #[tokio::test]
 async fn requests_count_for_the_client_that_a_balancer_reports() {
     let server = Server::start_with(ApiConfig { requests_per_minute: 1, ..with_balancer() }).await;
-    let get =
-        async |client| ask(&server, connect(&server, BALANCER, &version_2(client)).await, "GET / HTTP/1.1\r\n").await;
+    let get = async |client| {
+        status_of(&server, connect(&server, BALANCER, &version_2(client)).await, "GET / HTTP/1.1\r\n").await
+    };
     for status in [401, 401, 429] {
         assert_eq!(get([198, 51, 100, 1]).await, status);
     }
@@ -89,7 +90,7 @@ async fn connections_count_for_the_client_that_a_balancer_reports() {
         silent.push(connect(&server, BALANCER, &version_2([198, 51, 100, 1])).await);
     }
     let other = connect(&server, BALANCER, &version_2([198, 51, 100, 2])).await;
-    assert_eq!(ask(&server, other, "GET /healthz HTTP/1.1\r\n").await, 200);
+    assert_eq!(status_of(&server, other, "GET /healthz HTTP/1.1\r\n").await, 200);
     server.stop().await;
 }
 
@@ -100,12 +101,12 @@ async fn balancer_may_check_health_without_a_header() {
         // The node is not ready while its reads take seconds.
         eventually(&format!("the node is ready: {header:?}"), async || {
             let stream = connect(&server, BALANCER, header).await;
-            ask(&server, stream, "GET /readyz HTTP/1.1\r\n").await == 200
+            status_of(&server, stream, "GET /readyz HTTP/1.1\r\n").await == 200
         })
         .await;
     }
     let plain = client_at(BALANCER.into()).get(server.url("/agents")).bearer_auth(&server.token);
-    assert_eq!(Answer::of(plain).await.status, 200);
+    assert_eq!(ApiResponse::of(plain).await.status, 200);
     server.stop().await;
 }
 

@@ -3,18 +3,18 @@
 use serde_json::json;
 
 use crate::support::recorded_samples::assert_like;
-use crate::support::server::{Answer, Server, USER};
+use crate::support::server::{ApiResponse, Server, USER};
 
 #[tokio::test]
 async fn unknown_routes_are_refused_before_authentication() {
     let server = Server::start().await;
     assert_like("unknown_route", &server.send("GET /nosuch").await, &[]);
-    assert_like("unknown_route", &Answer::of(server.bare("GET", "/nosuch")).await, &[]);
+    assert_like("unknown_route", &ApiResponse::of(server.bare("GET", "/nosuch")).await, &[]);
     assert_like("method_not_allowed", &server.send("PATCH /agents").await, &[]);
     for line in ["OPTIONS /agents", "PATCH /", "PUT /groups", "POST /agents/restart", "PUT /security/user/authenticate"]
     {
         let (method, path) = line.split_once(' ').unwrap();
-        assert_eq!(Answer::of(server.bare(method, path)).await.status, 405, "{line}");
+        assert_eq!(ApiResponse::of(server.bare(method, path)).await.status, 405, "{line}");
     }
     server.stop().await;
 }
@@ -22,9 +22,9 @@ async fn unknown_routes_are_refused_before_authentication() {
 #[tokio::test]
 async fn head_responds_like_get_without_a_body() {
     let server = Server::start().await;
-    let head = Answer::of(server.request("HEAD", "/agents")).await;
+    let head = ApiResponse::of(server.request("HEAD", "/agents")).await;
     assert_eq!((head.status.as_u16(), head.text.as_str()), (200, ""));
-    let refused = Answer::of(server.bare("HEAD", "/agents")).await;
+    let refused = ApiResponse::of(server.bare("HEAD", "/agents")).await;
     assert_eq!((refused.status.as_u16(), refused.text.as_str()), (401, ""));
     assert_eq!(server.send("GET /agents").await.status, 200);
     server.stop().await;
@@ -33,9 +33,9 @@ async fn head_responds_like_get_without_a_body() {
 #[tokio::test]
 async fn responses_have_fixed_headers_and_the_log_index() {
     let server = Server::start().await;
-    let index = |answer: &Answer| answer.header("muster-index").unwrap().parse::<u64>().unwrap();
+    let index = |response: &ApiResponse| response.header("muster-index").unwrap().parse::<u64>().unwrap();
     for line in ["GET /agents", "GET /nosuch", "PATCH /agents", "GET /agents?nope=1", "GET /groups/nope/agents"] {
-        let answer = server.send(line).await;
+        let response = server.send(line).await;
         for (name, value) in [
             ("server", "Wazuh"),
             ("content-security-policy", "none"),
@@ -44,9 +44,9 @@ async fn responses_have_fixed_headers_and_the_log_index() {
             ("x-xss-protection", "0"),
             ("cache-control", "no-store"),
         ] {
-            assert_eq!(answer.header(name), Some(value), "{line}: {name}");
+            assert_eq!(response.header(name), Some(value), "{line}: {name}");
         }
-        assert!(answer.header("strict-transport-security").is_some() && answer.header("referrer-policy").is_some());
+        assert!(response.header("strict-transport-security").is_some() && response.header("referrer-policy").is_some());
     }
     let before = index(&server.send("GET /agents").await);
     let written = index(&server.send_json("POST /groups", json!({"group_id": "g1"})).await);
@@ -73,7 +73,7 @@ async fn secrets_and_logins_refuse_stale_reads() {
     let server = Server::start().await;
     server.active("agent1", 1, "Wazuh v4.14.7").await;
     let put = server.request("PUT", "/v1/groups/default/files/agent.conf").body("<agent_config/>");
-    assert_eq!(Answer::of(put).await.status, 200);
+    assert_eq!(ApiResponse::of(put).await.status, 200);
     for path in [
         "/agents/001/key",
         "/v1/cluster/snapshot",
@@ -82,19 +82,19 @@ async fn secrets_and_logins_refuse_stale_reads() {
         "/groups/default/files/agent.conf",
         "/groups/default/files/merged.mg?raw=true",
     ] {
-        let read = |how: &'static str| Answer::of(server.request("GET", path).header("muster-consistency", how));
+        let read = |how: &'static str| ApiResponse::of(server.request("GET", path).header("muster-consistency", how));
         assert_eq!(read("linearizable").await.status, 200, "{path}");
         assert_eq!(read("stale").await.status, 400, "{path}");
     }
     let login = server.bare("GET", "/security/user/authenticate").basic_auth(USER.0, Some(USER.1));
-    assert_eq!(Answer::of(login.header("muster-consistency", "stale")).await.status, 400);
+    assert_eq!(ApiResponse::of(login.header("muster-consistency", "stale")).await.status, 400);
     server.stop().await;
 }
 
 #[tokio::test]
 async fn only_reads_accept_stale_consistency() {
     let server = Server::start().await;
-    let with = |method, path, value| Answer::of(server.request(method, path).header("muster-consistency", value));
+    let with = |method, path, value| ApiResponse::of(server.request(method, path).header("muster-consistency", value));
     assert_eq!(with("GET", "/agents", "stale").await.status, 200);
     assert_eq!(with("GET", "/agents", "linearizable").await.status, 200);
     assert_eq!(with("PUT", "/agents/restart", "linearizable").await.status, 200);
@@ -108,7 +108,7 @@ async fn only_reads_accept_stale_consistency() {
 async fn body_type_size_and_depth_are_checked() {
     let server = Server::start().await;
     let post = |body: Vec<u8>, media_type: &'static str| {
-        Answer::of(server.request("POST", "/agents").header("content-type", media_type).body(body))
+        ApiResponse::of(server.request("POST", "/agents").header("content-type", media_type).body(body))
     };
     let json = "application/json";
     for text in [&b"{not json"[..], b"{\"name\": \"\xff\"}"] {
@@ -125,17 +125,17 @@ async fn body_type_size_and_depth_are_checked() {
     assert_eq!(post(br#"{"name": 7}"#.to_vec(), json).await.status, 400);
     assert_eq!(post(br#"{"name": "a1", "name": "b1"}"#.to_vec(), json).await.status, 400);
     let untyped = server.request("POST", "/agents").body(r#"{"name": "untyped"}"#);
-    assert_eq!(Answer::of(untyped).await.status, 200);
+    assert_eq!(ApiResponse::of(untyped).await.status, 200);
     server.stop().await;
 }
 
 #[tokio::test]
 async fn unsupported_expect_header_is_refused() {
     let server = Server::start().await;
-    let nonsense = Answer::of(server.request("GET", "/agents").header("expect", "nonsense")).await;
+    let nonsense = ApiResponse::of(server.request("GET", "/agents").header("expect", "nonsense")).await;
     assert_like("expectation_failed", &nonsense, &[]);
     let request = server.request("POST", "/groups").header("expect", "100-continue").json(&json!({"group_id": "g1"}));
-    assert_eq!(Answer::of(request).await.status, 200);
+    assert_eq!(ApiResponse::of(request).await.status, 200);
     server.stop().await;
 }
 
@@ -189,8 +189,8 @@ async fn no_parameter_causes_a_server_error() {
         for (name, value) in
             names.iter().flat_map(|name| values.iter().skip(number % 2).step_by(2).map(move |v| (name, v)))
         {
-            let answer = server.send(&format!("{line}?{name}={value}")).await;
-            assert!(answer.status.as_u16() < 500, "{line}?{name}={value}: {answer:?}");
+            let response = server.send(&format!("{line}?{name}={value}")).await;
+            assert!(response.status.as_u16() < 500, "{line}?{name}={value}: {response:?}");
         }
     }
     server.stop().await;

@@ -16,17 +16,17 @@ use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 
 use crate::support::recorded_samples::assert_like;
 use crate::support::replicas::free_address;
-use crate::support::server::{Answer, Server, WAIT_TIMEOUT, client, client_at, config, eventually};
+use crate::support::server::{ApiResponse, Server, WAIT_TIMEOUT, client, client_at, config, eventually};
 
 #[tokio::test]
 async fn the_rate_limit_counts_everything_and_comes_first() {
     let server = Server::start_with(ApiConfig { requests_per_minute: 5, ..config() }).await;
     // One login was sent before.
     for path in ["/agents", "/nosuch", "/", "/agents", "/groups"] {
-        assert_ne!(Answer::of(server.bare("GET", path)).await.status, 429);
+        assert_ne!(ApiResponse::of(server.bare("GET", path)).await.status, 429);
     }
-    assert_like("rate_limited", &Answer::of(server.bare("GET", "/nosuch")).await, &[]);
-    let refused = Answer::of(server.bare("GET", "/agents")).await;
+    assert_like("rate_limited", &ApiResponse::of(server.bare("GET", "/nosuch")).await, &[]);
+    let refused = ApiResponse::of(server.bare("GET", "/agents")).await;
     assert_like("rate_limited", &refused, &[]);
     assert!(refused.header("retry-after").is_some());
     server.stop().await;
@@ -38,7 +38,7 @@ async fn rate_limit_is_per_client() {
     let other = server.log_in("other").await;
     // Requests without a token count for the client's address, like the two logins.
     for status in [401, 401, 401, 401, 429] {
-        assert_eq!(Answer::of(server.bare("GET", "/groups")).await.status, status);
+        assert_eq!(ApiResponse::of(server.bare("GET", "/groups")).await.status, status);
     }
     // Users at this address have their own counters, which start at the first request.
     for _ in 0..6 {
@@ -59,7 +59,7 @@ async fn half_open_connections_are_harmless_and_time_out() {
     }
     let start = Instant::now();
     let fresh = client().get(server.url("/agents")).bearer_auth(&server.token);
-    assert_eq!(Answer::of(fresh).await.status, 200);
+    assert_eq!(ApiResponse::of(fresh).await.status, 200);
     assert!(start.elapsed() < HANDSHAKE_TIMEOUT, "the request waited for the other connections");
     for mut stream in half_open {
         let mut byte = [0];
@@ -88,10 +88,10 @@ async fn incomplete_request_head_times_out() {
 async fn raw(server: &Server, request: &str) -> String {
     let mut stream = tls(server).await;
     stream.write_all(request.as_bytes()).await.unwrap();
-    let mut answer = String::new();
-    let end = tokio::time::timeout(WAIT_TIMEOUT, stream.read_to_string(&mut answer)).await;
-    assert!(matches!(end, Ok(Ok(_))), "{end:?}: {answer}");
-    answer
+    let mut response = String::new();
+    let end = tokio::time::timeout(WAIT_TIMEOUT, stream.read_to_string(&mut response)).await;
+    assert!(matches!(end, Ok(Ok(_))), "{end:?}: {response}");
+    response
 }
 
 #[tokio::test]
@@ -103,8 +103,9 @@ async fn oversized_uri_or_head_gets_an_error_body() {
         for query in &long {
             // This is the second request of the connection. The first one succeeded.
             let first = "GET / HTTP/1.1\r\nhost: x\r\n\r\n";
-            let answer = raw(&server, &format!("{first}{operation}{query} HTTP/1.1\r\nhost: x\r\n\r\n")).await;
-            let (_, refused) = answer.split_once("HTTP/1.1 414 URI Too Long\r\n").unwrap_or_else(|| panic!("{answer}"));
+            let response = raw(&server, &format!("{first}{operation}{query} HTTP/1.1\r\nhost: x\r\n\r\n")).await;
+            let (_, refused) =
+                response.split_once("HTTP/1.1 414 URI Too Long\r\n").unwrap_or_else(|| panic!("{response}"));
             let (head, body) = refused.split_once("\r\n\r\n").unwrap();
             for header in
                 ["server: Wazuh", "content-type: application/problem+json; charset=utf-8", "connection: close"]
@@ -114,14 +115,17 @@ async fn oversized_uri_or_head_gets_an_error_body() {
             assert_eq!(serde_json::from_str::<Value>(body).unwrap()["title"], "URI Too Long");
         }
         // A list that fits into the limit returns one result for each agent.
-        let answer = server.send(&format!("{operation}agents_list={}", ids(10_000..20_000))).await;
-        assert_eq!(answer.failed()[0].1.len(), 10_000, "{operation}");
+        let response = server.send(&format!("{operation}agents_list={}", ids(10_000..20_000))).await;
+        assert_eq!(response.failed()[0].1.len(), 10_000, "{operation}");
     }
     let headers = "x-long: x\r\n".repeat(10_000);
-    let answer = raw(&server, &format!("GET /agents HTTP/1.1\r\nhost: x\r\n{headers}\r\n")).await;
-    assert!(answer.starts_with("HTTP/1.1 431 ") && answer.contains(r#""title":"Request Header Fields"#), "{answer}");
-    let answer = raw(&server, "GET /agents\r\n\r\n").await;
-    assert!(answer.starts_with("HTTP/1.1 400 ") && answer.contains(r#""title":"Bad Request""#), "{answer}");
+    let response = raw(&server, &format!("GET /agents HTTP/1.1\r\nhost: x\r\n{headers}\r\n")).await;
+    assert!(
+        response.starts_with("HTTP/1.1 431 ") && response.contains(r#""title":"Request Header Fields"#),
+        "{response}"
+    );
+    let response = raw(&server, "GET /agents\r\n\r\n").await;
+    assert!(response.starts_with("HTTP/1.1 400 ") && response.contains(r#""title":"Bad Request""#), "{response}");
     server.stop().await;
 }
 
@@ -131,8 +135,8 @@ async fn client_that_reads_no_responses_is_disconnected() {
     let server = Server::start_with(limits).await;
     let mut greedy = tls(&server).await;
     let requests = b"GET /agents HTTP/1.1\r\nhost: x\r\n\r\n".repeat(64);
-    let asks = async { while greedy.write_all(&requests).await.is_ok() {} };
-    let cut_off = tokio::time::timeout(WAIT_TIMEOUT, asks).await;
+    let sending = async { while greedy.write_all(&requests).await.is_ok() {} };
+    let cut_off = tokio::time::timeout(WAIT_TIMEOUT, sending).await;
     assert!(cut_off.is_ok(), "the connection is still open");
     server.stop().await;
 }
@@ -141,7 +145,7 @@ async fn client_that_reads_no_responses_is_disconnected() {
 async fn connection_above_the_limit_is_closed_at_once() {
     // No client has logged in, so no earlier connection is open. The handshake timeout ends none of them.
     let limits = ApiConfig { max_connections: 3, handshake_timeout: WAIT_TIMEOUT * 10, ..config() };
-    let server = Server::unfounded(limits, 1).await;
+    let server = Server::uninitialized(limits, 1).await;
     let mut held = Vec::new();
     for last in 2..5 {
         held.extend(crowd(&server, [127, 0, 0, last], 1).await);
@@ -155,7 +159,7 @@ async fn connection_above_the_limit_is_closed_at_once() {
         assert_eq!(error.kind(), std::io::ErrorKind::WouldBlock, "the others stay open");
     }
     eventually("closed connections are no longer counted", async || {
-        client().get(server.url("/healthz")).send().await.is_ok_and(|answer| answer.status() == 200)
+        client().get(server.url("/healthz")).send().await.is_ok_and(|response| response.status() == 200)
     })
     .await;
     server.stop().await;
@@ -188,7 +192,7 @@ async fn unauthenticated_address_cannot_displace_others() {
     for _ in 0..2 {
         for other in &others {
             let request = other.get(server.url("/groups")).bearer_auth(&server.token);
-            assert_eq!(Answer::of(request).await.status, 200);
+            assert_eq!(ApiResponse::of(request).await.status, 200);
         }
     }
     server.group("seen").await;

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use tokio::process::Command;
 
 use crate::support::openapi_conformance::{DOCUMENT, paths_of};
-use crate::support::server::{Answer, Server, USER, config};
+use crate::support::server::{ApiResponse, Server, USER, config};
 
 /// Returns the path with example values for its variables.
 fn filled_in(path: &str, methods: &Value) -> String {
@@ -28,20 +28,24 @@ fn filled_in(path: &str, methods: &Value) -> String {
 #[tokio::test]
 async fn document_lists_exactly_the_served_operations() {
     let server = Server::start().await;
-    let told = Answer::of(server.bare("GET", "/openapi.json")).await;
-    assert_eq!(told.json(), *DOCUMENT);
+    let served = ApiResponse::of(server.bare("GET", "/openapi.json")).await;
+    assert_eq!(served.json(), *DOCUMENT);
     for (path, methods) in DOCUMENT["paths"].as_object().unwrap() {
         let path = filled_in(path, methods);
-        let answer = Answer::of(server.bare("PATCH", &path)).await;
-        assert_eq!(answer.status, 405, "{path}: {answer:?}");
-        let served: BTreeSet<String> = answer.header("allow").unwrap().split(',').map(str::to_lowercase).collect();
+        let response = ApiResponse::of(server.bare("PATCH", &path)).await;
+        assert_eq!(response.status, 405, "{path}: {response:?}");
+        let served: BTreeSet<String> = response.header("allow").unwrap().split(',').map(str::to_lowercase).collect();
         let documented: BTreeSet<String> = methods.as_object().unwrap().keys().cloned().collect();
         assert!(documented.is_subset(&served), "{path} accepts {served:?}, not {documented:?}");
         // One route can serve several documented paths.
         let is_elsewhere = |method: &str| paths_of(&path).iter().any(|(_, methods)| methods[method].is_object());
         for method in served.difference(&documented).filter(|method| *method != "head" && !is_elsewhere(method)) {
-            let answer = server.send(&format!("{} {path}", method.to_uppercase())).await;
-            assert_eq!((answer.status.as_u16(), answer.header("allow")), (405, Some("PUT,DELETE")), "{method} {path}");
+            let response = server.send(&format!("{} {path}", method.to_uppercase())).await;
+            assert_eq!(
+                (response.status.as_u16(), response.header("allow")),
+                (405, Some("PUT,DELETE")),
+                "{method} {path}"
+            );
         }
     }
     server.stop().await;
@@ -50,7 +54,7 @@ async fn document_lists_exactly_the_served_operations() {
 #[tokio::test]
 async fn docs_page_is_complete_and_self_contained() {
     let server = Server::start().await;
-    let page = Answer::of(server.bare("GET", "/docs")).await;
+    let page = ApiResponse::of(server.bare("GET", "/docs")).await;
     assert_eq!((page.status.as_u16(), page.header("content-type")), (200, Some("text/html; charset=utf-8")));
     for (path, methods) in DOCUMENT["paths"].as_object().unwrap() {
         for (method, operation) in methods.as_object().unwrap() {
@@ -73,7 +77,7 @@ async fn populate(server: &Server) {
     server.silent("silent", 2).await;
     server.disconnected("disconnected", 1).await;
     server.never_connected("new").await;
-    server.agents.answer(Ok(r#"{"error": 0, "data": {"status": "connected"}}"#));
+    server.agents.set_reply(Ok(r#"{"error": 0, "data": {"status": "connected"}}"#));
     server.group("web").await;
     server.assign(active, "web").await;
     let policy = json!({"actions": ["agent:read"], "resources": ["agent:group:web"], "effect": "allow"});
@@ -85,12 +89,12 @@ async fn populate(server: &Server) {
         ("POST /security/rules", json!({"name": "web", "rule": {"FIND": {"team": "web"}}})),
         ("POST /v1/commands", json!({"kind": "restart", "selector": {"all": true}, "offline": "wait"})),
     ] {
-        let answer = server.send_json(line, body).await;
-        assert_eq!(answer.status, 200, "{line}: {answer:?}");
+        let response = server.send_json(line, body).await;
+        assert_eq!(response.status, 200, "{line}: {response:?}");
     }
     let configured = server.request("PUT", "/groups/web/configuration").header("content-type", "application/xml");
-    let answer = Answer::of(configured.body("<agent_config><syscheck/></agent_config>")).await;
-    assert_eq!(answer.status, 200, "{answer:?}");
+    let response = ApiResponse::of(configured.body("<agent_config><syscheck/></agent_config>")).await;
+    assert_eq!(response.status, 200, "{response:?}");
 }
 
 mod slow {
@@ -120,9 +124,9 @@ mod slow {
             .output()
             .await
             .unwrap();
-        let said = String::from_utf8_lossy(&ended.stdout);
-        assert!(ended.status.success(), "{said}{}", String::from_utf8_lossy(&ended.stderr));
-        println!("{said}");
+        let stdout = String::from_utf8_lossy(&ended.stdout);
+        assert!(ended.status.success(), "{stdout}{}", String::from_utf8_lossy(&ended.stderr));
+        println!("{stdout}");
         server.stop().await;
     }
 }

@@ -11,7 +11,7 @@ use tokio_rustls::client::TlsStream;
 
 use crate::protocol::limits::{crowd, tls};
 use crate::security::permissions::{AGENT_001, assert_denied};
-use crate::support::server::{Answer, Server, USER, WAIT_TIMEOUT, client, config, eventually};
+use crate::support::server::{ApiResponse, Server, USER, WAIT_TIMEOUT, client, config, eventually};
 
 /// Opens a connection, and sends the head of a request. `headers` end with a line break.
 pub(crate) async fn begin(server: &Server, token: &str, line: &str, headers: &str) -> TlsStream<TcpStream> {
@@ -55,18 +55,18 @@ fn size_of_files(path: &Path) -> u64 {
 #[tokio::test]
 async fn unfinished_bodies_take_only_the_share_of_a_user() {
     let server = Server::start().await;
-    let nobody = server.user_who("nobody", &[]).await;
+    let unprivileged = server.user_with("nobody", &[]).await;
     let mut held = Vec::new();
     for (mib, expected) in [(10, 413), (3, 100), (3, 100), (3, 429)] {
-        let mut stream = begin(&server, &nobody, "POST /groups", &announces(mib << 20)).await;
+        let mut stream = begin(&server, &unprivileged, "POST /groups", &announces(mib << 20)).await;
         assert_eq!(status(&mut stream).await, expected, "{mib} MiB");
         held.push(stream);
     }
     let upload = server.request("PUT", "/v1/groups/default/files/large").body(vec![b'x'; 9 << 20]);
-    assert_eq!(Answer::of(upload).await.status, 200, "an administrator has another share");
+    assert_eq!(ApiResponse::of(upload).await.status, 200, "an administrator has another share");
     drop(held);
     eventually("closed connections return their memory", async || {
-        status(&mut begin(&server, &nobody, "POST /groups", &announces(7 << 20)).await).await == 100
+        status(&mut begin(&server, &unprivileged, "POST /groups", &announces(7 << 20)).await).await == 100
     })
     .await;
     server.stop().await;
@@ -75,13 +75,13 @@ async fn unfinished_bodies_take_only_the_share_of_a_user() {
 #[tokio::test]
 async fn parsed_values_count_for_the_share() {
     let server = Server::start().await;
-    let nobody = server.user_who("nobody", &[]).await;
+    let unprivileged = server.user_with("nobody", &[]).await;
     let rule = json!({"name": "wide", "rule": {"FIND": vec![0; 200_000]}});
-    let refused = server.send_json_as(&nobody, "POST /security/rules", rule).await;
+    let refused = server.send_json_as(&unprivileged, "POST /security/rules", rule).await;
     assert!(refused.status == 413 && refused.text.contains("more than 8 MiB of memory"), "{refused:?}");
     for (tags, status) in [(100, 200), (100_000, 413)] {
-        let check = server.bare("POST", "/v1/agent-conf/check").bearer_auth(&nobody).body("<a/>".repeat(tags));
-        assert_eq!(Answer::of(check).await.status, status);
+        let check = server.bare("POST", "/v1/agent-conf/check").bearer_auth(&unprivileged).body("<a/>".repeat(tags));
+        assert_eq!(ApiResponse::of(check).await.status, status);
     }
     server.stop().await;
 }
@@ -90,7 +90,7 @@ async fn parsed_values_count_for_the_share() {
 async fn an_upload_is_denied_before_its_body_is_read() {
     let server = Server::start().await;
     server.group("web").await;
-    let ops = server.user_who("ops", &[("allow", &["group:update_config"], &["group:id:web"])]).await;
+    let ops = server.user_with("ops", &[("allow", &["group:update_config"], &["group:id:web"])]).await;
     for (line, action) in [
         ("PUT /v1/groups/default/files/large", Action::GroupUpdateConfig),
         ("PUT /v1/groups/web/files/large?import=moving&part=0", Action::AgentImport),
@@ -109,14 +109,14 @@ async fn an_upload_is_denied_before_its_body_is_read() {
     stream.flush().await.unwrap();
     assert_eq!(status(&mut stream).await, 403);
     let upload = server.bare("PUT", "/v1/groups/web/files/large").bearer_auth(&ops).body(vec![b'x'; 9 << 20]);
-    assert_eq!(Answer::of(upload).await.status, 200);
+    assert_eq!(ApiResponse::of(upload).await.status, 200);
     server.stop().await;
 }
 
 #[tokio::test]
 async fn a_denied_list_is_not_replicated_in_full() {
     let server = Server::start().await;
-    let ops = server.user_who("ops", AGENT_001).await;
+    let ops = server.user_with("ops", AGENT_001).await;
     let ids: Vec<String> = (10_000..20_000).map(|id| id.to_string()).collect();
     let line = format!("PUT /agents/restart?agents_list={}", ids.join(","));
     let (before, bytes) = (server.view().await.index, size_of_files(server.directory()));
@@ -140,10 +140,10 @@ async fn connections_of_one_user_do_not_block_others() {
         held.push(stream);
     }
     let _silent = crowd(&server, [127, 0, 0, 1], 20).await;
-    assert_eq!(Answer::of(client().get(server.url("/healthz"))).await.status, 200);
+    assert_eq!(ApiResponse::of(client().get(server.url("/healthz"))).await.status, 200);
     let login = client().post(server.url("/security/user/authenticate")).basic_auth(USER.0, Some(USER.1));
-    assert_eq!(Answer::of(login).await.status, 200);
-    assert_eq!(Answer::of(client().get(server.url("/agents")).bearer_auth(&server.token)).await.status, 200);
+    assert_eq!(ApiResponse::of(login).await.status, 200);
+    assert_eq!(ApiResponse::of(client().get(server.url("/agents")).bearer_auth(&server.token)).await.status, 200);
     server.stop().await;
 }
 
@@ -180,9 +180,9 @@ async fn few_unfinished_long_heads_stay_open() {
 #[tokio::test]
 async fn one_user_has_a_quarter_of_the_watches() {
     let server = Server::start_with(ApiConfig { max_watchers: 8, ..config() }).await;
-    let nobody = server.user_who("nobody", &[]).await;
+    let unprivileged = server.user_with("nobody", &[]).await;
     let mut held = Vec::new();
-    for (token, expected) in [(&nobody, 200), (&nobody, 200), (&nobody, 429), (&server.token, 200)] {
+    for (token, expected) in [(&unprivileged, 200), (&unprivileged, 200), (&unprivileged, 429), (&server.token, 200)] {
         let mut stream = begin(&server, token, "GET /v1/watch", "").await;
         assert_eq!(status(&mut stream).await, expected);
         held.push(stream);
@@ -198,7 +198,7 @@ async fn the_retention_policy_of_another_group_is_hidden() {
         let line = format!("PUT /v1/agents/retention/{group}");
         assert_eq!(server.send_json(&line, json!({"disconnected_for": "30d"})).await.status, 200);
     }
-    let ops = server.user_who("ops", &[("allow", &["agent:read"], &["agent:group:web"])]).await;
+    let ops = server.user_with("ops", &[("allow", &["agent:read"], &["agent:group:web"])]).await;
     let show = async |group: &str| server.send_as(&ops, &format!("GET /v1/agents/retention/{group}")).await;
     assert_eq!(show("web").await.status, 200);
     let (hidden, missing) = (show("db").await, show("nowhere").await);

@@ -3,14 +3,14 @@
 use serde_json::{Value, json};
 
 use super::{assert_fails, assert_refused, failed, total};
-use crate::support::server::{Answer, Server};
+use crate::support::server::{ApiResponse, Server};
 
 /// Returns the links of the only object in a response.
 #[track_caller]
-fn linked(answer: &Answer, field: &str) -> (u64, Value) {
-    let items = answer.items();
-    assert_eq!(items.len(), 1, "{answer:?}");
-    (total(answer), items[0][field].clone())
+fn linked(response: &ApiResponse, field: &str) -> (u64, Value) {
+    let items = response.items();
+    assert_eq!(items.len(), 1, "{response:?}");
+    (total(response), items[0][field].clone())
 }
 
 #[tokio::test]

@@ -52,9 +52,9 @@ async fn lists_support_search_sort_select_and_paging() {
         ("GET /security/rules?search=ELASTIC&select=name", vec![1]),
         ("GET /security/rules?offset=99999999999999999999", vec![]),
     ] {
-        let answer = server.send(line).await;
-        assert_eq!((answer.status.as_u16(), answer.error()), (200, 0), "{line}: {answer:?}");
-        assert_eq!(ids(&answer), expected, "{line}");
+        let response = server.send(line).await;
+        assert_eq!((response.status.as_u16(), response.error()), (200, 0), "{line}: {response:?}");
+        assert_eq!(ids(&response), expected, "{line}");
     }
     assert_eq!(total(&server.done("GET /security/roles?limit=1").await), 7);
     let effects = server.done("GET /security/policies?select=policy.effect&distinct=true").await;
@@ -87,8 +87,12 @@ async fn missing_ids_are_numbers_except_for_rules() {
         ("GET /security/policies?policy_ids=1,777", 4007, json!(777)),
         ("GET /security/rules?rule_ids=1,777", 4022, json!("777")),
     ] {
-        let answer = server.send(line).await;
-        assert_eq!((answer.error(), ids(&answer), failed(&answer)), (2, vec![1], vec![(code, vec![id])]), "{line}");
+        let response = server.send(line).await;
+        assert_eq!(
+            (response.error(), ids(&response), failed(&response)),
+            (2, vec![1], vec![(code, vec![id])]),
+            "{line}"
+        );
     }
     server.stop().await;
 }
@@ -113,7 +117,7 @@ async fn ten_thousand_ids_are_reported_individually() {
 #[tokio::test]
 async fn caller_reads_its_own_user_and_permissions() {
     let server = Server::start().await;
-    let token = server.user_who("ops", AGENT_001).await;
+    let token = server.user_with("ops", AGENT_001).await;
     let me = server.send_as(&token, "GET /security/users/me").await;
     let policy = json!({"actions": ["agent:read", "agent:restart"], "resources": ["agent:id:001"], "effect": "allow"});
     let role =
@@ -121,8 +125,8 @@ async fn caller_reads_its_own_user_and_permissions() {
     let expected = json!({"id": 400, "username": "ops", "allow_run_as": false, "roles": [role]});
     assert_eq!((me.items(), me.error()), (vec![expected], 0), "{me:?}");
     assert_like("users_me_policies", &server.send_as(&token, "GET /security/users/me/policies").await, &[]);
-    let of_nobody = server.user_who("nobody", &[]).await;
-    let policies = server.send_as(&of_nobody, "GET /security/users/me/policies").await.json();
+    let unknown = server.user_with("nobody", &[]).await;
+    let policies = server.send_as(&unknown, "GET /security/users/me/policies").await.json();
     assert_eq!(policies["data"], json!({"rbac_mode": "white"}));
     let all = server.done("GET /security/users/me/policies?pretty=true").await.json();
     assert_eq!(all["data"]["agent:restart"], json!({"agent:id:*": "allow", "agent:group:*": "allow"}));

@@ -12,16 +12,16 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
 use crate::protocol::limits::tls;
 use crate::support::recorded_samples::assert_like;
-use crate::support::server::{Answer, Server, USER, config, eventually};
+use crate::support::server::{ApiResponse, Server, USER, config, eventually};
 
 const LOGIN: &str = "/security/user/authenticate";
 
-async fn try_log_in(server: &Server, user: &str, password: &str) -> Answer {
-    Answer::of(server.bare("POST", LOGIN).basic_auth(user, Some(password))).await
+async fn try_log_in(server: &Server, user: &str, password: &str) -> ApiResponse {
+    ApiResponse::of(server.bare("POST", LOGIN).basic_auth(user, Some(password))).await
 }
 
-async fn agents_with(server: &Server, authorization: &str) -> Answer {
-    Answer::of(server.bare("GET", "/agents").header("authorization", authorization)).await
+async fn agents_with(server: &Server, authorization: &str) -> ApiResponse {
+    ApiResponse::of(server.bare("GET", "/agents").header("authorization", authorization)).await
 }
 
 pub(crate) fn claims(token: &str) -> Value {
@@ -39,12 +39,12 @@ fn forged(server: &Server, claims: &Value) -> String {
 async fn all_three_login_operations_respond_like_wazuh() {
     let server = Server::start().await;
     assert_like("authenticate_post_ok", &try_log_in(&server, USER.0, USER.1).await, &[]);
-    let get = Answer::of(server.bare("GET", LOGIN).basic_auth(USER.0, Some(USER.1))).await;
+    let get = ApiResponse::of(server.bare("GET", LOGIN).basic_auth(USER.0, Some(USER.1))).await;
     assert_like("authenticate_get_deprecated", &get, &[]);
     let raw = server.bare("POST", &format!("{LOGIN}?raw=true")).basic_auth(USER.0, Some(USER.1));
-    assert_like("authenticate_raw", &Answer::of(raw).await, &[]);
+    assert_like("authenticate_raw", &ApiResponse::of(raw).await, &[]);
     let unknown = server.bare("POST", &format!("{LOGIN}?pretty=true")).basic_auth(USER.0, Some(USER.1));
-    assert_eq!(Answer::of(unknown).await.status, 400);
+    assert_eq!(ApiResponse::of(unknown).await.status, 400);
     server.stop().await;
 }
 
@@ -54,15 +54,15 @@ async fn failed_logins_are_indistinguishable() {
     let wrong = try_log_in(&server, USER.0, "wrong").await;
     assert_like("authenticate_bad_password", &wrong, &[]);
     assert_eq!(try_log_in(&server, "nobody", USER.1).await.text, wrong.text);
-    assert_eq!(Answer::of(server.bare("POST", LOGIN)).await.text, wrong.text);
-    assert_eq!(Answer::of(server.bare("POST", LOGIN).bearer_auth(&server.token)).await.text, wrong.text);
+    assert_eq!(ApiResponse::of(server.bare("POST", LOGIN)).await.text, wrong.text);
+    assert_eq!(ApiResponse::of(server.bare("POST", LOGIN).bearer_auth(&server.token)).await.text, wrong.text);
     server.stop().await;
 }
 
 #[tokio::test]
 async fn request_without_a_valid_token_is_refused() {
     let server = Server::start().await;
-    assert_like("no_token", &Answer::of(server.bare("GET", "/agents")).await, &[]);
+    assert_like("no_token", &ApiResponse::of(server.bare("GET", "/agents")).await, &[]);
     let good = claims(&server.token);
     let with = |changes: Value| {
         let mut claims = good.clone();
@@ -94,8 +94,8 @@ async fn request_without_a_valid_token_is_refused() {
         with(json!({"rbac_mode": "black"})),
         with(json!({"rbac_roles": [1, 2]})),
     ] {
-        let answer = agents_with(&server, &authorization).await;
-        assert_like("bad_token", &answer, &[]);
+        let response = agents_with(&server, &authorization).await;
+        assert_like("bad_token", &response, &[]);
     }
     server.stop().await;
 }
@@ -133,7 +133,7 @@ async fn statuses(server: &Server, token: &str) -> [u16; 3] {
     let read = agents_with(server, &format!("Bearer {token}")).await;
     let stale = server.bare("GET", "/agents").header("muster-consistency", "stale").bearer_auth(token);
     let change = server.bare("PUT", "/agents/restart").bearer_auth(token);
-    [read, Answer::of(stale).await, Answer::of(change).await].map(|answer| answer.status.as_u16())
+    [read, ApiResponse::of(stale).await, ApiResponse::of(change).await].map(|response| response.status.as_u16())
 }
 
 #[tokio::test]
@@ -145,7 +145,7 @@ async fn key_rotation_invalidates_tokens_of_a_stolen_key() {
         let stolen = stolen(&key, &token);
         assert_eq!(statuses(&server, &stolen).await, [200; 3], "until the key is replaced");
         let (method, path) = line.split_once(' ').unwrap();
-        assert_eq!(Answer::of(server.bare(method, path).bearer_auth(&token)).await.status, status, "{line}");
+        assert_eq!(ApiResponse::of(server.bare(method, path).bearer_auth(&token)).await.status, status, "{line}");
         assert_ne!(server.view().await.control.signing_key(), Some(&key), "{line}");
         for dead in [&stolen, &token] {
             assert_eq!(statuses(&server, dead).await, [401; 3], "{line}");
@@ -162,7 +162,7 @@ async fn a_signing_key_is_replaced_once_under_an_idempotency_key() {
     let replace = async || {
         let token = server.log_in(USER.0).await;
         let request = server.bare("POST", "/v1/cluster/signing-key").header("idempotency-key", "stolen-disk");
-        assert_eq!(Answer::of(request.bearer_auth(token)).await.status, 200);
+        assert_eq!(ApiResponse::of(request.bearer_auth(token)).await.status, 200);
         server.view().await.control.signing_key_set_at()
     };
     let first = replace().await;
@@ -205,14 +205,14 @@ async fn token_revoked_during_a_request_changes_nothing() {
     );
     stream.write_all(head.as_bytes()).await.unwrap();
     eventually("the request waits for its body", async || {
-        Answer::of(server.bare("GET", "/metrics")).await.text.contains("muster_http_requests_in_flight 2")
+        ApiResponse::of(server.bare("GET", "/metrics")).await.text.contains("muster_http_requests_in_flight 2")
     })
     .await;
     assert_eq!(server.send("DELETE /security/user/authenticate").await.status, 200);
     stream.write_all(body.as_bytes()).await.unwrap();
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).await.unwrap();
-    assert!(answer.starts_with("HTTP/1.1 401 ") && answer.contains("Invalid token"), "{answer}");
+    let mut response = String::new();
+    stream.read_to_string(&mut response).await.unwrap();
+    assert!(response.starts_with("HTTP/1.1 401 ") && response.contains("Invalid token"), "{response}");
     assert!(server.view().await.control.group(&"late".parse().unwrap()).is_none());
     server.stop().await;
 }
@@ -223,11 +223,11 @@ async fn writes_refuse_the_tokens_that_reads_refuse() {
     let dead = server.token.clone();
     server.send("DELETE /security/user/authenticate").await;
     let good = claims(&server.log_in(USER.0).await);
-    let mut nobody = good.clone();
-    nobody["sub"] = json!("nobody");
+    let mut unknown_user = good.clone();
+    unknown_user["sub"] = json!("nobody");
     let mut long = good.clone();
     long["exp"] = json!(good["exp"].as_u64().unwrap() + 1);
-    for token in [dead, forged(&server, &nobody), forged(&server, &long)] {
+    for token in [dead, forged(&server, &unknown_user), forged(&server, &long)] {
         for (method, path) in [
             ("PUT", "/agents/restart"),
             ("PUT", "/agents/99999999999/restart"),
@@ -235,11 +235,14 @@ async fn writes_refuse_the_tokens_that_reads_refuse() {
             ("DELETE", "/agents?agents_list=all&status=all&older_than=0s&name=x"),
             ("DELETE", LOGIN),
         ] {
-            let answer = Answer::of(server.bare(method, path).bearer_auth(&token)).await;
-            assert_like("bad_token", &answer, &[]);
+            let response = ApiResponse::of(server.bare(method, path).bearer_auth(&token)).await;
+            assert_like("bad_token", &response, &[]);
         }
     }
-    assert_eq!(Answer::of(server.bare("PUT", "/agents/restart").bearer_auth(forged(&server, &good))).await.status, 200);
+    assert_eq!(
+        ApiResponse::of(server.bare("PUT", "/agents/restart").bearer_auth(forged(&server, &good))).await.status,
+        200
+    );
     server.stop().await;
 }
 

@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use crate::support::server::{Answer, Server, USER, WAIT_TIMEOUT, config};
+use crate::support::server::{ApiResponse, Server, USER, WAIT_TIMEOUT, config};
 
 #[tokio::test]
 async fn a_logout_ends_one_login_on_all_nodes() {
@@ -19,7 +19,7 @@ async fn a_logout_ends_one_login_on_all_nodes() {
             let create =
                 server.client.post(url("/groups")).json(&json!({"group_id": format!("at-{}", address.port())}));
             for request in [create, server.client.get(url("/agents")), server.client.post(url("/v1/token"))] {
-                assert_eq!(Answer::of(request.bearer_auth(token)).await.status, status);
+                assert_eq!(ApiResponse::of(request.bearer_auth(token)).await.status, status);
             }
         }
     }

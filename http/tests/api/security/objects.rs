@@ -92,8 +92,8 @@ async fn invalid_and_malformed_policies_are_refused() {
         assert_refused(&server.send_json("POST /security/policies", body.clone()).await, 400, None, &body.to_string());
     }
     let three = policy(&["agent:read"], &["agent:id:1&agent:id:2&agent:id:3"], "allow");
-    let answer = server.send_json("POST /security/policies", json!({"name": "bad", "policy": three})).await;
-    assert_refused(&answer, 400, Some(4500), "three parts");
+    let response = server.send_json("POST /security/policies", json!({"name": "bad", "policy": three})).await;
+    assert_refused(&response, 400, Some(4500), "three parts");
     assert_eq!(server.view().await.control.security().policies().filter(|one| one.id.get() >= 100).count(), 1);
     server.stop().await;
 }

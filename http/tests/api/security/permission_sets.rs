@@ -4,8 +4,8 @@
 use muster_control::AgentId;
 use serde_json::{Value, json};
 
-use crate::security::permissions::{Said, assert_denied};
-use crate::support::server::{Answer, Server, report};
+use crate::security::permissions::{PolicySpec, assert_denied};
+use crate::support::server::{ApiResponse, Server, report};
 
 /// Groups of agents 001 to 010, in addition to `default` (`docs/reference/wazuh-api.md`, section 5.1).
 const GROUPS: [&[&str]; 10] = [
@@ -47,29 +47,29 @@ async fn populate(server: &Server) {
     for number in 1..=8 {
         let agent = AgentId::new(number);
         let epoch = server.open(agent, 1 + u64::from(number % 2), true).await;
-        server.tell(agent, epoch, report(if number < 5 { "Wazuh v4.14.9" } else { "Wazuh v3.13.2" })).await;
+        server.send_agent_info(agent, epoch, report(if number < 5 { "Wazuh v4.14.9" } else { "Wazuh v3.13.2" })).await;
     }
 }
 
 /// Sends requests as a user with some of these permissions.
-struct Asking<'a>(&'a Server, String);
+struct Caller<'a>(&'a Server, String);
 
-impl<'a> Asking<'a> {
-    async fn with(server: &'a Server, name: &str, said: &[Said<'_>]) -> Self {
-        Self(server, server.user_who(name, said).await)
+impl<'a> Caller<'a> {
+    async fn with(server: &'a Server, name: &str, statements: &[PolicySpec<'_>]) -> Self {
+        Self(server, server.user_with(name, statements).await)
     }
 
     async fn get(&self, path: &str) -> Value {
-        let answer = self.0.send_as(&self.1, &format!("GET {path}")).await;
-        assert_eq!((answer.status.as_u16(), answer.error()), (200, 0), "{path}: {answer:?}");
-        answer.json()["data"].clone()
+        let response = self.0.send_as(&self.1, &format!("GET {path}")).await;
+        assert_eq!((response.status.as_u16(), response.error()), (200, 0), "{path}: {response:?}");
+        response.json()["data"].clone()
     }
 
     /// Checks several requests. Each row contains the request, the expected items, and the expected failures with their
     /// codes.
-    async fn is_told(&self, rows: &[(&str, &str, &str)]) {
+    async fn assert_results(&self, rows: &[(&str, &str, &str)]) {
         for (line, done, failed) in rows {
-            assert_told(&self.0.send_as(&self.1, line).await, line, (done, failed));
+            assert_items(&self.0.send_as(&self.1, line).await, line, (done, failed));
         }
     }
 
@@ -86,27 +86,27 @@ impl<'a> Asking<'a> {
     }
 
     /// Runs an active response on the listed agents, or on all.
-    async fn respond(&self, list: &str) -> Answer {
+    async fn respond(&self, list: &str) -> ApiResponse {
         self.0.send_json_as(&self.1, &format!("PUT /active-response{list}"), json!({"command": "!firewall-drop"})).await
     }
 
     async fn configure(&self, group: &str) -> u16 {
         let request = self.0.bare("PUT", &format!("/groups/{group}/configuration")).bearer_auth(&self.1);
         let request = request.header("content-type", "application/xml").body("<agent_config></agent_config>");
-        Answer::of(request).await.status.as_u16()
+        ApiResponse::of(request).await.status.as_u16()
     }
 }
 
 #[track_caller]
-fn assert_told(answer: &Answer, line: &str, (done, failed): (&str, &str)) {
-    assert_eq!(answer.status, 200, "{line}: {answer:?}");
+fn assert_items(response: &ApiResponse, line: &str, (done, failed): (&str, &str)) {
+    assert_eq!(response.status, 200, "{line}: {response:?}");
     let name = |item: &Value| {
         let names = [item, &item["id"], &item["name"], &item["agent"], &item["info"]["name"]];
         names.into_iter().find_map(Value::as_str).unwrap_or_else(|| panic!("{line}: {item}")).to_owned()
     };
-    let names: Vec<String> = answer.items().iter().map(name).collect();
+    let names: Vec<String> = response.items().iter().map(name).collect();
     let failures: Vec<String> =
-        answer.failed().iter().map(|(code, ids)| format!("{code}: {}", ids.join(" "))).collect();
+        response.failed().iter().map(|(code, ids)| format!("{code}: {}", ids.join(" "))).collect();
     assert_eq!((&*names.join(" "), &*failures.join(", ")), (done, failed), "{line}");
 }
 
@@ -121,7 +121,7 @@ async fn wazuh_white_set_for_agents_is_enforced() {
     let modifiable =
         ["000", "001", "002", "003", "005", "006", "007", "008", "011", "999"].map(|id| format!("agent:id:{id}"));
     let modifiable: Vec<&str> = modifiable.iter().map(String::as_str).collect();
-    let said: &[Said<'_>] = &[
+    let statements: &[PolicySpec<'_>] = &[
         ("allow", &["agent:read"], &readable),
         ("allow", &["agent:delete"], &ODD),
         ("allow", &["agent:reconnect", "agent:restart"], &["agent:id:*"]),
@@ -139,9 +139,9 @@ async fn wazuh_white_set_for_agents_is_enforced() {
     ];
     let server = Server::with_permissions_of_wazuh().await;
     populate(&server).await;
-    let asking = Asking::with(&server, "testing", said).await;
+    let asking = Caller::with(&server, "testing", statements).await;
     asking
-        .is_told(&[
+        .assert_results(&[
             ("GET /agents", "000 002 004 006 008 010 012", ""),
             ("GET /agents?agents_list=001,002", "002", "4000: 001"),
             ("GET /agents/002/key", "002", ""),
@@ -172,7 +172,7 @@ async fn wazuh_white_set_for_agents_is_enforced() {
     assert_eq!(uninstall.status, 200, "{uninstall:?}");
     assert_eq!((asking.configure("group1").await, asking.configure("group2").await), (403, 200));
     asking
-        .is_told(&[
+        .assert_results(&[
             ("PUT /agents/group?group_id=group2&agents_list=007&force_single_group=true", "", "1752: 007"),
             ("PUT /agents/group?group_id=group2&agents_list=001,004,999", "001", "1701: 999, 4000: 004"),
             ("DELETE /agents/group?group_id=group2&agents_list=all", "001 002 005 006 008", ""),
@@ -191,7 +191,7 @@ async fn wazuh_black_set_for_agents_is_enforced() {
     let on_agents =
         ["agent:read", "agent:delete", "agent:reconnect", "agent:restart", "agent:upgrade", "agent:modify_group"];
     let groups = ["group:id:default", "group:id:group1", "group:id:group2", "group:id:group3", "group:id:pepito"];
-    let said: &[Said<'_>] = &[
+    let statements: &[PolicySpec<'_>] = &[
         ("deny", &on_agents, &["agent:id:*"]),
         ("allow", &["agent:read"], &ODD),
         ("allow", &["agent:delete"], &removable),
@@ -208,9 +208,9 @@ async fn wazuh_black_set_for_agents_is_enforced() {
     let server = Server::with_permissions_of_wazuh().await;
     populate(&server).await;
     in_black_mode(&server).await;
-    let asking = Asking::with(&server, "testing", said).await;
+    let asking = Caller::with(&server, "testing", statements).await;
     asking
-        .is_told(&[
+        .assert_results(&[
             ("GET /agents", "001 003 005 007 009 011", ""),
             ("GET /agents?agents_list=000,001", "001", "4000: 000"),
             ("GET /groups", "group2 group3", ""),
@@ -238,7 +238,7 @@ async fn wazuh_black_set_for_agents_is_enforced() {
     asking.may_create_nothing().await;
     assert_eq!((asking.configure("group1").await, asking.configure("group2").await), (200, 403));
     asking
-        .is_told(&[
+        .assert_results(&[
             ("PUT /agents/group?group_id=group1&agents_list=001,004", "004", "4000: 001"),
             ("DELETE /groups?groups_list=all", "", ""),
             ("DELETE /agents?agents_list=000,001,002&status=all&older_than=0s", "002", "1703: 000, 4000: 001"),
@@ -252,21 +252,21 @@ async fn wazuh_black_set_for_agents_is_enforced() {
 async fn other_wazuh_white_sets_are_enforced() {
     let server = Server::with_permissions_of_wazuh().await;
     populate(&server).await;
-    let asking = Asking::with(&server, "responding", &[("allow", &["active-response:command"], RESPONDERS)]).await;
-    assert_told(&asking.respond("").await, "all", ("001 003 004 007", "1707: 009 011"));
-    assert_told(&asking.respond("?agents_list=001,002").await, "two", ("001", "4000: 002"));
+    let asking = Caller::with(&server, "responding", &[("allow", &["active-response:command"], RESPONDERS)]).await;
+    assert_items(&asking.respond("").await, "all", ("001 003 004 007", "1707: 009 011"));
+    assert_items(&asking.respond("?agents_list=001,002").await, "two", ("001", "4000: 002"));
     assert_denied(&asking.respond("?agents_list=002").await, "one");
 
     let nodes: &[&str] = &["node:id:node01", "node:id:node03"];
-    let said: &[Said<'_>] = &[
+    let statements: &[PolicySpec<'_>] = &[
         ("allow", &["cluster:read"], nodes),
         ("allow", &["cluster:restart"], &["node:id:node03"]),
         ("allow", &["cluster:status"], NOTHING),
         ("allow", &["cluster:update_config", "cluster:read_api_config"], nodes),
     ];
-    let asking = Asking::with(&server, "clustering", said).await;
+    let asking = Caller::with(&server, "clustering", statements).await;
     asking
-        .is_told(&[
+        .assert_results(&[
             ("GET /cluster/nodes", "node01", ""),
             ("GET /cluster/nodes?nodes_list=node01,node02,node03", "node01", "1730: node03, 4000: node02"),
             ("GET /cluster/healthcheck", "node01", ""),
@@ -279,19 +279,20 @@ async fn other_wazuh_white_sets_are_enforced() {
     asking.is_denied(&of_other).await;
 
     // In a cluster, `/manager` represents one of its nodes.
-    let said: &[Said<'_>] = &[("allow", &["manager:update_config", "manager:read_api_config"], NOTHING)];
-    let asking = Asking::with(&server, "managing", said).await;
+    let statements: &[PolicySpec<'_>] = &[("allow", &["manager:update_config", "manager:read_api_config"], NOTHING)];
+    let asking = Caller::with(&server, "managing", statements).await;
     asking.is_denied(&["GET /manager/api/config", "GET /manager/info", "GET /cluster/status"]).await;
 
-    let said: &[Said<'_>] = &[("allow", &["agent:read"], &["agent:id:000"]), ("allow", &["agent:read"], &EVEN)];
-    let overview = Asking::with(&server, "overlooking", said).await.get("/overview/agents").await;
+    let statements: &[PolicySpec<'_>] =
+        &[("allow", &["agent:read"], &["agent:id:000"]), ("allow", &["agent:read"], &EVEN)];
+    let overview = Caller::with(&server, "overlooking", statements).await.get("/overview/agents").await;
     let counts = json!({"active": 4, "disconnected": 1, "never_connected": 1, "pending": 0, "total": 6});
     assert_eq!((&overview["agent_status"]["connection"], &overview["groups"]), (&counts, &json!([])));
     assert_eq!(overview["last_registered_agent"][0]["id"], "010");
 
-    let said: &[Said<'_>] = &[("allow", &["agent:upgrade", "task:status"], &["agent:id:005", "*:*:*"])];
-    let asking = Asking::with(&server, "upgrading", said).await;
-    asking.is_told(&[("PUT /agents/upgrade?agents_list=005,006", "005", "4000: 006")]).await;
+    let statements: &[PolicySpec<'_>] = &[("allow", &["agent:upgrade", "task:status"], &["agent:id:005", "*:*:*"])];
+    let asking = Caller::with(&server, "upgrading", statements).await;
+    asking.assert_results(&[("PUT /agents/upgrade?agents_list=005,006", "005", "4000: 006")]).await;
     assert_eq!(asking.get("/tasks/status").await["affected_items"][0]["agent_id"], "005");
     server.stop().await;
 }
@@ -301,20 +302,20 @@ async fn other_wazuh_black_sets_are_enforced() {
     let server = Server::with_permissions_of_wazuh().await;
     populate(&server).await;
     in_black_mode(&server).await;
-    let asking = Asking::with(&server, "responding", &[("deny", &["active-response:command"], RESPONDERS)]).await;
-    assert_told(&asking.respond("").await, "all", ("002 005 006 008", "1707: 010 012"));
-    assert_told(&asking.respond("?agents_list=001,002").await, "two", ("002", "4000: 001"));
+    let asking = Caller::with(&server, "responding", &[("deny", &["active-response:command"], RESPONDERS)]).await;
+    assert_items(&asking.respond("").await, "all", ("002 005 006 008", "1707: 010 012"));
+    assert_items(&asking.respond("?agents_list=001,002").await, "two", ("002", "4000: 001"));
 
     let nodes: &[&str] = &["node:id:node01", "node:id:node03"];
-    let said: &[Said<'_>] = &[
+    let statements: &[PolicySpec<'_>] = &[
         ("deny", &["cluster:read"], nodes),
         ("deny", &["cluster:restart"], &["node:id:node02"]),
         ("deny", &["cluster:status"], NOTHING),
         ("deny", &["cluster:update_config", "cluster:read_api_config"], nodes),
     ];
-    let asking = Asking::with(&server, "clustering", said).await;
+    let asking = Caller::with(&server, "clustering", statements).await;
     asking
-        .is_told(&[
+        .assert_results(&[
             ("GET /cluster/nodes", "node02", ""),
             ("GET /cluster/nodes?nodes_list=node01,node02,node04", "node02", "1730: node04, 4000: node01"),
             ("PUT /agents/node/node02/restart", "001 003 005 007", ""),
@@ -323,24 +324,25 @@ async fn other_wazuh_black_sets_are_enforced() {
     let denied = ["GET /cluster/status", "GET /cluster/node01/info", "GET /cluster/api/config?nodes_list=node01"];
     asking.is_denied(&denied).await;
 
-    let said: &[Said<'_>] = &[("deny", &["manager:update_config", "manager:read_api_config"], NOTHING)];
-    let asking = Asking::with(&server, "managing", said).await;
+    let statements: &[PolicySpec<'_>] = &[("deny", &["manager:update_config", "manager:read_api_config"], NOTHING)];
+    let asking = Caller::with(&server, "managing", statements).await;
     assert_eq!(
         asking.get("/manager/api/config").await["total_affected_items"],
         1,
         "the manager is a node of the cluster"
     );
 
-    let said: &[Said<'_>] = &[("deny", &["agent:read"], &["agent:id:*"]), ("allow", &["agent:read"], &ODD)];
-    let overview = Asking::with(&server, "overlooking", said).await.get("/overview/agents").await;
+    let statements: &[PolicySpec<'_>] = &[("deny", &["agent:read"], &["agent:id:*"]), ("allow", &["agent:read"], &ODD)];
+    let overview = Caller::with(&server, "overlooking", statements).await.get("/overview/agents").await;
     let counts = json!({"active": 4, "disconnected": 1, "never_connected": 1, "pending": 0, "total": 6});
     assert_eq!(overview["agent_status"]["connection"], counts);
     assert_eq!(overview["groups"].as_array().map(Vec::len), Some(4));
     assert_eq!(overview["last_registered_agent"][0]["id"], "009");
 
-    let said: &[Said<'_>] = &[("allow", &["agent:upgrade"], &["agent:id:001"]), ("deny", &["task:status"], NOTHING)];
-    let asking = Asking::with(&server, "upgrading", said).await;
-    asking.is_told(&[("PUT /agents/upgrade?agents_list=005,006", "005 006", "")]).await;
+    let statements: &[PolicySpec<'_>] =
+        &[("allow", &["agent:upgrade"], &["agent:id:001"]), ("deny", &["task:status"], NOTHING)];
+    let asking = Caller::with(&server, "upgrading", statements).await;
+    asking.assert_results(&[("PUT /agents/upgrade?agents_list=005,006", "005 006", "")]).await;
     asking.is_denied(&["GET /tasks/status"]).await;
     server.stop().await;
 }

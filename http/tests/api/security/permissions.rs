@@ -7,21 +7,21 @@ use muster_control::{
 use serde_json::{Value, json};
 
 use crate::support::recorded_samples::assert_like;
-use crate::support::server::{Answer, Server, config, eventually};
+use crate::support::server::{ApiResponse, Server, config, eventually};
 
 /// A policy: effect, actions, resources.
-pub(crate) type Said<'a> = (&'a str, &'a [&'a str], &'a [&'a str]);
+pub(crate) type PolicySpec<'a> = (&'a str, &'a [&'a str], &'a [&'a str]);
 
 /// Policies of the user in the recorded samples.
-pub(crate) const AGENT_001: &[Said<'_>] = &[("allow", &["agent:read", "agent:restart"], &["agent:id:001"])];
+pub(crate) const AGENT_001: &[PolicySpec<'_>] = &[("allow", &["agent:read", "agent:restart"], &["agent:id:001"])];
 
 impl Server {
     /// Creates a user with these policies and returns its token. The password is that of the other users.
-    pub(crate) async fn user_who(&self, name: &str, said: &[Said<'_>]) -> String {
+    pub(crate) async fn user_with(&self, name: &str, statements: &[PolicySpec<'_>]) -> String {
         let state = self.view().await.control;
         let id = 200 + 100 * state.security().users().count() as u64;
         let labels = |texts: &[&str]| texts.iter().map(|text| ShortText::truncated(text)).collect();
-        let policy = |(number, (effect, actions, resources)): (u64, &Said<'_>)| ImportedPolicy {
+        let policy = |(number, (effect, actions, resources)): (u64, &PolicySpec<'_>)| ImportedPolicy {
             id: PolicyId::new(id + number),
             name: format!("{name}-{number}").parse().unwrap(),
             body: PolicyBody {
@@ -30,7 +30,7 @@ impl Server {
                 effect: ShortText::truncated(effect),
             },
         };
-        let policies: Vec<_> = (0..).zip(said).map(policy).collect();
+        let policies: Vec<_> = (0..).zip(statements).map(policy).collect();
         let role = ImportedRole {
             id: RoleId::new(id),
             name: name.parse().unwrap(),
@@ -58,20 +58,20 @@ impl Server {
     }
 
     /// Sends a request like [`Server::send`], with another token.
-    pub(crate) async fn send_as(&self, token: &str, line: &str) -> Answer {
+    pub(crate) async fn send_as(&self, token: &str, line: &str) -> ApiResponse {
         let (method, path) = line.split_once(' ').unwrap();
-        Answer::of(self.bare(method, path).bearer_auth(token)).await
+        ApiResponse::of(self.bare(method, path).bearer_auth(token)).await
     }
 
-    pub(crate) async fn send_json_as(&self, token: &str, line: &str, body: Value) -> Answer {
+    pub(crate) async fn send_json_as(&self, token: &str, line: &str, body: Value) -> ApiResponse {
         let (method, path) = line.split_once(' ').unwrap();
-        Answer::of(self.bare(method, path).bearer_auth(token).json(&body)).await
+        ApiResponse::of(self.bare(method, path).bearer_auth(token).json(&body)).await
     }
 }
 
 #[track_caller]
-pub(crate) fn assert_denied(answer: &Answer, what: &str) {
-    assert_eq!((answer.status.as_u16(), answer.error()), (403, 4000), "{what}: {answer:?}");
+pub(crate) fn assert_denied(response: &ApiResponse, what: &str) {
+    assert_eq!((response.status.as_u16(), response.error()), (403, 4000), "{what}: {response:?}");
 }
 
 #[tokio::test]
@@ -80,12 +80,12 @@ async fn denials_have_the_format_of_wazuh() {
     for name in ["agent1", "agent2", "agent3"] {
         server.never_connected(name).await;
     }
-    let token = server.user_who("ops", AGENT_001).await;
-    let answer = async |line: &str| server.send_as(&token, line).await;
-    assert_like("denied_all_explicit", &answer("GET /agents?agents_list=003").await, &[]);
-    assert_like("denied_some_explicit", &answer("GET /agents?agents_list=001,003&select=name").await, &[]);
-    assert_like("denied_implicit", &answer("GET /groups").await, &[]);
-    assert_like("denied_restart_mixed", &answer("PUT /agents/restart?agents_list=001,003").await, &[]);
+    let token = server.user_with("ops", AGENT_001).await;
+    let response = async |line: &str| server.send_as(&token, line).await;
+    assert_like("denied_all_explicit", &response("GET /agents?agents_list=003").await, &[]);
+    assert_like("denied_some_explicit", &response("GET /agents?agents_list=001,003&select=name").await, &[]);
+    assert_like("denied_implicit", &response("GET /groups").await, &[]);
+    assert_like("denied_restart_mixed", &response("PUT /agents/restart?agents_list=001,003").await, &[]);
     let create = server.send_json_as(&token, "POST /groups", json!({"group_id": "zz"})).await;
     assert_like("denied_static", &create, &[]);
     server.stop().await;
@@ -98,7 +98,7 @@ async fn user_without_permissions_reads_and_changes_nothing() {
     server.group("web").await;
     server.assign(agent, "web").await;
     server.send("PUT /agents/restart").await;
-    let token = server.user_who("nobody", &[]).await;
+    let token = server.user_with("nobody", &[]).await;
     for line in [
         "GET /agents/001/key",
         "GET /agents?agents_list=001",
@@ -218,8 +218,8 @@ async fn user_without_permissions_reads_and_changes_nothing() {
         ("POST /v1/commands", json!({"kind": "reconnect", "selector": {"groups": ["nowhere"]}})),
         ("POST /v1/commands?dry_run=true", json!({"kind": "restart", "selector": {"nodes": ["nowhere"]}})),
     ] {
-        let answer = server.send_json_as(&token, line, body.clone()).await;
-        assert_denied(&answer, &format!("{line} {body}"));
+        let response = server.send_json_as(&token, line, body.clone()).await;
+        assert_denied(&response, &format!("{line} {body}"));
     }
     for line in [
         "GET /agents",
@@ -241,8 +241,12 @@ async fn user_without_permissions_reads_and_changes_nothing() {
         "DELETE /agents?agents_list=all&status=all&older_than=0s",
         "DELETE /agents?agents_list=all&status=all&older_than=0s&name=agent1",
     ] {
-        let answer = server.send_as(&token, line).await;
-        assert_eq!((answer.status.as_u16(), answer.error(), answer.items().len()), (200, 0, 0), "{line}: {answer:?}");
+        let response = server.send_as(&token, line).await;
+        assert_eq!(
+            (response.status.as_u16(), response.error(), response.items().len()),
+            (200, 0, 0),
+            "{line}: {response:?}"
+        );
     }
     let summary = server.send_as(&token, "GET /agents/summary/status").await.json();
     assert_eq!(summary["data"]["connection"]["total"], 0);
@@ -266,51 +270,51 @@ async fn caller_sees_and_commands_only_permitted_agents() {
     }
     server.assign(agents[0], "web").await;
     server.assign(agents[2], "web").await;
-    let said: &[Said<'_>] = &[
+    let statements: &[PolicySpec<'_>] = &[
         ("allow", &["agent:read", "agent:restart", "agent:delete"], &["agent:group:web"]),
         ("deny", &["agent:restart"], &["agent:id:003"]),
         ("allow", &["group:read"], &["group:id:web"]),
         ("allow", &["cluster:read"], &["node:id:node01"]),
     ];
-    let token = server.user_who("ops", said).await;
-    let answer = async |line: &str| server.send_as(&token, line).await;
-    let ids = |answer: &Answer| answer.items().iter().map(|item| item["id"].clone()).collect::<Vec<_>>();
-    let list = answer("GET /agents?sort=-name").await;
+    let token = server.user_with("ops", statements).await;
+    let response = async |line: &str| server.send_as(&token, line).await;
+    let ids = |response: &ApiResponse| response.items().iter().map(|item| item["id"].clone()).collect::<Vec<_>>();
+    let list = response("GET /agents?sort=-name").await;
     assert_eq!(
         (ids(&list), list.json()["data"]["total_affected_items"].clone()),
         (vec![json!("003"), json!("001")], json!(2))
     );
-    assert_eq!(ids(&answer("GET /agents?limit=1").await), ["001"]);
-    assert_eq!(answer("GET /agents/summary/status").await.json()["data"]["connection"]["active"], 2);
+    assert_eq!(ids(&response("GET /agents?limit=1").await), ["001"]);
+    assert_eq!(response("GET /agents/summary/status").await.json()["data"]["connection"]["active"], 2);
     assert_eq!(
-        answer("GET /agents?agents_list=001,002,999").await.failed(),
+        response("GET /agents?agents_list=001,002,999").await.failed(),
         [(4000, vec!["002".into(), "999".into()])]
     );
-    let restart = answer("PUT /agents/restart").await;
+    let restart = response("PUT /agents/restart").await;
     assert_eq!((restart.items(), restart.error()), (vec![json!("001")], 0));
-    let group = answer("PUT /agents/group/web/restart").await;
+    let group = response("PUT /agents/group/web/restart").await;
     assert_eq!((group.items(), group.failed()), (vec![json!("001")], vec![(4000, vec!["003".into()])]));
-    let node = answer("PUT /agents/node/node01/restart").await;
+    let node = response("PUT /agents/node/node01/restart").await;
     assert_eq!((node.items(), node.failed()), (vec![json!("001")], vec![(4000, vec!["002".into(), "003".into()])]));
     server.send("PUT /agents/002/restart").await;
     server.send("PUT /agents/restart").await;
-    let commands = answer("GET /v1/commands").await.json();
+    let commands = response("GET /v1/commands").await.json();
     let counts: Vec<_> = commands["commands"].as_array().unwrap().iter().map(|one| one["deliveries"].clone()).collect();
     assert_eq!(counts, [2, 1, 1, 1], "newest first, without the command for agent 002 only");
     let id = commands["commands"][0]["id"].clone();
-    let newest = answer(&format!("GET /v1/commands/{id}")).await.json();
+    let newest = response(&format!("GET /v1/commands/{id}")).await.json();
     assert_eq!(newest["total"], 2);
     assert_eq!(newest["deliveries"][1]["agent"], "003");
-    assert_eq!(answer("GET /cluster/nodes?nodes_list=node01,node02").await.failed(), [(4000, vec!["node02".into()])]);
-    let impossible = answer("GET /cluster/nodes?nodes_list=node01,no%25de").await;
+    assert_eq!(response("GET /cluster/nodes?nodes_list=node01,node02").await.failed(), [(4000, vec!["node02".into()])]);
+    let impossible = response("GET /cluster/nodes?nodes_list=node01,no%25de").await;
     assert_eq!(impossible.failed(), [(4000, vec!["no%de".into()])], "the caller may not read it either");
-    assert_eq!(answer("GET /cluster/healthcheck").await.items().len(), 1);
-    assert_eq!(answer("GET /groups").await.items().len(), 1);
-    assert_eq!(answer("GET /groups?groups_list=web,default").await.failed(), [(4000, vec!["default".into()])]);
-    assert_eq!(ids(&answer("GET /groups/web/agents").await), ["001", "003"]);
-    let removed = answer("DELETE /agents?agents_list=all&status=all&older_than=0s&name=agent2").await;
+    assert_eq!(response("GET /cluster/healthcheck").await.items().len(), 1);
+    assert_eq!(response("GET /groups").await.items().len(), 1);
+    assert_eq!(response("GET /groups?groups_list=web,default").await.failed(), [(4000, vec!["default".into()])]);
+    assert_eq!(ids(&response("GET /groups/web/agents").await), ["001", "003"]);
+    let removed = response("DELETE /agents?agents_list=all&status=all&older_than=0s&name=agent2").await;
     assert_eq!((removed.items().len(), removed.error()), (0, 0), "with a filter, the selection is still implicit");
-    let removed = answer("DELETE /agents?agents_list=all&status=all&older_than=0s").await;
+    let removed = response("DELETE /agents?agents_list=all&status=all&older_than=0s").await;
     assert_eq!(removed.items(), [json!("001"), json!("003")]);
     server.stop().await;
 }
@@ -321,20 +325,20 @@ async fn removal_filter_results_require_delete_permission() {
     for name in ["agent1", "agent2", "agent3"] {
         server.silent(name, 1).await;
     }
-    let nobody = server.user_who("nobody", &[]).await;
-    let ops = server.user_who("ops", &[("allow", &["agent:delete"], &["agent:id:001", "agent:id:003"])]).await;
+    let unprivileged = server.user_with("nobody", &[]).await;
+    let ops = server.user_with("ops", &[("allow", &["agent:delete"], &["agent:id:001", "agent:id:003"])]).await;
     for name in ["agent2", "agent9"] {
         let line = format!("DELETE /agents?agents_list=002,999&status=all&older_than=0s&name={name}");
-        assert_denied(&server.send_as(&nobody, &line).await, &line);
+        assert_denied(&server.send_as(&unprivileged, &line).await, &line);
         assert_denied(&server.send_as(&ops, &line).await, &line);
         let line = format!("DELETE /agents?agents_list=001,002&status=all&older_than=0s&name={name}");
-        let answer = server.send_as(&ops, &line).await;
-        assert_eq!(answer.failed(), [(1731, vec!["001".into()]), (4000, vec!["002".into()])], "{line}");
+        let response = server.send_as(&ops, &line).await;
+        assert_eq!(response.failed(), [(1731, vec!["001".into()]), (4000, vec!["002".into()])], "{line}");
     }
     let line = "DELETE /agents?agents_list=001,002,003&status=all&older_than=0s&name=agent3";
-    let answer = server.send_as(&ops, line).await;
-    assert_eq!(answer.items(), [json!("003")]);
-    assert_eq!(answer.failed(), [(1731, vec!["001".into()]), (4000, vec!["002".into()])]);
+    let response = server.send_as(&ops, line).await;
+    assert_eq!(response.items(), [json!("003")]);
+    assert_eq!(response.failed(), [(1731, vec!["001".into()]), (4000, vec!["002".into()])]);
     server.stop().await;
 }
 
@@ -344,9 +348,9 @@ async fn impossible_ids_are_denied_like_existing_ones() {
     server.group("web").await;
     server.silent("agent1", 1).await;
     let actions = &["agent:delete", "agent:restart", "agent:modify_group", "active-response:command"];
-    let said: &[Said<'_>] =
+    let statements: &[PolicySpec<'_>] =
         &[("allow", actions, &["agent:id:001"]), ("allow", &["group:modify_assignments"], &["group:id:*"])];
-    let token = server.user_who("ops", said).await;
+    let token = server.user_with("ops", statements).await;
     let denied = [(4000, vec!["99999999999".to_owned()])];
     for line in [
         "PUT /agents/restart?agents_list=001,99999999999",
@@ -354,8 +358,8 @@ async fn impossible_ids_are_denied_like_existing_ones() {
         "DELETE /agents/group?group_id=web&agents_list=001,99999999999",
         "DELETE /agents?agents_list=001,99999999999&status=all&older_than=0s&name=agent1",
     ] {
-        let answer = server.send_as(&token, line).await;
-        assert_eq!((answer.items(), answer.failed()), (vec![json!("001")], denied.to_vec()), "{line}");
+        let response = server.send_as(&token, line).await;
+        assert_eq!((response.items(), response.failed()), (vec![json!("001")], denied.to_vec()), "{line}");
     }
     server.stop().await;
 }
@@ -368,8 +372,9 @@ async fn black_mode_allows_only_wazuh_actions_by_default() {
     }
     let configure = Configure { mode: Mode::Black, token_lifetime: None };
     assert_eq!(server.propose(Change::Security(SecurityChange::Configure(configure))).await, Outcome::Done);
-    let said: &[Said<'_>] = &[("deny", &["agent:read"], &["agent:id:001"]), ("deny", &["group:create"], &["*:*:*"])];
-    let token = server.user_who("ops", said).await;
+    let statements: &[PolicySpec<'_>] =
+        &[("deny", &["agent:read"], &["agent:id:001"]), ("deny", &["group:create"], &["*:*:*"])];
+    let token = server.user_with("ops", statements).await;
     let list = server.send_as(&token, "GET /agents?select=id").await;
     assert_eq!(list.items(), [json!({"id": "000"}), json!({"id": "002"})]);
     assert_eq!(server.send_as(&token, "GET /agents?agents_list=001,009").await.failed().len(), 2);
@@ -384,8 +389,8 @@ async fn black_mode_allows_only_wazuh_actions_by_default() {
 #[tokio::test]
 async fn revoked_permission_applies_to_the_next_request() {
     let server = Server::start().await;
-    let said: &[Said<'_>] = &[("allow", &["group:create"], &["*:*:*"])];
-    let token = server.user_who("ops", said).await;
+    let statements: &[PolicySpec<'_>] = &[("allow", &["group:create"], &["*:*:*"])];
+    let token = server.user_with("ops", statements).await;
     let create = async |token: &str, name: &str| {
         server.send_json_as(token, "POST /groups", json!({"group_id": name})).await.status.as_u16()
     };
@@ -417,14 +422,14 @@ fn import_of(id: u64, name: &str) -> Value {
 #[tokio::test]
 async fn imported_user_keeps_password_and_permissions() {
     let server = Server::start().await;
-    let answer = server.send_json("POST /v1/import/security", import_of(105, "ops")).await.json();
-    assert_eq!(answer, json!({"written": true, "added": 3, "unchanged": 0, "conflicts": []}));
+    let response = server.send_json("POST /v1/import/security", import_of(105, "ops")).await.json();
+    assert_eq!(response, json!({"written": true, "added": 3, "unchanged": 0, "conflicts": []}));
     let hash = async || {
         let state = server.view().await.control;
         state.user(&"ops".parse().unwrap()).unwrap().password_hash.to_string()
     };
     let wrong = server.bare("POST", "/security/user/authenticate").basic_auth("ops", Some("wrong"));
-    assert_eq!(Answer::of(wrong).await.status, 401);
+    assert_eq!(ApiResponse::of(wrong).await.status, 401);
     assert_eq!(hash().await, IMPORTED_HASH);
     let token = server.log_in("ops").await;
     crate::support::server::eventually("the hash is replaced by argon2id", async || {
@@ -451,10 +456,10 @@ async fn user_imported_from_wazuh_4_9_can_log_in() {
     let server = Server::quiet(config()).await;
     let mut import = import_of(105, "ops");
     import["users"][0]["password_hash"] = json!(SCRYPT_HASH);
-    let answer = server.send_json("POST /v1/import/security", import.clone()).await.json();
-    assert_eq!(answer["written"], true, "{answer}");
+    let response = server.send_json("POST /v1/import/security", import.clone()).await.json();
+    assert_eq!(response["written"], true, "{response}");
     let wrong = server.bare("POST", "/security/user/authenticate").basic_auth("ops", Some("wrong"));
-    assert_eq!(Answer::of(wrong).await.status, 401);
+    assert_eq!(ApiResponse::of(wrong).await.status, 401);
     server.log_in("ops").await;
     let hash = async || server.view().await.control.user(&"ops".parse().unwrap()).unwrap().password_hash.to_string();
     eventually("the hash is replaced by argon2id", async || hash().await.starts_with("$argon2id$")).await;
@@ -469,13 +474,13 @@ async fn conflicting_security_import_is_refused() {
     let server = Server::start().await;
     server.send_json("POST /v1/import/security", import_of(105, "ops")).await;
     let other = import_of(105, "other");
-    let mut foretold = other.clone();
-    foretold["dry_run"] = true.into();
-    for body in [foretold, other] {
-        let answer = server.send_json("POST /v1/import/security", body).await.json();
-        assert_eq!((&answer["written"], &answer["added"]), (&json!(false), &json!(0)), "{answer}");
-        let kinds: Vec<_> = answer["conflicts"].as_array().unwrap().iter().map(|one| one["kind"].clone()).collect();
-        assert_eq!(kinds, ["policy", "role", "user"], "{answer}");
+    let mut dry_run = other.clone();
+    dry_run["dry_run"] = true.into();
+    for body in [dry_run, other] {
+        let response = server.send_json("POST /v1/import/security", body).await.json();
+        assert_eq!((&response["written"], &response["added"]), (&json!(false), &json!(0)), "{response}");
+        let kinds: Vec<_> = response["conflicts"].as_array().unwrap().iter().map(|one| one["kind"].clone()).collect();
+        assert_eq!(kinds, ["policy", "role", "user"], "{response}");
     }
     assert_eq!(server.view().await.control.security().users().count(), 3);
     for body in
@@ -483,7 +488,7 @@ async fn conflicting_security_import_is_refused() {
     {
         assert_eq!(server.send_json("POST /v1/import/security", body.clone()).await.status, 400, "{body}");
     }
-    let token = server.user_who("nobody", &[]).await;
+    let token = server.user_with("nobody", &[]).await;
     for body in [
         import_of(300, "mine"),
         json!({"users": [{"id": 300, "username": "a", "password_hash": "x", "roles": [], "allow_run_as": true}]}),

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use crate::security::login::claims;
 use crate::support::recorded_samples::assert_like;
-use crate::support::server::{Answer, Server, USER, config};
+use crate::support::server::{ApiResponse, Server, USER, config};
 
 const RUN_AS: &str = "/security/user/authenticate/run_as";
 
@@ -19,8 +19,8 @@ const RUN_AS: &str = "/security/user/authenticate/run_as";
 const DASHBOARD: &str = "other";
 
 impl Server {
-    async fn run_as(&self, user: &str, context: &Value) -> Answer {
-        Answer::of(self.bare("POST", RUN_AS).basic_auth(user, Some(USER.1)).json(context)).await
+    async fn run_as(&self, user: &str, context: &Value) -> ApiResponse {
+        ApiResponse::of(self.bare("POST", RUN_AS).basic_auth(user, Some(USER.1)).json(context)).await
     }
 
     /// Creates a rule that gives a role.
@@ -36,9 +36,9 @@ impl Server {
 }
 
 #[track_caller]
-fn roles(answer: &Answer) -> Vec<u64> {
-    assert_eq!(answer.status, 200, "{answer:?}");
-    let claims = claims(answer.json()["data"]["token"].as_str().unwrap());
+fn roles(response: &ApiResponse) -> Vec<u64> {
+    assert_eq!(response.status, 200, "{response:?}");
+    let claims = claims(response.json()["data"]["token"].as_str().unwrap());
     claims["rbac_roles"].as_array().unwrap().iter().map(|role| role.as_u64().unwrap()).collect()
 }
 
@@ -58,12 +58,12 @@ async fn role_mappings_give_roles_to_a_run_as_login() {
     ] {
         assert_eq!(roles(&server.run_as(user, &context).await), expected, "{user}: {context}");
     }
-    let answer = server.run_as(DASHBOARD, &json!({"user_name": "admin", "guest": true})).await;
-    assert_like("authenticate_post_ok", &answer, &[]);
-    let token = answer.json()["data"]["token"].as_str().unwrap().to_owned();
-    let told = claims(&token);
-    assert_eq!((&told["run_as"], &told["sub"]), (&json!(true), &json!(DASHBOARD)));
-    assert_eq!(told["hash_auth_context"].as_str().unwrap().len(), 32);
+    let response = server.run_as(DASHBOARD, &json!({"user_name": "admin", "guest": true})).await;
+    assert_like("authenticate_post_ok", &response, &[]);
+    let token = response.json()["data"]["token"].as_str().unwrap().to_owned();
+    let token_claims = claims(&token);
+    assert_eq!((&token_claims["run_as"], &token_claims["sub"]), (&json!(true), &json!(DASHBOARD)));
+    assert_eq!(token_claims["hash_auth_context"].as_str().unwrap().len(), 32);
     let agents = server.run_as(USER.0, &json!({"groups": ["agents"], "guest": true})).await.json();
     let me = server.send_as(agents["data"]["token"].as_str().unwrap(), "GET /security/users/me").await;
     let carried = (
@@ -73,12 +73,12 @@ async fn role_mappings_give_roles_to_a_run_as_login() {
     );
     assert_eq!(carried, (&json!(USER.0), &json!("agents_admin"), 1), "the roles of the token: {me:?}");
     assert_eq!(server.send_json_as(&token, "POST /groups", json!({"group_id": "web"})).await.status, 200);
-    let nobody = server.run_as(USER.0, &json!({"guest": true})).await.json()["data"]["token"].clone();
-    let nobody = nobody.as_str().unwrap();
-    assert_eq!(server.send_json_as(nobody, "POST /groups", json!({"group_id": "db"})).await.status, 403);
-    assert_eq!(server.send_as(nobody, "GET /agents").await.items().len(), 0);
+    let unmapped = server.run_as(USER.0, &json!({"guest": true})).await.json()["data"]["token"].clone();
+    let unmapped = unmapped.as_str().unwrap();
+    assert_eq!(server.send_json_as(unmapped, "POST /groups", json!({"group_id": "db"})).await.status, 403);
+    assert_eq!(server.send_as(unmapped, "GET /agents").await.items().len(), 0);
     let raw = server.bare("POST", &format!("{RUN_AS}?raw=true")).basic_auth(USER.0, Some(USER.1)).json(&json!({}));
-    assert_like("authenticate_raw", &Answer::of(raw).await, &[]);
+    assert_like("authenticate_raw", &ApiResponse::of(raw).await, &[]);
     server.stop().await;
 }
 
@@ -95,8 +95,8 @@ async fn run_as_token_ends_when_its_role_mapping_changes() {
         SecurityChange::RevokeAll,
         SecurityChange::RemoveRules(Some(vec![rule])),
     ] {
-        let answer = server.run_as(USER.0, &json!({"team": "agents"})).await.json();
-        let token = answer["data"]["token"].as_str().unwrap();
+        let response = server.run_as(USER.0, &json!({"team": "agents"})).await.json();
+        let token = response["data"]["token"].as_str().unwrap();
         assert_eq!(server.send_as(token, "GET /agents").await.status, 200);
         server.propose(Change::Security(change.clone())).await;
         assert_eq!(server.send_as(token, "GET /agents").await.status, 401, "{change:?}");
@@ -136,8 +136,8 @@ async fn expensive_patterns_time_out_and_give_no_role() {
 
 #[tokio::test]
 async fn role_mapping_times_out_and_blocks_no_other_login() {
-    const PATIENCE: Duration = Duration::from_secs(6);
-    let server = Server::start_with(ApiConfig { request_timeout: PATIENCE, ..config() }).await;
+    const EVALUATION_TIMEOUT: Duration = Duration::from_secs(6);
+    let server = Server::start_with(ApiConfig { request_timeout: EVALUATION_TIMEOUT, ..config() }).await;
     assert_eq!(
         server.many(2_100, "Wazuh v4.14.0").await,
         2_100,
@@ -171,34 +171,34 @@ async fn role_mapping_times_out_and_blocks_no_other_login() {
     assert!(matches!(&outcome, Outcome::Security(result) if result.count == 1_901), "{outcome:?}");
     let context = json!({"key": "a".repeat(8_000)});
     let start = Instant::now();
-    let (mut since, mut answered) = (start, 0);
-    let given_up = {
-        let mut given_up = pin!(server.run_as(USER.0, &context));
+    let (mut since, mut completed) = (start, 0);
+    let timed_out = {
+        let mut timed_out = pin!(server.run_as(USER.0, &context));
         loop {
             tokio::select! {
                 biased;
-                given_up = &mut given_up => break given_up,
+                timed_out = &mut timed_out => break timed_out,
                 listed = server.send("GET /agents?limit=1") => {
                     assert_eq!(listed.json()["data"]["total_affected_items"], 2_101, "{listed:?}");
                     // By then, the password is checked, and the node evaluates the rules.
-                    answered += u32::from(since.duration_since(start) > PATIENCE / 2);
+                    completed += u32::from(since.duration_since(start) > EVALUATION_TIMEOUT / 2);
                     since = Instant::now();
                 }
             }
         }
     };
-    assert_eq!((given_up.status.as_u16(), given_up.error()), (503, 1017), "{given_up:?}");
-    assert!(answered > 0, "the other requests waited for the rules");
+    assert_eq!((timed_out.status.as_u16(), timed_out.error()), (503, 1017), "{timed_out:?}");
+    assert!(completed > 0, "the other requests waited for the rules");
     server.stop().await;
 }
 
 #[tokio::test]
 async fn run_as_flag_is_checked_after_password_and_body() {
     let server = Server::start().await;
-    server.user_who("ops", &[]).await;
+    server.user_with("ops", &[]).await;
     assert_like("run_as_refused", &server.run_as("ops", &json!({})).await, &[]);
     let unknown = server.bare("POST", RUN_AS).basic_auth("ops", Some("wrong")).json(&json!([]));
-    assert_like("authenticate_bad_password", &Answer::of(unknown).await, &[]);
+    assert_like("authenticate_bad_password", &ApiResponse::of(unknown).await, &[]);
     assert_eq!(server.run_as("ops", &json!([])).await.status, 400);
     let none = SecurityChange::SetRunAs(UserId::new(1), false);
     server.propose(Change::Security(none)).await;
@@ -214,12 +214,12 @@ async fn a_context_is_one_object_of_8_kib() {
     assert_like("context_too_large", &server.run_as(USER.0, &large(8_193)).await, &[]);
     for body in ["", "[]", "null", "\"x\"", "{", "{}{}", &"[".repeat(2_000)] {
         let request = server.bare("POST", RUN_AS).basic_auth(USER.0, Some(USER.1)).body(body.to_owned());
-        let answer = Answer::of(request).await;
-        assert_eq!((answer.status.as_u16(), answer.json().get("error")), (400, None), "{body}: {answer:?}");
+        let response = ApiResponse::of(request).await;
+        assert_eq!((response.status.as_u16(), response.json().get("error")), (400, None), "{body}: {response:?}");
     }
     let text = server.bare("POST", RUN_AS).basic_auth(USER.0, Some(USER.1)).header("content-type", "text/plain");
-    assert_eq!(Answer::of(text.body("{}")).await.status, 415);
+    assert_eq!(ApiResponse::of(text.body("{}")).await.status, 415);
     let unknown = server.bare("POST", &format!("{RUN_AS}?pretty=true")).basic_auth(USER.0, Some(USER.1));
-    assert_eq!(Answer::of(unknown.json(&json!({}))).await.status, 400);
+    assert_eq!(ApiResponse::of(unknown.json(&json!({}))).await.status, 400);
     server.stop().await;
 }

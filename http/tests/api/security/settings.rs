@@ -9,7 +9,7 @@ use crate::support::server::Server;
 #[tokio::test]
 async fn catalog_requires_only_a_token() {
     let server = Server::start().await;
-    let token = server.user_who("nobody", &[]).await;
+    let token = server.user_with("nobody", &[]).await;
     let get = async |path: &str| server.send_as(&token, &format!("GET /security/{path}")).await;
     let actions = get("actions").await.json();
     assert_eq!((&actions["error"], actions["data"].as_object().unwrap().len()), (&json!(0), 58));
@@ -37,18 +37,18 @@ async fn catalog_requires_only_a_token() {
 
 impl Server {
     async fn security_config(&self) -> Value {
-        let answer = self.send("GET /security/config").await;
-        assert_eq!(answer.status, 200, "{answer:?}");
-        answer.json()["data"].clone()
+        let response = self.send("GET /security/config").await;
+        assert_eq!(response.status, 200, "{response:?}");
+        response.json()["data"].clone()
     }
 
     /// Changes the settings, which revokes the token, and logs in again.
     async fn configured(&mut self, method: &str, body: Value) {
         let (request, before) = (self.request(method, "/security/config"), self.token.clone());
         let request = if body.is_null() { request } else { request.json(&body) };
-        let answer = crate::support::server::Answer::of(request).await;
-        assert_eq!((answer.status.as_u16(), answer.error()), (200, 0), "{answer:?}");
-        assert!(answer.json()["message"].is_string(), "{answer:?}");
+        let response = crate::support::server::ApiResponse::of(request).await;
+        assert_eq!((response.status.as_u16(), response.error()), (200, 0), "{response:?}");
+        assert!(response.json()["message"].is_string(), "{response:?}");
         assert_eq!(self.send_as(&before, "GET /agents").await.status, 401, "all tokens are revoked");
         self.token = self.log_in("wazuh").await;
     }
@@ -61,12 +61,12 @@ async fn mode_and_token_lifetime_can_be_set_and_reset() {
     assert_eq!(server.security_config().await, config(900, "white"));
     server.configured("PUT", json!({"auth_token_exp_timeout": 60})).await;
     assert_eq!(server.security_config().await, config(60, "white"));
-    let told = claims(&server.token);
-    assert_eq!(told["exp"].as_u64().unwrap() - told["nbf"].as_u64().unwrap(), 60);
+    let token_claims = claims(&server.token);
+    assert_eq!(token_claims["exp"].as_u64().unwrap() - token_claims["nbf"].as_u64().unwrap(), 60);
     server.configured("PUT", json!({"rbac_mode": "black"})).await;
     assert_eq!(server.security_config().await, config(60, "black"));
     assert_eq!(claims(&server.token)["rbac_mode"], "black");
-    let token = server.user_who("nobody", &[]).await;
+    let token = server.user_with("nobody", &[]).await;
     assert_eq!(server.send_json_as(&token, "POST /groups", json!({"group_id": "web"})).await.status, 200);
     server.configured("DELETE", Value::Null).await;
     assert_eq!(server.security_config().await, config(900, "white"));
@@ -92,12 +92,12 @@ async fn invalid_security_config_revokes_no_token() {
     ] {
         assert_refused(&server.send_json("PUT /security/config", body.clone()).await, 400, None, &body.to_string());
     }
-    let token = server.user_who("nobody", &[]).await;
+    let token = server.user_with("nobody", &[]).await;
     for line in ["GET /security/config", "DELETE /security/config"] {
         assert_refused(&server.send_as(&token, line).await, 403, Some(4000), line);
     }
-    let answer = server.send_json_as(&token, "PUT /security/config", json!({"rbac_mode": "black"})).await;
-    assert_refused(&answer, 403, Some(4000), "PUT /security/config");
+    let response = server.send_json_as(&token, "PUT /security/config", json!({"rbac_mode": "black"})).await;
+    assert_refused(&response, 403, Some(4000), "PUT /security/config");
     assert_eq!(server.security_config().await, json!({"auth_token_exp_timeout": 900, "rbac_mode": "white"}));
     server.stop().await;
 }

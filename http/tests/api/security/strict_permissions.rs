@@ -23,8 +23,8 @@ async fn is_strict(server: &Server) -> Value {
 }
 
 async fn set_strict(server: &Server, strict: bool) {
-    let answer = server.send_json(&format!("PUT {SETTING}"), json!({"strict_permissions": strict})).await;
-    assert_eq!(answer.status, 200, "{answer:?}");
+    let response = server.send_json(&format!("PUT {SETTING}"), json!({"strict_permissions": strict})).await;
+    assert_eq!(response.status, 200, "{response:?}");
     assert_eq!(is_strict(server).await, strict);
 }
 
@@ -40,9 +40,9 @@ async fn agent_keys_require_the_export_permission() {
         assert_denied(&server.send_as(&token, key).await, name);
     }
     let may_export = [("allow", &["agent:read"][..], &["agent:id:001"][..]), ("allow", &["agent:export"], &["*:*:*"])];
-    let token = server.user_who("exporter", &may_export).await;
-    for answer in [server.send_as(&token, key).await, server.send(key).await] {
-        assert!(answer.items()[0]["key"].is_string(), "{answer:?}");
+    let token = server.user_with("exporter", &may_export).await;
+    for response in [server.send_as(&token, key).await, server.send(key).await] {
+        assert!(response.items()[0]["key"].is_string(), "{response:?}");
     }
     server.never_connected("agent2").await;
     assert_denied(&server.send_as(&token, "GET /agents/002/key").await, "no permission for this agent");
@@ -55,8 +55,8 @@ async fn administrator_can_disable_strict_permissions() {
     server.never_connected("agent1").await;
     let (_, reader) = with_role(&server, "reader", 2).await;
     for line in [format!("GET {SETTING}"), format!("PUT {SETTING}")] {
-        let answer = server.send_json_as(&reader, &line, json!({"strict_permissions": false})).await;
-        assert_denied(&answer, &line);
+        let response = server.send_json_as(&reader, &line, json!({"strict_permissions": false})).await;
+        assert_denied(&response, &line);
     }
     set_strict(&server, false).await;
     assert!(server.send_as(&reader, "GET /agents/001/key").await.items()[0]["key"].is_string());
@@ -75,13 +75,13 @@ async fn no_response_to_a_reader_contains_the_key_of_an_agent() {
     server.group("web").await;
     server.assign(agent, "web").await;
     server.send("PUT /agents/restart").await;
-    let told = server.send("GET /agents/001/key").await.items()[0]["key"].as_str().unwrap().to_owned();
+    let exported = server.send("GET /agents/001/key").await.items()[0]["key"].as_str().unwrap().to_owned();
     let view = server.view().await;
     let secret = view.control.agents().get(AgentId::new(1)).unwrap().key.to_string();
     assert!(secret.len() >= 32);
     let (_, reader) = with_role(&server, "reader", 2).await;
     let document: Value = serde_json::from_str(&muster_http::openapi_document()).unwrap();
-    let mut answered = 0;
+    let mut completed = 0;
     for (path, methods) in document["paths"].as_object().unwrap() {
         // The response of this operation does not end.
         if methods.get("get").is_none() || path == "/v1/watch" {
@@ -99,11 +99,11 @@ async fn no_response_to_a_reader_contains_the_key_of_an_agent() {
         if path.contains('{') {
             continue;
         }
-        let answer = server.send_as(&reader, &format!("GET {path}")).await;
-        answered += u32::from(answer.status == 200);
-        assert!(!answer.text.contains(&secret) && !answer.text.contains(&told), "{path}: {answer:?}");
+        let response = server.send_as(&reader, &format!("GET {path}")).await;
+        completed += u32::from(response.status == 200);
+        assert!(!response.text.contains(&secret) && !response.text.contains(&exported), "{path}: {response:?}");
     }
-    assert!(answered > 30, "{answered}");
+    assert!(completed > 30, "{completed}");
     server.stop().await;
 }
 

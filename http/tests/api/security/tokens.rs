@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::support::server::{Answer, Server};
+use crate::support::server::{ApiResponse, Server};
 
 #[tokio::test]
 async fn permission_change_revokes_the_tokens_of_the_user() {
@@ -39,8 +39,8 @@ async fn permission_change_revokes_the_tokens_of_the_user() {
         assert_eq!(server.send_as(&token, "GET /agents").await.status, 200);
         let (method, path) = line.split_once(' ').unwrap();
         let request = server.request(method, path);
-        let answer = Answer::of(if body.is_null() { request } else { request.json(&body) }).await;
-        assert_eq!((answer.status.as_u16(), answer.error()), (200, 0), "{line}: {answer:?}");
+        let response = ApiResponse::of(if body.is_null() { request } else { request.json(&body) }).await;
+        assert_eq!((response.status.as_u16(), response.error()), (200, 0), "{line}: {response:?}");
         let status = server.send_as(&token, "GET /agents").await.status.as_u16();
         assert_eq!(status, if ends { 401 } else { 200 }, "{line}");
     }
@@ -51,11 +51,11 @@ async fn permission_change_revokes_the_tokens_of_the_user() {
 async fn global_revocation_includes_the_callers_token() {
     let mut server = Server::start().await;
     let other = server.log_in("other").await;
-    let token = server.user_who("ops", &[]).await;
+    let token = server.user_with("ops", &[]).await;
     let denied = server.send_as(&token, "PUT /security/user/revoke").await;
     assert_eq!((denied.status.as_u16(), denied.error()), (403, 4000));
-    let answer = server.send("PUT /security/user/revoke").await;
-    assert_eq!((answer.status.as_u16(), answer.json().as_object().unwrap().len()), (200, 2), "{answer:?}");
+    let response = server.send("PUT /security/user/revoke").await;
+    assert_eq!((response.status.as_u16(), response.json().as_object().unwrap().len()), (200, 2), "{response:?}");
     for dead in [&server.token, &other, &token] {
         assert_eq!(server.send_as(dead, "GET /agents").await.status, 401);
     }

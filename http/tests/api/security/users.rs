@@ -3,13 +3,13 @@
 use serde_json::{Value, json};
 
 use super::{assert_fails, assert_refused, failed, ids};
-use crate::support::server::{Answer, Server, USER};
+use crate::support::server::{ApiResponse, Server, USER};
 
 const PASSWORD: &str = "Other.Password.2";
 
 async fn log_in_with(server: &Server, user: &str, password: &str) -> u16 {
     let request = server.bare("POST", "/security/user/authenticate").basic_auth(user, Some(password));
-    Answer::of(request).await.status.as_u16()
+    ApiResponse::of(request).await.status.as_u16()
 }
 
 async fn user(server: &Server, name: &str) -> u64 {
@@ -43,13 +43,13 @@ async fn a_user_is_created_logs_in_gets_another_password_and_is_removed() {
 async fn invalid_user_is_not_created() {
     let server = Server::start().await;
     let create = async |body: Value| server.send_json("POST /security/users", body).await;
-    let taken = create(json!({"username": USER.0, "password": PASSWORD})).await;
-    assert_fails(&taken, 5000, USER.0, "its name");
+    let duplicate = create(json!({"username": USER.0, "password": PASSWORD})).await;
+    assert_fails(&duplicate, 5000, USER.0, "its name");
     for (password, code) in
         [("Short.1", 5009), (&*format!("aA1.{}", "x".repeat(61)), 5009), ("lower.case.1", 5007), ("Nosymbols1", 5007)]
     {
-        let answer = create(json!({"username": "operator", "password": password})).await;
-        assert_refused(&answer, 400, Some(code), password);
+        let response = create(json!({"username": "operator", "password": password})).await;
+        assert_refused(&response, 400, Some(code), password);
     }
     for body in [
         json!({}),
@@ -87,8 +87,8 @@ async fn refused_user_changes_are_failed_items() {
     let admin = user(&server, "admin").await;
     server.done(&format!("POST /security/users/{admin}/roles?role_ids=1")).await;
     let token = server.log_in("admin").await;
-    let answer = server.send_json_as(&token, "PUT /security/users/1", new.clone()).await;
-    assert_refused(&answer, 400, Some(5011), "only initial users can change initial users");
+    let response = server.send_json_as(&token, "PUT /security/users/1", new.clone()).await;
+    assert_refused(&response, 400, Some(5011), "only initial users can change initial users");
     let of_other = server.send_json("PUT /security/users/2", new).await;
     assert_eq!(of_other.error(), 0, "an initial user can change another one: {of_other:?}");
     server.stop().await;
@@ -101,10 +101,10 @@ async fn removal_skips_protected_users() {
     server.done(&format!("POST /security/users/{first}/roles?role_ids=1")).await;
     let token = server.log_in("first").await;
     let line = format!("DELETE /security/users?user_ids=777,2,1,{second},{first}");
-    let answer = server.send_as(&token, &line).await;
-    assert_eq!((answer.error(), ids(&answer)), (2, vec![second]), "{answer:?}");
+    let response = server.send_as(&token, &line).await;
+    assert_eq!((response.error(), ids(&response)), (2, vec![second]), "{response:?}");
     let expected = [(5001, vec![json!(777)]), (5004, vec![json!(1), json!(2)]), (5008, vec![json!(first)])];
-    assert_eq!(failed(&answer), expected);
+    assert_eq!(failed(&response), expected);
     user(&server, "third").await;
     let all = server.send_as(&token, "DELETE /security/users?user_ids=all").await;
     assert_eq!((all.error(), ids(&all), failed(&all)), (0, vec![102], vec![]), "{all:?}");
@@ -121,9 +121,9 @@ async fn removal_skips_protected_users() {
 async fn run_as_is_enabled_by_a_flag() {
     let server = Server::start().await;
     let id = user(&server, "front").await;
-    let answer = server.done(&format!("PUT /security/users/{id}/run_as?allow_run_as=true")).await;
+    let response = server.done(&format!("PUT /security/users/{id}/run_as?allow_run_as=true")).await;
     let expected = json!({"id": id, "username": "front", "allow_run_as": true, "roles": []});
-    assert_eq!(answer.items(), [expected]);
+    assert_eq!(response.items(), [expected]);
     assert_eq!(server.done(&format!("PUT /security/users/{id}/run_as")).await.items()[0]["allow_run_as"], false);
     assert_eq!(server.done("PUT /security/users/2/run_as?allow_run_as=false").await.items()[0]["id"], 2);
     assert_fails(&server.send("PUT /security/users/777/run_as").await, 5001, 777, "unknown");

@@ -3,15 +3,15 @@
 use serde_json::{Value, json};
 
 use super::{failed, ids};
-use crate::support::server::{Answer, Server, USER};
+use crate::support::server::{ApiResponse, Server, USER};
 
 /// Role of the test user.
 const TESTING: u64 = 200;
 
 /// A policy: actions, resources, effect.
-type Said<'a> = (&'a [&'a str], &'a [&'a str], &'a str);
+type PolicySpec<'a> = (&'a [&'a str], &'a [&'a str], &'a str);
 
-const POLICIES: [(&str, Said<'_>); 10] = [
+const POLICIES: [(&str, PolicySpec<'_>); 10] = [
     ("wazuhPolicy", (&["*:*"], &["*:*"], "allow")),
     ("wazuh-wuiPolicy", (&["agent:create"], &["agent:id:001", "agent:id:002", "agent:id:003"], "allow")),
     ("technicalPolicy", (&["agent:create"], &["*:*:*"], "allow")),
@@ -42,7 +42,7 @@ const USERS: [(&str, &[u64]); 6] = [
     ("guest", &[]),
 ];
 
-fn policy(id: u64, name: &str, (actions, resources, effect): Said<'_>) -> Value {
+fn policy(id: u64, name: &str, (actions, resources, effect): PolicySpec<'_>) -> Value {
     json!({"id": id, "name": name, "policy": {"actions": actions, "resources": resources, "effect": effect}})
 }
 
@@ -60,20 +60,21 @@ fn rules() -> Vec<Value> {
 }
 
 /// Imports everything, and creates the user `testing`, which has a role with these policies in this order.
-async fn populate(server: &Server, said: &[Said<'_>]) -> String {
+async fn populate(server: &Server, statements: &[PolicySpec<'_>]) -> String {
     let hash = server.view().await.control.user(&USER.0.parse().unwrap()).unwrap().password_hash.to_string();
-    let own = (TESTING..).zip(said).map(|(id, said)| policy(id, &format!("testing{id}"), *said));
-    let policies: Vec<_> = (100..).zip(POLICIES).map(|(id, (name, said))| policy(id, name, said)).chain(own).collect();
+    let own = (TESTING..).zip(statements).map(|(id, statements)| policy(id, &format!("testing{id}"), *statements));
+    let policies: Vec<_> =
+        (100..).zip(POLICIES).map(|(id, (name, statements))| policy(id, name, statements)).chain(own).collect();
     let role = |(id, name, policies, rules): (u64, &str, Vec<u64>, Vec<u64>)| json!({"id": id, "name": name, "policies": policies, "rules": rules});
     let roles = (100..).zip(ROLES).map(|(id, (name, policies))| role((id, name, policies.to_vec(), vec![id])));
-    let testing = role((TESTING, "testing", (TESTING..).take(said.len()).collect(), vec![]));
+    let testing = role((TESTING, "testing", (TESTING..).take(statements.len()).collect(), vec![]));
     let user = |id: u64, name: &str, roles: &[u64]| json!({"id": id, "username": name, "password_hash": hash, "roles": roles, "allow_run_as": false});
     let users = (100..).zip(USERS).map(|(id, (name, roles))| user(id, name, roles));
     let users: Vec<_> = users.chain([user(TESTING, "testing", &[TESTING])]).collect();
     let roles: Vec<_> = roles.chain([testing]).collect();
     let import = json!({"users": users, "roles": roles, "policies": policies, "rules": rules()});
-    let answer = server.send_json("POST /v1/import/security", import).await.json();
-    assert_eq!((&answer["written"], &answer["conflicts"]), (&json!(true), &json!([])), "{answer}");
+    let response = server.send_json("POST /v1/import/security", import).await.json();
+    assert_eq!((&response["written"], &response["conflicts"]), (&json!(true), &json!([])), "{response}");
     server.log_in("testing").await
 }
 
@@ -111,31 +112,35 @@ async fn invalid_linked_rule_stops_an_import() {
         assert_eq!(refused.status, 400, "{refused:?}");
         assert_eq!(refused.json()["detail"], "body: rule 1000: this rule gives a role, but muster cannot parse it");
     }
-    let ops = server.user_who("ops", &[]).await;
+    let ops = server.user_with("ops", &[]).await;
     assert_eq!(server.send_json_as(&ops, "POST /v1/import/security", import(&[1_000], false)).await.status, 403);
-    let taken = server.send_json("POST /v1/import/security", import(&[], false)).await.json();
-    assert_eq!((&taken["written"], &taken["added"]), (&json!(true), &json!(2)), "the rule gives no role: {taken}");
+    let imported = server.send_json("POST /v1/import/security", import(&[], false)).await.json();
+    assert_eq!(
+        (&imported["written"], &imported["added"]),
+        (&json!(true), &json!(2)),
+        "the rule gives no role: {imported}"
+    );
     server.stop().await;
 }
 
 /// Sends requests as the test user. Returns the listed ids and the failed ones, or `None` if the request is denied.
-struct Asking<'a>(&'a Server, String);
+struct Caller<'a>(&'a Server, String);
 
-impl Asking<'_> {
+impl Caller<'_> {
     async fn ids(&self, line: &str) -> Option<Vec<u64>> {
-        self.told(&self.0.send_as(&self.1, line).await, line)
+        self.summarize(&self.0.send_as(&self.1, line).await, line)
     }
 
     async fn with(&self, line: &str, body: Value) -> Option<Vec<u64>> {
-        self.told(&self.0.send_json_as(&self.1, line, body).await, line)
+        self.summarize(&self.0.send_json_as(&self.1, line, body).await, line)
     }
 
     #[track_caller]
-    fn told(&self, answer: &Answer, line: &str) -> Option<Vec<u64>> {
-        match answer.status.as_u16() {
-            200 => Some(ids(answer)),
+    fn summarize(&self, response: &ApiResponse, line: &str) -> Option<Vec<u64>> {
+        match response.status.as_u16() {
+            200 => Some(ids(response)),
             403 => None,
-            _ => panic!("{line}: {answer:?}"),
+            _ => panic!("{line}: {response:?}"),
         }
     }
 
@@ -149,7 +154,7 @@ impl Asking<'_> {
 
 #[tokio::test]
 async fn wazuh_white_set_for_security_is_enforced() {
-    let said: &[Said<'_>] = &[
+    let statements: &[PolicySpec<'_>] = &[
         (&["security:read"], &["user:id:100", "user:id:101", "user:id:103", "user:id:105"], "allow"),
         (&["security:read"], &["role:id:*", "rule:id:*"], "allow"),
         (&["security:read"], &["policy:id:*"], "deny"),
@@ -168,8 +173,8 @@ async fn wazuh_white_set_for_security_is_enforced() {
         ),
     ];
     let server = Server::with_permissions_of_wazuh().await;
-    let token = populate(&server, said).await;
-    let asking = Asking(&server, token);
+    let token = populate(&server, statements).await;
+    let asking = Caller(&server, token);
     assert_eq!(asking.ids("GET /security/users").await, Some(vec![100, 101, 103, 105]));
     assert_eq!(asking.ids("GET /security/users?user_ids=102").await, None);
     assert_eq!(asking.denied_items("GET /security/users?user_ids=100,102,777").await, [json!(102), json!(777)]);
@@ -207,7 +212,7 @@ async fn wazuh_white_set_for_security_is_enforced() {
 
 #[tokio::test]
 async fn wazuh_black_set_for_security_is_enforced() {
-    let said: &[Said<'_>] = &[
+    let statements: &[PolicySpec<'_>] = &[
         (&["security:read"], &["user:id:100", "user:id:101", "user:id:103", "user:id:105"], "deny"),
         (&["security:read"], &["role:id:*", "rule:id:103"], "deny"),
         (&["security:update"], &["role:id:102", "role:id:103", "role:id:105", "rule:id:104"], "deny"),
@@ -224,14 +229,14 @@ async fn wazuh_black_set_for_security_is_enforced() {
         ),
     ];
     let server = Server::with_permissions_of_wazuh().await;
-    populate(&server, said).await;
+    populate(&server, statements).await;
     let black = server.send_json("PUT /security/config", json!({"rbac_mode": "black"})).await;
     assert_eq!(black.status, 200, "{black:?}");
-    let asking = Asking(&server, server.log_in("testing").await);
+    let asking = Caller(&server, server.log_in("testing").await);
     assert_eq!(asking.ids("GET /security/users").await, Some(vec![1, 2, 102, 104, 200]));
     assert_eq!(asking.ids("GET /security/roles").await, Some(vec![]));
     assert_eq!(asking.ids("GET /security/roles?role_ids=1").await, None);
-    assert_eq!(asking.ids("GET /security/policies").await.unwrap().len(), 36 + 10 + said.len());
+    assert_eq!(asking.ids("GET /security/policies").await.unwrap().len(), 36 + 10 + statements.len());
     assert_eq!(asking.denied_items("GET /security/rules?rule_ids=102,103").await, [json!(103)]);
     assert_eq!(asking.with("PUT /security/roles/102", json!({"name": "mine"})).await, None);
     assert_eq!(asking.with("PUT /security/policies/104", json!({"name": "mine"})).await, None);

@@ -7,7 +7,7 @@ use jsonschema::Validator;
 use reqwest::{Method, Request};
 use serde_json::{Value, json};
 
-use crate::support::server::Answer;
+use crate::support::server::ApiResponse;
 
 /// The OpenAPI document.
 pub(crate) static DOCUMENT: LazyLock<Value> =
@@ -36,7 +36,7 @@ fn is_of(path: &str, known: &str) -> bool {
 
 /// Checks that the document describes the response, and the body of a successful request.
 #[track_caller]
-pub(crate) fn check(request: &Request, answer: &Answer) {
+pub(crate) fn check(request: &Request, response: &ApiResponse) {
     let (method, path) = (request.method(), request.url().path());
     // One slash at the end of the path has no effect.
     let path = path.strip_suffix('/').filter(|path| !path.is_empty()).unwrap_or(path);
@@ -47,37 +47,37 @@ pub(crate) fn check(request: &Request, answer: &Answer) {
     let method = method.as_str().to_lowercase();
     let Some(operation) = operations.iter().map(|(_, on)| &on[&method]).find(|operation| operation.is_object()) else {
         let expected = if operations.is_empty() { 404 } else { 405 };
-        assert!([401, 404, 417, 429, expected].contains(&answer.status.as_u16()), "{method} {path}: {answer:?}");
+        assert!([401, 404, 417, 429, expected].contains(&response.status.as_u16()), "{method} {path}: {response:?}");
         return;
     };
     let responses = &operation["responses"];
     if responses["default"].is_object() {
         return; // the upstream manager may have sent the response
     }
-    let response = resolved(&responses[answer.status.as_str()]);
-    assert!(response.is_object(), "{method} {path}: this status is not documented: {answer:?}");
-    let media_type = answer.header("content-type").and_then(|value| value.split(';').next()).unwrap_or_default();
-    let content = &response["content"][media_type];
-    assert!(content.is_object(), "{method} {path}: this media type is not documented: {answer:?}");
+    let documented = resolved(&responses[response.status.as_str()]);
+    assert!(documented.is_object(), "{method} {path}: this status is not documented: {response:?}");
+    let media_type = response.header("content-type").and_then(|value| value.split(';').next()).unwrap_or_default();
+    let content = &documented["content"][media_type];
+    assert!(content.is_object(), "{method} {path}: this media type is not documented: {response:?}");
     if media_type.ends_with("json") {
-        conforms(&content["schema"], &answer.json(), &format!("response to {method} {path}"));
+        conforms(&content["schema"], &response.json(), &format!("response to {method} {path}"));
     }
     let known = |name: &str| operation["parameters"].as_array().unwrap().iter().any(|known| known["name"] == name);
     let unknown = request.url().query_pairs().map(|(name, _)| name).find(|name| !known(name));
     assert!(
-        !answer.status.is_success() || unknown.is_none(),
+        !response.status.is_success() || unknown.is_none(),
         "{method} {path} accepts the undocumented parameter {unknown:?}"
     );
     let sent = request.body().and_then(|body| body.as_bytes()).and_then(|body| serde_json::from_slice(body).ok());
-    let taken = &operation["requestBody"]["content"]["application/json"]["schema"];
-    if let (true, Some(sent), true) = (answer.status.is_success(), sent, taken.is_object()) {
-        conforms(taken, &sent, &format!("body of {method} {path}"));
+    let body_schema = &operation["requestBody"]["content"]["application/json"]["schema"];
+    if let (true, Some(sent), true) = (response.status.is_success(), sent, body_schema.is_object()) {
+        conforms(body_schema, &sent, &format!("body of {method} {path}"));
     }
 }
 
-fn resolved(told: &'static Value) -> &'static Value {
-    let pointer = told["$ref"].as_str().and_then(|reference| reference.strip_prefix('#'));
-    pointer.map_or(told, |pointer| DOCUMENT.pointer(pointer).unwrap())
+fn resolved(value: &'static Value) -> &'static Value {
+    let pointer = value["$ref"].as_str().and_then(|reference| reference.strip_prefix('#'));
+    pointer.map_or(value, |pointer| DOCUMENT.pointer(pointer).unwrap())
 }
 
 #[track_caller]

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use serde_json::Value;
 
-use crate::support::server::Answer;
+use crate::support::server::ApiResponse;
 
 /// Fields that can always be missing. The checksums of a group require files, which most groups in the tests do not
 /// have.
@@ -15,23 +15,23 @@ const MAY_BE_MISSING: [&str; 2] = ["mergedSum", "configSum"];
 /// Objects must have the same fields, except those in `missing`. Each element of an array must match one of the
 /// recorded elements. Error codes and titles must be equal. All other values must have the same type.
 #[track_caller]
-pub(crate) fn assert_like(name: &str, answer: &Answer, missing: &[&str]) {
+pub(crate) fn assert_like(name: &str, response: &ApiResponse, missing: &[&str]) {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/samples").join(format!("{name}.json"));
     let text = std::fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
     let sample: Value = serde_json::from_str(&text).unwrap();
-    assert_eq!(sample["status"], answer.status.as_u16(), "{name}: {answer:?}");
+    assert_eq!(sample["status"], response.status.as_u16(), "{name}: {response:?}");
     for (header, expected) in sample["headers"].as_object().unwrap() {
-        let value = answer.header(header).unwrap_or_else(|| panic!("{name}: no header {header}: {answer:?}"));
+        let value = response.header(header).unwrap_or_else(|| panic!("{name}: no header {header}: {response:?}"));
         if header != "link" {
             assert_eq!(expected, value, "{name}: {header}");
         }
     }
     if sample["body"] == "<jwt>" {
-        assert_eq!(answer.text.split('.').count(), 3, "{name}: {answer:?}");
+        assert_eq!(response.text.split('.').count(), 3, "{name}: {response:?}");
         return;
     }
-    if let Err(difference) = like(&sample["body"], &answer.json(), "", missing) {
-        panic!("{name}: {difference}\n{}", answer.text);
+    if let Err(difference) = like(&sample["body"], &response.json(), "", missing) {
+        panic!("{name}: {difference}\n{}", response.text);
     }
 }
 

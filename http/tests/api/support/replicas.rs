@@ -20,7 +20,7 @@ const SEED: &str = "MUSTER_TEST_SEED";
 pub(crate) struct Replicas {
     /// The node that receives the requests, `node01`. The nodes differ only in their Raft role, so one name is
     /// sufficient.
-    pub(crate) asked: Replica,
+    pub(crate) local: Replica,
     /// The other node. It votes and can be the leader. In most tests it receives no requests.
     pub(crate) other: Option<Replica>,
 }
@@ -35,21 +35,21 @@ impl Replicas {
         let [first, second] = <[_; 2]>::try_from(configs(directory, 2)).unwrap();
         // The first node initializes the cluster as soon as it reaches the second one.
         let other = Replica::start(second).await.unwrap();
-        let asked = Replica::start(first).await.unwrap();
+        let local = Replica::start(first).await.unwrap();
         let lead = MembersChange::TransferLeadership { from: None, to: Some(leader) };
-        asked.change_members(lead, None, Instant::now() + WAIT_TIMEOUT).await.unwrap();
-        Self { asked, other: Some(other) }
+        local.change_members(lead, None, Instant::now() + WAIT_TIMEOUT).await.unwrap();
+        Self { local, other: Some(other) }
     }
 
     /// Starts the first of `members` nodes. The others never run.
     pub(crate) async fn one_of(members: u64, directory: &Path) -> Self {
         let first = configs(directory, members).swap_remove(0);
-        Self { asked: Replica::start(first).await.unwrap(), other: None }
+        Self { local: Replica::start(first).await.unwrap(), other: None }
     }
 
     /// Checks whether `node01` is the leader.
-    pub(crate) fn asked_leads(&self) -> bool {
-        self.asked.status().leader == Some(self.asked.node_id())
+    pub(crate) fn local_leads(&self) -> bool {
+        self.local.status().leader == Some(self.local.node_id())
     }
 }
 

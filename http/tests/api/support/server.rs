@@ -13,7 +13,7 @@ use muster_control::{
     Shared, ShortText, Timestamp,
 };
 use muster_http::{
-    AgentQueryClient, AgentQueryError, AnswerOfAgent, Api, ApiConfig, ComponentQuery, TlsIdentity,
+    AgentQueryClient, AgentQueryError, AgentReplyFuture, Api, ApiConfig, ComponentQuery, TlsIdentity,
     generate_signing_key, hash_password,
 };
 use muster_raft::{Replica, View};
@@ -51,28 +51,28 @@ pub(crate) struct Server {
 
 /// Response to a request.
 #[derive(Debug)]
-pub(crate) struct Answer {
+pub(crate) struct ApiResponse {
     pub(crate) status: StatusCode,
     pub(crate) headers: BTreeMap<String, String>,
     pub(crate) text: String,
 }
 
-impl Answer {
+impl ApiResponse {
     /// Sends a request and returns the response. Fails if the response does not match the OpenAPI document.
     pub(crate) async fn of(request: RequestBuilder) -> Self {
         let (client, request) = request.build_split();
         let request = request.unwrap();
-        let asked = request.try_clone();
+        let copy = request.try_clone();
         let response = client.execute(request).await.unwrap();
         let status = response.status();
         let text = |value: &reqwest::header::HeaderValue| value.to_str().unwrap().to_owned();
         let headers = response.headers().iter().map(|(name, value)| (name.to_string(), text(value))).collect();
-        let answer = Self { status, headers, text: response.text().await.unwrap() };
-        let Some(asked) = asked else { return answer };
+        let response = Self { status, headers, text: response.text().await.unwrap() };
+        let Some(copy) = copy else { return response };
         // Runs outside the thread that the node uses.
         let checked = tokio::task::spawn_blocking(move || {
-            openapi_conformance::check(&asked, &answer);
-            answer
+            openapi_conformance::check(&copy, &response);
+            response
         });
         checked.await.unwrap_or_else(|error| std::panic::resume_unwind(error.into_panic()))
     }
@@ -113,33 +113,33 @@ impl Answer {
 #[derive(Default)]
 pub(crate) struct ScriptedAgents {
     /// Replies in order. The last one stays.
-    answers: Mutex<Vec<Result<Vec<u8>, AgentQueryError>>>,
-    asked: Mutex<Vec<(AgentId, ComponentQuery)>>,
+    replies: Mutex<Vec<Result<Vec<u8>, AgentQueryError>>>,
+    queries: Mutex<Vec<(AgentId, ComponentQuery)>>,
 }
 
 impl ScriptedAgents {
     /// Sets the reply to all further requests.
-    pub(crate) fn answer(&self, answer: Result<&str, AgentQueryError>) {
-        *self.answers.lock().unwrap() = vec![answer.map(|text| text.as_bytes().to_vec())];
+    pub(crate) fn set_reply(&self, reply: Result<&str, AgentQueryError>) {
+        *self.replies.lock().unwrap() = vec![reply.map(|text| text.as_bytes().to_vec())];
     }
 
     /// Sets the replies to the next requests.
-    pub(crate) fn answer_in_turn(&self, answers: &[&str]) {
-        *self.answers.lock().unwrap() = answers.iter().map(|text| Ok(text.as_bytes().to_vec())).collect();
+    pub(crate) fn set_replies(&self, replies: &[&str]) {
+        *self.replies.lock().unwrap() = replies.iter().map(|text| Ok(text.as_bytes().to_vec())).collect();
     }
 
     /// Returns the requests since the last call.
-    pub(crate) fn asked(&self) -> Vec<(AgentId, ComponentQuery)> {
-        std::mem::take(&mut *self.asked.lock().unwrap())
+    pub(crate) fn queries(&self) -> Vec<(AgentId, ComponentQuery)> {
+        std::mem::take(&mut *self.queries.lock().unwrap())
     }
 }
 
 impl AgentQueryClient for ScriptedAgents {
-    fn ask(&self, agent: AgentId, question: ComponentQuery, _: tokio::time::Instant) -> AnswerOfAgent<'_> {
-        self.asked.lock().unwrap().push((agent, question));
-        let mut answers = self.answers.lock().unwrap();
-        let answer = if answers.len() > 1 { Some(answers.remove(0)) } else { answers.first().cloned() };
-        Box::pin(async { answer.unwrap_or(Err(AgentQueryError::NotInTime)) })
+    fn query(&self, agent: AgentId, component_query: ComponentQuery, _: tokio::time::Instant) -> AgentReplyFuture<'_> {
+        self.queries.lock().unwrap().push((agent, component_query));
+        let mut replies = self.replies.lock().unwrap();
+        let reply = if replies.len() > 1 { Some(replies.remove(0)) } else { replies.first().cloned() };
+        Box::pin(async { reply.unwrap_or(Err(AgentQueryError::NotInTime)) })
     }
 }
 
@@ -185,7 +185,7 @@ impl Server {
     pub(crate) async fn quiet(config: ApiConfig) -> Self {
         let dir = tempfile::tempdir().unwrap();
         let replicas = Replicas::start(dir.path()).await;
-        Self::of(config, replicas, dir).await.founded().await
+        Self::of(config, replicas, dir).await.initialized().await
     }
 
     /// Starts a node with the permissions of Wazuh instead of the strict ones.
@@ -199,11 +199,11 @@ impl Server {
     /// Starts the only member of a cluster, for requests to the leader that are not in the log. In other tests, the
     /// second node does not reply to them.
     pub(crate) async fn alone(config: ApiConfig) -> Self {
-        Self::unfounded(config, 1).await.founded().await
+        Self::uninitialized(config, 1).await.initialized().await
     }
 
     /// Initializes the cluster, waits until it has the newest feature level, and logs in.
-    async fn founded(mut self) -> Self {
+    async fn initialized(mut self) -> Self {
         let user = |name: &str| NewUser { name: name.parse().unwrap(), password_hash: HASH.clone() };
         let found = InitializeCluster {
             users: vec![user(USER.0), user("other")],
@@ -220,7 +220,7 @@ impl Server {
     }
 
     /// Starts a node of an uninitialized cluster with this number of members. The other members do not run.
-    pub(crate) async fn unfounded(config: ApiConfig, members: u64) -> Self {
+    pub(crate) async fn uninitialized(config: ApiConfig, members: u64) -> Self {
         let dir = tempfile::tempdir().unwrap();
         let replicas = Replicas::one_of(members, dir.path()).await;
         Self::of(config, replicas, dir).await
@@ -229,7 +229,7 @@ impl Server {
     async fn of(config: ApiConfig, replicas: Replicas, dir: TempDir) -> Self {
         let identity = TlsIdentity::self_signed(vec!["localhost".into()]).unwrap();
         let agents = Arc::<ScriptedAgents>::default();
-        let replica = replicas.asked.clone();
+        let replica = replicas.local.clone();
         let api = Api::start(config, replica, agents.clone(), &identity, Registry::default()).unwrap();
         let address = api.addresses().next().unwrap();
         Self {
@@ -254,12 +254,12 @@ impl Server {
 
     /// Returns the replica of this node.
     pub(crate) fn replica(&self) -> &Replica {
-        &self.replicas.asked
+        &self.replicas.local
     }
 
     /// Checks whether this node is the leader.
     pub(crate) fn leads(&self) -> bool {
-        self.replicas.asked_leads()
+        self.replicas.local_leads()
     }
 
     /// Returns a linearizable view of the state. The applied state of this node can be older.
@@ -319,28 +319,28 @@ impl Server {
     }
 
     /// Sends a request with the token. `line` contains the method and the path.
-    pub(crate) async fn send(&self, line: &str) -> Answer {
+    pub(crate) async fn send(&self, line: &str) -> ApiResponse {
         let (method, path) = line.split_once(' ').unwrap();
-        Answer::of(self.request(method, path)).await
+        ApiResponse::of(self.request(method, path)).await
     }
 
-    pub(crate) async fn send_json(&self, line: &str, body: Value) -> Answer {
+    pub(crate) async fn send_json(&self, line: &str, body: Value) -> ApiResponse {
         let (method, path) = line.split_once(' ').unwrap();
-        Answer::of(self.request(method, path).json(&body)).await
+        ApiResponse::of(self.request(method, path).json(&body)).await
     }
 
     pub(crate) async fn log_in(&self, user: &str) -> String {
         let request = self.bare("POST", "/security/user/authenticate?raw=true").basic_auth(user, Some(USER.1));
-        let answer = Answer::of(request).await;
-        assert_eq!(answer.status, 200, "{answer:?}");
-        answer.text
+        let response = ApiResponse::of(request).await;
+        assert_eq!(response.status, 200, "{response:?}");
+        response.text
     }
 
     /// Registers an agent that has never connected.
     pub(crate) async fn never_connected(&self, name: &str) -> AgentId {
-        let answer = self.send_json("POST /agents", serde_json::json!({"name": name})).await;
-        assert_eq!(answer.status, 200, "{answer:?}");
-        answer.json()["data"]["id"].as_str().unwrap().parse().unwrap()
+        let response = self.send_json("POST /agents", serde_json::json!({"name": name})).await;
+        assert_eq!(response.status, 200, "{response:?}");
+        response.json()["data"]["id"].as_str().unwrap().parse().unwrap()
     }
 
     /// Opens a session. If `spoke` is true, the agent has sent a message after the ack and is active.
@@ -350,9 +350,9 @@ impl Server {
             OpenSession { agent, peer, version: None, was_heard: spoke, resume: None, startup_at: None, counter: None };
         let open = OpenSessions { node: NodeId::new(node), generation: Generation::new(1), sessions: vec![session] };
         match self.propose(Change::OpenSessions(open)).await {
-            Outcome::Sessions(answers) => match answers[..] {
+            Outcome::Sessions(replies) => match replies[..] {
                 [SessionOutcome::Opened(epoch)] => epoch,
-                _ => panic!("{answers:?}"),
+                _ => panic!("{replies:?}"),
             },
             other => panic!("{other:?}"),
         }
@@ -363,7 +363,7 @@ impl Server {
         let agent = self.never_connected(name).await;
         let epoch = self.open(agent, node, true).await;
         let uname = Some(ShortText::truncated("Linux"));
-        self.tell(agent, epoch, AgentInfo { uname, ..AgentInfo::default() }).await;
+        self.send_agent_info(agent, epoch, AgentInfo { uname, ..AgentInfo::default() }).await;
         agent
     }
 
@@ -373,25 +373,25 @@ impl Server {
         let record = control.agents().get(agent).unwrap();
         let Some(bundle) = control.bundle(&record.groups) else { return };
         let merged_sum = Some(ShortText::truncated(bundle.checksum().as_str()));
-        self.tell(agent, record.epoch, AgentInfo { merged_sum, ..(*record.report).clone() }).await;
+        self.send_agent_info(agent, record.epoch, AgentInfo { merged_sum, ..(*record.report).clone() }).await;
     }
 
     /// Registers an agent that is active on a node and has reported its agent info and the current files.
     pub(crate) async fn active(&self, name: &str, node: u64, version: &str) -> AgentId {
         let agent = self.never_connected(name).await;
         let epoch = self.open(agent, node, true).await;
-        self.tell(agent, epoch, report(version)).await;
+        self.send_agent_info(agent, epoch, report(version)).await;
         self.sync(agent).await;
         agent
     }
 
-    pub(crate) async fn tell(&self, agent: AgentId, epoch: Epoch, report: AgentInfo) {
+    pub(crate) async fn send_agent_info(&self, agent: AgentId, epoch: Epoch, report: AgentInfo) {
         // Earlier than each session, whatever the date is. A time in the future would count as the current time.
         let keepalive_at = Some(Timestamp::from_secs(1_700_000_000));
-        let sighting = LivenessUpdate { agent, epoch, keepalive_at, report: Some(report) };
+        let liveness = LivenessUpdate { agent, epoch, keepalive_at, report: Some(report) };
         let outcome =
-            self.propose(Change::RecordLiveness(RecordLiveness { updates: vec![sighting], refused: None })).await;
-        assert!(matches!(&outcome, Outcome::Agents(answer) if answer.refused.is_empty()), "{outcome:?}");
+            self.propose(Change::RecordLiveness(RecordLiveness { updates: vec![liveness], refused: None })).await;
+        assert!(matches!(&outcome, Outcome::Agents(result) if result.refused.is_empty()), "{outcome:?}");
     }
 
     /// Registers `count` active agents on node 1, in two changes. Returns their number.
@@ -400,9 +400,9 @@ impl Server {
         let enroll = |number: u32| EnrollAgent::new(format!("many-{number}").parse().unwrap(), key.clone());
         let enrollments = (0..count).map(enroll).collect();
         let outcome = self.propose(Change::EnrollAgents(EnrollAgents { enrollments })).await;
-        let Outcome::Enrollments(answers) = outcome else { panic!("{outcome:?}") };
-        let open = |answer: EnrollmentOutcome| {
-            let EnrollmentOutcome::Enrolled(enrolled) = answer else { panic!("{answer:?}") };
+        let Outcome::Enrollments(replies) = outcome else { panic!("{outcome:?}") };
+        let open = |result: EnrollmentOutcome| {
+            let EnrollmentOutcome::Enrolled(enrolled) = result else { panic!("{result:?}") };
             OpenSession {
                 agent: enrolled.agent,
                 peer: "127.0.0.9:40000".parse().unwrap(),
@@ -413,7 +413,7 @@ impl Server {
                 counter: None,
             }
         };
-        let sessions: Vec<OpenSession> = answers.into_iter().map(open).collect();
+        let sessions: Vec<OpenSession> = replies.into_iter().map(open).collect();
         let opened = sessions.len();
         let (node, generation) = (NodeId::new(1), Generation::new(1));
         self.propose(Change::OpenSessions(OpenSessions { node, generation, sessions })).await;
@@ -424,7 +424,7 @@ impl Server {
     pub(crate) async fn disconnected(&self, name: &str, node: u64) -> AgentId {
         let agent = self.never_connected(name).await;
         let epoch = self.open(agent, node, true).await;
-        self.tell(agent, epoch, report("Wazuh v4.14.7")).await;
+        self.send_agent_info(agent, epoch, report("Wazuh v4.14.7")).await;
         self.sync(agent).await;
         let close = CloseSession { agent, epoch, cause: CloseCause::Shutdown };
         self.propose(Change::CloseSessions(CloseSessions { closes: vec![close] })).await;
@@ -432,13 +432,13 @@ impl Server {
     }
 
     pub(crate) async fn group(&self, name: &str) {
-        let answer = self.send_json("POST /groups", serde_json::json!({"group_id": name})).await;
-        assert_eq!(answer.status, 200, "{answer:?}");
+        let response = self.send_json("POST /groups", serde_json::json!({"group_id": name})).await;
+        assert_eq!(response.status, 200, "{response:?}");
     }
 
     pub(crate) async fn assign(&self, agent: AgentId, group: &str) {
-        let answer = self.send(&format!("PUT /agents/{agent}/group/{group}")).await;
-        assert_eq!(answer.error(), 0, "{answer:?}");
+        let response = self.send(&format!("PUT /agents/{agent}/group/{group}")).await;
+        assert_eq!(response.error(), 0, "{response:?}");
     }
 }
 

@@ -239,9 +239,9 @@ fn errors_have_the_documented_code_and_position() {
         ("name~``", Query, 8),
         ("name=é;é=1", QueryField, 8),
     ] {
-        let told = format!("{:?}", parse(text).expect_err(text));
-        assert!(told.contains(&format!("Some({code:?})")), "{text}: {told}");
-        assert!(told.contains(&format!("at character {place} of q")), "{text}: {told}");
+        let message = format!("{:?}", parse(text).expect_err(text));
+        assert!(message.contains(&format!("Some({code:?})")), "{text}: {message}");
+        assert!(message.contains(&format!("at character {place} of q")), "{text}: {message}");
     }
 }
 

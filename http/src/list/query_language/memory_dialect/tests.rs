@@ -124,9 +124,9 @@ fn syntax_error_reports_its_position() {
         (".id=1", 4),
         ("é=é;*", 5),
     ] {
-        let told = format!("{:?}", parse(text).unwrap_err());
-        assert!(told.contains("Some(Query)"), "{text}: {told}");
-        assert!(told.contains(&format!("at character {place} of q")), "{text}: {told}");
+        let message = format!("{:?}", parse(text).unwrap_err());
+        assert!(message.contains("Some(Query)"), "{text}: {message}");
+        assert!(message.contains(&format!("at character {place} of q")), "{text}: {message}");
     }
 }
 

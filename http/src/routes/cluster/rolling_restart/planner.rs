@@ -182,8 +182,8 @@ mod tests {
             self.apply(Change::ReleaseLease(ReleaseLease { node, generation }));
         }
 
-        fn pass(&mut self, span: Millis) {
-            self.seconds += span.get() / 1000;
+        fn pass(&mut self, duration: Millis) {
+            self.seconds += duration.get() / 1000;
             self.apply(Change::Tick);
         }
 

@@ -31,13 +31,13 @@ pub(super) const PART: usize = 64 << 10;
 pub(super) struct Manager {
     address: SocketAddr,
     pub(crate) certificate_pem: String,
-    pub(super) desk: Arc<Desk>,
+    pub(super) state: Arc<ManagerState>,
     handle: Handle<SocketAddr>,
 }
 
 /// Received requests and settings of the mock.
-pub(super) struct Desk {
-    pub(super) heard: Mutex<Vec<Heard>>,
+pub(super) struct ManagerState {
+    pub(super) received: Mutex<Vec<ReceivedRequest>>,
     pub(super) logins: AtomicUsize,
     /// Lifetime in the tokens, in seconds.
     pub(super) life: AtomicUsize,
@@ -54,16 +54,16 @@ pub(super) struct Desk {
 
 /// A received request.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) struct Heard {
+pub(super) struct ReceivedRequest {
     pub(super) line: String,
     pub(super) headers: HeaderMap,
     pub(super) body: Bytes,
 }
 
-impl Desk {
+impl ManagerState {
     fn new() -> Self {
         Self {
-            heard: Mutex::default(),
+            received: Mutex::default(),
             logins: AtomicUsize::new(0),
             life: AtomicUsize::new(900),
             forgets: AtomicBool::new(false),
@@ -80,7 +80,7 @@ impl Desk {
     }
 
     pub(super) fn lines(&self) -> Vec<String> {
-        self.heard.lock().unwrap().drain(..).map(|heard| heard.line).collect()
+        self.received.lock().unwrap().drain(..).map(|received| received.line).collect()
     }
 
     fn log_in(&self, headers: &HeaderMap) -> Response {
@@ -94,24 +94,28 @@ impl Desk {
     }
 }
 
-async fn answer(State(desk): State<Arc<Desk>>, request: Request) -> Response {
+async fn response(State(state): State<Arc<ManagerState>>, request: Request) -> Response {
     let (parts, body) = request.into_parts();
     if parts.uri.path() == "/security/user/authenticate" {
-        return desk.log_in(&parts.headers);
+        return state.log_in(&parts.headers);
     }
     let body = axum::body::to_bytes(body, usize::MAX).await.unwrap();
     let headers = parts.headers;
-    let is_known = headers[header::AUTHORIZATION] == format!("Bearer {}", desk.token());
-    desk.heard.lock().unwrap().push(Heard { line: format!("{} {}", parts.method, parts.uri), headers, body });
-    if desk.hangs.load(SeqCst) {
+    let is_known = headers[header::AUTHORIZATION] == format!("Bearer {}", state.token());
+    state.received.lock().unwrap().push(ReceivedRequest {
+        line: format!("{} {}", parts.method, parts.uri),
+        headers,
+        body,
+    });
+    if state.hangs.load(SeqCst) {
         std::future::pending::<()>().await;
     }
-    if !is_known || desk.forgets.load(SeqCst) {
+    if !is_known || state.forgets.load(SeqCst) {
         return (StatusCode::UNAUTHORIZED, "{}").into_response();
     }
     match parts.uri.path() {
         "/rules" => ([(header::CONTENT_TYPE, "application/json")], "{\n   \"data\": {}\n}").into_response(),
-        "/rules/files/long.xml" => long(&desk),
+        "/rules/files/long.xml" => long(&state),
         "/syscheck/001" if parts.uri.query() == Some("long=true") => vec![b'x'; 9 * PART].into_response(),
         "/mitre/tactics" => (StatusCode::FOUND, [(header::LOCATION, "https://127.0.0.1/")]).into_response(),
         _ => (StatusCode::IM_A_TEAPOT, [(header::CONTENT_TYPE, "text/odd")], "as it is").into_response(),
@@ -119,8 +123,8 @@ async fn answer(State(desk): State<Arc<Desk>>, request: Request) -> Response {
 }
 
 /// Returns a response in parts. Each part is created when it is read and permitted.
-fn long(desk: &Desk) -> Response {
-    let made = stream::unfold((desk.parts.clone(), desk.made.clone()), |(parts, made)| async {
+fn long(state: &ManagerState) -> Response {
+    let made = stream::unfold((state.parts.clone(), state.made.clone()), |(parts, made)| async {
         parts.acquire().await.ok()?.forget();
         made.fetch_add(1, SeqCst);
         Some((Ok::<_, Infallible>(Bytes::from_static(&[b'x'; PART])), (parts, made)))
@@ -134,23 +138,23 @@ impl Manager {
         let identity = TlsIdentity::self_signed(vec!["127.0.0.1".into()]).unwrap();
         let pem = |text: &str| text.as_bytes().to_vec();
         let tls = RustlsConfig::from_pem(pem(&identity.certificate_pem), pem(&identity.key_pem)).await.unwrap();
-        let desk = Arc::new(Desk::new());
-        let service = axum::Router::new().fallback(answer).with_state(desk.clone()).into_make_service();
+        let state = Arc::new(ManagerState::new());
+        let service = axum::Router::new().fallback(response).with_state(state.clone()).into_make_service();
         let handle = Handle::new();
         let server = axum_server::bind_rustls("127.0.0.1:0".parse::<SocketAddr>().unwrap(), tls).handle(handle.clone());
         tokio::spawn(server.serve(service));
         let address = handle.listening().await.unwrap();
-        Self { address, certificate_pem: identity.certificate_pem, desk, handle }
+        Self { address, certificate_pem: identity.certificate_pem, state, handle }
     }
 
     pub(super) fn config(&self) -> UpstreamConfig {
         let url = format!("https://{}", self.address);
-        UpstreamConfig { url, certificates_pem: self.certificate_pem.clone(), ..nobody() }
+        UpstreamConfig { url, certificates_pem: self.certificate_pem.clone(), ..unreachable_upstream() }
     }
 }
 
 /// Returns the configuration for an address without a manager.
-pub(crate) fn nobody() -> UpstreamConfig {
+pub(crate) fn unreachable_upstream() -> UpstreamConfig {
     UpstreamConfig {
         url: format!("https://{}", free_address()),
         user: "muster".to_owned(),
