@@ -56,8 +56,8 @@ pub(super) struct Node {
 
 impl Node {
     /// Starts the replica and the streams, initializes a new cluster, acquires the session lease, and then starts
-    /// notifications, the gateway and the HTTP API. Clients can restart the node through `restart_handler`. Returns `None` if `stop` is
-    /// cancelled before the replica runs.
+    /// notifications, the gateway and the HTTP API. Clients can restart the node through `restart_handler`. Returns
+    /// `None` if `stop` is cancelled before the replica runs.
     ///
     /// # Errors
     /// Fails if a part cannot start. The parts that run already are stopped.
