@@ -38,11 +38,9 @@ otherwise. Each has its own log and syncs it before a write is acknowledged.
   at the node after that. During random faults, each node has one client that writes. It waits for 100 ms after each write.
 - `make scorecard` writes this file and `scorecard.json`. It takes a tenth of the samples of a full run, and at least three.
   `SCORE=full` takes all samples, `SCORE=0.02` takes 2 %.
-- N is the number of samples. With fewer than 100 samples, the 99th percentile is the maximum.
-- If a count is 0, the rate is below about 3/N.
+- N is the number of samples. Below 100, the 99th percentile is the maximum. If a count is 0, the rate is below about 3/N.
 - Client operations are counted in the last run of each part.
-- The figure with five voters uses a cluster of five nodes. One of them has failed, and another one is the only follower that the
-  leader reaches.
+- In the figure with five voters, one node has failed, and the leader reaches only one of the other three.
 - Some parts run on several clusters at the same time, which share the machine: two clusters for changes of the leader, seven
   for longer faults.
 
@@ -85,7 +83,7 @@ struct Row {
     values: Values,
     aim: String,
     is_reached: bool,
-    /// Reason for a missed target. It is written by hand, and removed when the target is met.
+    /// Sentences that explain a missed target. They are edited in the JSON file, and removed when the target is met.
     #[serde(default)]
     reason: String,
     run: Run,
@@ -224,6 +222,7 @@ impl Card {
 impl Sheet {
     fn to_markdown(&self) -> anyhow::Result<String> {
         let (mut text, mut runs, mut missing) = (HEAD.to_owned(), Vec::new(), String::new());
+        let mut missed = String::new();
         for figure in PLAN {
             let Some(row) = self.figures.get(figure.what) else {
                 writeln!(missing, "- {} (target: {})", figure.what, figure.aim)?;
@@ -242,13 +241,16 @@ impl Sheet {
                 Values::Times { p50_ms, p99_ms, worst_ms } => format!("{p50_ms} ms | {p99_ms} ms | {worst_ms} ms"),
                 Values::Count { count } => format!("| | {count}"),
             };
-            let reached = match (row.is_reached, &*row.reason) {
-                (true, _) => "yes",
-                (false, "") => "**no**: not investigated yet",
-                (false, reason) => &format!("**no**: {reason}"),
-            };
             let (what, n, aim) = (figure.what, row.n, &row.aim);
+            let reached = if row.is_reached { "yes" } else { "**no**" };
+            if !row.is_reached {
+                let reason = if row.reason.is_empty() { "The cause is unknown." } else { row.reason.as_str() };
+                writeln!(missed, "- *{what}*. {reason}")?;
+            }
             writeln!(text, "| {what} | {n} | {} | {values} | {aim} | {reached} | {numbers} |", figure.full)?;
+        }
+        if !missed.is_empty() {
+            write!(text, "\n## Missed targets\n\n{missed}")?;
         }
         text += "\n## Runs\n\n";
         for (number, Run { commit, machine, load }) in (1..).zip(runs) {
