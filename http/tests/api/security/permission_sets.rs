@@ -1,5 +1,6 @@
-//! The permission sets of the Wazuh tests (`docs/reference/wazuh-api.md`, section 5.4), and their effect. Those for users, roles,
-//! policies and rules are in `security/wazuh_fixture.rs`.
+//! The permission sets of Wazuh's API integration tests, and their effect. The agents and policies are those that these
+//! tests assume, so that the results can be compared. Each subject has one set for the white mode and one for the black
+//! mode. The sets for users, roles, policies and rules are in `wazuh_fixture.rs`.
 
 use muster_control::AgentId;
 use serde_json::{Value, json};
@@ -7,7 +8,7 @@ use serde_json::{Value, json};
 use crate::security::permissions::{PolicySpec, assert_denied};
 use crate::support::server::{ApiResponse, Server, report};
 
-/// Groups of agents 001 to 010, in addition to `default` (`docs/reference/wazuh-api.md`, section 5.1).
+/// Groups of agents 001 to 010, in addition to `default`.
 const GROUPS: [&[&str]; 10] = [
     &["group1"],
     &["group2"],
@@ -28,8 +29,8 @@ const RESPONDERS: &[&str] =
     &["agent:id:001", "agent:id:003", "agent:id:004", "agent:id:007", "agent:id:009", "agent:id:011"];
 const NOTHING: &[&str] = &["*:*:*"];
 
-/// Creates the agents of `docs/reference/wazuh-api.md`, section 5.1. Agents up to 008 are active, those with odd ids on `node02`.
-/// Agents 009 and 010 are disconnected, and the others have never connected.
+/// Creates the 12 agents of Wazuh's tests. Agents up to 008 are active, those with odd ids on `node02`. Agents 009 and
+/// 010 are disconnected, and the others have never connected.
 async fn populate(server: &Server) {
     let agent = |number: usize| {
         let groups = GROUPS.get(number - 1).map_or(vec![], |groups| [&["default"][..], *groups].concat());

@@ -1,4 +1,8 @@
-//! The users and permissions of the Wazuh tests (`docs/reference/wazuh-api.md`, sections 5.3 and 5.4), as an import.
+//! The users, roles, policies and rules that Wazuh's API integration tests assume, as an import, and their permission
+//! sets for `/security`. With the same data, the results can be compared.
+//!
+//! Ids start at 100, in the order of the tables. Each role has the rule with its own id. Some policies have actions that
+//! no operation uses, or a malformed resource (`*:*`). muster must still store and list them.
 
 use serde_json::{Value, json};
 

@@ -1,5 +1,6 @@
-//! The agents that the tests of Wazuh expect (`docs/reference/wazuh-api.md`, section 5.1). They are imported from a manager, and
-//! the active ones connect.
+//! The agents that Wazuh's API integration tests assume, and the results that these tests expect. The agents are
+//! imported from a manager, and the active ones connect. All nodes must return the same results, also directly after a
+//! change on another node.
 
 use std::fs;
 use std::path::Path;
