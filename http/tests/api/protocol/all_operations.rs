@@ -8,11 +8,11 @@ use muster_http::ApiConfig;
 use crate::cluster::upstream::unreachable_upstream;
 use crate::support::server::{ApiResponse, Server, USER, config};
 
-/// Number, tier, method, path, permission and section of each operation. The section is one of `docs/reference/wazuh-api.md`.
+/// Method, path, permission and section of each operation. The section is one of `docs/reference/wazuh-api.md`.
 const INDEX: &str = include_str!("../../index.tsv");
 
 /// Values for path variables.
-const VARIABLES: [(&str, &str); 12] = [
+const VARIABLES: [(&str, &str); 13] = [
     ("agent_id", "001"),
     ("component", "logcollector"),
     ("configuration", "localfile"),
@@ -22,6 +22,7 @@ const VARIABLES: [(&str, &str); 12] = [
     ("policy_id", "100"),
     ("role_id", "100"),
     ("rule_id", "100"),
+    ("token_id", "007"),
     ("user_id", "100"),
     ("section", "client"),
     ("path", "agent.conf"),
@@ -31,7 +32,6 @@ const VARIABLES: [(&str, &str); 12] = [
 const WRITE: &str = "MUSTER_WRITE_DOCS";
 
 struct Operation<'a> {
-    tier: &'a str,
     method: &'a str,
     path: &'a str,
     permission: &'a str,
@@ -50,8 +50,8 @@ impl Operation<'_> {
 fn operations() -> impl Iterator<Item = Operation<'static>> {
     INDEX.lines().map(|line| {
         let cells: Vec<_> = line.split('\t').collect();
-        let [_, tier, method, path, permission, section] = cells[..] else { panic!("{line}") };
-        Operation { tier, method, path, permission, section }
+        let [method, path, permission, section] = cells[..] else { panic!("{line}") };
+        Operation { method, path, permission, section }
     })
 }
 
@@ -75,12 +75,27 @@ fn verdict(operation: &Operation<'_>, response: &ApiResponse) -> &'static str {
     }
 }
 
+/// Operations with the same section, permission and verdict.
+type Row = ((&'static str, &'static str, &'static str), Vec<String>);
+
+fn table(rows: &[Row]) -> String {
+    let mut table = String::from("| section | operations | permission | upstream |\n| --- | --- | --- | --- |\n");
+    for ((section, permission, verdict), names) in rows {
+        let upstream = match *verdict {
+            "manager" => "yes",
+            "yes" => "no",
+            other => panic!("{names:?}: {other}"),
+        };
+        writeln!(table, "| {section} | {} | {permission} | {upstream} |", names.join(", ")).unwrap();
+    }
+    table
+}
+
 #[tokio::test]
 async fn every_operation_has_its_documented_support() {
     let server = Server::alone(ApiConfig { upstream: Some(unreachable_upstream()), ..config() }).await;
     let unbacked = Server::start().await;
-    let mut table =
-        String::from("| tier | operation | permission | section | answered |\n| --- | --- | --- | --- | --- |\n");
+    let mut rows: Vec<Row> = Vec::new();
     for operation in operations() {
         let send = async || {
             let token = server.log_in("other").await; // some of the operations revoke it
@@ -98,15 +113,20 @@ async fn every_operation_has_its_documented_support() {
             let response = unbacked.send(&format!("{} {}", operation.method, operation.filled_in())).await;
             assert_eq!(response.status, 200, "without an upstream manager, muster answers: {response:?}");
         }
-        let Operation { tier, method, path, permission, section } = operation;
-        writeln!(table, "| {tier} | `{method} {path}` | {permission} | {section} | {verdict} |").unwrap();
+        let name = format!("`{} {}`", operation.method, operation.path);
+        let key = (operation.section, operation.permission, verdict);
+        match rows.iter_mut().find(|row| row.0 == key) {
+            Some((_, names)) => names.push(name),
+            None => rows.push((key, vec![name])),
+        }
     }
     server.stop().await;
     unbacked.stop().await;
 
+    let table = table(&rows);
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/reference/wazuh-api-operations.md");
     let text = std::fs::read_to_string(&path).unwrap();
-    let begin = text.find("| tier |").unwrap_or(text.len());
+    let begin = text.find("| section |").unwrap_or(text.len());
     let documented = &text[begin..];
     if std::env::var_os(WRITE).is_some() {
         std::fs::write(&path, format!("{}{table}", &text[..begin])).unwrap();
