@@ -1,37 +1,25 @@
-//! Checks the tables in `docs/` that name tests: section 12 of `agent-protocol.md`, section 11 of
-//! `agent-protocol-5.md`, section 6 of `wazuh-api.md` and `guarantees.md`. No row is missing, and every named test
-//! exists.
+//! Checks the tables that name tests: the traps of both agent protocols, the checklist of the Wazuh API and
+//! `guarantees.md`. No row is missing, and every named test exists.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 
 use crate::workspace::{members, root, rust_files};
 
-const AGENT_PROTOCOL: &str = include_str!("../../../docs/internals/agent-protocol.md");
-const AGENT_PROTOCOL_5: &str = include_str!("../../../docs/internals/agent-protocol-5.md");
-const WAZUH_API: &str = include_str!("../../../docs/reference/wazuh-api.md");
+const TRAPS_V4: &str = include_str!("../../../gateway/tests/agents/v4/traps.tsv");
+const TRAPS_V5: &str = include_str!("../../../gateway/tests/agents/v5/traps.tsv");
+const CHECKLIST: &str = include_str!("../../../http/tests/checklist.tsv");
 const GUARANTEES: &str = include_str!("../../../docs/internals/guarantees.md");
 
-/// Returns the tests of each numbered row of a document.
-fn table(document: &str) -> BTreeMap<String, Vec<String>> {
+/// Returns the tests of each row of a file with the columns number, claim and tests.
+fn table(file: &str) -> BTreeMap<&str, Vec<&str>> {
     let mut rows = BTreeMap::new();
-    for line in document.lines() {
-        let cells: Vec<_> = line.trim_matches('|').split(" | ").map(str::trim).collect();
-        let [number, _, tests] = cells[..] else { continue };
-        if !number.starts_with(|first: char| first.is_ascii_digit()) {
-            continue;
-        }
-        let names: Vec<_> = tests.split(", ").map(|name| name.trim_matches('`').to_owned()).collect();
-        assert!(names.iter().all(|name| !name.is_empty()), "{line}");
-        assert!(rows.insert(number.to_owned(), names).is_none(), "{number} twice");
+    for line in file.lines() {
+        let cells: Vec<_> = line.split('\t').collect();
+        let [number, _, tests] = cells[..] else { panic!("expected three columns: {line}") };
+        assert!(rows.insert(number, tests.split(", ").collect()).is_none(), "{number} twice");
     }
     rows
-}
-
-/// Returns the tests of each trap in a description of a protocol.
-fn traps(document: &str) -> BTreeMap<String, Vec<String>> {
-    let (_, section) = document.split_once(". Traps and their tests\n").unwrap();
-    table(section.split("\n## ").next().unwrap())
 }
 
 /// Returns the names of all tests of the workspace.
@@ -57,11 +45,13 @@ fn tests_in(text: &str) -> Vec<String> {
 }
 
 #[test]
-fn every_trap_of_the_protocol_is_listed() {
-    let table = traps(AGENT_PROTOCOL);
-    let expected = (1..=23).map(|trap| trap.to_string()).chain((1..=6).map(|trap| format!("6.{trap}")));
-    let missing: Vec<_> = expected.filter(|trap| !table.contains_key(trap)).collect();
-    assert!(missing.is_empty(), "{missing:?}");
+fn no_trap_or_checklist_row_is_missing() {
+    for (file, prefix, last) in [(TRAPS_V4, "", 23), (TRAPS_V4, "6.", 6), (TRAPS_V5, "", 22), (CHECKLIST, "", 18)] {
+        let table = table(file);
+        let expected = (1..=last).map(|number| format!("{prefix}{number}"));
+        let missing: Vec<_> = expected.filter(|number| !table.contains_key(number.as_str())).collect();
+        assert!(missing.is_empty(), "{missing:?}");
+    }
 }
 
 /// Returns whether the name of a test starts with the number of a trap: `trap_6_an_` belongs to trap 6, `trap_6_1_a_`
@@ -73,56 +63,37 @@ fn is_named_after(trap: &str, test: &str) -> bool {
 
 #[test]
 fn every_trap_has_a_test_that_is_named_after_it() {
-    for table in [traps(AGENT_PROTOCOL), traps(AGENT_PROTOCOL_5)] {
-        let is_missing = |(trap, tests): &(&String, &Vec<String>)| !tests.iter().any(|test| is_named_after(trap, test));
-        let missing: Vec<_> = table.iter().filter(is_missing).collect();
-        assert!(!table.is_empty() && missing.is_empty(), "{missing:?}");
+    for (trap, tests) in table(TRAPS_V4).into_iter().chain(table(TRAPS_V5)) {
+        assert!(tests.iter().any(|test| is_named_after(trap, test)), "{trap}: {tests:?}");
     }
 }
 
-/// Returns section 6 of `docs/reference/wazuh-api.md`. Other tables of this document have numbered rows too.
-fn checklist() -> &'static str {
-    let (_, section) = WAZUH_API.split_once("\n## 6. ").unwrap();
-    section.split("\n## ").next().unwrap()
-}
-
-#[test]
-fn every_line_of_the_wazuh_api_checklist_is_listed() {
-    let table = table(checklist());
-    let missing: Vec<_> = (1..=18).filter(|line: &u8| !table.contains_key(&line.to_string())).collect();
-    assert!(missing.is_empty(), "{missing:?}");
-}
-
-/// The tests of each guarantee: the names in backticks in the last cell of its row. Names with a space are commands.
-fn guarantees() -> BTreeMap<String, Vec<String>> {
+/// Returns the tests of each guarantee: the names in backticks in the last cell of its row. Names with a space are
+/// commands.
+fn guarantees() -> BTreeMap<&'static str, Vec<&'static str>> {
     let mut guarantees = BTreeMap::new();
     for line in GUARANTEES.lines() {
         let cells: Vec<_> = line.trim_matches('|').split(" | ").map(str::trim).collect();
-        let (Some(number), Some(tests)) = (cells.first(), cells.last()) else { continue };
-        let is_numbered =
-            number.starts_with(['A', 'C', 'F', 'M', 'P', 'Q', 'R', 'S', 'W']) && number[1..].parse::<u8>().is_ok();
-        if is_numbered {
-            let names =
-                tests.split('`').skip(1).step_by(2).filter(|name| !name.contains(' ')).map(str::to_owned).collect();
-            assert!(guarantees.insert((*number).to_owned(), names).is_none(), "{number} twice");
+        let [number, .., tests] = cells[..] else { continue };
+        if number.starts_with(|first: char| first.is_ascii_uppercase()) && number[1..].parse::<u8>().is_ok() {
+            let names = tests.split('`').skip(1).step_by(2).filter(|name| !name.contains(' ')).collect();
+            assert!(guarantees.insert(number, names).is_none(), "{number} twice");
         }
     }
     guarantees
 }
 
 #[test]
-fn every_test_that_a_document_names_exists() {
+fn every_test_that_a_table_names_exists() {
     let found = all_tests();
     let guarantees = guarantees();
     assert!(guarantees.len() > 100, "the table was not read: {guarantees:?}");
-    let named: Vec<_> = traps(AGENT_PROTOCOL)
+    let missing: Vec<_> = [table(TRAPS_V4), table(TRAPS_V5), table(CHECKLIST), guarantees]
         .into_iter()
-        .chain(traps(AGENT_PROTOCOL_5))
-        .chain(table(checklist()))
-        .chain(guarantees)
-        .flat_map(|(of, names)| names.into_iter().map(move |name| (of.clone(), name)))
+        .flatten()
+        .flat_map(|(row, names)| names.into_iter().map(move |name| (row, name)))
+        .filter(|(_, name)| !found.contains(*name))
         .collect();
-    let missing: Vec<_> = named.iter().filter(|(_, name)| !found.contains(name)).collect();
     assert!(missing.is_empty(), "{missing:?}");
 }
 
