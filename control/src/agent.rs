@@ -445,7 +445,7 @@ mod tests {
     }
 
     #[test]
-    fn an_empty_keepalive_is_a_revision_from_level_5() {
+    fn empty_keepalive_changes_the_revision_from_level_5() {
         for (level, is_revision) in [(FeatureLevel::FLEET_MAINTENANCE, false), (FeatureLevel::MANAGER_HOSTS, true)] {
             let (mut script, agent) = script_at(level);
             let epoch = speak(&mut script, agent);

@@ -57,7 +57,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_busy_client_delays_another_by_one_turn() {
+    fn busy_client_delays_another_by_one_request() {
         let queue = FairQueue::new(1, 1);
         let running = queue.turn("busy").now_or_never().unwrap();
         let mut waiting: Vec<_> = ["busy", "busy", "other"].map(|client| Box::pin(queue.turn(client))).into();

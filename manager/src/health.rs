@@ -107,7 +107,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn unchanged_health_is_not_published() {
+    fn unchanged_health_is_not_reported_again() {
         let (health, mut registry) = (Health::default(), Registry::default());
         health.register(&mut registry);
         let mut faults = health.subscribe();

@@ -159,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bundle_reads_the_same_in_pieces_of_any_size() {
+    fn bundle_parses_identically_in_chunks_of_any_size() {
         let text =
             format!("#web\n!14 ar.conf\nrestart - a 0\n!{} agent.conf\n{CONF}!4 sub/x\n!!\n\n!0 empty\n", CONF.len());
         let whole = read(&text, text.len()).unwrap();

@@ -273,7 +273,7 @@ mod tests {
     }
 
     #[test]
-    fn a_find_ends_at_the_eighth_level() {
+    fn find_operator_searches_at_most_8_levels() {
         let nested = |levels: usize| (1..levels).fold(json!({"key": 1}), |inner, _| json!({"in": inner}));
         assert!(meets(json!({"FIND": {"key": 1}}), nested(8)));
         assert!(!meets(json!({"FIND": {"key": 1}}), nested(9)));

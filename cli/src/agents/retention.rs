@@ -215,7 +215,7 @@ mod tests {
     }
 
     #[test]
-    fn the_effect_counts_each_agent_once() {
+    fn policy_preview_counts_each_agent_once() {
         let effect = |due: usize, within: usize| {
             let policy = json!({ "max_percent": 10, "due": due, "due_within_7_days": within });
             due_agents(&serde_json::from_value(policy).unwrap())

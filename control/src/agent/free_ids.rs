@@ -57,7 +57,7 @@ mod tests {
     }
 
     #[test]
-    fn taken_ids_split_their_range() {
+    fn allocated_ids_split_their_range() {
         let mut free = FreeIds::default();
         free.add(AgentId::new(3), AgentId::new(9));
         for (id, left) in [
@@ -89,7 +89,7 @@ mod tests {
     }
 
     #[test]
-    fn the_last_of_all_ids_can_be_taken() {
+    fn highest_id_can_be_allocated() {
         let mut free = FreeIds::default();
         free.add(AgentId::new(u32::MAX), AgentId::new(u32::MAX));
         free.take(AgentId::new(u32::MAX));

@@ -32,7 +32,7 @@ mod tests {
     use crate::testing::Script;
 
     #[test]
-    fn a_denial_is_found_without_an_entry() {
+    fn denial_is_detected_without_a_log_entry() {
         let mut script = Script::initialized();
         script.user_with("ops", &[("allow", &["agent:restart"], &["agent:id:001"])]);
         script.pass(1_000);

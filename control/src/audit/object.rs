@@ -224,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn a_number_of_another_kind_is_no_object() {
+    fn id_of_another_object_kind_does_not_match() {
         for (object, change, target) in [
             ("agent 400", "remove_agents", "001 002 and 400 more"),
             ("agent 002", "issue_command", "restart: group 002"),

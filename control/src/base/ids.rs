@@ -233,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn agent_ids_take_digits_only() {
+    fn agent_ids_accept_only_digits() {
         assert_eq!("007".parse(), Ok(AgentId::new(7)));
         for text in ["", "-1", "+7", "7a", " 7", "4294967296"] {
             assert_eq!(text.parse::<AgentId>(), Err(NotAnAgentId), "{text:?}");

@@ -264,7 +264,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_follow_the_agents_rules() {
+    fn names_are_validated_as_agents_do() {
         for good in ["ab", "web-01", "a.b_c", "kiosk%07", &"x".repeat(128)] {
             assert!(good.parse::<AgentName>().is_ok(), "{good:?}");
         }
@@ -274,7 +274,7 @@ mod tests {
     }
 
     #[test]
-    fn active_responses_name_no_file_elsewhere() {
+    fn active_response_names_cannot_contain_a_path() {
         for good in ["!firewall-drop", "restart-wazuh0", r"!a\b.exe", "!c:/x_y", "\u{e4}\u{2028}", &"x".repeat(255)] {
             assert!(good.parse::<ResponseName>().is_ok(), "{good:?}");
         }

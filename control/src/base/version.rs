@@ -63,7 +63,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_spelling_of_a_version_reads_the_same() {
+    fn all_version_spellings_parse_to_the_same_value() {
         for text in ["4.14.9", "v4.14.9", "Wazuh v4.14.9", "v4.14.9-rc1"] {
             assert_eq!(text.parse(), Ok(AgentVersion::new(4, 14, 9)), "{text}");
         }
@@ -74,7 +74,7 @@ mod tests {
     }
 
     #[test]
-    fn a_higher_patch_level_is_not_a_newer_line() {
+    fn higher_patch_level_is_not_a_newer_minor_version() {
         let manager = AgentVersion::new(4, 14, 9);
         assert!(!AgentVersion::new(4, 14, 99).is_newer_line_than(manager));
         assert!(AgentVersion::new(4, 15, 0).is_newer_line_than(manager));

@@ -99,7 +99,7 @@ mod tests {
     }
 
     #[test]
-    fn agents_know_the_active_responses_of_all_analysis_daemons() {
+    fn agents_get_the_active_responses_of_all_analysis_daemons() {
         let mut script = Script::new();
         script.apply(Change::RaiseLevel(FeatureLevel::WAZUH_COMPATIBILITY));
         script.node(1);

@@ -196,7 +196,7 @@ mod tests {
     }
 
     #[test]
-    fn a_program_is_known_by_the_command_table_or_by_its_file() {
+    fn program_is_resolved_by_command_table_or_file_name() {
         for (name, is_defined) in
             [("restart-wazuh0", true), ("!anything", true), ("restart-wazuh", false), ("restart", false), ("-", false)]
         {
@@ -205,7 +205,7 @@ mod tests {
     }
 
     #[test]
-    fn a_program_that_restarts_the_agent_is_known_by_its_name() {
+    fn restarting_program_is_detected_by_its_name() {
         for (name, may_restart) in [
             ("restart-wazuh0", true),
             ("!restart-wazuh", true),

@@ -65,7 +65,7 @@ mod tests {
     use crate::testing::Script;
 
     #[test]
-    fn an_upgrade_to_wazuh_5_is_known_by_its_version_or_its_file_name() {
+    fn upgrade_to_wazuh_5_is_detected_by_version_or_file_name() {
         let release = |version: &str| {
             Upgrade::Release(Release { version: ShortText::truncated(version), force: false, kind: None })
         };

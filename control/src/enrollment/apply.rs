@@ -256,7 +256,7 @@ mod tests {
     }
 
     #[test]
-    fn a_name_is_taken_while_its_agent_is_registered() {
+    fn name_is_in_use_while_its_agent_is_registered() {
         let mut script = Script::new();
         enroll(&mut script, enrollment("web-01"));
         assert_eq!(enroll(&mut script, enrollment("web-01")), TAKEN);

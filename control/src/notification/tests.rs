@@ -81,7 +81,7 @@ fn notification_waits_per_receiver_for_at_most_a_day() {
 }
 
 #[test]
-fn a_new_leader_knows_which_recipients_have_a_mail() {
+fn delivered_mail_recipients_survive_a_leader_change() {
     let mut script = script();
     script.apply(report(LogIndex::default(), condition(2, 7)));
     let notification = script.control.notifications().revision();

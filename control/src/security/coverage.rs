@@ -233,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn a_denial_matters_where_the_other_side_allows() {
+    fn containment_respects_deny_policies() {
         let allow = policy("allow", "agent:read", &["agent:id:*"]);
         let restricted = [allow.clone(), policy("deny", "agent:read", &["agent:group:web"])];
         assert!(!contain(Mode::White, &restricted, std::slice::from_ref(&allow)));

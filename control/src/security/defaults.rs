@@ -205,7 +205,7 @@ mod tests {
     }
 
     #[test]
-    fn only_an_administrator_may_do_everything_there_is() {
+    fn only_an_administrator_has_all_permissions() {
         let mut security = initial();
         for role in 1..=7 {
             let name: crate::base::UserName = format!("user-{role}").parse().expect("a user name");

@@ -247,7 +247,7 @@ mod tests {
     }
 
     #[test]
-    fn fullest_queue_decides() {
+    fn fullest_daemon_queue_limits_the_send_window() {
         let queues = |others: f64, inventory: f64| {
             let queue = |usage| format!(r#"{{"size":16384,"usage":{usage}}}"#);
             space(&format!(r#""others":{},"syscollector":{}"#, queue(others), queue(inventory)))

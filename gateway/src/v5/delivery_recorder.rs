@@ -144,7 +144,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_change_stays_below_every_limit() {
+    fn delivery_batch_stays_below_all_size_limits() {
         let (agent, epoch, command) = (AgentId::new(u32::MAX), Epoch::new(u64::MAX), CommandId::new(u64::MAX));
         let kind = CommandKind::Upgrade;
         let offer = TaskOffer { agent, epoch, command, kind, attempt: u32::MAX, is_permitted: false };

@@ -129,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn a_line_has_the_address_the_authority_and_the_secret() {
+    fn enrollment_line_has_address_authority_and_secret() {
         let (tls, public_key) = identity(&["muster.example.com"]);
         let lines = EnrollmentLines::new(&tls, DEFAULT_PREFIX).unwrap().unwrap();
         let token = write(&lines, "muster.example.com").unwrap();

@@ -174,7 +174,7 @@ mod tests {
     }
 
     #[test]
-    fn a_row_of_wildcards_costs_no_more_than_one() {
+    fn consecutive_wildcards_cost_no_more_than_one() {
         assert_eq!(Pattern::new(&"%".repeat(20_000)), Pattern::new("%"));
         assert_eq!(Pattern::new("a%%b%%%"), Pattern::new("a%b%"));
     }

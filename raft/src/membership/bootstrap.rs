@@ -199,7 +199,7 @@ mod tests {
     }
 
     #[test]
-    fn one_peer_that_knows_another_disk_refuses_the_start() {
+    fn bootstrap_fails_if_a_peer_recorded_another_disk() {
         let knows = |byte| proto::HelloResponse {
             initialized: true,
             knows_members: true,

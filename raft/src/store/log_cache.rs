@@ -173,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn a_purge_beyond_the_end_moves_the_end() {
+    fn purge_beyond_the_last_entry_advances_the_next_index() {
         let mut tail = tail_of(0..3, 1000);
         tail.purge(10);
         assert_eq!((tail.first(), tail.next()), (11, 11));

@@ -312,7 +312,7 @@ async fn follower_is_never_sent_entries_after_a_gap() {
 }
 
 #[tokio::test]
-async fn a_purged_start_does_not_hide_the_other_entries() {
+async fn partly_purged_range_returns_the_remaining_entries() {
     for tail_bytes in [0, 1 << 20] {
         let directory = tempfile::tempdir().expect("a directory");
         let mut log = open_with_tail(directory.path(), tail_bytes, Arc::default(), FatalSignal::new()).expect("a log");

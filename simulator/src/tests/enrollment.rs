@@ -75,7 +75,7 @@ async fn a_failed_enrollment_is_tried_again() {
 }
 
 #[tokio::test]
-async fn the_managers_reason_is_reported_when_attempts_run_out() {
+async fn rejection_reason_is_reported_after_the_last_attempt() {
     let (server, _served) = enrollment_server(vec!["ERROR: Duplicate agent name: web-01. Unable to add agent"]).await;
     let enroller = Enroller::new(vec![server]).with_attempts(1, Duration::ZERO);
     match within(enroller.enroll("web-01", 0)).await {

@@ -118,7 +118,7 @@ async fn moved_agent_changes_its_server_without_a_shutdown() {
 }
 
 #[tokio::test]
-async fn dropped_agent_disconnects_without_a_shutdown() {
+async fn dropping_the_handle_disconnects_without_a_shutdown() {
     let manager = FakeManager::start().await;
     let agent = Agent::start(config(&[&manager], QUICK), identity(), 0, None);
     let mut peer = manager.new_process().await;

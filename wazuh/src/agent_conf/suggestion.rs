@@ -44,7 +44,7 @@ mod tests {
     use super::nearest;
 
     #[test]
-    fn a_suggestion_needs_a_near_name() {
+    fn only_similar_names_are_suggested() {
         let names = ["syslog", "syslog-pipe", "json", "log_format"];
         for (wrong, expected) in [
             ("syslogg", Some("syslog")),

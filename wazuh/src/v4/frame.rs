@@ -77,7 +77,7 @@ mod tests {
     }
 
     #[test]
-    fn a_frame_arriving_byte_by_byte_comes_out_once_and_whole() {
+    fn frame_that_arrives_byte_by_byte_is_decoded_once() {
         let mut buffer = BytesMut::new();
         let bytes = framed(b"#ping");
         for byte in &bytes[..bytes.len() - 1] {

@@ -61,7 +61,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_number_is_one_short_word() {
+    fn request_number_is_short_ascii_without_spaces() {
         for good in ["0", "5f3a9c01", "d-17.2", &"f".repeat(32)] {
             assert_eq!(RequestNumber::new(good).map(RequestNumber::as_str), Ok(good));
         }

@@ -225,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn another_key_does_not_open_a_message() {
+    fn another_key_does_not_decrypt_a_message() {
         let other = SecureChannel::for_key("001", "web-01", "another");
         for method in [Cipher::Aes, Cipher::Blowfish] {
             let envelope = channel().seal(method, NUMBERING, b"#!-agent ack ").unwrap();
@@ -259,7 +259,7 @@ mod tests {
         }
 
         #[test]
-        fn arbitrary_plaintext_under_the_right_key_never_panics(
+        fn arbitrary_plaintext_with_a_valid_key_never_panics(
             bytes in proptest::collection::vec(any::<u8>(), 0..300),
         ) {
             let envelope = channel().encrypt_stream(0, "", Cipher::Aes, &bytes);

@@ -41,7 +41,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_request_has_exactly_two_members() {
+    fn download_request_has_exactly_two_fields() {
         let parse = |body: &str| Download::parse(body.as_bytes()).ok();
         let package = Download::Package("a.wpk".to_owned());
         assert_eq!(parse(r#"{"resource_type":"wpk","resource_id":"a.wpk"}"#), Some(package));

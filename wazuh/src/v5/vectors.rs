@@ -30,7 +30,7 @@ fn unhex(digits: &str) -> Vec<u8> {
 }
 
 #[test]
-fn every_part_of_the_vectors_is_known() {
+fn every_section_of_the_vector_file_is_tested() {
     let vectors = vectors();
     let parts: Vec<_> = vectors.as_object().unwrap().keys().map(String::as_str).collect();
     let descriptions = ["title", "spec", "notes"];

@@ -32,7 +32,7 @@ fn the_table_of_mistakes_has_the_messages_of_the_check() {
 }
 
 #[test]
-fn agents_know_the_options_in_the_table() {
+fn agents_support_the_options_in_the_table() {
     let rows = rows("4. ");
     assert!(rows.len() > 10, "{rows:?}");
     for row in rows {

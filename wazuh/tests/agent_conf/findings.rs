@@ -255,7 +255,7 @@ fn a_message_names_the_line_the_value_and_the_next_step() {
 }
 
 #[test]
-fn a_hidden_finding_still_counts() {
+fn findings_above_the_limit_are_counted() {
     let wrong = "<syscheck><colour>red</colour></syscheck>".repeat(MAX_FINDINGS + 7);
     let findings = check(&format!("<agent_config>{wrong}<wodle/></agent_config>"));
     assert_eq!(findings.list().len(), MAX_FINDINGS + 1);

@@ -84,7 +84,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_week_of_a_busy_cluster_takes_a_hundred_bytes() {
+    fn history_of_a_week_packs_into_about_100_bytes() {
         let day = |day: u64| Transition {
             index: LogIndex::new(1_000_000_000 + day * 5_000_000),
             at: Timestamp::from_secs(1_700_000_000 + day * 86_400),

@@ -100,7 +100,7 @@ fn a_user_without_roles_removes_no_record() {
 }
 
 #[test]
-fn a_change_without_an_effect_is_no_success() {
+fn change_without_effect_is_not_audited_as_a_success() {
     let mut script = cluster();
     let (group, path) = ("default".parse().unwrap(), "a.txt".parse().unwrap());
     let put = Change::PutGroupFile(PutGroupFile { group, path, content: FileContent::new(*b"a"), keep: false });

@@ -171,7 +171,7 @@ mod tests {
     }
 
     #[test]
-    fn a_new_generation_ends_the_sessions_of_the_one_before() {
+    fn new_generation_ends_the_sessions_of_the_previous_one() {
         let mut script = Script::new();
         script.node(1);
         let (agent, epoch) = script.connected(1);
@@ -315,7 +315,7 @@ mod tests {
     }
 
     #[test]
-    fn a_renewal_is_no_new_revision() {
+    fn lease_renewal_keeps_the_revision() {
         let mut script = Script::new();
         script.node(1);
         let before = script.control.node(node(1)).expect("registered above").revision;

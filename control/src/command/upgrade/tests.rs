@@ -121,7 +121,7 @@ fn macos_upgrade_requires_its_feature_level() {
 }
 
 #[test]
-fn an_agent_of_wazuh_5_does_not_go_back_to_4() {
+fn wazuh_5_agent_is_not_downgraded_to_4() {
     let refusal = |version: &str| {
         let version = Some(ShortText::truncated(version));
         let report = AgentInfo { version, os: Shared::new(system("debian", "x86_64")), ..AgentInfo::default() };

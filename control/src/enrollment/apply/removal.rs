@@ -68,7 +68,7 @@ mod tests {
     }
 
     #[test]
-    fn each_agent_is_removed_or_refused_alone() {
+    fn each_agent_is_removed_or_refused_individually() {
         let mut script = Script::new();
         let agent = script.enroll();
         let unknown = AgentId::new(99);
@@ -80,7 +80,7 @@ mod tests {
     }
 
     #[test]
-    fn status_filter_follows_the_feature_level() {
+    fn status_filter_depends_on_the_feature_level() {
         for (level, is_pending) in [
             (FeatureLevel::SECURITY_HARDENING, false),
             (FeatureLevel::WAZUH_COMPATIBILITY, true),

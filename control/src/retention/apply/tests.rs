@@ -105,7 +105,7 @@ fn an_agent_that_installs_a_package_keeps_its_registration() {
 }
 
 #[test]
-fn retention_spares_old_agents_of_a_lost_node() {
+fn retention_skips_old_agents_of_a_lost_node() {
     let mut script = lasting();
     script.apply(Change::RaiseLevel(FeatureLevel::FLEET_MAINTENANCE));
     let (agent, _) = script.connected(1);

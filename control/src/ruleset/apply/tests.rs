@@ -100,7 +100,7 @@ fn files_change_only_after_a_host_accepts_them() {
 }
 
 #[test]
-fn trial_moves_on_until_no_host_is_left() {
+fn trial_fails_over_until_no_host_is_left() {
     let mut script = cluster(3);
     script.report(1, HostState::Stopped);
     let change = script.propose_edits(vec![create("rules/a.xml", "1")]);

@@ -279,7 +279,7 @@ fn the_history_of_an_agent_is_bounded() {
 }
 
 #[test]
-fn a_keepalive_that_comes_late_does_not_set_the_time_back() {
+fn late_keepalive_does_not_decrease_last_seen() {
     let mut script = Script::new();
     script.node(1);
     let (agent, epoch) = script.connected(1);

@@ -105,7 +105,7 @@ mod tests {
     }
 
     #[test]
-    fn agents_follow_the_first_one_through_a_balancer() {
+    fn agents_behind_a_balancer_move_after_the_first_succeeds() {
         let (mut servers, now) = (SingleServers::default(), Instant::now());
         let mut decide = |agent: u32| servers.decide("balancer".to_owned(), session(agent), now);
         assert_eq!([1, 2, 3].map(&mut decide), [Decision::Leave, Decision::Wait, Decision::Wait]);

@@ -384,7 +384,7 @@ mod tests {
         assert_eq!(taken, Some(MAX_PER_AGENT));
     }
     #[test]
-    fn a_flood_of_startups_is_bounded_whatever_comes_between() {
+    fn flood_of_startups_is_bounded_in_any_interleaving() {
         let close = AgentUpdate::Close(CloseCause::Shutdown);
         for between in [vec![], vec![seen(1)], vec![seen(1), answered(1)], vec![close.clone()], vec![seen(1), close]] {
             let mut queue = AgentUpdateQueue::default();

@@ -96,7 +96,7 @@ async fn trap_10_ok_alone_stays_acknowledged() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_refused_restart_is_sent_again_under_another_number() {
+async fn refused_restart_is_resent_with_a_new_request_number() {
     let site = Site::start().await;
     let mut agent = site.active("web-01").await;
     let (id, command) = (agent.id(), site.issue(CommandKind::Restart, agent.id()).await);

@@ -50,7 +50,7 @@ mod tests {
     }
 
     #[test]
-    fn a_version_alone_has_several_spellings() {
+    fn version_parses_with_and_without_a_prefix() {
         for text in ["4.9.0", "v4.9.0", "wazuh 4.9", "Wazuh v4.9.0", " V4.9 "] {
             assert_eq!(Version::parse(text), Some(Version([4, 9, 0, 0])), "{text}");
         }

@@ -101,7 +101,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn ranks_never_contradict_keys(left in "\\PC{0,12}", right in "\\PC{0,12}", major in 0..9u32, minor in 0..9u32) {
+        fn rank_order_agrees_with_key_order(left in "\\PC{0,12}", right in "\\PC{0,12}", major in 0..9u32, minor in 0..9u32) {
             for (left, right) in [
                 (Key::Text(&left), Key::Text(&right)),
                 (Key::Missing, Key::Text(&right)),

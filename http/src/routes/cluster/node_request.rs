@@ -167,7 +167,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_message_is_a_line_and_a_body() {
+    fn node_message_has_a_json_header_and_a_body() {
         let body = Bytes::from_static(b"a\nb\0\xff");
         let message = NodeMessage::Continue { reply: 7, from: 3 };
         let (head, rest): (NodeMessage, Bytes) = split(&joined(&message, &body)).unwrap();

@@ -422,7 +422,7 @@ async fn long_list_equals_its_concatenated_pages() {
 }
 
 #[tokio::test]
-async fn an_agent_is_registered_once_under_one_name_and_address() {
+async fn registration_requires_a_unique_name_and_address() {
     let server = Server::quiet(config()).await;
     let created = server.send_json("POST /agents", json!({"name": "sample1"})).await;
     assert_like("agent_create", &created, &[]);

@@ -248,7 +248,7 @@ async fn the_reported_version_decides_which_agents_are_outdated() {
 }
 
 #[tokio::test]
-async fn a_write_is_done_once_under_its_idempotency_key() {
+async fn write_with_an_idempotency_key_is_applied_once() {
     let server = Server::start().await;
     for name in ["one", "two"] {
         server.active(name, 1, "Wazuh v4.9.2").await;

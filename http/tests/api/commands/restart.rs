@@ -11,7 +11,7 @@ fn none() -> Vec<Value> {
 }
 
 #[tokio::test]
-async fn each_listed_agent_is_accepted_or_refused_alone() {
+async fn each_listed_agent_is_accepted_or_refused_individually() {
     let server = Server::start().await;
     server.disconnected("gone", 1).await;
     server.active("there", 1, "Wazuh v4.14.7").await;
@@ -120,7 +120,7 @@ async fn agent_is_not_active_right_after_its_startup() {
 }
 
 #[tokio::test]
-async fn a_body_never_turns_into_a_restart_of_everything() {
+async fn request_body_never_causes_a_restart_of_all_agents() {
     let server = Server::start().await;
     server.group("g1").await;
     let agent = server.silent("there", 1).await;
@@ -173,7 +173,7 @@ async fn body_without_values_counts_as_no_body() {
 }
 
 #[tokio::test]
-async fn a_command_can_be_followed_by_the_id_in_the_header() {
+async fn command_is_readable_by_the_id_in_the_header() {
     let server = Server::start().await;
     for number in 0..5 {
         server.silent(&format!("agent{number}"), 1).await;

@@ -56,7 +56,7 @@ async fn records_match_the_api_and_resume_at_any_position() {
 }
 
 #[tokio::test]
-async fn the_audit_log_continues_between_the_records_of_one_change() {
+async fn audit_log_resumes_between_the_records_of_one_change() {
     let server = Server::quiet(config()).await;
     let names = ["web-01", "web-02", "web-03"];
     for name in names {

@@ -11,7 +11,7 @@ async fn groups_of(server: &Server, agent: AgentId) -> serde_json::Value {
 }
 
 #[tokio::test]
-async fn a_group_is_created_once_and_never_under_a_reserved_name() {
+async fn duplicate_and_reserved_group_names_are_refused() {
     let server = Server::start().await;
     let create = async |name: &str| server.send_json("POST /groups", json!({"group_id": name})).await;
     assert_like("group_create", &create("sg1").await, &[]);
@@ -91,7 +91,7 @@ async fn members_of_a_group_are_listed() {
 }
 
 #[tokio::test]
-async fn agents_are_assigned_alone_or_in_bulk() {
+async fn agents_are_assigned_singly_or_in_bulk() {
     let server = Server::start().await;
     server.group("g1").await;
     server.group("g2").await;
@@ -119,7 +119,7 @@ async fn agents_are_assigned_alone_or_in_bulk() {
 }
 
 #[tokio::test]
-async fn agents_leave_groups_alone_or_in_bulk_and_fall_back_to_default() {
+async fn unassigned_agents_fall_back_to_the_default_group() {
     let server = Server::start().await;
     server.group("g1").await;
     server.group("g2").await;

@@ -19,7 +19,7 @@ use crate::support::replicas::free_address;
 use crate::support::server::{ApiResponse, Server, WAIT_TIMEOUT, client, client_at, config, eventually};
 
 #[tokio::test]
-async fn the_rate_limit_counts_everything_and_comes_first() {
+async fn rate_limit_counts_all_requests_and_is_checked_first() {
     let server = Server::start_with(ApiConfig { requests_per_minute: 5, ..config() }).await;
     // One login was sent before.
     for path in ["/agents", "/nosuch", "/", "/agents", "/groups"] {

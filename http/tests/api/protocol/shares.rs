@@ -53,7 +53,7 @@ fn size_of_files(path: &Path) -> u64 {
 }
 
 #[tokio::test]
-async fn unfinished_bodies_take_only_the_share_of_a_user() {
+async fn unfinished_bodies_use_only_the_share_of_their_user() {
     let server = Server::start().await;
     let unprivileged = server.user_with("nobody", &[]).await;
     let mut held = Vec::new();

@@ -157,7 +157,7 @@ async fn key_rotation_invalidates_tokens_of_a_stolen_key() {
 }
 
 #[tokio::test]
-async fn a_signing_key_is_replaced_once_under_an_idempotency_key() {
+async fn key_rotation_with_an_idempotency_key_runs_once() {
     let server = Server::quiet(config()).await;
     let replace = async || {
         let token = server.log_in(USER.0).await;

@@ -435,7 +435,7 @@ async fn settled(cluster: &Cluster, fleets: &Fleets) {
     .await;
 }
 
-mod the_judge {
+mod checker_tests {
     use super::*;
 
     fn delivery(stage: &str, shares: Option<u64>, attempts: u32) -> Delivery {

@@ -129,7 +129,7 @@ async fn until_fault(cluster: &Cluster, interface: &str, is_expected: bool) -> S
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_host_knows_every_agent() {
+async fn every_host_stores_every_agent() {
     let (mut cluster, hosts) = start(Settings::new(), |_| {}).await;
     let (agent, _) = web_01(&cluster, 0).await;
     let query = "SELECT name, connection_status, node_name, `group`, ip IS NOT NULL AS has_address,
@@ -248,7 +248,7 @@ async fn cluster_raises_one_alert_about_an_agent() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn socket_taken_by_remoted_is_reported_as_a_problem() {
+async fn socket_bound_by_remoted_is_reported_as_a_problem() {
     let (cluster, hosts) = start(Settings::new().single(), |_| {}).await;
     let path = hosts[0].home.join("queue/alerts/cfgarq");
     let own = hosts[0].home.join("queue/alerts/new");

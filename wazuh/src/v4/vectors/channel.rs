@@ -101,7 +101,7 @@ fn keys_are_derived_as_in_wazuh() {
 }
 
 #[test]
-fn trap_3_every_message_opens_and_is_composed_byte_for_byte() {
+fn trap_3_every_message_decrypts_and_encodes_byte_for_byte() {
     let identities = identities();
     for vector in section("messages") {
         let identity = &identities[text(&vector, "agent_id")];
@@ -156,7 +156,7 @@ fn vector_messages_decode_to_their_named_kind() {
 }
 
 #[test]
-fn messages_of_the_simulators_open_and_are_composed_byte_for_byte() {
+fn simulator_messages_decrypt_and_encode_byte_for_byte() {
     let identities = identities();
     for vector in section("simulator_messages") {
         let channel = channel_of(&identities[text(&vector, "agent_id")]);
@@ -184,7 +184,7 @@ fn broken_messages_are_refused() {
 }
 
 #[test]
-fn a_pushed_group_opens_message_by_message() {
+fn each_message_of_a_group_push_decrypts() {
     let push = vectors()["group_push"].clone();
     let channel = channel_of(&identities()[text(&push, "agent_id")]);
     let mut content = Vec::new();
@@ -233,7 +233,7 @@ fn the_bundle_of_a_group_is_made_and_pushed_byte_for_byte() {
 }
 
 #[test]
-fn a_whole_session_is_composed_byte_for_byte() {
+fn whole_session_encodes_byte_for_byte() {
     let session = vectors()["session"].clone();
     let identity = &identities()[text(&session, "agent_id")];
     let channel = channel_of(identity);

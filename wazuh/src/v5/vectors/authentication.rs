@@ -90,7 +90,7 @@ fn enrollment_token_line_round_trips() {
 }
 
 #[test]
-fn trap_18_an_agent_may_come_only_from_its_registered_address() {
+fn trap_18_agent_is_accepted_only_from_its_registered_address() {
     for vector in items(&vectors()["registered_address"]) {
         // A Wazuh manager ignores this character. muster does not store it.
         let column = text(vector, "column").trim_start_matches('!');

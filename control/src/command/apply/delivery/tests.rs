@@ -238,7 +238,7 @@ fn the_state_of_the_old_process_proves_nothing() {
 }
 
 #[test]
-fn a_fresh_state_proves_nothing_if_the_old_process_was_fresh_too() {
+fn state_without_keepalive_proves_nothing_if_none_was_sent() {
     let mut case = sent_to_a_fresh_process();
     let newer = case.script.opened(case.agent, 1);
     assert_eq!((case.receipt(newer, FRESH), case.stage()), (Ok(()), Stage::Sent));

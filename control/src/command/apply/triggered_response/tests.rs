@@ -262,7 +262,7 @@ fn waiting_response_is_offered_after_an_upgrade_to_wazuh_5() {
 }
 
 #[test]
-fn agents_that_are_unknown_are_refused_alone() {
+fn unknown_agents_are_refused_individually() {
     let (mut script, agent, _) = connected();
     let unknown = AgentId::new(99);
     let issued = script.trigger("firewall-drop0", &[Some(unknown), Some(agent), Some(agent)]).expect("one is known");

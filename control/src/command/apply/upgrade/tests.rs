@@ -264,7 +264,7 @@ fn later_commands_wait_for_the_installation_window() {
 }
 
 #[test]
-fn each_agent_is_upgraded_or_refused_alone() {
+fn each_agent_is_upgraded_or_refused_individually() {
     let mut script = Script::new();
     script.node(1);
     let [(old, _), (new, _)] = ["Wazuh v4.14.7", "Wazuh v4.14.9"].map(|version| connected(&mut script, version));

@@ -74,7 +74,7 @@ fn enrollment_can_be_retried_until_the_key_is_used() {
 }
 
 #[test]
-fn second_machine_cannot_take_over_a_registration() {
+fn second_machine_cannot_replace_a_registration() {
     let mut script = script();
     let agent = AgentId::new(1);
     let enroll_with_number = |script: &mut Script, number| {

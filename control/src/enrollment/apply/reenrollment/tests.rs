@@ -249,7 +249,7 @@ fn requested_groups_apply_only_to_an_agent_without_groups() {
 }
 
 #[test]
-fn an_address_in_use_is_not_taken_from_another_agent() {
+fn address_of_another_agent_is_not_reassigned() {
     let (mut script, agent) = disconnected();
     let at = |name: &str| EnrollAgent { address: PEER.parse().expect("an address"), ..request(name, PEER, 1) };
     let Outcome::Enrolled(other) = script.apply(Change::EnrollAgent(at("other"))) else { panic!("refused") };

@@ -54,7 +54,7 @@ fn an_agent_without_a_connection_belongs_to_no_node() {
 }
 
 #[test]
-fn clients_can_follow_the_sessions() {
+fn polling_session_changes_are_reported_to_clients() {
     let mut script = script();
     let agent = script.enroll();
     for (kind, expected) in [
@@ -131,7 +131,7 @@ fn agents_have_time_to_return_after_a_cluster_outage() {
 }
 
 #[test]
-fn an_agent_that_was_upgraded_leaves_its_connection_with_its_startup() {
+fn startup_of_an_upgraded_agent_replaces_its_v4_session() {
     let mut script = script();
     let (agent, epoch) = script.connected(1);
     assert_eq!(poll(&mut script, agent, PollKind::Notify), Err(Refusal::StaleEpoch), "another machine with its key");
@@ -206,7 +206,7 @@ fn an_agent_without_a_connection_can_get_every_command() {
 proptest! {
     /// The nodes report late, so the log has the requests in any order.
     #[test]
-    fn the_newest_request_decides_in_any_order(
+    fn newest_poll_wins_in_any_order(
         requests in proptest::collection::vec((0..3_usize, 1..50_u64), 1..6)
             .prop_map(|requests| requests.into_iter().map(|(kind, at)| (at, kind)).collect::<std::collections::BTreeMap<_, _>>())
             .prop_flat_map(|requests| Just(requests.into_iter().collect::<Vec<_>>()).prop_shuffle()),

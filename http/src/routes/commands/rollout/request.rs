@@ -179,7 +179,7 @@ mod tests {
     }
 
     #[test]
-    fn the_default_plan_has_no_limits_and_lasts_an_hour() {
+    fn default_rollout_has_no_limits_and_lasts_an_hour() {
         let plan = with("kind", json!("reconnect")).unwrap();
         let (max_in_flight, stop_after, not_before, offline) = (None, None, None, Offline::Fail);
         let deadline = NOW.plus(SEND_WITHIN);

@@ -90,7 +90,7 @@ fn a_restart_waits_if_the_first_state_is_lost() {
 }
 
 #[test]
-fn a_restart_waits_for_the_end_of_its_window() {
+fn restart_waits_for_the_end_of_its_effect_window() {
     let ends = ends_of(|case| {
         case.move_on();
         case.same_process();
@@ -117,7 +117,7 @@ fn the_state_is_requested_until_it_arrives() {
 }
 
 #[test]
-fn the_wait_for_a_proof_has_limits() {
+fn wait_for_evidence_is_limited() {
     for (send_within, limit) in [(SEND_WITHIN, SEND_WITHIN), (10 * AWAIT_WITHIN.get(), AWAIT_WITHIN.get())] {
         let mut case = permitted(NEWEST, send_within);
         case.move_on();
@@ -149,7 +149,7 @@ fn a_restart_without_a_reply_is_repeated_once() {
 }
 
 #[test]
-fn a_lost_second_format_is_followed_by_the_first() {
+fn lost_fallback_is_retried_in_the_first_format() {
     let ends = ends_of(|case| {
         case.report(Evidence::Replied);
         case.live_on();
@@ -166,7 +166,7 @@ fn a_lost_second_format_is_followed_by_the_first() {
 }
 
 #[test]
-fn a_move_before_the_second_format_loses_nothing() {
+fn move_before_the_fallback_loses_no_restart() {
     let ends = ends_of(|case| {
         case.report(Evidence::Replied);
         case.live_on();
@@ -178,7 +178,7 @@ fn a_move_before_the_second_format_loses_nothing() {
 }
 
 #[test]
-fn an_unwritten_second_format_is_queued_again() {
+fn unwritten_fallback_is_queued_again() {
     let ends = ends_of(|case| {
         case.report(Evidence::Replied);
         case.live_on();
@@ -189,7 +189,7 @@ fn an_unwritten_second_format_is_queued_again() {
 }
 
 #[test]
-fn a_start_after_ok_counts_on_a_node_that_is_behind() {
+fn start_event_after_ok_counts_on_a_lagging_node() {
     let history = |is_accepted: bool, number: u64| {
         move |case: &mut Case| {
             if is_accepted {

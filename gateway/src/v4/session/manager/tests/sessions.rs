@@ -99,7 +99,7 @@ fn a_session_superseded_before_its_outcome_arrived_is_noticed() {
 }
 
 #[test]
-fn no_session_is_opened_for_a_connection_that_is_gone() {
+fn closed_connection_gets_no_session() {
     let mut scenario = Scenario::new();
     let agent = scenario.enroll();
     scenario.connect(agent);
