@@ -54,7 +54,7 @@ impl Frontend for Session {
 
     fn hint(&self, hint: Hint) -> &'static str {
         match hint {
-            Hint::WrongPassword if self.has_outer_space => "; it begins or ends with a blank, check the password file",
+            Hint::WrongPassword if self.has_outer_space => "; it begins or ends with a space, check the password file",
             Hint::WrongPassword => "",
             Hint::UnknownIssuer => ": set --ca to the certificate of this API, or of the authority that signed it",
             Hint::NoMajority => "; `muster cluster status` shows the nodes",
