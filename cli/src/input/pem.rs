@@ -130,7 +130,7 @@ mod tests {
     fn common_certificate_formats_are_accepted() {
         let pem = self_signed().0;
         let utf16: Vec<u8> = format!("\u{feff}{pem}").encode_utf16().flat_map(u16::to_le_bytes).collect();
-        for form in [
+        for encoded in [
             pem.as_bytes(),
             pem.replace('\n', "\r\n").as_bytes(),
             format!("\u{feff}{pem}").as_bytes(),
@@ -139,7 +139,7 @@ mod tests {
             &utf16,
             &der(&pem),
         ] {
-            assert_eq!(der(&with(form, certificates).unwrap()), der(&pem));
+            assert_eq!(der(&with(encoded, certificates).unwrap()), der(&pem));
         }
         let chain = format!("{pem}{}", self_signed().0);
         assert_eq!(with(chain.as_bytes(), certificates).unwrap(), chain);

@@ -88,8 +88,8 @@ mod tests {
         for index in 1..20 {
             let change = Change::CreateGroup(format!("group{index}").parse().expect("a name"));
             let change_id = ChangeId::new(u128::from(index).to_le_bytes());
-            let (index, stamp) = (LogIndex::new(index), Timestamp::from_millis(index));
-            control.apply(&Entry { index, timestamp: stamp, change_id, fingerprint: 0, change });
+            let (index, timestamp) = (LogIndex::new(index), Timestamp::from_millis(index));
+            control.apply(&Entry { index, timestamp, change_id, fingerprint: 0, change });
         }
         SavedState::of(&"prod".parse().expect("an id"), View { index: LogIndex::new(19), control: Arc::new(control) })
     }

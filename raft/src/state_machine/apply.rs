@@ -100,14 +100,13 @@ impl StateMachine {
     /// differ.
     fn apply_change(&mut self, index: u64, body: &ChangeBody, batch: &mut Batch) -> io::Result<ApplyResponse> {
         let undecodable = |why: String| LaterVersion { what: format!("log entry {index}"), why };
-        let (stamp, change_id, bytes) = open_change(body).map_err(|error| undecodable(error.to_string()))?;
+        let (timestamp, change_id, bytes) = open_change(body).map_err(|error| undecodable(error.to_string()))?;
         let change = Change::from_bytes(&bytes).map_err(|error| undecodable(error.to_string()))?;
         let index = LogIndex::new(index);
         let plain = Change::bytes_without_author(&bytes).map_err(|error| undecodable(error.to_string()))?;
         let fingerprint = crc32c::crc32c(plain);
         batch.steps.push((index, self.control.clone()));
-        let applied =
-            self.control.apply(&muster_control::Entry { index, timestamp: stamp, change_id, fingerprint, change });
+        let applied = self.control.apply(&muster_control::Entry { index, timestamp, change_id, fingerprint, change });
         if !applied.events.is_empty() {
             batch.notices.push(Notice::Applied { index, events: applied.events.into() });
         }

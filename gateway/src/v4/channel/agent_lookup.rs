@@ -46,8 +46,8 @@ mod tests {
                 address: address.parse().unwrap(),
                 ..EnrollAgent::new(format!("agent-{index}").parse().unwrap(), "0f".repeat(32).parse().unwrap())
             });
-            let (stamp, change_id) = (Timestamp::from_millis(index), ChangeId::new([index as u8; 16]));
-            control.apply(&Entry { index: LogIndex::new(index), timestamp: stamp, change_id, fingerprint: 0, change });
+            let (timestamp, change_id) = (Timestamp::from_millis(index), ChangeId::new([index as u8; 16]));
+            control.apply(&Entry { index: LogIndex::new(index), timestamp, change_id, fingerprint: 0, change });
         }
         control
     }

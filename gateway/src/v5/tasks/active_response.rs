@@ -97,8 +97,8 @@ mod tests {
     ) -> (Option<String>, Option<String>, Option<String>) {
         let mut control = Control::default();
         let change = Change::EnrollAgent(EnrollAgent::new("web-01".parse().unwrap(), "00".repeat(32).parse().unwrap()));
-        let (index, stamp, change_id) = (LogIndex::new(1), Timestamp::default(), ChangeId::new([0; 16]));
-        control.apply(&Entry { index, timestamp: stamp, change_id, fingerprint: 0, change });
+        let (index, timestamp, change_id) = (LogIndex::new(1), Timestamp::default(), ChangeId::new([0; 16]));
+        control.apply(&Entry { index, timestamp, change_id, fingerprint: 0, change });
         let agent = control.agents().get(AgentId::new(1)).unwrap();
         let active_response = ActiveResponse {
             command: name.parse().unwrap(),

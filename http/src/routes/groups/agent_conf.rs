@@ -63,7 +63,7 @@ impl ConfigurationBody {
     fn check(self, check: ConfigurationCheck) -> Result<CheckedConfiguration, Problem> {
         let refused = |code, error: &dyn std::fmt::Display| Problem::refused_for(code, error.to_string());
         let (content, unreadable) = match self {
-            Self::Xml(body) if is_form(&body) => {
+            Self::Xml(body) if is_multipart_form(&body) => {
                 let error = "the body is a form, send the file itself, for example with curl --data-binary @FILE";
                 return Err(refused(ErrorCode::MalformedXml, &error));
             }
@@ -90,7 +90,7 @@ impl ConfigurationBody {
 }
 
 /// Returns whether a body is a multipart form, as from `curl -F`. Agents would skip its headers, and read the rest.
-fn is_form(body: &str) -> bool {
+fn is_multipart_form(body: &str) -> bool {
     body.trim_start().starts_with("--") && body.contains("Content-Disposition: form-data")
 }
 

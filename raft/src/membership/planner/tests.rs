@@ -42,8 +42,8 @@ fn control() -> Control {
 
 fn apply(control: &mut Control, change: Change) {
     let index = control.index().next();
-    let (stamp, change_id) = (Timestamp::from_millis(1), ChangeId::new(u128::from(index.get()).to_le_bytes()));
-    control.apply(&Entry { index, timestamp: stamp, change_id, fingerprint: 0, change });
+    let (timestamp, change_id) = (Timestamp::from_millis(1), ChangeId::new(u128::from(index.get()).to_le_bytes()));
+    control.apply(&Entry { index, timestamp, change_id, fingerprint: 0, change });
 }
 
 fn renewal(node: u64, name: &str) -> Change {

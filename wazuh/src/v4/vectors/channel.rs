@@ -208,9 +208,9 @@ fn the_bundle_of_a_group_is_made_and_pushed_byte_for_byte() {
     let group: GroupName = text(&push, "group").parse().unwrap();
     let content = FileContent::new(text(&push, "agent_conf").as_bytes());
     let put = PutGroupFile { group: group.clone(), path: FilePath::agent_conf(), content, keep: false };
-    let (index, stamp, change_id) = (LogIndex::new(1), Timestamp::default(), ChangeId::new([1; 16]));
+    let (index, timestamp, change_id) = (LogIndex::new(1), Timestamp::default(), ChangeId::new([1; 16]));
     let mut control = Control::default();
-    control.apply(&Entry { index, timestamp: stamp, change_id, fingerprint: 0, change: Change::PutGroupFile(put) });
+    control.apply(&Entry { index, timestamp, change_id, fingerprint: 0, change: Change::PutGroupFile(put) });
     let bundle = control.bundle(&Shared::new(vec![group])).unwrap();
     assert_eq!(
         bundle.pieces().iter().flat_map(|piece| piece.to_vec()).collect::<Vec<_>>(),
