@@ -1,5 +1,8 @@
 //! Certificate of the listener, and the authority that agents may download (`docs/internals/agent-protocol-5.md`, sections 1.1
 //! and 1.7).
+//!
+//! By default, agents use the suites AES-256-GCM, ChaCha20-Poly1305 and AES-128-GCM. They send no SNI for an IP
+//! address, so the certificate must not depend on it. ALPN must offer `http/1.1` or nothing.
 
 use std::fmt;
 use std::sync::Arc;

@@ -1,4 +1,6 @@
 //! Message counters of a sender (`docs/internals/agent-protocol.md`, section 3.7).
+//!
+//! With default settings, agents accept a counter that goes back or repeats.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;

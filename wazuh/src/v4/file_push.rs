@@ -1,5 +1,9 @@
 //! Transfer of a shared file to an agent (`docs/internals/agent-protocol.md`, section 4.8). An opening message, the content and a
 //! closing message follow each other.
+//!
+//! After a wrong MD5, an agent reports its previous checksum once more, and then `x`. An agent that never got a bundle
+//! has no `ar.conf`, and ignores active responses that are called by name. A bundle with only `ar.conf` causes no
+//! reload.
 
 use std::collections::VecDeque;
 

@@ -1,4 +1,7 @@
 //! The number that connects a reply with its request (`docs/internals/agent-protocol.md`, section 4.6).
+//!
+//! Wazuh uses a random 32-bit number in lower-case hex. Over UDP, an agent acknowledges repetitions of an open request,
+//! and executes it once.
 
 use std::fmt;
 

@@ -1,4 +1,6 @@
 //! Messages to agents (`docs/internals/agent-protocol.md`, section 4.1). Trailing spaces are part of the messages.
+//!
+//! Agents read `#!-err` only in place of the ack of a startup. In a running session, they log it as unknown.
 
 use std::borrow::Cow;
 

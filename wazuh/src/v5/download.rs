@@ -1,4 +1,8 @@
 //! Requests to `/download` (`docs/internals/agent-protocol-5.md`, sections 5 and 6.5).
+//!
+//! A failed transfer must break the connection. After a clean end, the agent would take the short file for complete.
+//! Some agents put the token into the request without escaping, so it must have no quotes, backslashes or control
+//! characters.
 
 use serde::Deserialize;
 
