@@ -64,7 +64,9 @@ async fn read_cluster(args: &VerifyArgs) -> anyhow::Result<(ChainCheck, Option<A
         let page = client.send(GetAuditChain::request().with_parameter("after", after)).await?;
         page.removed.iter().for_each(|removed| check.allow_removed(removed.from, removed.to));
         for record in page.records {
-            let place = format!("log index {}", record.parse()?.index);
+            // A damaged record must reach the check, which names it.
+            let index = record.parse().map_or_else(|_| "unknown".to_owned(), |record| record.index.to_string());
+            let place = format!("log index {index}");
             check.add(serde_json::from_str(record.as_str())?, place);
         }
         match page.next {
