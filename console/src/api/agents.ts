@@ -6,7 +6,7 @@ import type { GroupStep } from "../lib/undo";
 import { readWhole } from "../lib/whole_list";
 import { change } from "./client";
 import { type Agent, type Page, readList } from "./lists";
-import type { Failure, Responses } from "./types";
+import type { Failure, Responses } from "./schema";
 
 /** Agents that an action is for. */
 export interface Target {

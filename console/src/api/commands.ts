@@ -5,7 +5,7 @@ import { sample } from "../lib/sample";
 import { all, Target } from "./agents";
 import { change } from "./client";
 import type { Agent } from "./lists";
-import type { CommandForetold, CommandIssued } from "./types";
+import type { CommandForetold, CommandIssued } from "./schema";
 
 export type Kind = "restart" | "reconnect" | "upgrade";
 

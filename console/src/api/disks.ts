@@ -34,7 +34,7 @@ async function read(node: string): Promise<void> {
     try {
         const response = await fetch(`${node}/v1/cluster`, { headers, credentials: "omit", signal: aborter.signal });
         const { local } = (await response.json()) as Responses["GET /v1/cluster"];
-        known.set(node, [local.node_id, local.free_disk_bytes]);
+        if (local.free_disk_bytes !== undefined) known.set(node, [local.node_id, local.free_disk_bytes]);
     } finally {
         clearTimeout(timer);
     }

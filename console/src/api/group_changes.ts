@@ -2,7 +2,7 @@
 
 import { change, get } from "./client";
 import { problemFrom } from "./problem";
-import type { GroupChange } from "./types";
+import type { GroupChange } from "./schema";
 
 /** Reads the latest changes, the newest first. Nodes of an earlier version do not store them. */
 export async function readGroupChanges(group: string | undefined, limit: number, signal: AbortSignal): Promise<GroupChange[]> {

@@ -45,25 +45,66 @@ export interface AgentCombination {
 
 export interface AgentDeliveries {
     agent: string;
-    deliveries: { agent: string; answer?: string; attempts: number; command: number; epoch?: number; fell_back?: { answer?: string; reason: string }; form?: string; issued_at: string; issuer: string | null; kind: "restart" | "reconnect" | "active_response" | "upgrade"; reason?: string; revision: number; sent_at?: string; shares?: number; since: string; stage: string }[];
+    deliveries: AgentDelivery[];
     index: number;
     total: number;
+}
+
+export interface AgentDelivery {
+    agent: string;
+    answer?: string;
+    attempts: number;
+    command: number;
+    epoch?: number;
+    fell_back?: Fallback;
+    form?: string;
+    issued_at: string;
+    issuer: string | null;
+    kind: "restart" | "reconnect" | "active_response" | "upgrade";
+    reason?: "started" | "shutdown_then_startup" | "new_process" | "reconnected" | "refused" | "unwritten" | "no_evidence" | "not_sent_in_time" | "agent_removed" | "no_answer_expected" | "not_connected" | "too_many_failures" | "canary_failed" | "cancelled" | "package_on_its_way" | "upgraded" | "came_to_nothing" | "not_received";
+    revision: number;
+    sent_at?: string;
+    shares?: number;
+    since: string;
+    stage: "queued" | "sent" | "acknowledged" | "confirmed" | "failed" | "unproven" | "expired" | "cancelled" | "written" | "held";
+}
+
+export interface AgentEvent {
+    configSum?: string;
+    dateAdd?: string;
+    disconnection_time?: string;
+    group?: string[];
+    group_config_status?: string;
+    id?: string;
+    ip?: string;
+    key_conflict?: KeyConflict;
+    lastKeepAlive?: string;
+    manager?: string;
+    mergedSum?: string;
+    name?: string;
+    node_name?: string;
+    os?: { arch?: string; build?: string; codename?: string; major?: string; minor?: string; name?: string; platform?: string; uname?: string; version?: string };
+    refused_files?: RefusedFiles;
+    registerIP?: string;
+    status?: string;
+    status_code?: number;
+    version?: string;
 }
 
 export interface AgentHistory {
     agent: string;
     complete: boolean;
-    history: { at: string; epoch: number; index: number; node: string | null; reason?: string; status: string }[];
+    history: AgentTransition[];
     index: number;
-    key_conflict?: { last_refused_at: string; refused_peer: string; since: string };
+    key_conflict?: KeyConflict;
     may_enroll_until?: string;
     own_name?: string;
-    refused_files?: { part: string; sum: string };
+    refused_files?: RefusedFiles;
 }
 
 export interface AgentImport {
     added: string[];
-    conflicts: { id: string; reason: string }[];
+    conflicts: ImportConflict[];
     unchanged: number;
     written: boolean;
 }
@@ -82,6 +123,11 @@ export interface AgentOverview {
     nodes: { count: number; node_name: string }[];
 }
 
+export interface AgentRemoved {
+    id: string;
+    removed: boolean;
+}
+
 export interface AgentStatusSummary {
     configuration: { not_synced: number; synced: number; total: number };
     connection: { active: number; disconnected: number; never_connected: number; pending: number; total: number };
@@ -98,6 +144,15 @@ export interface AgentSync {
     synced: boolean;
 }
 
+export interface AgentTransition {
+    at: string;
+    epoch: number;
+    index: number;
+    node: string | null;
+    reason?: string;
+    status: string;
+}
+
 export type Anything = Record<string, unknown>;
 
 export interface Api {
@@ -111,7 +166,7 @@ export interface Api {
 }
 
 export interface ApiConfiguration {
-    node_api_config: { access: { block_time: number; max_login_attempts: number; max_request_per_minute: number }; authentication_pool_size: number; cors: Anything; drop_privileges: boolean; experimental_features: boolean; host: string[]; https: Anything; intervals: { request_timeout: number }; logs: Anything; max_upload_size: number; port: number; upload_configuration: Anything };
+    node_api_config: { access: { block_time: number; max_login_attempts: number; max_request_per_minute: number }; authentication_pool_size: number; cors: Anything; drop_privileges: boolean; experimental_features: boolean; host: string[]; https: Anything; intervals: { request_timeout: number }; logs?: Anything; max_upload_size: number; port: number; upload_configuration?: Anything };
     node_name: string;
 }
 
@@ -127,7 +182,7 @@ export interface AuditChain {
     last_sequence: number;
     next: number | null;
     records: AuditRecord[];
-    removed: { from: number; to: number }[];
+    removed: RemovedRecords[];
 }
 
 export interface AuditObject {
@@ -177,7 +232,7 @@ export interface Cluster {
     feature_level: number;
     index: number;
     leader: number | null;
-    local: { applied_index: number; committed_index: number; free_disk_bytes: number; generation: number; last_log_index: number; node_id: number; not_ready: string[]; purged_index: number; ready: boolean; role: "leader" | "follower" | "candidate" | "learner" | "stopped"; snapshot_index: number };
+    local: LocalStatus;
     members: ClusterMember[];
     name: string;
     term: number;
@@ -213,6 +268,16 @@ export interface ClusterNode {
     version?: string;
 }
 
+export interface ClusterProblem {
+    agent?: string;
+    command?: number;
+    detail: string;
+    group?: string;
+    interface?: string;
+    kind: "lost_node" | "restored_node" | "expiring_certificate" | "rejected_file" | "stopped_command" | "refused_files" | "key_conflict" | "flapping_agent" | "paused_retention" | "manager_interface";
+    node?: string;
+}
+
 export interface ClusterStatus {
     enabled: "yes" | "no";
     running: "yes" | "no";
@@ -230,8 +295,8 @@ export interface Command {
     kind: "restart" | "reconnect" | "active_response" | "upgrade";
     package?: string;
     revision: number;
-    rollout?: { canary: number; max_in_flight: number | null; not_before: string | null; offline: "fail" | "wait"; stop_after_failures: number | string | null };
-    selector: { agents?: number; all?: boolean; among?: number; group?: string | null; groups?: string[]; node?: string | null; nodes?: string[] };
+    rollout?: Rollout;
+    selector: CommandSelector;
     send_before: string;
     stages: Record<string, number>;
     state: "running" | "paused" | "stopped" | "finished";
@@ -249,14 +314,14 @@ export interface CommandDeliveries {
 export interface CommandForetold {
     connected: number;
     failed_items: Failure[];
-    groups: { agents: number; name: string | null }[];
+    groups: TargetCount[];
     index: number;
-    nodes: { agents: number; name: string | null }[];
+    nodes: TargetCount[];
     obstacles?: Obstacle[];
-    systems: { agents: number; name: string | null }[];
+    systems: TargetCount[];
     targets: number;
     total_failed_items: number;
-    versions: { agents: number; name: string | null }[];
+    versions: TargetCount[];
 }
 
 export interface CommandIssued {
@@ -268,21 +333,45 @@ export interface CommandIssued {
     total_failed_items: number;
 }
 
+export interface CommandRemoved {
+    id: number;
+    removed: boolean;
+}
+
+export interface CommandSelector {
+    agents?: number;
+    all?: boolean;
+    among?: number;
+    group?: string | null;
+    groups?: string[];
+    node?: string | null;
+    nodes?: string[];
+}
+
 export interface Commands {
     commands: Command[];
     index: number;
     total: number;
 }
 
+export interface ConfigurationFinding {
+    effect: string;
+    is_fatal: boolean;
+    line: number;
+    message: string;
+    option?: string;
+}
+
 export interface ConfigurationFindings {
     accepted: boolean;
-    findings: { effect: string; is_fatal: boolean; line: number; message: string; option?: string }[];
+    findings: ConfigurationFinding[];
     index: number;
 }
 
 export interface Confirmation {
     error: number;
     message: string;
+    warnings?: string[];
 }
 
 export interface Delivery {
@@ -290,15 +379,38 @@ export interface Delivery {
     answer?: string;
     attempts: number;
     epoch?: number;
-    fell_back?: { answer?: string; reason: string };
+    fell_back?: Fallback;
     form?: string;
     prove_by?: string;
-    reason?: string;
+    reason?: "started" | "shutdown_then_startup" | "new_process" | "reconnected" | "refused" | "unwritten" | "no_evidence" | "not_sent_in_time" | "agent_removed" | "no_answer_expected" | "not_connected" | "too_many_failures" | "canary_failed" | "cancelled" | "package_on_its_way" | "upgraded" | "came_to_nothing" | "not_received";
     revision: number;
     sent_at?: string;
     shares?: number;
     since: string;
-    stage: string;
+    stage: "queued" | "sent" | "acknowledged" | "confirmed" | "failed" | "unproven" | "expired" | "cancelled" | "written" | "held";
+}
+
+export interface DeliveryEvent {
+    agent: string;
+    answer?: string;
+    attempts: number;
+    command: number;
+    epoch?: number;
+    fell_back?: Fallback;
+    form?: string;
+    reason?: "started" | "shutdown_then_startup" | "new_process" | "reconnected" | "refused" | "unwritten" | "no_evidence" | "not_sent_in_time" | "agent_removed" | "no_answer_expected" | "not_connected" | "too_many_failures" | "canary_failed" | "cancelled" | "package_on_its_way" | "upgraded" | "came_to_nothing" | "not_received";
+    revision: number;
+    sent_at?: string;
+    shares?: number;
+    since: string;
+    stage: "queued" | "sent" | "acknowledged" | "confirmed" | "failed" | "unproven" | "expired" | "cancelled" | "written" | "held";
+}
+
+export interface DueAgent {
+    due_at: string;
+    id: string;
+    name: string;
+    status: string;
 }
 
 export type Effects = Record<string, "allow" | "deny">;
@@ -318,6 +430,11 @@ export interface Failure {
     id: (number | string)[];
 }
 
+export interface Fallback {
+    answer?: string;
+    reason: "started" | "shutdown_then_startup" | "new_process" | "reconnected" | "refused" | "unwritten" | "no_evidence" | "not_sent_in_time" | "agent_removed" | "no_answer_expected" | "not_connected" | "too_many_failures" | "canary_failed" | "cancelled" | "package_on_its_way" | "upgraded" | "came_to_nothing" | "not_received";
+}
+
 export interface Group {
     configSum?: string;
     count?: number;
@@ -325,8 +442,19 @@ export interface Group {
     name?: string;
 }
 
+export interface GroupChange {
+    agents: number;
+    at: string;
+    files: string[];
+    index: number;
+    joined: string[];
+    left: string[];
+    undoable: boolean;
+    user?: string;
+}
+
 export interface GroupChanges {
-    changes: { agents: number; at: string; files: string[]; index: number; joined: string[]; left: string[]; undoable: boolean; user?: string }[];
+    changes: GroupChange[];
     index: number;
     total: number;
 }
@@ -341,11 +469,27 @@ export interface GroupFile {
     hash?: string;
 }
 
+export interface GroupRemoved {
+    name: string;
+    removed: boolean;
+}
+
 export interface ImportCommit {
-    agents: { id: string; reason: string }[];
+    agents: ImportConflict[];
     file: string | null;
-    objects: { id: number; kind: "user" | "role" | "policy" | "rule"; reason: string }[];
+    objects: ObjectConflict[];
     stopped_by: number | null;
+}
+
+export interface ImportConflict {
+    id: string;
+    reason: string;
+}
+
+export interface KeyConflict {
+    last_refused_at: string;
+    refused_peer: string;
+    since: string;
 }
 
 export interface LocalConfiguration {
@@ -364,6 +508,20 @@ export interface LocalNode {
     cluster: string;
     node: string;
     type: "master" | "worker";
+}
+
+export interface LocalStatus {
+    applied_index: number;
+    committed_index: number;
+    free_disk_bytes?: number;
+    generation: number;
+    last_log_index: number;
+    node_id: number;
+    not_ready: string[];
+    purged_index: number;
+    ready: boolean;
+    role: "leader" | "follower" | "candidate" | "learner" | "stopped";
+    snapshot_index: number;
 }
 
 export type LogCounts = Record<string, { all: number; critical: number; debug: number; error: number; info: number; warning: number }>;
@@ -392,7 +550,7 @@ export interface Members {
 }
 
 export interface MyPolicies {
-    data: Record<string, Effects | ("white" | "black")>;
+    data: { rbac_mode: "white" | "black" } & Record<string, Effects>;
     error: number;
     message: string;
 }
@@ -403,6 +561,19 @@ export interface NewEnrollmentToken {
 }
 
 export type NodeDaemons = Record<string, "running" | "stopped">;
+
+export interface NodeEvent {
+    address: string;
+    draining_since?: string;
+    generation: number;
+    lease_until: string | null;
+    name: string;
+    node_id: number;
+    rebalancing?: boolean;
+    restarting?: boolean;
+    started_at: string;
+    version: string;
+}
 
 export interface NodeHealth {
     info: { ip: string; n_active_agents: number; name: string; type: "master" | "worker"; version: string };
@@ -420,6 +591,11 @@ export interface NodeInfo {
     version: string;
 }
 
+export interface NodeRemoved {
+    node_id: number;
+    removed: boolean;
+}
+
 export interface NodeSync {
     name: string;
     synced: boolean;
@@ -430,11 +606,35 @@ export interface NodeValidation {
     status: string;
 }
 
+export interface Notification {
+    at: string;
+    count: number;
+    critical: boolean;
+    detail: string;
+    examples: string[];
+    id: string;
+    kind: string;
+    receivers: NotificationReceiver[];
+    title: string;
+}
+
+export interface NotificationReceiver {
+    name: string;
+    sent_at: string | null;
+    state: "waiting" | "sent" | "expired";
+}
+
 export interface Notifications {
-    failures: { error: string; receiver: string; since: string }[];
+    failures: ReceiverFailure[];
     index: number;
-    notifications: { at: string; count: number; critical: boolean; detail: string; examples: string[]; id: string; kind: string; receivers: { name: string; sent_at: string | null; state: "waiting" | "sent" | "expired" }[]; title: string }[];
+    notifications: Notification[];
     total: number;
+}
+
+export interface ObjectConflict {
+    id: number;
+    kind: "user" | "role" | "policy" | "rule";
+    reason: string;
 }
 
 export interface Obstacle {
@@ -474,8 +674,24 @@ export interface Problem {
 
 export interface Problems {
     index: number;
-    problems: { agent?: string; command?: number; detail: string; group?: string; interface?: string; kind: "lost_node" | "restored_node" | "expiring_certificate" | "rejected_file" | "stopped_command" | "refused_files" | "key_conflict" | "flapping_agent" | "paused_retention" | "manager_interface"; node?: string }[];
+    problems: ClusterProblem[];
     total: number;
+}
+
+export interface ReceiverFailure {
+    error: string;
+    receiver: string;
+    since: string;
+}
+
+export interface RefusedFiles {
+    part: string;
+    sum: string;
+}
+
+export interface RemovedRecords {
+    from: number;
+    to: number;
 }
 
 export interface RenewedToken {
@@ -502,7 +718,7 @@ export interface RetentionPolicy {
 }
 
 export interface RetentionPreview {
-    agents: { due_at: string; id: string; name: string; status: string }[];
+    agents: DueAgent[];
     index: number;
     policy: RetentionPolicy;
     total: number;
@@ -517,6 +733,14 @@ export interface Role {
     users?: number[];
 }
 
+export interface Rollout {
+    canary: number;
+    max_in_flight: number | null;
+    not_before: string | null;
+    offline: "fail" | "wait";
+    stop_after_failures: (number | string) | null;
+}
+
 export interface Rule {
     id?: number;
     name?: string;
@@ -525,8 +749,8 @@ export interface Rule {
 }
 
 export interface Ruleset {
-    files: { path: string; revision: number; sha256: string; size: number }[];
-    hosts: { messages: string[]; node: string; revision: number; state: "loaded" | "loading" | "down" | "stopped" | "refused" | "failed" }[];
+    files: RulesetFileInfo[];
+    hosts: RulesetHostInfo[];
     on_trial: number | null;
     revision: number;
     taken_over: ("decoders" | "lists" | "rules")[];
@@ -538,6 +762,20 @@ export interface RulesetChange {
     messages: string[];
     reason: string | null;
     state: "trying" | "accepted" | "refused";
+}
+
+export interface RulesetFileInfo {
+    path: string;
+    revision: number;
+    sha256: string;
+    size: number;
+}
+
+export interface RulesetHostInfo {
+    messages: string[];
+    node: string;
+    revision: number;
+    state: "loaded" | "loading" | "down" | "stopped" | "refused" | "failed";
 }
 
 export interface RulesetUpload {
@@ -552,17 +790,43 @@ export interface SecurityConfiguration {
     rbac_mode: "white" | "black";
 }
 
+export type SecurityEvent = { allow_run_as?: boolean; id?: number; kind: "user"; roles?: number[]; username?: string } | { id?: number; kind: "role"; name?: string; policies?: number[]; rules?: number[]; users?: number[] } | { id?: number; kind: "policy"; name?: string; policy?: PolicyText; roles?: number[] } | { id?: number; kind: "rule"; name?: string; roles?: number[]; rule?: Anything };
+
 export interface SecurityImport {
     added: number;
-    conflicts: { id: number; kind: "user" | "role" | "policy" | "rule"; reason: string }[];
+    conflicts: ObjectConflict[];
     unchanged: number;
     written: boolean;
+}
+
+export interface SecurityRemoved {
+    id: number;
+    kind: "user" | "role" | "policy" | "rule";
+    removed: boolean;
+}
+
+export interface SessionEvent {
+    agent: string;
+    epoch: number;
+    node: string | null;
+    opened_at: string | null;
+    peer: string | null;
+}
+
+export interface SessionRemoved {
+    agent: string;
+    removed: boolean;
 }
 
 export interface StateHash {
     index: number;
     node_id: number;
     sha256: string;
+}
+
+export interface TargetCount {
+    agents: number;
+    name: string | null;
 }
 
 export interface Task {
@@ -620,6 +884,16 @@ export interface Verdict {
     status: string;
 }
 
+export interface WatchEnd {
+    reason: "token_expired" | "token_revoked" | "node_stops" | "unavailable";
+}
+
+export type WatchEvent = { data: WatchRevision; event: "start" } | { data: WatchRevision; event: "gap" } | { data: WatchEnd; event: "end" } | { data: AgentRemoved | AgentEvent; event: "agent" } | { data: SessionRemoved | SessionEvent; event: "session" } | { data: DeliveryEvent; event: "delivery" } | { data: CommandRemoved | Command; event: "command" } | { data: GroupRemoved | Group; event: "group" } | { data: NodeRemoved | NodeEvent; event: "node" } | { data: SecurityRemoved | SecurityEvent; event: "security" };
+
+export interface WatchRevision {
+    revision: number;
+}
+
 /** JSON response of each operation. */
 export interface Responses {
     "GET /": { data: Api; error: number };
@@ -629,7 +903,7 @@ export interface Responses {
     "POST /agents": { data: AgentKey; error: number };
     "GET /agents/enrollment-tokens": { data: { affected_items: EnrollmentToken[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
     "POST /agents/enrollment-tokens": { data: NewEnrollmentToken; error: number };
-    "DELETE /agents/enrollment-tokens/{token_id}": { error: number; message: string };
+    "DELETE /agents/enrollment-tokens/{token_id}": Confirmation;
     "DELETE /agents/group": { data: { affected_items: string[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
     "PUT /agents/group": { data: { affected_items: string[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
     "PUT /agents/group/{group_id}/restart": { data: { affected_items: string[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
@@ -644,7 +918,7 @@ export interface Responses {
     "GET /agents/summary": { data: AgentSummary; error: number };
     "GET /agents/summary/os": { data: { affected_items: string[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
     "GET /agents/summary/status": { data: AgentStatusSummary; error: number };
-    "GET /agents/uninstall": { error: number; message: string };
+    "GET /agents/uninstall": Confirmation;
     "PUT /agents/upgrade": { data: { affected_items: UpgradeTask[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
     "PUT /agents/upgrade_custom": { data: { affected_items: UpgradeTask[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
     "GET /agents/upgrade_result": { data: { affected_items: UpgradeResult[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
@@ -652,7 +926,7 @@ export interface Responses {
     "GET /agents/{agent_id}/daemons/stats": { data: { affected_items: Anything[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
     "DELETE /agents/{agent_id}/group": { data: { affected_items: string[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
     "GET /agents/{agent_id}/group/is_sync": { data: { affected_items: AgentSync[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
-    "DELETE /agents/{agent_id}/group/{group_id}": { error: number; message: string };
+    "DELETE /agents/{agent_id}/group/{group_id}": Confirmation;
     "PUT /agents/{agent_id}/group/{group_id}": { data: { affected_items: string[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
     "GET /agents/{agent_id}/key": { data: { affected_items: AgentKey[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
     "PUT /agents/{agent_id}/restart": { data: { affected_items: string[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
@@ -665,7 +939,7 @@ export interface Responses {
     "GET /ciscat/{rest}": never;
     "POST /ciscat/{rest}": never;
     "PUT /ciscat/{rest}": never;
-    "PUT /cluster/analysisd/reload": { data: { affected_items: Anything[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
+    "PUT /cluster/analysisd/reload": { data: { affected_items: { msg: string; name: string }[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
     "GET /cluster/api/config": { data: { affected_items: ApiConfiguration[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
     "GET /cluster/configuration/validation": { data: { affected_items: NodeValidation[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
     "GET /cluster/healthcheck": { data: { affected_items: NodeHealth[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
@@ -710,10 +984,10 @@ export interface Responses {
     "PUT /events/{rest}": never;
     "DELETE /groups": { data: { affected_items: string[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
     "GET /groups": { data: { affected_items: Group[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
-    "POST /groups": { error: number; message: string };
+    "POST /groups": Confirmation;
     "GET /groups/{group_id}/agents": { data: { affected_items: Agent[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
     "GET /groups/{group_id}/configuration": { data: GroupConfiguration; error: number };
-    "PUT /groups/{group_id}/configuration": { error: number; message: string; warnings?: string[] };
+    "PUT /groups/{group_id}/configuration": Confirmation;
     "GET /groups/{group_id}/files": { data: { affected_items: GroupFile[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
     "GET /groups/{group_id}/files/{file_name}": { data: GroupConfiguration; error: number };
     "GET /healthz": Verdict;
@@ -794,9 +1068,9 @@ export interface Responses {
     "POST /sca/{rest}": never;
     "PUT /sca/{rest}": never;
     "GET /security/actions": { data: Actions; error: number };
-    "DELETE /security/config": { error: number; message: string };
+    "DELETE /security/config": Confirmation;
     "GET /security/config": { data: SecurityConfiguration; error: number };
-    "PUT /security/config": { error: number; message: string };
+    "PUT /security/config": Confirmation;
     "DELETE /security/policies": { data: { affected_items: Policy[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
     "GET /security/policies": { data: { affected_items: Policy[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
     "POST /security/policies": { data: { affected_items: Policy[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
@@ -814,11 +1088,11 @@ export interface Responses {
     "GET /security/rules": { data: { affected_items: Rule[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
     "POST /security/rules": { data: { affected_items: Rule[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
     "PUT /security/rules/{rule_id}": { data: { affected_items: Rule[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
-    "DELETE /security/user/authenticate": { error: number; message: string };
+    "DELETE /security/user/authenticate": Confirmation;
     "GET /security/user/authenticate": { data: Token; error: number };
     "POST /security/user/authenticate": { data: Token; error: number };
     "POST /security/user/authenticate/run_as": { data: Token; error: number };
-    "PUT /security/user/revoke": { error: number; message: string };
+    "PUT /security/user/revoke": Confirmation;
     "DELETE /security/users": { data: { affected_items: User[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
     "GET /security/users": { data: { affected_items: User[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
     "POST /security/users": { data: { affected_items: User[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
@@ -848,41 +1122,41 @@ export interface Responses {
     "POST /v1/agent-conf/check": ConfigurationFindings;
     "PUT /v1/agents/reenrollment": { data: { affected_items: string[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
     "GET /v1/agents/retention": RetentionPolicies;
-    "DELETE /v1/agents/retention/{group_id}": { error: number; message: string };
+    "DELETE /v1/agents/retention/{group_id}": Confirmation;
     "GET /v1/agents/retention/{group_id}": RetentionPreview;
     "PUT /v1/agents/retention/{group_id}": RetentionPreview | Confirmation;
-    "POST /v1/agents/retention/{group_id}/confirm": { error: number; message: string };
+    "POST /v1/agents/retention/{group_id}/confirm": Confirmation;
     "GET /v1/agents/{agent_id}/deliveries": AgentDeliveries;
     "GET /v1/agents/{agent_id}/history": AgentHistory;
-    "PUT /v1/agents/{agent_id}/name": { error: number; message: string };
+    "PUT /v1/agents/{agent_id}/name": Confirmation;
     "GET /v1/audit": Audit;
     "GET /v1/audit/chain": AuditChain;
     "GET /v1/audit/retention": AuditRetention;
-    "PUT /v1/audit/retention": { error: number; message: string };
+    "PUT /v1/audit/retention": Confirmation;
     "GET /v1/cluster": Cluster;
     "PUT /v1/cluster/leader": Members;
     "GET /v1/cluster/members": Members;
     "DELETE /v1/cluster/members/{node_id}": Members;
     "PUT /v1/cluster/members/{node_id}": Members;
-    "DELETE /v1/cluster/members/{node_id}/draining": { error: number; message: string };
-    "PUT /v1/cluster/members/{node_id}/draining": { error: number; message: string };
+    "DELETE /v1/cluster/members/{node_id}/draining": Confirmation;
+    "PUT /v1/cluster/members/{node_id}/draining": Confirmation;
     "PUT /v1/cluster/members/{node_id}/vote": Members;
-    "PUT /v1/cluster/rebalance": { error: number; message: string };
-    "POST /v1/cluster/signing-key": { error: number; message: string };
+    "PUT /v1/cluster/rebalance": Confirmation;
+    "POST /v1/cluster/signing-key": Confirmation;
     "GET /v1/cluster/snapshot": never;
     "GET /v1/cluster/state": StateHash;
     "GET /v1/commands": Commands;
     "POST /v1/commands": CommandIssued | CommandForetold;
     "GET /v1/commands/{command_id}": CommandDeliveries;
-    "POST /v1/commands/{command_id}/{steering}": { error: number; message: string };
+    "POST /v1/commands/{command_id}/{steering}": Confirmation;
     "GET /v1/export/client-keys": never;
     "GET /v1/group-changes": GroupChanges;
-    "POST /v1/group-changes/{change}/undo": { error: number; message: string };
-    "DELETE /v1/groups/{group_id}/files/{path}": { error: number; message: string };
-    "PUT /v1/groups/{group_id}/files/{path}": { error: number; message: string; warnings?: string[] };
+    "POST /v1/group-changes/{change}/undo": Confirmation;
+    "DELETE /v1/groups/{group_id}/files/{path}": Confirmation;
+    "PUT /v1/groups/{group_id}/files/{path}": Confirmation;
     "POST /v1/import/agents": AgentImport;
     "POST /v1/import/security": SecurityImport;
-    "DELETE /v1/imports/{import}": { error: number; message: string };
+    "DELETE /v1/imports/{import}": Confirmation;
     "POST /v1/imports/{import}": ImportCommit;
     "GET /v1/notifications": Notifications;
     "GET /v1/problems": Problems;
@@ -890,10 +1164,10 @@ export interface Responses {
     "POST /v1/ruleset/changes": RulesetChange;
     "GET /v1/ruleset/changes/{change}": RulesetChange;
     "GET /v1/ruleset/files/{path}": never;
-    "POST /v1/ruleset/parts": { error: number; message: string };
+    "POST /v1/ruleset/parts": Confirmation;
     "GET /v1/security/config": OwnSecurityConfiguration;
-    "PUT /v1/security/config": { error: number; message: string };
-    "DELETE /v1/token": { error: number; message: string };
+    "PUT /v1/security/config": Confirmation;
+    "DELETE /v1/token": Confirmation;
     "POST /v1/token": RenewedToken;
     "GET /v1/watch": never;
 }

@@ -3,9 +3,17 @@
 import { EventParser, ServerEvent } from "../lib/events";
 import { sleep } from "./client";
 import { connection, responded, switchFrom } from "./nodes";
+import type { WatchEnd, WatchEvent } from "./schema";
 import { end, session } from "./session";
 
-export type Kind = "agent" | "session" | "delivery" | "command" | "group" | "node" | "security";
+type EventName = WatchEvent["event"];
+
+/** Events about objects. The other events describe the stream. */
+export type Kind = Exclude<EventName, "start" | "gap" | "end">;
+
+const GAP: EventName = "gap";
+const END: EventName = "end";
+const NODE_STOPS: WatchEnd["reason"] = "node_stops";
 
 interface Follower {
     kinds: Kind[];
@@ -103,13 +111,13 @@ async function stream(node: string, kinds: string, signal: AbortSignal): Promise
             lastId = events[events.length - 1]?.id || lastId;
             // A node that has lost the others sends heartbeats, but no changes. The page notices it when it reads its data again.
             const isHeartbeat = events.some((event) => !event.name);
-            if (isHeartbeat || events.some((event) => event.name === "gap")) notifyFollowers(null);
+            if (isHeartbeat || events.some((event) => event.name === GAP)) notifyFollowers(null);
             else notifyFollowers(events);
             if (isHeartbeat && connection.value.node !== node) return stop(); // The next stream is from the node that the page uses.
-            const last = events.find((event) => event.name === "end");
+            const last = events.find((event) => event.name === END);
             if (!last) continue;
             // An expired token is renewed meanwhile. A node that stops is replaced by another one.
-            if (last.data.includes("node_stops")) switchFrom(node);
+            if (last.data.includes(NODE_STOPS)) switchFrom(node);
             return;
         }
     } finally {

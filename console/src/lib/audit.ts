@@ -1,6 +1,6 @@
 /** Audit records as sentences, and the filter for objects. */
 
-import type { AuditRecord } from "../api/types";
+import type { AuditRecord } from "../api/schema";
 
 /** Returns what a user did, such as `create group web`. */
 export function sentence(record: AuditRecord): string {

@@ -1,6 +1,6 @@
 /** State of a node in one word. */
 
-import type { ClusterMember } from "../api/types";
+import type { ClusterMember } from "../api/schema";
 
 /** Time without contact to the leader after which a node counts as lost. */
 const LOST_AFTER = 5_000;

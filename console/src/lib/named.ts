@@ -1,7 +1,7 @@
 /** Names of the agents that an action changes or skips. */
 
 import type { Agent } from "../api/lists";
-import type { Failure } from "../api/types";
+import type { Failure } from "../api/schema";
 import { count } from "./time";
 
 export type Named = Pick<Agent, "id" | "name">;

@@ -1,6 +1,6 @@
 /** Progress of a command. */
 
-import type { Command } from "../api/types";
+import type { Command } from "../api/schema";
 
 const DONE = ["confirmed", "written"];
 const FAILED = ["failed", "unproven", "expired"];

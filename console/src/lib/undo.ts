@@ -1,6 +1,6 @@
 /** Takes back changes of groups. */
 
-import type { GroupChange } from "../api/types";
+import type { GroupChange } from "../api/schema";
 
 export interface GroupStep {
     ids: string[];

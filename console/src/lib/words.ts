@@ -1,7 +1,10 @@
 /** Codes of the API as sentences. */
 
 import type { Agent } from "../api/lists";
-import type { AgentWarnings, Command, GroupChange } from "../api/types";
+import type { AgentHistory, Command, GroupChange } from "../api/schema";
+
+/** Problems of an agent that need an operator. */
+export type AgentWarnings = Pick<AgentHistory, "key_conflict" | "refused_files">;
 import { ago, count, plural } from "./time";
 
 /**

@@ -3,7 +3,7 @@
 import { Component, h } from "preact";
 import { get } from "../api/client";
 import { readGroupChanges } from "../api/group_changes";
-import type { AuditRecord, GroupChange } from "../api/types";
+import type { AuditRecord, GroupChange } from "../api/schema";
 import { concerns, names, outcome, sentence } from "../lib/audit";
 import { rangeOf, RANGES } from "../lib/days";
 import { link } from "../lib/route";

@@ -6,7 +6,7 @@ import { freeDiskSpace } from "../api/disks";
 import { connection, host } from "../api/nodes";
 import { can } from "../api/permissions";
 import { session } from "../api/session";
-import type { ClusterMember } from "../api/types";
+import type { ClusterMember } from "../api/schema";
 import { memberState } from "../lib/members";
 import { link } from "../lib/route";
 import { bytes, count, duration, plural } from "../lib/time";

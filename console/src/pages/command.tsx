@@ -5,7 +5,7 @@ import { get } from "../api/client";
 import { steer } from "../api/commands";
 import { Names } from "../api/names";
 import { can } from "../api/permissions";
-import type { Command, CommandDeliveries } from "../api/types";
+import type { Command, CommandDeliveries } from "../api/schema";
 import { link } from "../lib/route";
 import { count, plural } from "../lib/time";
 import { countedPart, describe, reasonInWords } from "../lib/words";
@@ -22,6 +22,9 @@ interface Data extends CommandDeliveries {
 }
 
 const SHOWN = 200;
+
+/** Field that identifies the command in its events. */
+const ID_FIELD: keyof CommandDeliveries["command"] = "id";
 
 /** Failed deliveries that are read to count their causes. The page reads them again while the command makes progress. */
 const FAILURES = 10_000;
@@ -60,7 +63,7 @@ export class CommandPage extends Component<{ id: string }, { stage: string }> {
             <Live
                 id={`${id} ${this.state.stage}`}
                 kinds={["command"]}
-                about={`"id":${id},`}
+                about={`"${ID_FIELD}":${id},`}
                 load={(signal) => this.load(signal)}
                 render={(data: Data) => this.shown(data)}
             />

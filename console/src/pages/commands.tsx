@@ -2,7 +2,7 @@
 
 import { Component, h } from "preact";
 import { get } from "../api/client";
-import type { Command } from "../api/types";
+import type { Command } from "../api/schema";
 import { progressOf } from "../lib/progress";
 import { link } from "../lib/route";
 import { count, plural } from "../lib/time";

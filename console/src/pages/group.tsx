@@ -5,7 +5,7 @@ import { readGroupChanges } from "../api/group_changes";
 import { can } from "../api/permissions";
 import { Problem } from "../api/problem";
 import { type Group, type GroupFile, readList } from "../api/lists";
-import type { GroupChange } from "../api/types";
+import type { GroupChange } from "../api/schema";
 import { equals } from "../lib/query";
 import { link } from "../lib/route";
 import { count, plural } from "../lib/time";

@@ -4,7 +4,7 @@ import { h } from "preact";
 import { get } from "../api/client";
 import { can } from "../api/permissions";
 import { readList } from "../api/lists";
-import type { AgentOverview, AuditRecord, ClusterMember, ClusterProblem, Command, Problems } from "../api/types";
+import type { AgentOverview, AuditRecord, ClusterMember, ClusterProblem, Command, Problems } from "../api/schema";
 import { sentence } from "../lib/audit";
 import { memberState } from "../lib/members";
 import { link } from "../lib/route";

@@ -4,7 +4,7 @@ import { Component, h } from "preact";
 import { change } from "../api/client";
 import { can } from "../api/permissions";
 import { type Role, type User, readList } from "../api/lists";
-import type { Responses } from "../api/types";
+import type { Responses } from "../api/schema";
 import { focusField } from "../ui/focus";
 import { Live } from "../ui/live";
 import { notify, notifyFailure } from "../ui/notices";

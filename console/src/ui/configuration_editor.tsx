@@ -5,7 +5,7 @@ import { change, getText } from "../api/client";
 import { can } from "../api/permissions";
 import { problemFrom } from "../api/problem";
 import { readList } from "../api/lists";
-import type { ConfigurationFinding } from "../api/types";
+import type { ConfigurationFinding } from "../api/schema";
 import { lineErrors } from "../lib/agent_conf";
 import { plural } from "../lib/time";
 import { notify } from "./notices";

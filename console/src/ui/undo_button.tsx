@@ -3,7 +3,7 @@
 import { Component, h } from "preact";
 import { undoGroupChange } from "../api/group_changes";
 import { can } from "../api/permissions";
-import type { GroupChange } from "../api/types";
+import type { GroupChange } from "../api/schema";
 import { permissionToUndo } from "../lib/undo";
 import { describeGroupChange } from "../lib/words";
 import { notify, notifyFailure } from "./notices";
