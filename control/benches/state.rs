@@ -137,7 +137,7 @@ fn open(from: u32, count: u32) -> Change {
     Change::OpenSessions(OpenSessions { node: NodeId::new(1), generation: Generation::new(1), sessions })
 }
 
-fn report(number: u32) -> AgentInfo {
+fn info(number: u32) -> AgentInfo {
     let os = OperatingSystem {
         name: Some(ShortText::truncated("Debian GNU/Linux")),
         version: Some(ShortText::truncated("12 (bookworm)")),
@@ -160,12 +160,12 @@ fn report(number: u32) -> AgentInfo {
     }
 }
 
-fn record_liveness(now: Timestamp, epoch: Epoch, from: u32, count: u32, with_report: bool) -> Change {
+fn record_liveness(now: Timestamp, epoch: Epoch, from: u32, count: u32, with_info: bool) -> Change {
     let liveness = |number| LivenessUpdate {
         agent: AgentId::new(number),
         epoch,
         keepalive_at: Some(now),
-        report: with_report.then(|| report(number)),
+        info: with_info.then(|| info(number)),
     };
     Change::RecordLiveness(RecordLiveness { updates: (from..from + count).map(liveness).collect(), refused: None })
 }

@@ -95,7 +95,7 @@ pub struct Agent {
     pub last_keepalive: Option<Timestamp>,
     /// Information that the agent reported, merged from all reports.
     #[n(13)]
-    pub report: Shared<AgentInfo>,
+    pub info: Shared<AgentInfo>,
     /// Latest changes of owner and status, the oldest first. At most [`History::LIMIT`].
     #[n(14)]
     pub history: History,
@@ -284,7 +284,7 @@ impl Agent {
             status_code: StatusCode::None,
             owner: None,
             last_keepalive: None,
-            report: Shared::new(AgentInfo::default()),
+            info: Shared::new(AgentInfo::default()),
             history: History::default(),
             revision: index,
             startup_at: LogIndex::default(),
@@ -310,7 +310,7 @@ impl Agent {
         if level >= FeatureLevel::MANAGER_HOSTS {
             self.shown_status()
         } else if level >= FeatureLevel::WAZUH_COMPATIBILITY {
-            self.status_if_reported(|| self.report.has_system())
+            self.status_if_reported(|| self.info.has_system())
         } else {
             self.status
         }
@@ -326,7 +326,7 @@ impl Agent {
     /// Returns whether an active agent has sent a keepalive, or a notify message if it has no connection. A keepalive
     /// without any content counts only for its session.
     fn has_sent_keepalive(&self) -> bool {
-        self.report.has_keepalive_content()
+        self.info.has_keepalive_content()
             || self.session.as_ref().is_some_and(|session| session.kept_alive)
             || self.is_polling()
     }
@@ -395,7 +395,7 @@ mod tests {
     /// Opens a session in which the agent sends a message that is no keepalive.
     fn speak(script: &mut Script, agent: AgentId) -> Epoch {
         let epoch = script.opened(agent, 1);
-        script.record_liveness(LivenessUpdate { agent, epoch, keepalive_at: None, report: None }).unwrap();
+        script.record_liveness(LivenessUpdate { agent, epoch, keepalive_at: None, info: None }).unwrap();
         epoch
     }
 
@@ -410,7 +410,7 @@ mod tests {
     #[test]
     fn any_keepalive_makes_a_new_agent_active() {
         let (text, empty) = (|| Some(ShortText::truncated("x")), AgentInfo::default);
-        for (report, stays_known) in [
+        for (info, stays_known) in [
             (AgentInfo { uname: text(), ..empty() }, true),
             (AgentInfo { merged_sum: text(), ..empty() }, true),
             (AgentInfo { config_sum: text(), ..empty() }, true),
@@ -426,11 +426,11 @@ mod tests {
             let epoch = speak(&mut script, agent);
             assert_eq!(shown(&script), (Status::Pending, 0));
             let keepalive_at = script.agent(agent).last_keepalive;
-            let keepalive = LivenessUpdate { agent, epoch, keepalive_at, report: Some(report.clone()) };
+            let keepalive = LivenessUpdate { agent, epoch, keepalive_at, info: Some(info.clone()) };
             script.record_liveness(keepalive).unwrap();
-            assert_eq!(shown(&script), (Status::Active, 1), "{report:?}");
+            assert_eq!(shown(&script), (Status::Active, 1), "{info:?}");
             speak(&mut script, agent);
-            assert_eq!(shown(&script).0 == Status::Active, stays_known, "{report:?} in the next session");
+            assert_eq!(shown(&script).0 == Status::Active, stays_known, "{info:?} in the next session");
         }
     }
 

@@ -69,7 +69,7 @@ pub struct ImportedAgent {
     pub past: Option<Past>,
     /// Agent info.
     #[n(7)]
-    pub report: AgentInfo,
+    pub info: AgentInfo,
 }
 
 /// Last connection of an agent to the Wazuh manager.

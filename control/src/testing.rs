@@ -259,7 +259,7 @@ impl Script {
     }
 
     pub(crate) fn keepalive(&mut self, agent: AgentId, epoch: Epoch) -> Result<(), Refusal> {
-        self.record_liveness(LivenessUpdate { agent, epoch, keepalive_at: Some(self.now), report: None })
+        self.record_liveness(LivenessUpdate { agent, epoch, keepalive_at: Some(self.now), info: None })
     }
 
     pub(crate) fn record_liveness(&mut self, liveness: LivenessUpdate) -> Result<(), Refusal> {
@@ -273,7 +273,7 @@ impl Script {
 
     /// Records a request without a connection at the current time.
     pub(crate) fn poll(&mut self, agent: AgentId, kind: PollKind) -> Result<(), Refusal> {
-        self.polled(Poll { agent, kind, at: self.now, read_at: self.control.index(), report: None, started_at: None })
+        self.polled(Poll { agent, kind, at: self.now, read_at: self.control.index(), info: None, started_at: None })
     }
 
     /// Opens a session and records a keepalive.
@@ -291,8 +291,8 @@ impl Script {
     /// Returns a connected agent that reported this version.
     pub(crate) fn connected_with(&mut self, number: u64, version: &str) -> (AgentId, Epoch) {
         let (agent, epoch) = self.connected(number);
-        let report = Some(AgentInfo { version: Some(ShortText::truncated(version)), ..AgentInfo::default() });
-        self.record_liveness(LivenessUpdate { agent, epoch, keepalive_at: None, report })
+        let info = Some(AgentInfo { version: Some(ShortText::truncated(version)), ..AgentInfo::default() });
+        self.record_liveness(LivenessUpdate { agent, epoch, keepalive_at: None, info })
             .expect("the session was just opened");
         (agent, epoch)
     }

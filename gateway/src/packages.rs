@@ -113,21 +113,21 @@ impl Packages {
     ///
     /// # Errors
     /// The reason why there is no package, as text for the operator.
-    pub async fn get(&self, upgrade: &Upgrade, report: &AgentInfo) -> Result<Arc<Package>, String> {
-        let mut search = self.search(upgrade, report)?;
+    pub async fn get(&self, upgrade: &Upgrade, info: &AgentInfo) -> Result<Arc<Package>, String> {
+        let mut search = self.search(upgrade, info)?;
         let found = search.wait_for(Option::is_some).await.map(|found| found.clone());
         found.ok().flatten().unwrap_or_else(|| Err("the node stops".to_owned()))
     }
 
     /// Does the same as [`get`](Self::get), but returns `None` while the package is loaded.
-    pub fn find(&self, upgrade: &Upgrade, report: &AgentInfo) -> Option<Result<Arc<Package>, String>> {
-        self.search(upgrade, report).map_or_else(|reason| Some(Err(reason)), |found| found.borrow().clone())
+    pub fn find(&self, upgrade: &Upgrade, info: &AgentInfo) -> Option<Result<Arc<Package>, String>> {
+        self.search(upgrade, info).map_or_else(|reason| Some(Err(reason)), |found| found.borrow().clone())
     }
 
     /// Returns the search for a package. Starts one if there is none.
-    fn search(&self, upgrade: &Upgrade, report: &AgentInfo) -> Result<watch::Receiver<Option<Found>>, String> {
+    fn search(&self, upgrade: &Upgrade, info: &AgentInfo) -> Result<watch::Receiver<Option<Found>>, String> {
         let (paths, is_release) = match upgrade {
-            Upgrade::Release(release) => (release.paths_for(&report.os), true),
+            Upgrade::Release(release) => (release.paths_for(&info.os), true),
             Upgrade::File(file) => (vec![file.name.as_str().to_owned()], false),
         };
         let usual = paths.first().ok_or("there is no package for the platform of the agent")?.clone();
@@ -261,7 +261,7 @@ mod tests {
 
     use super::*;
 
-    fn report(arch: &str) -> AgentInfo {
+    fn info(arch: &str) -> AgentInfo {
         let [platform, arch] = ["debian", arch].map(|text| Some(ShortText::truncated(text)));
         AgentInfo { os: Shared::new(OperatingSystem { platform, arch, ..Default::default() }), ..AgentInfo::default() }
     }
@@ -278,7 +278,7 @@ mod tests {
     async fn package_is_found_by_repository_path_or_file_name() {
         let directory = tempfile::tempdir().unwrap();
         let name = "wazuh_agent_v4.14.9_linux_amd64.deb.wpk";
-        let get = async || packages(directory.path()).get(&release(), &report("x86_64")).await;
+        let get = async || packages(directory.path()).get(&release(), &info("x86_64")).await;
         let missing = get().await.unwrap_err();
         assert!(missing.contains("upgrades.directory") && missing.contains(name), "{missing}");
         std::fs::write(directory.path().join(name.replace("amd64", "x86_64")), "as reported").unwrap();
@@ -299,9 +299,9 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let [platform, arch] = ["darwin", "arm64"].map(|text| Some(ShortText::truncated(text)));
         let os = Shared::new(OperatingSystem { platform, arch, ..Default::default() });
-        let report = AgentInfo { os, ..AgentInfo::default() };
+        let info = AgentInfo { os, ..AgentInfo::default() };
         std::fs::write(directory.path().join("wazuh_agent_v4.14.9_macos_arm64.wpk"), "mac").unwrap();
-        let found = packages(directory.path()).get(&release(), &report).await.unwrap();
+        let found = packages(directory.path()).get(&release(), &info).await.unwrap();
         assert_eq!((found.name.as_str(), &found.content[..]), ("wazuh_agent_v4.14.9_macos_arm64.pkg.wpk", &b"mac"[..]));
     }
 
@@ -349,8 +349,8 @@ mod tests {
         std::fs::write(directory.path().join("secret"), "secret").unwrap();
         for name in ["../secret", "/etc/passwd", "x/../../secret"] {
             let file = Upgrade::File(PackageFile { name: ShortText::truncated(name), installer: None });
-            assert!(packages(&inner).get(&file, &report("x86_64")).await.is_err(), "{name}");
+            assert!(packages(&inner).get(&file, &info("x86_64")).await.is_err(), "{name}");
         }
-        assert!(packages(&inner).get(&release(), &report("../../../x")).await.is_err());
+        assert!(packages(&inner).get(&release(), &info("../../../x")).await.is_err());
     }
 }

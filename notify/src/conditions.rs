@@ -77,7 +77,7 @@ impl Conditions<'_> {
             }
             NotificationKind::SilentAgents => agent()?.last_keepalive.map(Timestamp::as_millis),
             NotificationKind::RefusedFiles => {
-                agent()?.report.refused().map(|refused| number_of(refused.checksum.as_str().bytes().map(u64::from)))
+                agent()?.info.refused().map(|refused| number_of(refused.checksum.as_str().bytes().map(u64::from)))
             }
             NotificationKind::KeyConflict => {
                 agent()?.key_conflict.as_deref().map(|conflict| conflict.since.as_millis())
@@ -150,7 +150,7 @@ impl Conditions<'_> {
         let has_conflict = agent.key_conflict.as_deref().is_some_and(|conflict| conflict.is_current(self.now));
         let found = [
             (self.is_silent(agent), NotificationKind::SilentAgents),
-            (agent.report.refused().is_some(), NotificationKind::RefusedFiles),
+            (agent.info.refused().is_some(), NotificationKind::RefusedFiles),
             (has_conflict, NotificationKind::KeyConflict),
         ];
         let id = u64::from(agent.id.get());

@@ -96,10 +96,10 @@ impl TestCluster {
         }
     }
 
-    pub(crate) fn report(&mut self, agent: AgentId, report: AgentInfo) {
+    pub(crate) fn report(&mut self, agent: AgentId, info: AgentInfo) {
         let epoch = self.control.agents().get(agent).unwrap().epoch;
-        let sighting = LivenessUpdate { agent, epoch, keepalive_at: None, report: Some(report) };
-        self.apply(Change::RecordLiveness(RecordLiveness { updates: vec![sighting], refused: None }));
+        let liveness = LivenessUpdate { agent, epoch, keepalive_at: None, info: Some(info) };
+        self.apply(Change::RecordLiveness(RecordLiveness { updates: vec![liveness], refused: None }));
     }
 
     /// Records that another machine uses the key of an agent.

@@ -138,7 +138,7 @@ fn example(key: ConditionKey, conditions: &Conditions<'_>) -> String {
             last.map(|last| format!("last message at {}", iso(last)))
         }
         NotificationKind::RefusedFiles => {
-            agent.and_then(|agent| agent.report.refused()).map(|refused| refused.part.to_string())
+            agent.and_then(|agent| agent.info.refused()).map(|refused| refused.part.to_string())
         }
         NotificationKind::KeyConflict => {
             let conflict = agent.and_then(|agent| agent.key_conflict.as_deref());

@@ -93,5 +93,5 @@ impl GroupSetStats {
 }
 
 fn facets(agent: &Agent) -> (&Shared<Vec<GroupName>>, bool, &Option<ShortText>) {
-    (&agent.groups, agent.status == Status::NeverConnected, agent.report.accepted_checksum())
+    (&agent.groups, agent.status == Status::NeverConnected, agent.info.accepted_checksum())
 }

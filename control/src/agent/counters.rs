@@ -62,7 +62,7 @@ impl Counters {
             }
         }
         shift(&mut self.owners, before.map(|agent| &agent.owner), after.map(|agent| &agent.owner));
-        let (version, system) = (|agent: &'a Agent| &agent.report.version, |agent: &'a Agent| &agent.report.os);
+        let (version, system) = (|agent: &'a Agent| &agent.info.version, |agent: &'a Agent| &agent.info.os);
         shift(&mut self.versions, before.map(version), after.map(version));
         shift(&mut self.systems, before.map(system), after.map(system));
         let [before, after] = [before, after].map(|agent| agent.and_then(Agent::lost_node_at));

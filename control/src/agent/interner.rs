@@ -45,20 +45,20 @@ impl Interner {
         {
             self.previous_groups.share(previous, |previous| OVERHEAD + groups_size(&previous.groups));
         }
-        if !before.is_some_and(|before| Shared::is_same(&before.report, &agent.report)) {
-            let Agent { report, registered_from, .. } = agent;
-            let report = report.make_mut();
-            if report.address == *registered_from {
-                report.address.clone_from(registered_from); // most agents report the address that they enrolled from
+        if !before.is_some_and(|before| Shared::is_same(&before.info, &agent.info)) {
+            let Agent { info, registered_from, .. } = agent;
+            let info = info.make_mut();
+            if info.address == *registered_from {
+                info.address.clone_from(registered_from); // most agents report the address that they enrolled from
             }
-            self.share_report(report);
+            self.share_info(info);
         }
     }
 
     /// Shares the texts of a report, except those that are specific to one host.
-    fn share_report(&mut self, report: &mut AgentInfo) {
-        self.systems.share(&mut report.os, |system| system_size(system));
-        for label in [&mut report.version, &mut report.config_sum, &mut report.merged_sum, &mut report.labels] {
+    fn share_info(&mut self, info: &mut AgentInfo) {
+        self.systems.share(&mut info.os, |system| system_size(system));
+        for label in [&mut info.version, &mut info.config_sum, &mut info.merged_sum, &mut info.labels] {
             label.iter_mut().for_each(|label| self.labels.share(label, |label| text_size(label.as_str())));
         }
     }
@@ -108,24 +108,24 @@ mod tests {
         let id = script.enroll();
         let mut agent = Agent::clone(&script.agent(id));
         agent.registered_from = Some(ShortText::truncated("10.20.30.40"));
-        agent.report.make_mut().address = Some(ShortText::truncated("10.20.30.40"));
+        agent.info.make_mut().address = Some(ShortText::truncated("10.20.30.40"));
         Interner::default().share(&mut agent, None);
         let place = |label: &Option<ShortText>| label.as_ref().map(|label| label.as_str().as_ptr());
-        assert_eq!(place(&agent.report.address), place(&agent.registered_from));
+        assert_eq!(place(&agent.info.address), place(&agent.registered_from));
     }
 
     #[test]
     fn changing_agent_info_does_not_grow_the_interner() {
-        let (mut interner, mut report) = (Interner::default(), AgentInfo::default());
+        let (mut interner, mut info) = (Interner::default(), AgentInfo::default());
         for number in 0..10_000 {
             let text = Some(ShortText::truncated(&format!("{number:01000}")));
-            report.os = Shared::new(OperatingSystem { name: text.clone(), ..OperatingSystem::default() });
-            report.labels = text;
-            interner.share_report(&mut report);
+            info.os = Shared::new(OperatingSystem { name: text.clone(), ..OperatingSystem::default() });
+            info.labels = text;
+            interner.share_info(&mut info);
         }
         assert!(interner.systems.values.len().max(interner.labels.values.len()) * 1_000 <= LIMIT);
-        let mut equal = AgentInfo { os: Shared::new(OperatingSystem::clone(&report.os)), ..AgentInfo::default() };
-        interner.share_report(&mut equal);
-        assert!(Shared::is_same(&equal.os, &report.os));
+        let mut equal = AgentInfo { os: Shared::new(OperatingSystem::clone(&info.os)), ..AgentInfo::default() };
+        interner.share_info(&mut equal);
+        assert!(Shared::is_same(&equal.os, &info.os));
     }
 }

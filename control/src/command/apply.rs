@@ -176,7 +176,7 @@ impl Control {
     }
 
     fn has_known_version(&self, agent: AgentId) -> bool {
-        let version = self.agents.get(agent).and_then(|agent| agent.report.version.as_ref());
+        let version = self.agents.get(agent).and_then(|agent| agent.info.version.as_ref());
         version.is_some_and(|version| version.as_str().parse::<AgentVersion>().is_ok())
     }
 
@@ -279,7 +279,7 @@ impl Control {
             return Some(Refusal::NotActive);
         }
         let is_checked = kind == CommandKind::Reconnect && self.level >= FeatureLevel::WAZUH_COMPATIBILITY;
-        let version = agent.report.version.as_ref().filter(|_| is_checked)?.as_str().parse::<AgentVersion>().ok()?;
+        let version = agent.info.version.as_ref().filter(|_| is_checked)?.as_str().parse::<AgentVersion>().ok()?;
         (version < RECONNECTS_SINCE).then_some(Refusal::TooOldForCommand)
     }
 }

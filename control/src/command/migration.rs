@@ -45,7 +45,7 @@ impl Agent {
     }
 
     fn reported_version(&self) -> Option<AgentVersion> {
-        self.report.version.as_ref().and_then(|version| version.as_str().parse().ok())
+        self.info.version.as_ref().and_then(|version| version.as_str().parse().ok())
     }
 
     /// Returns whether the agent is connected from an address that its registration permits. Without a connection, this
@@ -92,7 +92,7 @@ mod tests {
             agent.migration_refusals().collect::<Vec<_>>()
         };
         let version = |agent: &mut Agent, version: &str| {
-            agent.report.make_mut().version = Some(ShortText::truncated(version));
+            agent.info.make_mut().version = Some(ShortText::truncated(version));
         };
         let address = |agent: &mut Agent, address: &str| agent.address = address.parse().expect("an address");
         let spoil = |agent: &mut Agent| {

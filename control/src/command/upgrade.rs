@@ -183,14 +183,14 @@ fn distribution_release(system: &OperatingSystem) -> Option<String> {
 
 impl Upgrade {
     /// Returns whether this is one of the file names of a release's package for an agent with this report.
-    pub fn has_package_named(&self, name: &str, report: &AgentInfo) -> bool {
+    pub fn has_package_named(&self, name: &str, info: &AgentInfo) -> bool {
         let Self::Release(release) = self else { return false };
-        release.paths_for(&report.os).iter().any(|path| path.rsplit('/').next() == Some(name))
+        release.paths_for(&info.os).iter().any(|path| path.rsplit('/').next() == Some(name))
     }
 
     /// Returns the program in the package that installs it on an agent with this report.
-    pub fn installer<'a>(&'a self, report: &AgentInfo) -> &'a str {
-        let is_windows = report.os.platform.as_ref().is_some_and(|platform| platform.as_str() == "windows");
+    pub fn installer<'a>(&'a self, info: &AgentInfo) -> &'a str {
+        let is_windows = info.os.platform.as_ref().is_some_and(|platform| platform.as_str() == "windows");
         match self {
             Self::File(PackageFile { installer: Some(installer), .. }) => installer.as_str(),
             Self::File(_) | Self::Release(_) if is_windows => "upgrade.bat",
@@ -200,14 +200,14 @@ impl Upgrade {
 
     /// Returns the reason why an agent with this report cannot be upgraded, or does not need it. `level` is the feature
     /// level of the cluster.
-    pub fn refusal(&self, report: &AgentInfo, level: FeatureLevel) -> Option<Refusal> {
-        let version = report.version.as_ref().and_then(|version| version.as_str().parse::<AgentVersion>().ok());
+    pub fn refusal(&self, info: &AgentInfo, level: FeatureLevel) -> Option<Refusal> {
+        let version = info.version.as_ref().and_then(|version| version.as_str().parse::<AgentVersion>().ok());
         let Some(version) = version else { return Some(Refusal::UnknownVersion) };
         if version < OLDEST {
             return Some(Refusal::TooOldToUpgrade);
         }
         let Self::Release(release) = self else { return None };
-        let is_macos = report.os.platform.as_ref().is_some_and(|platform| platform.as_str() == MACOS);
+        let is_macos = info.os.platform.as_ref().is_some_and(|platform| platform.as_str() == MACOS);
         if is_macos && level < FeatureLevel::WAZUH_COMPATIBILITY {
             return Some(Refusal::NoPackage);
         }
@@ -221,7 +221,7 @@ impl Upgrade {
         if leads_back && level >= FeatureLevel::FLEET_MAINTENANCE {
             return Some(Refusal::NotOlder);
         }
-        if release.path_for(&report.os).is_none() {
+        if release.path_for(&info.os).is_none() {
             Some(Refusal::NoPackage)
         } else {
             (!is_older && !release.force).then_some(Refusal::NotOlder)

@@ -160,7 +160,7 @@ fn registered(import: &ImportedAgent, owner: Option<NodeId>, context: &ApplyCont
     let (name, key, address) = (import.name.clone(), import.key.clone(), import.address.clone());
     let identity = Identity { id: import.id, name, key, address };
     let mut agent = Agent::registered(identity, &import.groups, at(import.registered_at), context.index);
-    agent.report = Shared::new(import.report.clone());
+    agent.info = Shared::new(import.info.clone());
     if let Some(past) = &import.past {
         if agent.groups.is_empty() {
             agent.groups.make_mut().push(GroupName::default_group());

@@ -104,7 +104,7 @@ impl Change {
 }
 
 fn has_refused_files(liveness: &LivenessUpdate) -> bool {
-    liveness.report.as_ref().is_some_and(|report| report.refused_files.is_some())
+    liveness.info.as_ref().is_some_and(|info| info.refused_files.is_some())
 }
 
 fn has_numbers(evidence: &Evidence) -> bool {

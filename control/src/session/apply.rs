@@ -79,7 +79,7 @@ impl Control {
             agent.counter = agent.counter.max(new.counter);
             agent.settle_new_key();
             if let Some(version) = &new.version {
-                agent.report.make_mut().set_version(version);
+                agent.info.make_mut().set_version(version);
             }
             if agent.groups.is_empty() {
                 agent.groups.make_mut().push(GroupName::default_group());
@@ -219,7 +219,7 @@ impl Control {
                 agent.last_keepalive = agent.last_keepalive.max(keepalive_at);
                 mark_kept_alive(agent);
             }
-            let has_changed = liveness.report.as_ref().is_some_and(|report| merge_agent_info(agent, report));
+            let has_changed = liveness.info.as_ref().is_some_and(|info| merge_agent_info(agent, info));
             let is_settled = agent.key_conflict.as_ref().is_some_and(|conflict| !conflict.is_current(context.now));
             if is_settled {
                 agent.key_conflict = None;
@@ -229,7 +229,7 @@ impl Control {
             }
         });
         self.heard(liveness.agent, context);
-        if liveness.report.is_some() {
+        if liveness.info.is_some() {
             self.version_reported(liveness.agent, context);
         }
         if let Some(at) = keepalive_at {
@@ -246,10 +246,10 @@ fn mark_kept_alive(agent: &mut Agent) {
 }
 
 /// Merges a report. Returns whether it changed anything.
-pub(crate) fn merge_agent_info(agent: &mut Agent, report: &AgentInfo) -> bool {
-    let before = agent.report.clone();
-    agent.report.make_mut().merge(report);
-    *before != *agent.report
+pub(crate) fn merge_agent_info(agent: &mut Agent, info: &AgentInfo) -> bool {
+    let before = agent.info.clone();
+    agent.info.make_mut().merge(info);
+    *before != *agent.info
 }
 
 #[cfg(test)]

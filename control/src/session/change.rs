@@ -125,5 +125,5 @@ pub struct LivenessUpdate {
     pub keepalive_at: Option<Timestamp>,
     /// Information that the agent reported, if it changed during this session.
     #[n(3)]
-    pub report: Option<AgentInfo>,
+    pub info: Option<AgentInfo>,
 }

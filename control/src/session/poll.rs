@@ -30,7 +30,7 @@ pub struct Poll {
     pub read_at: LogIndex,
     /// Information that the agent reported, if it is new.
     #[n(4)]
-    pub report: Option<AgentInfo>,
+    pub info: Option<AgentInfo>,
     /// Start time of the new process on the clock of the agent. Only [`PollKind::Started`] has it.
     #[n(5)]
     pub started_at: Option<Timestamp>,

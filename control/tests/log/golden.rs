@@ -82,7 +82,7 @@ fn numbered_attempt() -> [Change; 2] {
     ]
 }
 
-fn report() -> AgentInfo {
+fn info() -> AgentInfo {
     let os = OperatingSystem { name: Some(label("Debian GNU/Linux")), major: Some(label("12")), ..Default::default() };
     AgentInfo { version: Some(label("Wazuh v4.14.7")), os: Shared::new(os), ..AgentInfo::default() }
 }
@@ -171,15 +171,10 @@ fn import_of_agents(node: Option<&str>) -> ImportAgents {
         groups: vec![web()],
         registered_at: Some(Timestamp::from_millis(1_600_000_000_000)),
         past: Some(past),
-        report: report(),
+        info: info(),
     };
-    let never = ImportedAgent {
-        groups: vec![],
-        registered_at: None,
-        past: None,
-        report: AgentInfo::default(),
-        ..agent.clone()
-    };
+    let never =
+        ImportedAgent { groups: vec![], registered_at: None, past: None, info: AgentInfo::default(), ..agent.clone() };
     ImportAgents {
         through: AgentId::new(1000),
         groups: vec![web()],
@@ -337,7 +332,7 @@ fn changes() -> Vec<Change> {
                 agent,
                 epoch,
                 keepalive_at: Some(Timestamp::from_millis(1_700_000_000_000)),
-                report: Some(report()),
+                info: Some(info()),
             }],
             refused: None,
         }),
@@ -397,7 +392,7 @@ fn changes() -> Vec<Change> {
             lease: Millis::from_secs(10),
             address: label("127.0.0.1"),
             version: label("0.1.0"),
-            system: Some(Shared::new(NodeSystem { os: (*report().os).clone(), uname: Some(label("Linux")) })),
+            system: Some(Shared::new(NodeSystem { os: (*info().os).clone(), uname: Some(label("Linux")) })),
             responses: None,
         }),
         Change::ImportAgents(import_of_agents(Some("node-2"))),

@@ -363,8 +363,8 @@ pub(crate) fn change_of(log: &mut Log, step: &Step) -> Option<Change> {
             let epoch = epoch(&log.control, agent, behind);
             let version = version.map(|minor| ShortText::truncated(&format!("Wazuh v4.{minor}.0")));
             let uname = Some(ShortText::truncated("Linux |web-01 |6.1"));
-            let report = version.map(|version| AgentInfo { version: Some(version), uname, ..AgentInfo::default() });
-            let liveness = LivenessUpdate { agent, epoch, keepalive_at: keepalive.then_some(log.now), report };
+            let info = version.map(|version| AgentInfo { version: Some(version), uname, ..AgentInfo::default() });
+            let liveness = LivenessUpdate { agent, epoch, keepalive_at: keepalive.then_some(log.now), info };
             Change::RecordLiveness(RecordLiveness { updates: vec![liveness], refused: None })
         }
         Step::RefuseStartup { agent, code, has_conflict } => {
@@ -378,10 +378,9 @@ pub(crate) fn change_of(log: &mut Log, step: &Step) -> Option<Change> {
             }
             let agent = id(&log.control, agent);
             let at = Timestamp::from_millis(log.now.as_millis() - ago);
-            let report =
-                Some(AgentInfo { version: Some(ShortText::truncated("Wazuh v5.0.0")), ..AgentInfo::default() });
+            let info = Some(AgentInfo { version: Some(ShortText::truncated("Wazuh v5.0.0")), ..AgentInfo::default() });
             let started_at = (kind == PollKind::Started).then_some(at);
-            let poll = Poll { agent, kind, at, read_at: log.control.index(), report, started_at };
+            let poll = Poll { agent, kind, at, read_at: log.control.index(), info, started_at };
             Change::RecordPolls(RecordPolls { polls: vec![poll] })
         }
         Step::EnrollHttps { name, with_secret_of, with_token, behind } => {
@@ -491,9 +490,9 @@ pub(crate) fn change_of(log: &mut Log, step: &Step) -> Option<Change> {
             let groups = log.control.agents().get(agent).map(|agent| agent.groups.clone()).unwrap_or_default();
             let checksum = log.control.bundle(&groups).filter(|_| is_right).map(|bundle| bundle.checksum().to_string());
             let merged_sum = Some(ShortText::truncated(checksum.as_deref().unwrap_or("x")));
-            let report = Some(AgentInfo { merged_sum, ..AgentInfo::default() });
+            let info = Some(AgentInfo { merged_sum, ..AgentInfo::default() });
             Change::RecordLiveness(RecordLiveness {
-                updates: vec![LivenessUpdate { agent, epoch, keepalive_at: None, report }],
+                updates: vec![LivenessUpdate { agent, epoch, keepalive_at: None, info }],
                 refused: None,
             })
         }
@@ -559,7 +558,7 @@ fn import(log: &Log, ids: &[u8], (removed, further): (u8, u8), past: bool, skip_
             status_code: StatusCode::Silent,
             node: Some(format!("node-{}", pick % 5).parse().expect("a valid node name")),
         }),
-        report: AgentInfo::default(),
+        info: AgentInfo::default(),
     };
     ImportAgents {
         through: AgentId::new(log.control.last_agent().get() + u32::from(further)),

@@ -160,9 +160,9 @@ impl World {
                 Change::OpenSessions(OpenSessions { node, generation, sessions: vec![session] })
             }
             Message::Heard(connection) => {
-                let report = Some(AgentInfo { version: Some(version(connection)), ..AgentInfo::default() });
+                let info = Some(AgentInfo { version: Some(version(connection)), ..AgentInfo::default() });
                 let epoch = epoch(connection);
-                let liveness = LivenessUpdate { agent: AGENT, epoch, keepalive_at: None, report };
+                let liveness = LivenessUpdate { agent: AGENT, epoch, keepalive_at: None, info };
                 Change::RecordLiveness(RecordLiveness { updates: vec![liveness], refused: None })
             }
             Message::Closed(connection, cause) => {
@@ -178,7 +178,7 @@ impl World {
         let Connection { node, epoch, .. } = self.connections[connection];
         let agent = self.control.agents().get(AGENT).expect("the agent is registered");
         assert_eq!(
-            (agent.owner, Some(agent.epoch), agent.status, &agent.report.version),
+            (agent.owner, Some(agent.epoch), agent.status, &agent.info.version),
             (Some(node), epoch, Status::Active, &Some(version(connection))),
             "{:?}",
             self.arrived

@@ -169,9 +169,9 @@ impl Log {
         let owners = agents.counters().owners().map(|(owner, count)| (format!("{owner:?}"), count));
         assert_eq!(owners.collect::<BTreeMap<_, _>>(), recount(&|agent| format!("{:?}", agent.owner)));
         let versions = agents.counters().versions().map(|(version, count)| (format!("{version:?}"), count));
-        assert_eq!(versions.collect::<BTreeMap<_, _>>(), recount(&|agent| format!("{:?}", agent.report.version)));
+        assert_eq!(versions.collect::<BTreeMap<_, _>>(), recount(&|agent| format!("{:?}", agent.info.version)));
         let systems = agents.counters().systems().map(|(system, count)| (format!("{system:?}"), count));
-        assert_eq!(systems.collect::<BTreeMap<_, _>>(), recount(&|agent| format!("{:?}", agent.report.os)));
+        assert_eq!(systems.collect::<BTreeMap<_, _>>(), recount(&|agent| format!("{:?}", agent.info.os)));
         let losses: Vec<_> = agents.iter().filter_map(|agent| agent.lost_node_at()).collect();
         for at in &losses {
             let since = losses.iter().filter(|other| *other >= at).count();

@@ -20,10 +20,10 @@ pub(crate) fn of_notify(report: &Report) -> AgentInfo {
 }
 
 /// Returns a report without the parts that the state already has. `None` if nothing is new.
-pub(crate) fn if_changed(known: &AgentInfo, report: AgentInfo) -> Option<AgentInfo> {
+pub(crate) fn if_changed(known: &AgentInfo, info: AgentInfo) -> Option<AgentInfo> {
     let mut merged = known.clone();
-    merged.merge(&report);
-    (merged != *known).then_some(report)
+    merged.merge(&info);
+    (merged != *known).then_some(info)
 }
 
 /// Returns the version as 4.x agents report it.

@@ -58,12 +58,11 @@ impl PollRecorder {
     }
 
     /// Adds a request that was received now.
-    pub(crate) fn add(&self, caller: &Caller, kind: PollKind, report: Option<AgentInfo>) {
+    pub(crate) fn add(&self, caller: &Caller, kind: PollKind, info: Option<AgentInfo>) {
         // A report that equals the state is urgent too if it replaces one that waits.
         let is_waiting = self.pending().is_waiting(caller.agent.id);
-        let report =
-            if is_waiting { report } else { report.and_then(|new| agent_info::if_changed(&caller.agent.report, new)) };
-        self.put(caller, kind, report, None);
+        let info = if is_waiting { info } else { info.and_then(|new| agent_info::if_changed(&caller.agent.info, new)) };
+        self.put(caller, kind, info, None);
     }
 
     /// Adds the report of a process about its start. The time is on the clock of the agent.
@@ -71,13 +70,13 @@ impl PollRecorder {
         self.put(caller, PollKind::Started, None, Some(started_at));
     }
 
-    fn put(&self, caller: &Caller, kind: PollKind, report: Option<AgentInfo>, started_at: Option<Timestamp>) {
+    fn put(&self, caller: &Caller, kind: PollKind, info: Option<AgentInfo>, started_at: Option<Timestamp>) {
         if !caller.view.control.accepts_poll(&caller.agent, kind) {
             return; // another machine with the agent's key has a connection
         }
         let (agent, at, read_at) = (caller.agent.id, self.replica.now(), caller.view.index);
         let ends_offer = kind == PollKind::Notify && caller.view.control.ends_offer(agent, at, read_at);
-        let poll = Poll { agent, kind, at, read_at, report, started_at };
+        let poll = Poll { agent, kind, at, read_at, info, started_at };
         let head = caller.view.control.delivery_queue(agent).and_then(|queue| queue.head());
         if self.pending().add(poll, &caller.agent, ends_offer, head.map(|head| head.command)) {
             self.has_urgent.notify_one();
@@ -148,12 +147,12 @@ impl Pending {
     /// the open command of the agent. Returns whether the request is urgent.
     fn add(&mut self, poll: Poll, record: &Agent, ends_offer: bool, command: Option<CommandId>) -> bool {
         let is_expected = poll.kind == PollKind::Notify && record.is_polling() && record.status == Status::Active;
-        if is_expected && poll.report.is_none() && !ends_offer {
+        if is_expected && poll.info.is_none() && !ends_offer {
             self.alive.insert(poll.agent, poll);
             return false;
         }
-        let version = poll.report.as_ref().and_then(|report| report.version.as_ref());
-        let has_new_version = version.is_some() && version != record.report.version.as_ref();
+        let version = poll.info.as_ref().and_then(|info| info.version.as_ref());
+        let has_new_version = version.is_some() && version != record.info.version.as_ref();
         let can_be_evidence = !is_expected || ends_offer || has_new_version;
         if self.rate.take(poll.agent, command.filter(|_| can_be_evidence), Instant::now()) {
             let earlier = self.held.remove(&poll.agent).unwrap_or_default();
@@ -205,7 +204,7 @@ fn put(polls: &mut Polls, poll: Poll) {
 fn batch_len(polls: &[Poll]) -> usize {
     let mut bytes = 0;
     let fits = |poll: &&Poll| {
-        bytes += 32 + poll.report.as_ref().map_or(0, |report| 96 + report.text_bytes());
+        bytes += 32 + poll.info.as_ref().map_or(0, |info| 96 + info.text_bytes());
         bytes <= BATCH_BYTES
     };
     polls.iter().take_while(fits).count().max(1)
@@ -218,14 +217,14 @@ fn combined(one: Poll, other: Poll) -> Poll {
         return if other.started_at > one.started_at { other } else { one };
     }
     let (older, newer) = if one.at <= other.at { (one, other) } else { (other, one) };
-    let report = match (older.report, newer.report) {
-        (Some(mut merged), Some(report)) => {
-            merged.merge(&report);
+    let info = match (older.info, newer.info) {
+        (Some(mut merged), Some(info)) => {
+            merged.merge(&info);
             Some(merged)
         }
         (older, newer) => newer.or(older),
     };
-    Poll { report, ..newer }
+    Poll { info, ..newer }
 }
 
 #[cfg(test)]
@@ -234,9 +233,9 @@ mod tests {
 
     use super::*;
 
-    fn poll(agent: u32, kind: PollKind, at: u64, report: Option<AgentInfo>) -> Poll {
+    fn poll(agent: u32, kind: PollKind, at: u64, info: Option<AgentInfo>) -> Poll {
         let (agent, at, read_at) = (AgentId::new(agent), Timestamp::from_millis(at), LogIndex::default());
-        Poll { agent, kind, at, read_at, report, started_at: None }
+        Poll { agent, kind, at, read_at, info, started_at: None }
     }
 
     #[test]
@@ -245,8 +244,8 @@ mod tests {
         let os = OperatingSystem { name: long(), version: long(), platform: long(), ..OperatingSystem::default() };
         let long = AgentInfo { os: Shared::new(os), address: long(), ..AgentInfo::default() };
         let short = agent_info::of_startup(AgentVersion::new(5, 0, 0));
-        for report in [None, Some(short), Some(long)] {
-            let mut polls = vec![poll(u32::MAX, PollKind::Notify, u64::MAX, report); 5_000];
+        for info in [None, Some(short), Some(long)] {
+            let mut polls = vec![poll(u32::MAX, PollKind::Notify, u64::MAX, info); 5_000];
             polls.truncate(batch_len(&polls));
             assert!(polls.len() >= 10);
             assert!(Change::RecordPolls(RecordPolls { polls }).to_bytes().len() <= 64 << 10);
@@ -270,9 +269,8 @@ mod tests {
     async fn evidence_does_not_wait_for_the_limit() {
         let (control, mut pending, command) = (with_active_agent(), Pending::default(), Some(CommandId::new(9)));
         let record = control.agents().get(AgentId::new(1)).unwrap();
-        let report =
-            |at: u64| AgentInfo { address: Some(ShortText::truncated(&at.to_string())), ..AgentInfo::default() };
-        let notify = |at| poll(1, PollKind::Notify, at, Some(report(at)));
+        let info = |at: u64| AgentInfo { address: Some(ShortText::truncated(&at.to_string())), ..AgentInfo::default() };
+        let notify = |at| poll(1, PollKind::Notify, at, Some(info(at)));
         (1..=1_000).for_each(|at| _ = pending.add(notify(at), record, false, command));
         assert_eq!(pending.take(false, &control), [notify(AgentRate::BURST.into())]);
         let shutdown = poll(1, PollKind::Shutdown, 1_001, None);
@@ -309,8 +307,8 @@ mod tests {
         let files = AgentInfo { merged_sum: Some(ShortText::truncated("00ff")), ..AgentInfo::default() };
         let both = AgentInfo { merged_sum: files.merged_sum.clone(), ..version.clone() };
         let mut pending = Pending::default();
-        for (at, report) in [(3, Some(files)), (1, Some(version)), (2, None)] {
-            put(&mut pending.urgent, poll(1, PollKind::Notify, at, report));
+        for (at, info) in [(3, Some(files)), (1, Some(version)), (2, None)] {
+            put(&mut pending.urgent, poll(1, PollKind::Notify, at, info));
         }
         put(&mut pending.urgent, poll(1, PollKind::Shutdown, 5, None));
         put(&mut pending.urgent, poll(2, PollKind::Notify, 4, None));

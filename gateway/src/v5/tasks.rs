@@ -125,16 +125,16 @@ impl Tasks {
     fn package(&self, offer: &TaskOffer, caller: &Caller) -> Option<Package> {
         let control = &caller.view.control;
         let upgrade = control.command(offer.command)?.head.upgrade.as_ref()?;
-        let report = &caller.agent.report;
+        let info = &caller.agent.info;
         // The agent may have changed since the command was issued.
-        let refusal = upgrade.refusal(report, control.feature_level()).filter(|_| !offer.is_permitted);
+        let refusal = upgrade.refusal(info, control.feature_level()).filter(|_| !offer.is_permitted);
         let found = match refusal {
             Some(refusal) => Err(refusal.to_string()),
-            None => self.packages.find(upgrade, report)?.and_then(checked),
+            None => self.packages.find(upgrade, info)?.and_then(checked),
         };
         match found {
             Ok(package) if offer.is_permitted || self.slots.reserve(offer.agent) => Some(Package {
-                installer: upgrade.installer(report).to_owned(),
+                installer: upgrade.installer(info).to_owned(),
                 version: version(upgrade).to_owned(),
                 file: package.name.clone(),
                 sha1: package.sha1.clone(),
@@ -181,9 +181,9 @@ impl Tasks {
         let offer = offered_upgrade(caller).ok_or(RequestError::Forbidden)?;
         let command = caller.view.control.command(offer.command);
         let upgrade = command.and_then(|command| command.head.upgrade.as_ref()).ok_or(RequestError::Forbidden)?;
-        match self.packages.get(upgrade, &caller.agent.report).await.and_then(checked) {
+        match self.packages.get(upgrade, &caller.agent.info).await.and_then(checked) {
             // A node of an earlier version may have offered the package under another of its names.
-            Ok(package) if package.name == name || upgrade.has_package_named(name, &caller.agent.report) => {
+            Ok(package) if package.name == name || upgrade.has_package_named(name, &caller.agent.info) => {
                 Ok(self.slots.download(offer.agent, package.content.clone()))
             }
             Ok(_) => Err(RequestError::Forbidden),

@@ -159,7 +159,7 @@ fn readable_agents<'a>(control: &'a Control, scopes: &'a ReadScopes) -> impl Ite
 
 /// Returns the agents that refused their group files. They are one problem, because it usually concerns a whole group.
 fn refused_files(control: &Control, scopes: &ReadScopes) -> Option<ClusterProblem> {
-    let mut refusing = readable_agents(control, scopes).filter_map(|agent| Some((agent, agent.report.refused()?)));
+    let mut refusing = readable_agents(control, scopes).filter_map(|agent| Some((agent, agent.info.refused()?)));
     let (agent, refused) = refusing.next()?;
     let count = 1 + refusing.count();
     let example = format!("{} refused {}", agent.name, refused.part);

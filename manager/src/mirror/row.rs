@@ -137,7 +137,7 @@ fn identity_columns(agent: &Agent, row: &Row) -> Vec<String> {
 /// Returns the values for `update-agent-data` if they differ from the row. What the cluster does not know stays, for
 /// example the labels of an imported agent.
 fn changed_data(control: &Control, agent: &Agent, row: &Row) -> Option<Value> {
-    let info = &*agent.report;
+    let info = &*agent.info;
     if *info == AgentInfo::default() {
         return None;
     }

@@ -68,7 +68,7 @@ impl State {
         self.apply(Change::OpenSessions(OpenSessions { node: NODE, generation: GENERATION, sessions: vec![session] }));
         let epoch = self.control.agents().get(agent).unwrap().epoch;
         let keepalive =
-            LivenessUpdate { agent, epoch, keepalive_at: Some(Timestamp::from_secs(NOW)), report: Some(info) };
+            LivenessUpdate { agent, epoch, keepalive_at: Some(Timestamp::from_secs(NOW)), info: Some(info) };
         self.apply(Change::RecordLiveness(RecordLiveness { updates: vec![keepalive], refused: None }));
     }
 

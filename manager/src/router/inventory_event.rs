@@ -72,7 +72,7 @@ impl<'a> InventoryEvent<'a> {
         // The event may have waited for hours, and the agent may have been renamed since.
         let name = record.map_or_else(|| unescape(self.name), |agent| agent.name.to_string());
         let address = record.filter(|_| self.address == b"any").and_then(actual_address);
-        let version = record.and_then(|agent| agent.report.version.as_ref()).map_or("", |version| version.as_str());
+        let version = record.and_then(|agent| agent.info.version.as_ref()).map_or("", |version| version.as_str());
         json!({
             "agent_id": self.agent.to_string(),
             "agent_ip": address.unwrap_or_else(|| unescape(self.address)),
@@ -85,7 +85,7 @@ impl<'a> InventoryEvent<'a> {
 /// Returns the address of the agent's connection. Without one, it is the address that the agent reported last.
 fn actual_address(agent: &Agent) -> Option<String> {
     let peer = agent.session.as_ref().and_then(|session| session.peer.as_str().parse::<SocketAddr>().ok());
-    let reported = || agent.report.address.as_ref()?.as_str().parse().ok();
+    let reported = || agent.info.address.as_ref()?.as_str().parse().ok();
     peer.map(|peer| peer.ip()).or_else(reported).map(wire_address)
 }
 

@@ -46,7 +46,7 @@ fn agent() -> Arc<Agent> {
         status_code: StatusCode::None,
         owner: Some(node),
         last_keepalive: None,
-        report: Shared::new(AgentInfo { version, address, ..AgentInfo::default() }),
+        info: Shared::new(AgentInfo { version, address, ..AgentInfo::default() }),
         history: History::default(),
         revision: index,
         startup_at: index,

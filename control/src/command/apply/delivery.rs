@@ -65,7 +65,7 @@ impl Control {
             }
         };
         let format = match (head.kind, &head.fallback_reason) {
-            (CommandKind::ActiveResponse, _) | (_, Some(_)) => MessageFormat::execd(record.report.version.as_ref()),
+            (CommandKind::ActiveResponse, _) | (_, Some(_)) => MessageFormat::execd(record.info.version.as_ref()),
             (kind, None) => kind.format(),
         };
         let (node, epoch) = (session.node, session.epoch);

@@ -225,7 +225,7 @@ impl Control {
     /// Handles the start of an agent with another version than `previous`. It proves an upgrade with a package file,
     /// because the version in the file is unknown.
     pub(crate) fn changed_version(&mut self, agent: AgentId, previous: Option<&ShortText>, context: &mut ApplyContext) {
-        let Some(record) = self.agents.get(agent).filter(|agent| agent.report.version.as_ref() != previous) else {
+        let Some(record) = self.agents.get(agent).filter(|agent| agent.info.version.as_ref() != previous) else {
             return;
         };
         let Some(head) = self.commands.head(agent) else { return };

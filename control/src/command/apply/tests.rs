@@ -33,7 +33,7 @@ fn active_agent_without_a_known_version_gets_commands() {
     script.node(1);
     let (silent, _) = script.connected(1);
     let (other, _) = script.connected(1);
-    assert_eq!(script.agent(silent).report.version, None);
+    assert_eq!(script.agent(silent).info.version, None);
     let issued = script.issue(CommandKind::Restart, Selector::All).expect("the command is not refused as a whole");
     assert_eq!(issued.targets, [silent, other]);
 }

@@ -42,7 +42,7 @@ impl Control {
     ) -> Result<SelectedAgents, Refusal> {
         let task_refusal = self.triggered_refusal(program, response);
         let can_read = |agent: &Agent| {
-            let version = agent.report.version.as_ref();
+            let version = agent.info.version.as_ref();
             if agent.is_polling() {
                 task_refusal.is_none()
             } else {

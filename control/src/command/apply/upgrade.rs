@@ -56,7 +56,7 @@ impl Control {
     pub fn upgrade_refusal(&self, agent: &Agent, upgrade: &Upgrade) -> Option<Refusal> {
         let is_checked = self.feature_level() >= FeatureLevel::FLEET_MAINTENANCE && upgrade.installs_wazuh_5();
         let migration = || agent.migration_refusals().next().filter(|_| is_checked).map(Refusal::Migration);
-        upgrade.refusal(&agent.report, self.feature_level()).or_else(migration)
+        upgrade.refusal(&agent.info, self.feature_level()).or_else(migration)
     }
 
     /// Returns whether the agent was ordered to install a package and has not reported the result. It stops for some
@@ -90,7 +90,7 @@ impl Control {
         let Some(Upgrade::Release(release)) = command.and_then(|command| command.head.upgrade.as_deref()) else {
             return false;
         };
-        let version = self.agents.get(agent).and_then(|agent| agent.report.version.as_ref());
+        let version = self.agents.get(agent).and_then(|agent| agent.info.version.as_ref());
         version.is_some_and(|version| release.is(version))
     }
 

@@ -14,15 +14,15 @@ fn release(force: bool) -> Release {
 
 #[test]
 fn a_package_has_the_usual_installer_unless_the_operator_names_one() {
-    let report = |platform| AgentInfo { os: Shared::new(system(platform, "x86_64")), ..AgentInfo::default() };
+    let info = |platform| AgentInfo { os: Shared::new(system(platform, "x86_64")), ..AgentInfo::default() };
     let file = |installer: Option<&str>| {
         let installer = installer.map(ShortText::truncated);
         Upgrade::File(PackageFile { name: ShortText::truncated("custom.wpk"), installer })
     };
     for upgrade in [Upgrade::Release(release(false)), file(None)] {
-        assert_eq!(["debian", "windows"].map(|name| upgrade.installer(&report(name))), ["upgrade.sh", "upgrade.bat"]);
+        assert_eq!(["debian", "windows"].map(|name| upgrade.installer(&info(name))), ["upgrade.sh", "upgrade.bat"]);
     }
-    assert_eq!(file(Some("own.sh")).installer(&report("windows")), "own.sh");
+    assert_eq!(file(Some("own.sh")).installer(&info("windows")), "own.sh");
 }
 
 #[test]
@@ -72,10 +72,9 @@ fn official_name_comes_before_the_reported_one() {
         let expected: Vec<_> = expected.iter().map(|path| path.replace('*', "wazuh_agent_v4.14.9_") + ".wpk").collect();
         assert_eq!(release(false).paths_for(&system(platform, arch)), expected);
     }
-    let report = AgentInfo { os: Shared::new(system("debian", "x86_64")), ..AgentInfo::default() };
+    let info = AgentInfo { os: Shared::new(system("debian", "x86_64")), ..AgentInfo::default() };
     let is_named = |arch| {
-        Upgrade::Release(release(false))
-            .has_package_named(&format!("wazuh_agent_v4.14.9_linux_{arch}.deb.wpk"), &report)
+        Upgrade::Release(release(false)).has_package_named(&format!("wazuh_agent_v4.14.9_linux_{arch}.deb.wpk"), &info)
     };
     assert_eq!(["amd64", "x86_64", "arm64"].map(is_named), [true, true, false]);
 }
@@ -112,8 +111,8 @@ fn old_releases_have_one_linux_package_and_none_for_macos() {
 fn macos_upgrade_requires_its_feature_level() {
     let refusal = |version: &str, level| {
         let os = Shared::new(system("darwin", "arm64"));
-        let report = AgentInfo { version: Some(ShortText::truncated(version)), os, ..AgentInfo::default() };
-        Upgrade::Release(release(false)).refusal(&report, level)
+        let info = AgentInfo { version: Some(ShortText::truncated(version)), os, ..AgentInfo::default() };
+        Upgrade::Release(release(false)).refusal(&info, level)
     };
     assert_eq!(refusal("Wazuh v4.3.0", FeatureLevel::WAZUH_COMPATIBILITY), None);
     assert_eq!(refusal("Wazuh v4.2.7", FeatureLevel::WAZUH_COMPATIBILITY), Some(Refusal::TooOldToUpgrade));
@@ -124,8 +123,8 @@ fn macos_upgrade_requires_its_feature_level() {
 fn wazuh_5_agent_is_not_downgraded_to_4() {
     let refusal = |version: &str| {
         let version = Some(ShortText::truncated(version));
-        let report = AgentInfo { version, os: Shared::new(system("debian", "x86_64")), ..AgentInfo::default() };
-        Upgrade::Release(release(true)).refusal(&report, FeatureLevel::FLEET_MAINTENANCE)
+        let info = AgentInfo { version, os: Shared::new(system("debian", "x86_64")), ..AgentInfo::default() };
+        Upgrade::Release(release(true)).refusal(&info, FeatureLevel::FLEET_MAINTENANCE)
     };
     assert_eq!(refusal("Wazuh v5.0.0"), Some(Refusal::NotOlder));
     assert_eq!(refusal("Wazuh v4.15.0"), None);
@@ -135,8 +134,8 @@ fn wazuh_5_agent_is_not_downgraded_to_4() {
 fn same_or_newer_agent_is_upgraded_only_if_forced() {
     let refusal = |version: Option<&str>, platform: &str, force| {
         let os = Shared::new(system(platform, "x86_64"));
-        let report = AgentInfo { version: version.map(ShortText::truncated), os, ..AgentInfo::default() };
-        Upgrade::Release(release(force)).refusal(&report, FeatureLevel::FIRST)
+        let info = AgentInfo { version: version.map(ShortText::truncated), os, ..AgentInfo::default() };
+        Upgrade::Release(release(force)).refusal(&info, FeatureLevel::FIRST)
     };
     assert_eq!(refusal(Some("Wazuh v4.14.7"), "debian", false), None);
     assert_eq!(refusal(Some("Wazuh v4.14.9"), "debian", false), Some(Refusal::NotOlder));

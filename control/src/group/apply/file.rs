@@ -108,11 +108,7 @@ impl Control {
             return false;
         }
         let Some(bundle) = self.bundle(&agent.groups) else { return true };
-        agent
-            .report
-            .accepted_checksum()
-            .as_ref()
-            .is_some_and(|checksum| checksum.as_str() == bundle.checksum().as_str())
+        agent.info.accepted_checksum().as_ref().is_some_and(|checksum| checksum.as_str() == bundle.checksum().as_str())
     }
 
     /// Returns the number of agents that have the current files.
@@ -171,8 +167,8 @@ mod tests {
     }
 
     fn report_checksum(script: &mut Script, agent: AgentId, epoch: Epoch, checksum: &str) {
-        let report = AgentInfo { merged_sum: Some(ShortText::truncated(checksum)), ..AgentInfo::default() };
-        let liveness = LivenessUpdate { agent, epoch, keepalive_at: None, report: Some(report) };
+        let info = AgentInfo { merged_sum: Some(ShortText::truncated(checksum)), ..AgentInfo::default() };
+        let liveness = LivenessUpdate { agent, epoch, keepalive_at: None, info: Some(info) };
         script.apply(Change::RecordLiveness(RecordLiveness { updates: vec![liveness], refused: None }));
     }
 
@@ -256,17 +252,17 @@ mod tests {
         add_file(&mut script, "default", "agent.conf", "<agent_config><localfile/></agent_config>");
         let first = checksum(&script, agent);
         let refused = RefusedFiles { checksum: ShortText::truncated(&first), part: ShortText::truncated("localfile") };
-        let report = AgentInfo { refused_files: Some(Shared::new(refused.clone())), ..AgentInfo::default() };
-        let liveness = LivenessUpdate { agent, epoch, keepalive_at: None, report: Some(report) };
+        let info = AgentInfo { refused_files: Some(Shared::new(refused.clone())), ..AgentInfo::default() };
+        let liveness = LivenessUpdate { agent, epoch, keepalive_at: None, info: Some(info) };
         script.apply(Change::RecordLiveness(RecordLiveness { updates: vec![liveness], refused: None }));
-        assert_eq!(script.agent(agent).report.refused(), None, "it may still report the former files");
+        assert_eq!(script.agent(agent).info.refused(), None, "it may still report the former files");
         report_checksum(&mut script, agent, epoch, &first);
-        assert_eq!(script.agent(agent).report.refused(), Some(&refused));
+        assert_eq!(script.agent(agent).info.refused(), Some(&refused));
         assert_eq!((is_synced(&script, agent), script.control.synced()), (false, 0));
         add_file(&mut script, "default", "agent.conf", "<agent_config/>");
         let second = checksum(&script, agent);
         report_checksum(&mut script, agent, epoch, &second);
-        assert_eq!(script.agent(agent).report.refused(), None);
+        assert_eq!(script.agent(agent).info.refused(), None);
         assert_eq!((is_synced(&script, agent), script.control.synced()), (true, 1));
     }
 

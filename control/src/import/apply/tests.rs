@@ -14,7 +14,7 @@ fn agent(id: u32, name: &str) -> ImportedAgent {
         groups: Vec::new(),
         registered_at: None,
         past: None,
-        report: AgentInfo::default(),
+        info: AgentInfo::default(),
     }
 }
 
@@ -77,8 +77,8 @@ fn imported_agent_is_disconnected_until_it_connects() {
         let status_code = StatusCode::Shutdown;
         Some(Past { last_keepalive: Some(earlier), disconnected_at, status_code, node: None })
     };
-    let report = AgentInfo { version: Some(ShortText::truncated("Wazuh v4.14.7")), ..AgentInfo::default() };
-    let gone = ImportedAgent { past: past(Some(earlier)), registered_at: Some(earlier), report, ..agent(1, "gone") };
+    let info = AgentInfo { version: Some(ShortText::truncated("Wazuh v4.14.7")), ..AgentInfo::default() };
+    let gone = ImportedAgent { past: past(Some(earlier)), registered_at: Some(earlier), info, ..agent(1, "gone") };
     let later = now.plus(Millis::from_secs(3600));
     let fast = ImportedAgent { past: past(Some(later)), registered_at: Some(later), ..agent(2, "fast-clock") };
     assert_eq!(import(&mut script, batch(vec![gone, fast])), done(&[1, 2]));
@@ -88,7 +88,7 @@ fn imported_agent_is_disconnected_until_it_connects() {
         (gone.registered_at, gone.last_keepalive, gone.disconnected_at()),
         (earlier, Some(earlier), Some(earlier))
     );
-    assert_eq!(gone.report.version.as_ref().map(ShortText::as_str), Some("Wazuh v4.14.7"));
+    assert_eq!(gone.info.version.as_ref().map(ShortText::as_str), Some("Wazuh v4.14.7"));
     assert_eq!(gone.groups.to_vec(), [GroupName::default_group()]);
     let fast = script.agent(AgentId::new(2));
     assert_eq!((fast.registered_at, fast.disconnected_at()), (now, Some(now)), "no time is later than now");

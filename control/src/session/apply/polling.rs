@@ -35,13 +35,13 @@ impl Control {
                 None => Err(Refusal::StaleEpoch),
             };
         }
-        let previous_version = agent.report.version.clone();
+        let previous_version = agent.info.version.clone();
         if !agent.is_polling() {
             self.open_polling(poll.agent, context);
         }
         self.agents.update(poll.agent, |agent| {
             agent.last_keepalive = Some(at);
-            let has_changed = poll.report.as_ref().is_some_and(|report| merge_agent_info(agent, report));
+            let has_changed = poll.info.as_ref().is_some_and(|info| merge_agent_info(agent, info));
             match (poll.kind, &mut agent.polling) {
                 (PollKind::Startup, Some(polling)) => polling.make_mut().started_at = Some(at),
                 (PollKind::Shutdown, Some(polling)) => polling.make_mut().stop = stop,
@@ -49,7 +49,7 @@ impl Control {
             }
             // An agent with another version has started again, also if its startup is reported late, or never because the
             // node failed.
-            if poll.kind == PollKind::Startup || agent.report.version != previous_version {
+            if poll.kind == PollKind::Startup || agent.info.version != previous_version {
                 agent.startup_at = poll.read_at;
             }
             if poll.kind == PollKind::Startup {
@@ -72,7 +72,7 @@ impl Control {
         if let Some(stop) = stop {
             _ = self.prove_restart(poll.agent, stop, context); // without a proof, the nodes offer it again
         }
-        if poll.report.is_some() {
+        if poll.info.is_some() {
             self.version_reported(poll.agent, context);
             self.changed_version(poll.agent, previous_version.as_ref(), context);
         }

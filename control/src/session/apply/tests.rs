@@ -5,13 +5,13 @@ use crate::log::Change;
 use crate::snapshot::Restore;
 use crate::testing::{Script, node};
 
-fn report(version: Option<&str>) -> AgentInfo {
+fn info(version: Option<&str>) -> AgentInfo {
     AgentInfo { version: version.map(ShortText::truncated), ..AgentInfo::default() }
 }
 
-fn send_keepalive(script: &mut Script, agent: AgentId, epoch: Epoch, report: AgentInfo) {
+fn send_keepalive(script: &mut Script, agent: AgentId, epoch: Epoch, info: AgentInfo) {
     let keepalive_at = Some(script.control.clock());
-    let liveness = LivenessUpdate { agent, epoch, keepalive_at, report: Some(report) };
+    let liveness = LivenessUpdate { agent, epoch, keepalive_at, info: Some(info) };
     assert_eq!(script.record_liveness(liveness), Ok(()));
 }
 
@@ -22,10 +22,10 @@ fn an_agent_is_active_from_its_first_message_after_the_ack() {
     let agent = script.enroll();
     let epoch = script.opened(agent, 1);
     assert_eq!(script.agent(agent).status, Status::Pending);
-    let liveness = LivenessUpdate { agent, epoch, keepalive_at: None, report: None };
+    let liveness = LivenessUpdate { agent, epoch, keepalive_at: None, info: None };
     assert_eq!(script.record_liveness(liveness), Ok(()));
     assert_eq!(script.agent(agent).status, Status::Active);
-    assert_eq!(script.agent(agent).report.version, None);
+    assert_eq!(script.agent(agent).info.version, None);
 }
 
 #[test]
@@ -163,7 +163,7 @@ fn stale_update_does_not_affect_its_batch() {
     let fresh = script.enroll();
     let epoch = script.opened(fresh, 1);
     let updates = [(moved, old), (fresh, epoch)]
-        .map(|(agent, epoch)| LivenessUpdate { agent, epoch, keepalive_at: None, report: None })
+        .map(|(agent, epoch)| LivenessUpdate { agent, epoch, keepalive_at: None, info: None })
         .to_vec();
     script.apply(Change::RecordLiveness(RecordLiveness { updates, refused: None }));
     assert_eq!(script.agent(fresh).status, Status::Active);
@@ -174,9 +174,9 @@ fn agent_info_without_a_version_keeps_the_known_one() {
     let mut script = Script::new();
     script.node(1);
     let (agent, epoch) = script.connected(1);
-    send_keepalive(&mut script, agent, epoch, report(Some("Wazuh v4.14.7")));
-    send_keepalive(&mut script, agent, epoch, report(None));
-    assert_eq!(script.agent(agent).report.version, Some(ShortText::truncated("Wazuh v4.14.7")));
+    send_keepalive(&mut script, agent, epoch, info(Some("Wazuh v4.14.7")));
+    send_keepalive(&mut script, agent, epoch, info(None));
+    assert_eq!(script.agent(agent).info.version, Some(ShortText::truncated("Wazuh v4.14.7")));
 }
 
 #[test]
@@ -284,7 +284,7 @@ fn late_keepalive_does_not_decrease_last_seen() {
     script.node(1);
     let (agent, epoch) = script.connected(1);
     let before = script.agent(agent).last_keepalive;
-    let late = LivenessUpdate { agent, epoch, keepalive_at: Some(Timestamp::from_millis(1)), report: None };
+    let late = LivenessUpdate { agent, epoch, keepalive_at: Some(Timestamp::from_millis(1)), info: None };
     assert_eq!(script.record_liveness(late), Ok(()));
     assert_eq!(script.agent(agent).last_keepalive, before);
 }

@@ -24,7 +24,7 @@ fn with_names(name: &str, path: &str) -> Vec<Change> {
         groups: vec![],
         registered_at: None,
         past: None,
-        report: AgentInfo::default(),
+        info: AgentInfo::default(),
     };
     let import =
         ImportAgents { through: id, groups: vec![], agents: vec![agent], removed: vec![], skip_conflicts: false };

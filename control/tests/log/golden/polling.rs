@@ -8,10 +8,9 @@ pub(super) const GOLDEN: &str = include_str!("polling.txt");
 
 pub(super) fn changes() -> Vec<Change> {
     let (at, read_at) = (Timestamp::from_millis(1_700_000_000_000), LogIndex::new(40));
-    let report = AgentInfo { version: Some(ShortText::truncated("Wazuh v5.0.0")), ..AgentInfo::default() };
-    let poll = |kind, report| Poll { agent: AgentId::new(7), kind, at, read_at, report, started_at: None };
-    let polls =
-        vec![poll(PollKind::Startup, Some(report)), poll(PollKind::Notify, None), poll(PollKind::Shutdown, None)];
+    let info = AgentInfo { version: Some(ShortText::truncated("Wazuh v5.0.0")), ..AgentInfo::default() };
+    let poll = |kind, info| Poll { agent: AgentId::new(7), kind, at, read_at, info, started_at: None };
+    let polls = vec![poll(PollKind::Startup, Some(info)), poll(PollKind::Notify, None), poll(PollKind::Shutdown, None)];
     let start = vec![poll(PollKind::Started, None)];
     let timed_start = vec![Poll { started_at: Some(at), ..poll(PollKind::Started, None) }];
     let changes = [polls, start, timed_start].map(|polls| Change::RecordPolls(RecordPolls { polls })).to_vec();

@@ -20,8 +20,8 @@ pub(super) fn changes() -> Vec<Change> {
     let refused = Some(vec![RefusedStartup { agent, code: StatusCode::None, conflict_address }]);
     let label = |text: &str| ShortText::truncated(text);
     let refused_files = Some(Shared::new(RefusedFiles { checksum: label("00ff"), part: label("localfile") }));
-    let report = Some(AgentInfo { refused_files, ..AgentInfo::default() });
-    let liveness = LivenessUpdate { agent, epoch, keepalive_at: None, report };
+    let info = Some(AgentInfo { refused_files, ..AgentInfo::default() });
+    let liveness = LivenessUpdate { agent, epoch, keepalive_at: None, info };
     let changes = vec![
         Change::MarkSent(MarkSent { sends: vec![send] }),
         Change::Receipts(Receipts { receipts: vec![receipt] }),

@@ -262,7 +262,7 @@ impl Conversation {
             let keepalive = Keepalive::parse(body).ok()?;
             changed_info = Some(Box::new(agent_info(&keepalive)));
         }
-        Some(SessionMessage::Keepalive { at: channel.replica.now(), report: changed_info })
+        Some(SessionMessage::Keepalive { at: channel.replica.now(), info: changed_info })
     }
 
     /// Maps a reply to its request. A reply to an agent request counts only while the request is pending.

@@ -72,7 +72,7 @@ pub(crate) struct PendingLiveness {
     /// Time of the last keepalive.
     pub(crate) keepalive_at: Option<Timestamp>,
     /// Changed agent info.
-    pub(crate) report: Option<Box<AgentInfo>>,
+    pub(crate) info: Option<Box<AgentInfo>>,
 }
 
 impl PendingSession {
@@ -87,9 +87,9 @@ impl PendingLiveness {
     /// Merges a later update into this one.
     pub(crate) fn absorb(&mut self, later: Self) {
         self.keepalive_at = self.keepalive_at.max(later.keepalive_at);
-        match (&mut self.report, later.report) {
-            (Some(report), Some(later)) => report.merge(&later),
-            (report, later) => *report = report.take().or(later),
+        match (&mut self.info, later.info) {
+            (Some(info), Some(later)) => info.merge(&later),
+            (info, later) => *info = info.take().or(later),
         }
     }
 }
@@ -132,7 +132,7 @@ impl AgentUpdate {
             Self::Evidence(_, Evidence::Refused(text) | Evidence::Unprepared(text) | Evidence::NotUpgraded(text)) => {
                 text.as_str().len()
             }
-            Self::Liveness(PendingLiveness { report: Some(report), .. }) => report.text_bytes(),
+            Self::Liveness(PendingLiveness { info: Some(info), .. }) => info.text_bytes(),
             Self::Send(_)
             | Self::Evidence(..)
             | Self::Unwritten(_)
@@ -162,12 +162,12 @@ mod tests {
     #[test]
     fn partial_agent_info_is_merged_with_the_pending_one() {
         let label = |text| Some(ShortText::truncated(text));
-        let liveness = |report| PendingLiveness { keepalive_at: None, report: Some(Box::new(report)) };
+        let liveness = |info| PendingLiveness { keepalive_at: None, info: Some(Box::new(info)) };
         let mut waiting =
             liveness(AgentInfo { version: label("Wazuh v4.14.7"), merged_sum: label("a"), ..AgentInfo::default() });
         waiting.absorb(liveness(AgentInfo { merged_sum: label("b"), ..AgentInfo::default() }));
         waiting.absorb(PendingLiveness::default());
-        let report = waiting.report.expect("the agent info is pending");
-        assert_eq!((report.version, report.merged_sum), (label("Wazuh v4.14.7"), label("b")));
+        let info = waiting.info.expect("the agent info is pending");
+        assert_eq!((info.version, info.merged_sum), (label("Wazuh v4.14.7"), label("b")));
     }
 }

@@ -108,7 +108,7 @@ pub(crate) enum SessionMessage {
         /// Time of arrival.
         at: Timestamp,
         /// Agent info, if it differs from the previous one on this connection.
-        report: Option<Box<AgentInfo>>,
+        info: Option<Box<AgentInfo>>,
     },
     /// The agent reported that a new process of it started.
     Started,

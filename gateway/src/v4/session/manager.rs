@@ -216,8 +216,8 @@ impl SessionManager {
             }
             _ if !live => return,
             SessionMessage::Active => return self.spoke(agent),
-            SessionMessage::Keepalive { at, report } => {
-                return self.keepalive(agent, PendingLiveness { keepalive_at: Some(at), report });
+            SessionMessage::Keepalive { at, info } => {
+                return self.keepalive(agent, PendingLiveness { keepalive_at: Some(at), info });
             }
             SessionMessage::RequestAcked(number) => {
                 self.requests.taken(agent, number);
@@ -257,7 +257,7 @@ impl SessionManager {
     fn keepalive(&mut self, agent: AgentId, liveness: PendingLiveness) {
         let Some(local) = self.agents.get_mut(&agent) else { return };
         let announced = local.connection.as_ref().is_some_and(|connection| connection.announced);
-        local.group_files.record_keepalive(liveness.report.as_ref().map(|report| report.merged_sum.clone()));
+        local.group_files.record_keepalive(liveness.info.as_ref().map(|info| info.merged_sum.clone()));
         self.file_checks_due.insert(agent);
         if self.add_liveness(agent, liveness) || !announced {
             self.spoke(agent);
@@ -268,7 +268,7 @@ impl SessionManager {
     /// Stores liveness for the end of the interval. Returns whether it has agent info that has to be committed at once.
     fn add_liveness(&mut self, agent: AgentId, liveness: PendingLiveness) -> bool {
         let Some(local) = self.agents.get_mut(&agent) else { return false };
-        let is_change = liveness.report.is_some();
+        let is_change = liveness.info.is_some();
         local.reports += usize::from(is_change);
         match &mut local.liveness {
             Some(waiting) => waiting.absorb(liveness),

@@ -279,7 +279,7 @@ mod tests {
     }
 
     fn seen(at: u64) -> AgentUpdate {
-        AgentUpdate::Liveness(PendingLiveness { keepalive_at: Some(Timestamp::from_millis(at)), report: None })
+        AgentUpdate::Liveness(PendingLiveness { keepalive_at: Some(Timestamp::from_millis(at)), info: None })
     }
 
     fn queue(updates: impl IntoIterator<Item = AgentUpdate>) -> AgentUpdateQueue {

@@ -46,9 +46,9 @@ async fn connects(site: &Site, name: &str, dialect: Dialect) -> Agent {
     site.until_agent(agent.id(), "the agent is pending", |agent| agent.status == Status::Pending).await;
     agent.started().await;
     agent.keepalive().await;
-    let record = site.until_agent(agent.id(), "the agent info is known", |agent| agent.report.os.name.is_some()).await;
+    let record = site.until_agent(agent.id(), "the agent info is known", |agent| agent.info.os.name.is_some()).await;
     assert_eq!(record.status, Status::Active);
-    assert_eq!(record.report.version.as_ref().unwrap().as_str(), dialect.release.product());
+    assert_eq!(record.info.version.as_ref().unwrap().as_str(), dialect.release.product());
     agent
 }
 

@@ -97,9 +97,9 @@ async fn agent_that_refuses_its_files_is_not_synced() {
     let event = b"1:wazuh-agent:wazuh: Invalid remote configuration: 'localfile'. ";
     agent.say(&FromAgent::decode(event)).await;
     agent.keepalive_with(&refused).await;
-    let is_refused = |agent: &muster_control::Agent| agent.report.refused().is_some();
+    let is_refused = |agent: &muster_control::Agent| agent.info.refused().is_some();
     let record = site.until_agent(agent.id(), "the refusal is known", is_refused).await;
-    assert_eq!(record.report.refused().unwrap().part.as_str(), "localfile");
+    assert_eq!(record.info.refused().unwrap().part.as_str(), "localfile");
     assert!(!site.replica().view().control.is_synced(&record));
 
     put(&site, "default", "agent.conf", *b"<agent_config/>\n").await;

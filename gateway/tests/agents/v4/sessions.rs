@@ -19,7 +19,7 @@ async fn agent_is_pending_after_the_ack_and_active_after_a_message() {
     agent.startup().await;
     let pending = site.until_agent(agent.id(), "the agent is pending", |agent| agent.status == Status::Pending).await;
     assert_eq!(pending.session_node(), Some(site.replica().node_id()));
-    assert_eq!(pending.report.version.as_ref().unwrap().as_str(), "Wazuh v4.14.7");
+    assert_eq!(pending.info.version.as_ref().unwrap().as_str(), "Wazuh v4.14.7");
     agent.event(b"wazuh-agent:whatever it is").await;
     site.until_agent(agent.id(), "the agent is active", |agent| agent.status == Status::Active).await;
 }
@@ -29,8 +29,8 @@ async fn first_keepalive_commits_at_once_and_later_ones_in_batches() {
     let site = Site::start_with(1, 1, |config| config.sessions.seen_interval = Duration::from_millis(50)).await;
     let mut agent = site.active("web-01").await;
     let first =
-        site.until_agent(agent.id(), "the operating system is known", |agent| agent.report.os.name.is_some()).await;
-    assert_eq!(first.report.os.platform.as_ref().unwrap().as_str(), "debian");
+        site.until_agent(agent.id(), "the operating system is known", |agent| agent.info.os.name.is_some()).await;
+    assert_eq!(first.info.os.platform.as_ref().unwrap().as_str(), "debian");
     let (id, control) = (agent.id(), || site.replica().view().control);
     let sending = async {
         while control().agents().get(id).unwrap().last_keepalive <= first.last_keepalive {

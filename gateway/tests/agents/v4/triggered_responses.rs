@@ -171,7 +171,7 @@ async fn an_agent_of_wazuh_5_gets_no_response_that_it_cannot_run() {
     let (site, analysis) = triggering(directory.path(), 1, 0).await;
     let agent = site.enroll("web-01").await.id.parse().unwrap();
     let (at, read_at) = (site.replica().now(), site.replica().view().index);
-    let poll = Poll { agent, kind: PollKind::Notify, at, read_at, report: None, started_at: None };
+    let poll = Poll { agent, kind: PollKind::Notify, at, read_at, info: None, started_at: None };
     site.propose(Change::RecordPolls(RecordPolls { polls: vec![poll] })).await;
     write(&analysis, "(local_source) [] NRN 001 kaspersky0 - 10.0.0.9").await;
     site.until_count("muster_analysis_answers_dropped_total{cause=\"no_program\"}", 1).await;

@@ -125,7 +125,7 @@ async fn changing_agent_info_does_not_fill_the_log() {
     }
     let has_newest = || async {
         let control = site.replica().view().control;
-        (control.agents().get(agent.id)?.report.os.name.as_ref()?.as_str() == "299").then_some(())
+        (control.agents().get(agent.id)?.info.os.name.as_ref()?.as_str() == "299").then_some(())
     };
     until("the newest report is in the log", has_newest).await;
     let entries = site.replica().view().index.get() - first;

@@ -39,7 +39,7 @@ async fn the_status_of_an_agent_follows_its_requests() {
         assert_eq!(site.post(&agent, "control", message).await.status, 200);
         let record = until_status(&site, agent.id, status).await;
         assert_eq!(record.owner, None);
-        assert_eq!(record.report.version.as_ref().map(ToString::to_string).as_deref(), Some("Wazuh v5.0.0"));
+        assert_eq!(record.info.version.as_ref().map(ToString::to_string).as_deref(), Some("Wazuh v5.0.0"));
         assert_eq!(record.status_code == StatusCode::Shutdown, status == Status::Disconnected);
     }
 }

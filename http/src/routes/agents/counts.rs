@@ -77,8 +77,8 @@ impl<'a> AgentCounts<'a> {
         for agent in agents {
             counts.statuses[agent.shown_status() as usize] += 1;
             add(&mut counts.nodes, agent.owner.and_then(|owner| control.node(owner)).map(|node| node.name.as_str()), 1);
-            add(&mut counts.versions, reported(agent.report.version.as_ref()), 1);
-            add(&mut counts.systems, System::of(&agent.report.os), 1);
+            add(&mut counts.versions, reported(agent.info.version.as_ref()), 1);
+            add(&mut counts.systems, System::of(&agent.info.os), 1);
             agent.groups.iter().for_each(|group| add(&mut counts.groups, group.as_str(), 1));
             let is_newer = |newest: &&Agent| newest.registration() > agent.registration();
             counts.newest = counts.newest.filter(is_newer).or(Some(agent));

@@ -64,7 +64,7 @@ pub(in crate::routes) fn warnings(agent: &Agent) -> AgentWarnings {
         last_refused_at: ApiTimestamp::millis(conflict.last_at),
         refused_peer: conflict.peer.to_string(),
     });
-    let refused = agent.report.refused();
+    let refused = agent.info.refused();
     let refused_files =
         refused.map(|files| RefusedFiles { part: files.part.to_string(), sum: files.checksum.to_string() });
     AgentWarnings { key_conflict, refused_files }

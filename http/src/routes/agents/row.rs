@@ -222,13 +222,13 @@ fn agent_value<'a>(agent: &'a Agent, control: &'a Control, field: Field) -> Valu
         Field::LastKeepAlive => agent.last_keepalive.map_or(Value::Missing, Value::At),
         Field::DisconnectionTime => agent.disconnected_at().map_or(Value::Missing, Value::At),
         // Agents report to the node that owns them. Clients expect the field only after the first agent info.
-        Field::Manager if agent.report.version.is_none() && agent.report.uname.is_none() => Value::Missing,
+        Field::Manager if agent.info.version.is_none() && agent.info.uname.is_none() => Value::Missing,
         Field::Manager => owner(agent, control).map_or(Value::Missing, |node| Value::Text(host_name(node))),
         // The agent info is read only for these fields, because it costs two more memory accesses for each row.
-        Field::Version => text(&agent.report.version),
-        Field::ConfigSum => text(&agent.report.config_sum),
-        Field::MergedSum => text(&agent.report.merged_sum),
-        of_system => system_value(&agent.report.os, &agent.report.uname, of_system),
+        Field::Version => text(&agent.info.version),
+        Field::ConfigSum => text(&agent.info.config_sum),
+        Field::MergedSum => text(&agent.info.merged_sum),
+        of_system => system_value(&agent.info.os, &agent.info.uname, of_system),
     }
 }
 
@@ -259,7 +259,7 @@ fn owner<'a>(agent: &Agent, control: &'a Control) -> Option<&'a Node> {
 
 /// Returns the IP address of the agent: the one that it reported, else that of its connection, else the registered one.
 fn address(agent: &Agent) -> &str {
-    if let Some(address) = &agent.report.address {
+    if let Some(address) = &agent.info.address {
         return address.as_str();
     }
     match &agent.session {

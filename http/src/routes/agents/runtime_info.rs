@@ -228,7 +228,7 @@ pub(crate) async fn statistics(
 fn check_statistics_support(record: &Agent) -> Result<(), ErrorCode> {
     match () {
         () if record.status != Status::Active => Err(ErrorCode::NotActive),
-        () if record.report.version.is_none() => Err(ErrorCode::UnknownVersion),
+        () if record.info.version.is_none() => Err(ErrorCode::UnknownVersion),
         () if is_older_than(record, STATISTICS_SINCE) => Err(ErrorCode::AgentTooOld),
         () => Ok(()),
     }
@@ -236,7 +236,7 @@ fn check_statistics_support(record: &Agent) -> Result<(), ErrorCode> {
 
 /// Checks whether an agent reported an earlier version. Agents without a reported version are accepted.
 fn is_older_than(record: &Agent, version: [u32; 3]) -> bool {
-    record.report.version.as_ref().is_some_and(|reported| numbers(reported.as_str()) < version)
+    record.info.version.as_ref().is_some_and(|reported| numbers(reported.as_str()) < version)
 }
 
 /// Parses `daemons_list`. The names are checked, but have no effect.

@@ -239,7 +239,7 @@ impl Preflight {
             return vec!["you may not read the agent, so it cannot be checked".to_owned()];
         }
         let listener = agent.session_node().and_then(|node| listeners.get(&node)).cloned();
-        let is_windows = agent.report.os.platform.as_ref().map(ShortText::as_str) == Some("windows");
+        let is_windows = agent.info.os.platform.as_ref().map(ShortText::as_str) == Some("windows");
         let default = [GroupName::default_group()];
         let groups = if agent.groups.is_empty() { &default[..] } else { &agent.groups[..] };
         let files = groups.iter().filter_map(|group| {

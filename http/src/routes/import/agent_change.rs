@@ -44,7 +44,7 @@ fn imported_agent(agent: &ImportAgent) -> Result<ImportedAgent, String> {
         groups: all(&agent.groups).map_err(text)?,
         registered_at: agent.registered_at.map(timestamp),
         past: agent.past.as_ref().map(last_connection).transpose()?,
-        report: agent_info(&agent.report),
+        info: agent_info(&agent.report),
     })
 }
 

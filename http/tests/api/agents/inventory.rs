@@ -8,7 +8,7 @@ use muster_control::{
 use serde_json::{Value, json};
 
 use crate::support::recorded_samples::assert_like;
-use crate::support::server::{Server, config, report};
+use crate::support::server::{Server, agent_info, config};
 
 /// Fields that agent 000 lacks: it is in no group, and it is never disconnected.
 const MANAGER_LACKS: [&str; 2] = ["group", "disconnection_time"];
@@ -59,7 +59,7 @@ async fn agent_is_pending_until_it_sends_agent_info() {
     server.group("web").await;
     server.assign(agent, "web").await;
     assert_eq!(server.send("PUT /agents/restart?agents_list=001").await.items(), [json!("001")]);
-    server.send_agent_info(agent, epoch, report("Wazuh v4.14.7")).await;
+    server.send_agent_info(agent, epoch, agent_info("Wazuh v4.14.7")).await;
     assert_eq!(statuses().await, (json!("active"), Vec::new(), json!(0), json!(1)));
     // It is active at its next first message.
     server.open(agent, 2, true).await;
@@ -76,7 +76,7 @@ async fn each_status_has_the_fields_of_wazuh() {
     server.disconnected("gone1", 1).await;
     let pending = server.never_connected("pending1").await;
     let epoch = server.open(pending, 1, true).await;
-    server.send_agent_info(pending, epoch, report("Wazuh v3.13.2")).await;
+    server.send_agent_info(pending, epoch, agent_info("Wazuh v3.13.2")).await;
     server.sync(pending).await;
     server.open(pending, 1, false).await;
     assert_like("agents_active", &server.send("GET /agents?status=active&limit=1&offset=1").await, &[]);
@@ -373,10 +373,10 @@ async fn version_and_os_index_pages_equal_sorted_pages() {
     ];
     for (number, (version, release, platform)) in expected.into_iter().enumerate() {
         let agent = server.silent(&format!("web-{number}"), 1).await;
-        let mut report = report(version);
-        let system = report.os.make_mut();
+        let mut info = agent_info(version);
+        let system = info.os.make_mut();
         (system.version, system.platform, system.build) = (label(release), label(platform), label(release));
-        server.send_agent_info(agent, Epoch::new(1), report).await;
+        server.send_agent_info(agent, Epoch::new(1), info).await;
         server.never_connected(&format!("new-{number}")).await;
     }
     server.silent("silent", 2).await;

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use crate::security::permissions::PolicySpec;
 use crate::support::recorded_samples::assert_like;
-use crate::support::server::{Server, report};
+use crate::support::server::{Server, agent_info};
 
 /// All agents except the third, and one group. For callers with limited permissions, the counts are not taken from the
 /// state.
@@ -227,7 +227,7 @@ async fn deprecated_operation_reports_group_sync() {
     assert_eq!(synced.items(), [json!({"id": "001", "synced": true})]);
     assert_eq!((synced.header("deprecated"), synced.header("link").is_some()), (Some("true"), true));
     assert_eq!(server.send("GET /agents/004/group/is_sync").await.items(), [json!({"id": "004", "synced": false})]);
-    server.send_agent_info(AgentId::new(1), Epoch::new(1), report("Wazuh v4.14.9")).await;
+    server.send_agent_info(AgentId::new(1), Epoch::new(1), agent_info("Wazuh v4.14.9")).await;
     let xml = server.request("PUT", "/groups/g1/configuration").header("content-type", "application/xml");
     let put = xml.body("<agent_config/>").send().await.unwrap();
     assert_eq!(put.status(), 200);

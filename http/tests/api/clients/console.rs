@@ -5,7 +5,7 @@ use muster_http::ApiConfig;
 use reqwest::{Method, Response, StatusCode};
 use serde_json::{Value, json};
 
-use crate::support::server::{ApiResponse, Server, config, report};
+use crate::support::server::{ApiResponse, Server, agent_info, config};
 
 const BROWSER: &str = "text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8";
 
@@ -163,7 +163,7 @@ async fn agents_that_refused_their_group_files_are_one_problem() {
     for name in ["web-01", "web-02"] {
         let agent = server.never_connected(name).await;
         let epoch = server.open(agent, 1, true).await;
-        let info = report("Wazuh v4.14.7");
+        let info = agent_info("Wazuh v4.14.7");
         let refused =
             RefusedFiles { checksum: info.merged_sum.clone().unwrap(), part: ShortText::truncated("localfile") };
         server.send_agent_info(agent, epoch, AgentInfo { refused_files: Some(Shared::new(refused)), ..info }).await;

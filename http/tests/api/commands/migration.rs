@@ -7,7 +7,7 @@ use muster_control::{
 use reqwest::header;
 use serde_json::{Value, json};
 
-use crate::support::server::{ApiResponse, Server, report};
+use crate::support::server::{ApiResponse, Server, agent_info};
 
 const DRY_RUN: &str = "POST /v1/commands?dry_run=true";
 
@@ -70,7 +70,7 @@ async fn agents_that_cannot_move_are_listed_by_reason_and_left_out() {
     let agent = server.never_connected("moved").await;
     let (at, read_at) = (server.replica().now(), server.view().await.index);
     let startup =
-        Poll { agent, kind: PollKind::Startup, at, read_at, report: Some(report("Wazuh v5.0.0")), started_at: None };
+        Poll { agent, kind: PollKind::Startup, at, read_at, info: Some(agent_info("Wazuh v5.0.0")), started_at: None };
     server.propose(Change::RecordPolls(RecordPolls { polls: vec![startup] })).await;
     let list = json!({"agents": ["001", "002", "003", "006"]});
     let created = server.send_json("POST /v1/commands", upgrade(list)).await.json();

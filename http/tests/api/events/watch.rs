@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use tokio::time::timeout;
 
 use crate::security::permissions::AGENT_001;
-use crate::support::server::{ApiResponse, Server, WAIT_TIMEOUT, config, eventually, report};
+use crate::support::server::{ApiResponse, Server, WAIT_TIMEOUT, agent_info, config, eventually};
 
 /// A client of `/v1/watch`.
 struct Watch {
@@ -212,7 +212,7 @@ async fn agents_without_a_connection_have_sessions_without_a_node() {
     for (second, kind) in [(1, PollKind::Startup), (2, PollKind::Notify), (3, PollKind::Shutdown)] {
         let read_at = server.view().await.index;
         let at = Timestamp::from_millis(second * 1_000);
-        let poll = Poll { agent, kind, at, read_at, report: Some(report("Wazuh v5.0.0")), started_at: None };
+        let poll = Poll { agent, kind, at, read_at, info: Some(agent_info("Wazuh v5.0.0")), started_at: None };
         let outcome = server.propose(Change::RecordPolls(RecordPolls { polls: vec![poll] })).await;
         assert!(matches!(&outcome, Outcome::Agents(response) if response.refused.is_empty()), "{outcome:?}");
     }

@@ -272,7 +272,7 @@ impl Server {
     }
 
     async fn lease(&self, node: u64) {
-        let AgentInfo { os, uname, .. } = report("");
+        let AgentInfo { os, uname, .. } = agent_info("");
         let renew = RenewLease {
             node: NodeId::new(node),
             name: format!("node0{node}").parse().unwrap(),
@@ -373,22 +373,22 @@ impl Server {
         let record = control.agents().get(agent).unwrap();
         let Some(bundle) = control.bundle(&record.groups) else { return };
         let merged_sum = Some(ShortText::truncated(bundle.checksum().as_str()));
-        self.send_agent_info(agent, record.epoch, AgentInfo { merged_sum, ..(*record.report).clone() }).await;
+        self.send_agent_info(agent, record.epoch, AgentInfo { merged_sum, ..(*record.info).clone() }).await;
     }
 
     /// Registers an agent that is active on a node and has reported its agent info and the current files.
     pub(crate) async fn active(&self, name: &str, node: u64, version: &str) -> AgentId {
         let agent = self.never_connected(name).await;
         let epoch = self.open(agent, node, true).await;
-        self.send_agent_info(agent, epoch, report(version)).await;
+        self.send_agent_info(agent, epoch, agent_info(version)).await;
         self.sync(agent).await;
         agent
     }
 
-    pub(crate) async fn send_agent_info(&self, agent: AgentId, epoch: Epoch, report: AgentInfo) {
+    pub(crate) async fn send_agent_info(&self, agent: AgentId, epoch: Epoch, info: AgentInfo) {
         // Earlier than each session, whatever the date is. A time in the future would count as the current time.
         let keepalive_at = Some(Timestamp::from_secs(1_700_000_000));
-        let liveness = LivenessUpdate { agent, epoch, keepalive_at, report: Some(report) };
+        let liveness = LivenessUpdate { agent, epoch, keepalive_at, info: Some(info) };
         let outcome =
             self.propose(Change::RecordLiveness(RecordLiveness { updates: vec![liveness], refused: None })).await;
         assert!(matches!(&outcome, Outcome::Agents(result) if result.refused.is_empty()), "{outcome:?}");
@@ -424,7 +424,7 @@ impl Server {
     pub(crate) async fn disconnected(&self, name: &str, node: u64) -> AgentId {
         let agent = self.never_connected(name).await;
         let epoch = self.open(agent, node, true).await;
-        self.send_agent_info(agent, epoch, report("Wazuh v4.14.7")).await;
+        self.send_agent_info(agent, epoch, agent_info("Wazuh v4.14.7")).await;
         self.sync(agent).await;
         let close = CloseSession { agent, epoch, cause: CloseCause::Shutdown };
         self.propose(Change::CloseSessions(CloseSessions { closes: vec![close] })).await;
@@ -443,7 +443,7 @@ impl Server {
 }
 
 /// Returns the agent info of a test agent.
-pub(crate) fn report(version: &str) -> AgentInfo {
+pub(crate) fn agent_info(version: &str) -> AgentInfo {
     let label = |text: &str| Some(ShortText::truncated(text));
     AgentInfo {
         version: label(version),

@@ -40,7 +40,7 @@ impl Site {
             groups: Vec::new(),
             registered_at: Some(registered_at),
             past,
-            report: AgentInfo::default(),
+            info: AgentInfo::default(),
         };
         let import = ImportAgents {
             through: AGENT,
@@ -78,7 +78,7 @@ impl Site {
         let Outcome::Sessions(results) = opened else { panic!("{opened:?}") };
         let SessionOutcome::Opened(epoch) = results[0] else { panic!("{results:?}") };
         if is_active {
-            let update = LivenessUpdate { agent: AGENT, epoch, keepalive_at: Some(self.now), report: None };
+            let update = LivenessUpdate { agent: AGENT, epoch, keepalive_at: Some(self.now), info: None };
             self.apply(Change::RecordLiveness(RecordLiveness { updates: vec![update], refused: None }));
         }
     }

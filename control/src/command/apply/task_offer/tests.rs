@@ -23,7 +23,7 @@ fn running(runs_for: u64) -> (Script, AgentId) {
 /// Returns a request that was received now.
 fn request(script: &Script, agent: AgentId, kind: PollKind) -> Poll {
     let (at, read_at) = (script.control.clock(), script.control.index());
-    Poll { agent, kind, at, read_at, report: None, started_at: None }
+    Poll { agent, kind, at, read_at, info: None, started_at: None }
 }
 
 /// Records a request one second later.
@@ -80,7 +80,7 @@ fn late_reported_stop_still_proves_the_restart() {
     script.pass(10_000);
     let request = |kind, after, read_at| {
         let at = began.plus(Millis::new(after));
-        Poll { agent, kind, at, read_at, report: None, started_at: None }
+        Poll { agent, kind, at, read_at, info: None, started_at: None }
     };
     assert_eq!(script.polled(request(PollKind::Notify, 9_000, permitted)), Ok(()));
     let earlier = request(PollKind::Shutdown, 5_000, before);
@@ -93,8 +93,8 @@ fn late_reported_stop_still_proves_the_restart() {
 fn report_start(script: &mut Script, agent: AgentId, started_at: u64) -> Result<(), Refusal> {
     script.pass(1_000);
     let started_at = Some(Timestamp::from_millis(started_at));
-    let report = Poll { started_at, ..request(script, agent, PollKind::Started) };
-    script.polled(report)
+    let info = Poll { started_at, ..request(script, agent, PollKind::Started) };
+    script.polled(info)
 }
 
 #[test]
@@ -231,7 +231,7 @@ fn one_rollout_reaches_agents_with_and_without_a_connection() {
     assert_eq!(end(&script, issued.command, connected).0, Stage::Confirmed);
 }
 
-fn report(version: &str) -> Option<AgentInfo> {
+fn info(version: &str) -> Option<AgentInfo> {
     let [platform, arch] = ["debian", "x86_64"].map(|text| Some(ShortText::truncated(text)));
     let os = Shared::new(OperatingSystem { platform, arch, ..OperatingSystem::default() });
     Some(AgentInfo { version: Some(ShortText::truncated(version)), os, ..AgentInfo::default() })
@@ -240,7 +240,7 @@ fn report(version: &str) -> Option<AgentInfo> {
 /// Records a startup one second later.
 fn start_up(script: &mut Script, agent: AgentId, version: &str) {
     script.pass(1_000);
-    let startup = Poll { report: report(version), ..request(script, agent, PollKind::Startup) };
+    let startup = Poll { info: info(version), ..request(script, agent, PollKind::Startup) };
     script.polled(startup).expect("it is new");
 }
 
@@ -281,9 +281,9 @@ fn an_upgrade_is_proven_also_if_the_startup_is_reported_late_or_never() {
         let (mut script, agent, command) = upgrading(upgrade);
         permit(&mut script, agent, command);
         script.pass(1_000);
-        let startup = Poll { report: report("Wazuh v5.0.1"), ..request(&script, agent, PollKind::Startup) };
+        let startup = Poll { info: info("Wazuh v5.0.1"), ..request(&script, agent, PollKind::Startup) };
         script.pass(1_000);
-        let notify = Poll { report: report("Wazuh v5.0.1"), ..request(&script, agent, PollKind::Notify) };
+        let notify = Poll { info: info("Wazuh v5.0.1"), ..request(&script, agent, PollKind::Notify) };
         script.polled(notify).expect("it is new");
         assert_eq!(end(&script, command, agent), (Stage::Confirmed, Some(Reason::Upgraded)));
 

@@ -24,8 +24,8 @@ fn upgrade_command(upgrade: Upgrade, selector: Selector) -> IssueCommand {
 fn report_version(script: &mut Script, agent: AgentId, epoch: Epoch, version: &str) {
     let [platform, arch] = ["debian", "x86_64"].map(|text| Some(ShortText::truncated(text)));
     let os = Shared::new(OperatingSystem { platform, arch, ..OperatingSystem::default() });
-    let report = Some(AgentInfo { version: Some(ShortText::truncated(version)), os, ..AgentInfo::default() });
-    script.record_liveness(LivenessUpdate { agent, epoch, keepalive_at: None, report }).expect("its session is open");
+    let info = Some(AgentInfo { version: Some(ShortText::truncated(version)), os, ..AgentInfo::default() });
+    script.record_liveness(LivenessUpdate { agent, epoch, keepalive_at: None, info }).expect("its session is open");
 }
 
 fn connected(script: &mut Script, version: &str) -> (AgentId, Epoch) {
@@ -99,8 +99,8 @@ fn first_poll_after_an_upgrade_proves_it() {
         assert!(case.script.control.is_installing(case.agent), "its silence is expected");
         case.script.pass(1_000);
         let (at, read_at) = (case.script.control.clock(), case.script.control.index());
-        let report = Some(AgentInfo { version: Some(ShortText::truncated("Wazuh v5.0.0")), ..AgentInfo::default() });
-        let startup = Poll { agent: case.agent, kind: PollKind::Startup, at, read_at, report, started_at: None };
+        let info = Some(AgentInfo { version: Some(ShortText::truncated("Wazuh v5.0.0")), ..AgentInfo::default() });
+        let startup = Poll { agent: case.agent, kind: PollKind::Startup, at, read_at, info, started_at: None };
         case.script.polled(startup).expect("it is new");
         assert_eq!(case.ends(), (Stage::Confirmed, Some(Reason::Upgraded)));
         assert!(!case.script.control.is_installing(case.agent));
@@ -123,8 +123,8 @@ fn upgrade_ends_the_session_even_if_the_startup_is_lost() {
     let mut case = accepted(release("v5.0.0", false));
     case.script.pass(1_000);
     let (at, read_at) = (case.script.control.clock(), case.script.control.index());
-    let report = Some(AgentInfo { version: Some(ShortText::truncated("Wazuh v5.0.0")), ..AgentInfo::default() });
-    let notify = Poll { agent: case.agent, kind: PollKind::Notify, at, read_at, report, started_at: None };
+    let info = Some(AgentInfo { version: Some(ShortText::truncated("Wazuh v5.0.0")), ..AgentInfo::default() });
+    let notify = Poll { agent: case.agent, kind: PollKind::Notify, at, read_at, info, started_at: None };
     case.script.polled(notify).expect("it is new");
     assert_eq!(case.ends(), (Stage::Confirmed, Some(Reason::Upgraded)));
     assert!(case.script.agent(case.agent).is_polling());

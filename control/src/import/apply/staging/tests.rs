@@ -23,7 +23,7 @@ fn agent(id: u32, name: &str) -> ImportedAgent {
         groups: vec![web()],
         registered_at: None,
         past: None,
-        report: AgentInfo::default(),
+        info: AgentInfo::default(),
     }
 }
 

@@ -88,7 +88,7 @@ fn repeated_or_older_poll_changes_nothing() {
         kind,
         at: at.plus(Millis::new(after)),
         read_at: LogIndex::default(),
-        report: None,
+        info: None,
         started_at: None,
     };
     script.pass(10_000);
@@ -173,7 +173,7 @@ fn poll_with_a_previous_key_opens_no_session() {
     assert!(script.agent(agent).awaits_new_key() && !script.agent(agent).is_connected());
     script.pass(1_000);
     let at = script.control.clock();
-    let request = |read_at| Poll { agent, kind: PollKind::Notify, at, read_at, report: None, started_at: None };
+    let request = |read_at| Poll { agent, kind: PollKind::Notify, at, read_at, info: None, started_at: None };
     assert_eq!(script.polled(request(before)), Err(Refusal::StaleEpoch));
     let index = script.control.index();
     assert_eq!(script.polled(request(index)), Ok(()));
@@ -185,10 +185,10 @@ fn agent_info_is_stored_with_the_poll() {
     let mut script = script();
     let agent = script.enroll();
     let version = Some(ShortText::truncated("Wazuh v5.0.0"));
-    let report = Some(AgentInfo { version: version.clone(), ..AgentInfo::default() });
+    let info = Some(AgentInfo { version: version.clone(), ..AgentInfo::default() });
     let (at, read_at) = (script.control.clock(), script.control.index());
-    script.polled(Poll { agent, kind: PollKind::Notify, at, read_at, report, started_at: None }).expect("it is new");
-    assert_eq!(script.agent(agent).report.version, version);
+    script.polled(Poll { agent, kind: PollKind::Notify, at, read_at, info, started_at: None }).expect("it is new");
+    assert_eq!(script.agent(agent).info.version, version);
 }
 
 #[test]
@@ -219,7 +219,7 @@ proptest! {
         script.pass(100);
         for (at, kind) in &requests {
             let at = began.plus(Millis::new(*at));
-            _ = script.polled(Poll { agent, kind: kinds[*kind], at, read_at, report: None, started_at: None });
+            _ = script.polled(Poll { agent, kind: kinds[*kind], at, read_at, info: None, started_at: None });
         }
         let (at, kind) = requests.iter().max().expect("there is at least one request");
         let record = script.agent(agent);

@@ -254,7 +254,7 @@ impl Association {
 
     /// Sends a reconnect command to an agent without a session here, if its version executes this command.
     fn send_reconnect(&mut self, context: &Context<'_>, reaction: &mut DatagramActions) {
-        let version = context.record.report.version.as_ref().and_then(|text| text.as_str().parse().ok());
+        let version = context.record.info.version.as_ref().and_then(|text| text.as_str().parse().ok());
         if version.is_some_and(|version: AgentVersion| version >= OBEYS_RECONNECT)
             && may_send_unrequested(&mut self.called_at)
         {

@@ -188,17 +188,17 @@ impl SessionManager {
                 content.receipts.push(Receipt { agent, epoch, command, evidence, attempt });
             }
             (AgentUpdate::Liveness(liveness), UpdateContext::Epoch(Some(epoch))) => {
-                let mut report = liveness.report.map(|report| *report);
-                if let Some(report) = &mut report
-                    && let Some(refused) = &report.refused_files
+                let mut info = liveness.info.map(|info| *info);
+                if let Some(info) = &mut info
+                    && let Some(refused) = &info.refused_files
                 {
                     if may_refuse_files(agent, control) {
                         self.log_refused_files(agent, refused);
                     } else {
-                        report.refused_files = None;
+                        info.refused_files = None;
                     }
                 }
-                content.liveness.push(LivenessUpdate { agent, epoch, keepalive_at: liveness.keepalive_at, report });
+                content.liveness.push(LivenessUpdate { agent, epoch, keepalive_at: liveness.keepalive_at, info });
             }
             (AgentUpdate::Close(cause), UpdateContext::Epoch(Some(epoch))) => {
                 content.closes.push(CloseSession { agent, epoch, cause });

@@ -81,16 +81,16 @@ impl SessionManager {
 
     fn must_wait(&self, dispatch: &Dispatch, control: &Control, now: Instant) -> bool {
         let Some(local) = self.agents.get(&dispatch.agent) else { return false };
-        let reloads = || control.agents().get(dispatch.agent).is_some_and(|agent| reloads_for_files(&agent.report));
+        let reloads = || control.agents().get(dispatch.agent).is_some_and(|agent| reloads_for_files(&agent.info));
         local.group_files.is_settling(now, &self.config.pushes)
             && (dispatch.format.is_execd() || (dispatch.kind == CommandKind::Restart && !reloads()))
     }
 }
 
 /// Returns whether this agent reloads after a push. All others are assumed to restart.
-fn reloads_for_files(report: &AgentInfo) -> bool {
-    let version = report.version.as_ref().and_then(|version| version.as_str().parse::<AgentVersion>().ok());
-    let platform = report.os.platform.as_ref();
+fn reloads_for_files(info: &AgentInfo) -> bool {
+    let version = info.version.as_ref().and_then(|version| version.as_str().parse::<AgentVersion>().ok());
+    let platform = info.os.platform.as_ref();
     version.is_some_and(|version| version >= RELOAD_SINCE)
         && platform.is_some_and(|platform| platform.as_str() != "windows")
 }

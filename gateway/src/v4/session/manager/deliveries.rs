@@ -242,11 +242,11 @@ fn install(control: &Control, agent: AgentId, permit: SendPermit) -> Option<Vec<
     let upgrade = control.command(permit.command)?.head.upgrade.as_ref()?;
     let record = control.agents().get(agent)?;
     let path = match &**upgrade {
-        Upgrade::Release(release) => release.path_for(&record.report.os)?,
+        Upgrade::Release(release) => release.path_for(&record.info.os)?,
         Upgrade::File(file) => file.name.as_str().to_owned(),
     };
     let name = path.rsplit('/').next().unwrap_or(&path);
-    let request = UpgradeStep::Install(name, upgrade.installer(&record.report)).request(version_of(record));
+    let request = UpgradeStep::Install(name, upgrade.installer(&record.info)).request(version_of(record));
     let purpose = Purpose::Deliver { attempt: permit.attempt };
     Some(numbered(purpose, permit.command, |number| number.in_front_of(&request)))
 }

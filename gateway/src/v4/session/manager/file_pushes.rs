@@ -90,7 +90,7 @@ impl SessionManager {
                     && let Some(suppressed) = self.refusals.pass_agent(NOT_ACCEPTED, agent)
                 {
                     tracing::warn!(
-                        agent_id = %agent, version = ?record.report.version, sum = %checksum, suppressed,
+                        agent_id = %agent, version = ?record.info.version, sum = %checksum, suppressed,
                         "agent did not accept its group files, retrying later"
                     );
                 }
@@ -118,8 +118,8 @@ impl SessionManager {
         self.spoke(agent);
         let Some(checksum) = self.agents.get(&agent).and_then(|local| local.group_files.newest()) else { return };
         let refused_files = Some(Shared::new(RefusedFiles { checksum: ShortText::truncated(&checksum), part }));
-        let report = Some(Box::new(AgentInfo { refused_files, ..AgentInfo::default() }));
-        if self.add_liveness(agent, PendingLiveness { keepalive_at: None, report }) {
+        let info = Some(Box::new(AgentInfo { refused_files, ..AgentInfo::default() }));
+        if self.add_liveness(agent, PendingLiveness { keepalive_at: None, info }) {
             self.flush_liveness(agent);
         }
     }

@@ -204,10 +204,10 @@ impl Scenario {
     }
 
     fn keepalive(&mut self, agent: AgentId, version: Option<&str>) {
-        let report = version.map(|version| {
+        let info = version.map(|version| {
             Box::new(AgentInfo { version: Some(ShortText::truncated(version)), ..AgentInfo::default() })
         });
-        self.say(agent, SessionMessage::Keepalive { at: self.timestamp, report });
+        self.say(agent, SessionMessage::Keepalive { at: self.timestamp, info });
     }
 
     fn sweep(&mut self, now: Instant) {

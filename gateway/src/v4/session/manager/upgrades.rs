@@ -50,7 +50,7 @@ impl SessionManager {
             self.queue
                 .push(agent, AgentUpdate::Evidence(EvidenceTarget::command(dispatch.command), Evidence::Preparing));
             let version = version_of(record);
-            return Some(Transfer { dispatch, upgrade, agent_info: record.report.clone(), version });
+            return Some(Transfer { dispatch, upgrade, agent_info: record.info.clone(), version });
         }
     }
 
@@ -91,6 +91,6 @@ impl SessionManager {
 
 /// Returns the version that an agent reports. Agents with an upgrade have reported one.
 pub(super) fn version_of(agent: &Agent) -> AgentVersion {
-    let version = agent.report.version.as_ref().and_then(|version| version.as_str().parse().ok());
+    let version = agent.info.version.as_ref().and_then(|version| version.as_str().parse().ok());
     version.unwrap_or(AgentVersion::new(4, 1, 0))
 }

@@ -173,7 +173,7 @@ impl Site {
     /// Waits until the log has the first keepalive of an agent, with its version and its operating system.
     pub(crate) async fn until_reported(&self, agent: AgentId) {
         let has_reported = |agent: &muster_control::Agent| {
-            agent.status == muster_control::Status::Active && agent.report.os.name.is_some()
+            agent.status == muster_control::Status::Active && agent.info.os.name.is_some()
         };
         self.until_agent(agent, "the agent is active and its operating system is known", has_reported).await;
     }

@@ -36,7 +36,7 @@ pub(super) fn result(
         connected: agents.iter().filter(|agent| agent.is_connected()).count(),
         nodes: count_by(&agents, |agent| vec![node(agent)]),
         groups: count_by(&agents, |agent| agent.groups.iter().map(|group| Some(group.to_string())).collect()),
-        versions: count_by(&agents, |agent| vec![agent.report.version.as_ref().map(ToString::to_string)]),
+        versions: count_by(&agents, |agent| vec![agent.info.version.as_ref().map(ToString::to_string)]),
         systems: count_by(&agents, |agent| vec![system(agent)]),
         total_failed_items: failed_items.len(),
         failed_items: failed_items.to_vec(),
@@ -47,7 +47,7 @@ pub(super) fn result(
 
 /// Returns the operating system, such as `Debian GNU/Linux 12`.
 fn system(agent: &Agent) -> Option<String> {
-    let os = &agent.report.os;
+    let os = &agent.info.os;
     let parts: Vec<&str> = [&os.name, &os.version].into_iter().flatten().map(|label| label.as_str()).collect();
     if parts.is_empty() { None } else { Some(parts.join(" ")) }
 }

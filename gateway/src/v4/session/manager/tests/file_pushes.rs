@@ -18,8 +18,8 @@ impl Scenario {
 
     /// Sends a keepalive with a checksum, and runs the check that follows.
     fn report_checksum(&mut self, agent: AgentId, checksum: &str) {
-        let report = AgentInfo { merged_sum: Some(ShortText::truncated(checksum)), ..AgentInfo::default() };
-        self.say(agent, SessionMessage::Keepalive { at: self.timestamp, report: Some(Box::new(report)) });
+        let info = AgentInfo { merged_sum: Some(ShortText::truncated(checksum)), ..AgentInfo::default() };
+        self.say(agent, SessionMessage::Keepalive { at: self.timestamp, info: Some(Box::new(info)) });
         self.settle();
         self.check_group_files();
     }
@@ -57,7 +57,7 @@ fn without_files() -> (Scenario, AgentId, Arc<Recorder>) {
 /// Returns an agent with this agent info, during a push of the file.
 fn pushed_to(info: AgentInfo) -> (Scenario, AgentId, Arc<Recorder>) {
     let (mut scenario, agent, sink) = without_files();
-    scenario.say(agent, SessionMessage::Keepalive { at: scenario.timestamp, report: Some(Box::new(info)) });
+    scenario.say(agent, SessionMessage::Keepalive { at: scenario.timestamp, info: Some(Box::new(info)) });
     scenario.settle();
     scenario.report_checksum(agent, "x");
     assert_eq!(pushes(&sink), 1);
@@ -100,7 +100,7 @@ fn agent_gets_one_push_at_a_time_and_only_if_outdated() {
 fn agents_are_checked_again_once_the_checksum_is_known() {
     let (mut scenario, agent, sink) = without_files();
     scenario.keepalive(agent, None);
-    scenario.say(agent, SessionMessage::Keepalive { at: scenario.timestamp, report: Some(Box::default()) });
+    scenario.say(agent, SessionMessage::Keepalive { at: scenario.timestamp, info: Some(Box::default()) });
     scenario.settle();
     let bundle = scenario
         .manager

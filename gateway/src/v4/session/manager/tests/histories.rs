@@ -273,18 +273,18 @@ impl History {
                 SessionMessage::State(command, ProcessState { has_sent_keepalive: false, numbers: None })
             }
             AgentMessage::Shutdown => SessionMessage::Shutdown,
-            AgentMessage::Keepalive => SessionMessage::Keepalive { at: self.scenario.timestamp, report: None },
+            AgentMessage::Keepalive => SessionMessage::Keepalive { at: self.scenario.timestamp, info: None },
             AgentMessage::Report { has_files } => {
                 let bundle = self.scenario.control.bundle(&self.scenario.agent(id).groups).filter(|_| has_files);
                 let checksum = bundle.map_or("x".to_owned(), |bundle| bundle.checksum().to_string());
                 let platform = Some(ShortText::truncated(platform));
-                let report = AgentInfo {
+                let info = AgentInfo {
                     version: Some(ShortText::truncated(version)),
                     os: Shared::new(OperatingSystem { platform, ..OperatingSystem::default() }),
                     merged_sum: Some(ShortText::truncated(&checksum)),
                     ..AgentInfo::default()
                 };
-                SessionMessage::Keepalive { at: self.scenario.timestamp, report: Some(Box::new(report)) }
+                SessionMessage::Keepalive { at: self.scenario.timestamp, info: Some(Box::new(info)) }
             }
         };
         self.scenario.say(id, message);

@@ -32,7 +32,7 @@ fn keepalives_wait_for_the_interval_but_changes_do_not() {
     let (agent, _) = scenario.connected();
     scenario.keepalive(agent, Some("Wazuh v4.14.7"));
     assert_eq!(scenario.settle(), ["seen"]);
-    assert_eq!(scenario.agent(agent).report.version, Some(ShortText::truncated("Wazuh v4.14.7")));
+    assert_eq!(scenario.agent(agent).info.version, Some(ShortText::truncated("Wazuh v4.14.7")));
     scenario.pass(Millis::from_secs(1));
     scenario.keepalive(agent, None);
     scenario.keepalive(agent, None);
@@ -40,7 +40,7 @@ fn keepalives_wait_for_the_interval_but_changes_do_not() {
     scenario.manager.end_interval();
     assert_eq!(scenario.settle(), ["seen"]);
     assert_eq!(scenario.agent(agent).last_keepalive, Some(scenario.timestamp));
-    assert_eq!(scenario.agent(agent).report.version, Some(ShortText::truncated("Wazuh v4.14.7")));
+    assert_eq!(scenario.agent(agent).info.version, Some(ShortText::truncated("Wazuh v4.14.7")));
 }
 
 #[test]
@@ -315,8 +315,8 @@ fn oversized_batch_shrinks_until_it_is_accepted() {
     for agent in &agents {
         scenario.keepalive(*agent, Some(&long));
         let [labels, uname] = [Some(ShortText::truncated(&long)), Some(ShortText::truncated(&long))];
-        let report = Some(Box::new(AgentInfo { labels, uname, ..AgentInfo::default() }));
-        scenario.say(*agent, SessionMessage::Keepalive { at: scenario.timestamp, report });
+        let info = Some(Box::new(AgentInfo { labels, uname, ..AgentInfo::default() }));
+        scenario.say(*agent, SessionMessage::Keepalive { at: scenario.timestamp, info });
     }
     let mut sizes = Vec::new();
     while let Some(batch) = scenario.take(UpdateKind::Liveness) {
@@ -331,7 +331,7 @@ fn oversized_batch_shrinks_until_it_is_accepted() {
     }
     assert!(sizes[0] > 900 << 10 && sizes[0] <= 1 << 20, "{sizes:?}");
     assert!(sizes.iter().filter(|size| **size > 64 << 10).count() <= 5, "{sizes:?}");
-    assert!(agents.iter().all(|agent| scenario.agent(*agent).report.uname.is_some()));
+    assert!(agents.iter().all(|agent| scenario.agent(*agent).info.uname.is_some()));
 }
 
 #[test]
@@ -376,6 +376,6 @@ fn changing_keepalives_wait_for_the_interval() {
         assert!((1..=3).contains(&entries), "{entries} entries");
         scenario.manager.end_interval();
         assert_eq!(scenario.settle(), ["seen"]);
-        assert_eq!(scenario.agent(agent).report.version, Some(ShortText::truncated(&format!("Wazuh v4.{round}.99"))));
+        assert_eq!(scenario.agent(agent).info.version, Some(ShortText::truncated(&format!("Wazuh v4.{round}.99"))));
     }
 }
