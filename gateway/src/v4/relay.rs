@@ -19,7 +19,7 @@ use tokio::time::{Instant, sleep};
 pub(crate) use self::handler::QueryHandler;
 use muster_wazuh::v4::{AgentQuery, AgentQueryReply};
 
-use self::wire::Reply;
+use self::wire::QueryResult;
 
 /// Upper limit for the timeout of a caller. Wazuh waits as long for a reply (`docs/internals/agent-protocol.md`, section 4.6).
 const MAX_TIMEOUT: Duration = Duration::from_secs(60);
@@ -102,13 +102,13 @@ impl Relay {
                 owner => owner?,
             };
             match self.send(owner, bytes.clone(), deadline).await? {
-                Reply::Answered(body) => return read(&body),
-                Reply::NotHere => is_moving = true,
-                Reply::Moved => return Err(RelayError::Moved),
-                Reply::NotActive => return Err(RelayError::NotActive),
-                Reply::NoReply => return Err(RelayError::NoReply),
-                Reply::Busy => return Err(RelayError::Busy),
-                Reply::NotUnderstood => return Err(RelayError::UnreadableReply(owner)),
+                QueryResult::Replied(body) => return read(&body),
+                QueryResult::NotHere => is_moving = true,
+                QueryResult::Moved => return Err(RelayError::Moved),
+                QueryResult::NotActive => return Err(RelayError::NotActive),
+                QueryResult::NoReply => return Err(RelayError::NoReply),
+                QueryResult::Busy => return Err(RelayError::Busy),
+                QueryResult::NotUnderstood => return Err(RelayError::UnreadableReply(owner)),
             }
             if Instant::now() + MIN_LOOKUP_TIME >= deadline {
                 return Err(RelayError::Moved);
@@ -129,9 +129,9 @@ impl Relay {
         record.session_node().filter(|_| may_be_queried).ok_or(RelayError::NotActive)
     }
 
-    async fn send(&self, node: NodeId, request: Bytes, deadline: Instant) -> Result<Reply, RelayError> {
+    async fn send(&self, node: NodeId, request: Bytes, deadline: Instant) -> Result<QueryResult, RelayError> {
         let reply = self.node_rpc.request(node, request, deadline).await.map_err(|why| relay_error(why, node))?;
-        Reply::decode(&reply).map_err(|error| {
+        QueryResult::decode(&reply).map_err(|error| {
             tracing::warn!(peer = %node, %error, "reply to an agent query does not decode");
             RelayError::UnreadableReply(node)
         })

@@ -293,7 +293,7 @@ impl Conversation {
         let Some(connection) = self.connection.as_mut() else {
             let is_reply = matches!(
                 message,
-                SessionMessage::Answered(..)
+                SessionMessage::Replied(..)
                     | SessionMessage::Refused(..)
                     | SessionMessage::State(..)
                     | SessionMessage::Reply(..)

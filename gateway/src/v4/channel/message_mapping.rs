@@ -49,7 +49,7 @@ pub(super) fn map_reply(number: RequestNumber<'_>, body: &[u8], sequence: Sequen
         // Newer agents reply to an install request in JSON. Older agents reply in plain text, as they do to a restart.
         Purpose::Deliver { attempt } if [&b"ok"[..], b"err", b"{\""].iter().any(|begin| body.starts_with(begin)) => {
             match step_reply(body) {
-                Ok(_) => SessionMessage::Answered(command, attempt),
+                Ok(_) => SessionMessage::Replied(command, attempt),
                 Err(text) => SessionMessage::Refused(command, attempt, ShortText::truncated(&text)),
             }
         }
@@ -98,10 +98,10 @@ mod tests {
     fn reply_is_matched_to_its_attempt_by_number() {
         let command = CommandId::new(0x1f);
         let deliver = RequestTag::new(Purpose::Deliver { attempt: 2 }, command);
-        assert_eq!(mapped(deliver, b"ok "), SessionMessage::Answered(command, 2));
+        assert_eq!(mapped(deliver, b"ok "), SessionMessage::Replied(command, 2));
         let refused = SessionMessage::Refused(command, 2, ShortText::truncated("Connection refused"));
         assert_eq!(mapped(deliver, b"err Connection refused"), refused);
-        assert_eq!(mapped(deliver, br#"{"error":0,"message":"ok","data":[]}"#), SessionMessage::Answered(command, 2));
+        assert_eq!(mapped(deliver, br#"{"error":0,"message":"ok","data":[]}"#), SessionMessage::Replied(command, 2));
         assert_eq!(mapped(deliver, b"{}"), SessionMessage::Active);
         let foreign = map_reply(RequestNumber::new("5f3a9c01").unwrap(), b"ok ", message(1));
         assert_eq!(foreign, SessionMessage::Active);

@@ -31,7 +31,7 @@ impl UpdateLimits {
     /// a limit of its own, which other messages do not use.
     pub(super) fn allows_message(&self, agent: AgentId, message: &SessionMessage, replica: &Replica) -> bool {
         let (named, kind) = match message {
-            SessionMessage::Answered(command, _)
+            SessionMessage::Replied(command, _)
             | SessionMessage::Refused(command, ..)
             | SessionMessage::State(command, _) => (Some(*command), None),
             SessionMessage::Started => (None, Some(CommandKind::Restart)),

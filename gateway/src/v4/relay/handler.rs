@@ -7,7 +7,7 @@ use bytes::Bytes;
 use muster_raft::NodeRpcHandler;
 use tokio::time::Instant;
 
-use super::wire::{Reply, decode_query};
+use super::wire::{QueryResult, decode_query};
 use crate::v4::metrics::Metrics;
 use crate::v4::session::{AgentRequestError, SessionManagerHandle};
 
@@ -39,7 +39,7 @@ impl NodeRpcHandler for QueryHandler {
                 Err(error) => {
                     tracing::warn!(%error, "invalid agent query from a peer, rejected");
                     metrics.agent_request("not_understood");
-                    Reply::NotUnderstood
+                    QueryResult::NotUnderstood
                 }
             };
             reply.encode().into()

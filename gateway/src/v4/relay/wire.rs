@@ -21,10 +21,10 @@ struct EncodedQuery {
 
 /// Result of an agent query, as the agent's node returns it.
 #[derive(Debug, PartialEq, Eq, Encode, Decode)]
-pub(super) enum Reply {
+pub(super) enum QueryResult {
     /// The reply of the agent.
     #[n(0)]
-    Answered(#[cbor(n(0), with = "minicbor::bytes")] Vec<u8>),
+    Replied(#[cbor(n(0), with = "minicbor::bytes")] Vec<u8>),
     /// The agent has no session on this node and did not receive the query.
     #[n(1)]
     NotHere,
@@ -70,7 +70,7 @@ pub(super) fn decode_query(bytes: &[u8]) -> Result<(AgentId, AgentQuery), NotUnd
     Ok((AgentId::new(agent), query))
 }
 
-impl Reply {
+impl QueryResult {
     pub(super) fn encode(&self) -> Vec<u8> {
         encode(self)
     }
@@ -87,10 +87,10 @@ fn encode(value: &impl Encode<()>) -> Vec<u8> {
     minicbor::to_vec(value).expect("encoding to a vector cannot fail")
 }
 
-impl From<Result<Vec<u8>, AgentRequestError>> for Reply {
+impl From<Result<Vec<u8>, AgentRequestError>> for QueryResult {
     fn from(replied: Result<Vec<u8>, AgentRequestError>) -> Self {
         match replied {
-            Ok(body) => Self::Answered(body),
+            Ok(body) => Self::Replied(body),
             Err(AgentRequestError::NotHere) => Self::NotHere,
             Err(AgentRequestError::Moved) => Self::Moved,
             Err(AgentRequestError::NotActive) => Self::NotActive,
@@ -138,17 +138,17 @@ mod tests {
     #[test]
     fn reply_encoding_is_stable() {
         for (reply, hex) in [
-            (Reply::Answered(b"ok ".to_vec()), "820081436f6b20"),
-            (Reply::NotHere, "820180"),
-            (Reply::Moved, "820280"),
-            (Reply::NotActive, "820380"),
-            (Reply::NoReply, "820480"),
-            (Reply::Busy, "820580"),
-            (Reply::NotUnderstood, "820680"),
+            (QueryResult::Replied(b"ok ".to_vec()), "820081436f6b20"),
+            (QueryResult::NotHere, "820180"),
+            (QueryResult::Moved, "820280"),
+            (QueryResult::NotActive, "820380"),
+            (QueryResult::NoReply, "820480"),
+            (QueryResult::Busy, "820580"),
+            (QueryResult::NotUnderstood, "820680"),
         ] {
             let bytes = reply.encode();
             assert_eq!(hex::encode(&bytes), hex, "{reply:?}");
-            assert_eq!(Reply::decode(&bytes).unwrap(), reply);
+            assert_eq!(QueryResult::decode(&bytes).unwrap(), reply);
         }
     }
 
@@ -156,7 +156,7 @@ mod tests {
         #[test]
         fn arbitrary_bytes_never_panic(bytes in proptest::collection::vec(any::<u8>(), 0..80)) {
             let _ = decode_query(&bytes);
-            let _ = Reply::decode(&bytes);
+            let _ = QueryResult::decode(&bytes);
         }
     }
 }

@@ -113,7 +113,7 @@ pub(crate) enum SessionMessage {
     /// The agent reported that a new process of it started.
     Started,
     /// The agent confirmed this attempt of a command.
-    Answered(CommandId, u32),
+    Replied(CommandId, u32),
     /// The agent refused this attempt of a command, with this reason.
     Refused(CommandId, u32, ShortText),
     /// The agent reported its process state, which this node requested because of this command.

@@ -200,9 +200,7 @@ impl SessionManager {
         let live = self.agents.get(&agent).is_some_and(|local| local.is_on(connection));
         let (subject, evidence) = match message {
             // Evidence counts from any connection. The other messages count only for the current one.
-            SessionMessage::Answered(command, attempt) => {
-                (EvidenceTarget::attempt(command, attempt), Evidence::Replied)
-            }
+            SessionMessage::Replied(command, attempt) => (EvidenceTarget::attempt(command, attempt), Evidence::Replied),
             SessionMessage::Refused(command, attempt, text) => {
                 (EvidenceTarget::attempt(command, attempt), Evidence::Refused(text))
             }

@@ -6,7 +6,7 @@ use muster_control::AgentId;
 use serde_json::{Value, json};
 
 use crate::security::permissions::{PolicySpec, assert_denied};
-use crate::support::server::{ApiResponse, Server, report};
+use crate::support::server::{ApiResponse, Server, agent_info};
 
 /// Groups of agents 001 to 010, in addition to `default`.
 const GROUPS: [&[&str]; 10] = [
@@ -48,7 +48,9 @@ async fn populate(server: &Server) {
     for number in 1..=8 {
         let agent = AgentId::new(number);
         let epoch = server.open(agent, 1 + u64::from(number % 2), true).await;
-        server.send_agent_info(agent, epoch, report(if number < 5 { "Wazuh v4.14.9" } else { "Wazuh v3.13.2" })).await;
+        server
+            .send_agent_info(agent, epoch, agent_info(if number < 5 { "Wazuh v4.14.9" } else { "Wazuh v3.13.2" }))
+            .await;
     }
 }
 

@@ -261,7 +261,7 @@ fn restart_without_effect_falls_back_to_execd_once() {
     let mut scenario = Scenario::new();
     let (agent, sink) = scenario.connected();
     let command = scenario.restart(agent);
-    scenario.say(agent, SessionMessage::Answered(command, 1));
+    scenario.say(agent, SessionMessage::Replied(command, 1));
     for _ in 0..13 * 4 {
         scenario.pass(Millis::from_secs(5));
         scenario.renew(HERE);

@@ -9,7 +9,7 @@ fn agent_started_before_the_epoch_confirms_the_restart() {
     let mut scenario = Scenario::new();
     let (agent, _) = scenario.connected();
     let command = scenario.restart(agent);
-    scenario.say(agent, SessionMessage::Answered(command, 1));
+    scenario.say(agent, SessionMessage::Replied(command, 1));
     scenario.settle();
     assert_eq!(scenario.stage(agent, command), Stage::Acknowledged);
     scenario.disconnect(agent);
@@ -35,7 +35,7 @@ fn a_shutdown_and_the_next_startup_confirm_the_restart() {
     let mut scenario = Scenario::new();
     let (agent, sink) = scenario.connected();
     let command = scenario.restart(agent);
-    scenario.say(agent, SessionMessage::Answered(command, 1));
+    scenario.say(agent, SessionMessage::Replied(command, 1));
     scenario.say(agent, SessionMessage::Shutdown);
     assert!(is_closed(&sink));
     scenario.connect(agent);
@@ -82,7 +82,7 @@ fn reply_on_the_next_connection_counts() {
     let command = scenario.restart(agent);
     scenario.disconnect(agent);
     scenario.connect(agent);
-    scenario.say(agent, SessionMessage::Answered(command, 1));
+    scenario.say(agent, SessionMessage::Replied(command, 1));
     scenario.settle();
     assert_eq!(scenario.stage(agent, command), Stage::Acknowledged);
 }

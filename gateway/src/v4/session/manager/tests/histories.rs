@@ -69,7 +69,7 @@ enum Step {
 enum AgentMessage {
     Active,
     Started,
-    Answered,
+    Replied,
     Refused,
     State,
     Shutdown,
@@ -85,7 +85,7 @@ fn step() -> impl Strategy<Value = Step> {
     let message = prop_oneof![
         1 => Just(AgentMessage::Active),
         1 => Just(AgentMessage::Started),
-        1 => Just(AgentMessage::Answered),
+        1 => Just(AgentMessage::Replied),
         1 => Just(AgentMessage::Refused),
         1 => Just(AgentMessage::State),
         1 => Just(AgentMessage::Shutdown),
@@ -265,7 +265,7 @@ impl History {
         let message = match message {
             AgentMessage::Active => SessionMessage::Active,
             AgentMessage::Started => SessionMessage::Started,
-            AgentMessage::Answered => SessionMessage::Answered(command, attempt),
+            AgentMessage::Replied => SessionMessage::Replied(command, attempt),
             AgentMessage::Refused => {
                 SessionMessage::Refused(command, attempt, ShortText::truncated("Connection refused"))
             }

@@ -160,7 +160,7 @@ fn late_update_does_not_close_the_next_connection() {
     let mut scenario = Scenario::new();
     let (agent, _) = scenario.connected();
     let command = scenario.restart(agent);
-    scenario.say(agent, SessionMessage::Answered(command, 1));
+    scenario.say(agent, SessionMessage::Replied(command, 1));
     scenario.settle();
     scenario.keepalive(agent, Some("Wazuh v4.14.7"));
     let late = scenario.take(UpdateKind::Liveness).unwrap();
@@ -213,7 +213,7 @@ fn evidence_survives_lease_expiry_and_a_reconnect() {
     let mut scenario = Scenario::new();
     let (agent, _) = scenario.connected();
     let command = scenario.restart(agent);
-    scenario.say(agent, SessionMessage::Answered(command, 1));
+    scenario.say(agent, SessionMessage::Replied(command, 1));
     let late = scenario.take(UpdateKind::Receipt).unwrap();
     scenario.connect(agent);
     scenario.pass(LEASE);
