@@ -9,9 +9,10 @@ use serde_json::{Value, json};
 
 use crate::support::server::ApiResponse;
 
-/// The OpenAPI document.
+/// The OpenAPI document. Another test compares the golden file with the code. Reading it is faster than deriving the
+/// document in each test process.
 pub(crate) static DOCUMENT: LazyLock<Value> =
-    LazyLock::new(|| serde_json::from_str(&muster_http::openapi_document()).unwrap());
+    LazyLock::new(|| serde_json::from_str(include_str!("../../../../tests/golden/openapi.json")).unwrap());
 
 /// Returns the documented paths that match a path, with their operations by method. Paths with the fewest variables
 /// come first.
