@@ -118,8 +118,9 @@ fn modules_of_http_import_only_from_lower_layers() {
 
 #[test]
 fn modules_of_a_crate_form_no_cycle() {
-    for folder in ACYCLIC {
-        let imports = imports(folder, "crate::");
+    let protocols = [("gateway/src/v4", "crate::v4::"), ("gateway/src/v5", "crate::v5::")];
+    for (folder, path) in ACYCLIC.map(|folder| (folder, "crate::")).into_iter().chain(protocols) {
+        let imports = imports(folder, path);
         assert!(imports.values().any(|imported| !imported.is_empty()), "no imports found in {folder}");
         assert_eq!(cycle(imports), Imports::new(), "{folder}");
     }
