@@ -289,7 +289,7 @@ pub enum NotificationRecord {
 }
 
 impl Notifications {
-    /// Returns the log index of the last report. A new report names it: see [`ReportConditions::seen`].
+    /// Returns the log index of the last report. A new report names it: see [`ReportConditions::revision`].
     pub fn revision(&self) -> LogIndex {
         self.revision
     }
