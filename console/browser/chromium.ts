@@ -38,7 +38,8 @@ export class Chromium {
 
     constructor(program = process.env.CHROMIUM ?? "chromium") {
         const stdio = ["ignore", "ignore", "ignore", "pipe", "pipe"];
-        this.process = spawn(program, [...ARGUMENTS, `--user-data-dir=${this.profile}`], { stdio, env: { ...process.env, HOME: this.profile } });
+        const env = { ...process.env, HOME: this.profile };
+        this.process = spawn(program, [...ARGUMENTS, `--user-data-dir=${this.profile}`], { stdio, env, detached: true });
         this.process.stdio[4]?.on("data", (data) => this.read(data));
         for (const pipe of [3, 4]) this.process.stdio[pipe]?.on("error", () => undefined);
         this.ended = new Promise((resolve) => {
@@ -71,7 +72,12 @@ export class Chromium {
     }
 
     async close(): Promise<void> {
-        this.process.kill("SIGKILL");
+        // Ends the whole process group. A child of Chromium that still runs would write new files to the profile.
+        try {
+            if (this.process.pid !== undefined) process.kill(-this.process.pid, "SIGKILL");
+        } catch {
+            // All its processes have ended.
+        }
         await this.ended;
         rmSync(this.profile, { recursive: true, force: true, maxRetries: 10 });
     }

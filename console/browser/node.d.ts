@@ -9,12 +9,11 @@ declare module "node:child_process" {
     interface Child {
         pid?: number;
         stdio: (Pipe | null)[];
-        kill(signal?: string): boolean;
         on(event: "exit", listen: (code: number | null) => void): void;
         on(event: "error", listen: (error: Error) => void): void;
     }
 
-    export function spawn(program: string, args: string[], options: { stdio: string[]; env?: Record<string, string | undefined> }): Child;
+    export function spawn(program: string, args: string[], options: { stdio: string[]; env?: Record<string, string | undefined>; detached?: boolean }): Child;
 }
 
 declare module "node:fs" {
