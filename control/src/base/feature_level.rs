@@ -44,8 +44,10 @@ impl FeatureLevel {
     /// Users and agents get a share of each limited resource. Audit records have typed fields, and are chained and kept
     /// by age.
     pub const LIMITS_AND_AUDIT: Self = Self(6);
+    /// Keepalives stay out of the log. A large import does not delay other changes.
+    pub const V0_3: Self = Self(7);
     /// Newest level that this program supports.
-    pub const NEWEST: Self = Self::LIMITS_AND_AUDIT;
+    pub const NEWEST: Self = Self::V0_3;
 
     /// Returns the newest level that this program and one with the newest level `theirs` both support.
     pub fn shared_with(theirs: u32) -> Self {
