@@ -7,6 +7,7 @@ mod enrollment_token_id;
 mod feature_level;
 mod idempotency_key;
 mod ids;
+mod journaled_map;
 mod refusal;
 mod selector;
 mod shared;
@@ -27,6 +28,7 @@ pub use ids::{
     AgentId, ChangeId, CommandId, Epoch, Generation, LogIndex, MessageCounter, NodeId, NotAnAgentId, PaddedAgentId,
     PolicyId, RoleId, RuleId, UserId,
 };
+pub(crate) use journaled_map::JournaledMap;
 pub use refusal::{EnrollmentTokenRefusal, MigrationRefusal, QuotaRefusal, Refusal, RulesetRefusal, SecurityRefusal};
 pub use selector::{AgentSet, Selector};
 pub use shared::Shared;

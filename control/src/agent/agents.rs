@@ -7,12 +7,15 @@ use std::sync::Arc;
 use imbl::{OrdMap, OrdSet};
 
 use crate::agent::{Agent, BundleStats, Counters, Interner, LastRegistered, Status};
-use crate::base::{AgentId, AgentName, BeforeAfter, GroupName, NodeId, RegisteredAddress, Timestamp, versions};
+use crate::base::{
+    AgentId, AgentName, BeforeAfter, GroupName, JournaledMap, NodeId, RegisteredAddress, Timestamp, versions,
+};
 
 /// All registered agents, by id, name, address, group and session.
 #[derive(Clone, Debug, Default)]
 pub struct Agents {
-    by_id: OrdMap<AgentId, Arc<Agent>>,
+    /// The state diff of an entry comes from the journal of this map, so `apply` must never replace the map as a whole.
+    by_id: JournaledMap<AgentId, Arc<Agent>>,
     by_name: OrdMap<AgentName, AgentId>,
     /// Renamed agents, by the names in their own key files. Several agents may have the same one.
     renamed: OrdSet<(AgentName, AgentId)>,
@@ -128,6 +131,16 @@ impl Agents {
     /// Returns the agents that differ from those in `before`, in order of their ids.
     pub fn versions_since<'a>(&'a self, before: &'a Self) -> impl Iterator<Item = BeforeAfter<&'a Arc<Agent>>> {
         versions(&before.by_id, &self.by_id)
+    }
+
+    /// Starts to record which agents change.
+    pub(crate) fn open_journal(&mut self) {
+        self.by_id.open_journal();
+    }
+
+    /// Returns the agents that were written since [`Agents::open_journal`], in order of their ids.
+    pub(crate) fn close_journal(&mut self) -> Vec<BeforeAfter<Arc<Agent>>> {
+        self.by_id.close_journal()
     }
 
     /// Returns the counts over all agents.
