@@ -66,23 +66,19 @@ seeds: ## Runs simulated clusters with random faults for FOR (3600) seconds, wit
 	MUSTER_SEEDS=$${FROM:-1000} MUSTER_SEED_SECONDS=$${FOR:-3600} tools/with-rocksdb \
 		cargo test --locked --package muster-raft --package muster-features --lib -- --nocapture simulation::slow::
 
-bench: ## Measures speed against the targets, and against etcd if it is installed. BENCH=quick only checks that the benchmarks run.
+# tools/bench lists the variables.
+bench: ## Measures speed and size against the targets, etcd and commit d365d96. BENCH_ONLY=targets takes ten minutes, BENCH=quick checks that it runs.
 	@tools/install-prerequisites
-	tools/with-rocksdb --from-source cargo bench --locked --package muster-control --bench state
-	tools/with-rocksdb --from-source cargo bench --locked --package muster-tests --bench cluster
-	@if [ "$${BENCH:-}" != quick ]; then \
-		tools/with-rocksdb --from-source cargo test --locked --release --package muster-gateway --package muster-tests \
-			--test agents --test system -- --ignored --nocapture --test-threads 1 measure::; \
-	fi
+	tools/bench
 
 # Needs root to cut networks. BENCH_ONLY selects parts: see tests/benches/cluster/scorecard.rs.
 scorecard: ## Measures the effect of faults and writes docs/reference/scorecard.md. SCORE=full takes over an hour, SCORE=0.02 minutes.
 	@tools/install-prerequisites --faults
-	tools/with-rocksdb --from-source cargo bench --locked --package muster-tests --bench cluster -- scorecard
+	tools/bench scorecard
 
 sizing: ## Measures the memory, CPU time and disk space that a node needs, and writes docs/operations/sizing.md.
 	@tools/install-prerequisites
-	tools/with-rocksdb --from-source cargo bench --locked --package muster-tests --bench cluster -- sizing
+	tools/bench sizing
 
 console: ## Builds the web console that the nodes serve, after a change of its sources.
 	@tools/install-prerequisites --console

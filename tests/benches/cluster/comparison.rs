@@ -1,175 +1,279 @@
-//! Speed of muster relative to etcd. Both run on this machine, with three nodes, TLS and the same number of clients.
+//! Speed of muster relative to etcd and to commit d365d96. All run on this machine, with three nodes, TLS and the same
+//! number of clients.
 //!
-//! They are measured in turn, so that other load on the machine affects both. Each client uses the native API on its own
-//! connection: HTTP and JSON for muster, gRPC for etcd.
+//! They are measured in turn, so that other load on the machine affects all. Each client uses the native API on its own
+//! connection: HTTP and JSON for muster, gRPC for etcd. The user is an administrator without a limit of requests, so no
+//! quota applies, and the connections to one node stay below `api.connections_per_user`. Any refusal ends the part.
 
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
+use muster_tests::Settings;
 use serde_json::json;
 use tokio::task::JoinSet;
 
 use crate::etcd::{Etcd, EtcdClient};
 use crate::figures::{Aim, Samples, Table};
+use crate::machine;
+use crate::machine::SystemCalls;
+use crate::program::Program;
 use crate::site::Site;
-use crate::sizes::Sizes;
+use crate::sizes::{Sizes, has_connections};
 use crate::wire::Wire;
 
-/// Number of connections for writes, and the target for the ratio of the rates.
-const WRITES: [(usize, f64); 4] = [(1, 1.5), (16, 2.0), (64, 3.0), (256, 3.0)];
+/// Number of connections for writes, and the target for the rate relative to etcd.
+const WRITES: [(usize, f64); 4] = [(1, 1.3), (16, 2.0), (64, 2.0), (256, 2.0)];
 
-/// The same for linearizable reads.
-const READS: [(usize, f64); 2] = [(1, 2.0), (64, 4.0)];
+/// The same for linearizable reads. They also must not be slower than with commit d365d96.
+const READS: [(usize, f64); 2] = [(1, 2.4), (64, 3.8)];
 
-/// Targets for writes: median with one connection to the leader, and ratio of p99 and median with most connections.
-const AT_LEADER: Duration = Duration::from_micros(800);
-const P99_TO_MEDIAN: f64 = 4.0;
+/// Number of connections, and the target for the system calls of all nodes per write.
+const SYSTEM_CALLS: (usize, f64) = (1, 60.0);
+
+/// Number of connections, and the target for the writes per sync of a node.
+const WRITES_PER_SYNC: (usize, f64) = (64, 20.0);
 
 /// Number of times that each cluster gets its turn.
-const TURNS: u32 = 5;
+const TURNS: u32 = 10;
 
-/// Connection of one client.
-enum Client {
-    Muster(Box<Wire>),
-    Etcd(EtcdClient),
-}
+const NODES: usize = 3;
 
-#[derive(Clone, Copy)]
-enum Operation {
-    /// Creates a group, or a key of the same length.
+/// Makes the names of agents and keys unique.
+static NEXT_NAME: AtomicUsize = AtomicUsize::new(0);
+
+/// What the clients do.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Operation {
+    /// Registers an agent, or writes a key with its name.
     Write,
     /// Reads one group, or one key, with a linearizable read.
     Read,
 }
 
+/// A cluster.
+enum System {
+    Muster(Box<Site>),
+    Etcd(Box<Etcd>),
+}
+
+/// Connection of one client.
+enum Client {
+    Muster(Box<Wire>),
+    Etcd(Box<EtcdClient>),
+}
+
+/// Clients of one cluster, and what they measured.
+struct Load<'a> {
+    name: &'a str,
+    system: &'a System,
+    operation: Operation,
+    clients: Vec<Client>,
+    samples: Samples,
+    time: Duration,
+    /// CPU time of the nodes, and of the clients.
+    node_cpu: Duration,
+    client_cpu: Duration,
+    /// Synced writes of the logs of all nodes of muster.
+    syncs: f64,
+}
+
+/// Compares the rates of writes or reads in new clusters.
+///
+/// # Errors
+/// If a request fails.
+pub(crate) async fn measure(operation: Operation, sizes: Sizes, table: &mut Table) -> anyhow::Result<()> {
+    let mut systems = Vec::new();
+    for program in [Some(Program::current()), Program::previous()].into_iter().flatten() {
+        // etcd also waits for 1 to 2 s before an election.
+        let site = Site::of(&program, Settings::new().with_late_elections()).await?;
+        systems.push((program.name, System::Muster(Box::new(site))));
+    }
+    match Etcd::program() {
+        Some(program) => systems.push(("etcd", System::Etcd(Box::new(Etcd::start(&program).await?)))),
+        None => table.missing("rates relative to etcd", "etcd is not installed (Debian: etcd-server)"),
+    }
+    for (name, system) in &systems {
+        eprintln!("  processes of {name}: {:?}", system.processes());
+    }
+    let rows = if operation == Operation::Write { &WRITES[..] } else { &READS[..] };
+    let turn = sizes.load / TURNS;
+    for &(connections, target) in rows.iter().filter(|(connections, _)| has_connections(*connections)) {
+        let mut loads = Vec::new();
+        for (name, system) in &systems {
+            let mut load = Load::connect(name, system, operation, connections).await?;
+            load.run(turn / 4).await?; // not measured
+            loads.push(load);
+        }
+        for _ in 0..TURNS {
+            for load in &mut loads {
+                load.take_turn(turn).await?;
+            }
+        }
+        report(&loads, target, table);
+        if operation == Operation::Write && connections == SYSTEM_CALLS.0 {
+            report_system_calls(&mut loads, turn * 2, table).await;
+        }
+    }
+    Ok(())
+}
+
+/// Adds the rows for one number of connections. The first load is that of the measured program.
+fn report(loads: &[Load<'_>], target: f64, table: &mut Table) {
+    let own = &loads[0];
+    let (count, connections) = (own.samples.len(), own.clients.len());
+    let (what, to_previous) = match own.operation {
+        Operation::Write => (format!("POST /agents, {connections} connections"), Aim::None),
+        Operation::Read => (format!("linearizable reads, {connections} connections"), Aim::AtLeast(1.0)),
+    };
+    for other in &loads[1..] {
+        let aim = if other.is_muster() { to_previous } else { Aim::AtLeast(target) };
+        table.value(format!("{what}, rate relative to {}", other.name), count, own.rate() / other.rate(), aim);
+    }
+    for load in loads {
+        let count = load.samples.len();
+        let each = |cpu: Duration| cpu.as_secs_f64() * 1e6 / count as f64;
+        table.value(format!("{what}, per second with {}", load.name), count, load.rate(), Aim::None);
+        table.times("  duration of a request", &load.samples, Aim::None);
+        table.value("  CPU of the three nodes per request, in us", count, each(load.node_cpu), Aim::None);
+        table.value("  CPU of the clients per request, in us", count, each(load.client_cpu), Aim::None);
+    }
+    if own.operation == Operation::Write {
+        let per_sync = |load: &Load<'_>| (load.samples.len() * NODES) as f64 / load.syncs;
+        let previous = loads.get(1).filter(|load| load.is_muster()).map(per_sync);
+        let aim = if connections == WRITES_PER_SYNC.0 { Aim::AtLeast(WRITES_PER_SYNC.1) } else { Aim::None };
+        table.compared(format!("{what}, writes per sync of a node"), count, per_sync(own), previous, aim);
+    }
+}
+
+/// Counts system calls in a further turn, because counting slows them down.
+async fn report_system_calls(loads: &mut [Load<'_>], time: Duration, table: &mut Table) {
+    let what = format!("POST /agents, {} connections, system calls of three nodes", SYSTEM_CALLS.0);
+    let mut counts = Vec::new();
+    for load in loads.iter_mut().filter(|load| load.is_muster()) {
+        match load.count_system_calls(time).await {
+            Ok(counted) => counts.push(counted),
+            Err(error) => return table.missing(what, format!("{error:#}")),
+        }
+    }
+    let ((writes, own), previous) = (counts[0], counts.get(1).map(|(_, each)| *each));
+    table.compared(what, writes, own, previous, Aim::AtMost(SYSTEM_CALLS.1));
+}
+
+impl System {
+    fn processes(&self) -> Vec<u32> {
+        match self {
+            Self::Muster(site) => site.processes(),
+            Self::Etcd(etcd) => etcd.processes(),
+        }
+    }
+
+    /// Returns the CPU time of the nodes, and that of the clients.
+    fn cpu_times(&self) -> anyhow::Result<(Duration, Duration)> {
+        let nodes = self.processes().into_iter().map(machine::cpu_time).sum::<anyhow::Result<Duration>>()?;
+        Ok((nodes, machine::cpu_time(std::process::id())?))
+    }
+
+    /// Returns the number of synced writes of all logs. Those of etcd are not counted.
+    async fn syncs(&self) -> anyhow::Result<f64> {
+        let mut syncs = 0.0;
+        if let Self::Muster(site) = self {
+            for node in 0..NODES {
+                syncs += site.metric(node, "muster_raft_log_sync_seconds_count").await?;
+            }
+        }
+        Ok(syncs)
+    }
+}
+
 impl Client {
-    async fn run(&mut self, operation: Operation, name: &str) -> anyhow::Result<()> {
+    async fn run(&mut self, operation: Operation) -> anyhow::Result<()> {
+        let name = || format!("workstation-{:07}", NEXT_NAME.fetch_add(1, Ordering::Relaxed));
         match (self, operation) {
             (Self::Muster(wire), Operation::Write) => {
-                wire.post("/groups", &json!({ "group_id": name })).await?.success()?;
+                wire.post("/agents", &json!({ "name": name() })).await?.success()?;
             }
             (Self::Muster(wire), Operation::Read) => {
                 wire.get("/groups?groups_list=default").await?.success()?;
             }
-            (Self::Etcd(client), Operation::Write) => client.put(name).await?,
+            (Self::Etcd(client), Operation::Write) => client.put(&name()).await?,
             (Self::Etcd(client), Operation::Read) => client.get(EtcdClient::EXISTING).await?,
         }
         Ok(())
     }
 }
 
-/// Clients of one cluster, and what they measured.
-struct Clients {
-    clients: Vec<Client>,
-    samples: Samples,
-    time: Duration,
-}
-
-impl Clients {
-    fn new(clients: Vec<Client>) -> Self {
-        Self { clients, samples: Samples::default(), time: Duration::ZERO }
+impl<'a> Load<'a> {
+    /// Connects the first client to the node after the leader, and each further client to the next node.
+    async fn connect(
+        name: &'a str,
+        system: &'a System,
+        operation: Operation,
+        connections: usize,
+    ) -> anyhow::Result<Self> {
+        let leader = match system {
+            System::Muster(site) => site.leader().await,
+            System::Etcd(etcd) => etcd.leader().await?,
+        };
+        let mut clients = Vec::new();
+        for node in (1..=connections).map(|number| (leader + number) % NODES) {
+            clients.push(match system {
+                System::Muster(site) => Client::Muster(Box::new(site.connect(node).await?)),
+                System::Etcd(etcd) => Client::Etcd(Box::new(etcd.connect(node).await?)),
+            });
+        }
+        let (samples, zero) = (Samples::default(), Duration::ZERO);
+        Ok(Self { name, system, operation, clients, samples, time: zero, node_cpu: zero, client_cpu: zero, syncs: 0.0 })
     }
 
-    /// Lets all clients repeat an operation for `time`. `prefix` makes the names unique.
-    async fn run(&mut self, operation: Operation, time: Duration, prefix: &str) -> anyhow::Result<()> {
-        let began = Instant::now();
+    /// Lets all clients repeat the operation for `time`.
+    async fn run(&mut self, time: Duration) -> anyhow::Result<Samples> {
+        let (began, operation) = (Instant::now(), self.operation);
         let mut running = JoinSet::new();
-        for (number, mut client) in self.clients.drain(..).enumerate() {
-            let prefix = format!("{prefix}-{number}");
+        for mut client in self.clients.drain(..) {
             running.spawn(async move {
                 let mut samples = Samples::default();
                 while began.elapsed() < time {
-                    let name = format!("{prefix}-{}", samples.len());
                     let start = Instant::now();
-                    client.run(operation, &name).await?;
+                    client.run(operation).await?;
                     samples.add(start.elapsed());
                 }
                 anyhow::Ok((client, samples))
             });
         }
+        let mut all = Samples::default();
         while let Some(result) = running.join_next().await {
-            let (client, samples) = result??;
+            let (client, samples) = result?.map_err(|error| error.context(self.name.to_owned()))?;
             self.clients.push(client);
-            self.samples.append(samples);
+            all.append(samples);
         }
+        Ok(all)
+    }
+
+    /// Runs the clients, and adds what this has cost.
+    async fn take_turn(&mut self, time: Duration) -> anyhow::Result<()> {
+        let (syncs, before, began) = (self.system.syncs().await?, self.system.cpu_times()?, Instant::now());
+        let samples = self.run(time).await?;
         self.time += began.elapsed();
+        let after = self.system.cpu_times()?;
+        self.node_cpu += after.0 - before.0;
+        self.client_cpu += after.1 - before.1;
+        self.syncs += self.system.syncs().await? - syncs;
+        self.samples.append(samples);
         Ok(())
     }
 
-    fn per_second(&self) -> f64 {
+    /// Runs the clients. Returns the number of operations, and the system calls of the nodes for each.
+    async fn count_system_calls(&mut self, time: Duration) -> anyhow::Result<(usize, f64)> {
+        let calls = SystemCalls::start(&self.system.processes()).await?;
+        let count = self.run(time).await?.len();
+        Ok((count, calls.stop().await? as f64 / count as f64))
+    }
+
+    fn is_muster(&self) -> bool {
+        matches!(self.system, System::Muster(_))
+    }
+
+    fn rate(&self) -> f64 {
         self.samples.len() as f64 / self.time.as_secs_f64()
-    }
-}
-
-/// Compares the rates of writes and reads. Does nothing if etcd is not installed.
-///
-/// # Errors
-/// If a request fails.
-pub(crate) async fn measure(site: &Site, sizes: Sizes, table: &mut Table) -> anyhow::Result<()> {
-    if !Etcd::is_installed() {
-        eprintln!("  etcd is not installed, so muster is not compared with it (Debian: etcd-server)");
-        return Ok(());
-    }
-    let etcd = Etcd::start(site.directory()).await?;
-    let leaders = (site.leader().await, etcd.leader().await?);
-    let comparison = Comparison { site, etcd, leaders, time: sizes.load / TURNS };
-
-    let [muster, _] = comparison.run("leader", Operation::Write, 1, 0).await?;
-    table.times("durable write, one connection to the leader", &muster.samples, Aim::Median(AT_LEADER));
-    for (connections, target) in WRITES {
-        let [muster, etcd] = comparison.run("write", Operation::Write, connections, 1).await?;
-        report(&format!("durable writes, {connections} connections"), target, &muster, &etcd, table);
-        if connections == WRITES[WRITES.len() - 1].0 {
-            let [p99, median] = [99.0, 50.0].map(|percent| muster.samples.percentile(percent).as_secs_f64());
-            let what = "  p99 of muster, relative to its median";
-            table.value(what, muster.samples.len(), p99 / median, Aim::AtMost(P99_TO_MEDIAN));
-        }
-    }
-    for (connections, target) in READS {
-        let [muster, etcd] = comparison.run("read", Operation::Read, connections, 1).await?;
-        report(&format!("linearizable reads, {connections} connections"), target, &muster, &etcd, table);
-    }
-    Ok(())
-}
-
-fn report(what: &str, target: f64, muster: &Clients, etcd: &Clients, table: &mut Table) {
-    let count = muster.samples.len() + etcd.samples.len();
-    let ratio = muster.per_second() / etcd.per_second();
-    table.value(format!("{what}, rate relative to etcd"), count, ratio, Aim::AtLeast(target));
-    table.times("  duration with muster", &muster.samples, Aim::None);
-    table.times("  duration with etcd", &etcd.samples, Aim::None);
-}
-
-/// The two clusters.
-struct Comparison<'a> {
-    site: &'a Site,
-    etcd: Etcd,
-    leaders: (usize, usize),
-    /// Duration of one turn.
-    time: Duration,
-}
-
-impl Comparison<'_> {
-    /// Measures both clusters in turn. Client 0 connects to the node `first` after the leader, and each further client to
-    /// the next node.
-    async fn run(
-        &self,
-        prefix: &str,
-        operation: Operation,
-        connections: usize,
-        first: usize,
-    ) -> anyhow::Result<[Clients; 2]> {
-        let (mut muster, mut etcd) = (Vec::new(), Vec::new());
-        for number in first..first + connections {
-            let wire = self.site.connect((self.leaders.0 + number) % self.site.nodes()).await?;
-            muster.push(Client::Muster(Box::new(wire)));
-            etcd.push(Client::Etcd(self.etcd.connect((self.leaders.1 + number) % self.etcd.nodes()).await?));
-        }
-        let mut both = [muster, etcd].map(Clients::new);
-        for turn in 0..TURNS {
-            for clients in &mut both {
-                clients.run(operation, self.time, &format!("{prefix}-{connections}-{turn}")).await?;
-            }
-        }
-        Ok(both)
     }
 }

@@ -1,23 +1,25 @@
 //! A cluster of three etcd processes with TLS, to compare muster with.
 
+mod grpc;
+
+use std::env;
+use std::ffi::{OsStr, OsString};
 use std::net::SocketAddr;
-use std::path::Path;
 use std::process::{Child, Command, Stdio};
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
 use muster_control::NodeId;
 use muster_node::Authority;
 use muster_tests::Ports;
+use rustls::ClientConfig;
 use tempfile::TempDir;
-use tokio::time::{Instant, sleep};
-use tonic::client::Grpc;
-use tonic::codegen::http::uri::PathAndQuery;
-use tonic::transport::{Certificate, Channel, ClientTlsConfig, Endpoint};
-use tonic_prost::ProstCodec;
+use tokio::time::{Instant, sleep, timeout_at};
 
-/// The program. Debian has it in the package `etcd-server`.
-const PROGRAM: &str = "etcd";
+use crate::wire;
+use grpc::Grpc;
+
 const NODES: u16 = 3;
 const START_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -25,13 +27,13 @@ const START_TIMEOUT: Duration = Duration::from_secs(30);
 pub(crate) struct Etcd {
     processes: Vec<Child>,
     clients: Vec<SocketAddr>,
-    authority: Certificate,
+    tls: Arc<ClientConfig>,
     directory: TempDir,
     _ports: Ports,
 }
 
 /// One connection, with the messages of etcd's public API (`etcdserverpb`, version 3).
-pub(crate) struct EtcdClient(Grpc<Channel>);
+pub(crate) struct EtcdClient(Grpc);
 
 #[derive(Clone, PartialEq, prost::Message)]
 struct PutRequest {
@@ -72,30 +74,28 @@ struct StatusResponse {
 }
 
 impl Etcd {
-    /// Returns whether the program is installed.
-    pub(crate) fn is_installed() -> bool {
-        Command::new(PROGRAM).arg("--version").stdout(Stdio::null()).stderr(Stdio::null()).status().is_ok()
+    /// Returns the program in `BENCH_ETCD`, or else `etcd`, if it is installed. Debian has it in `etcd-server`.
+    pub(crate) fn program() -> Option<OsString> {
+        let program = env::var_os("BENCH_ETCD").unwrap_or_else(|| "etcd".into());
+        Command::new(&program).arg("--version").output().is_ok().then_some(program)
     }
 
-    /// Starts three processes with their default settings, and with data in `directory`.
+    /// Starts three processes with their default settings, and with data on the same disk as the nodes of muster.
     ///
     /// # Errors
     /// If the cluster does not accept a write in time.
-    pub(crate) async fn start(directory: &Path) -> anyhow::Result<Self> {
-        let directory = tempfile::tempdir_in(directory)?;
+    pub(crate) async fn start(program: &OsStr) -> anyhow::Result<Self> {
+        let directory = tempfile::Builder::new().prefix("muster-bench-").tempdir()?;
         let ports = Ports::take();
         let authority = Authority::keep(directory.path(), "etcd".parse()?)?;
         let addresses: Vec<SocketAddr> = (0..2 * NODES).map(|port| ports.address(port)).collect();
         let (clients, peers) = addresses.split_at(usize::from(NODES));
         let members: Vec<String> =
             peers.iter().enumerate().map(|(node, address)| format!("node-{node}=https://{address}")).collect();
-        let mut etcd = Self {
-            processes: Vec::new(),
-            clients: clients.to_vec(),
-            authority: Certificate::from_pem(authority.certificate()),
-            directory,
-            _ports: ports,
-        };
+        let mut tls = wire::trusting(authority.certificate().as_bytes())?;
+        tls.alpn_protocols = vec![b"h2".to_vec()];
+        let mut etcd =
+            Self { processes: Vec::new(), clients: clients.to_vec(), tls: Arc::new(tls), directory, _ports: ports };
         for (node, (client, peer)) in clients.iter().zip(peers).enumerate() {
             let name = format!("node-{node}");
             let pair = authority.issue(NodeId::new(node as u64 + 1), &["127.0.0.1".to_owned()])?;
@@ -103,7 +103,7 @@ impl Etcd {
             let [client, peer] = [client, peer].map(|address| format!("https://{address}"));
             let file = |name: String| etcd.directory.path().join(name);
             let (certificate, key) = (file(format!("{name}.pem")), file(format!("{name}.key")));
-            let mut command = Command::new(PROGRAM);
+            let mut command = Command::new(program);
             command.args(["--name", &name, "--initial-cluster", &members.join(",")]);
             command.args(["--listen-client-urls", &client, "--advertise-client-urls", &client]);
             command.args(["--listen-peer-urls", &peer, "--initial-advertise-peer-urls", &peer]);
@@ -116,7 +116,7 @@ impl Etcd {
             etcd.processes.push(process);
         }
         let deadline = Instant::now() + START_TIMEOUT;
-        while let Err(error) = etcd.try_write().await {
+        while let Err(error) = timeout_at(deadline, etcd.try_write()).await.context("etcd does not respond")? {
             ensure!(Instant::now() < deadline, "etcd does not accept writes: {error:#}");
             sleep(Duration::from_millis(100)).await;
         }
@@ -130,9 +130,9 @@ impl Etcd {
         Ok(())
     }
 
-    /// Returns the number of nodes.
-    pub(crate) fn nodes(&self) -> usize {
-        self.clients.len()
+    /// Returns the process ids of the nodes.
+    pub(crate) fn processes(&self) -> Vec<u32> {
+        self.processes.iter().map(Child::id).collect()
     }
 
     /// Opens a connection to a node.
@@ -140,9 +140,7 @@ impl Etcd {
     /// # Errors
     /// If the connection fails.
     pub(crate) async fn connect(&self, node: usize) -> anyhow::Result<EtcdClient> {
-        let tls = ClientTlsConfig::new().ca_certificate(self.authority.clone());
-        let endpoint = Endpoint::from_shared(format!("https://{}", self.clients[node]))?.tls_config(tls)?;
-        Ok(EtcdClient(Grpc::new(endpoint.connect().await?)))
+        Ok(EtcdClient(Grpc::open(wire::connect(&self.tls, self.clients[node]).await?).await?))
     }
 
     /// Returns the leader.
@@ -152,7 +150,7 @@ impl Etcd {
     pub(crate) async fn leader(&self) -> anyhow::Result<usize> {
         for node in 0..self.clients.len() {
             let mut client = self.connect(node).await?;
-            let status: StatusResponse = client.call("/etcdserverpb.Maintenance/Status", Empty {}).await?;
+            let status: StatusResponse = client.0.call("/etcdserverpb.Maintenance/Status", &Empty {}).await?;
             if status.header.is_some_and(|header| header.member_id == status.leader) {
                 return Ok(node);
             }
@@ -179,7 +177,7 @@ impl EtcdClient {
     /// If the request fails.
     pub(crate) async fn put(&mut self, key: &str) -> anyhow::Result<()> {
         let request = PutRequest { key: key.into(), value: key.into() };
-        let _: Empty = self.call("/etcdserverpb.KV/Put", request).await?;
+        let _: Empty = self.0.call("/etcdserverpb.KV/Put", &request).await?;
         Ok(())
     }
 
@@ -188,19 +186,8 @@ impl EtcdClient {
     /// # Errors
     /// If the request fails, or the key is missing.
     pub(crate) async fn get(&mut self, key: &str) -> anyhow::Result<()> {
-        let response: RangeResponse = self.call("/etcdserverpb.KV/Range", RangeRequest { key: key.into() }).await?;
+        let response: RangeResponse = self.0.call("/etcdserverpb.KV/Range", &RangeRequest { key: key.into() }).await?;
         ensure!(response.count == 1, "{key} is missing");
         Ok(())
-    }
-
-    async fn call<Req, Res>(&mut self, path: &'static str, request: Req) -> anyhow::Result<Res>
-    where
-        Req: prost::Message + 'static,
-        Res: prost::Message + Default + 'static,
-    {
-        self.0.ready().await?;
-        let codec = ProstCodec::<Req, Res>::default();
-        let response = self.0.unary(tonic::Request::new(request), PathAndQuery::from_static(path), codec).await?;
-        Ok(response.into_inner())
     }
 }

@@ -58,12 +58,20 @@ struct Figure {
     count: usize,
     values: Values,
     aim: Aim,
+    /// The same value with commit d365d96.
+    previous: Option<f64>,
 }
 
 #[derive(Clone, Debug)]
 enum Values {
-    Times { p50: Duration, p99: Duration, worst: Duration },
+    Times {
+        p50: Duration,
+        p99: Duration,
+        worst: Duration,
+    },
     One(f64),
+    /// Reason why there is no value.
+    Missing(String),
 }
 
 /// Table of all measured values. It prints each row at once, and all rows at the end.
@@ -81,12 +89,30 @@ impl Table {
             p99: samples.percentile(99.0),
             worst: samples.percentile(100.0),
         };
-        self.add(Figure { what: what.into(), count: samples.len(), values, aim });
+        self.add(Figure { what: what.into(), count: samples.len(), values, aim, previous: None });
     }
 
     /// Adds a value that was computed from `count` operations.
     pub(crate) fn value(&mut self, what: impl Into<String>, count: usize, value: f64, aim: Aim) {
-        self.add(Figure { what: what.into(), count, values: Values::One(value), aim });
+        self.compared(what, count, value, None, aim);
+    }
+
+    /// Adds a value, with its ratio to that of commit d365d96 if this was measured.
+    pub(crate) fn compared(
+        &mut self,
+        what: impl Into<String>,
+        count: usize,
+        value: f64,
+        previous: Option<f64>,
+        aim: Aim,
+    ) {
+        self.add(Figure { what: what.into(), count, values: Values::One(value), aim, previous });
+    }
+
+    /// Adds a row that says why it has no value.
+    pub(crate) fn missing(&mut self, what: impl Into<String>, reason: impl Into<String>) {
+        let values = Values::Missing(reason.into());
+        self.add(Figure { what: what.into(), count: 0, values, aim: Aim::None, previous: None });
     }
 
     fn add(&mut self, figure: Figure) {
@@ -123,19 +149,27 @@ impl fmt::Display for Figure {
                 write!(f, " {:>10} {:>10} {:>10}", time(*p50), time(*p99), time(*worst))?;
             }
             Values::One(value) => write!(f, " {:>10} {:>10} {:>10}", number(*value), "", "")?,
+            Values::Missing(reason) => return write!(f, "  {reason}"),
         }
         match self.aim {
             Aim::Median(most) => write!(f, "  p50 <= {:<12}", time(most))?,
             Aim::P99(most) => write!(f, "  p99 <= {:<12}", time(most))?,
             Aim::AtLeast(least) => write!(f, "  >= {:<16}", number(least))?,
             Aim::AtMost(most) => write!(f, "  <= {:<16}", number(most))?,
+            Aim::None if self.previous.is_some() => write!(f, "{:21}", "")?,
             Aim::None => {}
         }
-        f.write_str(match self.is_reached() {
+        let verdict = match self.is_reached() {
             Some(true) => "reached",
             Some(false) => "MISSED",
             None => "",
-        })
+        };
+        match (&self.values, self.previous) {
+            (Values::One(value), Some(previous)) => {
+                write!(f, "{verdict:<7}  {:.2} times d365d96, which has {}", value / previous, number(previous))
+            }
+            _ => f.write_str(verdict),
+        }
     }
 }
 

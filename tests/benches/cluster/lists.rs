@@ -74,7 +74,7 @@ pub(crate) async fn measure(site: &Site, sizes: Sizes, table: &mut Table) -> any
             let what = format!("GET {SHORT}, {role}, {how}");
             let times = time_requests(site, node, &request, sizes.requests).await?;
             table.times(format!("{what}, one connection"), &times, Aim::None);
-            load::measure(site, node, sizes.load, move |_| request.clone(), (what, aim), table).await?;
+            load::measure(site, node, sizes.load, request, (what, aim), table).await?;
         }
     }
     Ok(())

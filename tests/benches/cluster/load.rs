@@ -12,7 +12,7 @@ use crate::wire::Request;
 pub(crate) const CONNECTIONS: usize = 64;
 
 /// Runs all clients against one node for `time`. Reports the request rate, which has a target, and the cost of a
-/// request. `request` creates a request for a unique number.
+/// request.
 ///
 /// # Errors
 /// If a request fails.
@@ -20,7 +20,7 @@ pub(crate) async fn measure(
     site: &Site,
     node: usize,
     time: Duration,
-    request: impl Fn(usize) -> Request<'static> + Clone + Send + 'static,
+    request: Request<'static>,
     (what, aim): (String, Aim),
     table: &mut Table,
 ) -> anyhow::Result<()> {
@@ -31,12 +31,11 @@ pub(crate) async fn measure(
     let (own_cpu, all_cpu) = (site.cpu_time_of(node)?, site.cpu_time()?);
     let began = Instant::now();
     let mut clients = JoinSet::new();
-    for (client, mut wire) in wires.into_iter().enumerate() {
+    for mut wire in wires {
         let request = request.clone();
         clients.spawn(async move {
             let mut samples = Samples::default();
             while began.elapsed() < time {
-                let request = request(client + samples.len() * CONNECTIONS);
                 let start = Instant::now();
                 wire.send(&request).await?.success()?;
                 samples.add(start.elapsed());

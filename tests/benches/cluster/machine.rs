@@ -4,9 +4,12 @@ use std::fs;
 use std::fs::OpenOptions;
 use std::io::Write;
 use std::path::Path;
+use std::process::Stdio;
 use std::time::{Duration, Instant};
 
 use anyhow::Context;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::process::{Child, Command};
 
 use crate::figures::Samples;
 
@@ -97,6 +100,46 @@ pub(crate) fn cpu_time(process: u32) -> anyhow::Result<Duration> {
         || fields.next().and_then(|ticks| ticks.parse::<u32>().ok()).context("/proc/PID/stat contains no CPU times");
     let ticks = next()? + next()?;
     Ok(Duration::from_secs_f64(f64::from(ticks) / TICKS))
+}
+
+/// Counts the system calls of some processes with `perf`.
+pub(crate) struct SystemCalls(Child);
+
+impl SystemCalls {
+    /// Starts to count.
+    ///
+    /// # Errors
+    /// If `perf` is missing, or may not count.
+    pub(crate) async fn start(processes: &[u32]) -> anyhow::Result<Self> {
+        let processes: Vec<String> = processes.iter().map(u32::to_string).collect();
+        // perf counts while `cat` runs. Its echo shows that it has started, and it ends with its input.
+        let mut perf = Command::new("perf")
+            .args(["stat", "-x", ",", "-e", "raw_syscalls:sys_enter", "-p", &processes.join(","), "--", "cat"])
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .kill_on_drop(true)
+            .spawn()
+            .context("perf is not installed (Debian: linux-perf)")?;
+        let (input, output) = perf.stdin.as_mut().zip(perf.stdout.as_mut()).context("the streams are not piped")?;
+        let echo = async {
+            input.write_u8(b'\n').await?;
+            output.read_u8().await
+        };
+        echo.await.context("perf cannot count raw_syscalls:sys_enter, which usually needs root")?;
+        Ok(Self(perf))
+    }
+
+    /// Returns the number of system calls since the start.
+    ///
+    /// # Errors
+    /// If `perf` prints no number.
+    pub(crate) async fn stop(mut self) -> anyhow::Result<u64> {
+        drop(self.0.stdin.take());
+        let printed = String::from_utf8(self.0.wait_with_output().await?.stderr)?;
+        let count = printed.lines().find_map(|line| line.split_once(',')?.0.parse().ok());
+        count.with_context(|| format!("perf printed no count: {}", printed.trim()))
+    }
 }
 
 /// Returns the value of the first line `name : value` in a file.

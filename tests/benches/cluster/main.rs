@@ -1,7 +1,6 @@
-//! Performance of a cluster of three processes on this machine, and of one node, compared with targets.
+//! Performance of node processes on this machine, compared with targets, with etcd and with commit d365d96.
 //!
-//! Run it with `make bench`. `BENCH=quick make bench` only checks that the benchmark works. All measurements use the
-//! same cluster, so each starts with the state that the earlier ones left.
+//! Run it with `make bench`; `tools/bench` lists the variables. `BENCH_ONLY` selects parts by their names in [`measure`].
 //!
 //! `make scorecard` and `make sizing` run it with an argument. Then it measures the effect of node failures on clients, or
 //! the resources that a node needs.
@@ -21,7 +20,7 @@ mod load;
 mod logins;
 mod machine;
 mod polling;
-mod registrations;
+mod program;
 mod scorecard;
 mod sessions;
 mod single;
@@ -29,12 +28,16 @@ mod site;
 mod sizes;
 mod sizing;
 mod wire;
-mod writes;
 
 use std::env;
+use std::panic::AssertUnwindSafe;
 
-use anyhow::ensure;
+use anyhow::{anyhow, ensure};
+use futures_util::FutureExt;
+use tokio::runtime::Builder;
+use tokio::task::block_in_place;
 
+use comparison::Operation;
 use figures::{Aim, Table};
 use site::Site;
 use sizes::{Sizes, is_selected};
@@ -61,51 +64,69 @@ async fn main() -> anyhow::Result<()> {
     }
 }
 
-/// Runs all measurements and prints the table. If one fails, the others still run.
+/// Runs the selected parts and prints the table. If one fails, the others still run.
 async fn measure(sizes: Sizes) -> anyhow::Result<()> {
-    let mut table = Table::default();
-    let mut failures = Vec::new();
-    let mut note = |part: &str, result: anyhow::Result<()>| {
-        if let Err(error) = result {
-            eprintln!("  {part}: {error:#}");
-            failures.push(format!("{part}: {error:#}"));
-        }
-    };
     eprintln!("{}\n{sizes:?}", machine::describe());
-    let mut site = Site::start().await?;
-    let syncs = machine::sync_latency(site.directory(), SYNCS)?;
-    table.times("append of 512 bytes and fdatasync on the idle machine", &syncs, Aim::None);
-    if is_selected("writes") {
-        note("writes", writes::measure(&site, sizes, &mut table).await);
+    let mut run = Run::default();
+    let syncs = machine::sync_latency(tempfile::tempdir()?.path(), SYNCS)?;
+    run.table.times("append of 512 bytes and fdatasync on the idle machine", &syncs, Aim::None);
+
+    run.target("writes", async |table| on_one_thread(comparison::measure(Operation::Write, sizes, table))).await;
+    run.target("reads", async |table| on_one_thread(comparison::measure(Operation::Read, sizes, table))).await;
+
+    // These parts share one cluster, so each starts with the state that the earlier ones left.
+    let needs_agents = ["enrollment", "sessions", "polling", "lists"].into_iter().any(is_selected);
+    if needs_agents || is_selected("logins") || is_selected("failover") {
+        let mut site = Site::start().await?;
+        let agents = if needs_agents { enrollment::measure(&site, sizes, &mut run.table).await? } else { Vec::new() };
+        run.part("sessions", async |table| sessions::measure(&site, sizes, &agents, table).await).await;
+        run.part("polling", async |table| polling::measure(&site, sizes, &agents, table).await).await;
+        run.part("lists", async |table| lists::measure(&site, sizes, table).await).await;
+        run.part("logins", async |table| logins::measure(&site, sizes, table).await).await;
+        run.part("failover", async |table| failover::measure(&mut site, sizes, table).await).await;
     }
-    if is_selected("comparison") {
-        note("comparison", comparison::measure(&site, sizes, &mut table).await);
+    if single::PARTS.into_iter().any(is_selected) {
+        run.always("single node", async |table| single::measure(sizes, table).await).await;
     }
-    // Always runs, because the other measurements need the agents.
-    let identities = enrollment::measure(&site, sizes, &mut table).await?;
-    if is_selected("sessions") {
-        note("sessions", sessions::measure(&site, sizes, &identities, &mut table).await);
-    }
-    if is_selected("polling") {
-        note("polling", polling::measure(&site, sizes, &identities, &mut table).await);
-    }
-    if is_selected("lists") {
-        note("lists", lists::measure(&site, sizes, &mut table).await);
-    }
-    if is_selected("registrations") {
-        note("registrations", registrations::measure(&site, sizes, &mut table).await);
-    }
-    if is_selected("logins") {
-        note("logins", logins::measure(&site, sizes, &mut table).await);
-    }
-    if is_selected("failover") {
-        note("failover", failover::measure(&mut site, sizes, &mut table).await);
-    }
-    drop(site);
-    if single::PARTS.iter().any(|part| is_selected(part)) {
-        note("single node", single::measure(sizes, &mut table).await);
-    }
-    println!("\nOn {}\n\n{table}", machine::describe());
-    ensure!(failures.is_empty(), "some measurements failed:\n{}", failures.join("\n"));
+    println!("\nOn {}\n\n{}", machine::describe(), run.table);
+    ensure!(run.failures.is_empty(), "some measurements failed:\n{}", run.failures.join("\n"));
     Ok(())
+}
+
+/// Results of the parts that have run.
+#[derive(Default)]
+struct Run {
+    table: Table,
+    failures: Vec<String>,
+}
+
+impl Run {
+    /// Runs a part if its name or `targets` is selected. Such a part starts its own clusters.
+    async fn target(&mut self, name: &str, part: impl AsyncFnOnce(&mut Table) -> anyhow::Result<()>) {
+        if is_selected("targets") || is_selected(name) {
+            self.always(name, part).await;
+        }
+    }
+
+    /// Runs a part if its name is selected.
+    async fn part(&mut self, name: &str, part: impl AsyncFnOnce(&mut Table) -> anyhow::Result<()>) {
+        if is_selected(name) {
+            self.always(name, part).await;
+        }
+    }
+
+    async fn always(&mut self, name: &str, part: impl AsyncFnOnce(&mut Table) -> anyhow::Result<()>) {
+        eprintln!("{name}");
+        // A wait of the cluster panics after its deadline.
+        let ended = AssertUnwindSafe(part(&mut self.table)).catch_unwind().await;
+        if let Err(error) = ended.unwrap_or_else(|_| Err(anyhow!("it panicked"))) {
+            eprintln!("  {name}: {error:#}");
+            self.failures.push(format!("{name}: {error:#}"));
+        }
+    }
+}
+
+/// Runs a part on a runtime with one thread. Its clients then spend no CPU time on waking other threads.
+fn on_one_thread(part: impl Future<Output = anyhow::Result<()>>) -> anyhow::Result<()> {
+    block_in_place(|| Builder::new_current_thread().enable_all().build()?.block_on(part))
 }

@@ -23,7 +23,7 @@ use futures_util::{FutureExt, StreamExt};
 use muster_simulator::Enroller;
 use muster_tests::{Cluster, Settings};
 
-use crate::site::PROGRAM;
+use crate::program::PROGRAM;
 use crate::sizes::is_selected;
 use card::Card;
 

@@ -4,19 +4,19 @@ use std::fs;
 use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::Context;
 use muster_tests::{Cluster, NodeLayout, Settings};
-use rustls::pki_types::CertificateDer;
-use rustls::pki_types::pem::PemObject;
-use rustls::{ClientConfig, RootCertStore};
+use tokio::time::sleep;
 
 use crate::machine;
+use crate::program::Program;
+use crate::wire;
 use crate::wire::{Caller, Wire};
 
-/// The program. Cargo builds it together with this benchmark, in the same profile.
-pub(crate) const PROGRAM: &str = env!("CARGO_BIN_EXE_muster-under-test");
+/// Time that a new cluster gets to raise its feature level.
+const LEVEL_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Number of loopback addresses that agents connect to.
 const ADDRESSES: usize = 8;
@@ -38,7 +38,7 @@ impl Site {
     /// # Errors
     /// If the login fails.
     pub(crate) async fn start() -> anyhow::Result<Self> {
-        Self::with(Settings::new()).await
+        Self::of(&Program::current(), Settings::new()).await
     }
 
     /// Starts one node, which sends events to the socket at `events`.
@@ -47,17 +47,21 @@ impl Site {
     /// If the login fails.
     pub(crate) async fn alone(events: &Path) -> anyhow::Result<Self> {
         let events = events.to_str().context("the path of the socket is not UTF-8")?;
-        Self::with(Settings::new().single().with("events.socket", events)).await
+        Self::of(&Program::current(), Settings::new().single().with("events.socket", events)).await
     }
 
-    async fn with(settings: Settings) -> anyhow::Result<Self> {
+    /// Starts a cluster of this program, with further settings. Commit d365d96 refuses keys that it does not know.
+    ///
+    /// # Errors
+    /// If the login fails.
+    pub(crate) async fn of(program: &Program, settings: Settings) -> anyhow::Result<Self> {
         let settings = settings
             .with("users.wazuh_wui_password", PASSWORD)
             .with("api.token_lifetime", "12h")
             .with("enrollment.enrollments_per_address", 0)
             .with("log.filter", "warn")
             .with_https_agents();
-        let mut cluster = Cluster::prepare(PROGRAM, settings);
+        let mut cluster = Cluster::prepare(&program.path, settings);
         for number in 0..cluster.size() {
             let layout = cluster.node(number).layout();
             let everywhere = |address: SocketAddr| format!("0.0.0.0:{}", address.port());
@@ -71,15 +75,26 @@ impl Site {
             cluster.node_mut(number).start();
         }
         cluster.ready().await;
-        let directory = cluster.node(0).layout().dir.clone();
-        let certificate = fs::read(directory.with_file_name("server.pem"))?;
-        let mut roots = RootCertStore::empty();
-        roots.add(CertificateDer::from_pem_slice(&certificate)?)?;
-        let tls = ClientConfig::builder().with_root_certificates(roots).with_no_client_auth();
+        let tls = wire::trusting(&fs::read(cluster.server_certificate())?)?;
         let mut caller = Caller { tls: Arc::new(tls), token: String::new() };
         let api = cluster.node(0).layout().api;
         caller.token = Self::log_in(&mut caller.connect(api).await?).await.context("the login failed")?;
-        Ok(Self { cluster, caller })
+        let site = Self { cluster, caller };
+        site.until_level(program).await;
+        Ok(site)
+    }
+
+    /// Waits until the cluster uses all features of the program. `BENCH_PROGRAM` may be older than this benchmark, so a
+    /// lower level is no error.
+    async fn until_level(&self, program: &Program) {
+        let (began, wanted) = (Instant::now(), u64::from(program.level.get()));
+        while self.cluster.raft(0).await.ok().and_then(|status| status["feature_level"].as_u64()) < Some(wanted) {
+            if began.elapsed() > LEVEL_TIMEOUT {
+                eprintln!("  {} stays below feature level {wanted}", program.name);
+                return;
+            }
+            sleep(Duration::from_millis(50)).await;
+        }
     }
 
     /// Returns a token for the user of this benchmark.
@@ -140,6 +155,22 @@ impl Site {
     /// Returns the process id of a node.
     pub(crate) fn process(&self, node: usize) -> u32 {
         self.cluster.node(node).pid()
+    }
+
+    /// Returns the process ids of all nodes.
+    pub(crate) fn processes(&self) -> Vec<u32> {
+        (0..self.nodes()).map(|node| self.process(node)).collect()
+    }
+
+    /// Returns the value of a metric without labels.
+    ///
+    /// # Errors
+    /// If the node does not report it.
+    pub(crate) async fn metric(&self, node: usize, name: &str) -> anyhow::Result<f64> {
+        let response = self.connect(node).await?.get("/metrics").await?.success()?;
+        let mut lines = std::str::from_utf8(&response.body)?.lines();
+        let value = lines.find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
+        Ok(value.with_context(|| format!("the metric {name} is missing"))?.parse()?)
     }
 
     /// Returns the CPU time of a node.

@@ -18,7 +18,7 @@ pub(crate) struct Sizes {
     pub(crate) restarts: usize,
     /// Sequential requests of one kind.
     pub(crate) requests: usize,
-    /// Duration of the load with 64 connections.
+    /// Duration of each load of requests or events.
     pub(crate) load: Duration,
     /// Number of times that the leader is killed.
     pub(crate) kills: usize,
@@ -103,7 +103,17 @@ impl Sizes {
 
 /// Returns whether a part is selected. `BENCH_ONLY` lists the selected parts, separated by commas. Default: all parts.
 pub(crate) fn is_selected(part: &str) -> bool {
-    env::var("BENCH_ONLY").map_or(true, |only| only.is_empty() || only.split(',').any(|selected| selected == part))
+    is_listed("BENCH_ONLY", part)
+}
+
+/// Returns whether this number of connections is selected for writes and reads. `BENCH_CONNECTIONS` lists the selected
+/// numbers, separated by commas. Default: all numbers.
+pub(crate) fn has_connections(connections: usize) -> bool {
+    is_listed("BENCH_CONNECTIONS", &connections.to_string())
+}
+
+fn is_listed(name: &str, item: &str) -> bool {
+    env::var(name).map_or(true, |list| list.is_empty() || list.split(',').any(|listed| listed == item))
 }
 
 fn number(name: &str, default: usize) -> anyhow::Result<usize> {

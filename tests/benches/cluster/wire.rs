@@ -8,8 +8,9 @@ use std::sync::Arc;
 use anyhow::{Context, bail, ensure};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use rustls::ClientConfig;
-use rustls::pki_types::ServerName;
+use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, ServerName};
+use rustls::{ClientConfig, RootCertStore};
 use serde_json::Value;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -38,8 +39,6 @@ pub(crate) enum Request<'a> {
     Get(&'a str),
     /// The same as a stale read.
     GetStale(&'a str),
-    /// `POST` of a JSON body.
-    Post(&'a str, Value),
 }
 
 /// A response.
@@ -52,15 +51,33 @@ pub(crate) struct ApiResponse {
     pub(crate) body: BytesMut,
 }
 
+/// Returns the TLS configuration of a client that trusts this certificate in PEM.
+///
+/// # Errors
+/// If the certificate is invalid.
+pub(crate) fn trusting(certificate: &[u8]) -> anyhow::Result<ClientConfig> {
+    let mut roots = RootCertStore::empty();
+    roots.add(CertificateDer::from_pem_slice(certificate)?)?;
+    Ok(ClientConfig::builder().with_root_certificates(roots).with_no_client_auth())
+}
+
+/// Opens a TLS connection.
+///
+/// # Errors
+/// If TCP or TLS fails.
+pub(crate) async fn connect(tls: &Arc<ClientConfig>, node: SocketAddr) -> anyhow::Result<TlsStream<TcpStream>> {
+    let socket = TcpStream::connect(node).await?;
+    socket.set_nodelay(true)?;
+    Ok(TlsConnector::from(tls.clone()).connect(ServerName::from(node.ip()), socket).await?)
+}
+
 impl Caller {
     /// Connects to the API of a node.
     ///
     /// # Errors
     /// If TCP or TLS fails.
     pub(crate) async fn connect(&self, node: SocketAddr) -> anyhow::Result<Wire> {
-        let socket = TcpStream::connect(node).await?;
-        socket.set_nodelay(true)?;
-        let stream = TlsConnector::from(self.tls.clone()).connect(ServerName::from(node.ip()), socket).await?;
+        let stream = connect(&self.tls, node).await?;
         let authorization = format!("host: {node}\r\nauthorization: Bearer {}\r\n", self.token);
         Ok(Wire { stream, authorization, received: BytesMut::with_capacity(64 * 1024) })
     }
@@ -78,7 +95,6 @@ impl Wire {
                 let stale = "muster-consistency: stale";
                 self.round_trip(&format!("GET {path} HTTP/1.1\r\n{}{stale}\r\n\r\n", self.authorization)).await
             }
-            Request::Post(path, body) => self.post(path, body).await,
         }
     }
 

@@ -8,7 +8,7 @@ use tokio::time::sleep;
 use super::card::Card;
 use super::plan::{HEALED, HELD, HELD_TERMS, MINORITY, OFF};
 use super::{FEW, MANY, at_once, settings};
-use crate::site::PROGRAM;
+use crate::program::PROGRAM;
 
 /// Duration of a complete partition.
 const SHORT: Duration = Duration::from_secs(5);

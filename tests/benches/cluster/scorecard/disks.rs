@@ -17,7 +17,7 @@ use tokio::time::sleep;
 use super::card::Card;
 use super::plan::{BAD_DISK, DAMAGE, RESTORED};
 use super::{MANY, Share, at_once, settings, start};
-use crate::site::PROGRAM;
+use crate::program::PROGRAM;
 
 const DEADLINE: Duration = Duration::from_secs(60);
 
