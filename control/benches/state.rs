@@ -166,6 +166,7 @@ fn record_liveness(now: Timestamp, epoch: Epoch, from: u32, count: u32, with_inf
         epoch,
         keepalive_at: Some(now),
         info: with_info.then(|| info(number)),
+        withholds: None,
     };
     Change::RecordLiveness(RecordLiveness { updates: (from..from + count).map(liveness).collect(), refused: None })
 }

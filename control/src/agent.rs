@@ -90,7 +90,8 @@ pub struct Agent {
     /// Node of the newest session. It stays after the session has ended. A session without a connection has none.
     #[n(11)]
     pub owner: Option<NodeId>,
-    /// Time of the last startup or keepalive, or of the last request of an agent without a connection.
+    /// Time of the last startup or keepalive, or of the last request of an agent without a connection, that the log
+    /// contains. See [`Control::latest_keepalive`](crate::Control::latest_keepalive).
     #[n(12)]
     pub last_keepalive: Option<Timestamp>,
     /// Information that the agent reported, merged from all reports.
@@ -155,6 +156,10 @@ pub struct Session {
     /// Message number of the startup. It distinguishes two machines with one key.
     #[n(5)]
     pub counter: Option<MessageCounter>,
+    /// `Some(true)` while the owner withholds keepalives from the log, else `None`. The agent then counts as alive: the
+    /// owner commits the last keepalive when it is [`OVERDUE_AFTER`](crate::OVERDUE_AFTER) old, or the connection closes.
+    #[n(6)]
+    pub withholds: Option<bool>,
 }
 
 /// Connection status of an agent.
@@ -395,7 +400,9 @@ mod tests {
     /// Opens a session in which the agent sends a message that is no keepalive.
     fn speak(script: &mut Script, agent: AgentId) -> Epoch {
         let epoch = script.opened(agent, 1);
-        script.record_liveness(LivenessUpdate { agent, epoch, keepalive_at: None, info: None }).unwrap();
+        script
+            .record_liveness(LivenessUpdate { agent, epoch, keepalive_at: None, info: None, withholds: None })
+            .unwrap();
         epoch
     }
 
@@ -426,7 +433,7 @@ mod tests {
             let epoch = speak(&mut script, agent);
             assert_eq!(shown(&script), (Status::Pending, 0));
             let keepalive_at = script.agent(agent).last_keepalive;
-            let keepalive = LivenessUpdate { agent, epoch, keepalive_at, info: Some(info.clone()) };
+            let keepalive = LivenessUpdate { agent, epoch, keepalive_at, info: Some(info.clone()), withholds: None };
             script.record_liveness(keepalive).unwrap();
             assert_eq!(shown(&script), (Status::Active, 1), "{info:?}");
             speak(&mut script, agent);

@@ -1,5 +1,6 @@
 //! The state of the cluster, and the data that all steps of one `apply` call share.
 
+mod keepalives;
 mod quota;
 
 use std::collections::BTreeSet;
@@ -23,6 +24,7 @@ use crate::notification::Notifications;
 use crate::retention::Retention;
 use crate::ruleset::Ruleset;
 use crate::security::{EndedLogins, Permissions, Security, SigningKey, User, WorkBudget};
+use crate::session::KeepaliveTimes;
 
 /// The state of the cluster. It depends on the log only.
 ///
@@ -68,6 +70,8 @@ pub struct Control {
     pub(crate) notifications: Notifications,
     pub(crate) enrollment_tokens: OrdMap<EnrollmentTokenId, EnrollmentToken>,
     pub(crate) ruleset: Ruleset,
+    /// Not part of the state: see [`Control::with_keepalive_times`].
+    pub(crate) keepalive_times: KeepaliveTimes,
 }
 
 /// Data that all steps of one `apply` call share.
@@ -149,6 +153,7 @@ impl Default for Control {
             notifications: Notifications::default(),
             enrollment_tokens: OrdMap::new(),
             ruleset: Ruleset::default(),
+            keepalive_times: KeepaliveTimes::default(),
         }
     }
 }

@@ -97,8 +97,8 @@ pub use security::{
     Rehash, Resource, Role, Rule, Scope, Security, SecurityChange, SecurityObject, SigningKey, User, UserAccess,
 };
 pub use session::{
-    CloseCause, CloseSession, CloseSessions, LivenessUpdate, OpenSession, OpenSessions, Poll, PollKind, RecordLiveness,
-    RecordPolls, RefusedStartup, SessionOutcome,
+    CloseCause, CloseSession, CloseSessions, KeepaliveTimes, LivenessUpdate, OVERDUE_AFTER, OpenSession, OpenSessions,
+    Poll, PollKind, RecordLiveness, RecordPolls, RefusedStartup, SessionOutcome,
 };
 pub use snapshot::{
     DeliveryQueueRecord, DeliveryRecord, FreeIdsRecord, GroupFileRecord, Head, Record, Restore, RestoreError,

@@ -259,7 +259,7 @@ impl Script {
     }
 
     pub(crate) fn keepalive(&mut self, agent: AgentId, epoch: Epoch) -> Result<(), Refusal> {
-        self.record_liveness(LivenessUpdate { agent, epoch, keepalive_at: Some(self.now), info: None })
+        self.record_liveness(LivenessUpdate { agent, epoch, keepalive_at: Some(self.now), info: None, withholds: None })
     }
 
     pub(crate) fn record_liveness(&mut self, liveness: LivenessUpdate) -> Result<(), Refusal> {
@@ -292,7 +292,7 @@ impl Script {
     pub(crate) fn connected_with(&mut self, number: u64, version: &str) -> (AgentId, Epoch) {
         let (agent, epoch) = self.connected(number);
         let info = Some(AgentInfo { version: Some(ShortText::truncated(version)), ..AgentInfo::default() });
-        self.record_liveness(LivenessUpdate { agent, epoch, keepalive_at: None, info })
+        self.record_liveness(LivenessUpdate { agent, epoch, keepalive_at: None, info, withholds: None })
             .expect("the session was just opened");
         (agent, epoch)
     }

@@ -75,6 +75,7 @@ impl Conditions<'_> {
                 let failed = [StopCause::Failures, StopCause::Canary].map(RolloutState::Stopped);
                 failed.contains(&command.head.state).then_some(0)
             }
+            // Only the time in the log is the same for every leader.
             NotificationKind::SilentAgents => agent()?.last_keepalive.map(Timestamp::as_millis),
             NotificationKind::RefusedFiles => {
                 agent()?.info.refused().map(|refused| number_of(refused.checksum.as_str().bytes().map(u64::from)))
@@ -160,7 +161,8 @@ impl Conditions<'_> {
     /// Returns whether an agent sent nothing for longer than its limit, although it could connect. An agent that installs
     /// a package could not.
     fn is_silent(&self, agent: &Agent) -> bool {
-        let (Some(last), Some(limit)) = (agent.last_keepalive, self.limits.silent_after(agent)) else { return false };
+        let last = self.control.alive_until(agent, self.now);
+        let (Some(last), Some(limit)) = (last, self.limits.silent_after(agent)) else { return false };
         // Most agents sent a message recently, which is cheap to check.
         self.now.since(last) >= limit
             && !self.control.is_installing(agent.id)

@@ -98,7 +98,7 @@ impl TestCluster {
 
     pub(crate) fn report(&mut self, agent: AgentId, info: AgentInfo) {
         let epoch = self.control.agents().get(agent).unwrap().epoch;
-        let liveness = LivenessUpdate { agent, epoch, keepalive_at: None, info: Some(info) };
+        let liveness = LivenessUpdate { agent, epoch, keepalive_at: None, info: Some(info), withholds: None };
         self.apply(Change::RecordLiveness(RecordLiveness { updates: vec![liveness], refused: None }));
     }
 

@@ -134,7 +134,7 @@ fn example(key: ConditionKey, conditions: &Conditions<'_>) -> String {
             Some(expiring.collect::<Vec<_>>().join(", "))
         }
         NotificationKind::SilentAgents => {
-            let last = agent.and_then(|agent| agent.last_keepalive);
+            let last = agent.and_then(|agent| conditions.control.latest_keepalive(agent));
             last.map(|last| format!("last message at {}", iso(last)))
         }
         NotificationKind::RefusedFiles => {

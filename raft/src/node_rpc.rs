@@ -77,6 +77,8 @@ pub enum NodeRpcTopic {
     Restarts = 2,
     /// Requests of API clients that only this node can handle.
     Api = 3,
+    /// Times of keepalives that are not in the log.
+    Keepalives = 4,
 }
 
 /// Handler for requests of other nodes.

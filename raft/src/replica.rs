@@ -13,7 +13,7 @@ use std::sync::{Arc, Mutex};
 use std::thread::available_parallelism;
 use std::time::Duration;
 
-use muster_control::{Change, ChangeId, Generation, LogIndex, NodeId, Timestamp};
+use muster_control::{AgentId, Change, ChangeId, Generation, LogIndex, NodeId, Timestamp};
 use tokio::runtime;
 use tokio::runtime::{Handle, Runtime};
 use tokio::task::JoinHandle;
@@ -206,6 +206,12 @@ impl Replica {
     /// Returns the newest state that this node has applied. Other nodes may be ahead. Never waits.
     pub fn view(&self) -> View {
         self.0.parts.applied_state.view()
+    }
+
+    /// Adds keepalives that are not in the log to the later views of this node. A time in the future counts as now.
+    pub fn add_keepalives(&self, keepalives: &[(AgentId, Timestamp)]) {
+        let now = self.now();
+        self.0.parts.applied_state.add_keepalives(keepalives.iter().map(|(agent, at)| (*agent, now.min(*at))));
     }
 
     /// Returns the cluster time, which does not depend on this node's clock. Until the node has heard from the cluster

@@ -48,6 +48,9 @@ impl Change {
             Self::Notify(NotifyChange::Node(facts)) if facts.faults.is_some() => FeatureLevel::MANAGER_HOSTS,
             Self::Notify(_) => FeatureLevel::FLEET_MAINTENANCE,
             Self::RenewLease(renew) if renew.responses.is_some() => FeatureLevel::WAZUH_COMPATIBILITY,
+            Self::RecordLiveness(record) if record.updates.iter().any(|update| update.withholds.is_some()) => {
+                FeatureLevel::V0_3
+            }
             Self::RecordLiveness(record)
                 if record.updates.iter().any(has_refused_files)
                     || record.refused.iter().flatten().any(|refused| refused.conflict_address.is_some()) =>

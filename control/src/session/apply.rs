@@ -65,6 +65,7 @@ impl Control {
             peer: new.peer.clone(),
             kept_alive: false,
             counter: new.counter.filter(|_| self.level >= FeatureLevel::WAZUH_COMPATIBILITY),
+            withholds: None,
         };
         self.agents.update(new.agent, |agent| {
             agent.epoch = epoch;
@@ -217,7 +218,7 @@ impl Control {
             let status = agent.status_at(level);
             if keepalive_at.is_some() {
                 agent.last_keepalive = agent.last_keepalive.max(keepalive_at);
-                mark_kept_alive(agent);
+                mark_kept_alive(agent, liveness.withholds.filter(|withholds| *withholds));
             }
             let has_changed = liveness.info.as_ref().is_some_and(|info| merge_agent_info(agent, info));
             let is_settled = agent.key_conflict.as_ref().is_some_and(|conflict| !conflict.is_current(context.now));
@@ -239,9 +240,12 @@ impl Control {
     }
 }
 
-fn mark_kept_alive(agent: &mut Agent) {
-    if let Some(session) = agent.session.as_mut().filter(|session| !session.kept_alive) {
-        session.make_mut().kept_alive = true;
+fn mark_kept_alive(agent: &mut Agent, withholds: Option<bool>) {
+    if let Some(session) =
+        agent.session.as_mut().filter(|session| !session.kept_alive || session.withholds != withholds)
+    {
+        let session = session.make_mut();
+        (session.kept_alive, session.withholds) = (true, withholds);
     }
 }
 

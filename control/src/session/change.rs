@@ -126,4 +126,8 @@ pub struct LivenessUpdate {
     /// Information that the agent reported, if it changed during this session.
     #[n(3)]
     pub info: Option<AgentInfo>,
+    /// New value of [`Session::withholds`](crate::Session::withholds). It counts only together with `keepalive_at`, and
+    /// needs [`FeatureLevel::V0_3`](crate::FeatureLevel::V0_3).
+    #[n(4)]
+    pub withholds: Option<bool>,
 }

@@ -6,6 +6,7 @@
 mod audit;
 mod extended_names;
 mod https_enrollment;
+mod keepalives;
 mod logins;
 mod lost_agents;
 mod maintenance;
@@ -333,6 +334,7 @@ fn changes() -> Vec<Change> {
                 epoch,
                 keepalive_at: Some(Timestamp::from_millis(1_700_000_000_000)),
                 info: Some(info()),
+                withholds: None,
             }],
             refused: None,
         }),
@@ -421,6 +423,7 @@ fn changes_written_by_earlier_versions_keep_their_meaning() {
     assert_meaning(audit::GOLDEN, audit::changes());
     assert_meaning(extended_names::GOLDEN, extended_names::changes());
     assert_meaning(https_enrollment::GOLDEN, https_enrollment::changes());
+    assert_meaning(keepalives::GOLDEN, keepalives::changes());
     assert_meaning(logins::GOLDEN, logins::changes());
     assert_meaning(lost_agents::GOLDEN, lost_agents::changes());
     assert_meaning(notifications::GOLDEN, notifications::changes());

@@ -364,7 +364,8 @@ pub(crate) fn change_of(log: &mut Log, step: &Step) -> Option<Change> {
             let version = version.map(|minor| ShortText::truncated(&format!("Wazuh v4.{minor}.0")));
             let uname = Some(ShortText::truncated("Linux |web-01 |6.1"));
             let info = version.map(|version| AgentInfo { version: Some(version), uname, ..AgentInfo::default() });
-            let liveness = LivenessUpdate { agent, epoch, keepalive_at: keepalive.then_some(log.now), info };
+            let liveness =
+                LivenessUpdate { agent, epoch, keepalive_at: keepalive.then_some(log.now), info, withholds: None };
             Change::RecordLiveness(RecordLiveness { updates: vec![liveness], refused: None })
         }
         Step::RefuseStartup { agent, code, has_conflict } => {
@@ -492,7 +493,7 @@ pub(crate) fn change_of(log: &mut Log, step: &Step) -> Option<Change> {
             let merged_sum = Some(ShortText::truncated(checksum.as_deref().unwrap_or("x")));
             let info = Some(AgentInfo { merged_sum, ..AgentInfo::default() });
             Change::RecordLiveness(RecordLiveness {
-                updates: vec![LivenessUpdate { agent, epoch, keepalive_at: None, info }],
+                updates: vec![LivenessUpdate { agent, epoch, keepalive_at: None, info, withholds: None }],
                 refused: None,
             })
         }

@@ -162,7 +162,7 @@ impl World {
             Message::Heard(connection) => {
                 let info = Some(AgentInfo { version: Some(version(connection)), ..AgentInfo::default() });
                 let epoch = epoch(connection);
-                let liveness = LivenessUpdate { agent: AGENT, epoch, keepalive_at: None, info };
+                let liveness = LivenessUpdate { agent: AGENT, epoch, keepalive_at: None, info, withholds: None };
                 Change::RecordLiveness(RecordLiveness { updates: vec![liveness], refused: None })
             }
             Message::Closed(connection, cause) => {

@@ -328,7 +328,7 @@ impl World {
         let Some(epoch) = self.connections[connection].epoch else { return }; // the log refused the session
         self.apply(match update {
             Update::Heard { keepalive_at } => Change::RecordLiveness(RecordLiveness {
-                updates: vec![LivenessUpdate { agent, epoch, keepalive_at, info: None }],
+                updates: vec![LivenessUpdate { agent, epoch, keepalive_at, info: None, withholds: None }],
                 refused: None,
             }),
             Update::Send { command, attempt } => {

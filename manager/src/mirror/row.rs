@@ -98,7 +98,7 @@ pub(super) fn repair(control: &Control, agent: &Agent, row: Option<Row>, refresh
         }
     } else if has_data {
         let seconds = |time: Option<Timestamp>| time.map_or(0, Timestamp::as_secs);
-        let (last, since) = (seconds(agent.last_keepalive), seconds(agent.disconnected_at()));
+        let (last, since) = (seconds(control.latest_keepalive(agent)), seconds(agent.disconnected_at()));
         columns.push(format!("last_keepalive = {last}, disconnection_time = {since}, status_code = {code}"));
     } else if has_other_status || row.status_code != code {
         requests.push(request("update-connection-status", joined(&of_status, json!({ "status_code": code }))));

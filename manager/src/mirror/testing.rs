@@ -67,8 +67,13 @@ impl State {
             OpenSession { agent, peer, version: None, was_heard: true, resume: None, startup_at: None, counter: None };
         self.apply(Change::OpenSessions(OpenSessions { node: NODE, generation: GENERATION, sessions: vec![session] }));
         let epoch = self.control.agents().get(agent).unwrap().epoch;
-        let keepalive =
-            LivenessUpdate { agent, epoch, keepalive_at: Some(Timestamp::from_secs(NOW)), info: Some(info) };
+        let keepalive = LivenessUpdate {
+            agent,
+            epoch,
+            keepalive_at: Some(Timestamp::from_secs(NOW)),
+            info: Some(info),
+            withholds: None,
+        };
         self.apply(Change::RecordLiveness(RecordLiveness { updates: vec![keepalive], refused: None }));
     }
 

@@ -151,7 +151,8 @@ impl Load {
                 Change::CloseSessions(CloseSessions { closes: vec![close] })
             }
             (7, Some((agent, epoch))) => {
-                let liveness = LivenessUpdate { agent, epoch, keepalive_at: Some(self.now()), info: None };
+                let liveness =
+                    LivenessUpdate { agent, epoch, keepalive_at: Some(self.now()), info: None, withholds: None };
                 Change::RecordLiveness(RecordLiveness { updates: vec![liveness], refused: None })
             }
             (8, _) => {

@@ -1,10 +1,10 @@
 //! The applied state, shared with the rest of the node.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, RwLock};
+use std::sync::{Arc, Mutex, RwLock};
 
 use arc_swap::ArcSwap;
-use muster_control::{Control, LogIndex};
+use muster_control::{AgentId, Control, LogIndex, Timestamp};
 use tokio::sync::{Notify, broadcast, watch};
 
 use super::change_feed::{ChangeFeed, EntryChanges};
@@ -25,6 +25,8 @@ pub(crate) struct FeedLimits {
 /// The newest applied state. Only the state machine writes it. Readers never wait.
 pub(crate) struct AppliedState {
     view: ArcSwap<View>,
+    /// Held while keepalives are added to the view. The state machine does not take it.
+    adding_keepalives: Mutex<()>,
     applied: watch::Sender<LogIndex>,
     notices: RwLock<Option<broadcast::Sender<Notice>>>,
     change_feed: Arc<ChangeFeed>,
@@ -41,6 +43,7 @@ impl AppliedState {
         let view = View { index: LogIndex::default(), control: Arc::new(Control::default()) };
         Self {
             view: ArcSwap::from_pointee(view),
+            adding_keepalives: Mutex::default(),
             applied: watch::Sender::new(LogIndex::default()),
             notices: RwLock::new(Some(broadcast::Sender::new(backlog.notices.max(1)))),
             change_feed: Arc::new(ChangeFeed::new(backlog.changed_objects)),
@@ -88,7 +91,7 @@ impl AppliedState {
     /// Publishes a state, and then sends its notices.
     pub(super) fn publish(&self, applied: Option<&LogId>, control: &Control, notices: Vec<Notice>) {
         let index = index_of(applied);
-        self.view.store(Arc::new(View { index, control: Arc::new(control.clone()) }));
+        self.store(index, control);
         self.notify(index, notices);
     }
 
@@ -107,9 +110,26 @@ impl AppliedState {
     /// Publishes the state of a snapshot, and reports to subscribers that they missed changes.
     pub(super) fn replace(&self, applied: Option<&LogId>, control: &Control) {
         let index = index_of(applied);
-        self.view.store(Arc::new(View { index, control: Arc::new(control.clone()) }));
+        self.store(index, control);
         self.change_feed.begin_at(index);
         self.notify(index, vec![Notice::Lagged]);
+    }
+
+    /// Replaces the state of the view. Its keepalive times stay.
+    fn store(&self, index: LogIndex, control: &Control) {
+        self.view.rcu(|old| {
+            let times = old.control.keepalive_times().clone();
+            View { index, control: Arc::new(control.with_keepalive_times(times)) }
+        });
+    }
+
+    /// Adds keepalives to the view. Its state stays.
+    pub(crate) fn add_keepalives(&self, keepalives: impl Iterator<Item = (AgentId, Timestamp)>) {
+        let _adding = self.adding_keepalives.lock().expect("no code panics while it holds this lock");
+        let mut times = self.view.load().control.keepalive_times().clone();
+        times.extend(keepalives);
+        self.view
+            .rcu(|old| View { index: old.index, control: Arc::new(old.control.with_keepalive_times(times.clone())) });
     }
 
     fn notify(&self, index: LogIndex, notices: Vec<Notice>) {

@@ -354,6 +354,7 @@ pub(crate) fn liveness_of(agents: u32) -> Change {
         epoch: Epoch::new(1),
         keepalive_at: Some(Timestamp::from_millis(1_800_000_000_000)),
         info: None,
+        withholds: None,
     };
     Change::RecordLiveness(RecordLiveness { updates: (1..=agents).map(liveness).collect(), refused: None })
 }

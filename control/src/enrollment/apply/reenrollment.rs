@@ -66,7 +66,7 @@ impl Control {
         context: &mut ApplyContext,
     ) -> Result<Enrolled, Refusal> {
         let uses_approval = |agent: &Arc<Agent>| {
-            !agent.awaits_new_key() && !is_proven(agent, enroll) && is_approved(agent, enroll, context.now)
+            !agent.awaits_new_key() && !is_proven(agent, enroll) && is_approved(self, agent, enroll, context.now)
         };
         let is_first_use = self.agents.get(id).is_some_and(uses_approval);
         let enrolled = self.replace_key(id, enroll, context)?;
@@ -86,7 +86,7 @@ impl Control {
     /// Returns the agent whose registration the request continues.
     pub(super) fn continued(&self, enroll: &EnrollAgent, now: Timestamp) -> Option<AgentId> {
         let mut named = self.agents.named(&enroll.name).into_iter().chain(self.agents.renamed_from(&enroll.name));
-        named.find(|agent| may_continue(agent, enroll, now)).map(|agent| agent.id)
+        named.find(|agent| may_continue(self, agent, enroll, now)).map(|agent| agent.id)
     }
 
     pub(super) fn replace_key(
@@ -124,10 +124,10 @@ impl Control {
 }
 
 /// Returns whether the request continues the registration of this agent, which has the requested name.
-fn may_continue(agent: &Agent, enroll: &EnrollAgent, now: Timestamp) -> bool {
+fn may_continue(control: &Control, agent: &Agent, enroll: &EnrollAgent, now: Timestamp) -> bool {
     // The request may be a delayed earlier attempt: see `Control::is_replaceable`.
     let is_delayed = enroll.requested_at.is_some_and(|requested_at| agent.revision > requested_at);
-    !is_delayed && (is_proven(agent, enroll) || is_approved(agent, enroll, now))
+    !is_delayed && (is_proven(agent, enroll) || is_approved(control, agent, enroll, now))
 }
 
 /// Returns whether the request has the agent's key, and this is enough. While the agent is connected, its key is in use.
@@ -152,9 +152,9 @@ fn is_from_approved_address(agent: &Agent, enroll: &EnrollAgent) -> bool {
 
 /// Returns whether an operator approved the enrollment. After the first request, only the same address can repeat it,
 /// because the response may have been lost. An agent that lost its node still runs, until it is not expected any more.
-fn is_approved(agent: &Agent, enroll: &EnrollAgent, now: Timestamp) -> bool {
+fn is_approved(control: &Control, agent: &Agent, enroll: &EnrollAgent, now: Timestamp) -> bool {
     let is_valid = agent.approved_until().is_some_and(|until| now < until);
-    let is_alive = agent.is_connected() && agent.last_keepalive.is_some_and(|at| now.since(at) < IN_USE_FOR);
+    let is_alive = agent.is_connected() && control.alive_until(agent, now).is_some_and(|at| now.since(at) < IN_USE_FOR);
     let is_in_use = is_alive || agent.return_by().is_some();
     let is_repeated = || agent.registered_from == enroll.registered_from && !agent.may_use_new_key_soon(now);
     let is_first_or_repeated = !agent.awaits_new_key() || is_repeated();

@@ -28,7 +28,19 @@ impl Control {
         let agent = self.agents.get(agent).ok_or(Refusal::UnknownAgent)?;
         let status = agent.status_at(self.level);
         let has_status = remove.statuses.as_ref().is_none_or(|statuses| statuses.contains(&status));
-        if has_status && now.since(last_sign(agent)) >= remove.older_than { Ok(()) } else { Err(Refusal::NotEligible) }
+        if has_status && now.since(self.last_sign(agent, now)) >= remove.older_than {
+            Ok(())
+        } else {
+            Err(Refusal::NotEligible)
+        }
+    }
+
+    /// Returns when the agent may have been seen last. For an agent that never connected, this is its registration.
+    fn last_sign(&self, agent: &Agent, now: Timestamp) -> Timestamp {
+        match agent.status {
+            Status::NeverConnected => agent.registered_at,
+            _ => self.alive_until(agent, now).unwrap_or(agent.registered_at),
+        }
     }
 
     pub(crate) fn remove_agent(&mut self, id: AgentId, cause: EndCause, context: &mut ApplyContext) {
@@ -40,14 +52,6 @@ impl Control {
             context.events.push(Event::SessionEnded { agent: id, node: session.node, epoch: session.epoch, cause });
         }
         context.events.push(Event::AgentRemoved { agent: id });
-    }
-}
-
-/// Returns when the agent was last seen. For an agent that never connected, this is its registration.
-fn last_sign(agent: &Agent) -> Timestamp {
-    match agent.status {
-        Status::NeverConnected => agent.registered_at,
-        _ => agent.last_keepalive.unwrap_or(agent.registered_at),
     }
 }
 

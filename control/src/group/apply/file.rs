@@ -168,7 +168,7 @@ mod tests {
 
     fn report_checksum(script: &mut Script, agent: AgentId, epoch: Epoch, checksum: &str) {
         let info = AgentInfo { merged_sum: Some(ShortText::truncated(checksum)), ..AgentInfo::default() };
-        let liveness = LivenessUpdate { agent, epoch, keepalive_at: None, info: Some(info) };
+        let liveness = LivenessUpdate { agent, epoch, keepalive_at: None, info: Some(info), withholds: None };
         script.apply(Change::RecordLiveness(RecordLiveness { updates: vec![liveness], refused: None }));
     }
 
@@ -253,7 +253,7 @@ mod tests {
         let first = checksum(&script, agent);
         let refused = RefusedFiles { checksum: ShortText::truncated(&first), part: ShortText::truncated("localfile") };
         let info = AgentInfo { refused_files: Some(Shared::new(refused.clone())), ..AgentInfo::default() };
-        let liveness = LivenessUpdate { agent, epoch, keepalive_at: None, info: Some(info) };
+        let liveness = LivenessUpdate { agent, epoch, keepalive_at: None, info: Some(info), withholds: None };
         script.apply(Change::RecordLiveness(RecordLiveness { updates: vec![liveness], refused: None }));
         assert_eq!(script.agent(agent).info.refused(), None, "it may still report the former files");
         report_checksum(&mut script, agent, epoch, &first);

@@ -11,7 +11,7 @@ fn info(version: Option<&str>) -> AgentInfo {
 
 fn send_keepalive(script: &mut Script, agent: AgentId, epoch: Epoch, info: AgentInfo) {
     let keepalive_at = Some(script.control.clock());
-    let liveness = LivenessUpdate { agent, epoch, keepalive_at, info: Some(info) };
+    let liveness = LivenessUpdate { agent, epoch, keepalive_at, info: Some(info), withholds: None };
     assert_eq!(script.record_liveness(liveness), Ok(()));
 }
 
@@ -22,7 +22,7 @@ fn an_agent_is_active_from_its_first_message_after_the_ack() {
     let agent = script.enroll();
     let epoch = script.opened(agent, 1);
     assert_eq!(script.agent(agent).status, Status::Pending);
-    let liveness = LivenessUpdate { agent, epoch, keepalive_at: None, info: None };
+    let liveness = LivenessUpdate { agent, epoch, keepalive_at: None, info: None, withholds: None };
     assert_eq!(script.record_liveness(liveness), Ok(()));
     assert_eq!(script.agent(agent).status, Status::Active);
     assert_eq!(script.agent(agent).info.version, None);
@@ -163,7 +163,7 @@ fn stale_update_does_not_affect_its_batch() {
     let fresh = script.enroll();
     let epoch = script.opened(fresh, 1);
     let updates = [(moved, old), (fresh, epoch)]
-        .map(|(agent, epoch)| LivenessUpdate { agent, epoch, keepalive_at: None, info: None })
+        .map(|(agent, epoch)| LivenessUpdate { agent, epoch, keepalive_at: None, info: None, withholds: None })
         .to_vec();
     script.apply(Change::RecordLiveness(RecordLiveness { updates, refused: None }));
     assert_eq!(script.agent(fresh).status, Status::Active);
@@ -284,7 +284,8 @@ fn late_keepalive_does_not_decrease_last_seen() {
     script.node(1);
     let (agent, epoch) = script.connected(1);
     let before = script.agent(agent).last_keepalive;
-    let late = LivenessUpdate { agent, epoch, keepalive_at: Some(Timestamp::from_millis(1)), info: None };
+    let late =
+        LivenessUpdate { agent, epoch, keepalive_at: Some(Timestamp::from_millis(1)), info: None, withholds: None };
     assert_eq!(script.record_liveness(late), Ok(()));
     assert_eq!(script.agent(agent).last_keepalive, before);
 }

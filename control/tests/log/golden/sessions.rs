@@ -21,7 +21,7 @@ pub(super) fn changes() -> Vec<Change> {
     let label = |text: &str| ShortText::truncated(text);
     let refused_files = Some(Shared::new(RefusedFiles { checksum: label("00ff"), part: label("localfile") }));
     let info = Some(AgentInfo { refused_files, ..AgentInfo::default() });
-    let liveness = LivenessUpdate { agent, epoch, keepalive_at: None, info };
+    let liveness = LivenessUpdate { agent, epoch, keepalive_at: None, info, withholds: None };
     let changes = vec![
         Change::MarkSent(MarkSent { sends: vec![send] }),
         Change::Receipts(Receipts { receipts: vec![receipt] }),

@@ -206,7 +206,8 @@ pub(super) fn is_kept_elsewhere(
 ) -> bool {
     let Some(session) = agent.session.as_ref().filter(|session| session.node != here) else { return false };
     let last_seen_at = agent.last_keepalive.unwrap_or_default().max(session.opened_at);
-    if !overtake_time.is_zero() && now.since(last_seen_at) >= Millis::from(overtake_time) {
+    if !overtake_time.is_zero() && session.withholds.is_none() && now.since(last_seen_at) >= Millis::from(overtake_time)
+    {
         return false;
     }
     let highest = agent.counter.map_or(0, MessageCounter::get);

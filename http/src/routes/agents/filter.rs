@@ -243,11 +243,11 @@ fn do_hold(conditions: &Database<Field>, row: &Row<'_>, now: Timestamp) -> bool 
 /// Checks the age. It never matches agent 000.
 fn is_older(row: &Row<'_>, duration: Millis, now: Timestamp) -> bool {
     match row {
-        Row::Agent(agent, _) => {
+        Row::Agent(agent, control) => {
             let sign = match agent.status {
                 Status::NeverConnected => agent.registered_at,
                 Status::Pending | Status::Active | Status::Disconnected => {
-                    agent.last_keepalive.unwrap_or(agent.registered_at)
+                    control.latest_keepalive(agent).unwrap_or(agent.registered_at)
                 }
             };
             now.since(sign) >= duration

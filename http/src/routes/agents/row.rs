@@ -219,7 +219,7 @@ fn agent_value<'a>(agent: &'a Agent, control: &'a Control, field: Field) -> Valu
         Field::NodeName => Value::Text(node_name(agent, control).unwrap_or("unknown")),
         Field::Group if agent.groups.is_empty() => Value::Missing,
         Field::Group => Value::Groups(&agent.groups),
-        Field::LastKeepAlive => agent.last_keepalive.map_or(Value::Missing, Value::At),
+        Field::LastKeepAlive => control.latest_keepalive(agent).map_or(Value::Missing, Value::At),
         Field::DisconnectionTime => agent.disconnected_at().map_or(Value::Missing, Value::At),
         // Agents report to the node that owns them. Clients expect the field only after the first agent info.
         Field::Manager if agent.info.version.is_none() && agent.info.uname.is_none() => Value::Missing,

@@ -388,7 +388,7 @@ impl Server {
     pub(crate) async fn send_agent_info(&self, agent: AgentId, epoch: Epoch, info: AgentInfo) {
         // Earlier than each session, whatever the date is. A time in the future would count as the current time.
         let keepalive_at = Some(Timestamp::from_secs(1_700_000_000));
-        let liveness = LivenessUpdate { agent, epoch, keepalive_at, info: Some(info) };
+        let liveness = LivenessUpdate { agent, epoch, keepalive_at, info: Some(info), withholds: None };
         let outcome =
             self.propose(Change::RecordLiveness(RecordLiveness { updates: vec![liveness], refused: None })).await;
         assert!(matches!(&outcome, Outcome::Agents(result) if result.refused.is_empty()), "{outcome:?}");

@@ -78,7 +78,8 @@ impl Site {
         let Outcome::Sessions(results) = opened else { panic!("{opened:?}") };
         let SessionOutcome::Opened(epoch) = results[0] else { panic!("{results:?}") };
         if is_active {
-            let update = LivenessUpdate { agent: AGENT, epoch, keepalive_at: Some(self.now), info: None };
+            let update =
+                LivenessUpdate { agent: AGENT, epoch, keepalive_at: Some(self.now), info: None, withholds: None };
             self.apply(Change::RecordLiveness(RecordLiveness { updates: vec![update], refused: None }));
         }
     }

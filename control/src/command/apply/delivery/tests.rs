@@ -40,7 +40,7 @@ fn sent_to_a_fresh_process() -> Case {
     script.node(1);
     let agent = script.enroll();
     let epoch = script.opened(agent, 1);
-    let heard = LivenessUpdate { agent, epoch, keepalive_at: None, info: None };
+    let heard = LivenessUpdate { agent, epoch, keepalive_at: None, info: None, withholds: None };
     script.record_liveness(heard).expect("the session was just opened");
     let command = script.restart(agent);
     script.send(agent, epoch, command).expect("it is queued for this session");

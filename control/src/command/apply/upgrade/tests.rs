@@ -25,7 +25,9 @@ fn report_version(script: &mut Script, agent: AgentId, epoch: Epoch, version: &s
     let [platform, arch] = ["debian", "x86_64"].map(|text| Some(ShortText::truncated(text)));
     let os = Shared::new(OperatingSystem { platform, arch, ..OperatingSystem::default() });
     let info = Some(AgentInfo { version: Some(ShortText::truncated(version)), os, ..AgentInfo::default() });
-    script.record_liveness(LivenessUpdate { agent, epoch, keepalive_at: None, info }).expect("its session is open");
+    script
+        .record_liveness(LivenessUpdate { agent, epoch, keepalive_at: None, info, withholds: None })
+        .expect("its session is open");
 }
 
 fn connected(script: &mut Script, version: &str) -> (AgentId, Epoch) {

@@ -198,7 +198,13 @@ impl SessionManager {
                         info.refused_files = None;
                     }
                 }
-                content.liveness.push(LivenessUpdate { agent, epoch, keepalive_at: liveness.keepalive_at, info });
+                content.liveness.push(LivenessUpdate {
+                    agent,
+                    epoch,
+                    keepalive_at: liveness.keepalive_at,
+                    info,
+                    withholds: None,
+                });
             }
             (AgentUpdate::Close(cause), UpdateContext::Epoch(Some(epoch))) => {
                 content.closes.push(CloseSession { agent, epoch, cause });

@@ -1,0 +1,148 @@
+//! When an agent was last seen. The log lacks most keepalives, so there are two answers: one to show, and one to decide.
+
+use crate::agent::Agent;
+use crate::base::{Epoch, FeatureLevel, Timestamp};
+use crate::control::Control;
+use crate::session::{KeepaliveTimes, OVERDUE_AFTER};
+
+impl Control {
+    /// Returns a copy for readers, with the keepalives that one node knows of. `apply` never reads them, and snapshots do
+    /// not contain them.
+    #[must_use]
+    pub fn with_keepalive_times(&self, keepalive_times: KeepaliveTimes) -> Self {
+        Self { keepalive_times, ..self.clone() }
+    }
+
+    /// Returns the times from [`Control::with_keepalive_times`].
+    pub fn keepalive_times(&self) -> &KeepaliveTimes {
+        &self.keepalive_times
+    }
+
+    /// Returns the time of the agent's last startup or keepalive, for readers. Nodes may differ for a moment, so `apply`
+    /// must use [`Control::alive_until`].
+    ///
+    /// If this node misses the keepalives of an agent that is not overdue, the result is an estimate. So no filter takes
+    /// such an agent for one that has been silent for long.
+    pub fn latest_keepalive(&self, agent: &Agent) -> Option<Timestamp> {
+        // The first session sets a time that is later than all of an earlier agent with this id.
+        if agent.epoch == Epoch::default() {
+            return agent.last_keepalive;
+        }
+        let known = agent.last_keepalive.max(self.keepalive_times.get(agent.id));
+        // Twice the limit, because the owner needs time to report an overdue agent.
+        let earliest = Some(Timestamp::from_millis(self.clock.as_millis().saturating_sub(2 * OVERDUE_AFTER.get())));
+        if known < earliest && is_withheld(agent) { earliest } else { known }
+    }
+
+    /// Returns the latest time at which the agent may have sent a keepalive, as far as the log shows. Decisions against an
+    /// agent use it: it is never too early because keepalives were withheld.
+    pub fn alive_until(&self, agent: &Agent, now: Timestamp) -> Option<Timestamp> {
+        if self.level < FeatureLevel::V0_3 || agent.epoch == Epoch::default() {
+            return agent.last_keepalive;
+        }
+        // A node that lost its lease could not commit what it withheld, whether or not it resumed the session later.
+        let unknown_until = match &agent.session {
+            Some(_) if is_withheld(agent) => Some(now),
+            Some(session) => Some(session.opened_at),
+            None => agent.lost_node_at(),
+        };
+        agent.last_keepalive.max(unknown_until)
+    }
+}
+
+fn is_withheld(agent: &Agent) -> bool {
+    agent.session.as_ref().is_some_and(|session| session.withholds.is_some())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::base::{AgentId, AgentSet, Millis, ShortText};
+    use crate::enrollment::{ApproveEnrollment, EnrollAgent, RemoveAgents};
+    use crate::log::{Change, Outcome};
+    use crate::session::LivenessUpdate;
+    use crate::testing::{Script, enrollment};
+
+    const TEN_MINUTES: u64 = 600_000;
+
+    /// Returns an agent whose owner has withheld its keepalives for ten minutes.
+    fn withheld() -> (Script, AgentId, Epoch) {
+        let mut script = Script::new();
+        script.apply(Change::RaiseLevel(FeatureLevel::V0_3));
+        script.node(1);
+        let (agent, epoch) = script.connected(1);
+        let keepalive_at = Some(script.control.clock());
+        script
+            .record_liveness(LivenessUpdate { agent, epoch, keepalive_at, info: None, withholds: Some(true) })
+            .unwrap();
+        script.keep_leases(TEN_MINUTES);
+        (script, agent, epoch)
+    }
+
+    /// Removes the agent if it was not seen for a minute. Returns whether it is gone.
+    fn is_removed(script: &mut Script, agent: AgentId) -> bool {
+        let remove = RemoveAgents { agents: AgentSet::All, statuses: None, older_than: Millis::from_secs(60) };
+        script.apply(Change::RemoveAgents(remove));
+        script.control.agents().get(agent).is_none()
+    }
+
+    #[test]
+    fn withheld_agent_is_removed_only_when_overdue() {
+        let (mut script, agent, epoch) = withheld();
+        assert!(!is_removed(&mut script, agent));
+        script.keepalive(agent, epoch).unwrap();
+        script.keep_leases(OVERDUE_AFTER.get());
+        assert!(is_removed(&mut script, agent));
+    }
+
+    #[test]
+    fn withheld_agent_is_replaced_only_when_overdue() {
+        let (mut script, agent, epoch) = withheld();
+        let valid_for = Millis::new(TEN_MINUTES);
+        script.apply(Change::ApproveEnrollment(ApproveEnrollment { agents: AgentSet::All, valid_for, from: None }));
+        let key = "1e".repeat(32).parse().unwrap();
+        let enroll = EnrollAgent {
+            key,
+            registered_from: Some(ShortText::truncated("10.0.0.9")),
+            ..enrollment(script.agent(agent).name.as_str())
+        };
+        let continues = |script: &mut Script| {
+            let outcome = script.apply(Change::EnrollAgent(enroll.clone()));
+            matches!(outcome, Outcome::Enrolled(enrolled) if enrolled.agent == agent)
+        };
+        assert!(!continues(&mut script));
+        script.keepalive(agent, epoch).unwrap();
+        script.keep_leases(OVERDUE_AFTER.get());
+        assert!(continues(&mut script));
+    }
+
+    #[test]
+    fn silence_counts_from_the_loss_of_the_owner() {
+        for is_resumed in [false, true] {
+            let (mut script, agent, epoch) = withheld();
+            script.restart_node(1);
+            if is_resumed {
+                script.resume(agent, 1, epoch);
+            }
+            assert_eq!(script.agent(agent).session.is_some(), is_resumed);
+            assert!(!is_removed(&mut script, agent));
+            script.keep_leases(60_000);
+            assert!(is_removed(&mut script, agent));
+        }
+    }
+
+    #[test]
+    fn readers_get_the_time_of_the_table_or_an_estimate() {
+        let (mut script, agent, _) = withheld();
+        let never_connected = script.enroll();
+        let now = script.control.clock();
+        let estimate = script.control.latest_keepalive(&script.agent(agent)).unwrap();
+        assert_eq!(now.since(estimate), Millis::from_secs(120));
+
+        let mut times = KeepaliveTimes::default();
+        times.extend([(agent, now), (never_connected, now)]);
+        let control = script.control.with_keepalive_times(times);
+        assert_eq!(control.latest_keepalive(&script.agent(agent)), Some(Timestamp::from_secs(now.as_secs())));
+        assert_eq!(control.latest_keepalive(&script.agent(never_connected)), None);
+    }
+}

@@ -1,0 +1,58 @@
+//! Times of the keepalives that owners withhold from the log.
+
+use std::sync::Arc;
+
+use imbl::OrdMap;
+
+use crate::base::{AgentId, Millis, Timestamp};
+
+/// Age of an agent's last keepalive at which its owner commits it, and withholds no more: 60 s. The limits for
+/// re-enrollment and for silent agents are not shorter, so they are checked against an exact time.
+pub const OVERDUE_AFTER: Millis = Millis::from_secs(60);
+
+/// Number of consecutive ids in one block.
+const BLOCK: u32 = 64;
+
+/// The newest keepalive of each agent that one node knows of, in whole seconds. It is not part of the state.
+///
+/// An agent takes four bytes if its neighbours have a time too. Clones share the blocks that do not change.
+#[derive(Clone, Debug, Default)]
+pub struct KeepaliveTimes {
+    /// Seconds since the Unix epoch. Zero means none.
+    blocks: OrdMap<u32, Arc<[u32; BLOCK as usize]>>,
+}
+
+impl KeepaliveTimes {
+    /// Returns the time of an agent.
+    pub fn get(&self, agent: AgentId) -> Option<Timestamp> {
+        let secs = self.blocks.get(&(agent.get() / BLOCK))?[(agent.get() % BLOCK) as usize];
+        (secs > 0).then(|| Timestamp::from_secs(secs.into()))
+    }
+}
+
+/// The later time of an agent wins, so keepalives may arrive twice and in any order.
+impl Extend<(AgentId, Timestamp)> for KeepaliveTimes {
+    fn extend<I: IntoIterator<Item = (AgentId, Timestamp)>>(&mut self, keepalives: I) {
+        for (agent, at) in keepalives {
+            let block = self.blocks.entry(agent.get() / BLOCK).or_insert_with(|| Arc::new([0; BLOCK as usize]));
+            let secs = &mut Arc::make_mut(block)[(agent.get() % BLOCK) as usize];
+            *secs = u32::try_from(at.as_secs()).unwrap_or(u32::MAX).max(*secs);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn later_time_wins_and_clones_keep_theirs() {
+        let (near, far, at) = (AgentId::new(1), AgentId::new(u32::MAX), Timestamp::from_secs);
+        let mut times = KeepaliveTimes::default();
+        times.extend([(near, at(20)), (far, at(30)), (near, at(10))]);
+        let before = times.clone();
+        times.extend([(near, at(40))]);
+        assert_eq!([before.get(near), times.get(near), times.get(far)], [20, 40, 30].map(|secs| Some(at(secs))));
+        assert_eq!((times.get(AgentId::new(2)), times.blocks.len()), (None, 2));
+    }
+}

@@ -1,0 +1,13 @@
+//! Changes of withheld keepalives, which require [`FeatureLevel::V0_3`].
+
+use muster_control::{AgentId, Change, Epoch, FeatureLevel, LivenessUpdate, RecordLiveness, Timestamp};
+
+pub(super) const GOLDEN: &str = include_str!("keepalives.txt");
+
+pub(super) fn changes() -> Vec<Change> {
+    let (agent, epoch, keepalive_at) = (AgentId::new(7), Epoch::new(3), Some(Timestamp::from_millis(5)));
+    let update = LivenessUpdate { agent, epoch, keepalive_at, info: None, withholds: Some(true) };
+    let changes = vec![Change::RecordLiveness(RecordLiveness { updates: vec![update], refused: None })];
+    assert!(changes.iter().all(|change| change.needs() == FeatureLevel::V0_3));
+    changes
+}
