@@ -16,6 +16,8 @@ mod last_registered;
 mod outcome;
 mod polling;
 mod reenrollment_secret;
+mod stored_info;
+mod uname;
 
 use minicbor::{Decode, Encode};
 
@@ -43,6 +45,8 @@ pub use outcome::{PerAgent, RefusedAgent};
 pub(crate) use polling::SILENT_AFTER;
 pub use polling::{AnnouncedStop, Polling};
 pub use reenrollment_secret::{ReenrollmentSecret, ReenrollmentSecrets};
+pub use stored_info::{CommonInfo, StoredInfo};
+pub use uname::Uname;
 
 /// Time in which agents that lost their node can connect to another one before they are disconnected: 15 minutes.
 /// Agents with default settings need over 14 minutes to leave a host that has disappeared (`docs/internals/agent-protocol.md`,
@@ -51,7 +55,8 @@ pub(crate) const RETURN_WITHIN: Millis = Millis::from_secs(900);
 
 /// The record of one agent.
 ///
-/// Every update copies it, so all its texts are shared.
+/// Every update copies it, so all its texts are short or shared. It fills its allocation of 320 bytes: for a new field,
+/// first move the rare ones behind one pointer.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Agent {
     /// Id. No other agent ever gets it.
@@ -96,7 +101,7 @@ pub struct Agent {
     pub last_keepalive: Option<Timestamp>,
     /// Information that the agent reported, merged from all reports.
     #[n(13)]
-    pub info: Shared<AgentInfo>,
+    pub info: StoredInfo,
     /// Latest changes of owner and status, the oldest first. At most [`History::LIMIT`].
     #[n(14)]
     pub history: History,
@@ -289,7 +294,7 @@ impl Agent {
             status_code: StatusCode::None,
             owner: None,
             last_keepalive: None,
-            info: Shared::new(AgentInfo::default()),
+            info: StoredInfo::default(),
             history: History::default(),
             revision: index,
             startup_at: LogIndex::default(),
@@ -439,6 +444,14 @@ mod tests {
             speak(&mut script, agent);
             assert_eq!(shown(&script).0 == Status::Active, stays_known, "{info:?} in the next session");
         }
+    }
+
+    #[test]
+    fn record_and_session_fit_their_size_classes() {
+        // Each is behind an `Arc` with two counters. The next classes of the allocator have 384 and 96 bytes.
+        const COUNTERS: usize = 16;
+        let (record, session) = (COUNTERS + size_of::<Agent>(), COUNTERS + size_of::<Session>());
+        assert!(record <= 320 && session <= 80, "{record} and {session} bytes");
     }
 
     #[test]

@@ -40,9 +40,10 @@ mod state_diff;
 mod testing;
 
 pub use agent::{
-    AddressPattern, Agent, AgentInfo, Agents, AnnouncedStop, Counters, EnrollmentState, History, InvalidAddress,
-    KeyConflict, OperatingSystem, PerAgent, Polling, PreviousKey, ReenrollmentSecret, ReenrollmentSecrets,
-    RefusedAgent, RefusedFiles, Session, Status, StatusCode, Transition, key_hash, wire_address,
+    AddressPattern, Agent, AgentInfo, Agents, AnnouncedStop, CommonInfo, Counters, EnrollmentState, History,
+    InvalidAddress, KeyConflict, OperatingSystem, PerAgent, Polling, PreviousKey, ReenrollmentSecret,
+    ReenrollmentSecrets, RefusedAgent, RefusedFiles, Session, Status, StatusCode, StoredInfo, Transition, Uname,
+    key_hash, wire_address,
 };
 pub use audit::{
     AttemptWindow, AuditChain, AuditChange, AuditDetails, AuditFacts, AuditHash, AuditHead, AuditKind, AuditObject,

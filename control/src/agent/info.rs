@@ -36,7 +36,7 @@ pub struct AgentInfo {
 
 /// Group files whose configuration an agent refused. It stores the files and reports their checksum, but keeps its
 /// former settings (`docs/reference/agent-conf.md`).
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
 pub struct RefusedFiles {
     /// Checksum of the files.
     #[n(0)]
@@ -89,8 +89,9 @@ impl AgentInfo {
     /// The operating system is replaced as a whole, because half of an old and half of a new one describe no real
     /// system.
     pub fn merge(&mut self, newer: &Self) {
-        if let Some(version) = &newer.version {
-            self.set_version(version);
+        if newer.version.is_some() && newer.version != self.version {
+            self.version.clone_from(&newer.version);
+            self.refused_files = None; // another version may accept them
         }
         take(&mut self.config_sum, &newer.config_sum);
         take(&mut self.merged_sum, &newer.merged_sum);
@@ -101,36 +102,6 @@ impl AgentInfo {
         if *newer.os != OperatingSystem::default() {
             self.os = newer.os.clone();
         }
-    }
-
-    /// Sets the version. Another version may accept the group files that the former one refused.
-    pub(crate) fn set_version(&mut self, version: &ShortText) {
-        if self.version.as_ref() != Some(version) {
-            self.version = Some(version.clone());
-            self.refused_files = None;
-        }
-    }
-
-    /// Returns whether anything is known about the operating system.
-    pub(crate) fn has_system(&self) -> bool {
-        self.uname.is_some() || *self.os != OperatingSystem::default()
-    }
-
-    /// Returns whether a part of a keepalive is known. The version does not count, because a startup has it too.
-    pub(crate) fn has_keepalive_content(&self) -> bool {
-        let others = [&self.merged_sum, &self.config_sum, &self.address, &self.labels];
-        self.has_system() || others.into_iter().any(Option::is_some)
-    }
-
-    /// Returns the group files that the agent has, if it refused them.
-    pub fn refused(&self) -> Option<&RefusedFiles> {
-        self.refused_files.as_deref().filter(|refused| self.merged_sum.as_ref() == Some(&refused.checksum))
-    }
-
-    /// Returns the checksum of the group files that the agent uses, if it is known.
-    pub(crate) fn accepted_checksum(&self) -> &Option<ShortText> {
-        static NONE: Option<ShortText> = None;
-        if self.refused().is_some() { &NONE } else { &self.merged_sum }
     }
 
     /// Returns the number of bytes of all texts.

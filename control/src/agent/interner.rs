@@ -2,7 +2,7 @@
 
 use imbl::OrdSet;
 
-use crate::agent::{Agent, AgentInfo, OperatingSystem};
+use crate::agent::{Agent, CommonInfo, OperatingSystem};
 use crate::base::{GroupName, RegisteredAddress, Shared, ShortText};
 use crate::group::PreviousGroups;
 
@@ -10,12 +10,16 @@ use crate::group::PreviousGroups;
 /// interner starts empty. It only saves memory, so nothing else changes.
 const LIMIT: usize = 2 << 20;
 
+/// The same for [`CommonInfo`]. A large fleet has many combinations of kernel, version and checksums: about 20,000 fit.
+const INFOS_LIMIT: usize = 16 << 20;
+
 /// Memory that a value or a text needs in addition to its content, in bytes. This is an estimate.
 const OVERHEAD: usize = 48;
 
 /// Known texts and lists of groups. They are not part of the state.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Interner {
+    infos: Pool<Shared<CommonInfo>, INFOS_LIMIT>,
     labels: Pool<ShortText>,
     systems: Pool<Shared<OperatingSystem>>,
     groups: Pool<Shared<Vec<GroupName>>>,
@@ -25,7 +29,7 @@ pub(crate) struct Interner {
 
 /// Known values of one kind.
 #[derive(Clone, Debug)]
-struct Pool<T: Ord> {
+struct Pool<T: Ord, const BYTES: usize = LIMIT> {
     values: OrdSet<T>,
     bytes: usize,
 }
@@ -45,39 +49,59 @@ impl Interner {
         {
             self.previous_groups.share(previous, |previous| OVERHEAD + groups_size(&previous.groups));
         }
-        if !before.is_some_and(|before| Shared::is_same(&before.info, &agent.info)) {
-            let Agent { info, registered_from, .. } = agent;
-            let info = info.make_mut();
-            if info.address == *registered_from {
-                info.address.clone_from(registered_from); // most agents report the address that they enrolled from
-            }
-            self.share_info(info);
+        if !before.is_some_and(|before| Shared::is_same(&before.info.common, &agent.info.common)) {
+            self.share_info(&mut agent.info.common);
+            share_own_texts(agent);
         }
     }
 
-    /// Shares the texts of a report, except those that are specific to one host.
-    fn share_info(&mut self, info: &mut AgentInfo) {
-        self.systems.share(&mut info.os, |system| system_size(system));
-        for label in [&mut info.version, &mut info.config_sum, &mut info.merged_sum, &mut info.labels] {
-            label.iter_mut().for_each(|label| self.labels.share(label, |label| text_size(label.as_str())));
+    /// Shares the common part of a report, or else its texts.
+    fn share_info(&mut self, common: &mut Shared<CommonInfo>) {
+        if self.infos.reuse(common) {
+            return;
         }
+        let info = common.make_mut();
+        self.systems.share(&mut info.os, |system| system_size(system));
+        let texts = [&mut info.version, &mut info.config_sum, &mut info.merged_sum, &mut info.labels];
+        for text in texts.into_iter().flatten().chain(info.uname.iter_mut().map(|uname| &mut uname.text)) {
+            self.labels.share(text, |text| text_size(text.as_str()));
+        }
+        self.infos.add(common, info_size(common));
     }
 }
 
-impl<T: Ord> Default for Pool<T> {
+/// Shares equal texts within one record. Most agents have the name of their host, and report the address that they
+/// enrolled from.
+fn share_own_texts(agent: &mut Agent) {
+    if agent.info.address == agent.registered_from {
+        agent.info.address.clone_from(&agent.registered_from);
+    }
+    if let Some(host) = agent.info.host.as_mut().filter(|host| host.as_str() == agent.name.as_str()) {
+        *host = ShortText::from(&agent.name);
+    }
+}
+
+impl<T: Ord, const BYTES: usize> Default for Pool<T, BYTES> {
     fn default() -> Self {
         Self { values: OrdSet::new(), bytes: 0 }
     }
 }
 
-impl<T: Clone + Ord> Pool<T> {
+impl<T: Clone + Ord, const BYTES: usize> Pool<T, BYTES> {
     /// Replaces a value by the known copy, or adds it. `size` returns its memory in bytes.
     fn share(&mut self, value: &mut T, size: impl FnOnce(&T) -> usize) {
-        if let Some(known) = self.values.get(value) {
-            return value.clone_from(known);
+        if !self.reuse(value) {
+            self.add(value, size(value));
         }
-        let size = size(value);
-        if self.bytes + size > LIMIT {
+    }
+
+    /// Replaces a value by the known copy. Returns whether there is one.
+    fn reuse(&self, value: &mut T) -> bool {
+        self.values.get(&*value).inspect(|known| value.clone_from(known)).is_some()
+    }
+
+    fn add(&mut self, value: &T, size: usize) {
+        if self.bytes + size > BYTES {
             *self = Self::default();
         }
         self.values.insert(value.clone());
@@ -97,35 +121,64 @@ fn system_size(system: &OperatingSystem) -> usize {
     OVERHEAD + size_of::<OperatingSystem>() + system.texts().map(|text| text_size(text.as_str())).sum::<usize>()
 }
 
+fn info_size(info: &CommonInfo) -> usize {
+    let refused = info.refused_files.iter().flat_map(|refused| [&refused.checksum, &refused.part]);
+    let texts = [&info.version, &info.config_sum, &info.merged_sum, &info.labels].into_iter().flatten();
+    let texts = texts.chain(refused).chain(info.uname.iter().map(|uname| &uname.text)).chain(info.os.texts());
+    OVERHEAD + size_of::<CommonInfo>() + texts.map(|text| text_size(text.as_str())).sum::<usize>()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::agent::{AgentInfo, StoredInfo};
     use crate::testing::Script;
 
+    fn text(text: &str) -> Option<ShortText> {
+        Some(ShortText::truncated(text))
+    }
+
     #[test]
-    fn equal_registered_and_peer_addresses_share_memory() {
+    fn equal_texts_of_one_agent_share_memory() {
+        let (name, address) = ("web-01.frankfurt.example.org", "2001:0DB8:0000:0000:0000:0000:0000:0001");
         let mut script = Script::new();
         let id = script.enroll();
         let mut agent = Agent::clone(&script.agent(id));
-        agent.registered_from = Some(ShortText::truncated("10.20.30.40"));
-        agent.info.make_mut().address = Some(ShortText::truncated("10.20.30.40"));
+        (agent.name, agent.registered_from) = (name.parse().unwrap(), text(address));
+        let uname = text(&format!("Linux |{name} |6.1"));
+        agent.info = AgentInfo { address: text(address), uname, ..AgentInfo::default() }.into();
         Interner::default().share(&mut agent, None);
         let place = |label: &Option<ShortText>| label.as_ref().map(|label| label.as_str().as_ptr());
         assert_eq!(place(&agent.info.address), place(&agent.registered_from));
+        assert_eq!(place(&agent.info.host), Some(agent.name.as_str().as_ptr()));
+    }
+
+    #[test]
+    fn hosts_with_one_system_share_their_info() {
+        let mut interner = Interner::default();
+        let [one, other] = [1, 2].map(|number| {
+            let (address, uname) = (text(&format!("10.0.0.{number}")), text(&format!("Linux |web-{number} |6.1")));
+            let mut info = StoredInfo::from(AgentInfo { address, uname, ..AgentInfo::default() });
+            interner.share_info(&mut info.common);
+            info
+        });
+        assert!(Shared::is_same(&one.common, &other.common));
     }
 
     #[test]
     fn changing_agent_info_does_not_grow_the_interner() {
-        let (mut interner, mut info) = (Interner::default(), AgentInfo::default());
+        let (mut interner, mut info) = (Interner::default(), Shared::<CommonInfo>::default());
         for number in 0..10_000 {
-            let text = Some(ShortText::truncated(&format!("{number:01000}")));
-            info.os = Shared::new(OperatingSystem { name: text.clone(), ..OperatingSystem::default() });
-            info.labels = text;
+            let labels = text(&format!("{number:01000}"));
+            let os = Shared::new(OperatingSystem { name: labels.clone(), ..OperatingSystem::default() });
+            info = Shared::new(CommonInfo { os, labels, ..CommonInfo::default() });
             interner.share_info(&mut info);
         }
         assert!(interner.systems.values.len().max(interner.labels.values.len()) * 1_000 <= LIMIT);
-        let mut equal = AgentInfo { os: Shared::new(OperatingSystem::clone(&info.os)), ..AgentInfo::default() };
-        interner.share_info(&mut equal);
-        assert!(Shared::is_same(&equal.os, &info.os));
+        assert!(interner.infos.values.len() * 2_000 <= INFOS_LIMIT);
+        let os = Shared::new(OperatingSystem::clone(&info.os));
+        let mut same_system = Shared::new(CommonInfo { os, ..CommonInfo::default() });
+        interner.share_info(&mut same_system);
+        assert!(Shared::is_same(&same_system.os, &info.os));
     }
 }

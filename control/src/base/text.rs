@@ -1,4 +1,6 @@
 //! Validated strings. They are created only by parsing, also when they are decoded, so every value is valid.
+//!
+//! Clones share their text. The types in the record of every agent store up to 23 bytes without an allocation.
 
 mod client_key;
 
@@ -8,6 +10,7 @@ use std::str::FromStr;
 use std::sync::Arc;
 
 use minicbor::{Decode, Decoder, Encode, Encoder, decode, encode};
+use smol_str::SmolStr;
 
 pub use self::client_key::ClientKey;
 
@@ -20,10 +23,10 @@ pub struct InvalidText {
 }
 
 macro_rules! text {
-    ($(#[$doc:meta])* $name:ident, $kind:literal, $rule:literal, $valid:expr) => {
+    ($(#[$doc:meta])* $name:ident($repr:ty), $kind:literal, $rule:literal, $valid:expr) => {
         $(#[$doc])*
         #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-        pub struct $name(Arc<str>);
+        pub struct $name($repr);
 
         impl $name {
             /// Returns the text.
@@ -80,35 +83,35 @@ macro_rules! text {
 
 text! {
     /// Name of an agent: 2 to 128 of `A-Z a-z 0-9 - _ . %`, not starting with `.`. Names are unique and case-sensitive.
-    AgentName, "agent name", "2 to 128 of A-Z a-z 0-9 - _ . % and no leading dot",
+    AgentName(SmolStr), "agent name", "2 to 128 of A-Z a-z 0-9 - _ . % and no leading dot",
     |text| (2..=128).contains(&text.len()) && !text.starts_with('.')
         && text.bytes().all(|byte| is_word(byte) || byte == b'%')
 }
 text! {
     /// Name of a group: 1 to 255 of `A-Z a-z 0-9 - _ .`, but not `.`, `..` or `all`. Names are case-sensitive.
-    GroupName, "group name", "1 to 255 of A-Z a-z 0-9 - _ . and not '.', '..' or 'all'",
+    GroupName(Arc<str>), "group name", "1 to 255 of A-Z a-z 0-9 - _ . and not '.', '..' or 'all'",
     |text| (1..=255).contains(&text.len()) && ![".", "..", "all"].contains(&text) && text.bytes().all(is_word)
 }
 text! {
     /// Name of a node for operators and clients: 1 to 64 of `A-Z a-z 0-9 - _ .`.
-    NodeName, "node name", "1 to 64 of A-Z a-z 0-9 - _ .",
+    NodeName(Arc<str>), "node name", "1 to 64 of A-Z a-z 0-9 - _ .",
     |text| (1..=64).contains(&text.len()) && text.bytes().all(is_word)
 }
 text! {
     /// Name of an API user: 1 to 64 printable characters without spaces or `:`.
-    UserName, "user name", "1 to 64 printable characters without spaces or ':'",
+    UserName(Arc<str>), "user name", "1 to 64 printable characters without spaces or ':'",
     |text| (1..=64).contains(&text.len()) && text.chars().all(|c| !c.is_control() && !c.is_whitespace() && c != ':')
 }
 text! {
     /// Name of a role, a policy or a rule: 1 to 64 of `A-Z a-z 0-9 _ . % -`. Names are case-sensitive.
-    ObjectName, "name", "1 to 64 of A-Z a-z 0-9 _ . % -",
+    ObjectName(Arc<str>), "name", "1 to 64 of A-Z a-z 0-9 _ . % -",
     |text| (1..=64).contains(&text.len()) && text.bytes().all(|byte| is_word(byte) || byte == b'%')
 }
 text! {
     /// Condition of a rule on the authorization context: a JSON object as text, at most 16 KiB.
     ///
     /// The proposer parses it and writes it in a normalized form, so that equal conditions are equal texts.
-    RuleText, "rule", "a JSON object of at most 16 KiB",
+    RuleText(Arc<str>), "rule", "a JSON object of at most 16 KiB",
     |text| text.len() <= 16 * 1024 && text.starts_with('{') && text.ends_with('}')
 }
 text! {
@@ -116,7 +119,7 @@ text! {
     ///
     /// IPv4 has the dotted form. IPv6 is fully expanded, in upper case (`docs/internals/agent-protocol.md`, section 1.5). The
     /// proposer normalizes the address. This type checks only its characters and length.
-    RegisteredAddress, "registered address", "'any', an address, or address/prefix",
+    RegisteredAddress(Arc<str>), "registered address", "'any', an address, or address/prefix",
     |text| text == "any" || (2..=64).contains(&text.len())
         && text.bytes().all(|byte| byte.is_ascii_hexdigit() || b".:/".contains(&byte))
 }
@@ -126,7 +129,7 @@ text! {
     ///
     /// The set of letters beyond ASCII depends on the Unicode version, so the proposer checks them. This type checks
     /// only ASCII characters.
-    ResponseName, "active response", "1 to 255 letters, digits and _ . \\ / : - behind at most one '!', without '..'",
+    ResponseName(Arc<str>), "active response", "1 to 255 letters, digits and _ . \\ / : - behind at most one '!', without '..'",
     |text| {
         let name = text.strip_prefix('!').unwrap_or(text);
         (1..=255).contains(&name.len()) && !name.contains("..")
@@ -136,12 +139,12 @@ text! {
 text! {
     /// Alert for an active response: a JSON object of at most 8192 bytes. The proposer writes valid JSON. This type
     /// checks only the length and the braces.
-    AlertText, "alert", "a JSON object of at most 8192 bytes",
+    AlertText(Arc<str>), "alert", "a JSON object of at most 8192 bytes",
     |text| text.len() <= 8192 && text.starts_with('{') && text.ends_with('}') && !text.contains(char::is_control)
 }
 text! {
     /// Text from agents or operators, at most 1024 bytes.
-    ShortText, "label", "at most 1024 bytes",
+    ShortText(SmolStr), "label", "at most 1024 bytes",
     |text| text.len() <= ShortText::LIMIT
 }
 
@@ -256,6 +259,12 @@ impl ShortText {
     /// Truncates `text` to the limit, at a character boundary.
     pub fn truncated(text: &str) -> Self {
         Self(text[..text.floor_char_boundary(Self::LIMIT)].into())
+    }
+}
+
+impl From<&AgentName> for ShortText {
+    fn from(name: &AgentName) -> Self {
+        Self(name.0.clone())
     }
 }
 

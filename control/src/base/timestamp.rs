@@ -3,12 +3,12 @@
 use std::fmt;
 use std::time::Duration;
 
-use minicbor::{Decode, Encode};
+use minicbor::{Decode, Decoder, Encode, Encoder, decode, encode};
 
 /// A timestamp: milliseconds since the Unix epoch. The leader that proposes an entry sets it.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
-#[cbor(transparent)]
-pub struct Timestamp(#[n(0)] u64);
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[repr(Rust, packed)] // without alignment, an `Option` of it takes 9 bytes instead of 16
+pub struct Timestamp(u64);
 
 impl Timestamp {
     /// Returns a timestamp from milliseconds since the Unix epoch.
@@ -40,6 +40,18 @@ impl Timestamp {
     /// Returns the duration since `earlier`. It is zero if `earlier` is later.
     pub const fn since(self, earlier: Self) -> Millis {
         Millis(self.0.saturating_sub(earlier.0))
+    }
+}
+
+impl<C> Encode<C> for Timestamp {
+    fn encode<W: encode::Write>(&self, e: &mut Encoder<W>, _: &mut C) -> Result<(), encode::Error<W::Error>> {
+        e.u64(self.0)?.ok()
+    }
+}
+
+impl<'b, C> Decode<'b, C> for Timestamp {
+    fn decode(d: &mut Decoder<'b>, _: &mut C) -> Result<Self, decode::Error> {
+        d.u64().map(Self)
     }
 }
 

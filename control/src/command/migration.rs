@@ -92,7 +92,7 @@ mod tests {
             agent.migration_refusals().collect::<Vec<_>>()
         };
         let version = |agent: &mut Agent, version: &str| {
-            agent.info.make_mut().version = Some(ShortText::truncated(version));
+            agent.info.set_version(&ShortText::truncated(version));
         };
         let address = |agent: &mut Agent, address: &str| agent.address = address.parse().expect("an address");
         let spoil = |agent: &mut Agent| {

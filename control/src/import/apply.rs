@@ -5,7 +5,7 @@ mod staging;
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::agent::{Agent, Identity, PerAgent, RefusedAgent, Status};
-use crate::base::{AgentId, AgentName, GroupName, NodeId, Refusal, RegisteredAddress, Shared, Timestamp};
+use crate::base::{AgentId, AgentName, GroupName, NodeId, Refusal, RegisteredAddress, Timestamp};
 use crate::control::{ApplyContext, Control};
 use crate::group::{GROUPS_LIMIT, Group};
 use crate::import::{ImportAgents, ImportVerdict, ImportedAgent};
@@ -160,7 +160,7 @@ fn registered(import: &ImportedAgent, owner: Option<NodeId>, context: &ApplyCont
     let (name, key, address) = (import.name.clone(), import.key.clone(), import.address.clone());
     let identity = Identity { id: import.id, name, key, address };
     let mut agent = Agent::registered(identity, &import.groups, at(import.registered_at), context.index);
-    agent.info = Shared::new(import.info.clone());
+    agent.info = import.info.clone().into();
     if let Some(past) = &import.past {
         if agent.groups.is_empty() {
             agent.groups.make_mut().push(GroupName::default_group());

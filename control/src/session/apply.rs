@@ -3,7 +3,7 @@
 mod polling;
 
 use crate::agent::apply::refused;
-use crate::agent::{Agent, AgentInfo, KeyConflict, Session, Status, StatusCode};
+use crate::agent::{Agent, KeyConflict, Session, Status, StatusCode};
 use crate::base::{AgentId, Epoch, FeatureLevel, Generation, GroupName, NodeId, Refusal, Shared};
 use crate::control::{ApplyContext, Control};
 use crate::log::{EndCause, Event, Outcome};
@@ -80,7 +80,7 @@ impl Control {
             agent.counter = agent.counter.max(new.counter);
             agent.settle_new_key();
             if let Some(version) = &new.version {
-                agent.info.make_mut().set_version(version);
+                agent.info.set_version(version);
             }
             if agent.groups.is_empty() {
                 agent.groups.make_mut().push(GroupName::default_group());
@@ -220,7 +220,7 @@ impl Control {
                 agent.last_keepalive = agent.last_keepalive.max(keepalive_at);
                 mark_kept_alive(agent, liveness.withholds.filter(|withholds| *withholds));
             }
-            let has_changed = liveness.info.as_ref().is_some_and(|info| merge_agent_info(agent, info));
+            let has_changed = liveness.info.as_ref().is_some_and(|info| agent.info.merge(info));
             let is_settled = agent.key_conflict.as_ref().is_some_and(|conflict| !conflict.is_current(context.now));
             if is_settled {
                 agent.key_conflict = None;
@@ -247,13 +247,6 @@ fn mark_kept_alive(agent: &mut Agent, withholds: Option<bool>) {
         let session = session.make_mut();
         (session.kept_alive, session.withholds) = (true, withholds);
     }
-}
-
-/// Merges a report. Returns whether it changed anything.
-pub(crate) fn merge_agent_info(agent: &mut Agent, info: &AgentInfo) -> bool {
-    let before = agent.info.clone();
-    agent.info.make_mut().merge(info);
-    *before != *agent.info
 }
 
 #[cfg(test)]

@@ -61,7 +61,11 @@ impl PollRecorder {
     pub(crate) fn add(&self, caller: &Caller, kind: PollKind, info: Option<AgentInfo>) {
         // A report that equals the state is urgent too if it replaces one that waits.
         let is_waiting = self.pending().is_waiting(caller.agent.id);
-        let info = if is_waiting { info } else { info.and_then(|new| agent_info::if_changed(&caller.agent.info, new)) };
+        let info = if is_waiting {
+            info
+        } else {
+            info.and_then(|new| agent_info::if_changed(&caller.agent.info.to_info(), new))
+        };
         self.put(caller, kind, info, None);
     }
 

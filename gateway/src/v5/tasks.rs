@@ -125,7 +125,7 @@ impl Tasks {
     fn package(&self, offer: &TaskOffer, caller: &Caller) -> Option<Package> {
         let control = &caller.view.control;
         let upgrade = control.command(offer.command)?.head.upgrade.as_ref()?;
-        let info = &caller.agent.info;
+        let info = &caller.agent.info.to_info();
         // The agent may have changed since the command was issued.
         let refusal = upgrade.refusal(info, control.feature_level()).filter(|_| !offer.is_permitted);
         let found = match refusal {
@@ -181,9 +181,10 @@ impl Tasks {
         let offer = offered_upgrade(caller).ok_or(RequestError::Forbidden)?;
         let command = caller.view.control.command(offer.command);
         let upgrade = command.and_then(|command| command.head.upgrade.as_ref()).ok_or(RequestError::Forbidden)?;
-        match self.packages.get(upgrade, &caller.agent.info).await.and_then(checked) {
+        let info = caller.agent.info.to_info();
+        match self.packages.get(upgrade, &info).await.and_then(checked) {
             // A node of an earlier version may have offered the package under another of its names.
-            Ok(package) if package.name == name || upgrade.has_package_named(name, &caller.agent.info) => {
+            Ok(package) if package.name == name || upgrade.has_package_named(name, &info) => {
                 Ok(self.slots.download(offer.agent, package.content.clone()))
             }
             Ok(_) => Err(RequestError::Forbidden),

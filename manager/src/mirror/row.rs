@@ -137,8 +137,8 @@ fn identity_columns(agent: &Agent, row: &Row) -> Vec<String> {
 /// Returns the values for `update-agent-data` if they differ from the row. What the cluster does not know stays, for
 /// example the labels of an imported agent.
 fn changed_data(control: &Control, agent: &Agent, row: &Row) -> Option<Value> {
-    let info = &*agent.info;
-    if *info == AgentInfo::default() {
+    let info = agent.info.to_info();
+    if info == AgentInfo::default() {
         return None;
     }
     let text = |value: &Option<ShortText>| value.as_ref().map(|value| labels::plain(value.as_str()));

@@ -54,7 +54,7 @@ fn agent() -> Arc<Agent> {
         status_code: StatusCode::None,
         owner: Some(node),
         last_keepalive: None,
-        info: Shared::new(AgentInfo { version, address, ..AgentInfo::default() }),
+        info: AgentInfo { version, address, ..AgentInfo::default() }.into(),
         history: History::default(),
         revision: index,
         startup_at: index,

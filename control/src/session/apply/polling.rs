@@ -8,7 +8,6 @@ use crate::agent::{Agent, AnnouncedStop, SILENT_AFTER, Status, StatusCode};
 use crate::base::{AgentId, GroupName, Refusal, Timestamp};
 use crate::control::{ApplyContext, Control};
 use crate::log::{EndCause, Event, Outcome};
-use crate::session::apply::merge_agent_info;
 use crate::session::{Poll, PollKind, RecordPolls};
 
 impl Control {
@@ -41,7 +40,7 @@ impl Control {
         }
         self.agents.update(poll.agent, |agent| {
             agent.last_keepalive = Some(at);
-            let has_changed = poll.info.as_ref().is_some_and(|info| merge_agent_info(agent, info));
+            let has_changed = poll.info.as_ref().is_some_and(|info| agent.info.merge(info));
             match (poll.kind, &mut agent.polling) {
                 (PollKind::Startup, Some(polling)) => polling.make_mut().started_at = Some(at),
                 (PollKind::Shutdown, Some(polling)) => polling.make_mut().stop = stop,

@@ -1,4 +1,5 @@
 use super::*;
+use crate::agent::AgentInfo;
 use crate::agent::{PerAgent, RETURN_WITHIN, RefusedAgent};
 use crate::base::{LogIndex, MessageCounter, ShortText, Timestamp};
 use crate::log::Change;

@@ -27,7 +27,7 @@ const RETRY_DELAY: Duration = Duration::from_secs(5);
 pub(crate) struct Transfer {
     pub(crate) dispatch: Dispatch,
     pub(crate) upgrade: Shared<Upgrade>,
-    pub(crate) agent_info: Shared<AgentInfo>,
+    pub(crate) agent_info: AgentInfo,
     pub(crate) version: AgentVersion,
 }
 

@@ -6,6 +6,7 @@ use muster_api::ApiTimestamp;
 use muster_api::wazuh::agents as api;
 use muster_control::{
     Agent, AgentId, AgentVersion, Control, GroupName, Node, OperatingSystem, Resource, ShortText, Status, Timestamp,
+    Uname,
 };
 use serde::ser::{Serialize, SerializeMap, Serializer};
 
@@ -68,6 +69,8 @@ pub(crate) enum Value<'a> {
     At(Timestamp),
     /// A text.
     Text(&'a str),
+    /// The output of `uname`, which the state stores in parts. It is not empty.
+    Uname(Uname<'a>),
     /// Names of groups in order of priority, at least one.
     Groups(&'a [GroupName]),
 }
@@ -108,12 +111,19 @@ impl<'a> Row<'a> {
         }
     }
 
-    /// Returns the text of a field, if it has one.
+    /// Returns the text of a field, if it has one. For [`Field::OsUname`], use [`Row::uname`].
     pub(crate) fn text(&self, field: Field) -> Option<&'a str> {
         match self.value(field) {
             Value::Text(text) => Some(text),
-            Value::Missing | Value::Id(_) | Value::Number(_) | Value::At(_) | Value::Groups(_) => None,
+            Value::Missing | Value::Id(_) | Value::Number(_) | Value::At(_) | Value::Uname(_) | Value::Groups(_) => {
+                None
+            }
         }
+    }
+
+    /// Returns the output of `uname`, if it is known.
+    pub(crate) fn uname(&self) -> Option<Uname<'a>> {
+        if let Value::Uname(uname) = self.value(Field::OsUname) { Some(uname) } else { None }
     }
 }
 
@@ -130,7 +140,7 @@ impl From<Row<'_>> for api::Agent {
             minor: text(Field::OsMinor),
             name: text(Field::OsName),
             platform: text(Field::OsPlatform),
-            uname: text(Field::OsUname),
+            uname: row.uname().map(Uname::to_text),
             version: text(Field::OsVersion),
         };
         Self {
@@ -166,6 +176,7 @@ impl FieldSource<Field> for Row<'_> {
             Value::Number(number) => holds(FieldValue::Number(number.into())),
             Value::At(at) => holds(FieldValue::At(at)),
             Value::Text(text) => holds(FieldValue::Text(text)),
+            Value::Uname(uname) => holds(FieldValue::Text(&uname.to_text())),
             Value::Groups(names) => names.iter().any(|name| holds(FieldValue::Text(name.as_str()))),
         }
     }
@@ -176,6 +187,7 @@ impl Value<'_> {
     pub(crate) fn touch(&self) -> u8 {
         let text = match self {
             Self::Text(text) => text.as_bytes(),
+            Self::Uname(uname) => uname.parts()[1].as_bytes(),
             Self::Groups(names) => names.first().map_or(&[][..], |name| name.as_str().as_bytes()),
             Self::Missing | Self::Id(_) | Self::Number(_) | Self::At(_) => &[],
         };
@@ -197,7 +209,7 @@ fn manager_value<'a>(manager: &'a Manager, field: Field) -> Value<'a> {
         Field::LastKeepAlive => Value::At(NEVER_LATE),
         Field::Group | Field::ConfigSum | Field::MergedSum | Field::DisconnectionTime => Value::Missing,
         of_system => match &manager.node.system {
-            Some(system) => system_value(&system.os, &system.uname, of_system),
+            Some(system) => system_value(&system.os, system.uname.as_ref().map(Uname::from), of_system),
             None => Value::Missing,
         },
     }
@@ -222,18 +234,18 @@ fn agent_value<'a>(agent: &'a Agent, control: &'a Control, field: Field) -> Valu
         Field::LastKeepAlive => control.latest_keepalive(agent).map_or(Value::Missing, Value::At),
         Field::DisconnectionTime => agent.disconnected_at().map_or(Value::Missing, Value::At),
         // Agents report to the node that owns them. Clients expect the field only after the first agent info.
-        Field::Manager if agent.info.version.is_none() && agent.info.uname.is_none() => Value::Missing,
+        Field::Manager if agent.info.version.is_none() && agent.info.uname().is_none() => Value::Missing,
         Field::Manager => owner(agent, control).map_or(Value::Missing, |node| Value::Text(host_name(node))),
         // The agent info is read only for these fields, because it costs two more memory accesses for each row.
         Field::Version => text(&agent.info.version),
         Field::ConfigSum => text(&agent.info.config_sum),
         Field::MergedSum => text(&agent.info.merged_sum),
-        of_system => system_value(&agent.info.os, &agent.info.uname, of_system),
+        of_system => system_value(&agent.info.os, agent.info.uname(), of_system),
     }
 }
 
 /// Returns the value of a field of the nested object `os`. Other fields have no value here.
-pub(super) fn system_value<'a>(os: &'a OperatingSystem, uname: &'a Option<ShortText>, field: Field) -> Value<'a> {
+pub(super) fn system_value<'a>(os: &'a OperatingSystem, uname: Option<Uname<'a>>, field: Field) -> Value<'a> {
     text(match field {
         Field::OsArch => &os.arch,
         Field::OsBuild => &os.build,
@@ -242,7 +254,7 @@ pub(super) fn system_value<'a>(os: &'a OperatingSystem, uname: &'a Option<ShortT
         Field::OsMinor => &os.minor,
         Field::OsName => &os.name,
         Field::OsPlatform => &os.platform,
-        Field::OsUname => uname,
+        Field::OsUname => return uname.filter(|uname| !uname.is_empty()).map_or(Value::Missing, Value::Uname),
         Field::OsVersion => &os.version,
         _ => return Value::Missing,
     })
@@ -295,6 +307,7 @@ impl Serialize for JsonValue<'_> {
             (Value::Number(number), _) => serializer.serialize_u8(number),
             (Value::At(at), _) => serializer.collect_str(&ApiTimestamp::offset(at)),
             (Value::Text(text), _) => serializer.serialize_str(text),
+            (Value::Uname(uname), _) => serializer.collect_str(&uname),
             (Value::Groups(names), _) => serializer.collect_seq(names.iter().map(GroupName::as_str)),
         }
     }

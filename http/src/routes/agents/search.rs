@@ -43,7 +43,12 @@ impl<'a> AgentSearch<'a> {
 
     /// Returns whether an agent is part of the list.
     pub(super) fn keeps(&self, row: &Row<'a>) -> bool {
-        let has_own = || OWN_TEXTS.iter().any(|field| row.text(*field).is_some_and(|text| self.search.is_in(text)));
+        let has_own = || {
+            OWN_TEXTS.iter().any(|field| match row.value(*field) {
+                Value::Text(text) => self.search.is_in(text),
+                other => self.is_in(other),
+            })
+        };
         self.search.keeps(has_own() || self.shared.iter().any(|field| self.is_in(row.value(*field))))
     }
 
@@ -54,6 +59,7 @@ impl<'a> AgentSearch<'a> {
             Value::Number(number) => self.search.is_in_number(number.into()),
             Value::At(at) => self.search.is_in_number(at.as_secs()),
             Value::Text(text) => self.texts.of(text.as_bytes(), || self.search.is_in(text)),
+            Value::Uname(uname) => self.search.is_in(&uname.to_text()),
             Value::Groups(names) => self.groups.of(names, || self.search.is_in(&joined(names))),
         }
     }

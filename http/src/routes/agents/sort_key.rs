@@ -1,6 +1,6 @@
 //! Keys to sort and compare agents.
 
-use muster_control::GroupName;
+use muster_control::{GroupName, Uname};
 
 use super::field::Field;
 use super::row::{Row, Value};
@@ -13,6 +13,7 @@ pub(crate) enum Key<'a> {
     /// A version. Its numbers are compared before its text.
     Version([u32; 3], &'a str),
     Text(&'a str),
+    Uname(Uname<'a>),
     Groups(&'a [GroupName]),
 }
 
@@ -44,6 +45,7 @@ impl<'a> Key<'a> {
                 part(*major) << 42 | part(*minor) << 21 | part(*patch)
             }
             Self::Text(text) => prefix(text),
+            Self::Uname(uname) => uname.bytes().chain([0; 8]).take(8).fold(0, |rank, byte| rank << 8 | u64::from(byte)),
             Self::Groups(names) => names.first().map_or(0, |name| prefix(name.as_str())),
         }
     }
@@ -56,6 +58,7 @@ impl<'a> Key<'a> {
             Value::Number(number) => Self::Number(number.into()),
             Value::At(at) => Self::Number(at.as_secs()),
             Value::Text(text) => Self::Text(text),
+            Value::Uname(uname) => Self::Uname(uname),
             Value::Groups(names) => Self::Groups(names),
         }
     }

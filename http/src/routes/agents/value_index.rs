@@ -70,7 +70,7 @@ fn counted(control: &Control, field: Field) -> Option<Vec<(Value<'_>, u32)>> {
         | Field::OsName
         | Field::OsPlatform
         | Field::OsVersion => {
-            Some(counters.systems().map(|(system, count)| (system_value(system, &None, field), count)).collect())
+            Some(counters.systems().map(|(system, count)| (system_value(system, None, field), count)).collect())
         }
         _ => None,
     }

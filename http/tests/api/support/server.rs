@@ -373,7 +373,7 @@ impl Server {
         let record = control.agents().get(agent).unwrap();
         let Some(bundle) = control.bundle(&record.groups) else { return };
         let merged_sum = Some(ShortText::truncated(bundle.checksum().as_str()));
-        self.send_agent_info(agent, record.epoch, AgentInfo { merged_sum, ..(*record.info).clone() }).await;
+        self.send_agent_info(agent, record.epoch, AgentInfo { merged_sum, ..record.info.to_info() }).await;
     }
 
     /// Registers an agent that is active on a node and has reported its agent info and the current files.

@@ -7,7 +7,7 @@
 
 use std::collections::BTreeSet;
 
-use muster_control::{AgentId, AgentInfo, AgentVersion, CommandKind, Control, Dispatch};
+use muster_control::{AgentId, AgentVersion, CommandKind, CommonInfo, Control, Dispatch};
 use tokio::time::Instant;
 
 use super::SessionManager;
@@ -88,7 +88,7 @@ impl SessionManager {
 }
 
 /// Returns whether this agent reloads after a push. All others are assumed to restart.
-fn reloads_for_files(info: &AgentInfo) -> bool {
+fn reloads_for_files(info: &CommonInfo) -> bool {
     let version = info.version.as_ref().and_then(|version| version.as_str().parse::<AgentVersion>().ok());
     let platform = info.os.platform.as_ref();
     version.is_some_and(|version| version >= RELOAD_SINCE)

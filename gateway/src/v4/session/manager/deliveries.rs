@@ -246,7 +246,7 @@ fn install(control: &Control, agent: AgentId, permit: SendPermit) -> Option<Vec<
         Upgrade::File(file) => file.name.as_str().to_owned(),
     };
     let name = path.rsplit('/').next().unwrap_or(&path);
-    let request = UpgradeStep::Install(name, upgrade.installer(&record.info)).request(version_of(record));
+    let request = UpgradeStep::Install(name, upgrade.installer(&record.info.to_info())).request(version_of(record));
     let purpose = Purpose::Deliver { attempt: permit.attempt };
     Some(numbered(purpose, permit.command, |number| number.in_front_of(&request)))
 }

@@ -50,7 +50,7 @@ impl SessionManager {
             self.queue
                 .push(agent, AgentUpdate::Evidence(EvidenceTarget::command(dispatch.command), Evidence::Preparing));
             let version = version_of(record);
-            return Some(Transfer { dispatch, upgrade, agent_info: record.info.clone(), version });
+            return Some(Transfer { dispatch, upgrade, agent_info: record.info.to_info(), version });
         }
     }
 

@@ -331,7 +331,7 @@ fn oversized_batch_shrinks_until_it_is_accepted() {
     }
     assert!(sizes[0] > 900 << 10 && sizes[0] <= 1 << 20, "{sizes:?}");
     assert!(sizes.iter().filter(|size| **size > 64 << 10).count() <= 5, "{sizes:?}");
-    assert!(agents.iter().all(|agent| scenario.agent(*agent).info.uname.is_some()));
+    assert!(agents.iter().all(|agent| scenario.agent(*agent).info.uname().is_some()));
 }
 
 #[test]
