@@ -6,9 +6,7 @@
 //! the resources that a node needs.
 
 mod bare;
-mod comparison;
 mod enrollment;
-mod etcd;
 mod events;
 mod failover;
 mod figures;
@@ -27,6 +25,7 @@ mod single;
 mod site;
 mod sizes;
 mod sizing;
+mod targets;
 mod wire;
 
 use std::env;
@@ -37,10 +36,11 @@ use futures_util::FutureExt;
 use tokio::runtime::Builder;
 use tokio::task::block_in_place;
 
-use comparison::Operation;
 use figures::{Aim, Table};
 use site::Site;
 use sizes::{Sizes, is_selected};
+use targets::comparison;
+use targets::comparison::Operation;
 
 /// Same allocator as in the `muster` program, so that the baselines are comparable.
 #[global_allocator]

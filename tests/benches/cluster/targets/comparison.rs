@@ -12,7 +12,7 @@ use muster_tests::Settings;
 use serde_json::json;
 use tokio::task::JoinSet;
 
-use crate::etcd::{Etcd, EtcdClient};
+use super::etcd::{Etcd, EtcdClient};
 use crate::figures::{Aim, Samples, Table};
 use crate::machine;
 use crate::machine::SystemCalls;

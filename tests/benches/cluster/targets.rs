@@ -1,0 +1,5 @@
+//! The parts that `docs/reference/performance.md` reports. Each starts its own clusters, and compares the program with
+//! commit d365d96 if its build is known.
+
+pub(crate) mod comparison;
+mod etcd;
