@@ -76,7 +76,7 @@ scorecard: ## Measures the effect of faults and writes docs/reference/scorecard.
 	@tools/install-prerequisites --faults
 	tools/bench scorecard
 
-sizing: ## Measures the memory, CPU time and disk space that a node needs, and writes docs/operations/sizing.md.
+sizing: ## Measures the memory, CPU time and disk space that a node needs, and writes their table in docs/reference/performance.md.
 	@tools/install-prerequisites
 	tools/bench sizing
 

@@ -143,7 +143,7 @@ impl From<Vec<Duration>> for Samples {
 
 impl fmt::Display for Figure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:<66} {:>7}", self.what, self.count)?;
+        write!(f, "{:<72} {:>7}", self.what, self.count)?;
         match &self.values {
             Values::Times { p50, p99, worst } => {
                 write!(f, " {:>10} {:>10} {:>10}", time(*p50), time(*p99), time(*worst))?;
@@ -175,7 +175,7 @@ impl fmt::Display for Figure {
 
 impl fmt::Display for Table {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        writeln!(f, "{:<66} {:>7} {:>10} {:>10} {:>10}  target", "figure", "N", "p50/value", "p99", "worst")?;
+        writeln!(f, "{:<72} {:>7} {:>10} {:>10} {:>10}  target", "figure", "N", "p50/value", "p99", "worst")?;
         self.0.iter().try_for_each(|figure| writeln!(f, "{figure}"))
     }
 }

@@ -18,10 +18,12 @@ use tokio::process::{Child, ChildStdin, ChildStdout, Command};
 use tokio::sync::mpsc;
 use tokio::sync::mpsc::UnboundedReceiver;
 
+use crate::machine;
+
 /// First argument that makes this program a part of a fleet.
 pub(crate) const PART: &str = "agents";
 
-/// Number of parts in a fleet.
+/// Number of parts in a fleet, unless the limit of open files requires more.
 const PARTS: usize = 3;
 
 /// Delay from a restart command to the shutdown of a simulated agent. It is longer than the time to send all commands.
@@ -113,10 +115,11 @@ impl Parts {
     ) -> anyhow::Result<Self> {
         let program = std::env::current_exe()?;
         let mut parts = Vec::new();
-        for (number, identities) in split(identities).into_iter().enumerate() {
+        let count = identities.len().div_ceil(machine::most_connections()).max(PARTS);
+        for number in 0..count {
             let keys = directory.join(format!("part-{number}.keys"));
             let mut file = std::io::BufWriter::new(std::fs::File::create(&keys)?);
-            identities.iter().try_for_each(|identity| writeln!(file, "{identity}"))?;
+            identities.iter().skip(number).step_by(count).try_for_each(|identity| writeln!(file, "{identity}"))?;
             file.flush()?;
             let mut child = Command::new(&program)
                 .arg(PART)
@@ -142,10 +145,25 @@ impl Parts {
     /// # Errors
     /// If a part has ended.
     pub(crate) async fn order(&mut self, order: Order, agents: usize, times: usize) -> anyhow::Result<SystemTime> {
-        let shares = shares(agents);
+        // The agents are assigned to the parts in turn.
+        let count = self.parts.len();
+        let shares = (0..count).map(|part| (agents + count - 1 - part) / count);
         let responses = self.parts.iter_mut().zip(shares).map(|(part, share)| part.order(order, share * times));
         let instants = try_join_all(responses).await?;
         instants.into_iter().max().context("the fleet has no parts")
+    }
+
+    /// Connects this number of agents, `crowd` at a time, and waits until they have sent two keepalives each. The first
+    /// one puts the agent info into the state.
+    ///
+    /// # Errors
+    /// If a part has ended.
+    pub(crate) async fn settle(&mut self, agents: usize, crowd: usize) -> anyhow::Result<()> {
+        for step in 1..=agents.div_ceil(crowd) {
+            self.order(Order::Launch, agents.min(step * crowd), 1).await?;
+        }
+        self.order(Order::Keepalives, agents, 2).await?;
+        Ok(())
     }
 }
 
@@ -166,15 +184,6 @@ impl Part {
             response.parse().with_context(|| format!("invalid reply of a part of the fleet: {response:?}"))?;
         Ok(UNIX_EPOCH + Duration::from_nanos(since))
     }
-}
-
-/// Returns how many of the first `agents` belong to each part. The agents are assigned in turn.
-fn shares(agents: usize) -> [usize; PARTS] {
-    std::array::from_fn(|part| (agents + PARTS - 1 - part) / PARTS)
-}
-
-fn split(identities: &[ClientKeyLine]) -> Vec<Vec<&ClientKeyLine>> {
-    (0..PARTS).map(|part| identities.iter().skip(part).step_by(PARTS).collect()).collect()
 }
 
 /// Runs one part until its standard input closes.

@@ -70,7 +70,10 @@ pub(crate) async fn measure(site: &Site, identities: &[ClientKeyLine], table: &m
 }
 
 /// Connects, sends the startup message, and waits for one complete frame.
-async fn shake_hands(channel: &str, startup: &[u8]) -> anyhow::Result<TcpStream> {
+///
+/// # Errors
+/// If the connection fails.
+pub(crate) async fn shake_hands(channel: &str, startup: &[u8]) -> anyhow::Result<TcpStream> {
     let mut stream = TcpStream::connect(channel).await?;
     stream.set_nodelay(true)?;
     stream.write_all(startup).await?;

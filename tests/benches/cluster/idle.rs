@@ -1,9 +1,8 @@
 //! Memory and CPU time for connected agents that send only keepalives.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use muster_wazuh::v4::ClientKeyLine;
-use tokio::time::sleep;
 
 use crate::figures::{Aim, Table};
 use crate::fleet::{Order, Parts};
@@ -36,14 +35,14 @@ pub(crate) async fn measure(
     drop(parts);
     site.kill(0).await;
     site.start_again(0).await;
-    let (before, quiet) = (machine::resident_bytes(site.process(0))?, watch(site, sizes.idle_time).await?);
+    let (before, quiet) = (machine::resident_bytes(site.process(0))?, site.cpu_usage(0, sizes.idle_time).await?);
 
     let mut parts = Parts::start(site.directory(), &site.channels(), identities, NOTIFY)?;
     parts.order(Order::Launch, count, 1).await?;
     // All agents have sent a keepalive, so the load of the connections is over.
     parts.order(Order::Keepalives, count, 1).await?;
     until_active(&mut site.connect(0).await?, count).await?;
-    let busy = watch(site, sizes.idle_time).await?;
+    let busy = site.cpu_usage(0, sizes.idle_time).await?;
     let after = machine::resident_bytes(site.process(0))?;
     let memory = (after as f64 - before as f64) / MIB;
     // The targets apply to 20,000 agents. They are scaled to the actual number.
@@ -56,11 +55,4 @@ pub(crate) async fn measure(
     table.value("  CPU for a keepalive per agent every 20 s, in % of one core", count, share, Aim::AtMost(15.0 * part));
     table.value("  CPU of the node without agents, in % of one core", 1, quiet * 100.0, Aim::None);
     Ok(())
-}
-
-/// Returns the CPU usage of the node during this time, as a fraction of one core.
-async fn watch(site: &Site, time: Duration) -> anyhow::Result<f64> {
-    let (cpu, began) = (site.cpu_time_of(0)?, Instant::now());
-    sleep(time).await;
-    Ok((site.cpu_time_of(0)? - cpu).as_secs_f64() / began.elapsed().as_secs_f64())
 }

@@ -5,9 +5,7 @@
 //! `make scorecard` and `make sizing` run it with an argument. Then it measures the effect of node failures on clients, or
 //! the resources that a node needs.
 
-mod bare;
 mod enrollment;
-mod events;
 mod failover;
 mod figures;
 mod fleet;
@@ -39,8 +37,8 @@ use tokio::task::block_in_place;
 use figures::{Aim, Table};
 use site::Site;
 use sizes::{Sizes, is_selected};
-use targets::comparison;
 use targets::comparison::Operation;
+use targets::{comparison, events, keepalives, learners, memory, million};
 
 /// Same allocator as in the `muster` program, so that the baselines are comparable.
 #[global_allocator]
@@ -73,6 +71,11 @@ async fn measure(sizes: Sizes) -> anyhow::Result<()> {
 
     run.target("writes", async |table| on_one_thread(comparison::measure(Operation::Write, sizes, table))).await;
     run.target("reads", async |table| on_one_thread(comparison::measure(Operation::Read, sizes, table))).await;
+    run.target("events", async |table| events::measure(sizes, table).await).await;
+    run.target("keepalives", async |table| keepalives::measure(sizes, table).await).await;
+    run.target("memory", async |table| memory::measure(table).await).await;
+    run.target("million", async |table| million::measure(sizes, table).await).await;
+    run.target("learners", async |table| learners::measure(sizes, table).await).await;
 
     // These parts share one cluster, so each starts with the state that the earlier ones left.
     let needs_agents = ["enrollment", "sessions", "polling", "lists"].into_iter().any(is_selected);

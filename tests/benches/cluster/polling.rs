@@ -10,7 +10,6 @@ use tokio::time::sleep;
 
 use crate::figures::{Aim, Samples, Table};
 use crate::fleet::{Order, Parts, Protocol};
-use crate::machine;
 use crate::site::Site;
 use crate::sizes::Sizes;
 
@@ -78,5 +77,5 @@ async fn watch(
 
 /// Returns the resident memory of all nodes in bytes.
 fn memory(site: &Site) -> anyhow::Result<f64> {
-    (0..site.nodes()).map(|node| anyhow::Ok(machine::resident_bytes(site.process(node))? as f64)).sum()
+    Ok(site.memory()?.into_iter().sum())
 }

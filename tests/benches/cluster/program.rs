@@ -23,6 +23,16 @@ impl Program {
         Self { name: "muster", path: PROGRAM.into(), level: FeatureLevel::NEWEST }
     }
 
+    /// Returns the measured program, and then commit d365d96 if its build is known.
+    pub(crate) fn all() -> Vec<Self> {
+        [Self::current()].into_iter().chain(Self::previous()).collect()
+    }
+
+    /// Returns whether this is the measured program.
+    pub(crate) fn is_current(&self) -> bool {
+        self.name == Self::current().name
+    }
+
     /// Returns commit d365d96, if `MUSTER_PREVIOUS` has the path of its build.
     pub(crate) fn previous() -> Option<Self> {
         let path = env::var_os("MUSTER_PREVIOUS").filter(|path| !path.is_empty())?;

@@ -1,45 +1,35 @@
-//! Measurements with one node: idle agents, handshakes and events.
+//! Measurements with one node: idle agents and handshakes.
 
 use anyhow::Context;
 use futures_util::StreamExt;
 use muster_simulator::Enroller;
-use muster_tests::most_open_files;
+use muster_tests::Settings;
 use muster_wazuh::v4::ClientKeyLine;
 
-use crate::events;
-use crate::events::Analysis;
 use crate::figures::Table;
+use crate::program::Program;
 use crate::site::Site;
 use crate::sizes::{Sizes, is_selected};
-use crate::{handshakes, idle};
+use crate::{handshakes, idle, machine};
 
 /// Names for `BENCH_ONLY`.
-pub(crate) const PARTS: [&str; 3] = ["idle", "handshakes", "events"];
+pub(crate) const PARTS: [&str; 2] = ["idle", "handshakes"];
 
 /// Concurrent enrollments.
 const CONNECTIONS: usize = 64;
-
-/// Open files of a node besides its agent connections.
-const OTHER_FILES: usize = 1_000;
 
 /// Runs the selected measurements.
 ///
 /// # Errors
 /// If a measurement fails.
 pub(crate) async fn measure(sizes: Sizes, table: &mut Table) -> anyhow::Result<()> {
-    let analysis = Analysis::listen()?;
-    let mut site = Site::alone(&analysis.path()).await?;
-    // Each connection needs a file descriptor, and the system may allow fewer.
-    let most = most_open_files().map_or(sizes.idle, |files| files.saturating_sub(OTHER_FILES));
-    let identities = enroll(&site, sizes.idle.min(most)).await?;
+    let mut site = Site::of(&Program::current(), Settings::new().single()).await?;
+    let identities = enroll(&site, sizes.idle.min(machine::most_connections())).await?;
     if is_selected("idle") {
         idle::measure(&mut site, sizes, &identities, table).await.context("idle")?;
     }
     if is_selected("handshakes") {
         handshakes::measure(&site, &identities, table).await.context("handshakes")?;
-    }
-    if is_selected("events") {
-        events::measure(&site, sizes, &identities, analysis, table).await.context("events")?;
     }
     Ok(())
 }

@@ -2,12 +2,14 @@
 
 use std::fs;
 use std::net::SocketAddr;
-use std::path::Path;
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::Context;
-use muster_tests::{Cluster, NodeLayout, Settings};
+use muster_tests::{Cluster, NodeLayout, Settings, until};
+use tokio::process::Command;
 use tokio::time::sleep;
 
 use crate::machine;
@@ -17,6 +19,9 @@ use crate::wire::{Caller, Wire};
 
 /// Time that a new cluster gets to raise its feature level.
 const LEVEL_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Timeout until the cluster accepts a new node.
+const JOIN_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Number of loopback addresses that agents connect to.
 const ADDRESSES: usize = 8;
@@ -29,6 +34,7 @@ const PASSWORD: &str = "Bench.of.muster.1";
 pub(crate) struct Site {
     cluster: Cluster,
     caller: Caller,
+    program: PathBuf,
 }
 
 impl Site {
@@ -39,15 +45,6 @@ impl Site {
     /// If the login fails.
     pub(crate) async fn start() -> anyhow::Result<Self> {
         Self::of(&Program::current(), Settings::new()).await
-    }
-
-    /// Starts one node, which sends events to the socket at `events`.
-    ///
-    /// # Errors
-    /// If the login fails.
-    pub(crate) async fn alone(events: &Path) -> anyhow::Result<Self> {
-        let events = events.to_str().context("the path of the socket is not UTF-8")?;
-        Self::of(&Program::current(), Settings::new().single().with("events.socket", events)).await
     }
 
     /// Starts a cluster of this program, with further settings. Commit d365d96 refuses keys that it does not know.
@@ -79,7 +76,7 @@ impl Site {
         let mut caller = Caller { tls: Arc::new(tls), token: String::new() };
         let api = cluster.node(0).layout().api;
         caller.token = Self::log_in(&mut caller.connect(api).await?).await.context("the login failed")?;
-        let site = Self { cluster, caller };
+        let site = Self { cluster, caller, program: program.path.clone() };
         site.until_level(program).await;
         Ok(site)
     }
@@ -103,6 +100,29 @@ impl Site {
     /// If the login fails.
     pub(crate) async fn log_in(wire: &mut Wire) -> anyhow::Result<String> {
         wire.log_in(USER, PASSWORD).await
+    }
+
+    /// Starts a further node, adds it as a learner, and waits until it is ready. It serves no agents of the benchmark.
+    pub(crate) async fn add_learner(&mut self) {
+        let number = self.cluster.join();
+        let layout = self.cluster.node(number).layout();
+        let path = format!("/v1/cluster/members/{}?peer_address={}", layout.id(), layout.peers);
+        // The cluster refuses a node that does not listen yet.
+        until("the node is a member", JOIN_TIMEOUT, async || match self.cluster.api(0).put(&path).await {
+            Ok(response) if response.is_success() => Ok(()),
+            other => Err(format!("{other:?}")),
+        })
+        .await;
+        self.cluster.node_ready(number).await;
+    }
+
+    /// Returns a command of the program of the nodes, with the address of a node and a login.
+    pub(crate) fn command(&self, name: &str, node: usize) -> Command {
+        let mut command = Command::new(&self.program);
+        command.arg(name).arg("--api").arg(format!("https://{}", self.cluster.node(node).layout().api));
+        command.arg("--ca").arg(self.cluster.server_certificate()).env("MUSTER_PASSWORD", muster_tests::PASSWORD);
+        command.stdin(Stdio::null()).kill_on_drop(true);
+        command
     }
 
     /// Returns the number of nodes.
@@ -179,6 +199,24 @@ impl Site {
     /// If the node does not run.
     pub(crate) fn cpu_time_of(&self, node: usize) -> anyhow::Result<Duration> {
         machine::cpu_time(self.process(node))
+    }
+
+    /// Returns the CPU usage of a node during the next `time`, as a fraction of one core.
+    ///
+    /// # Errors
+    /// If the node does not run.
+    pub(crate) async fn cpu_usage(&self, node: usize, time: Duration) -> anyhow::Result<f64> {
+        let (cpu, began) = (self.cpu_time_of(node)?, Instant::now());
+        sleep(time).await;
+        Ok((self.cpu_time_of(node)? - cpu).as_secs_f64() / began.elapsed().as_secs_f64())
+    }
+
+    /// Returns the resident memory of each node, in bytes.
+    ///
+    /// # Errors
+    /// If a node does not run.
+    pub(crate) fn memory(&self) -> anyhow::Result<Vec<f64>> {
+        self.processes().into_iter().map(|process| Ok(machine::resident_bytes(process)? as f64)).collect()
     }
 
     /// Returns the CPU time of all nodes.

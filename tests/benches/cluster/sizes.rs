@@ -22,14 +22,16 @@ pub(crate) struct Sizes {
     pub(crate) load: Duration,
     /// Number of times that the leader is killed.
     pub(crate) kills: usize,
-    /// Idle agents of one node.
+    /// Agents that only send keepalives.
     pub(crate) idle: usize,
     /// Idle agents of Wazuh 5.x.
     pub(crate) polling: usize,
     /// Time to observe the idle agents.
     pub(crate) idle_time: Duration,
-    /// Events that one node receives.
-    pub(crate) events: usize,
+    /// Agents in the largest state.
+    pub(crate) million: usize,
+    /// Nodes that do not vote, beside three voters.
+    pub(crate) learners: usize,
 }
 
 impl Sizes {
@@ -40,12 +42,13 @@ impl Sizes {
         sessions: 50_000,
         restarts: 5,
         requests: 500,
-        load: Duration::from_secs(10),
+        load: Duration::from_secs(6),
         kills: 30,
         idle: 20_000,
         polling: 10_000,
         idle_time: Duration::from_secs(60),
-        events: 2_000_000,
+        million: 1_000_000,
+        learners: 22,
     };
 
     /// Small sizes, to check that the benchmark works.
@@ -60,12 +63,13 @@ impl Sizes {
         idle: 300,
         polling: 200,
         idle_time: Duration::from_secs(5),
-        events: 20_000,
+        million: 10_000,
+        learners: 2,
     };
 
     /// Reads the sizes from the environment. `BENCH` is `full` or `quick`. These variables override single sizes:
     /// `BENCH_AGENTS`, `BENCH_CROWD`, `BENCH_SESSIONS`, `BENCH_RESTARTS`, `BENCH_REQUESTS`, `BENCH_LOAD` (seconds),
-    /// `BENCH_KILLS`, `BENCH_IDLE`, `BENCH_POLLING`, `BENCH_IDLE_TIME` (seconds) and `BENCH_EVENTS`.
+    /// `BENCH_KILLS`, `BENCH_IDLE`, `BENCH_POLLING`, `BENCH_IDLE_TIME` (seconds), `BENCH_MILLION` and `BENCH_LEARNERS`.
     ///
     /// # Errors
     /// If a variable is invalid, or there are more sessions than agents.
@@ -86,7 +90,8 @@ impl Sizes {
             idle: number("BENCH_IDLE", base.idle)?,
             polling: number("BENCH_POLLING", base.polling)?,
             idle_time: Duration::from_secs(number("BENCH_IDLE_TIME", base.idle_time.as_secs() as usize)? as u64),
-            events: number("BENCH_EVENTS", base.events)?,
+            million: number("BENCH_MILLION", base.million)?,
+            learners: number("BENCH_LEARNERS", base.learners)?,
         };
         if sizes.crowd > sizes.sessions || sizes.sessions > sizes.agents {
             bail!(

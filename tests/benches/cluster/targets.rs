@@ -3,3 +3,10 @@
 
 pub(crate) mod comparison;
 mod etcd;
+pub(crate) mod events;
+mod installation;
+pub(crate) mod keepalives;
+pub(crate) mod learners;
+mod manager;
+pub(crate) mod memory;
+pub(crate) mod million;

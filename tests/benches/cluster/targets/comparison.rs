@@ -34,7 +34,7 @@ const SYSTEM_CALLS: (usize, f64) = (1, 60.0);
 const WRITES_PER_SYNC: (usize, f64) = (64, 20.0);
 
 /// Number of times that each cluster gets its turn.
-const TURNS: u32 = 10;
+const TURNS: u32 = 6;
 
 const NODES: usize = 3;
 
@@ -83,7 +83,7 @@ struct Load<'a> {
 /// If a request fails.
 pub(crate) async fn measure(operation: Operation, sizes: Sizes, table: &mut Table) -> anyhow::Result<()> {
     let mut systems = Vec::new();
-    for program in [Some(Program::current()), Program::previous()].into_iter().flatten() {
+    for program in Program::all() {
         // etcd also waits for 1 to 2 s before an election.
         let site = Site::of(&program, Settings::new().with_late_elections()).await?;
         systems.push((program.name, System::Muster(Box::new(site))));

@@ -1,0 +1,85 @@
+//! Substitute for a Wazuh manager, with the sockets that log events use. Its analysis daemon is always idle.
+
+use std::fs;
+use std::os::unix::net::UnixDatagram;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use anyhow::Context;
+use muster_manager::{Home, sized};
+use muster_tests::Settings;
+use serde_json::{Map, Value, json};
+use tempfile::TempDir;
+use tokio::io::AsyncWriteExt;
+use tokio::net::UnixListener;
+use tokio_util::task::AbortOnDropHandle;
+
+use crate::program::Program;
+
+/// Queues whose usage the analysis daemon reports.
+const QUEUES: [&str; 5] = ["others", "eventchannel", "processed", "alerts", "archives"];
+
+/// The manager beside one node.
+pub(super) struct Manager {
+    home: Home,
+    received: Arc<AtomicUsize>,
+    _statistics: AbortOnDropHandle<()>,
+    _directory: TempDir,
+}
+
+impl Manager {
+    /// Opens the sockets. A thread counts the events of at least `bytes` until the process ends, so the node's own
+    /// short events do not count.
+    ///
+    /// # Errors
+    /// If a socket cannot be created.
+    pub(super) fn start(bytes: usize) -> anyhow::Result<Self> {
+        let directory = tempfile::Builder::new().prefix("muster-bench-").tempdir()?;
+        let home = Home::new(directory.path().to_owned());
+        for folder in ["etc/shared", "queue/alerts", "queue/db", "queue/sockets"] {
+            fs::create_dir_all(home.join(folder))?;
+        }
+        let (events, received) = (UnixDatagram::bind(home.events_socket())?, Arc::<AtomicUsize>::default());
+        let count = received.clone();
+        std::thread::spawn(move || {
+            let mut datagram = vec![0; 65_536];
+            while let Ok(length) = events.recv(&mut datagram) {
+                count.fetch_add(usize::from(length >= bytes), Ordering::Relaxed);
+            }
+        });
+        let statistics = tokio::spawn(report_statistics(UnixListener::bind(home.join("queue/sockets/analysis"))?));
+        Ok(Self { home, received, _statistics: AbortOnDropHandle::new(statistics), _directory: directory })
+    }
+
+    /// Returns the settings of a node beside this manager. The spool is on by default. Commit d365d96 has neither the
+    /// spool nor the interfaces.
+    ///
+    /// # Errors
+    /// If the path of the directory is not UTF-8.
+    pub(super) fn settings(&self, program: &Program) -> anyhow::Result<Settings> {
+        let (key, path) = if program.is_current() {
+            ("manager.home", self.home.path().to_owned())
+        } else {
+            ("events.socket", self.home.events_socket())
+        };
+        Ok(Settings::new().single().with(key, path.to_str().context("the temporary directory is not UTF-8")?))
+    }
+
+    /// Returns the number of events so far.
+    pub(super) fn received(&self) -> usize {
+        self.received.load(Ordering::Relaxed)
+    }
+}
+
+/// Replies to each request with the usage of the queues.
+async fn report_statistics(listener: UnixListener) {
+    let queue = |name: &str| (name.to_owned(), json!({ "size": 16_384, "usage": 0.0 }));
+    let queues: Map<String, Value> = QUEUES.into_iter().map(queue).collect();
+    let reply = json!({ "error": 0, "message": "ok", "data": { "metrics": { "queues": queues } } });
+    let reply = sized::frame(reply.to_string().as_bytes());
+    while let Ok((mut stream, _)) = listener.accept().await {
+        if sized::read(&mut stream).await.is_ok() {
+            _ = stream.write_all(&reply).await; // the node may have stopped
+        }
+    }
+}

@@ -1,0 +1,218 @@
+//! A state with 1,000,000 agents on three nodes: import, memory, the console's requests, and the start of a node.
+
+use std::cell::Cell;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, ensure};
+use muster_tests::Settings;
+use serde_json::json;
+use tokio::time::sleep;
+
+use super::installation;
+use super::installation::Installation;
+use super::memory::SETTLE;
+use crate::figures::{Aim, Samples, Table};
+use crate::program::Program;
+use crate::site::Site;
+use crate::sizes::Sizes;
+use crate::wire::Wire;
+
+/// Agents in one import of commit d365d96. It refuses an import above 256 MiB, which is about 600,000 agents.
+const PREVIOUS_IMPORT: usize = 250_000;
+
+/// Delay between two writes of the second client.
+const WRITE_DELAY: Duration = Duration::from_millis(20);
+
+/// Timeout for one of these writes, with its retries.
+const WRITE_TIMEOUT: Duration = Duration::from_secs(120);
+
+/// First page of the console, with its default columns: see `console/src/ui/agent_table.tsx`.
+const PAGE: &str =
+    "/agents?q=id%21%3D000&offset=0&limit=100&select=id,name,status,ip,group,node_name,version,lastKeepAlive";
+
+/// Parameters of the console's search in these columns, without the text.
+const CONTAINS: &str = "contains_in=name,id,ip,group,node_name,version&contains";
+
+/// Number of times that a request is repeated.
+const REPEATS: usize = 7;
+
+/// Agents that one request adds to a group. With more, the node would close the connection after the long request.
+const STEP: usize = 2_500;
+
+/// Names of the rows, and their targets.
+type Row = (&'static str, Aim);
+const IMPORT: Row = ("import with global.db, in s", Aim::AtMost(35.0));
+const WAIT: Row = ("longest other write during the import, in s", Aim::AtMost(1.0));
+const START_AFTER_IMPORT: Row = ("start of a node killed after the import, in s", Aim::AtMost(7.0));
+const START: Row = ("next start of this node, in s", Aim::AtMost(7.0));
+const START_WITH_LOG: Row = ("start of a node killed before its next snapshot, in s", Aim::AtMost(7.0));
+const MEMORY_AFTER_IMPORT: Row = ("memory per agent after the import, in bytes", Aim::AtMost(600.0));
+const MEMORY_AFTER_START: Row = ("memory per agent after a start, in bytes", Aim::AtMost(600.0));
+const MEMORY_AFTER_SEARCH: Row = ("memory per agent after the searches, in bytes", Aim::None);
+const FIRST_PAGE: Row = ("the console's first page, in ms", Aim::AtMost(5.0));
+const FIRST_CONTAINS: Row = ("the console's first search, in ms", Aim::AtMost(100.0));
+const NEXT_CONTAINS: Row = ("the console's further searches, in ms", Aim::AtMost(100.0));
+const FIRST_SEARCH: Row = ("first request with search=, in ms", Aim::AtMost(100.0));
+const NEXT_SEARCH: Row = ("further requests with search=, in ms", Aim::AtMost(100.0));
+
+/// Measures commit d365d96 first, so that each row of the program can be printed at once.
+///
+/// # Errors
+/// If a request to the measured program fails.
+pub(crate) async fn measure(sizes: Sizes, table: &mut Table) -> anyhow::Result<()> {
+    let (agents, mut previous) = (sizes.million, Vec::new());
+    if let Some(program) = Program::previous() {
+        let parts = agents.div_ceil(PREVIOUS_IMPORT);
+        table.missing("import of d365d96", format!("it refuses more than 256 MiB, so it imports {parts} parts"));
+        if let Err(error) = of_program(&program, sizes, &mut |(what, _), value| previous.push((what, value))).await {
+            table.missing(format!("{agents} agents with d365d96"), format!("{error:#}"));
+        }
+    }
+    let mut report = |(what, aim): Row, value| {
+        let previous = previous.iter().find(|(name, _)| *name == what).map(|(_, value)| *value);
+        table.compared(format!("{agents} agents: {what}"), agents, value, previous, aim);
+    };
+    of_program(&Program::current(), sizes, &mut report).await
+}
+
+async fn of_program(program: &Program, sizes: Sizes, report: &mut impl FnMut(Row, f64)) -> anyhow::Result<()> {
+    let agents = sizes.million;
+    let mut site = Site::of(program, Settings::new().with_late_elections()).await?;
+    let part = if program.is_current() { agents } else { PREVIOUS_IMPORT };
+    let parts =
+        (1..=agents).step_by(part).map(|first| Installation::with_database(first..=agents.min(first + part - 1)));
+    let parts: Vec<Installation> = parts.collect::<anyhow::Result<_>>()?;
+    sleep(SETTLE).await;
+    let idle = site.memory()?;
+    let per_agent = |site: &Site, node: usize| anyhow::Ok((site.memory()?[node] - idle[node]) / agents as f64);
+    eprintln!("  processes of {}: {:?}", program.name, site.processes());
+
+    let leader = site.leader().await;
+    let [follower, restarted] = [1, 2].map(|step| (leader + step) % site.nodes());
+    let is_over = Cell::new(false);
+    let import = async {
+        let began = Instant::now();
+        for part in &parts {
+            part.import(&site, leader).await?;
+        }
+        is_over.set(true);
+        anyhow::Ok(began.elapsed())
+    };
+    let (import, wait) = tokio::try_join!(import, longest_write(site.connect(follower).await?, &is_over))?;
+    report(IMPORT, import.as_secs_f64());
+    report(WAIT, wait.as_secs_f64());
+    report(START_AFTER_IMPORT, restart(&mut site, restarted).await);
+    drop(parts);
+    sleep(SETTLE).await;
+    report(MEMORY_AFTER_IMPORT, per_agent(&site, leader)?.max(per_agent(&site, follower)?));
+    report(START, restart(&mut site, restarted).await);
+    sleep(SETTLE).await;
+    report(MEMORY_AFTER_START, per_agent(&site, restarted)?);
+
+    let mut wire = site.connect(restarted).await?;
+    let (_, page) = time_lists(&mut wire, |_| PAGE.to_owned(), agents).await?;
+    report(FIRST_PAGE, page);
+    // Each text is the start of one name, in another part of the list.
+    let search = |parameter: &'static str| {
+        move |number: usize| {
+            let name = installation::name((number + 1) * agents / (REPEATS + 1));
+            format!("{PAGE}&{parameter}={}", name.split('.').next().unwrap_or_default())
+        }
+    };
+    // The console of d365d96 uses `search`.
+    let console = if program.is_current() { CONTAINS } else { "search" };
+    let (first, next) = time_lists(&mut wire, search(console), 1).await?;
+    report(FIRST_CONTAINS, first);
+    report(NEXT_CONTAINS, next);
+    report(MEMORY_AFTER_SEARCH, per_agent(&site, restarted)?);
+    // Another node has prepared nothing for a search yet.
+    let (first, next) = time_lists(&mut site.connect(follower).await?, search("search"), 1).await?;
+    report(FIRST_SEARCH, first);
+    report(NEXT_SEARCH, next);
+
+    // d365d96 takes a snapshot only after 256 MiB of log. These changes would need too long for that.
+    if program.is_current() {
+        fill_log(&site, restarted, sizes).await?;
+        report(START_WITH_LOG, restart(&mut site, restarted).await);
+    }
+    Ok(())
+}
+
+/// Creates groups until the import is over, and once more. Returns the longest time until a write succeeded. An agent
+/// would take an id of the import.
+async fn longest_write(mut wire: Wire, is_over: &Cell<bool>) -> anyhow::Result<Duration> {
+    let (mut longest, mut number) = (Duration::ZERO, 0);
+    loop {
+        let (is_last, began) = (is_over.get(), Instant::now());
+        loop {
+            number += 1;
+            match wire.post("/groups", &json!({ "group_id": format!("meanwhile-{number}") })).await?.success() {
+                Ok(_) => break,
+                Err(error) => ensure!(began.elapsed() < WRITE_TIMEOUT, "writes fail during the import: {error:#}"),
+            }
+            sleep(WRITE_DELAY).await;
+        }
+        longest = longest.max(began.elapsed());
+        if is_last {
+            return Ok(longest);
+        }
+        sleep(WRITE_DELAY).await;
+    }
+}
+
+/// Kills a node. Returns the seconds from its start until it is ready, which includes that it has caught up.
+async fn restart(site: &mut Site, node: usize) -> f64 {
+    site.kill(node).await;
+    let began = Instant::now();
+    site.start_again(node).await;
+    began.elapsed().as_secs_f64()
+}
+
+/// Requests lists that have this total. Returns the time of the first one and the median of the others, in milliseconds.
+async fn time_lists(wire: &mut Wire, path: impl Fn(usize) -> String, total: usize) -> anyhow::Result<(f64, f64)> {
+    let mut times = Vec::new();
+    for path in (0..=REPEATS).map(path) {
+        let began = Instant::now();
+        let response = wire.get(&path).await?.success().with_context(|| path.clone())?;
+        times.push(began.elapsed());
+        let found = response.json()?["data"]["total_affected_items"].take();
+        ensure!(found == total, "{path}: {found} agents, expected {total}");
+    }
+    let median = Samples::from(times.split_off(1)).percentile(50.0);
+    Ok((times[0].as_secs_f64() * 1e3, median.as_secs_f64() * 1e3))
+}
+
+/// Changes agents until the next snapshot of a node is almost complete. Group assignments need few bytes of log, but much
+/// work to apply them.
+///
+/// The first two snapshots show how many steps lie between two. The load ends at nine tenths of this number after the
+/// second one is complete. It also ends after twice `idle_time`, and says so.
+async fn fill_log(site: &Site, node: usize, sizes: Sizes) -> anyhow::Result<()> {
+    // A node without a snapshot does not report its index.
+    let snapshot = async || site.metric(node, "muster_raft_snapshot_index").await.unwrap_or(0.0) as u64;
+    let (mut wire, began) = (site.connect(node).await?, Instant::now());
+    let (mut newest, mut taken, mut indexes, mut last_step) = (snapshot().await, Vec::new(), Vec::new(), usize::MAX);
+    let steps_per_group = sizes.million.div_ceil(STEP);
+    while indexes.len() < last_step && began.elapsed() < sizes.idle_time * 2 {
+        let (group, first) = (indexes.len() / steps_per_group, indexes.len() % steps_per_group * STEP + 1);
+        if first == 1 {
+            wire.post("/groups", &json!({ "group_id": format!("round-{group}") })).await?.success()?;
+        }
+        let ids: Vec<String> = (first..=sizes.million).take(STEP).map(|id| format!("{id:03}")).collect();
+        let path = format!("/agents/group?group_id=round-{group}&agents_list={}", ids.join(","));
+        indexes.push(wire.put(&path).await?.success()?.index.context("the response contains no log index")?);
+        let index = snapshot().await;
+        if index != newest {
+            newest = index;
+            taken.push(index);
+            if let [one, two] = taken[..] {
+                let between = indexes.iter().filter(|index| (one + 1..=two).contains(*index)).count();
+                last_step = indexes.len() + between * 9 / 10;
+            }
+        }
+    }
+    let changed = indexes.iter().filter(|index| **index > newest).count() * STEP;
+    let end = if indexes.len() < last_step { ", then the time was over" } else { "" };
+    eprintln!("  {} snapshots during the load, {changed} changes of agents after the newest one{end}", taken.len());
+    Ok(())
+}
