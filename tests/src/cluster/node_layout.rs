@@ -137,6 +137,9 @@ impl NodeLayout {
         if let Some(address) = self.https_agents {
             Settings::new().with("https_agents.listen", address.to_string()).apply(&mut config);
         }
+        if settings.voters.is_some_and(|voters| self.number >= voters) {
+            Settings::new().with("node.voter", false).apply(&mut config);
+        }
         settings.apply(&mut config);
         fs::write(self.config(), config.to_string()).expect("the directory is writable");
     }

@@ -6,12 +6,12 @@ use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 
 use rand::Rng;
 
-/// Number of ports in a block.
-const BLOCK: u16 = 64;
+/// Number of ports in a block. They are enough for 25 nodes.
+const BLOCK: u16 = 128;
 
 /// Numbers of the blocks. They are above the well-known ports and below the ephemeral ports. Therefore no outgoing
 /// connection takes a port while its node is down.
-const RANGE: std::ops::Range<u16> = 160..500;
+const RANGE: std::ops::Range<u16> = 80..250;
 
 /// A block of loopback ports, reserved for one test until this is dropped.
 #[derive(Debug)]
@@ -43,7 +43,7 @@ impl Ports {
     /// Returns the address of a port in the block, by its number.
     ///
     /// # Panics
-    /// If the number is not below 64.
+    /// If the number is not below 128.
     pub fn address(&self, number: u16) -> SocketAddr {
         assert!(number < BLOCK, "port {number} is outside the block of {BLOCK}");
         SocketAddr::from((Ipv4Addr::LOCALHOST, self.first + number))

@@ -14,6 +14,7 @@ pub struct Settings {
     pub(crate) data_root: Option<PathBuf>,
     pub(crate) data_of: BTreeMap<usize, PathBuf>,
     pub(crate) nodes: Option<usize>,
+    pub(crate) voters: Option<usize>,
     pub(crate) hosts: Vec<Host>,
     pub(crate) has_https_agents: bool,
 }
@@ -54,6 +55,12 @@ impl Settings {
     #[must_use]
     pub fn with_nodes(self, nodes: usize) -> Self {
         Self { nodes: Some(nodes), ..self }
+    }
+
+    /// Lets only this number of nodes vote. All later ones have `node.voter = false`, also those that join.
+    #[must_use]
+    pub fn with_voters(self, voters: usize) -> Self {
+        Self { voters: Some(voters), ..self }
     }
 
     /// Sets a configuration key, written `section.key`.
