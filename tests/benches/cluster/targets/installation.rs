@@ -34,7 +34,6 @@ const SYSTEMS: [[&str; 4]; 7] = [
 
 /// The tables and columns that the import reads.
 const SCHEMA: &str = r#"
-    PRAGMA journal_mode = OFF;
     CREATE TABLE agent (id INTEGER PRIMARY KEY, name, ip, "group", version, config_sum, merged_sum, os_uname, os_platform,
         os_name, os_version, os_major, os_minor, os_codename, os_build, date_add, last_keepalive,
         os_arch DEFAULT 'x86_64', connection_status DEFAULT 'active', node_name DEFAULT 'node-1');
@@ -99,7 +98,7 @@ impl Installation {
             };
             let mut numbers = version.split(['.', ' ']);
             let (major, minor) = (numbers.next(), numbers.next());
-            let checksum = |file: usize| format!("{:032x}", (file * 100 + role * PLACES.len() + place));
+            let checksum = |file: usize| format!("{:032x}", file * 100 + role * PLACES.len() + place);
             agents.execute(params![
                 id as i64,
                 name,
