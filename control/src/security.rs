@@ -8,14 +8,16 @@ mod defaults;
 mod import;
 mod login;
 mod outcome;
+mod permission_cache;
 mod permissions;
 mod policy;
 mod resource;
 mod role;
+mod role_permissions;
 mod scope;
 mod user;
 
-use std::sync::LazyLock;
+use std::sync::{Arc, LazyLock};
 
 use imbl::OrdMap;
 use minicbor::{Decode, Encode};
@@ -30,11 +32,13 @@ pub use import::{ImportSecurity, ImportedPolicy, ImportedRole, ImportedRule, Imp
 pub(crate) use login::EndedLogins;
 pub use login::{EndLogin, EndedLogin, LoginId};
 pub use outcome::{ObjectId, PerObject, RefusedObject, SecurityObject};
+use permission_cache::{PermissionCache, Sources};
 pub use permissions::Permissions;
 pub use policy::{Policy, PolicyBody};
 pub use resource::{FileKind, Resource};
 use resource::{Pattern, ResourceKind, agent_called};
 pub use role::{Role, Rule};
+use role_permissions::RolePermissions;
 pub use scope::Scope;
 pub use user::{SigningKey, User, UserAccess};
 
@@ -69,6 +73,7 @@ pub struct Security {
     pub(crate) roles: OrdMap<RoleId, Role>,
     pub(crate) policies: OrdMap<PolicyId, Shared<Policy>>,
     pub(crate) rules: OrdMap<RuleId, Rule>,
+    cache: PermissionCache,
 }
 
 /// Security settings of the cluster.
@@ -125,14 +130,21 @@ impl Default for SecurityHead {
 impl Default for Security {
     fn default() -> Self {
         static INITIAL: LazyLock<Security> = LazyLock::new(defaults::initial);
-        INITIAL.clone()
+        Self { cache: PermissionCache::default(), ..INITIAL.clone() }
     }
 }
 
 impl Security {
     /// Returns a value with this head and no objects. The caller adds them from records.
     pub(crate) fn empty(head: SecurityHead) -> Self {
-        Self { head, users: OrdMap::new(), roles: OrdMap::new(), policies: OrdMap::new(), rules: OrdMap::new() }
+        Self {
+            head,
+            users: OrdMap::new(),
+            roles: OrdMap::new(),
+            policies: OrdMap::new(),
+            rules: OrdMap::new(),
+            cache: PermissionCache::default(),
+        }
     }
 
     /// Returns whether actions are allowed that no policy mentions.
@@ -223,9 +235,18 @@ impl Security {
         if !roles.iter().all(|role| self.roles.contains_key(role)) {
             return Err(Refusal::InvalidToken);
         }
-        let permissions =
-            Permissions::new(user, run_as.is_some(), self.head.mode, self.policies_of(roles).cloned().collect());
-        Ok(if self.are_administrators(roles) { permissions.of_administrator() } else { permissions })
+        Ok(Permissions::new(user, run_as.is_some(), self.of_roles(roles)))
+    }
+
+    fn of_roles(&self, roles: &[RoleId]) -> Arc<RolePermissions> {
+        let sources = Sources { mode: self.head.mode, roles: &self.roles, policies: &self.policies };
+        self.cache.get(sources, roles, || {
+            RolePermissions::new(
+                sources.mode,
+                self.policies_of(roles).cloned().collect(),
+                self.are_administrators(roles),
+            )
+        })
     }
 
     /// Returns the policies of these roles, in order.

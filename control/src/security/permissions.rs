@@ -1,9 +1,10 @@
 //! Permissions of a caller.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use crate::base::{Action, Refusal, Shared, UserName};
-use crate::security::{Mode, Policy, PolicyCoverage, Resource, Scope, User, WorkBudget};
+use crate::security::{Mode, Policy, PolicyCoverage, Resource, RolePermissions, Scope, User, WorkBudget};
 
 /// Permissions of a caller: its policies in order, and the default for everything that they do not mention.
 #[derive(Clone, Debug, Default)]
@@ -13,9 +14,7 @@ pub struct Permissions(Option<Caller>);
 struct Caller {
     user: UserName,
     speaks_as_reserved: bool,
-    is_administrator: bool,
-    mode: Mode,
-    policies: Vec<Shared<Policy>>,
+    roles: Arc<RolePermissions>,
 }
 
 impl Permissions {
@@ -25,16 +24,9 @@ impl Permissions {
     }
 
     /// Returns the permissions of a user, or those of a `run_as` login through this user.
-    pub(crate) fn new(user: &User, run_as: bool, mode: Mode, policies: Vec<Shared<Policy>>) -> Self {
+    pub(super) fn new(user: &User, run_as: bool, roles: Arc<RolePermissions>) -> Self {
         let speaks_as_reserved = user.id.is_reserved() && !run_as;
-        let is_administrator = false;
-        Self(Some(Caller { user: user.name.clone(), speaks_as_reserved, is_administrator, mode, policies }))
-    }
-
-    /// Marks the caller as an administrator without restrictions by later roles.
-    pub(crate) fn of_administrator(mut self) -> Self {
-        self.0.iter_mut().for_each(|caller| caller.is_administrator = true);
-        self
+        Self(Some(Caller { user: user.name.clone(), speaks_as_reserved, roles }))
     }
 
     /// Returns the user, or `None` for the cluster itself.
@@ -50,12 +42,12 @@ impl Permissions {
 
     /// Returns whether the caller is the cluster itself, or an administrator without restrictions by later roles.
     pub fn is_administrator(&self) -> bool {
-        self.0.as_ref().is_none_or(|caller| caller.is_administrator)
+        self.0.as_ref().is_none_or(|caller| caller.roles.is_administrator)
     }
 
     /// Returns whether the caller has no permission at all, like a user without roles. Returns `false` in doubt.
     pub fn allows_nothing(&self) -> bool {
-        self.0.as_ref().is_some_and(|caller| caller.mode == Mode::White)
+        self.0.as_ref().is_some_and(|caller| caller.roles.mode == Mode::White)
             && !self.policies().any(|policy| policy.body.allows())
     }
 
@@ -63,19 +55,15 @@ impl Permissions {
     /// ones.
     pub(crate) fn contain(&self, permissions: &PolicyCoverage<'_>, budget: &WorkBudget) -> bool {
         self.0.as_ref().is_none_or(|caller| {
-            let policies = caller.policies.iter().map(|policy| &policy.body);
-            caller.is_administrator || PolicyCoverage::new(caller.mode, policies).contain(permissions, budget)
+            let policies = caller.roles.policies.iter().map(|policy| &policy.body);
+            caller.roles.is_administrator
+                || PolicyCoverage::new(caller.roles.mode, policies).contain(permissions, budget)
         })
     }
 
     /// Returns the resources on which the caller may perform the action.
     pub fn scope(&self, action: Action) -> Scope {
-        let Some(caller) = &self.0 else { return Scope::everything(action) };
-        let base = caller.mode == Mode::Black && !action.is_own();
-        let mentions =
-            |policy: &&Shared<Policy>| policy.body.actions.iter().any(|word| word.as_str() == action.as_str());
-        let policies = caller.policies.iter().filter(mentions);
-        Scope::new(action, base, policies.map(|policy| &policy.body))
+        self.0.as_ref().map_or_else(|| Scope::everything(action), |caller| caller.roles.scope(action).into_owned())
     }
 
     /// Checks that the caller may perform an action on a resource.
@@ -84,7 +72,7 @@ impl Permissions {
     ///
     /// If the permission is missing.
     pub fn authorize(&self, action: Action, resource: Resource<'_>) -> Result<(), Refusal> {
-        self.scope(action).authorize(resource)
+        self.0.as_ref().map_or(Ok(()), |caller| caller.roles.scope(action).authorize(resource))
     }
 
     /// Returns all actions and resources that the policies mention, and whether they are allowed. The last statement
@@ -106,11 +94,11 @@ impl Permissions {
     /// Returns the number of pairs of an action and a resource in the policies, including those that later policies
     /// replace.
     pub fn policy_pairs(&self) -> usize {
-        self.policies().fold(0, |sum, policy| sum.saturating_add(policy.body.pairs()))
+        self.0.as_ref().map_or(0, |caller| caller.roles.pairs)
     }
 
     fn policies(&self) -> impl Iterator<Item = &Shared<Policy>> {
-        self.0.iter().flat_map(|caller| &caller.policies)
+        self.0.iter().flat_map(|caller| &caller.roles.policies)
     }
 }
 
@@ -160,7 +148,8 @@ mod tests {
             access: UserAccess { roles: vec![], allow_run_as: false },
             password_imported_at: None,
         };
-        Permissions::new(&user, false, Mode::White, resources.iter().map(policy).collect())
+        let roles = RolePermissions::new(Mode::White, resources.iter().map(policy).collect(), false);
+        Permissions::new(&user, false, Arc::new(roles))
     }
 
     #[test]
