@@ -19,6 +19,8 @@ impl Control {
         self.index = entry.index;
         self.clock = self.clock.max(entry.timestamp); // the clock of a new leader may be behind
         let mut context = ApplyContext::new(entry.index, self.clock);
+        self.outcomes.build_index();
+        self.idempotency_keys.build_index();
         self.audit.advance(context.index, context.now);
         self.run_due_timers(&mut context);
         self.advance_rollouts(&mut context); // first, so that a command that stops now is not sent by this change
@@ -37,10 +39,13 @@ impl Control {
     fn apply_first(&mut self, entry: &Entry, context: &mut ApplyContext) -> Outcome {
         let outcome = match &entry.change {
             Change::Authored(authored) => {
-                let before = self.clone(); // it has the names of the objects that the change removes
+                // While the copy exists, each write copies its path in the tree.
+                let before = AuditReport::needs_state_before(&authored.change).then(|| Box::new(self.clone()));
                 let authorized = self.set_author(authored, context);
                 let outcome = authorized.map_or_else(Outcome::Refused, |()| self.apply_change(&entry.change, context));
-                if let Some(report) = self.report_of(&before, authored, &outcome, context) {
+                let report = self.report_of(before.as_deref().unwrap_or(self), authored, &outcome, context);
+                drop(before);
+                if let Some(report) = report {
                     self.record(report, context);
                 }
                 if authorized.is_err() {

@@ -10,11 +10,16 @@ use std::fmt::{Display, Write as _};
 use minicbor::{Decode, Encode};
 use sha2::{Digest as _, Sha256};
 
-use crate::audit::{AuditDetails, AuditRecord, AuditSubject};
+use crate::audit::{AuditDetails, AuditRecord, AuditSelector, AuditSubject};
 use crate::base::{AgentId, ShortText, Timestamp};
 
 /// The last time with four digits for the year. Later ones come from wrong clocks.
 const LAST_TIME: Timestamp = Timestamp::from_secs(253_402_300_799);
+
+/// Size that is enough for the JSON of most records.
+const USUAL_BYTES: usize = 640;
+
+const DIGITS: &[u8; 16] = b"0123456789abcdef";
 
 /// SHA-256 of a record. Its text is 64 hexadecimal digits in lower case.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
@@ -37,102 +42,155 @@ impl Display for AuditHash {
 impl AuditRecord {
     /// Returns the record as one line of JSON, for responses and streams.
     pub fn to_json(&self) -> String {
-        let mut json = self.hashed_json();
+        let mut json = Json(self.hashed_json());
         if let Some(details) = &self.details {
-            json.pop();
-            let _ = write!(json, r#","hash":"{}"}}"#, details.hash); // cannot fail
+            json.0.pop();
+            json.raw(r#","hash":"#).hash(&details.hash).raw("}");
         }
-        json
+        json.0
     }
 
     /// Returns the JSON without the field `hash`.
     pub(super) fn hashed_json(&self) -> String {
-        let (at, index, run_as) = (time(self.at), self.index, self.is_run_as);
-        let [change, target, user] = [self.change.as_str(), self.target.as_str(), self.user.as_str()].map(Quoted);
-        let Some(AuditDetails { sequence, previous, facts, .. }) = self.details.as_deref() else {
-            let refused = optional(self.refusal.map(|refusal| ShortText::truncated(&refusal.to_string())).as_ref());
-            return format!(
-                r#"{{"index":{index},"at":{at},"user":{user},"run_as":{run_as},"change":{change},"target":{target},"refused":{refused}}}"#
-            );
-        };
-        let selector = facts.selector.as_ref().map(|selector| {
-            format!(r#"{{"kind":"{}","query":{}}}"#, selector.kind.as_str(), optional(selector.query.as_ref()))
-        });
-        let fields: [(&str, &dyn Display); 18] = [
-            ("action", &Quoted(facts.action.as_str())),
-            ("address", &optional(facts.address.as_ref())),
-            ("at", &at),
-            ("change", &change),
-            ("count", &facts.count),
-            ("index", &index),
-            ("more_agents", &list(&facts.more_agents, range)),
-            ("more_objects", &facts.more_objects),
-            ("objects", &list(&facts.objects, object)),
-            ("previous", &format!(r#""{previous}""#)),
-            ("refused", &optional(facts.reason.as_ref().filter(|_| facts.result.is_without_effect()))),
-            ("result", &Quoted(facts.result.as_str())),
-            ("run_as", &run_as),
-            ("selector", &or_null(selector)),
-            ("sequence", sequence),
-            ("since", &or_null(facts.since.map(time))),
-            ("target", &target),
-            ("user", &user),
-        ];
-        format!("{{{}}}", fields.map(|(name, value)| format!(r#""{name}":{value}"#)).join(","))
+        let mut json = Json(String::with_capacity(USUAL_BYTES));
+        match self.details.as_deref() {
+            Some(details) => self.write_chained(details, &mut json),
+            None => self.write_unchained(&mut json),
+        }
+        json.0
+    }
+
+    fn write_chained(&self, AuditDetails { sequence, previous, facts, .. }: &AuditDetails, json: &mut Json) {
+        json.raw(r#"{"action":"#).text(facts.action.as_str());
+        json.raw(r#","address":"#).optional(facts.address.as_ref());
+        json.raw(r#","at":"#).time(self.at);
+        json.raw(r#","change":"#).text(self.change.as_str());
+        json.raw(r#","count":"#).number(facts.count);
+        json.raw(r#","index":"#).number(self.index.get());
+        json.raw(r#","more_agents":"#).list(&facts.more_agents, Json::range);
+        json.raw(r#","more_objects":"#).number(facts.more_objects);
+        json.raw(r#","objects":"#).list(&facts.objects, Json::object);
+        json.raw(r#","previous":"#).hash(previous);
+        json.raw(r#","refused":"#).optional(facts.reason.as_ref().filter(|_| facts.result.is_without_effect()));
+        json.raw(r#","result":"#).text(facts.result.as_str());
+        json.raw(r#","run_as":"#).flag(self.is_run_as);
+        json.raw(r#","selector":"#).or_null(facts.selector.as_ref(), Json::selector);
+        json.raw(r#","sequence":"#).number(*sequence);
+        json.raw(r#","since":"#).or_null(facts.since, Json::time);
+        json.raw(r#","target":"#).text(self.target.as_str());
+        json.raw(r#","user":"#).text(self.user.as_str()).raw("}");
+    }
+
+    fn write_unchained(&self, json: &mut Json) {
+        let refused = self.refusal.map(|refusal| ShortText::truncated(&refusal.to_string()));
+        json.raw(r#"{"index":"#).number(self.index.get());
+        json.raw(r#","at":"#).time(self.at);
+        json.raw(r#","user":"#).text(self.user.as_str());
+        json.raw(r#","run_as":"#).flag(self.is_run_as);
+        json.raw(r#","change":"#).text(self.change.as_str());
+        json.raw(r#","target":"#).text(self.target.as_str());
+        json.raw(r#","refused":"#).optional(refused.as_ref()).raw("}");
     }
 }
 
-fn object(object: &AuditSubject) -> String {
-    let (id, name) = (optional(object.id.as_ref()), optional(object.name.as_ref()));
-    format!(r#"{{"id":{id},"kind":"{}","name":{name},"skipped":{}}}"#, object.kind.as_str(), object.is_skipped)
-}
+/// JSON in one buffer. Every node writes it for every change of a user, so the frequent values avoid `std::fmt`.
+#[derive(Default)]
+struct Json(String);
 
-fn range((first, last): &(AgentId, AgentId)) -> String {
-    if first == last { format!(r#""{first}""#) } else { format!(r#""{first}-{last}""#) }
-}
+impl Json {
+    fn raw(&mut self, json: &str) -> &mut Self {
+        self.0.push_str(json);
+        self
+    }
 
-fn list<T>(items: &[T], json: impl Fn(&T) -> String) -> String {
-    format!("[{}]", items.iter().map(json).collect::<Vec<_>>().join(","))
-}
-
-fn optional(text: Option<&ShortText>) -> String {
-    or_null(text.map(|text| Quoted(text.as_str()).to_string()))
-}
-
-fn or_null(json: Option<String>) -> String {
-    json.unwrap_or_else(|| "null".to_owned())
-}
-
-/// A string of JSON. Control characters are replaced, because tools differ in how they escape them.
-struct Quoted<'a>(&'a str);
-
-impl Display for Quoted<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_char('"')?;
-        for character in self.0.chars() {
+    /// Adds a string. Control characters are replaced, because tools differ in how they escape them.
+    fn text(&mut self, text: &str) -> &mut Self {
+        self.0.push('"');
+        for character in text.chars() {
             match character {
-                '"' | '\\' => write!(f, "\\{character}")?,
-                _ if character.is_control() => f.write_char(char::REPLACEMENT_CHARACTER)?,
-                _ => f.write_char(character)?,
+                '"' | '\\' => self.0.extend(['\\', character]),
+                _ if character.is_control() => self.0.push(char::REPLACEMENT_CHARACTER),
+                _ => self.0.push(character),
             }
         }
-        f.write_char('"')
+        self.raw("\"")
     }
-}
 
-/// Returns a string of JSON such as `"2027-01-15T08:00:00.120Z"`. The date follows Howard Hinnant's `civil_from_days`:
-/// an era has 400 years, and a year begins in March.
-fn time(at: Timestamp) -> String {
-    let at = at.min(LAST_TIME);
-    let (days, second) = (at.as_secs() / 86_400 + 719_468, at.as_secs() % 86_400);
-    let (era, of_era) = (days / 146_097, days % 146_097);
-    let year = (of_era - of_era / 1_460 + of_era / 36_524 - of_era / 146_096) / 365;
-    let of_year = of_era - (365 * year + year / 4 - year / 100);
-    let from_march = (5 * of_year + 2) / 153;
-    let (day, month) = (of_year - (153 * from_march + 2) / 5 + 1, (from_march + 2) % 12 + 1);
-    let year = era * 400 + year + u64::from(month <= 2);
-    let (hour, minute, second, millis) = (second / 3_600, second / 60 % 60, second % 60, at.as_millis() % 1_000);
-    format!(r#""{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}.{millis:03}Z""#)
+    fn optional(&mut self, text: Option<&ShortText>) -> &mut Self {
+        self.or_null(text.map(ShortText::as_str), Self::text)
+    }
+
+    fn or_null<T>(&mut self, value: Option<T>, add: impl FnOnce(&mut Self, T) -> &mut Self) -> &mut Self {
+        match value {
+            Some(value) => add(self, value),
+            None => self.raw("null"),
+        }
+    }
+
+    fn flag(&mut self, value: bool) -> &mut Self {
+        self.raw(if value { "true" } else { "false" })
+    }
+
+    fn number(&mut self, number: u64) -> &mut Self {
+        self.padded(number, 1)
+    }
+
+    /// Adds a number with at least `width` digits.
+    fn padded(&mut self, number: u64, width: usize) -> &mut Self {
+        if number >= 10 || width > 1 {
+            self.padded(number / 10, width.saturating_sub(1));
+        }
+        self.0.push(char::from(DIGITS[(number % 10) as usize]));
+        self
+    }
+
+    fn hash(&mut self, hash: &AuditHash) -> &mut Self {
+        let digits = hash.0.iter().flat_map(|byte| [byte >> 4, byte & 15]);
+        self.raw("\"").0.extend(digits.map(|digit| char::from(DIGITS[usize::from(digit)])));
+        self.raw("\"")
+    }
+
+    fn list<T>(&mut self, items: &[T], add: impl Fn(&mut Self, &T)) -> &mut Self {
+        self.raw("[");
+        for (number, item) in items.iter().enumerate() {
+            add(self.raw(if number == 0 { "" } else { "," }), item);
+        }
+        self.raw("]")
+    }
+
+    fn object(&mut self, object: &AuditSubject) {
+        self.raw(r#"{"id":"#).optional(object.id.as_ref());
+        self.raw(r#","kind":"#).text(object.kind.as_str());
+        self.raw(r#","name":"#).optional(object.name.as_ref());
+        self.raw(r#","skipped":"#).flag(object.is_skipped).raw("}");
+    }
+
+    fn range(&mut self, (first, last): &(AgentId, AgentId)) {
+        let written =
+            if first == last { write!(self.0, r#""{first}""#) } else { write!(self.0, r#""{first}-{last}""#) };
+        written.expect("writing to a string cannot fail");
+    }
+
+    fn selector(&mut self, selector: &AuditSelector) -> &mut Self {
+        self.raw(r#"{"kind":"#).text(selector.kind.as_str());
+        self.raw(r#","query":"#).optional(selector.query.as_ref()).raw("}")
+    }
+
+    /// Adds a string such as `"2027-01-15T08:00:00.120Z"`. The date follows Howard Hinnant's `civil_from_days`: an era
+    /// has 400 years, and a year begins in March.
+    fn time(&mut self, at: Timestamp) -> &mut Self {
+        let at = at.min(LAST_TIME);
+        let (days, second) = (at.as_secs() / 86_400 + 719_468, at.as_secs() % 86_400);
+        let (era, of_era) = (days / 146_097, days % 146_097);
+        let year = (of_era - of_era / 1_460 + of_era / 36_524 - of_era / 146_096) / 365;
+        let of_year = of_era - (365 * year + year / 4 - year / 100);
+        let from_march = (5 * of_year + 2) / 153;
+        let (day, month) = (of_year - (153 * from_march + 2) / 5 + 1, (from_march + 2) % 12 + 1);
+        let year = era * 400 + year + u64::from(month <= 2);
+        self.raw("\"").padded(year, 4).raw("-").padded(month, 2).raw("-").padded(day, 2);
+        self.raw("T").padded(second / 3_600, 2).raw(":").padded(second / 60 % 60, 2).raw(":").padded(second % 60, 2);
+        self.raw(".").padded(at.as_millis() % 1_000, 3).raw("Z\"")
+    }
 }
 
 #[cfg(test)]
@@ -149,12 +207,21 @@ mod tests {
             (4_107_542_400_000, "2100-03-01T00:00:00.000Z"),
             (u64::MAX, "9999-12-31T23:59:59.000Z"),
         ] {
-            assert_eq!(time(Timestamp::from_millis(millis)), format!("\"{text}\""));
+            assert_eq!(Json::default().time(Timestamp::from_millis(millis)).0, format!("\"{text}\""));
         }
     }
 
     #[test]
+    fn numbers_and_hashes_are_written_as_by_display() {
+        for number in [0, 9, 10, 100, 4_096, u64::MAX] {
+            assert_eq!(Json::default().number(number).0, number.to_string());
+        }
+        let hash = AuditHash::of("{}");
+        assert_eq!(Json::default().hash(&hash).0, format!("\"{hash}\""));
+    }
+
+    #[test]
     fn special_characters_in_json_strings_are_escaped() {
-        assert_eq!(Quoted("a\"b\\c\n\u{7f}é").to_string(), "\"a\\\"b\\\\c\u{fffd}\u{fffd}é\"");
+        assert_eq!(Json::default().text("a\"b\\c\n\u{7f}é").0, "\"a\\\"b\\\\c\u{fffd}\u{fffd}é\"");
     }
 }

@@ -3,14 +3,15 @@
 //! One user has at most a quarter of each limit, and its new outcomes then displace its own. At the limit of the cache,
 //! the holder with most outcomes loses its oldest one.
 
+mod id_index;
 mod queues;
 
-use imbl::OrdMap;
 use minicbor::{Decode, Encode};
 
 use crate::base::{ChangeId, LogIndex, Millis, Refusal, Shared, Timestamp, UserId};
 use crate::log::Outcome;
-use queues::{Item, Owner, Queues};
+use id_index::IdIndex;
+use queues::{Owner, Queues};
 
 /// Limits of an outcome cache. Outcomes with more than [`SHORT`] items are long, others are short.
 #[derive(Clone, Copy, Debug)]
@@ -58,7 +59,7 @@ const SHARES: usize = 4;
 #[derive(Clone, Debug)]
 pub(crate) struct OutcomeCache {
     bounds: Bounds,
-    by_id: OrdMap<ChangeId, Shared<CachedOutcome>>,
+    by_id: IdIndex,
     /// Short outcomes. Each has the size 1.
     short: Queues,
     /// Long outcomes. The size of each is the number of its items.
@@ -95,22 +96,30 @@ impl OutcomeCache {
     }
 
     fn within(bounds: Bounds) -> Self {
-        Self { bounds, by_id: OrdMap::new(), short: Queues::default(), long: Queues::default() }
+        Self { bounds, by_id: IdIndex::default(), short: Queues::default(), long: Queues::default() }
     }
 
+    /// Makes [`OutcomeCache::get`] fast. Only the first call on a new or cloned cache has work to do.
+    pub(crate) fn build_index(&mut self) {
+        if !self.by_id.is_built() {
+            self.by_id = IdIndex::of(self.iter());
+        }
+    }
+
+    /// Returns the outcome of a change. Without the index, as in a dry run, it scans all outcomes.
     pub(crate) fn get(&self, id: ChangeId) -> Option<&CachedOutcome> {
-        self.by_id.get(&id).map(|cached| &**cached)
+        let found =
+            if self.by_id.is_built() { self.by_id.get(id) } else { self.iter().find(|cached| cached.change_id == id) };
+        found.map(|cached| &**cached)
     }
 
     /// Adds an outcome of a snapshot. The order is that of [`OutcomeCache::iter`].
     pub(crate) fn restore(&mut self, cached: Shared<CachedOutcome>) {
-        let item = Item { id: cached.change_id, at: cached.at, size: cached.outcome.listed() };
-        if item.size <= SHORT {
-            self.short.push(cached.owner, Item { size: 1, ..item });
-        } else {
-            self.long.push(cached.owner, item);
+        self.by_id.insert(&cached);
+        match cached.outcome.listed() {
+            ..=SHORT => self.short.push(cached, 1),
+            listed => self.long.push(cached, listed),
         }
-        self.by_id.insert(cached.change_id, cached);
     }
 
     /// Adds an outcome, and removes those above the limits.
@@ -121,7 +130,7 @@ impl OutcomeCache {
             self.evict_items(owner);
         }
         while owner.is_some() && self.short.size_of(owner) > self.bounds.short_at_most / SHARES {
-            self.short.pop(owner).and_then(|oldest| self.by_id.remove(&oldest.id));
+            self.by_id.remove(self.short.pop(owner));
         }
         self.evict(now);
     }
@@ -138,29 +147,27 @@ impl OutcomeCache {
         while self.short.size() > short_at_most
             && let Some(largest) = self.short.largest()
         {
-            self.short.pop(largest).and_then(|oldest| self.by_id.remove(&oldest.id));
+            self.by_id.remove(self.short.pop(largest));
         }
         for (queues, at_least) in [(&mut self.short, short_at_least), (&mut self.long, listed_at_least)] {
             while queues.size() > at_least
                 && let Some((_, owner)) = queues.oldest().filter(|(at, _)| now.since(*at) > min_lifetime)
             {
-                queues.pop(owner).and_then(|oldest| self.by_id.remove(&oldest.id));
+                self.by_id.remove(queues.pop(owner));
             }
         }
     }
 
     /// Removes the items of the oldest long outcome of a holder. The cache still knows that the change was applied.
     fn evict_items(&mut self, owner: Owner) {
-        let Some(item) = self.long.pop(owner) else { return };
-        if let Some(cached) = self.by_id.get_mut(&item.id).map(Shared::make_mut) {
-            cached.outcome = Outcome::Refused(Refusal::OutcomeEvicted);
-            self.short.push(owner, Item { size: 1, ..item });
+        if let Some(cached) = self.long.pop(owner) {
+            self.restore(Shared::new(CachedOutcome { outcome: Outcome::Refused(Refusal::OutcomeEvicted), ..*cached }));
         }
     }
 
     /// Returns the short outcomes, then the long ones. Those of one holder are in the order in which they were added.
     pub(crate) fn iter(&self) -> impl Iterator<Item = &Shared<CachedOutcome>> {
-        self.short.ids().chain(self.long.ids()).filter_map(|id| self.by_id.get(id))
+        self.short.iter().chain(self.long.iter())
     }
 }
 
@@ -239,7 +246,7 @@ mod tests {
         let many = KEYS.short_at_most as u64 + 10;
         (0..many).for_each(|number| keys.remember(done(number, Timestamp::from_millis(0))));
         (many..many + 30).for_each(|number| keys.remember(issued(number, Timestamp::from_millis(0), 50_000)));
-        assert_eq!((keys.short.size(), keys.long.ids().count()), (KEYS.short_at_most, 20));
+        assert_eq!((keys.short.size(), keys.long.iter().count()), (KEYS.short_at_most, 20));
         assert_eq!(keys.iter().next().map(|oldest| oldest.index), Some(LogIndex::new(20)));
         let forgotten = |number: u64| {
             let outcome =
@@ -264,6 +271,25 @@ mod tests {
             }
         }
         assert!(live.iter().eq(restored.iter()));
+    }
+
+    #[test]
+    fn index_and_scan_find_the_same_outcomes() {
+        let (mut keys, start) = (OutcomeCache::to_keys(), Timestamp::from_millis(0));
+        keys.remember(done(0, start));
+        keys.build_index();
+        let later = start.plus(KEYS.min_lifetime).plus(Millis::new(1));
+        keys.remember(done(1, later));
+        (2..5).for_each(|number| keys.remember(issued(number, later, 400_000)));
+        let listed = |cache: &OutcomeCache| {
+            [0, 1, 2, 3, 4, 5].map(|number| Some(cache.get(done(number, start).change_id)?.outcome.listed()))
+        };
+        let expected = [None, Some(0), Some(0), Some(400_000), Some(400_000), None];
+        let mut copy = keys.clone();
+        assert!(keys.by_id.is_built() && !copy.by_id.is_built());
+        assert_eq!([listed(&keys), listed(&copy)], [expected; 2]);
+        copy.build_index();
+        assert_eq!(listed(&copy), expected);
     }
 
     fn held_by(user: u64, mut cached: Shared<CachedOutcome>) -> Shared<CachedOutcome> {

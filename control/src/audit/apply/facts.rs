@@ -26,6 +26,17 @@ struct Transition<'a> {
 }
 
 impl AuditReport {
+    /// Returns whether the report of a change may depend on the state before it, for example for the names of removed
+    /// objects. Otherwise the state after it can stand for both.
+    pub(crate) fn needs_state_before(change: &Change) -> bool {
+        match change {
+            Change::EnrollAgent(enroll) => enroll.force.enabled, // only then it can replace agents
+            Change::CreateGroup(_) => false,
+            Change::Idempotent(idempotent) => Self::needs_state_before(&idempotent.change),
+            _ => true,
+        }
+    }
+
     /// Returns the report of a change that led from one state to the other.
     pub(crate) fn of_change(
         user: &UserName,
@@ -226,5 +237,38 @@ fn listed_agents(change: &Change) -> Option<&[AgentId]> {
         (Some(Selector::Agents(ids) | Selector::Among(ids)), _)
         | (_, Some(AgentSet::Only(ids) | AgentSet::Among(ids))) => Some(ids),
         _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::base::{IdempotencyKey, Millis};
+    use crate::enrollment::{EnrollAgent, Force};
+    use crate::testing::{Script, enrollment};
+
+    #[test]
+    fn state_before_is_kept_if_the_report_depends_on_it() {
+        let mut script = Script::initialized();
+        script.apply(Change::RaiseLevel(FeatureLevel::NEWEST));
+        let user: UserName = "wazuh".parse().expect("a user name");
+        let enroll = |name, force| Change::EnrollAgent(EnrollAgent { force, ..enrollment(name) });
+        let replaces =
+            Force { enabled: true, disconnected_for: None, registered_for: Millis::new(0), key_mismatch: false };
+        let create = Change::CreateGroup("web".parse().expect("a group name"));
+        for (change, depends) in [
+            (enroll("one", Force::never()), false),
+            (enroll("one", Force::never()), false),
+            (enroll("two", Force::never()).with_idempotency_key(IdempotencyKey::of("two"), 7), false),
+            (create.clone(), false),
+            (create, false),
+            (enroll("one", replaces), true),
+        ] {
+            let before = script.control.clone();
+            let outcome = script.apply_by("wazuh", change.clone());
+            let [with, without] = [&before, &script.control]
+                .map(|before| AuditReport::of_change(&user, None, (&change, &outcome), [before, &script.control]));
+            assert_eq!((with != without, AuditReport::needs_state_before(&change)), (depends, depends), "{change:?}");
+        }
     }
 }

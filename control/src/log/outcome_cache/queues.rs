@@ -2,18 +2,18 @@
 
 use imbl::{OrdMap, OrdSet, Vector};
 
-use crate::base::{ChangeId, Timestamp, UserId};
+use crate::base::{Shared, Timestamp, UserId};
+use crate::log::CachedOutcome;
 
 /// User for whose share an outcome counts. `None` stands for the nodes, and for feature levels without shares.
 pub(super) type Owner = Option<UserId>;
 
 /// One outcome in a queue.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Item {
-    pub(super) id: ChangeId,
-    pub(super) at: Timestamp,
+#[derive(Clone, Debug)]
+struct Item {
+    cached: Shared<CachedOutcome>,
     /// Amount that counts for the limits.
-    pub(super) size: usize,
+    size: usize,
 }
 
 /// One queue of outcomes for each holder, in the order in which they were added.
@@ -47,32 +47,33 @@ impl Queues {
         self.fronts.get_min().copied()
     }
 
-    pub(super) fn push(&mut self, owner: Owner, item: Item) {
-        let (items, size) = self.by_owner.entry(owner).or_default();
+    /// Adds an outcome to the queue of its holder.
+    pub(super) fn push(&mut self, cached: Shared<CachedOutcome>, size: usize) {
+        let (items, total) = self.by_owner.entry(cached.owner).or_default();
         if items.is_empty() {
-            self.fronts.insert((item.at, owner));
+            self.fronts.insert((cached.at, cached.owner));
         }
-        items.push_back(item);
-        *size += item.size;
-        self.size += item.size;
+        items.push_back(Item { cached, size });
+        *total += size;
+        self.size += size;
     }
 
-    /// Removes the first item of a queue.
-    pub(super) fn pop(&mut self, owner: Owner) -> Option<Item> {
-        let (items, size) = self.by_owner.get_mut(&owner)?;
-        let item = items.pop_front()?;
-        *size -= item.size;
-        self.size -= item.size;
-        self.fronts.remove(&(item.at, owner));
+    /// Removes the first outcome of a queue.
+    pub(super) fn pop(&mut self, owner: Owner) -> Option<Shared<CachedOutcome>> {
+        let (items, total) = self.by_owner.get_mut(&owner)?;
+        let Item { cached, size } = items.pop_front()?;
+        *total -= size;
+        self.size -= size;
+        self.fronts.remove(&(cached.at, owner));
         match items.front() {
-            Some(next) => _ = self.fronts.insert((next.at, owner)),
+            Some(next) => _ = self.fronts.insert((next.cached.at, owner)),
             None => _ = self.by_owner.remove(&owner),
         }
-        Some(item)
+        Some(cached)
     }
 
-    /// Returns the ids, one queue after the other.
-    pub(super) fn ids(&self) -> impl Iterator<Item = &ChangeId> {
-        self.by_owner.values().flat_map(|(items, _)| items).map(|item| &item.id)
+    /// Returns the outcomes, one queue after the other.
+    pub(super) fn iter(&self) -> impl Iterator<Item = &Shared<CachedOutcome>> {
+        self.by_owner.values().flat_map(|(items, _)| items).map(|item| &item.cached)
     }
 }
