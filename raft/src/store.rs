@@ -23,6 +23,7 @@ pub(crate) use db::Database;
 pub(crate) use identity::{Disk, cluster_on, make_private, mark_removed, mark_restored, sync_directory};
 pub(crate) use log::LogStore;
 pub(crate) use positions::{PeerDisk, Position, Positions};
+pub(crate) use recovery_check::check_log;
 
 #[cfg(test)]
 mod tests;

@@ -1,8 +1,8 @@
 //! Starts a replica. The order ensures that the node serves requests only when this is safe.
 
-use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::{io, panic, thread};
 
 use tokio::net::{TcpListener, TcpSocket};
 use tokio_util::sync::CancellationToken;
@@ -21,7 +21,7 @@ use crate::peer::pre_vote_order::PreVoteOrder;
 use crate::peer::{ClientTls, Network, Peers, ServerTls};
 use crate::state_machine::{AppliedState, FeedLimits, Restored, SnapshotDir, StateMachine};
 use crate::store::disk_space::DiskSpace;
-use crate::store::{Disk, LogStore};
+use crate::store::{Disk, LogStore, check_log};
 
 /// Components that were checked before the data directory is opened.
 struct Ready {
@@ -48,9 +48,17 @@ fn open(config: &ReplicaConfig, counters: Arc<Counters>, fatal: FatalSignal) -> 
     let mut disk = Disk::open(config)?;
     let space = DiskSpace::new(config.data_dir.clone(), config.tuning.disk_reserve_bytes)
         .map_err(|source| StartError::Disk { context: "read the free disk space".to_owned(), source })?;
-    let (snapshots, newest) = SnapshotDir::open(disk.snapshots.clone(), space.clone())?;
+    // With a large state, both take seconds.
+    let (snapshots, found) = thread::scope(|scope| {
+        let checking = thread::Builder::new().spawn_scoped(scope, || check_log(&disk.database));
+        let snapshots = SnapshotDir::open(disk.snapshots.clone(), space.clone());
+        (snapshots, checking.and_then(|checking| checking.join().unwrap_or_else(|cause| panic::resume_unwind(cause))))
+    });
+    let (snapshots, newest) = snapshots?;
     let last = newest.as_ref().and_then(|newest| newest.last);
-    let log = LogStore::open(disk.database.clone(), last, config.tuning.tail_cache_bytes, counters, fatal)
+    let tail_bytes = config.tuning.tail_cache_bytes;
+    let log = found
+        .and_then(|found| LogStore::open_checked(found, disk.database.clone(), last, tail_bytes, counters, fatal))
         .map_err(|error| StartError::of_reading("read the log", error))?;
     let is_pristine = log.is_pristine() && newest.is_none();
     if is_pristine {

@@ -11,18 +11,22 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use super::snapshot_file::SnapshotFile;
 use crate::store::disk_space::DiskSpace;
 
+/// Bytes after which a draft is synced. One sync at the end would occupy the disk for long, and the log would wait.
+const SYNC_BYTES: usize = 8 << 20;
+
 /// A new snapshot file. It is deleted with its last handle, unless it was kept. Writing fails when it would use disk
 /// space that is reserved for the log.
 pub(crate) struct Draft {
     file: File,
     unfinished: Unfinished,
     space: DiskSpace,
+    unsynced_bytes: usize,
 }
 
 impl Draft {
     pub(super) fn create(path: PathBuf, space: DiskSpace) -> io::Result<Self> {
         let file = OpenOptions::new().read(true).write(true).create_new(true).open(&path)?;
-        Ok(Self { file, unfinished: Unfinished { path, is_kept: AtomicBool::default() }, space })
+        Ok(Self { file, unfinished: Unfinished { path, is_kept: AtomicBool::default() }, space, unsynced_bytes: 0 })
     }
 
     /// Syncs the file.
@@ -39,7 +43,13 @@ impl Write for Draft {
         if !self.space.has_space_for(bytes.len() as u64) {
             return Err(io::Error::new(ErrorKind::StorageFull, "not enough disk space for the snapshot"));
         }
-        self.file.write(bytes)
+        if self.unsynced_bytes >= SYNC_BYTES {
+            self.file.sync_data()?;
+            self.unsynced_bytes = 0;
+        }
+        let written = self.file.write(bytes)?;
+        self.unsynced_bytes += written;
+        Ok(written)
     }
 
     fn flush(&mut self) -> io::Result<()> {

@@ -4,6 +4,9 @@ use std::fs::File;
 use std::io;
 use std::io::{BufReader, Read};
 use std::os::unix::fs::FileExt;
+use std::sync::mpsc;
+use std::sync::mpsc::{Receiver, SyncSender};
+use std::{panic, thread};
 
 use bytes::{Buf, Bytes};
 use muster_control::{Control, Record, Restore};
@@ -21,6 +24,9 @@ use crate::types::{LogId, StoredMembership};
 /// Size limit for an envelope in a snapshot. A larger length field means damage.
 const ENVELOPE_BYTES_MAX: usize = 256 << 20;
 
+/// Number of decoded sections that may wait for the thread that builds the state.
+const WAITING_SECTIONS: usize = 8;
+
 /// Contents of a snapshot.
 #[derive(Default)]
 pub(crate) struct Restored {
@@ -37,22 +43,43 @@ pub(crate) fn read_snapshot(snapshot: &SnapshotFile) -> io::Result<Restored> {
     read_state(&mut BufReader::with_capacity(256 << 10, AtOffset { file: snapshot.file(), offset: 0 }))
 }
 
-/// Reads a whole snapshot from any source.
+/// Reads a whole snapshot from any source, in one pass. This thread checks and decodes the records while another one
+/// builds the state from them.
 ///
 /// # Errors
 /// As for [`read_snapshot`].
 pub(crate) fn read_state(file: &mut impl Read) -> io::Result<Restored> {
     let (last, membership) = read_header(file)?;
+    let (sender, receiver) = mpsc::sync_channel(WAITING_SECTIONS);
+    thread::scope(|scope| {
+        let builder = thread::Builder::new().name("muster-restore".to_owned());
+        let restoring = builder.spawn_scoped(scope, move || restore(receiver))?;
+        let read = read_sections(file, sender);
+        // An error of the other thread is earlier in the file, and has ended the reading.
+        let restore = restoring.join().unwrap_or_else(|cause| panic::resume_unwind(cause))?;
+        read?;
+        Ok(Restored { last, membership, control: restore.finish().map_err(damaged)? })
+    })
+}
 
+fn restore(sections: Receiver<Vec<Record>>) -> io::Result<Restore> {
     let mut restore = Restore::new();
+    sections.into_iter().flatten().try_for_each(|record| restore.push(record)).map_err(damaged)?;
+    Ok(restore)
+}
+
+/// Sends the records of each section, and checks the trailer.
+fn read_sections(file: &mut impl Read, sections: SyncSender<Vec<Record>>) -> io::Result<()> {
     let mut hash = Sha256::new();
     let mut found = proto::SnapshotTrailer::default();
     let trailer: proto::SnapshotTrailer = loop {
         let (kind, payload) = read_envelope(file)?;
         match kind {
             EnvelopeKind::SnapshotSection => {
+                let records = read_section(&payload, &mut hash)?;
                 found.sections += 1;
-                found.records += read_section(payload, &mut restore, &mut hash)?;
+                found.records += records.len() as u64;
+                sections.send(records).map_err(|_| io::Error::other("restoring the state has ended"))?;
             }
             EnvelopeKind::SnapshotTrailer => break envelope::decode(kind, payload)?,
             other => return Err(damaged(format!("unexpected {other:?} after the header"))),
@@ -65,8 +92,7 @@ pub(crate) fn read_state(file: &mut impl Read) -> io::Result<Restored> {
     if file.read(&mut [0])? != 0 {
         return Err(damaged("there is data after the trailer"));
     }
-    let control = restore.finish().map_err(damaged)?;
-    Ok(Restored { last, membership, control })
+    Ok(())
 }
 
 /// Reads only the header of a snapshot.
@@ -96,21 +122,19 @@ pub(crate) fn read_envelope(file: &mut impl Read) -> io::Result<(EnvelopeKind, B
     Ok(envelope::open(&Bytes::from(bytes))?)
 }
 
-/// Restores the records of a section and returns their number.
-fn read_section(mut section: Bytes, restore: &mut Restore, hash: &mut Sha256) -> io::Result<u64> {
-    let mut records = 0;
+/// Decodes the records of a section, and adds them to the hash.
+fn read_section(mut section: &[u8], hash: &mut Sha256) -> io::Result<Vec<Record>> {
+    let mut records = Vec::new();
     while !section.is_empty() {
         let length = section.try_get_u32_le().map_err(damaged)? as usize;
-        if length > section.len() {
-            return Err(damaged("a record is longer than its section"));
-        }
-        let record = section.split_to(length);
-        hash_record(hash, &record);
+        let (record, rest) =
+            section.split_at_checked(length).ok_or_else(|| damaged("a record is longer than its section"))?;
+        section = rest;
+        hash_record(hash, record);
         // The checksum of the envelope was correct, so the record is not damaged but from a later version.
-        let record = Record::from_bytes(&record)
+        let record = Record::from_bytes(record)
             .map_err(|error| LaterVersion { what: "the snapshot".to_owned(), why: error.to_string() })?;
-        restore.push(record).map_err(damaged)?;
-        records += 1;
+        records.push(record);
     }
     Ok(records)
 }

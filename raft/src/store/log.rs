@@ -18,7 +18,7 @@ use super::log_cache::LogCache;
 use super::log_writer::{Queued, Write, Writer};
 use super::positions::{Position, Positions};
 use super::read::read_entries;
-use super::recovery_check::{Found, check};
+use super::recovery_check::{Found, check_log};
 use crate::counters::Counters;
 use crate::encoding::envelope;
 use crate::encoding::envelope::EnvelopeKind;
@@ -95,7 +95,7 @@ impl LogStore {
     /// Checks the log on the disk and starts the writer thread.
     ///
     /// # Errors
-    /// If an entry is damaged or missing: see [`check`].
+    /// If an entry is damaged or missing: see [`check_log`].
     pub(crate) fn open(
         database: Database,
         snapshot: Option<LogId>,
@@ -103,7 +103,20 @@ impl LogStore {
         counters: Arc<Counters>,
         fatal: FatalSignal,
     ) -> io::Result<Self> {
-        let Found { vote, committed, purged, last } = check(&database, snapshot)?;
+        Self::open_checked(check_log(&database)?, database, snapshot, tail_bytes, counters, fatal)
+    }
+
+    /// Like [`LogStore::open`], with the result of [`check_log`].
+    pub(crate) fn open_checked(
+        found: Found,
+        database: Database,
+        snapshot: Option<LogId>,
+        tail_bytes: usize,
+        counters: Arc<Counters>,
+        fatal: FatalSignal,
+    ) -> io::Result<Self> {
+        found.check_with(snapshot)?;
+        let Found { vote, committed, purged, last } = found;
         let next = last.map_or(0, |last| last.index + 1);
         let first = purged.map_or(0, |purged| purged.index + 1);
         let tail = Arc::new(Mutex::new(LogCache::new(next, tail_bytes)));

@@ -4,8 +4,8 @@
 
 use std::collections::VecDeque;
 
-/// Number of snapshots that the log reaches back. A snapshot is taken after a certain number of bytes. The log
-/// therefore has at most four times as many, and the bytes since the newest snapshot.
+/// Number of snapshots that the log reaches back. A snapshot is taken after a certain number of bytes at the
+/// latest. The log therefore has at most four times as many, and the bytes since the newest snapshot.
 const SNAPSHOTS: usize = 4;
 
 /// Decides how far the log is purged. The node calls it periodically.

@@ -10,7 +10,7 @@ use crate::encoding::envelope::EnvelopeKind;
 use crate::proto;
 use crate::types::{LogId, Vote};
 
-/// Contents of the log. All entries are intact, and no entry and no committed data is missing.
+/// Contents of the log. All entries are intact, and none is missing between the first and the last.
 pub(crate) struct Found {
     pub(crate) vote: Option<Vote>,
     pub(crate) committed: Option<LogId>,
@@ -19,8 +19,8 @@ pub(crate) struct Found {
     pub(crate) last: Option<LogId>,
 }
 
-/// Reads and checks the whole log. `snapshot` is the last entry in the newest valid snapshot.
-pub(crate) fn check(database: &Database, snapshot: Option<LogId>) -> io::Result<Found> {
+/// Reads and checks the whole log. It needs no snapshot, so both can be read at the same time.
+pub(crate) fn check_log(database: &Database) -> io::Result<Found> {
     let stored = |key| -> io::Result<Option<LogId>> {
         let Some(bytes) = database.meta(key)? else { return Ok(None) };
         Ok(Some(envelope::open_message::<proto::LogId>(EnvelopeKind::LogId, &bytes)?.into()))
@@ -48,15 +48,24 @@ pub(crate) fn check(database: &Database, snapshot: Option<LogId>) -> io::Result<
     if let Some(at) = disorder {
         return Err(damaged(format!("entry {at} does not follow the entry before it")));
     }
-    let end = last.max(snapshot);
-    if committed > end {
-        let [committed, end] = [committed, end].map(|id| id.map_or_else(|| "nothing".to_owned(), |id| id.to_string()));
-        return Err(damaged(format!("{committed} was committed, but the log ends at {end}")));
-    }
-    if purged.map(|purged| purged.index) > snapshot.map(|snapshot| snapshot.index) {
-        return Err(damaged("entries were purged, but no valid snapshot contains them".to_owned()));
-    }
     Ok(Found { vote, committed, purged, last })
+}
+
+impl Found {
+    /// Checks that no committed data is missing. `snapshot` is the last entry in the newest valid snapshot.
+    pub(super) fn check_with(&self, snapshot: Option<LogId>) -> io::Result<()> {
+        let Self { committed, purged, last, .. } = *self;
+        let end = last.max(snapshot);
+        if committed > end {
+            let [committed, end] =
+                [committed, end].map(|id| id.map_or_else(|| "nothing".to_owned(), |id| id.to_string()));
+            return Err(damaged(format!("{committed} was committed, but the log ends at {end}")));
+        }
+        if purged.map(|purged| purged.index) > snapshot.map(|snapshot| snapshot.index) {
+            return Err(damaged("entries were purged, but no valid snapshot contains them".to_owned()));
+        }
+        Ok(())
+    }
 }
 
 fn damaged(what: String) -> io::Error {
