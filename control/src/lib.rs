@@ -104,4 +104,4 @@ pub use session::{
 pub use snapshot::{
     DeliveryQueueRecord, DeliveryRecord, FreeIdsRecord, GroupFileRecord, Head, Record, Restore, RestoreError,
 };
-pub use state_diff::ObjectChange;
+pub use state_diff::{ObjectChange, StateDiff};

@@ -1,7 +1,7 @@
 //! State diffs: the objects that differ between two states.
 //!
-//! The diff compares the states and does not depend on the `apply` code. A new kind of change therefore cannot be
-//! missing. Parts that the states share are skipped.
+//! The diff does not depend on the `apply` code, so a new kind of change cannot be missing. It compares the maps, and
+//! skips the parts that they share. For one entry, the map of agents lists its own changes.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -10,13 +10,15 @@ use imbl::OrdMap;
 use imbl::ordmap::DiffItem;
 
 use crate::agent::Agent;
-use crate::base::{AgentId, BeforeAfter, GroupName, versions};
+use crate::base::{AgentId, BeforeAfter, CommandId, GroupName, NodeId, versions};
 use crate::cluster::Node;
 use crate::command::Command;
 use crate::control::Control;
+use crate::group::Group;
+use crate::log::{Applied, Entry};
 use crate::security::{ObjectId, Security, SecurityObject};
 
-/// One changed object.
+/// One changed object. Large contents are boxed, because one entry can change a million agents.
 #[derive(Clone, Debug)]
 pub enum ObjectChange {
     /// A user, role, policy or rule, or its links.
@@ -24,7 +26,7 @@ pub enum ObjectChange {
         /// Type and id of the object.
         id: ObjectId,
         /// New content. It is `None` if the object was removed.
-        after: Option<SecurityObject>,
+        after: Option<Box<SecurityObject>>,
     },
     /// A node. Renewals of its lease are not included.
     Node(Box<BeforeAfter<Node>>),
@@ -51,11 +53,56 @@ pub enum ObjectChange {
     },
 }
 
+/// What one entry changed.
+#[derive(Clone, Debug)]
+pub struct StateDiff {
+    /// The same objects as from [`Control::diff_since`].
+    pub objects: Vec<ObjectChange>,
+    /// Number of agents that were written, including those with only a keepalive.
+    pub written_agents: usize,
+}
+
+/// The maps that a diff compares, except the agents. All other maps stay unshared, so an entry changes them in place.
+struct Baseline {
+    security: Security,
+    nodes: OrdMap<NodeId, Node>,
+    groups: OrdMap<GroupName, Group>,
+    commands: OrdMap<CommandId, Arc<Command>>,
+}
+
+impl Baseline {
+    fn of(control: &Control) -> Self {
+        Self {
+            security: control.security.clone(),
+            nodes: control.nodes.clone(),
+            groups: control.groups.clone(),
+            commands: control.commands.by_id().clone(),
+        }
+    }
+}
+
 impl Control {
+    /// Like [`Control::apply`], and returns what the entry changed. It needs no copy of the state.
+    pub fn apply_with_diff(&mut self, entry: &Entry) -> (Applied, StateDiff) {
+        let before = Baseline::of(self);
+        self.agents.open_journal();
+        let applied = self.apply(entry);
+        let agents = self.agents.close_journal();
+        let written_agents = agents.len();
+        (applied, StateDiff { objects: self.objects_changed_since(&before, agents), written_agents })
+    }
+
     /// Returns the objects that differ from the state `before`. The order is: users, roles, policies, rules, nodes,
     /// groups, agents with their sessions, commands with their deliveries. Objects of one kind are in order of their
     /// names or ids. The result is the same on every node.
     pub fn diff_since(&self, before: &Self) -> Vec<ObjectChange> {
+        let agents = self.agents.versions_since(&before.agents);
+        let agents = agents.map(|agent| BeforeAfter { before: agent.before.cloned(), after: agent.after.cloned() });
+        self.objects_changed_since(&Baseline::of(before), agents.collect())
+    }
+
+    /// `agents` contains at least those that differ, in order of their ids.
+    fn objects_changed_since(&self, before: &Baseline, mut agents: Vec<BeforeAfter<Arc<Agent>>>) -> Vec<ObjectChange> {
         let mut changed = self.security.diff_since(&before.security);
         let nodes = versions(&before.nodes, &self.nodes);
         changed.extend(
@@ -63,18 +110,21 @@ impl Control {
                 .filter_map(|node| changed_by(node, |node| (node.revision, node.lease_until.is_some())))
                 .map(|node| ObjectChange::Node(Box::new(node))),
         );
-        let agents = self.agents.versions_since(&before.agents);
-        let agents: Vec<_> = agents.filter_map(|agent| changed_by(agent, |agent| agent.revision)).collect();
+        agents.retain(|agent| match (&agent.before, &agent.after) {
+            (Some(before), Some(after)) => before.revision != after.revision,
+            (before, after) => before.is_some() || after.is_some(),
+        });
         changed.extend(self.groups_changed_since(before, &agents));
+        changed.reserve(agents.len());
         for agent in agents {
             let epoch = |version: &Option<Arc<Agent>>| version.as_ref()?.open_epoch();
             let (before, after) = (epoch(&agent.before), epoch(&agent.after));
-            let has_moved = groups_of(&agent.before) != groups_of(&agent.after) && after.is_some();
-            let is_of_session = before != after || has_moved;
-            changed.push(ObjectChange::Agent(agent.clone()));
-            changed.extend(is_of_session.then_some(ObjectChange::Session(agent)));
+            let has_moved = after.is_some() && groups_of(&agent.before) != groups_of(&agent.after);
+            let session = (before != after || has_moved).then(|| ObjectChange::Session(agent.clone()));
+            changed.push(ObjectChange::Agent(agent));
+            changed.extend(session);
         }
-        for command in self.commands.versions_since(&before.commands) {
+        for command in versions(&before.commands, self.commands.by_id()) {
             let Some(command) = changed_by(command, |command| command.head.revision) else { continue };
             changed.push(ObjectChange::Command(command.clone()));
             let Some(after) = command.after else { continue };
@@ -88,7 +138,11 @@ impl Control {
         changed
     }
 
-    fn groups_changed_since(&self, before: &Self, agents: &[BeforeAfter<Arc<Agent>>]) -> Vec<ObjectChange> {
+    fn groups_changed_since<'a>(
+        &'a self,
+        before: &'a Baseline,
+        agents: &'a [BeforeAfter<Arc<Agent>>],
+    ) -> impl Iterator<Item = ObjectChange> {
         let mut names: BTreeSet<&GroupName> =
             versions(&before.groups, &self.groups).filter_map(|group| group.last().map(|group| &group.name)).collect();
         for BeforeAfter { before, after } in agents {
@@ -96,8 +150,8 @@ impl Control {
             names.extend(left.iter().filter(|group| !joined.contains(group)));
             names.extend(joined.iter().filter(|group| !left.contains(group)));
         }
-        let members = |name: &GroupName| self.group(name).map(|_| self.agents.group_len(name));
-        names.into_iter().map(|name| ObjectChange::Group { name: name.clone(), members: members(name) }).collect()
+        let members = move |name: &GroupName| self.group(name).map(|_| self.agents.group_len(name));
+        names.into_iter().map(move |name| ObjectChange::Group { name: name.clone(), members: members(name) })
     }
 }
 
@@ -130,7 +184,7 @@ impl Security {
         ids.extend(records(&before.rules, &self.rules).map(|rule| ObjectId::Rule(rule.id)));
         let versions = ids.into_iter().map(|id| (id, before.object(id), self.object(id)));
         let changed = versions.filter(|(_, before, after)| before != after);
-        changed.map(|(id, _, after)| ObjectChange::Security { id, after }).collect()
+        changed.map(|(id, _, after)| ObjectChange::Security { id, after: after.map(Box::new) }).collect()
     }
 }
 

@@ -118,7 +118,7 @@ pub struct Tuning {
     pub proposals_in_flight: usize,
     /// Size limit for a change, in bytes. Default: 16 MiB.
     pub change_bytes: usize,
-    /// Bytes of log after which the node takes a snapshot. Default: 256 MiB.
+    /// Bytes of log after which the node takes a snapshot at the latest. Default: 256 MiB.
     pub snapshot_bytes: u64,
     /// Entries that stay in the log below a snapshot, for followers that are slightly behind. Default: 100,000. Fewer
     /// stay if they exceed about four times `snapshot_bytes`, or if the disk is nearly full.

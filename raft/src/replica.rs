@@ -13,7 +13,7 @@ use std::sync::{Arc, Mutex};
 use std::thread::available_parallelism;
 use std::time::Duration;
 
-use muster_control::{AgentId, Change, ChangeId, Generation, LogIndex, NodeId, Timestamp};
+use muster_control::{AgentId, Change, ChangeId, Event, Generation, LogIndex, NodeId, Timestamp};
 use tokio::runtime;
 use tokio::runtime::{Handle, Runtime};
 use tokio::task::JoinHandle;
@@ -243,7 +243,12 @@ impl Replica {
 
     /// Subscribes to the entries that are applied from now on.
     pub fn notices(&self) -> Notices {
-        self.0.parts.applied_state.notices()
+        self.notices_about(|_| true)
+    }
+
+    /// Like [`Replica::notices`], but skips entries in which no event passes the filter. They do not wake the reader.
+    pub fn notices_about(&self, filter: fn(&Event) -> bool) -> Notices {
+        self.0.parts.applied_state.notices(filter)
     }
 
     /// Returns the changes of all entries after `index`, including applied entries that are still stored.

@@ -9,6 +9,7 @@ mod snapshot_dir;
 mod snapshot_draft;
 mod snapshot_file;
 mod snapshot_read;
+mod snapshot_schedule;
 mod snapshot_write;
 pub(crate) mod state_hash;
 pub(crate) mod view;

@@ -16,9 +16,7 @@ use std::sync::Arc;
 
 use imbl::{OrdMap, OrdSet};
 
-use crate::base::{
-    AgentId, AppliedAt, BeforeAfter, CommandId, LogIndex, Refusal, Timer, Timers, Timestamp, UserName, versions,
-};
+use crate::base::{AgentId, AppliedAt, CommandId, LogIndex, Refusal, Timer, Timers, Timestamp, UserName};
 use crate::command::{
     Added, Command, CommandHead, CommandKind, CommandStats, Delivery, DeliveryQueue, DeliveryQueueItem, EffectWindow,
     HeadLoss, Offline, Rollout, RolloutPlan, RolloutState, Stage, TakenOut,
@@ -75,12 +73,8 @@ impl Commands {
         self.by_id.values()
     }
 
-    /// Returns the commands that differ from those in `before`, in order of their ids.
-    pub(crate) fn versions_since<'a>(
-        &'a self,
-        before: &'a Self,
-    ) -> impl Iterator<Item = BeforeAfter<&'a Arc<Command>>> {
-        versions(&before.by_id, &self.by_id)
+    pub(crate) fn by_id(&self) -> &OrdMap<CommandId, Arc<Command>> {
+        &self.by_id
     }
 
     /// Checks whether the limits allow another command. Only unfinished commands count, because finished ones can be

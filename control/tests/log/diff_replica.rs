@@ -43,9 +43,12 @@ impl Copy {
         }
     }
 
-    /// Applies the diff of an entry, and compares the copy with the state.
-    pub(crate) fn follow(&mut self, before: &Control, control: &Control) {
-        let changed = control.diff_since(before);
+    /// Checks the diff of an entry against a comparison of the states. Then applies it, and compares the copy with the
+    /// state.
+    pub(crate) fn follow(&mut self, changed: &[ObjectChange], before: &Control, control: &Control) {
+        let expected = control.diff_since(before);
+        let is_equal = changed.len() == expected.len() && changed.iter().zip(&expected).all(is_same_change);
+        assert!(is_equal, "the diff at {:?} is {changed:?}, and not {expected:?}", control.index());
         changed.iter().for_each(|changed| self.take(changed));
         // Shared memory means equal content. Listing these objects each time would take most of the time of the test.
         let is_same = control.security().is_same(before.security());
@@ -57,7 +60,7 @@ impl Copy {
 
     fn take(&mut self, changed: &ObjectChange) {
         match changed {
-            ObjectChange::Security { id, after } => set(&mut self.security, *id, after.clone()),
+            ObjectChange::Security { id, after } => set(&mut self.security, *id, after.as_deref().cloned()),
             ObjectChange::Node(node) => {
                 let id = node.last().expect("a diff has an old or a new value").id;
                 set(&mut self.nodes, id, node.after.as_ref().map(without_renewal));
@@ -83,6 +86,20 @@ impl Copy {
                 set(&mut self.deliveries, (command.head.id, *agent), delivery);
             }
         }
+    }
+}
+
+fn is_same_change(changes: (&ObjectChange, &ObjectChange)) -> bool {
+    use ObjectChange::{Agent, Command, Delivery, Session};
+    match changes {
+        (Agent(one), Agent(other)) | (Session(one), Session(other)) => {
+            one.before == other.before && one.after == other.after
+        }
+        (Command(one), Command(other)) => one.before == other.before && one.after == other.after,
+        (Delivery { command, agent }, Delivery { command: other, agent: other_agent }) => {
+            Arc::ptr_eq(command, other) && agent == other_agent
+        }
+        (one, other) => format!("{one:?}") == format!("{other:?}"),
     }
 }
 

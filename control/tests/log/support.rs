@@ -71,11 +71,11 @@ impl Log {
         id[..8].copy_from_slice(&index.get().to_be_bytes());
         let entry = Entry { index, timestamp: self.now, change_id: ChangeId::new(id), fingerprint: 0, change };
         let before = self.checks_invariants.then(|| self.control.clone());
-        let applied = self.control.apply(&entry);
+        let (applied, diff) = self.control.apply_with_diff(&entry);
         if let Some(before) = before {
             self.check(&entry.change, &applied);
             crate::ruleset::check_ruleset(&before, &entry.change, &self.control);
-            self.copy.follow(&before, &self.control);
+            self.copy.follow(&diff.objects, &before, &self.control);
         }
         self.entries.push(entry);
         self.events.extend(applied.events);

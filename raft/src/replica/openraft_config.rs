@@ -54,7 +54,7 @@ pub(crate) fn settings(config: &ReplicaConfig) -> Result<Config, StartError> {
         election_timeout_max: election_max,
         max_payload_entries: 1024,
         max_append_entries: Some(4096),
-        snapshot_policy: SnapshotPolicy::Never, // snapshots depend on the bytes of log: see `AppliedState`
+        snapshot_policy: SnapshotPolicy::Never, // see `SnapshotSchedule`
         // A follower receives a snapshot only if the entries that it needs are purged.
         max_in_snapshot_log_to_keep: tuning.logs_to_keep,
         purge_batch_size: (tuning.logs_to_keep / 16).clamp(1, 4096),

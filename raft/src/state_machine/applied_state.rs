@@ -1,14 +1,14 @@
 //! The applied state, shared with the rest of the node.
 
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, RwLock};
+use std::sync::{Arc, Mutex};
 
 use arc_swap::ArcSwap;
 use muster_control::{AgentId, Control, LogIndex, Timestamp};
-use tokio::sync::{Notify, broadcast, watch};
+use tokio::sync::watch;
 
 use super::change_feed::{ChangeFeed, EntryChanges};
-use super::notices::{Notice, Notices};
+use super::notices::{EventFilter, Notice, Notices, Subscribers};
+use super::snapshot_schedule::SnapshotSchedule;
 use super::view::View;
 use crate::counters::Counters;
 use crate::types::{LogId, index_of};
@@ -28,30 +28,24 @@ pub(crate) struct AppliedState {
     /// Held while keepalives are added to the view. The state machine does not take it.
     adding_keepalives: Mutex<()>,
     applied: watch::Sender<LogIndex>,
-    notices: RwLock<Option<broadcast::Sender<Notice>>>,
+    subscribers: Subscribers,
     change_feed: Arc<ChangeFeed>,
     counters: Arc<Counters>,
-    log_bytes: AtomicU64,
-    snapshot_bytes: u64,
-    snapshot_due: Notify,
-    is_building: AtomicBool,
+    pub(super) schedule: SnapshotSchedule,
 }
 
 impl AppliedState {
-    /// Creates an empty state. A snapshot is due after `snapshot_bytes` of log.
+    /// Creates an empty state. A snapshot is due after `snapshot_bytes` of log at the latest.
     pub(crate) fn new(backlog: FeedLimits, snapshot_bytes: u64, counters: Arc<Counters>) -> Self {
         let view = View { index: LogIndex::default(), control: Arc::new(Control::default()) };
         Self {
             view: ArcSwap::from_pointee(view),
             adding_keepalives: Mutex::default(),
             applied: watch::Sender::new(LogIndex::default()),
-            notices: RwLock::new(Some(broadcast::Sender::new(backlog.notices.max(1)))),
+            subscribers: Subscribers::new(backlog.notices),
             change_feed: Arc::new(ChangeFeed::new(backlog.changed_objects)),
             counters,
-            log_bytes: AtomicU64::new(0),
-            snapshot_bytes,
-            snapshot_due: Notify::new(),
-            is_building: AtomicBool::new(false),
+            schedule: SnapshotSchedule::new(snapshot_bytes),
         }
     }
 
@@ -65,13 +59,9 @@ impl AppliedState {
         self.applied.subscribe()
     }
 
-    /// Subscribes to future notices.
-    pub(crate) fn notices(&self) -> Notices {
-        let receiver = match self.notices.read().expect("no code panics while it holds this lock").as_ref() {
-            Some(sender) => sender.subscribe(),
-            None => broadcast::channel(1).1, // closed, like the earlier subscriptions
-        };
-        Notices::new(receiver, Arc::clone(&self.counters))
+    /// Subscribes to future notices with at least one event that passes the filter.
+    pub(crate) fn notices(&self, filter: EventFilter) -> Notices {
+        self.subscribers.subscribe(filter, Arc::clone(&self.counters))
     }
 
     /// Returns the change feed.
@@ -81,30 +71,30 @@ impl AppliedState {
 
     /// Ends all notice subscriptions.
     pub(crate) fn close(&self) {
-        self.notices.write().expect("no code panics while it holds this lock").take();
+        self.subscribers.close();
     }
 
     pub(crate) fn counters(&self) -> &Counters {
         &self.counters
     }
 
-    /// Publishes a state, and then sends its notices.
-    pub(super) fn publish(&self, applied: Option<&LogId>, control: &Control, notices: Vec<Notice>) {
-        let index = index_of(applied);
-        self.store(index, control);
-        self.notify(index, notices);
+    /// Resolves when a snapshot is due.
+    pub(crate) async fn snapshot_due(&self) {
+        self.schedule.due().await;
     }
 
-    /// Adds the changes of each entry to the change feed. Each step has the state before its entry; `last` is the state
-    /// after all entries.
-    pub(super) fn record(&self, applied: Option<&LogId>, steps: &[(LogIndex, Control)], last: &Control) {
-        let after = steps.iter().skip(1).map(|(_, before)| before).chain([last]);
-        let changed = steps.iter().zip(after).map(|((index, before), after)| {
-            let objects = after.diff_since(before).into();
-            EntryChanges { index: *index, at: after.clock(), objects }
-        });
-        let changed = changed.filter(|entry| !entry.objects.is_empty()).collect();
-        self.change_feed.extend(changed, index_of(applied));
+    /// Publishes a state, and then sends its notices. Returns the previous view. Dropping it frees the replaced parts
+    /// of the state, which should wait until the proposers have their responses.
+    pub(super) fn publish(&self, applied: Option<&LogId>, control: &Control, notices: &[Notice]) -> Arc<View> {
+        let index = index_of(applied);
+        let previous = self.store(index, control);
+        self.notify(index, notices);
+        previous
+    }
+
+    /// Adds the changes of published entries to the change feed.
+    pub(super) fn record(&self, applied: Option<&LogId>, changes: Vec<EntryChanges>) {
+        self.change_feed.extend(changes, index_of(applied));
     }
 
     /// Publishes the state of a snapshot, and reports to subscribers that they missed changes.
@@ -112,15 +102,15 @@ impl AppliedState {
         let index = index_of(applied);
         self.store(index, control);
         self.change_feed.begin_at(index);
-        self.notify(index, vec![Notice::Lagged]);
+        self.notify(index, &[Notice::Lagged]);
     }
 
-    /// Replaces the state of the view. Its keepalive times stay.
-    fn store(&self, index: LogIndex, control: &Control) {
+    /// Replaces the state of the view. Its keepalive times stay. Returns the previous view.
+    fn store(&self, index: LogIndex, control: &Control) -> Arc<View> {
         self.view.rcu(|old| {
             let times = old.control.keepalive_times().clone();
             View { index, control: Arc::new(control.with_keepalive_times(times)) }
-        });
+        })
     }
 
     /// Adds keepalives to the view. Its state stays.
@@ -132,50 +122,12 @@ impl AppliedState {
             .rcu(|old| View { index: old.index, control: Arc::new(old.control.with_keepalive_times(times.clone())) });
     }
 
-    fn notify(&self, index: LogIndex, notices: Vec<Notice>) {
-        self.applied.send_replace(index);
-        if let Some(sender) = self.notices.read().expect("no code panics while it holds this lock").as_ref() {
-            for notice in notices {
-                sender.send(notice).ok(); // without subscribers, the notice is not needed
-            }
-        }
-    }
-
-    /// Adds to the size of the log that the next snapshot replaces.
-    pub(super) fn count_log(&self, bytes: u64) {
-        let before = self.log_bytes.fetch_add(bytes, Ordering::Relaxed);
-        if before + bytes >= self.snapshot_bytes && !self.is_building.load(Ordering::Relaxed) {
-            self.snapshot_due.notify_one();
-        }
-    }
-
-    /// Resolves when a snapshot is due.
-    pub(crate) async fn snapshot_due(&self) {
-        loop {
-            self.snapshot_due.notified().await;
-            // The notification may be older than the last snapshot.
-            if self.log_bytes.load(Ordering::Relaxed) >= self.snapshot_bytes {
-                return;
-            }
-        }
-    }
-
-    /// Marks that a snapshot is being built. Returns the current size of the log.
-    pub(super) fn begin_snapshot(&self) -> u64 {
-        self.is_building.store(true, Ordering::Relaxed);
-        self.log_bytes.load(Ordering::Relaxed)
-    }
-
-    /// Marks the end of a snapshot. It covers `covered_bytes` of log, or 0 if it failed.
-    pub(super) fn end_snapshot(&self, covered_bytes: u64) {
-        // An installed snapshot may have reset the counter meanwhile.
-        let rest = |bytes: u64| Some(bytes.saturating_sub(covered_bytes));
-        self.log_bytes.fetch_update(Ordering::Relaxed, Ordering::Relaxed, rest).ok();
-        self.is_building.store(false, Ordering::Relaxed);
-    }
-
-    /// Resets the size of the log after a snapshot from another node was installed.
-    pub(super) fn restart_log_count(&self) {
-        self.log_bytes.store(0, Ordering::Relaxed);
+    fn notify(&self, index: LogIndex, notices: &[Notice]) {
+        // A notification takes several locks. A later receiver needs none, because it starts with this value.
+        self.applied.send_if_modified(|applied| {
+            *applied = index;
+            self.applied.receiver_count() > 0
+        });
+        self.subscribers.send(notices);
     }
 }

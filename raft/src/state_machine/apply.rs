@@ -2,18 +2,21 @@
 
 use std::io;
 use std::sync::Arc;
+use std::time::Instant;
 
 use futures_util::{Stream, StreamExt};
-use muster_control::{Change, Control, LogIndex, NodeId, RemovedNode};
+use muster_control::{Change, Control, Event, LogIndex, NodeId, ObjectChange, RemovedNode};
 use openraft::OptionalSend;
 use openraft::storage::{ApplyResponder, EntryResponder, RaftStateMachine};
 
 use super::applied_state::AppliedState;
+use super::change_feed::EntryChanges;
 use super::notices::Notice;
 use super::snapshot_builder::SnapshotBuilder;
 use super::snapshot_dir::SnapshotDir;
 use super::snapshot_file::{Snapshot, SnapshotFile};
 use super::snapshot_read::Restored;
+use super::snapshot_schedule::ReplayCost;
 use crate::encoding::convert::{bytes_of, open_change};
 use crate::error::{Fatal, LaterVersion};
 use crate::fatal::FatalSignal;
@@ -24,7 +27,8 @@ use crate::types::{
 /// Entries after which the view, notices and responses are published, even if more entries wait.
 const BATCH_ENTRIES: usize = 256;
 
-/// The state in memory. Only openraft's worker uses it.
+/// The state in memory. Only openraft's worker uses it. A batch of entries changes it in place, and is published as one
+/// version.
 pub(crate) struct StateMachine {
     control: Control,
     applied: Option<LogId>,
@@ -32,19 +36,28 @@ pub(crate) struct StateMachine {
     snapshots: SnapshotDir,
     applied_state: Arc<AppliedState>,
     fatal: FatalSignal,
-    /// Memory of [`Batch::steps`] for the next batch. Each state takes some kilobytes, even if it shares all its data.
-    spare_steps: Vec<(LogIndex, Control)>,
 }
 
 /// Applied entries whose results are not published yet.
 #[derive(Default)]
 struct Batch {
     entries: usize,
-    bytes: u64,
+    cost: ReplayCost,
     notices: Vec<Notice>,
-    /// State before each entry. The change feed is computed from it after all proposers have their responses.
-    steps: Vec<(LogIndex, Control)>,
+    changes: Vec<EntryChanges>,
     responses: Vec<(ApplyResponder<TypeConfig>, ApplyResponse)>,
+}
+
+impl Batch {
+    /// Adds what an entry caused. `control` is the state after it.
+    fn add(&mut self, index: LogIndex, control: &Control, events: Vec<Event>, objects: Vec<ObjectChange>) {
+        if !events.is_empty() {
+            self.notices.push(Notice::Applied { index, events: events.into() });
+        }
+        if !objects.is_empty() {
+            self.changes.push(EntryChanges { index, at: control.clock(), objects: objects.into() });
+        }
+    }
 }
 
 impl StateMachine {
@@ -57,13 +70,13 @@ impl StateMachine {
     ) -> Self {
         let Restored { last, membership, control } = newest.unwrap_or_default();
         applied_state.replace(last.as_ref(), &control);
-        Self { control, applied: last, membership, snapshots, applied_state, fatal, spare_steps: Vec::new() }
+        Self { control, applied: last, membership, snapshots, applied_state, fatal }
     }
 
     /// Applies one entry and adds its results to the batch.
     fn apply_entry(&mut self, entry: Entry, batch: &mut Batch) -> io::Result<ApplyResponse> {
         batch.entries += 1;
-        batch.bytes += bytes_of(&entry) as u64;
+        batch.cost.add_entry(bytes_of(&entry) as u64);
         let response = match &entry.payload {
             Payload::Blank => ApplyResponse(None),
             Payload::Membership(membership) => {
@@ -87,58 +100,49 @@ impl StateMachine {
         if gone.is_empty() {
             return;
         }
-        let index = LogIndex::new(index);
-        batch.steps.push((index, self.control.clone()));
+        let (index, before) = (LogIndex::new(index), self.control.clone());
         let events = self.control.retire_nodes(index, gone);
-        if !events.is_empty() {
-            batch.notices.push(Notice::Applied { index, events: events.into() });
-        }
+        batch.add(index, &self.control, events, self.control.diff_since(&before));
     }
 
     /// # Errors
     /// If the change cannot be decoded. The node must then stop, because skipping the change would make the replicas
     /// differ.
     fn apply_change(&mut self, index: u64, body: &ChangeBody, batch: &mut Batch) -> io::Result<ApplyResponse> {
+        let start = Instant::now();
         let undecodable = |why: String| LaterVersion { what: format!("log entry {index}"), why };
         let (timestamp, change_id, bytes) = open_change(body).map_err(|error| undecodable(error.to_string()))?;
         let change = Change::from_bytes(&bytes).map_err(|error| undecodable(error.to_string()))?;
         let index = LogIndex::new(index);
         let plain = Change::bytes_without_author(&bytes).map_err(|error| undecodable(error.to_string()))?;
         let fingerprint = crc32c::crc32c(plain);
-        batch.steps.push((index, self.control.clone()));
-        let applied = self.control.apply(&muster_control::Entry { index, timestamp, change_id, fingerprint, change });
-        if !applied.events.is_empty() {
-            batch.notices.push(Notice::Applied { index, events: applied.events.into() });
-        }
+        let entry = muster_control::Entry { index, timestamp, change_id, fingerprint, change };
+        let (applied, diff) = self.control.apply_with_diff(&entry);
+        batch.cost.add_change(&applied.outcome, &diff, start.elapsed());
+        batch.add(index, &self.control, applied.events, diff.objects);
         Ok(ApplyResponse(Some((applied.index, applied.outcome))))
     }
 
     /// Publishes the batch: first the view, then the notices, then the responses. A proposer with a response therefore
     /// finds its change in the view. The change feed comes last, so it delays nobody.
-    async fn show(&mut self, mut batch: Batch) {
+    async fn show(&mut self, batch: Batch) {
         if batch.entries == 0 {
-            self.spare_steps = batch.steps;
             return;
         }
         self.applied_state.counters().entries_applied.add(batch.entries as u64);
-        self.applied_state.publish(self.applied.as_ref(), &self.control, batch.notices);
+        let previous = self.applied_state.publish(self.applied.as_ref(), &self.control, &batch.notices);
         // The last proposer that received a response runs on this thread, so let it run first. After a full batch, let
         // all other tasks run. A follower with a few entries does not wait for them.
         let yields = !batch.responses.is_empty() || batch.entries >= BATCH_ENTRIES;
         for (responder, response) in batch.responses {
             responder.send(response);
         }
-        self.applied_state.count_log(batch.bytes);
+        self.applied_state.schedule.count(batch.cost);
         if yields {
             tokio::task::yield_now().await;
         }
-        self.applied_state.record(self.applied.as_ref(), &batch.steps, &self.control);
-        batch.steps.clear();
-        self.spare_steps = batch.steps;
-    }
-
-    fn new_batch(&mut self) -> Batch {
-        Batch { steps: std::mem::take(&mut self.spare_steps), ..Batch::default() }
+        self.applied_state.record(self.applied.as_ref(), batch.changes);
+        drop(previous);
     }
 }
 
@@ -154,7 +158,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     where
         Strm: Stream<Item = io::Result<EntryResponder<TypeConfig>>> + Unpin + OptionalSend,
     {
-        let mut batch = self.new_batch();
+        let mut batch = Batch::default();
         while let Some(item) = entries.next().await {
             let (entry, responder) = item?;
             let response = self.apply_entry(entry, &mut batch).inspect_err(|error| {
@@ -165,7 +169,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
             }
             if batch.entries >= BATCH_ENTRIES {
                 self.show(batch).await;
-                batch = self.new_batch();
+                batch = Batch::default();
             }
         }
         self.show(batch).await;
@@ -193,7 +197,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         self.control = restored.control.clone();
         self.applied = restored.last;
         self.membership = restored.membership.clone();
-        self.applied_state.restart_log_count();
+        self.applied_state.schedule.reset();
         self.applied_state.replace(self.applied.as_ref(), &self.control);
         self.applied_state.counters().snapshots_installed.increment();
         tracing::info!(log_index = meta.last_log_id.map(|id| id.index), "snapshot installed");

@@ -57,7 +57,7 @@ impl ChangeFeed {
             }
         }
         drop(window);
-        self.grown.send_replace(());
+        self.grown.send(()).ok(); // does nothing without readers
     }
 
     /// Restarts the feed at a state from a snapshot, whose entries are unknown.

@@ -2,7 +2,7 @@
 
 use std::io;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use muster_control::Control;
 use openraft::RaftSnapshotBuilder;
@@ -10,6 +10,7 @@ use openraft::RaftSnapshotBuilder;
 use super::applied_state::AppliedState;
 use super::snapshot_dir::SnapshotDir;
 use super::snapshot_file::{Snapshot, SnapshotFile};
+use super::snapshot_schedule::ReplayCost;
 use super::snapshot_write::write_snapshot;
 use crate::types::{LogId, SnapshotMeta, StoredMembership, TypeConfig};
 
@@ -28,7 +29,7 @@ pub(crate) struct SnapshotBuilder {
     membership: StoredMembership,
     snapshots: SnapshotDir,
     applied_state: Arc<AppliedState>,
-    log_bytes: u64,
+    covered: ReplayCost,
 }
 
 impl SnapshotBuilder {
@@ -39,8 +40,8 @@ impl SnapshotBuilder {
         snapshots: SnapshotDir,
         applied_state: Arc<AppliedState>,
     ) -> Self {
-        let log_bytes = applied_state.begin_snapshot();
-        Self { control, last, membership, snapshots, applied_state, log_bytes }
+        let covered = applied_state.schedule.begin(Instant::now());
+        Self { control, last, membership, snapshots, applied_state, covered }
     }
 
     /// Makes one attempt. An unfinished file is deleted.
@@ -76,7 +77,11 @@ impl RaftSnapshotBuilder<TypeConfig> for SnapshotBuilder {
                 written => break written,
             }
         };
-        self.applied_state.end_snapshot(if written.is_ok() { self.log_bytes } else { 0 });
+        // This version alone has all parts of the state that were replaced meanwhile. Freeing them can take long.
+        let control = std::mem::take(&mut self.control);
+        tokio::task::spawn_blocking(move || drop(control)).await.map_err(io::Error::other)?;
+        let covered = if written.is_ok() { self.covered } else { ReplayCost::default() };
+        self.applied_state.schedule.end(covered, Instant::now());
         let snapshot = written?;
         self.applied_state.counters().snapshots_built.increment();
         tracing::info!(log_index = last.map(|id| id.index), bytes = snapshot.bytes().ok(), "snapshot built");

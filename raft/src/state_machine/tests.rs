@@ -98,6 +98,39 @@ async fn state_restored_from_a_snapshot_is_byte_identical() {
 }
 
 #[tokio::test]
+async fn batch_has_the_same_changes_as_single_entries() {
+    let mut feeds = Vec::new();
+    for batch in [1, 8] {
+        let directory = tempfile::tempdir().expect("a directory");
+        let (mut one, applied_state, _) = machine(directory.path());
+        for first in (1..=8).step_by(batch) {
+            apply(&mut one, (first..).take(batch).map(change)).await.expect("applied");
+        }
+        let mut reader =
+            ChangeFeedReader::new(applied_state.change_feed(), CancellationToken::new(), LogIndex::default());
+        let mut items = Vec::new();
+        for index in 1..=8 {
+            let item = reader.next().await;
+            assert!(matches!(&item, Some(FeedItem::Changed(entry)) if entry.index.get() == index), "{item:?}");
+            items.push(format!("{item:?}"));
+        }
+        feeds.push((items, hash(&applied_state)));
+    }
+    assert_eq!(feeds[0], feeds[1]);
+}
+
+#[test]
+fn snapshot_with_a_misplaced_record_is_damaged() {
+    let head = Control::default().records().next().expect("a head").to_bytes();
+    let section = [&u32::try_from(head.len()).expect("small").to_le_bytes()[..], &head].concat();
+    // More sections than can wait between the two threads.
+    let mut envelopes = vec![envelope::seal(EnvelopeKind::SnapshotSection, &section); 100];
+    envelopes[0] = envelope::seal_message(EnvelopeKind::SnapshotHeader, &proto::SnapshotHeader::default());
+    let error = super::read_state(&mut &envelopes.concat()[..]).err().expect("refused");
+    assert!(error.to_string().contains("exactly one header record"), "{error}");
+}
+
+#[tokio::test]
 async fn snapshot_contains_no_entry_after_its_log_id() {
     let directory = tempfile::tempdir().expect("a directory");
     let (mut one, applied_state, _) = machine(directory.path());
@@ -119,7 +152,7 @@ async fn installed_snapshot_replaces_the_state_with_a_notice() {
     let Snapshot { meta, snapshot } = build(&mut leader).await;
 
     let (mut follower, applied_state, _) = machine(here.path());
-    let mut notices = applied_state.notices();
+    let mut notices = applied_state.notices(|_| true);
     let received = here.path().join("0.unfinished");
     fs::copy(snapshot.path(), &received).expect("a copy");
     let received = super::SnapshotFile::open(received).expect("a file");

@@ -138,7 +138,7 @@ impl SessionManagerTask {
 impl Driver {
     async fn run(mut self, mut inputs: mpsc::Receiver<Input>, finish: CancellationToken) {
         // Subscribe before the first session opens, so that no event about a session is missed.
-        let mut notices = self.replica.notices();
+        let mut notices = self.replica.notices_about(|event| !matches!(event, Event::AgentEnrolled { .. }));
         let mut seen = interval(self.config.seen_interval.max(Duration::from_millis(1)));
         let mut sweep = interval(sweep_interval(&self.config));
         seen.set_missed_tick_behavior(MissedTickBehavior::Delay);

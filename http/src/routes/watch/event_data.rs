@@ -72,7 +72,7 @@ impl EventBuilder<'_> {
             return Ok(None);
         }
         let data = match changed {
-            ObjectChange::Security { id, after } => self.security(*id, after.as_ref()),
+            ObjectChange::Security { id, after } => self.security(*id, after.as_deref()),
             ObjectChange::Node(node) => self.node(node),
             ObjectChange::Group { name, members } => self.group(name, *members),
             ObjectChange::Agent(agent) => self.agent(agent),
