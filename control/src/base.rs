@@ -5,6 +5,7 @@ mod applied_at;
 mod before_after;
 mod enrollment_token_id;
 mod feature_level;
+mod id_map;
 mod idempotency_key;
 mod ids;
 mod journaled_map;
@@ -23,6 +24,7 @@ pub use before_after::BeforeAfter;
 pub(crate) use before_after::versions;
 pub use enrollment_token_id::{EnrollmentTokenId, NotAnEnrollmentTokenId};
 pub use feature_level::FeatureLevel;
+pub(crate) use id_map::IdMap;
 pub use idempotency_key::IdempotencyKey;
 pub use ids::{
     AgentId, ChangeId, CommandId, Epoch, Generation, LogIndex, MessageCounter, NodeId, NotAnAgentId, PaddedAgentId,

@@ -317,7 +317,7 @@ impl Restore {
             }
             Record::Group(group) => _ = control.groups.insert(group.name.clone(), group),
             Record::GroupFile(GroupFileRecord { group, file }) => control.files.insert(&group, file),
-            Record::Agent(agent) => control.agents.insert(Agent::clone(&agent)),
+            Record::Agent(agent) => control.agents.restore(agent),
             Record::Command(head) => self.open = Some((head, Vec::new())),
             Record::DeliveryQueue(DeliveryQueueRecord { agent, queue }) => {
                 control.commands.restore_queue(agent, queue, control.clock);
@@ -356,6 +356,7 @@ impl Restore {
     pub fn finish(mut self) -> Result<Control, RestoreError> {
         self.close_command();
         let mut control = self.control.ok_or(RestoreError::Head)?;
+        control.agents.finish_restore();
         control.find_awaited();
         control.update_ar_conf();
         Ok(control)

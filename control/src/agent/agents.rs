@@ -1,28 +1,33 @@
 //! The registered agents and their indexes. Every change goes through this module, so the indexes are always correct.
 
+mod id_set;
+mod name_index;
+
 use std::collections::BTreeSet;
 use std::ops::RangeBounds;
 use std::sync::Arc;
 
 use imbl::{OrdMap, OrdSet};
 
+use self::id_set::IdSet;
+use self::name_index::NameIndex;
 use crate::agent::{Agent, BundleStats, Counters, Interner, LastRegistered, Status};
 use crate::base::{
-    AgentId, AgentName, BeforeAfter, GroupName, JournaledMap, NodeId, RegisteredAddress, Timestamp, versions,
+    AgentId, AgentName, BeforeAfter, GroupName, JournaledMap, NodeId, RegisteredAddress, Shared, Timestamp,
 };
 
 /// All registered agents, by id, name, address, group and session.
 #[derive(Clone, Debug, Default)]
 pub struct Agents {
     /// The state diff of an entry comes from the journal of this map, so `apply` must never replace the map as a whole.
-    by_id: JournaledMap<AgentId, Arc<Agent>>,
-    by_name: OrdMap<AgentName, AgentId>,
+    by_id: JournaledMap<Arc<Agent>>,
+    by_name: NameIndex,
     /// Renamed agents, by the names in their own key files. Several agents may have the same one.
     renamed: OrdSet<(AgentName, AgentId)>,
     /// Agents with another address than `any`. Several agents may have the same network.
     by_address: OrdSet<(RegisteredAddress, AgentId)>,
-    by_group: OrdMap<GroupName, OrdSet<AgentId>>,
-    by_session: OrdMap<NodeId, OrdSet<AgentId>>,
+    by_group: OrdMap<GroupName, IdSet>,
+    by_session: OrdMap<NodeId, IdSet>,
     /// Agents that lost their node, in the order in which they are not expected any more.
     expected: OrdSet<(Timestamp, AgentId)>,
     /// Agents with a session without a connection, in the order of their newest requests.
@@ -56,7 +61,7 @@ impl Agents {
 
     /// Returns the agents with an id above `id`, in order of their ids. Clients read pages with it.
     pub fn after(&self, id: AgentId) -> impl Iterator<Item = &Arc<Agent>> {
-        self.by_id.range((std::ops::Bound::Excluded(id), std::ops::Bound::Unbounded)).map(|(_, agent)| agent)
+        self.by_id.after(id)
     }
 
     /// Returns the agents with a name in `names`, in order of their names.
@@ -84,7 +89,7 @@ impl Agents {
 
     /// Returns the ids of a group's members, in order.
     pub fn in_group(&self, group: &GroupName) -> impl Iterator<Item = AgentId> {
-        self.by_group.get(group).into_iter().flat_map(|ids| ids.iter().copied())
+        self.by_group.get(group).into_iter().flat_map(IdSet::iter)
     }
 
     /// Returns the groups that have members, with the number of members.
@@ -94,17 +99,17 @@ impl Agents {
 
     /// Returns the number of members of a group.
     pub fn group_len(&self, group: &GroupName) -> usize {
-        self.by_group.get(group).map_or(0, OrdSet::len)
+        self.by_group.get(group).map_or(0, IdSet::len)
     }
 
     /// Returns the ids of the agents with an open session on a node, in order.
     pub fn with_session_on(&self, node: NodeId) -> impl Iterator<Item = AgentId> {
-        self.by_session.get(&node).into_iter().flat_map(|ids| ids.iter().copied())
+        self.by_session.get(&node).into_iter().flat_map(IdSet::iter)
     }
 
     /// Returns the number of agents with an open session on a node.
     pub fn session_count(&self, node: NodeId) -> usize {
-        self.by_session.get(&node).map_or(0, OrdSet::len)
+        self.by_session.get(&node).map_or(0, IdSet::len)
     }
 
     /// Returns the ids of the active agents, in order.
@@ -130,7 +135,7 @@ impl Agents {
 
     /// Returns the agents that differ from those in `before`, in order of their ids.
     pub fn versions_since<'a>(&'a self, before: &'a Self) -> impl Iterator<Item = BeforeAfter<&'a Arc<Agent>>> {
-        versions(&before.by_id, &self.by_id)
+        self.by_id.versions_since(&before.by_id)
     }
 
     /// Starts to record which agents change.
@@ -182,15 +187,32 @@ impl Agents {
         Some(agent)
     }
 
+    /// Adds an agent of a snapshot without copying it. [`Agents::finish_restore`] must follow the last one.
+    pub(crate) fn restore(&mut self, mut agent: Shared<Agent>) {
+        let before = self.by_id.get(&agent.id).cloned();
+        self.interner.share(agent.make_mut(), None);
+        self.reindex_except_name(before.as_deref(), Some(&agent));
+        self.by_id.insert(agent.id, agent.into());
+    }
+
+    /// Builds the index of the names.
+    pub(crate) fn finish_restore(&mut self) {
+        self.by_name = self.by_id.values().map(|agent| (agent.name.clone(), agent.id)).collect();
+    }
+
     fn reindex(&mut self, before: Option<&Agent>, after: Option<&Agent>) {
+        if before.map(|agent| &agent.name) != after.map(|agent| &agent.name) {
+            before.into_iter().for_each(|agent| self.by_name.remove(&agent.name));
+            after.into_iter().for_each(|agent| self.by_name.insert(agent.name.clone(), agent.id));
+        }
+        self.reindex_except_name(before, after);
+    }
+
+    fn reindex_except_name(&mut self, before: Option<&Agent>, after: Option<&Agent>) {
         self.counters.replace(before, after);
         self.bundle_stats.replace(before, after);
         self.newest.replace(before, after);
         let id = after.or(before).map(|agent| agent.id).expect("an update has an old or a new agent");
-        if before.map(|agent| &agent.name) != after.map(|agent| &agent.name) {
-            before.map(|agent| self.by_name.remove(&agent.name));
-            after.map(|agent| self.by_name.insert(agent.name.clone(), id));
-        }
         let (left, joined) = (before.and_then(Agent::previous_name), after.and_then(Agent::previous_name));
         if left != joined {
             left.map(|name| self.renamed.remove(&(name.clone(), id)));
@@ -202,7 +224,7 @@ impl Agents {
                 .filter(|agent| !agent.address.is_any())
                 .map(|agent| self.by_address.insert((agent.address.clone(), id)));
         }
-        if before.map(|agent| &*agent.groups) != after.map(|agent| &*agent.groups) {
+        if before.map(|agent| &agent.groups) != after.map(|agent| &agent.groups) {
             before
                 .into_iter()
                 .flat_map(|agent| agent.groups.iter())
@@ -230,16 +252,16 @@ impl Agents {
     }
 }
 
-fn join<K: Ord + Clone>(index: &mut OrdMap<K, OrdSet<AgentId>>, key: &K, id: AgentId) {
+fn join<K: Ord + Clone>(index: &mut OrdMap<K, IdSet>, key: &K, id: AgentId) {
     match index.get_mut(key) {
-        Some(ids) => _ = ids.insert(id),
-        None => _ = index.insert(key.clone(), OrdSet::unit(id)),
+        Some(ids) => ids.insert(id),
+        None => index.entry(key.clone()).or_default().insert(id),
     }
 }
 
-fn leave<K: Ord + Clone>(index: &mut OrdMap<K, OrdSet<AgentId>>, key: &K, id: AgentId) {
+fn leave<K: Ord + Clone>(index: &mut OrdMap<K, IdSet>, key: &K, id: AgentId) {
     if let Some(ids) = index.get_mut(key) {
-        ids.remove(&id);
+        ids.remove(id);
         if ids.is_empty() {
             index.remove(key);
         }

@@ -2,24 +2,22 @@
 
 use std::ops::Deref;
 
-use imbl::OrdMap;
+use crate::base::{AgentId, BeforeAfter, IdMap};
 
-use crate::base::BeforeAfter;
-
-/// An ordered map with a journal of its writes.
+/// An [`IdMap`] with a journal of its writes.
 ///
 /// A comparison with an older version would find the same changes. But while that version exists, each write must copy
 /// its path in the tree. The map has no mutable access except its methods, so the journal misses no write.
 #[derive(Clone, Debug)]
-pub(crate) struct JournaledMap<K: Ord, V> {
-    map: OrdMap<K, V>,
+pub(crate) struct JournaledMap<V> {
+    map: IdMap<V>,
     /// Writes since [`JournaledMap::open_journal`], the oldest first. They are not part of the state.
-    journal: Option<Vec<(K, BeforeAfter<V>)>>,
+    journal: Option<Vec<(AgentId, BeforeAfter<V>)>>,
 }
 
-impl<K: Ord + Copy, V: Clone> JournaledMap<K, V> {
+impl<V: Clone + PartialEq> JournaledMap<V> {
     /// Adds or replaces a value.
-    pub(crate) fn insert(&mut self, key: K, value: V) {
+    pub(crate) fn insert(&mut self, key: AgentId, value: V) {
         match &mut self.journal {
             Some(journal) => {
                 let before = self.map.insert(key, value.clone());
@@ -30,7 +28,7 @@ impl<K: Ord + Copy, V: Clone> JournaledMap<K, V> {
     }
 
     /// Removes a value and returns it.
-    pub(crate) fn remove(&mut self, key: &K) -> Option<V> {
+    pub(crate) fn remove(&mut self, key: &AgentId) -> Option<V> {
         let removed = self.map.remove(key)?;
         if let Some(journal) = &mut self.journal {
             journal.push((*key, BeforeAfter { before: Some(removed.clone()), after: None }));
@@ -58,16 +56,16 @@ impl<K: Ord + Copy, V: Clone> JournaledMap<K, V> {
     }
 }
 
-impl<K: Ord, V> Default for JournaledMap<K, V> {
+impl<V> Default for JournaledMap<V> {
     fn default() -> Self {
-        Self { map: OrdMap::new(), journal: None }
+        Self { map: IdMap::default(), journal: None }
     }
 }
 
-impl<K: Ord, V> Deref for JournaledMap<K, V> {
-    type Target = OrdMap<K, V>;
+impl<V> Deref for JournaledMap<V> {
+    type Target = IdMap<V>;
 
-    fn deref(&self) -> &OrdMap<K, V> {
+    fn deref(&self) -> &IdMap<V> {
         &self.map
     }
 }
@@ -79,18 +77,18 @@ mod tests {
     #[test]
     fn journal_has_the_first_and_last_version_of_each_key() {
         let mut map = JournaledMap::default();
-        map.insert(1, 'a');
-        map.insert(3, 'c');
+        map.insert(AgentId::new(1), 'a');
+        map.insert(AgentId::new(3), 'c');
         map.open_journal();
-        map.insert(3, 'd');
-        map.insert(2, 'b');
-        map.remove(&1);
-        map.insert(3, 'e');
-        map.remove(&2);
-        map.remove(&4);
+        map.insert(AgentId::new(3), 'd');
+        map.insert(AgentId::new(2), 'b');
+        map.remove(&AgentId::new(1));
+        map.insert(AgentId::new(3), 'e');
+        map.remove(&AgentId::new(2));
+        map.remove(&AgentId::new(4));
         let found: Vec<_> = map.close_journal().into_iter().map(|found| (found.before, found.after)).collect();
         assert_eq!(found, [(Some('a'), None), (None, None), (Some('c'), Some('e'))]);
-        map.insert(5, 'f');
+        map.insert(AgentId::new(5), 'f');
         assert!(map.close_journal().is_empty(), "a closed journal records nothing");
     }
 }

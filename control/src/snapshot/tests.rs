@@ -41,6 +41,19 @@ fn restored_state_behaves_like_the_original() {
 }
 
 #[test]
+fn restored_agents_are_indexed_and_share_their_info() {
+    let mut script = Script::new();
+    (0..100).for_each(|_| _ = script.enroll());
+    let control = restored(&script.control);
+    let (agents, original) = (control.agents(), script.control.agents());
+    assert_eq!(agents.by_name(..).count(), 100);
+    assert!(agents.by_name(..).eq(original.by_name(..)));
+    assert!(original.iter().all(|agent| agents.named(&agent.name) == Some(agent)));
+    let first = agents.iter().next().expect("there are agents");
+    assert!(agents.iter().all(|agent| std::ptr::eq(&*agent.info, &*first.info)));
+}
+
+#[test]
 fn snapshot_without_roles_makes_users_administrators() {
     let script = Script::initialized();
     let mut restore = Restore::new();
