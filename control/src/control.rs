@@ -185,6 +185,11 @@ impl Control {
         self.last_agent
     }
 
+    /// Returns the number of agents that wait as records for the commit of an import.
+    pub fn staged_agents(&self) -> usize {
+        self.staging.records()
+    }
+
     /// Returns the nodes, in order of their ids.
     pub fn nodes(&self) -> impl Iterator<Item = &Node> {
         self.nodes.values()

@@ -2,6 +2,8 @@
 //! [`Change::StageImport`](crate::Change::StageImport).
 
 mod apply;
+mod draft;
+mod new_agents;
 mod outcome;
 mod staging;
 
@@ -15,9 +17,11 @@ use crate::group::PutGroupFile;
 use crate::ruleset::RulesetEdit;
 use crate::security::ImportSecurity;
 
+pub(crate) use draft::Draft;
+pub use new_agents::NewAgents;
 pub use outcome::Imported;
-pub use staging::StagedPart;
 pub(crate) use staging::Staging;
+pub use staging::{STAGED_AGENTS_LIMIT, StagedPart};
 
 /// One batch of an import.
 ///
@@ -129,6 +133,9 @@ pub enum ImportPart {
     /// Edits of rules, decoders and lists. [`ProposeRuleset`](crate::ProposeRuleset) can also use such parts.
     #[n(3)]
     Ruleset(#[n(0)] Vec<RulesetEdit>),
+    /// Like [`ImportPart::Agents`], for imports of any size. It needs [`V0_3`](crate::FeatureLevel::V0_3).
+    #[n(4)]
+    NewAgents(#[n(0)] NewAgents),
 }
 
 impl ImportPart {

@@ -80,7 +80,10 @@ pub use group::{
     GroupFiles, InvalidPath, LeaveGroups, PerGroup, PreviousContent, PreviousGroups, PutGroupFile, RefusedGroup,
     RemoveGroupFile, RemoveGroups, UnassignGroup,
 };
-pub use import::{ImportAgents, ImportPart, ImportVerdict, Imported, ImportedAgent, Past, StageImport, StagedPart};
+pub use import::{
+    ImportAgents, ImportPart, ImportVerdict, Imported, ImportedAgent, NewAgents, Past, STAGED_AGENTS_LIMIT,
+    StageImport, StagedPart,
+};
 pub use log::{Applied, Authored, CachedOutcome, Change, Dispatch, EndCause, Entry, Event, IdempotentChange, Outcome};
 pub use notification::{
     AgentListener, CertificateFact, ConditionKey, InterfaceFault, LowDiskSpace, NewNotification, NodeFacts,

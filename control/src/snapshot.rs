@@ -357,6 +357,7 @@ impl Restore {
         self.close_command();
         let mut control = self.control.ok_or(RestoreError::Head)?;
         control.agents.finish_restore();
+        control.staging.restore_drafts(&control.agents);
         control.find_awaited();
         control.update_ar_conf();
         Ok(control)

@@ -19,7 +19,7 @@ use crate::base::{
 /// All registered agents, by id, name, address, group and session.
 #[derive(Clone, Debug, Default)]
 pub struct Agents {
-    /// The state diff of an entry comes from the journal of this map, so `apply` must never replace the map as a whole.
+    /// The state diff of an entry comes from the journal of this map, so only [`Agents::replace`] may replace it.
     by_id: JournaledMap<Arc<Agent>>,
     by_name: NameIndex,
     /// Renamed agents, by the names in their own key files. Several agents may have the same one.
@@ -146,6 +146,18 @@ impl Agents {
     /// Returns the agents that were written since [`Agents::open_journal`], in order of their ids.
     pub(crate) fn close_journal(&mut self) -> Vec<BeforeAfter<Arc<Agent>>> {
         self.by_id.close_journal()
+    }
+
+    /// Returns a copy whose writes are not recorded.
+    pub(crate) fn without_journal(&self) -> Self {
+        Self { by_id: self.by_id.without_journal(), ..self.clone() }
+    }
+
+    /// Takes the agents and indexes of a changed copy, and records the differences.
+    pub(crate) fn replace(&mut self, mut other: Self) {
+        self.by_id.replace(other.by_id, |agent| agent.id);
+        other.by_id = std::mem::take(&mut self.by_id);
+        *self = other;
     }
 
     /// Returns the counts over all agents.

@@ -23,14 +23,20 @@ impl FreeIds {
 
     /// Removes one id.
     pub(crate) fn take(&mut self, id: AgentId) {
-        let Some((first, last)) = self.range_of(id) else { return };
+        self.take_range(id, id);
+    }
+
+    /// Removes the ids from `from` through `to` if one range has all of them. Returns whether it did.
+    pub(crate) fn take_range(&mut self, from: AgentId, to: AgentId) -> bool {
+        let Some((first, last)) = self.range_of(from).filter(|(_, last)| to <= *last) else { return false };
         self.0.remove(&first);
-        if first < id {
-            self.0.insert(first, AgentId::new(id.get() - 1));
+        if first < from {
+            self.0.insert(first, AgentId::new(from.get() - 1));
         }
-        if let Some(next) = id.next().filter(|next| *next <= last) {
+        if let Some(next) = to.next().filter(|next| *next <= last) {
             self.0.insert(next, last);
         }
+        true
     }
 
     /// Returns the first id of the last range that starts at `limit` or below.

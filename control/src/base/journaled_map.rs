@@ -36,6 +36,21 @@ impl<V: Clone + PartialEq> JournaledMap<V> {
         Some(removed)
     }
 
+    /// Returns a copy that has no journal.
+    pub(crate) fn without_journal(&self) -> Self {
+        Self { map: self.map.clone(), journal: None }
+    }
+
+    /// Takes the content of another map. The journal gets each difference as a write. `key` returns the key of a value.
+    pub(crate) fn replace(&mut self, other: Self, key: impl Fn(&V) -> AgentId) {
+        if let Some(journal) = &mut self.journal {
+            journal.extend(other.map.versions_since(&self.map).filter_map(|BeforeAfter { before, after }| {
+                Some((key(after.or(before)?), BeforeAfter { before: before.cloned(), after: after.cloned() }))
+            }));
+        }
+        self.map = other.map;
+    }
+
     /// Starts an empty journal.
     pub(crate) fn open_journal(&mut self) {
         self.journal = Some(Vec::new());
@@ -90,5 +105,17 @@ mod tests {
         assert_eq!(found, [(Some('a'), None), (None, None), (Some('c'), Some('e'))]);
         map.insert(AgentId::new(5), 'f');
         assert!(map.close_journal().is_empty(), "a closed journal records nothing");
+    }
+
+    #[test]
+    fn replacement_is_recorded_as_its_differences() {
+        let mut map = JournaledMap::default();
+        map.open_journal();
+        map.insert(AgentId::new(1), 1);
+        let mut other = map.without_journal();
+        other.insert(AgentId::new(2), 2);
+        map.replace(other, |value| AgentId::new(*value));
+        let found: Vec<_> = map.close_journal().into_iter().map(|found| (found.before, found.after)).collect();
+        assert_eq!((found, map.len()), (vec![(None, Some(1)), (None, Some(2))], 2));
     }
 }

@@ -36,6 +36,9 @@ const PARTS_OF_USER: usize = 12_000;
 /// Largest size of these parts, in bytes. It is more than the largest ruleset.
 const STAGED_BYTES_OF_USER: u64 = 160 << 20;
 
+/// Largest number of staged imports of one user that have [`NewAgents`](crate::NewAgents).
+const DRAFTS_OF_USER: usize = 4;
+
 /// Largest number of deliveries in the unfinished commands of one user.
 const DELIVERIES_OF_USER: usize = 1_000_000;
 
@@ -125,10 +128,16 @@ impl Control {
         !self.has_limited_files(permissions) || others() + file.content.len() <= PREVIOUS_BYTES_OF_GROUP
     }
 
-    /// Checks whether the author may stage this part.
-    pub(crate) fn check_staging_quota(&self, part: &StagedPart, permissions: &Permissions) -> Result<(), Refusal> {
+    /// Checks whether the author may stage this part. `needs_draft` tells whether it has new agents.
+    pub(crate) fn check_staging_quota(
+        &self,
+        part: &StagedPart,
+        needs_draft: bool,
+        permissions: &Permissions,
+    ) -> Result<(), Refusal> {
         let (count, bytes) = self.staging.of_author_with(part);
-        let fits = count <= PARTS_OF_USER && bytes <= STAGED_BYTES_OF_USER;
+        let may_draft = !needs_draft || self.staging.other_drafts_of_author(part) < DRAFTS_OF_USER;
+        let fits = count <= PARTS_OF_USER && bytes <= STAGED_BYTES_OF_USER && may_draft;
         within(fits || !self.is_limited(permissions), QuotaRefusal::StagedParts)
     }
 

@@ -1,11 +1,12 @@
 //! Import of agents from a Wazuh manager, with their ids and keys.
 
+mod new_agents;
 mod staging;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::agent::{Agent, Identity, PerAgent, RefusedAgent, Status};
-use crate::base::{AgentId, AgentName, GroupName, NodeId, Refusal, RegisteredAddress, Timestamp};
+use crate::base::{AgentId, AgentName, ClientKey, GroupName, NodeId, Refusal, RegisteredAddress, Timestamp};
 use crate::control::{ApplyContext, Control};
 use crate::group::{GROUPS_LIMIT, Group};
 use crate::import::{ImportAgents, ImportVerdict, ImportedAgent};
@@ -96,26 +97,28 @@ impl Control {
         groups: &BTreeSet<&GroupName>,
         taken: &mut Claimed<'a>,
     ) -> ImportVerdict {
-        if self.agents.get(agent.id).is_some_and(|known| is_same(known, agent)) {
+        if self.agents.get(agent.id).is_some_and(|known| is_same(known, &agent.name, &agent.key, &agent.address)) {
             return ImportVerdict::Known;
         }
-        let free = self.collides(agent).and_then(|()| self.check_imported_groups(agent, groups));
+        let free = self
+            .collides(agent.id, &agent.name, &agent.address)
+            .and_then(|()| self.check_imported_groups(agent, groups));
         let is_unique = self.is_unique(&agent.address);
         free.and_then(|()| taken.take(agent, is_unique)).map_or_else(ImportVerdict::Conflict, |()| ImportVerdict::New)
     }
 
     /// Checks that no other agent has the id, name or address.
-    fn collides(&self, agent: &ImportedAgent) -> Result<(), Refusal> {
-        self.check_id_is_free(agent.id)?;
-        if let Some(other) = self.agents.named(&agent.name) {
+    fn collides(&self, id: AgentId, name: &AgentName, address: &RegisteredAddress) -> Result<(), Refusal> {
+        self.check_id_is_free(id)?;
+        if let Some(other) = self.agents.named(name) {
             return Err(Refusal::DuplicateName(other.id));
         }
-        if self.is_unique(&agent.address)
-            && let Some(other) = self.agents.at_address(&agent.address)
+        if self.is_unique(address)
+            && let Some(other) = self.agents.at_address(address)
         {
             return Err(Refusal::DuplicateAddress(other.id));
         }
-        if self.nodes.values().any(|node| node.name.as_str() == agent.name.as_str()) {
+        if self.nodes.values().any(|node| node.name.as_str() == name.as_str()) {
             return Err(Refusal::NameOfNode);
         }
         Ok(())
@@ -146,8 +149,8 @@ impl Control {
     }
 }
 
-fn is_same(known: &Agent, agent: &ImportedAgent) -> bool {
-    known.name == agent.name && known.key == agent.key && known.address == agent.address
+fn is_same(known: &Agent, name: &AgentName, key: &ClientKey, address: &RegisteredAddress) -> bool {
+    known.name == *name && known.key == *key && known.address == *address
 }
 
 /// Returns the record of an imported agent.

@@ -21,7 +21,8 @@ impl Change {
             Self::StageImport(stage) => match &*stage.part {
                 ImportPart::Agents(import) => import.extended_name(),
                 ImportPart::File(put) => of_file(&put.path),
-                ImportPart::Security(_) | ImportPart::Ruleset(_) => None,
+                // New agents need a later level than any name.
+                ImportPart::Security(_) | ImportPart::Ruleset(_) | ImportPart::NewAgents(_) => None,
             },
             _ => None,
         }

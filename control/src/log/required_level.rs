@@ -41,6 +41,7 @@ impl Change {
                 ImportPart::Security(import) => import.needs(),
                 ImportPart::Agents(_) | ImportPart::File(_) => FeatureLevel::FIRST,
                 ImportPart::Ruleset(_) => FeatureLevel::MANAGER_HOSTS,
+                ImportPart::NewAgents(_) => FeatureLevel::V0_3,
             },
             Self::Ruleset(_) => FeatureLevel::MANAGER_HOSTS,
             Self::ReplaceSigningKey(_) | Self::BarNode(_) => FeatureLevel::SECURITY_HARDENING,

@@ -179,7 +179,7 @@ impl Control {
 fn staged_edits<'a>(parts: impl Iterator<Item = &'a StagedPart>) -> impl Iterator<Item = &'a RulesetEdit> {
     parts.flat_map(|part| match &*part.part {
         ImportPart::Ruleset(edits) => edits.as_slice(),
-        ImportPart::Agents(_) | ImportPart::File(_) | ImportPart::Security(_) => &[],
+        ImportPart::Agents(_) | ImportPart::NewAgents(_) | ImportPart::File(_) | ImportPart::Security(_) => &[],
     })
 }
 

@@ -10,6 +10,7 @@ mod keepalives;
 mod logins;
 mod lost_agents;
 mod maintenance;
+mod new_agents;
 mod node_maintenance;
 mod notifications;
 mod polling;
@@ -426,6 +427,7 @@ fn changes_written_by_earlier_versions_keep_their_meaning() {
     assert_meaning(keepalives::GOLDEN, keepalives::changes());
     assert_meaning(logins::GOLDEN, logins::changes());
     assert_meaning(lost_agents::GOLDEN, lost_agents::changes());
+    assert_meaning(new_agents::GOLDEN, new_agents::changes());
     assert_meaning(notifications::GOLDEN, notifications::changes());
     assert_meaning(polling::GOLDEN, polling::changes());
     assert_meaning(ruleset::GOLDEN, ruleset::changes());

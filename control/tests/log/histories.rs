@@ -458,6 +458,9 @@ pub(crate) fn change_of(log: &mut Log, step: &Step) -> Option<Change> {
         }
         Step::Stage { ids, file, number } => {
             let part = match file {
+                None if !ids.is_empty() && log.control.feature_level() >= FeatureLevel::V0_3 => {
+                    ImportPart::NewAgents(import(log, &ids, (0, 0), true, false).into())
+                }
                 None => ImportPart::Agents(import(log, &ids, (0, 0), false, false)),
                 Some(file) => {
                     let content = FileContent::new(vec![b'x'; ids.len()]);

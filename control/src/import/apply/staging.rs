@@ -1,26 +1,37 @@
 //! Imports in several parts. One log entry applies all parts or none.
 
-use crate::base::{CommitImport, FeatureLevel, IdempotencyKey, Refusal, RulesetRefusal};
+use crate::base::{CommitImport, FeatureLevel, IdempotencyKey, Refusal, RulesetRefusal, Shared};
 use crate::control::{ApplyContext, Control};
-use crate::import::{ImportPart, Imported, StageImport, StagedPart};
+use crate::import::{Draft, ImportPart, Imported, StageImport, StagedPart};
 use crate::log::Outcome;
 use crate::security::apply::authorization::authorize_part;
 use crate::security::apply::is_denied;
 
 impl Control {
     pub(crate) fn stage_import(&mut self, stage: &StageImport, context: &ApplyContext) -> Outcome {
-        let StageImport { import, number, part } = stage;
-        let (import, bytes) = (self.within_author(*import, context), part.bytes());
-        let author = self.share_owner(context);
-        let part = StagedPart { import, number: *number, at: context.now, bytes, part: part.clone(), author };
-        if let Err(refusal) = self.check_staging_quota(&part, &context.permissions) {
-            return Outcome::Refused(refusal);
+        self.stage_part(stage, context).map_or_else(Outcome::Refused, |()| Outcome::Done)
+    }
+
+    fn stage_part(&mut self, stage: &StageImport, context: &ApplyContext) -> Result<(), Refusal> {
+        let (import, number, bytes) = (self.within_author(stage.import, context), stage.number, stage.part.bytes());
+        let (at, author) = (context.now, self.share_owner(context));
+        let mut part = StagedPart { import, number, at, bytes, part: stage.part.clone(), author, agents: None };
+        let new = if let ImportPart::NewAgents(new) = &*stage.part { Some(new) } else { None };
+        self.check_staging_quota(&part, new.is_some(), &context.permissions)?;
+        let staging = &self.staging;
+        if !new.map_or_else(|| staging.has_capacity_for(&part), |new| staging.has_capacity_for_new(&part, new.count()))
+        {
+            return Err(Refusal::StagingFull);
         }
-        if !self.staging.has_capacity_for(&part) {
-            return Outcome::Refused(Refusal::StagingFull);
+        // Parts of all kinds update the draft, so that little is left for the commit.
+        let mut draft = staging.draft_before(&part, &self.agents);
+        if let Some(new) = new {
+            part.part = Shared::new(ImportPart::Agents(new.rest()));
+            self.draft_agents(new, draft.get_or_insert_with(|| Draft::new(&self.agents)), &mut part, context)?;
         }
         self.staging.stage(part, &mut self.timers);
-        Outcome::Done
+        self.staging.set_draft(import, draft);
+        Ok(())
     }
 
     /// Applies all parts in order, as if each had been proposed alone. If a part is refused, no part has an effect. In
@@ -36,7 +47,7 @@ impl Control {
         }
         let groups = parts.values().flat_map(|part| match &*part.part {
             ImportPart::Agents(import) => &import.groups[..],
-            ImportPart::File(_) | ImportPart::Security(_) | ImportPart::Ruleset(_) => &[],
+            ImportPart::File(_) | ImportPart::Security(_) | ImportPart::Ruleset(_) | ImportPart::NewAgents(_) => &[],
         });
         if let Err(refusal) = self.check_group_quota(&groups.cloned().collect::<Vec<_>>(), context) {
             return Outcome::Refused(refusal);
@@ -48,9 +59,14 @@ impl Control {
             }
             return Outcome::Refused(refusal.into());
         }
+        let draft = self.staging.draft(import, &self.agents);
         self.staging.discard(import, &mut self.timers);
         // The copy shares all unchanged data, so it costs no more than the import itself.
         let (mut next, events) = (self.clone(), context.events.len());
+        if let Some(Err(conflicts)) = draft.map(|draft| next.register_draft(draft, parts.values())) {
+            self.ruleset = before;
+            return Outcome::Imported(conflicts);
+        }
         let mut result = Imported::default();
         for part in parts.values() {
             if !next.take_part(&part.part, &mut result, context) {
@@ -98,6 +114,7 @@ impl Control {
                 is_taken
             }
             ImportPart::Ruleset(_) => true, // a file can have several parts, so they were applied together
+            ImportPart::NewAgents(_) => true, // never stored in this form
         }
     }
 }

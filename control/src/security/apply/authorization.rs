@@ -109,7 +109,9 @@ fn authorize_change(permissions: &Permissions, change: &Change) -> Result<(), Re
 /// Checks the permission that this part would require as a change of its own.
 pub(crate) fn authorize_part(permissions: &Permissions, part: &ImportPart) -> Result<(), Refusal> {
     match part {
-        ImportPart::Agents(_) => permissions.authorize(Action::AgentImport, Resource::Nothing),
+        ImportPart::Agents(_) | ImportPart::NewAgents(_) => {
+            permissions.authorize(Action::AgentImport, Resource::Nothing)
+        }
         ImportPart::File(put) => permissions.authorize(Action::GroupUpdateConfig, Resource::Group(&put.group)),
         ImportPart::Security(_) => permissions.authorize(Action::SecurityImport, Resource::Nothing),
         ImportPart::Ruleset(edits) => edits.iter().try_for_each(|edit| edit.authorize(permissions)),
