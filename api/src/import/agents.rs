@@ -3,9 +3,9 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// Maximum number of agents, groups or removed ids in one request. An entry of this size is applied within a few
-/// milliseconds.
-pub const IMPORT_LIMIT: usize = 2_000;
+/// Maximum number of agents, groups or removed ids in one request. A million agents then need fewer requests than the
+/// default of `api.requests_per_minute`, and two requests fit into the memory share of a user.
+pub const IMPORT_LIMIT: usize = 4_000;
 
 /// One batch of an import. Ids are strings such as `001`, timestamps are Unix times in seconds.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -28,6 +28,10 @@ pub struct ImportBatch {
     /// Whether to return the expected result only and change nothing.
     #[serde(default)]
     pub dry_run: bool,
+    /// For a part of an import: whether to return the result of a dry run, and to store only the new agents. The commit
+    /// of such parts is short at any size, and skips no later conflict. All nodes must support it, or the status is 400.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub compare: bool,
 }
 
 /// An agent, as stored by the Wazuh manager.
@@ -119,7 +123,7 @@ pub struct AgentImportResult {
     /// Whether agents were written. False for a dry run, for a stored part of an import, and if there are conflicts
     /// that are not skipped.
     pub written: bool,
-    /// Ids of the registered agents. For a dry run: agents that would be registered.
+    /// Ids of the registered agents. For a dry run or a compared part: agents that would be registered.
     pub added: Vec<String>,
     /// Number of agents that were registered already. They are unchanged.
     pub unchanged: usize,

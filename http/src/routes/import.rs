@@ -13,7 +13,7 @@ use axum::extract::State;
 use muster_api::Raw;
 use muster_api::import::{AgentImportResult, ImportBatch};
 use muster_control::{
-    Action, AgentId, Change, Control, ImportAgents, ImportPart, ImportVerdict, RefusedAgent, Resource,
+    Action, AgentId, Change, Control, FeatureLevel, ImportAgents, ImportPart, ImportVerdict, RefusedAgent, Resource,
 };
 
 use crate::app::App;
@@ -38,12 +38,16 @@ pub(in crate::routes) async fn import(
     let (through, groups, agents, removed) = (AgentId::MANAGER, Vec::new(), Vec::new(), Vec::new());
     let outline = Change::ImportAgents(ImportAgents { through, groups, agents, removed, skip_conflicts: false });
     let Json(batch) = upload.read(&app, &writer, outline).await?;
-    let import = batch_change(&batch).map_err(|error| Problem::schema(format!("body: {error}")))?;
+    if batch.compare && !batch.dry_run {
+        let part_id = part_id.ok_or_else(|| Problem::schema("body: compare: only for a part of an import"))?;
+        return compare_and_store(&app, &writer, part_id, batch).await;
+    }
+    let mut import = change(&batch)?;
     if batch.dry_run {
         let caller = writer.read(&app).await?;
         caller.authorize(Action::AgentImport, Resource::Nothing)?;
         check_extended_name(import.extended_name(), caller.view.control.feature_level())?;
-        return ApiResponse::new(caller.view.index, &dry_run(&caller.view.control, &import));
+        return ApiResponse::new(caller.view.index, &keep_new(&caller.view.control, &mut import));
     }
     if let Some(part_id) = part_id {
         let index = part_id.store(&app, &writer, ImportPart::Agents(import)).await?;
@@ -63,11 +67,43 @@ pub(in crate::routes) async fn import(
     ApiResponse::new(index, &response)
 }
 
-fn dry_run(control: &Control, import: &ImportAgents) -> AgentImportResult {
-    let mut response = AgentImportResult::default();
-    for (agent, verdict) in import.agents.iter().zip(control.preview_import(import)) {
+fn change(batch: &ImportBatch) -> Result<ImportAgents, Problem> {
+    batch_change(batch).map_err(|error| Problem::schema(format!("body: {error}")))
+}
+
+/// Stores the new agents of a batch as a part, and returns the dry run. Only this node compares the batch with the state,
+/// and agents that are registered already stay out of the log.
+async fn compare_and_store(
+    app: &App,
+    writer: &WriteContext,
+    part_id: PartId,
+    batch: ImportBatch,
+) -> Result<ApiResponse<AgentImportResult>, Problem> {
+    let caller = writer.read(app).await?;
+    if caller.view.control.feature_level() < FeatureLevel::V0_3 {
+        // The status of a node that does not know the field, so that clients have one case.
+        return Err(Problem::schema("body: compare: not possible until all nodes run this version"));
+    }
+    let agents = batch.agents.len();
+    let compare = move |view: &muster_raft::View| {
+        let mut import = change(&batch)?;
+        Ok((keep_new(&view.control, &mut import), ImportPart::NewAgents(import.into())))
+    };
+    let (response, part) = app.scan(caller.view, agents, compare).await?;
+    // This checks the permission, without which the caller does not get the result.
+    let index = part_id.store(app, writer, part).await?;
+    ApiResponse::new(index, &response)
+}
+
+/// Removes all agents from a batch that are not new. Returns the dry run of the whole batch.
+fn keep_new(control: &Control, import: &mut ImportAgents) -> AgentImportResult {
+    let (mut response, verdicts) = (AgentImportResult::default(), control.preview_import(import));
+    for (agent, verdict) in std::mem::take(&mut import.agents).into_iter().zip(verdicts) {
         match verdict {
-            ImportVerdict::New => response.added.push(agent.id.to_string()),
+            ImportVerdict::New => {
+                response.added.push(agent.id.to_string());
+                import.agents.push(agent);
+            }
             ImportVerdict::Known => response.unchanged += 1,
             ImportVerdict::Conflict(refusal) => {
                 response.conflicts.push(conflict(&RefusedAgent { agent: agent.id, refusal }));

@@ -137,6 +137,6 @@ mod tests {
         assert!(refused(|batch| batch.agents[0].past = Some(past)).contains("status_code"));
         assert!(!refused(|batch| batch.agents[0].key = "SECRET+".into()).contains("SECRET"));
         let many = |batch: &mut ImportBatch| batch.agents.extend(std::iter::repeat_n(agent(), IMPORT_LIMIT));
-        assert_eq!(refused(many), "agents: at most 2000 in one request, not 2001");
+        assert_eq!(refused(many), "agents: at most 4000 in one request, not 4001");
     }
 }

@@ -146,6 +146,27 @@ async fn staged_import_commits_atomically_and_idempotently() {
 }
 
 #[tokio::test]
+async fn compared_part_returns_the_dry_run_and_stores_new_agents() {
+    let server = Server::start().await;
+    import(&server, json!({"through": "002", "agents": [agent("001", "web-01"), agent("002", "web-02")]})).await;
+    let agents = json!([agent("001", "web-01"), agent("003", "web-02"), agent("004", "web-04")]);
+    let expected = import(&server, json!({"through": "009", "agents": agents, "dry_run": true})).await;
+    assert_eq!((&expected["added"], &expected["conflicts"][0]["id"]), (&json!(["004"]), &json!("003")));
+    let batch = json!({"through": "009", "agents": agents, "compare": true});
+    assert_eq!(server.send_json("POST /v1/import/agents", batch.clone()).await.status, 400);
+    for _ in 0..2 {
+        let response = server.send_json("POST /v1/import/agents?import=one&part=0", batch.clone()).await;
+        assert_eq!(response.json(), expected);
+    }
+    let listed = async || server.send("GET /agents?agents_list=001,002,003,004").await.items().len();
+    assert_eq!((listed().await, server.view().await.control.staged_agents()), (2, 1));
+    let committed = server.send("POST /v1/imports/one?parts=1").await.json();
+    assert_eq!(committed, json!({"stopped_by": null, "agents": [], "file": null, "objects": []}));
+    assert_eq!(listed().await, 3);
+    server.stop().await;
+}
+
+#[tokio::test]
 async fn key_export_has_all_agents_and_reserves_the_last_id() {
     let server = Server::start().await;
     assert_eq!(server.send("GET /v1/export/client-keys").await.text, "");
