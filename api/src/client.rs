@@ -14,6 +14,7 @@ mod majority_probe;
 mod node_errors;
 mod request_error;
 mod retry;
+mod started;
 
 use std::time::{Duration, Instant};
 
@@ -28,6 +29,7 @@ pub use connection_error::ConnectionError;
 pub use frontend::{Frontend, Hint};
 pub use node_errors::NoMajority;
 pub use request_error::{Refusal, error_detail, is_unavailable, names_lost_majority};
+pub use started::Started;
 
 use crate::{Raw, Request};
 use node_errors::NodeErrors;
@@ -123,10 +125,7 @@ impl<F: Frontend> Client<F> {
     /// Fails if the node refuses the request, with a [`Refusal`], or if no node responds within 90 s.
     pub async fn send<T: DeserializeOwned>(&mut self, request: Request<T>) -> anyhow::Result<T> {
         let response = self.send_with_retries(&request, None, read).await?;
-        serde_json::from_str(&response).with_context(|| {
-            let path = shorten(request.target());
-            format!("{path}: unexpected response, check that the node runs the same version of muster")
-        })
+        parse(&request, &response)
     }
 
     /// Sends a request that must take effect once. The cluster recognizes a repeated request by its idempotency key, so
@@ -173,4 +172,11 @@ impl<F: Frontend> Client<F> {
         let builder = request.headers().iter().fold(builder, |builder, (name, value)| builder.header(*name, value));
         if let Some(body) = request.body() { builder.body(body.to_vec()) } else { builder }
     }
+}
+
+fn parse<T: DeserializeOwned>(request: &Request<T>, response: &str) -> anyhow::Result<T> {
+    serde_json::from_str(response).with_context(|| {
+        let path = shorten(request.target());
+        format!("{path}: unexpected response, check that the node runs the same version of muster")
+    })
 }

@@ -1,9 +1,10 @@
 //! `muster import`: imports the agents of a Wazuh manager through the API of a running cluster.
 //!
-//! `plan` combines the manager's files, and the result is compared with the cluster. Then `staged_upload` sends it
-//! in parts: agents in batches, group files (`group_file_upload`) one by one, the ruleset, and users and
+//! `plan` combines the manager's files. `staged_upload` sends the result in parts: agents (`agent_upload`) in batches,
+//! which the cluster also compares with its own, group files (`group_file_upload`) one by one, the ruleset, and users and
 //! permissions last. A single log entry applies all parts. An import that is interrupted before that has no effect.
 
+mod agent_upload;
 mod args;
 mod files_report;
 mod global_db;
@@ -23,10 +24,12 @@ mod sqlite;
 mod staged_upload;
 
 use std::collections::BTreeSet;
+use std::mem::ManuallyDrop;
 use std::path::Path;
 
 use anyhow::Context;
-use muster_api::import::{ImportAgents, ImportCommitResult, ImportSecurity, SecurityImport};
+use muster_api::client::{NoMajority, is_unavailable};
+use muster_api::import::{ImportCommitResult, ImportSecurity, SecurityImport};
 use muster_control::AgentId;
 
 pub use args::ImportArgs;
@@ -36,10 +39,10 @@ use crate::failure::{Exit, Failure};
 use crate::output::print;
 use crate::ruleset::plan::RulesetPlan;
 use crate::ruleset::status;
+use agent_upload::Store;
 use files_report::FilesReport;
 use group_files::GroupDirectories;
 use plan::ImportPlan;
-use progress::Progress;
 use rbac_plan::RbacImportPlan;
 use rbac_report::RbacReport;
 use report::Report;
@@ -54,19 +57,29 @@ use staged_upload::Transfer;
 pub async fn run(args: &ImportArgs) -> Result<(), Failure> {
     let Sources { plan, files, rbac, ruleset } =
         Sources::read(args).map_err(|error| Failure::new(Exit::Data, error))?;
+    let plan = ManuallyDrop::new(plan); // the process ends next, which frees a million agents much faster
     let failed = |error| Failure::new(Exit::Other, error);
     let mut client = args.cluster.log_in().await.map_err(failed)?;
-    let mut found = compare(&mut client, args, plan.as_ref(), files.as_ref(), rbac).await.map_err(failed)?;
+    let mut found = Found { agents: None, files: None, rbac: None, ruleset: None };
     if let Some(local) = &ruleset {
         let plan = RulesetPlan::new(local, &status::read(&mut client).await.map_err(failed)?);
         found.ruleset = Some(RulesetReport { plan, is_written: false });
     }
+    let mut transfer = Transfer::begin(&mut client);
+    if let Some(plan) = &*plan {
+        let compared = compare(&mut transfer, args, plan, files.as_ref(), rbac, &mut found).await;
+        if compared.as_ref().is_err_and(|error| !is_unavailable(error) && !error.is::<NoMajority>()) {
+            transfer.discard().await;
+        }
+        compared.map_err(failed)?;
+    }
     if found.conflicts() > 0 && !args.skip_conflicts {
+        transfer.discard().await;
         found.show().map_err(failed)?;
         return Err(Failure::message(Exit::Data, stopped(found.conflicts(), "nothing was written")));
     }
     if !args.dry_run {
-        let is_applied = apply(&mut client, args, plan.as_ref(), &mut found).await.map_err(failed)?;
+        let is_applied = apply(&mut transfer, args, plan.as_ref(), &mut found).await.map_err(failed)?;
         if !is_applied {
             found.show().map_err(failed)?;
             let why = "nothing was written, because the cluster has changed or refuses a file";
@@ -138,47 +151,42 @@ impl Found<'_> {
     }
 }
 
-/// Compares the import with the cluster. Writes nothing.
+/// Compares the import with the cluster. The transfer may get the new agents as its parts.
 async fn compare<'a>(
-    client: &mut Client,
+    transfer: &mut Transfer<'_>,
     args: &ImportArgs,
-    plan: Option<&'a ImportPlan>,
+    plan: &'a ImportPlan,
     files: Option<&'a GroupDirectories>,
     rbac: Option<RbacImportPlan>,
-) -> anyhow::Result<Found<'a>> {
-    let mut found = Found { agents: None, files: None, rbac: None, ruleset: None };
-    let Some(plan) = plan else { return Ok(found) };
-    let mut agents = Report::new(plan);
-    let mut progress = Progress::new("compared", "agents", plan.agents.len());
-    for batch in plan.batches(&BTreeSet::new(), true) {
-        let result = client.send(ImportAgents::request(&batch)).await?;
-        agents.compared(&result);
-        progress.add(batch.agents.len());
-    }
-    progress.show();
-    found.agents = Some(agents);
+    found: &mut Found<'a>,
+) -> anyhow::Result<()> {
     if let Some(files) = files {
-        found.files = Some(group_file_upload::compare(client, files).await?);
+        found.files = Some(group_file_upload::compare(transfer.client(), files).await?);
     }
+    let store = match (args.dry_run, args.skip_conflicts) {
+        (false, true) => Store::Always,
+        (false, false) if found.conflicts() == 0 => Store::UntilConflict,
+        _ => Store::Never,
+    };
+    found.agents = Some(agent_upload::compare(transfer, plan, store).await?);
     if let Some(mut rbac) = rbac {
         rbac.leave_out(&found.colliding());
         let import = SecurityImport { dry_run: true, ..permissions_of(&rbac, args) };
-        let compared = client.send(ImportSecurity::request(&import)).await?;
+        let compared = transfer.client().send(ImportSecurity::request(&import)).await?;
         found.rbac = Some(RbacReport::new(rbac, compared));
     }
-    Ok(found)
+    Ok(())
 }
 
 /// Sends everything without conflicts, and commits it. Returns whether the cluster applied the import. It applies all
 /// parts or none.
 async fn apply(
-    client: &mut Client,
+    transfer: &mut Transfer<'_>,
     args: &ImportArgs,
     plan: Option<&ImportPlan>,
     found: &mut Found<'_>,
 ) -> anyhow::Result<bool> {
-    let mut transfer = Transfer::begin(client);
-    let is_sent = send(&mut transfer, args, plan, found).await.context("nothing was imported")?;
+    let is_sent = send(transfer, args, plan, found).await.context("nothing was imported")?;
     if !is_sent {
         transfer.discard().await;
         return Ok(false);
@@ -188,7 +196,7 @@ async fn apply(
     Ok(found.record_commit(result))
 }
 
-/// Sends all parts. Returns `false` if the cluster refuses a file and conflicts are not skipped.
+/// Sends the remaining parts. Returns `false` if the cluster refuses a file and conflicts are not skipped.
 async fn send(
     transfer: &mut Transfer<'_>,
     args: &ImportArgs,
@@ -196,8 +204,10 @@ async fn send(
     found: &mut Found<'_>,
 ) -> anyhow::Result<bool> {
     // Agents with conflicts are always omitted. Otherwise policies could refer to a different agent with the same id.
-    if let Some(plan) = plan {
-        transfer.add_agents(plan, &found.colliding()).await?;
+    if let Some((plan, report)) = plan.zip(found.agents.as_ref())
+        && transfer.parts() == 0
+    {
+        agent_upload::send(transfer, plan, report).await?;
     }
     if let Some(files) = &mut found.files
         && !group_file_upload::send(transfer, files, args.skip_conflicts).await?

@@ -2,8 +2,9 @@
 //!
 //! Columns are read by name, because they differ between schema versions. A missing column counts as empty.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::path::Path;
+use std::sync::Arc;
 
 use muster_api::import::{ImportPast, ImportReport};
 use rusqlite::types::ValueRef;
@@ -32,7 +33,10 @@ pub(super) struct Known {
     pub(super) past: Option<ImportPast>,
     /// Groups in order of priority.
     pub(super) groups: Vec<String>,
-    pub(super) report: ImportReport,
+    pub(super) ip: Option<String>,
+    pub(super) uname: Option<String>,
+    /// The rest of the agent info, which many agents share.
+    pub(super) report: Arc<ImportReport>,
 }
 
 impl GlobalDb {
@@ -84,11 +88,11 @@ const COLUMNS: [&str; 22] = [
     "name",
     "date_add",
     "group",
+    "ip",
+    "os_uname",
     "version",
     "config_sum",
     "merged_sum",
-    "ip",
-    "os_uname",
     "os_name",
     "os_version",
     "os_major",
@@ -104,6 +108,39 @@ const COLUMNS: [&str; 22] = [
     "node_name",
 ];
 
+/// Positions in [`COLUMNS`] of the agent info that many agents share.
+const SHARED: std::ops::Range<usize> = 6..17;
+
+/// Shared agent info that was read so far, by the values of its columns.
+#[derive(Default)]
+struct Reports {
+    known: HashMap<Vec<u8>, Arc<ImportReport>>,
+    key: Vec<u8>,
+}
+
+impl Reports {
+    fn of(&mut self, fields: &Fields<'_>) -> Arc<ImportReport> {
+        self.key.clear();
+        for place in SHARED {
+            let number;
+            let bytes = match fields.at(place) {
+                ValueRef::Text(bytes) => bytes,
+                ValueRef::Integer(value) => {
+                    number = value.to_string();
+                    number.as_bytes()
+                }
+                _ => &[],
+            };
+            self.key.extend_from_slice(&bytes.len().to_le_bytes());
+            self.key.extend_from_slice(bytes);
+        }
+        if let Some(report) = self.known.get(&self.key) {
+            return Arc::clone(report);
+        }
+        Arc::clone(self.known.entry(self.key.clone()).or_insert(Arc::new(fields.report())))
+    }
+}
+
 fn agents(connection: &Connection) -> Result<BTreeMap<i64, Known>, DatabaseError> {
     let known = sqlite::columns(connection, "agent")?;
     if !known.contains(COLUMNS[0]) {
@@ -112,16 +149,16 @@ fn agents(connection: &Connection) -> Result<BTreeMap<i64, Known>, DatabaseError
     let wanted = COLUMNS.map(|name| if known.contains(name) { format!("\"{name}\"") } else { "NULL".to_owned() });
     let mut statement = connection.prepare(&format!("SELECT {} FROM agent", wanted.join(", ")))?;
     let mut rows = statement.query([])?;
-    let mut agents = BTreeMap::new();
+    let (mut agents, mut reports) = (Vec::new(), Reports::default());
     while let Some(row) = rows.next()? {
         let fields = Fields { row };
         match fields.get("id") {
             ValueRef::Integer(0) => {} // the manager itself
-            ValueRef::Integer(id) => _ = agents.insert(id, fields.known()),
+            ValueRef::Integer(id) => agents.push((id, fields.known(reports.of(&fields)))),
             _ => return Err(schema("an id in the table agent is not a number")),
         }
     }
-    Ok(agents)
+    Ok(agents.into_iter().collect()) // this fills the tree much faster than one insertion for each agent
 }
 
 fn schema(what: &str) -> DatabaseError {
@@ -134,28 +171,35 @@ struct Fields<'a> {
 }
 
 impl Fields<'_> {
-    fn known(&self) -> Known {
+    fn known(&self, report: Arc<ImportReport>) -> Known {
         let text = |column| self.text(column);
         Known {
             name: text("name"),
             registered_at: self.number("date_add"),
             past: self.past(),
             groups: text("group").map(|list| list.split(',').map(str::to_owned).collect()).unwrap_or_default(),
-            report: ImportReport {
-                version: text("version"),
-                config_sum: text("config_sum"),
-                merged_sum: text("merged_sum"),
-                ip: text("ip"),
-                os_uname: text("os_uname"),
-                os_name: text("os_name"),
-                os_version: text("os_version"),
-                os_major: text("os_major"),
-                os_minor: text("os_minor"),
-                os_codename: text("os_codename"),
-                os_build: text("os_build"),
-                os_platform: text("os_platform"),
-                os_arch: text("os_arch"),
-            },
+            ip: text("ip"),
+            uname: text("os_uname"),
+            report,
+        }
+    }
+
+    fn report(&self) -> ImportReport {
+        let text = |column| self.text(column);
+        ImportReport {
+            version: text("version"),
+            config_sum: text("config_sum"),
+            merged_sum: text("merged_sum"),
+            ip: None,
+            os_uname: None,
+            os_name: text("os_name"),
+            os_version: text("os_version"),
+            os_major: text("os_major"),
+            os_minor: text("os_minor"),
+            os_codename: text("os_codename"),
+            os_build: text("os_build"),
+            os_platform: text("os_platform"),
+            os_arch: text("os_arch"),
         }
     }
 
@@ -175,7 +219,10 @@ impl Fields<'_> {
     }
 
     fn get(&self, column: &str) -> ValueRef<'_> {
-        let place = COLUMNS.iter().position(|name| *name == column).expect("the column is in COLUMNS");
+        self.at(COLUMNS.iter().position(|name| *name == column).expect("the column is in COLUMNS"))
+    }
+
+    fn at(&self, place: usize) -> ValueRef<'_> {
         self.row.get_ref(place).unwrap_or(ValueRef::Null)
     }
 

@@ -1,23 +1,42 @@
 //! Import plan: the combined content of the manager's files.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
-use muster_api::import::{IMPORT_LIMIT, ImportAgent, ImportBatch};
+use muster_api::import::{ImportAgent, ImportBatch, ImportReport};
 use muster_control::{AgentId, GroupName};
 use muster_wazuh::v4::{ClientKeyLine, KeyFile};
 
 use super::global_db::{GlobalDb, Known};
 
-/// Number of agents per batch. The log entry of a batch has some hundred kilobytes.
-const BATCH: usize = 1_000;
+/// An agent to import. It needs much less memory than its [`ImportAgent`].
+#[derive(Debug)]
+pub(super) struct PlannedAgent {
+    id: AgentId,
+    line: ClientKeyLine,
+    known: Known,
+}
 
-const _: () = assert!(BATCH <= IMPORT_LIMIT);
+impl PlannedAgent {
+    fn body(&self) -> ImportAgent {
+        let Self { line, known, .. } = self;
+        ImportAgent {
+            id: line.id.clone(),
+            name: line.name.to_string(),
+            address: line.address.to_string(),
+            key: line.key.to_string(),
+            groups: known.groups.clone(),
+            registered_at: known.registered_at,
+            past: known.past.clone(),
+            report: ImportReport { ip: known.ip.clone(), os_uname: known.uname.clone(), ..(*known.report).clone() },
+        }
+    }
+}
 
 /// Data to import, and a list of skipped data.
 #[derive(Debug)]
 pub(super) struct ImportPlan {
     /// Agents in order of their ids.
-    pub(super) agents: Vec<ImportAgent>,
+    pub(super) agents: Vec<PlannedAgent>,
     /// All groups, including those of the agents.
     pub(super) groups: BTreeSet<String>,
     /// Ids of removed agents, which are never used again.
@@ -35,7 +54,7 @@ pub(super) struct ImportPlan {
 impl ImportPlan {
     /// Creates the plan. Identities and keys come from the key file, because agents connect with them. The database
     /// adds further data.
-    pub(super) fn new(keys: &KeyFile, db: Option<GlobalDb>, directories: BTreeSet<String>) -> Self {
+    pub(super) fn new(keys: KeyFile, db: Option<GlobalDb>, directories: BTreeSet<String>) -> Self {
         let removed: Vec<AgentId> = keys.removed.iter().copied().collect();
         let mut plan = Self {
             agents: Vec::with_capacity(keys.agents.len()),
@@ -61,27 +80,28 @@ impl ImportPlan {
         for group in groups.into_iter().chain(directories) {
             plan.add_group(group, "it");
         }
-        let identities: BTreeMap<AgentId, &ClientKeyLine> =
-            keys.agents.iter().map(|line| (line.id.parse().expect("the key file was checked"), line)).collect();
-        for (id, line) in &identities {
+        let with_id = |line: ClientKeyLine| (line.id.parse().expect("the key file was checked"), line);
+        let mut identities: Vec<(AgentId, ClientKeyLine)> = keys.agents.into_iter().map(with_id).collect();
+        identities.sort_unstable_by_key(|(id, _)| *id);
+        let unknown = Known::default();
+        for (id, line) in identities {
             let known = known.remove(&i64::from(id.get()));
             if known.is_none() && has_db {
                 plan.left_out.push(format!("agent {id} is not in global.db: imported as never connected"));
             }
-            let agent = plan.agent(line, known.unwrap_or_default());
+            let agent = plan.agent(id, line, known.unwrap_or_else(|| unknown.clone()));
             plan.agents.push(agent);
         }
         for (id, known) in known {
             let name = known.name.unwrap_or_default();
             plan.left_out.push(format!("agent {id:03} ({name}) has no key in client.keys: it cannot connect"));
         }
-        plan.through = identities.keys().next_back().copied().map_or(plan.through, |last| plan.through.max(last));
+        plan.through = plan.agents.last().map_or(plan.through, |last| plan.through.max(last.id));
         plan
     }
 
-    fn agent(&mut self, line: &ClientKeyLine, known: Known) -> ImportAgent {
-        let id = &line.id;
-        let known = match &known.name {
+    fn agent(&mut self, id: AgentId, line: ClientKeyLine, known: Known) -> PlannedAgent {
+        let mut known = match &known.name {
             Some(name) if name != line.name.as_str() => {
                 let why = "its data in global.db is ignored";
                 self.left_out
@@ -91,24 +111,14 @@ impl ImportPlan {
             }
             _ => known,
         };
-        let mut groups = Vec::new();
-        for group in known.groups {
-            if !self.add_group(group.clone(), &format!("agent {id}")) {
+        for group in std::mem::take(&mut known.groups) {
+            if !self.groups.contains(&group) && !self.add_group(group.clone(), &format!("agent {id}")) {
                 self.lost_groups.push((id.to_string(), group));
-            } else if !groups.contains(&group) {
-                groups.push(group);
+            } else if !known.groups.contains(&group) {
+                known.groups.push(group);
             }
         }
-        ImportAgent {
-            id: id.clone(),
-            name: line.name.to_string(),
-            address: line.address.to_string(),
-            key: line.key.to_string(),
-            groups,
-            registered_at: known.registered_at,
-            past: known.past,
-            report: known.report,
-        }
+        PlannedAgent { id, line, known }
     }
 
     /// Adds a group. Returns whether its name is valid.
@@ -122,33 +132,40 @@ impl ImportPlan {
         valid.is_ok()
     }
 
-    /// Returns all batches without the given agents, in the order in which they must be written. An empty import has
-    /// one batch.
-    pub(super) fn batches(&self, without: &BTreeSet<AgentId>, dry_run: bool) -> Vec<ImportBatch> {
-        let through = self.through.to_string();
-        let empty = || ImportBatch { through: through.clone(), dry_run, ..ImportBatch::default() };
-        let mut batches: Vec<ImportBatch> = Vec::new();
-        let is_wanted = |agent: &&ImportAgent| !agent.id.parse::<AgentId>().is_ok_and(|id| without.contains(&id));
-        let agents: Vec<ImportAgent> = self.agents.iter().filter(is_wanted).cloned().collect();
-        let of_agents = agents.chunks(BATCH).map(|agents| {
-            let groups: BTreeSet<&String> = agents.iter().flat_map(|agent| &agent.groups).collect();
-            ImportBatch { agents: agents.to_vec(), groups: groups.into_iter().cloned().collect(), ..empty() }
+    /// Returns the name of an agent of the plan.
+    pub(super) fn name_of(&self, id: AgentId) -> Option<&str> {
+        let position = self.agents.binary_search_by_key(&id, |agent| agent.id).ok()?;
+        Some(self.agents[position].line.name.as_str())
+    }
+
+    /// Returns all batches without the given agents, in the order in which they must be written. Each list of a batch has
+    /// at most `size` items. An empty import has one batch.
+    pub(super) fn batches(&self, size: usize, without: &BTreeSet<AgentId>) -> impl Iterator<Item = ImportBatch> {
+        let empty = || ImportBatch { through: self.through.to_string(), ..ImportBatch::default() };
+        let of_agents = self.agents.chunks(size).map(move |agents| {
+            let agents = agents.iter().filter(|agent| !without.contains(&agent.id));
+            let groups: BTreeSet<&String> = agents.clone().flat_map(|agent| &agent.known.groups).collect();
+            let groups = groups.into_iter().cloned().collect();
+            ImportBatch { agents: agents.map(PlannedAgent::body).collect(), groups, ..empty() }
         });
-        batches.extend(of_agents);
-        let (groups, removed): (Vec<_>, Vec<_>) =
-            (self.groups.iter().cloned().collect(), self.removed.iter().map(AgentId::to_string).collect());
-        batches.extend(groups.chunks(BATCH).map(|groups| ImportBatch { groups: groups.to_vec(), ..empty() }));
-        batches.extend(removed.chunks(BATCH).map(|removed| ImportBatch { removed: removed.to_vec(), ..empty() }));
-        if batches.is_empty() {
-            batches.push(empty());
+        let (groups, mut others): (Vec<_>, Vec<_>) = (self.groups.iter().cloned().collect(), Vec::new());
+        others.extend(groups.chunks(size).map(|groups| ImportBatch { groups: groups.to_vec(), ..empty() }));
+        let removed = self.removed.chunks(size).map(|removed| removed.iter().map(AgentId::to_string).collect());
+        others.extend(removed.map(|removed| ImportBatch { removed, ..empty() }));
+        if self.agents.is_empty() && others.is_empty() {
+            others.push(empty());
         }
-        batches
+        of_agents.chain(others)
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeMap;
+
     use super::*;
+
+    const BATCH: usize = 10;
 
     fn keys(text: &str) -> KeyFile {
         KeyFile::parse(text.as_bytes()).unwrap()
@@ -176,11 +193,11 @@ mod tests {
         };
         let keys =
             keys("1000 last any k4\n001 web-01 10.0.0.1 k1\n002 web-02 any k2\n003 !old any k3\n 004 db any k4\n");
-        let plan = ImportPlan::new(&keys, Some(db), set(&["dir"]));
-        let agents: Vec<_> =
-            plan.agents.iter().map(|agent| (&*agent.id, &*agent.address, agent.registered_at)).collect();
+        let plan = ImportPlan::new(keys, Some(db), set(&["dir"]));
+        let bodies: Vec<_> = plan.agents.iter().map(PlannedAgent::body).collect();
+        let agents: Vec<_> = bodies.iter().map(|agent| (&*agent.id, &*agent.address, agent.registered_at)).collect();
         assert_eq!(agents, [("001", "10.0.0.1", Some(7)), ("002", "any", None), ("1000", "any", None)]);
-        assert_eq!(plan.agents[0].groups, ["web", "db"]);
+        assert_eq!(bodies[0].groups, ["web", "db"]);
         let lost = [("001", "a b"), ("002", "db")].map(|(id, group)| (id.to_owned(), group.to_owned()));
         assert_eq!(plan.lost_groups, lost);
         assert_eq!(plan.groups, set(&["db", "dir", "spare", "web"]));
@@ -209,16 +226,16 @@ mod tests {
             groups: set(&["spare"]),
             lacks_log: false,
         };
-        let plan = ImportPlan::new(&keys(&(text + "5000 !old any k\n")), Some(db), BTreeSet::new());
-        let batches = plan.batches(&BTreeSet::new(), false);
+        let plan = ImportPlan::new(keys(&(text + "5000 !old any k\n")), Some(db), BTreeSet::new());
+        let batches: Vec<_> = plan.batches(BATCH, &BTreeSet::new()).collect();
         let sizes: Vec<_> =
             batches.iter().map(|batch| (batch.agents.len(), batch.groups.len(), batch.removed.len())).collect();
         assert_eq!(sizes, [(BATCH, 0, 0), (1, 1, 0), (0, 2, 0), (0, 0, 1)]);
         assert!(batches.iter().all(|batch| batch.through == "5000" && !batch.skip_conflicts && !batch.dry_run));
-        let others = plan.batches(&[1, 2].map(AgentId::new).into(), true);
-        assert_eq!((others[0].agents.len(), &*others[0].agents[0].id, others[0].dry_run), (BATCH - 1, "003", true));
+        let others: Vec<_> = plan.batches(BATCH, &[1, 2].map(AgentId::new).into()).collect();
+        assert_eq!((others[0].agents.len(), &*others[0].agents[0].id), (BATCH - 2, "003"));
         assert_eq!(
-            ImportPlan::new(&KeyFile::default(), None, BTreeSet::new()).batches(&BTreeSet::new(), true).len(),
+            ImportPlan::new(KeyFile::default(), None, BTreeSet::new()).batches(BATCH, &BTreeSet::new()).count(),
             1
         );
     }

@@ -125,7 +125,7 @@ mod tests {
     }
 
     fn agents(lost: &[(&str, &str)]) -> ImportPlan {
-        let mut plan = ImportPlan::new(&KeyFile::default(), None, BTreeSet::new());
+        let mut plan = ImportPlan::new(KeyFile::default(), None, BTreeSet::new());
         plan.lost_groups = lost.iter().map(|(agent, group)| ((*agent).to_owned(), (*group).to_owned())).collect();
         plan
     }

@@ -60,9 +60,9 @@ impl<'a> Report<'a> {
 impl fmt::Display for Report<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { plan, written, registered, unchanged, conflicts } = self;
-        let names: BTreeMap<&str, &str> = plan.agents.iter().map(|agent| (&*agent.id, &*agent.name)).collect();
         for (id, reason) in conflicts {
-            writeln!(f, "conflict: agent {id} ({}): {reason}", names.get(&**id).unwrap_or(&"?"))?;
+            let name = id.parse().ok().and_then(|id| plan.name_of(id)).unwrap_or("?");
+            writeln!(f, "conflict: agent {id} ({name}): {reason}")?;
         }
         plan.left_out.iter().try_for_each(|line| writeln!(f, "left out: {line}"))?;
         plan.notes.iter().try_for_each(|line| writeln!(f, "note: {line}"))?;
@@ -97,7 +97,7 @@ mod tests {
     #[test]
     fn report_lists_imported_agents_and_conflicts() {
         let text = "001 web-01 any k1\n002 web-02 any k2\n003 node-1 any k3\n004 late any k4\n009 !old any k9\n";
-        let mut plan = ImportPlan::new(&KeyFile::parse(text.as_bytes()).unwrap(), None, ["web".to_owned()].into());
+        let mut plan = ImportPlan::new(KeyFile::parse(text.as_bytes()).unwrap(), None, ["web".to_owned()].into());
         plan.left_out.push("something".to_owned());
         plan.notes.push("a file is missing".to_owned());
         let mut report = Report::new(&plan);

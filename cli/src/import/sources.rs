@@ -5,6 +5,7 @@ use std::io;
 use std::io::Read;
 use std::path::Path;
 
+use muster_control::STAGED_AGENTS_LIMIT;
 use muster_wazuh::v4::KeyFile;
 
 use super::args::{ImportArgs, SourcePaths};
@@ -52,7 +53,7 @@ pub(super) enum SourceError {
         /// Path of the file.
         path: String,
     },
-    /// The group files exceed the limits of a cluster.
+    /// The agents or the group files exceed the limits of a cluster.
     #[error("{path}: {what}, which is more than a cluster accepts")]
     TooMuch {
         /// Path where the limit was exceeded.
@@ -140,13 +141,17 @@ fn rbac(
 }
 
 fn agents(keys: &Path, paths: &SourcePaths, directories: Option<&GroupDirectories>) -> Result<ImportPlan, SourceError> {
-    let keys = key_file(keys)?;
     let database = |path: &std::path::PathBuf| {
         GlobalDb::read(path).map_err(|source| SourceError::Database { path: path.display().to_string(), source })
     };
-    let db = paths.global_db.as_ref().map(database).transpose()?;
+    // Each file takes seconds for a million agents, so both are read at once.
+    let (keys, db) = std::thread::scope(|scope| {
+        let db = scope.spawn(|| paths.global_db.as_ref().map(database).transpose());
+        (key_file(keys), db.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
+    });
+    let (keys, db) = (keys?, db?);
     let groups = directories.map(|found| found.groups.clone()).unwrap_or_default();
-    Ok(ImportPlan::new(&keys, db, groups))
+    Ok(ImportPlan::new(keys, db, groups))
 }
 
 fn key_file(path: &Path) -> Result<KeyFile, SourceError> {
@@ -157,7 +162,15 @@ fn key_file(path: &Path) -> Result<KeyFile, SourceError> {
     if bytes.len() as u64 > MAX_FILE_BYTES {
         return Err(SourceError::TooLarge { path: name() });
     }
-    KeyFile::parse(&to_utf8(bytes)).map_err(|errors| SourceError::Lines { path: name(), errors: listed(&errors) })
+    let keys = KeyFile::parse(&to_utf8(bytes));
+    let keys = keys.map_err(|errors| SourceError::Lines { path: name(), errors: listed(&errors) })?;
+    if keys.agents.len() > STAGED_AGENTS_LIMIT {
+        return Err(SourceError::TooMuch {
+            path: name(),
+            what: format!("over {STAGED_AGENTS_LIMIT} agents in one import"),
+        });
+    }
+    Ok(keys)
 }
 
 fn listed(errors: &[impl ToString]) -> String {

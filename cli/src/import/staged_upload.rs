@@ -1,19 +1,12 @@
 //! Uploads an import in parts. The cluster stores the parts, and applies them together.
 
-use std::collections::BTreeSet;
-
 use anyhow::Context;
 use muster_api::Request;
 use muster_api::groups::PutGroupFile;
-use muster_api::import::{
-    CommitImport, DiscardImport, ImportAgents, ImportCommitResult, ImportSecurity, SecurityImport,
-};
+use muster_api::import::{CommitImport, DiscardImport, ImportCommitResult, ImportSecurity, SecurityImport};
 use muster_api::ruleset::{RulesetEdits, StageRulesetEdits};
-use muster_control::AgentId;
 
 use super::group_files::SharedFile;
-use super::plan::ImportPlan;
-use super::progress::Progress;
 use crate::client::Client;
 
 /// Import that has no effect before [`Transfer::commit`].
@@ -28,7 +21,7 @@ pub(super) struct Transfer<'a> {
 impl<'a> Transfer<'a> {
     /// Creates an import without parts.
     pub(super) fn begin(client: &'a mut Client) -> Self {
-        Self { client, name: format!("{:032x}", rand::random::<u128>()), parts: 0 }
+        Self { client, name: new_name(), parts: 0 }
     }
 
     /// Returns the number of parts so far.
@@ -36,25 +29,24 @@ impl<'a> Transfer<'a> {
         self.parts
     }
 
-    /// Sends a request as the next part.
-    async fn add_part<T>(&mut self, request: Request<T>) -> anyhow::Result<()> {
-        self.client.execute(request.with_parameter("import", &self.name).with_parameter("part", self.parts)).await?;
-        self.parts += 1;
-        Ok(())
+    /// Returns the client.
+    pub(super) fn client(&mut self) -> &mut Client {
+        self.client
     }
 
-    /// Adds all agents except the given ones, and the groups and ids of removed agents.
+    /// Makes a request the next part. The caller must send it.
+    pub(super) fn next_part<T>(&mut self, request: Request<T>) -> Request<T> {
+        self.parts += 1;
+        request.with_parameter("import", &self.name).with_parameter("part", self.parts - 1)
+    }
+
+    /// Sends a request as the next part.
     ///
     /// # Errors
-    /// Fails if the cluster does not store them.
-    pub(super) async fn add_agents(&mut self, plan: &ImportPlan, without: &BTreeSet<AgentId>) -> anyhow::Result<()> {
-        let mut progress = Progress::new("sent", "agents", plan.agents.len().saturating_sub(without.len()));
-        for batch in plan.batches(without, false) {
-            self.add_part(ImportAgents::request(&batch)).await?;
-            progress.add(batch.agents.len());
-        }
-        progress.show();
-        Ok(())
+    /// Fails if the cluster does not store it. The next part then gets its number.
+    pub(super) async fn add_part<T>(&mut self, request: Request<T>) -> anyhow::Result<()> {
+        let request = self.next_part(request);
+        self.client.execute(request).await.inspect_err(|_| self.parts -= 1)
     }
 
     /// Adds a group file.
@@ -89,17 +81,24 @@ impl<'a> Transfer<'a> {
     ///
     /// # Errors
     /// Fails if it is unknown whether the cluster applied the import.
-    pub(super) async fn commit(self) -> anyhow::Result<ImportCommitResult> {
+    pub(super) async fn commit(&mut self) -> anyhow::Result<ImportCommitResult> {
         let request = CommitImport::request(&self.name).with_parameter("parts", self.parts);
         let unknown =
             "the cluster applied the whole import or nothing; run the command again, existing data does not change";
         self.client.send(request.with_header("idempotency-key", &self.name)).await.context(unknown)
     }
 
-    /// Discards all parts.
-    pub(super) async fn discard(self) {
-        if let Err(error) = self.client.execute(DiscardImport::request(&self.name)).await {
+    /// Discards all parts. Further parts belong to a new import.
+    pub(super) async fn discard(&mut self) {
+        let (name, parts) = (std::mem::replace(&mut self.name, new_name()), std::mem::take(&mut self.parts));
+        if parts > 0
+            && let Err(error) = self.client.execute(DiscardImport::request(&name)).await
+        {
             eprintln!("cannot discard the sent data, the cluster deletes it after ten minutes: {error:#}");
         }
     }
+}
+
+fn new_name() -> String {
+    format!("{:032x}", rand::random::<u128>())
 }

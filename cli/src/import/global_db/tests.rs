@@ -80,7 +80,6 @@ fn all_agent_info_is_read() {
     let report = ImportReport {
         version: text("Wazuh v4.14.7"),
         config_sum: text("ab"),
-        ip: text("10.0.0.7"),
         os_name: text("Debian"),
         os_platform: text("debian"),
         ..ImportReport::default()
@@ -90,12 +89,25 @@ fn all_agent_info_is_read() {
         registered_at: Some(1_700_000_000),
         past: past(Some(1_700_000_200), 4),
         groups: vec!["db".to_owned(), "web".to_owned()],
-        report,
+        ip: text("10.0.0.7"),
+        uname: None,
+        report: Arc::new(report),
     };
     assert_eq!(db.agents[&7], expected);
     assert_eq!((&db.agents[&8].past, &db.agents[&8].groups), (&None, &vec![]));
     assert_eq!((&db.agents[&9].past, &db.agents[&10].past), (&past(None, 5), &past(None, 0)));
     assert_eq!(database.files(), 1, "a file was created next to it");
+}
+
+#[test]
+fn only_equal_agent_info_is_shared() {
+    let database = Database::new(SCHEMA);
+    let rows = "INSERT INTO agent (id, ip, version, config_sum, os_arch) VALUES
+        (1, 'a', 'v', 'w', 'x'), (2, 'b', 'v', 'w', 'x'), (3, 'c', 'vw', NULL, 'x'), (4, 'd', 'v', 'w', 'y')";
+    database.connection().execute_batch(rows).unwrap();
+    let agents = database.read().unwrap().agents;
+    let is_shared = [2, 3, 4].map(|id| Arc::ptr_eq(&agents[&1].report, &agents[&id].report));
+    assert_eq!((is_shared, &agents[&2].ip), ([true, false, false], &text("b")));
 }
 
 #[test]

@@ -258,6 +258,17 @@ async fn invalid_import_changes_nothing_and_conflicts_can_be_skipped() {
     );
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn import_uses_small_batches_if_large_ones_are_refused() {
+    let _lock = MachineLock::shared().await;
+    let manager = Manager::with(4_100);
+    let cluster = Cluster::start(PROGRAM, Settings::new().with("api.max_body", "512KiB")).await;
+    let report = expect_exit(&manager.import(&cluster, 0, &[]).await, 0);
+    assert!(report.contains("4059 registered, 0 unchanged, 0 in conflict"), "{report}");
+    let listed = cluster.api(1).get("/agents?select=id&limit=1").await.expect("the node responds").success();
+    assert_eq!(listed["data"]["total_affected_items"], 4_059 + 1);
+}
+
 /// Returns the number of files that a node has accepted.
 async fn files_taken(cluster: &Cluster, node: usize) -> u64 {
     let response = cluster.api(node).probe("/metrics").await.expect("the node responds");
