@@ -2,7 +2,7 @@
 
 use std::io;
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use futures_util::{Stream, StreamExt};
 use muster_control::{Change, Control, Event, LogIndex, NodeId, ObjectChange, RemovedNode};
@@ -26,6 +26,9 @@ use crate::types::{
 
 /// Entries after which the view, notices and responses are published, even if more entries wait.
 const BATCH_ENTRIES: usize = 256;
+
+/// Number of agents from which another thread frees an import that has ended. A million would delay the next entries.
+const LARGE_STAGING: usize = 20_000;
 
 /// The state in memory. Only openraft's worker uses it. A batch of entries changes it in place, and is published as one
 /// version.
@@ -117,8 +120,11 @@ impl StateMachine {
         let plain = Change::bytes_without_author(&bytes).map_err(|error| undecodable(error.to_string()))?;
         let fingerprint = crc32c::crc32c(plain);
         let entry = muster_control::Entry { index, timestamp, change_id, fingerprint, change };
+        let staged = self.control.staged_agents();
         let (applied, diff) = self.control.apply_with_diff(&entry);
-        batch.cost.add_change(&applied.outcome, &diff, start.elapsed());
+        // A restart builds the draft of an import from a snapshot too, so a snapshot would save none of this time.
+        let elapsed = if self.control.staged_agents() > staged { Duration::ZERO } else { start.elapsed() };
+        batch.cost.add_change(&applied.outcome, &diff, elapsed);
         batch.add(index, &self.control, applied.events, diff.objects);
         Ok(ApplyResponse(Some((applied.index, applied.outcome))))
     }
@@ -142,7 +148,9 @@ impl StateMachine {
             tokio::task::yield_now().await;
         }
         self.applied_state.record(self.applied.as_ref(), batch.changes);
-        drop(previous);
+        if previous.control.staged_agents() >= self.control.staged_agents() + LARGE_STAGING {
+            tokio::task::spawn_blocking(move || drop(previous));
+        }
     }
 }
 
