@@ -140,7 +140,7 @@ pub struct ChannelConfig {
 /// Sessions and liveness of connected agents.
 #[derive(Clone, Debug)]
 pub struct SessionConfig {
-    /// Interval between proposals of collected keepalives. Default: 5 s.
+    /// Interval at which collected keepalives go to the other nodes or the log. Default: 5 s.
     pub seen_interval: Duration,
     /// Time without a message after which an agent is disconnected. Default: 900 s.
     pub disconnection_time: Duration,

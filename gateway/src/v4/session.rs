@@ -12,6 +12,7 @@ mod agent_update;
 mod driver;
 mod group_file_sync;
 mod input;
+mod keepalive_exchange;
 mod last_seen;
 mod local_agent;
 mod manager;

@@ -5,6 +5,7 @@ mod enrollment;
 mod event_spool;
 pub(crate) mod group_files;
 mod https_agents;
+mod keepalives;
 mod lifecycle;
 mod lost_agents;
 mod moving_agents;

@@ -73,6 +73,8 @@ pub(crate) struct PendingLiveness {
     pub(crate) keepalive_at: Option<Timestamp>,
     /// Changed agent info.
     pub(crate) info: Option<Box<AgentInfo>>,
+    /// Whether the keepalives after this one may be withheld.
+    pub(crate) withholds: bool,
 }
 
 impl PendingSession {
@@ -86,6 +88,9 @@ impl PendingSession {
 impl PendingLiveness {
     /// Merges a later update into this one.
     pub(crate) fn absorb(&mut self, later: Self) {
+        if later.keepalive_at.is_some() {
+            self.withholds = later.withholds;
+        }
         self.keepalive_at = self.keepalive_at.max(later.keepalive_at);
         match (&mut self.info, later.info) {
             (Some(info), Some(later)) => info.merge(&later),
@@ -162,7 +167,7 @@ mod tests {
     #[test]
     fn partial_agent_info_is_merged_with_the_pending_one() {
         let label = |text| Some(ShortText::truncated(text));
-        let liveness = |info| PendingLiveness { keepalive_at: None, info: Some(Box::new(info)) };
+        let liveness = |info| PendingLiveness { info: Some(Box::new(info)), ..PendingLiveness::default() };
         let mut waiting =
             liveness(AgentInfo { version: label("Wazuh v4.14.7"), merged_sum: label("a"), ..AgentInfo::default() });
         waiting.absorb(liveness(AgentInfo { merged_sum: label("b"), ..AgentInfo::default() }));

@@ -17,6 +17,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::agent_update::UpdateKind;
 use super::input::Input;
+use super::keepalive_exchange::KeepaliveExchange;
 use super::last_seen::LastSeenClock;
 use super::manager::{Batch, Next, SessionManager, SessionManagerConfig};
 use super::manager_handle::{SessionManagerHandle, StepSender};
@@ -60,6 +61,7 @@ struct Attempt {
 
 struct Driver {
     manager: SessionManager,
+    exchange: KeepaliveExchange,
     replica: Replica,
     config: SessionConfig,
     events: Arc<EventForwarder>,
@@ -108,6 +110,7 @@ impl SessionManagerTask {
         let expected = manager.expected();
         let driver = Driver {
             manager,
+            exchange: KeepaliveExchange::start(replica.clone()),
             replica,
             config,
             events,
@@ -177,13 +180,16 @@ impl Driver {
                     let (dispatch, result) = transferred.expect("a package transfer neither panics nor is aborted");
                     self.manager.transferred(&dispatch, result);
                 }
-                _ = seen.tick() => self.manager.end_interval(),
+                _ = seen.tick() => {
+                    let withheld = self.manager.end_interval(&self.replica.view().control, self.replica.now());
+                    self.exchange.share(&withheld);
+                }
                 _ = sweep.tick() => self.manager.sweep(&self.replica.view().control, Instant::now()),
                 _ = request_checks.tick(), if self.manager.has_requests() => self.manager.tick_requests(Instant::now()),
                 () = sleep_until(reopens.unwrap_or_else(Instant::now)), if reopens.is_some() => self.reopen(),
                 () = finish.cancelled(), if !finishing => {
                     finishing = true;
-                    self.manager.end_interval();
+                    self.manager.flush_keepalives();
                 }
             }
         }

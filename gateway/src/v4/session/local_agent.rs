@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use muster_control::{Epoch, LogIndex, ShortText};
+use muster_control::{Epoch, LogIndex, ShortText, Timestamp};
 use tokio::time::Instant;
 
 use super::agent_update::{PendingLiveness, PendingSession};
@@ -28,6 +28,8 @@ pub(crate) struct LocalAgent {
     pub(crate) requested_permit: Option<SendPermit>,
     /// Keepalives that wait for the next interval.
     pub(crate) liveness: Option<PendingLiveness>,
+    /// Time of the last keepalive before `liveness`, while the log is told that keepalives are withheld.
+    pub(crate) withheld: Option<Timestamp>,
     /// Number of changes of the agent info since the last interval or startup.
     pub(crate) reports: usize,
     /// State of the agent's group files.
@@ -62,6 +64,7 @@ impl LocalAgent {
             lost_since: None,
             requested_permit: None,
             liveness: None,
+            withheld: None,
             reports: 0,
             group_files,
         }
@@ -85,6 +88,15 @@ impl LocalAgent {
         if let Some(connection) = self.connection_in(epoch) {
             connection.epoch = None;
         }
+    }
+
+    /// Takes the liveness to commit. With `withholds`, it announces that later keepalives may be withheld. Without, it
+    /// ends this, and has the time of the last keepalive.
+    pub(crate) fn take_liveness(&mut self, withholds: bool) -> Option<PendingLiveness> {
+        let keepalive_at = self.withheld.take().max(self.liveness.as_ref().and_then(|liveness| liveness.keepalive_at));
+        self.withheld = keepalive_at.filter(|_| withholds);
+        let liveness = self.liveness.take().or_else(|| keepalive_at.map(|_| PendingLiveness::default()))?;
+        Some(PendingLiveness { keepalive_at, withholds: self.withheld.is_some(), ..liveness })
     }
 
     /// Closes the current connection, if there is one.

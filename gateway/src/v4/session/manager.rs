@@ -6,6 +6,7 @@ mod batch;
 mod deferred_commands;
 mod deliveries;
 mod file_pushes;
+mod keepalives;
 mod session_events;
 #[cfg(test)]
 mod tests;
@@ -38,10 +39,6 @@ use crate::v4::metrics::Metrics;
 
 pub(crate) use batch::{Batch, Next};
 
-/// Number of changes of an agent's info that are committed at once, after each startup and in each interval. Further ones
-/// are merged, and wait for the end of the interval.
-const PROMPT_REPORTS: usize = 3;
-
 /// Configuration of the session manager.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct SessionManagerConfig {
@@ -68,6 +65,8 @@ pub(crate) struct SessionManager {
     limits: batch::Limits,
     /// Agents with keepalives that wait for the next interval.
     pending_liveness: Vec<AgentId>,
+    /// Whether the feature level permits to withhold keepalives, as of the last state that the manager saw.
+    may_withhold: bool,
     /// Refused startups that wait for the log. If one is lost, the next startup reports it again, because agents retry
     /// without limit.
     refused: BTreeMap<AgentId, RefusedStartup>,
@@ -101,6 +100,7 @@ impl SessionManager {
             queue: AgentUpdateQueue::default(),
             limits: batch::Limits::default(),
             pending_liveness: Vec::new(),
+            may_withhold: false,
             refused: BTreeMap::new(),
             requests: AgentRequestQueue::default(),
             file_checks_due: BTreeSet::new(),
@@ -143,7 +143,7 @@ impl SessionManager {
 
     /// Replaces the agent's previous connection. The new one has proved the key, and an agent has only one process.
     fn connected(&mut self, new: Connected) {
-        self.flush_liveness(new.agent);
+        self.flush_liveness(new.agent, false);
         self.responses.check(new.agent);
         let local = self
             .agents
@@ -192,7 +192,7 @@ impl SessionManager {
         if let Some(local) = self.agents.get_mut(&agent).filter(has_no_other) {
             local.connection = None;
             local.lost_since = is_lost.then(Instant::now);
-            self.flush_liveness(agent);
+            self.flush_liveness(agent, false);
         }
     }
 
@@ -215,7 +215,7 @@ impl SessionManager {
             _ if !live => return,
             SessionMessage::Active => return self.spoke(agent),
             SessionMessage::Keepalive { at, info } => {
-                return self.keepalive(agent, PendingLiveness { keepalive_at: Some(at), info });
+                return self.keepalive(agent, PendingLiveness { keepalive_at: Some(at), info, withholds: false });
             }
             SessionMessage::RequestAcked(number) => {
                 self.requests.taken(agent, number);
@@ -250,37 +250,9 @@ impl SessionManager {
         }
     }
 
-    /// Records a keepalive. The first one of a connection is committed at once: it contains the version, and shows that
-    /// the agent's process sends keepalives.
-    fn keepalive(&mut self, agent: AgentId, liveness: PendingLiveness) {
-        let Some(local) = self.agents.get_mut(&agent) else { return };
-        let announced = local.connection.as_ref().is_some_and(|connection| connection.announced);
-        local.group_files.record_keepalive(liveness.info.as_ref().map(|info| info.merged_sum.clone()));
-        self.file_checks_due.insert(agent);
-        if self.add_liveness(agent, liveness) || !announced {
-            self.spoke(agent);
-            self.flush_liveness(agent);
-        }
-    }
-
-    /// Stores liveness for the end of the interval. Returns whether it has agent info that has to be committed at once.
-    fn add_liveness(&mut self, agent: AgentId, liveness: PendingLiveness) -> bool {
-        let Some(local) = self.agents.get_mut(&agent) else { return false };
-        let is_change = liveness.info.is_some();
-        local.reports += usize::from(is_change);
-        match &mut local.liveness {
-            Some(waiting) => waiting.absorb(liveness),
-            None => {
-                local.liveness = Some(liveness);
-                self.pending_liveness.push(agent);
-            }
-        }
-        is_change && local.reports <= PROMPT_REPORTS
-    }
-
     fn shutdown(&mut self, agent: AgentId) {
         self.spoke(agent);
-        self.flush_liveness(agent);
+        self.flush_liveness(agent, false);
         if let Some(local) = self.agents.get_mut(&agent) {
             local.hang_up();
             self.queue.push(agent, AgentUpdate::Close(CloseCause::Shutdown));
@@ -311,14 +283,6 @@ impl SessionManager {
         }
     }
 
-    /// Queues the keepalives of the interval that ends.
-    pub(crate) fn end_interval(&mut self) {
-        for agent in std::mem::take(&mut self.pending_liveness) {
-            self.agents.entry(agent).and_modify(|local| local.reports = 0);
-            self.flush_liveness(agent);
-        }
-    }
-
     /// Takes at most `most` refused startups for one change. Drops those that the log does not support yet.
     fn take_refused(&mut self, most: usize, control: &Control) -> Vec<RefusedStartup> {
         let rest = self.refused.keys().nth(most).copied();
@@ -326,12 +290,6 @@ impl SessionManager {
         let taken = std::mem::replace(&mut self.refused, rest);
         let knows_conflicts = control.feature_level() >= FeatureLevel::WAZUH_COMPATIBILITY;
         taken.into_values().filter(|startup| startup.conflict_address.is_none() || knows_conflicts).collect()
-    }
-
-    fn flush_liveness(&mut self, agent: AgentId) {
-        if let Some(liveness) = self.agents.get_mut(&agent).and_then(|local| local.liveness.take()) {
-            self.queue.push(agent, AgentUpdate::Liveness(liveness));
-        }
     }
 
     /// Returns how long a lost agent has to connect again. It is `None` if its session stays open for the whole
@@ -364,6 +322,9 @@ impl SessionManager {
             let is_gone = (is_silent || is_lost) && !control.is_installing(*agent);
             if is_gone && local.epoch.is_some() && !queue.holds(*agent) {
                 let cause = if is_silent { CloseCause::Silent } else { CloseCause::ConnectionLost };
+                if let Some(last) = local.withheld.and_then(|_| local.take_liveness(false)) {
+                    queue.push(*agent, AgentUpdate::Liveness(last));
+                }
                 queue.push(*agent, AgentUpdate::Close(cause));
             }
             refusing += i64::from(local.group_files.is_refused());

@@ -279,7 +279,10 @@ mod tests {
     }
 
     fn seen(at: u64) -> AgentUpdate {
-        AgentUpdate::Liveness(PendingLiveness { keepalive_at: Some(Timestamp::from_millis(at)), info: None })
+        AgentUpdate::Liveness(PendingLiveness {
+            keepalive_at: Some(Timestamp::from_millis(at)),
+            ..PendingLiveness::default()
+        })
     }
 
     fn queue(updates: impl IntoIterator<Item = AgentUpdate>) -> AgentUpdateQueue {

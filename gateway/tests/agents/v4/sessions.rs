@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use muster_control::{AgentSet, Change, CommandKind, Millis, Reason, RemoveAgents, Stage, Status, StatusCode};
+use muster_control::{AgentSet, Change, CommandKind, Control, Millis, Reason, RemoveAgents, Stage, Status, StatusCode};
 use muster_wazuh::v4::{Cipher, FromAgent, Startup, ToAgent};
 use tokio::io::AsyncWriteExt;
 use tokio::time::{Instant, sleep, timeout};
@@ -25,15 +25,16 @@ async fn agent_is_pending_after_the_ack_and_active_after_a_message() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn first_keepalive_commits_at_once_and_later_ones_in_batches() {
+async fn first_keepalive_commits_at_once_and_later_ones_count() {
     let site = Site::start_with(1, 1, |config| config.sessions.seen_interval = Duration::from_millis(50)).await;
     let mut agent = site.active("web-01").await;
     let first =
         site.until_agent(agent.id(), "the operating system is known", |agent| agent.info.os.name.is_some()).await;
     assert_eq!(first.info.os.platform.as_ref().unwrap().as_str(), "debian");
     let (id, control) = (agent.id(), || site.replica().view().control);
+    let latest = |control: &Control| control.latest_keepalive(control.agents().get(id).unwrap());
     let sending = async {
-        while control().agents().get(id).unwrap().last_keepalive <= first.last_keepalive {
+        while latest(&control()) <= first.last_keepalive {
             agent.keepalive().await; // several, because the first ones may have the same time
             sleep(Duration::from_millis(10)).await;
         }

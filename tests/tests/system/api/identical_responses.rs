@@ -84,7 +84,8 @@ async fn populate(cluster: &Cluster) -> (Fleet, u64) {
     (fleet, command)
 }
 
-/// Returns the response bodies of all nodes, as soon as all have the same log index.
+/// Returns the response bodies of all nodes, as soon as all have the same log index. Keepalives reach the nodes
+/// outside the log, so `lastKeepAlive` may differ for a moment.
 async fn responses(cluster: &Cluster, path: &str) -> Vec<Vec<u8>> {
     let nodes: Vec<&Api> = (0..cluster.size()).map(|number| cluster.api(number)).collect();
     until("all nodes respond with the same log index", DEADLINE, async || {
@@ -95,11 +96,12 @@ async fn responses(cluster: &Cluster, path: &str) -> Vec<Vec<u8>> {
         assert!(responses.iter().all(|response| response.status == 200), "{path}: {responses:?}");
         let indexes: Vec<_> = responses.iter().map(|response| response.index).collect();
         let is_one = indexes[0].is_some() && indexes.iter().all(|index| *index == indexes[0]);
-        if is_one {
-            Ok(responses.into_iter().map(|response| response.bytes).collect())
-        } else {
-            Err(format!("{indexes:?}"))
+        let texts: Vec<_> = responses.iter().map(|response| String::from_utf8_lossy(&response.bytes)).collect();
+        let is_in_transit = texts[0].contains("lastKeepAlive") && texts.iter().any(|text| *text != texts[0]);
+        if !is_one || is_in_transit {
+            return Err(format!("{path}: {indexes:?}, {texts:#?}"));
         }
+        Ok(responses.into_iter().map(|response| response.bytes).collect())
     })
     .await
 }

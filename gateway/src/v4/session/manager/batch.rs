@@ -198,13 +198,8 @@ impl SessionManager {
                         info.refused_files = None;
                     }
                 }
-                content.liveness.push(LivenessUpdate {
-                    agent,
-                    epoch,
-                    keepalive_at: liveness.keepalive_at,
-                    info,
-                    withholds: None,
-                });
+                let (keepalive_at, withholds) = (liveness.keepalive_at, liveness.withholds.then_some(true));
+                content.liveness.push(LivenessUpdate { agent, epoch, keepalive_at, info, withholds });
             }
             (AgentUpdate::Close(cause), UpdateContext::Epoch(Some(epoch))) => {
                 content.closes.push(CloseSession { agent, epoch, cause });

@@ -119,8 +119,8 @@ impl SessionManager {
         let Some(checksum) = self.agents.get(&agent).and_then(|local| local.group_files.newest()) else { return };
         let refused_files = Some(Shared::new(RefusedFiles { checksum: ShortText::truncated(&checksum), part }));
         let info = Some(Box::new(AgentInfo { refused_files, ..AgentInfo::default() }));
-        if self.add_liveness(agent, PendingLiveness { keepalive_at: None, info }) {
-            self.flush_liveness(agent);
+        if self.add_liveness(agent, PendingLiveness { info, ..PendingLiveness::default() }) {
+            self.flush_liveness(agent, self.may_withhold);
         }
     }
 

@@ -6,6 +6,7 @@ mod deliveries;
 mod evidence;
 mod file_pushes;
 mod histories;
+mod keepalives;
 mod lost_agents;
 mod sessions;
 mod triggered_responses;
@@ -208,6 +209,10 @@ impl Scenario {
             Box::new(AgentInfo { version: Some(ShortText::truncated(version)), ..AgentInfo::default() })
         });
         self.say(agent, SessionMessage::Keepalive { at: self.timestamp, info });
+    }
+
+    fn end_interval(&mut self) -> Vec<(AgentId, Timestamp)> {
+        self.manager.end_interval(&self.control, self.timestamp)
     }
 
     fn sweep(&mut self, now: Instant) {

@@ -266,7 +266,7 @@ fn restart_without_effect_falls_back_to_execd_once() {
         scenario.pass(Millis::from_secs(5));
         scenario.renew(HERE);
         scenario.keepalive(agent, None);
-        scenario.manager.end_interval();
+        scenario.end_interval();
         scenario.manager.jumped(&scenario.control);
         scenario.settle();
     }
@@ -286,7 +286,7 @@ fn fallback_permit_is_not_used_for_the_first_format() {
         scenario.pass(Millis::from_secs(5));
         scenario.renew(HERE);
         scenario.keepalive(agent, None);
-        scenario.manager.end_interval();
+        scenario.end_interval();
         let seen = scenario.take(UpdateKind::Liveness).unwrap();
         scenario.commit(seen, true);
     }

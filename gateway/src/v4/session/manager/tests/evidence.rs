@@ -105,7 +105,7 @@ fn unwritten_restart_of_the_previous_owner_is_sent_again() {
     for _ in 0..2 {
         scenario.pass_with_leases(61);
         scenario.keepalive(agent, None);
-        scenario.manager.end_interval();
+        scenario.end_interval();
         scenario.settle();
     }
     scenario.say(agent, state);
@@ -157,7 +157,7 @@ fn a_lost_request_for_the_state_is_repeated() {
     for seconds in [20, 60, 20] {
         scenario.pass_with_leases(seconds);
         scenario.keepalive(agent, None);
-        scenario.manager.end_interval();
+        scenario.end_interval();
         scenario.settle();
     }
     let numbers = Some(ProcessNumbers { first: MessageCounter::new(40), reply: MessageCounter::new(60) });

@@ -209,7 +209,7 @@ impl History {
                     self.pass(Millis::from_secs(5));
                 }
             }
-            Step::Interval => self.scenario.manager.end_interval(),
+            Step::Interval => _ = self.scenario.end_interval(),
             Step::Sweep => self.scenario.sweep(self.scenario.now),
             Step::Quiesce => self.quiesce(),
             Step::Refuse(agent) => {

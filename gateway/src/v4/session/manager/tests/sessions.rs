@@ -37,7 +37,7 @@ fn keepalives_wait_for_the_interval_but_changes_do_not() {
     scenario.keepalive(agent, None);
     scenario.keepalive(agent, None);
     assert!(scenario.settle().is_empty());
-    scenario.manager.end_interval();
+    scenario.end_interval();
     assert_eq!(scenario.settle(), ["seen"]);
     assert_eq!(scenario.agent(agent).last_keepalive, Some(scenario.timestamp));
     assert_eq!(scenario.agent(agent).info.version, Some(ShortText::truncated("Wazuh v4.14.7")));
@@ -374,7 +374,7 @@ fn changing_keepalives_wait_for_the_interval() {
             entries += scenario.settle().len();
         }
         assert!((1..=3).contains(&entries), "{entries} entries");
-        scenario.manager.end_interval();
+        scenario.end_interval();
         assert_eq!(scenario.settle(), ["seen"]);
         assert_eq!(scenario.agent(agent).info.version, Some(ShortText::truncated(&format!("Wazuh v4.{round}.99"))));
     }

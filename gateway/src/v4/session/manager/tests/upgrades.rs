@@ -62,7 +62,7 @@ fn agent_that_is_no_longer_eligible_is_not_upgraded() {
     let (agent, _) = scenario.connected();
     let command = upgrade(&mut scenario, agent);
     scenario.keepalive(agent, Some("Wazuh v2.1.1"));
-    scenario.manager.end_interval();
+    scenario.end_interval();
     scenario.settle();
     assert!(transfer(&mut scenario).is_none());
     assert_eq!(scenario.stage(agent, command), Stage::Failed);
