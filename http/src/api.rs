@@ -92,6 +92,7 @@ impl Api {
         tokio::spawn(app.stopping.clone().run_until_cancelled_owned(replace_exposed(replica.clone())));
         let restarts = RollingRestart::new(replica.clone(), Arc::clone(&config.restart_handler));
         tokio::spawn(app.stopping.clone().run_until_cancelled_owned(restarts.clone().run()));
+        tokio::spawn(app.stopping.clone().run_until_cancelled_owned(Arc::clone(&app.agent_index).run(replica.clone())));
         let audit = Arc::clone(&app.audit);
         tokio::spawn(app.stopping.clone().run_until_cancelled_owned(async move { audit.run().await }));
         let serve = |node_rpc: NodeRpc, handler: Arc<dyn NodeRpcHandler>| {

@@ -11,6 +11,7 @@ use tokio::sync::Semaphore;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
+use crate::agent_index::IndexCache;
 use crate::agent_query::{AgentQueryClient, AgentQueryError, ComponentQuery};
 use crate::audit_reporter::AuditReporter;
 use crate::auth::password::{HashError, PasswordClient, Passwords};
@@ -82,6 +83,7 @@ pub(crate) struct App {
     pub(crate) throttle: LoginThrottle,
     pub(crate) rate: RateLimit,
     pub(crate) pinned_views: PinnedViews,
+    pub(crate) agent_index: Arc<IndexCache>,
     pub(crate) metrics: Metrics,
     pub(crate) registry: Registry,
     pub(crate) request_memory: Arc<RequestMemory>,
@@ -118,6 +120,7 @@ impl App {
             }),
             rate: RateLimit::new(config.requests_per_minute),
             pinned_views: PinnedViews::default(),
+            agent_index: Arc::default(),
             watchers: Shares::new(config.max_watchers, config.max_watchers.div_ceil(WATCH_SHARES)),
             request_memory: Arc::new(RequestMemory::new(config.max_body_bytes)),
             saves: Arc::new(Semaphore::new(MAX_CONCURRENT_SNAPSHOTS)),
@@ -201,6 +204,11 @@ impl App {
             read(&view)
         });
         found.await.unwrap_or_else(|error| Err(Problem::internal(&error)))
+    }
+
+    /// Returns the index for an [`App::scan`] of `agents` agents, if this scan runs on a thread that may block.
+    pub(crate) fn index_for_scan(&self, agents: usize) -> Option<Arc<IndexCache>> {
+        (agents > MAX_INLINE_SCAN).then(|| Arc::clone(&self.agent_index))
     }
 
     /// Returns the cost of hashing files, as a number of agents for [`App::scan`].

@@ -25,6 +25,7 @@
 //! A folder imports only from folders below it in this order: `routes`, `extract`, `server`, `list`, `request`,
 //! `openapi` with `auth` and `limits`, `response`, `upstream`. `tests/tests/repository/module_layers.rs` checks this.
 
+mod agent_index;
 mod agent_query;
 mod api;
 mod app;

@@ -45,7 +45,7 @@ impl Scope {
     }
 
     /// Returns the scope that these policies, in order, define for the action.
-    pub(crate) fn new<'a>(action: Action, base: bool, policies: impl Iterator<Item = &'a PolicyBody>) -> Self {
+    pub fn new<'a>(action: Action, base: bool, policies: impl Iterator<Item = &'a PolicyBody>) -> Self {
         let mut scope = Self { base, ..Self::everything(action) };
         let decision = policies.flat_map(|policy| policy.resources.iter().map(|resource| (resource, policy.allows())));
         for (place, (resource, allows)) in decision.enumerate() {
@@ -119,6 +119,11 @@ impl Scope {
     /// doubt.
     pub fn has_all_agents(&self) -> bool {
         self.has_all(ResourceKind::Agent)
+    }
+
+    /// Returns whether the result for an agent can depend on its id, and not only on its groups.
+    pub fn names_agents(&self) -> bool {
+        !self.agents.is_empty() || !self.others.is_empty()
     }
 
     /// Returns whether the action is allowed on all groups, existing or not. Returns `false` in doubt.

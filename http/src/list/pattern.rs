@@ -42,6 +42,12 @@ impl Pattern {
         self.has_wildcards
     }
 
+    /// Returns the texts between the wildcards, in lower case. None is empty.
+    pub(crate) fn literals(&self) -> impl Iterator<Item = &str> {
+        let parts = self.needle.split(|byte| b"%_".contains(byte)).filter(|part| !part.is_empty());
+        parts.map(|part| std::str::from_utf8(part).expect("only ASCII characters were changed"))
+    }
+
     /// Returns whether a text contains the pattern.
     pub(crate) fn is_in(&self, text: &str) -> bool {
         let (needle, hay) = (self.needle.as_slice(), text.as_bytes());

@@ -42,6 +42,23 @@ impl Search {
         }
     }
 
+    /// Returns whether the search text contains a wildcard.
+    pub(crate) fn has_wildcards(&self) -> bool {
+        self.pattern.has_wildcards()
+    }
+
+    /// Returns a search for each text between the wildcards, the longest first.
+    pub(crate) fn literals(&self) -> Vec<Self> {
+        let mut texts: Vec<&str> = self.pattern.literals().collect();
+        texts.sort_by_key(|text| std::cmp::Reverse(text.len()));
+        texts.into_iter().map(|text| Self { pattern: Pattern::literal(text), complement: self.complement }).collect()
+    }
+
+    /// Returns the search text, unless it is empty or contains a wildcard.
+    pub(crate) fn as_literal(&self) -> Option<&str> {
+        self.pattern.literals().next().filter(|_| !self.has_wildcards())
+    }
+
     /// Returns whether the digits of a number contain the search text.
     pub(crate) fn is_in_number(&self, number: u64) -> bool {
         if self.pattern.is_empty() { self.complement } else { self.pattern.is_in_number(number) }

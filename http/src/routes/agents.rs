@@ -116,7 +116,9 @@ pub(super) async fn list_from(
     let scope = caller.scope(Action::AgentRead);
     let cost = params.cost(&source, &caller.view.control, &scope);
     let version = app.config().manager_version;
-    app.scan(caller.view, cost, move |view| agents::list::list(view, version, &source, &params, &scope)).await
+    let index = app.index_for_scan(cost);
+    let list = move |view: &View| agents::list::list(view, version, &source, &params, &scope, index.as_deref());
+    app.scan(caller.view, cost, list).await
 }
 
 /// Returns the key as the agent stores it: base64 of `<id> <name> <address> <key>`. The name is the one that belongs to

@@ -10,6 +10,7 @@ use muster_api::problems::{ClusterProblem, ProblemKind, Problems};
 use muster_control::{Agent, Control, FilePath, NodeId, Resource, RolloutState, StopCause};
 use muster_raft::View;
 
+use crate::agent_index::{Content, IndexCache, may_be_troubled};
 use crate::app::App;
 use crate::extract::read_context::ReadContext;
 use crate::list::{Overflow, Page};
@@ -44,8 +45,10 @@ pub(super) async fn problems(
     let cost = cost(&caller.view.control);
     let certificate_expiry = app.config().certificate_expiry;
     let restored = app.replica().status().restored;
+    let index = app.index_for_scan(cost);
     app.scan(caller.view, cost, move |view: &View| {
         let control = &*view.control;
+        let agents = troubled_agents(control, &scopes, index.as_deref());
         let found = restored_nodes(control, &scopes, &restored)
             .chain(lost_nodes(control, &scopes, &restored))
             .chain(certificates::expiring(control, &scopes, certificate_expiry))
@@ -53,9 +56,9 @@ pub(super) async fn problems(
             .chain(rejected_files(control, &scopes))
             .chain(stopped_commands(control, &scopes))
             .chain(paused_policies(control, &scopes))
-            .chain(refused_files(control, &scopes))
-            .chain(key_conflicts(control, &scopes))
-            .chain(flapping_agents(control, &scopes));
+            .chain(refused_files(&agents))
+            .chain(key_conflicts(control, &agents))
+            .chain(flapping_agents(control, &agents));
         let found: Vec<ClusterProblem> = found.collect();
         let total = found.len();
         let problems = page.of(found.into_iter()).collect();
@@ -153,13 +156,20 @@ fn stopped_commands<'a>(control: &'a Control, scopes: &'a ReadScopes) -> impl It
     })
 }
 
-fn readable_agents<'a>(control: &'a Control, scopes: &'a ReadScopes) -> impl Iterator<Item = &'a Agent> {
-    control.agents().iter().map(|agent| &**agent).filter(|agent| scopes.agents.allows(agent.as_resource()))
+/// Returns the agents that may have a problem and that the caller may read, in order of their ids.
+fn troubled_agents<'a>(control: &'a Control, scopes: &ReadScopes, index: Option<&IndexCache>) -> Vec<&'a Agent> {
+    let agents = control.agents();
+    let mut troubled: Vec<&Agent> = match index.and_then(|index| index.get(control, Content::Classes)) {
+        Some(index) => index.troubled().filter_map(|id| agents.get(id)).map(|agent| &**agent).collect(),
+        None => agents.iter().map(|agent| &**agent).filter(|agent| may_be_troubled(agent)).collect(),
+    };
+    troubled.retain(|agent| scopes.agents.allows(agent.as_resource()));
+    troubled
 }
 
 /// Returns the agents that refused their group files. They are one problem, because it usually concerns a whole group.
-fn refused_files(control: &Control, scopes: &ReadScopes) -> Option<ClusterProblem> {
-    let mut refusing = readable_agents(control, scopes).filter_map(|agent| Some((agent, agent.info.refused()?)));
+fn refused_files(agents: &[&Agent]) -> Option<ClusterProblem> {
+    let mut refusing = agents.iter().filter_map(|agent| Some((agent, agent.info.refused()?)));
     let (agent, refused) = refusing.next()?;
     let count = 1 + refusing.count();
     let example = format!("{} refused {}", agent.name, refused.part);
@@ -168,8 +178,8 @@ fn refused_files(control: &Control, scopes: &ReadScopes) -> Option<ClusterProble
 }
 
 /// Returns the agents whose key another machine uses too.
-fn key_conflicts<'a>(control: &'a Control, scopes: &'a ReadScopes) -> impl Iterator<Item = ClusterProblem> + 'a {
-    readable_agents(control, scopes).filter_map(|agent| {
+fn key_conflicts<'a>(control: &'a Control, agents: &'a [&Agent]) -> impl Iterator<Item = ClusterProblem> + 'a {
+    agents.iter().filter_map(|agent| {
         let conflict = agent.key_conflict.as_deref().filter(|conflict| conflict.is_current(control.clock()))?;
         let detail =
             format!("The machine at {} uses the key of agent {} too. Enroll it again.", conflict.peer, agent.name);
@@ -181,8 +191,8 @@ fn key_conflicts<'a>(control: &'a Control, scopes: &'a ReadScopes) -> impl Itera
 }
 
 /// Returns the agents that connect again and again. They are one problem, because many of them usually have one cause.
-fn flapping_agents(control: &Control, scopes: &ReadScopes) -> Option<ClusterProblem> {
-    let agents = flapping::flapping(control, readable_agents(control, scopes));
+fn flapping_agents(control: &Control, agents: &[&Agent]) -> Option<ClusterProblem> {
+    let agents = flapping::flapping(control, agents.iter().copied());
     let first = agents.first()?;
     let detail = if agents.len() == 1 {
         format!("Agent {} connects again and again. Its ossec.log has the reason.", first.name)
@@ -227,12 +237,14 @@ mod tests {
     struct Cluster {
         control: Control,
         now: Timestamp,
+        index: IndexCache,
     }
 
     impl Cluster {
         /// Returns a cluster with two connected agents.
         fn new() -> Self {
-            let mut cluster = Self { control: Control::default(), now: Timestamp::from_secs(1_700_000_000) };
+            let now = Timestamp::from_secs(1_700_000_000);
+            let mut cluster = Self { control: Control::default(), now, index: IndexCache::default() };
             cluster.apply(Change::RaiseLevel(FeatureLevel::NEWEST));
             cluster.start(1, 1);
             for name in ["canary", "next"] {
@@ -273,7 +285,8 @@ mod tests {
 
         /// Returns the description of the flapping agents.
         fn flapping(&self) -> Option<String> {
-            flapping_agents(&self.control, &ReadScopes::of(&Permissions::default())).map(|problem| problem.detail)
+            let agents = troubled_agents(&self.control, &ReadScopes::of(&Permissions::default()), Some(&self.index));
+            flapping_agents(&self.control, &agents).map(|problem| problem.detail)
         }
 
         fn apply(&mut self, change: Change) {

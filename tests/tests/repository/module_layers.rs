@@ -17,7 +17,7 @@ const HTTP: [&[&str]; 10] = [
     &["openapi", "auth", "limits"],
     &["response", "config", "audit_reporter"],
     &["upstream", "agent_query", "process_log", "pinned_views", "metrics", "tls", "node_origin"],
-    &["fair_queue"],
+    &["fair_queue", "agent_index"],
 ];
 
 /// Modules of `http/src/routes`, in the same order.

@@ -126,6 +126,22 @@ impl<F: Copy + PartialEq> Database<F> {
         self.tree.holds(|test| test.holds(object, now))
     }
 
+    /// Splits the conditions into parts that must all hold.
+    pub(crate) fn into_required(self) -> Vec<Self> {
+        self.tree.into_required().into_iter().map(|tree| Self { tree }).collect()
+    }
+
+    /// Returns whether this is one comparison that holds for all numbers from 1. Returns `false` in doubt.
+    pub(crate) fn holds_from_one(&self) -> bool {
+        use Operator::{Greater, NotEqual};
+        matches!(self.tree, Tree::One(Test { check: Check::Number(NotEqual | Greater, number), .. }) if number < 1.0)
+    }
+
+    /// Returns whether this is one condition that a list contains a text.
+    pub(crate) fn is_membership(&self) -> bool {
+        matches!(self.tree, Tree::One(Test { check: Check::IsAmong(_), .. }))
+    }
+
     /// Returns whether a condition compares a timestamp or an age.
     pub(crate) fn has_dates(&self) -> bool {
         let mut has = false;

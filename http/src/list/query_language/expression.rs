@@ -22,6 +22,14 @@ impl<C> Tree<C> {
         if parts.len() < 2 { parts.pop() } else { Some(Self::Any(parts)) }
     }
 
+    /// Returns the expressions that this one combines with AND, at any depth.
+    pub(super) fn into_required(self) -> Vec<Self> {
+        match self {
+            Self::All(parts) => parts.into_iter().flat_map(Self::into_required).collect(),
+            Self::One(_) | Self::Any(_) => vec![self],
+        }
+    }
+
     /// Evaluates the expression. `does` evaluates one condition.
     pub(super) fn holds(&self, mut does: impl FnMut(&C) -> bool) -> bool {
         self.holds_by(&mut does)

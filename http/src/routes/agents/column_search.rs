@@ -1,7 +1,10 @@
 //! The parameters `contains` and `contains_in`: a search in the texts that a list of agents shows.
 
+use muster_control::Control;
+
 use super::field::Field;
-use super::row::{Row, Value};
+use super::row::{Row, UNKNOWN_NODE, Value};
+use crate::agent_index::{AgentIndex, Facet, Mask, OwnText};
 use crate::list::Contains;
 use crate::request::query::Query;
 use crate::response::problem::Problem;
@@ -62,8 +65,29 @@ impl ColumnSearch {
 
     /// Returns whether a column of an agent contains the text.
     pub(super) fn finds(&self, row: &Row<'_>) -> bool {
+        self.columns.iter().any(|column| self.is_in(*column, row))
+    }
+
+    /// Returns the rows of the index for which [`ColumnSearch::finds`] is true.
+    pub(super) fn rows(&self, index: &AgentIndex, control: &Control) -> Mask {
+        let rows = self.columns.iter().map(|column| {
+            let own = |text| index.by_text(text, self.text.as_str());
+            let shared = |facet| index.by_class(facet, |agent| self.is_in(*column, &Row::Agent(agent, control)));
+            match column {
+                Column::Name => own(OwnText::Name),
+                Column::Id => own(OwnText::Id),
+                Column::Ip => own(OwnText::Address),
+                Column::Group => shared(Facet::Files),
+                Column::Node => shared(Facet::Connection),
+                Column::Version | Column::System => shared(Facet::System),
+            }
+        });
+        rows.fold(index.filled(false), Mask::or)
+    }
+
+    fn is_in(&self, column: Column, row: &Row<'_>) -> bool {
         let is_in = |text: &str| self.text.is_in(text);
-        self.columns.iter().any(|column| match column {
+        match column {
             Column::Name => row.text(Field::Name).is_some_and(is_in),
             Column::Id => is_in(&row.id().to_string()),
             Column::Ip => row.text(Field::Ip).is_some_and(is_in),
@@ -71,12 +95,12 @@ impl ColumnSearch {
                 Value::Groups(names) => names.iter().any(|name| is_in(name.as_str())),
                 _ => false,
             },
-            Column::Node => row.text(Field::NodeName).is_some_and(|node| node != "unknown" && is_in(node)),
+            Column::Node => row.text(Field::NodeName).is_some_and(|node| node != UNKNOWN_NODE && is_in(node)),
             Column::Version => row.text(Field::Version).is_some_and(|text| is_in(text.trim_start_matches("Wazuh "))),
             Column::System => match (row.text(Field::OsName), row.text(Field::OsVersion)) {
                 (Some(name), Some(version)) if self.text.as_str().contains(' ') => is_in(&format!("{name} {version}")),
                 (name, version) => name.into_iter().chain(version).any(is_in),
             },
-        })
+        }
     }
 }

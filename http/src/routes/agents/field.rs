@@ -1,5 +1,6 @@
 //! The fields of an agent object (`docs/reference/wazuh-api.md`, section 3.1).
 
+use crate::agent_index::Facet;
 use crate::list::query_language::FieldType;
 
 macro_rules! fields {
@@ -113,6 +114,16 @@ impl Field {
             | Self::NodeName
             | Self::Name
             | Self::Manager => FieldType::Text,
+        }
+    }
+
+    /// Returns the facet in which the agents of a class have the same value of this field.
+    pub(crate) fn facet(self) -> Option<Facet> {
+        match self {
+            Self::Status | Self::StatusCode | Self::NodeName | Self::Manager => Some(Facet::Connection),
+            Self::Group | Self::GroupConfigStatus | Self::MergedSum | Self::ConfigSum => Some(Facet::Files),
+            Self::OsUname => None,
+            field => (field == Self::Version || field.os_leaf().is_some()).then_some(Facet::System),
         }
     }
 

@@ -1,6 +1,6 @@
 //! Filters for agents (`docs/reference/wazuh-api.md`, sections 2.2 and 2.4).
 
-use muster_control::{AgentVersion, Control, Millis, Status, Timestamp};
+use muster_control::{AgentVersion, Millis, Status, Timestamp};
 
 use super::column_search::ColumnSearch;
 use super::field::Field;
@@ -41,17 +41,24 @@ const TEXTS: [(&str, Field, Format); 9] = [
     ("registerIP", Field::RegisterIp, format::ANY),
 ];
 
-/// Value of one of the [`TEXTS`].
+/// Condition on the value of one field.
 #[derive(Clone, Debug, PartialEq)]
-enum TextCondition {
-    /// This text, in lower case. ASCII letters match in upper and lower case.
+pub(super) enum ValueTest {
+    /// The name of one of these statuses.
+    Statuses(Vec<Status>),
+    /// This text. ASCII letters match in upper and lower case.
     Text(String),
     /// Any spelling of this address.
     Address(Address),
+    /// A list with this group.
+    Member(String),
+    /// Condition in the query language.
+    Query(Database<Field>),
 }
 
-impl TextCondition {
-    fn new(field: Field, text: &str) -> Self {
+impl ValueTest {
+    /// Returns the test for one of the [`TEXTS`].
+    fn of_text(field: Field, text: &str) -> Self {
         match (field, Address::parse(text)) {
             (Field::Ip | Field::RegisterIp, Some(address)) => Self::Address(address),
             (Field::Version, _) => Self::Text(version(text).to_ascii_lowercase()),
@@ -59,11 +66,23 @@ impl TextCondition {
         }
     }
 
-    fn is(&self, text: &str) -> bool {
-        match self {
-            Self::Text(expected) => expected.eq_ignore_ascii_case(text),
-            Self::Address(address) => address.is(text),
+    /// Checks the value of a registered agent at the time `now`.
+    pub(super) fn accepts(&self, value: Value<'_>, now: Timestamp) -> bool {
+        match (self, value) {
+            (Self::Statuses(statuses), Value::Text(text)) => statuses.iter().any(|status| status.as_str() == text),
+            (Self::Text(expected), Value::Text(text)) => expected.eq_ignore_ascii_case(text),
+            (Self::Address(address), Value::Text(text)) => address.is(text),
+            (Self::Member(group), Value::Groups(names)) => {
+                names.iter().any(|name| name.as_str().eq_ignore_ascii_case(group))
+            }
+            (Self::Query(query), value) => query.hold(&value, now),
+            _ => false,
         }
+    }
+
+    /// Returns whether it accepts exactly the lists with an item that it accepts alone.
+    pub(super) fn is_membership(&self) -> bool {
+        matches!(self, Self::Member(_)) || matches!(self, Self::Query(query) if query.is_membership())
     }
 }
 
@@ -76,26 +95,68 @@ pub(crate) enum Only {
     OlderThan(AgentVersion),
 }
 
+/// One condition on an agent.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) enum Condition {
+    /// Condition of a special list.
+    Only(Only),
+    /// The agent was last seen at least this long ago.
+    OlderThan(Millis),
+    /// Condition on one field.
+    Value(Field, ValueTest),
+    /// Text that a column contains.
+    Contained(ColumnSearch),
+    /// Condition on several fields in the query language.
+    Query(Database<Field>),
+}
+
+impl Condition {
+    fn of_query(query: Database<Field>) -> Self {
+        match &query.fields()[..] {
+            [first, others @ ..] if others.iter().all(|other| other == first) => {
+                Self::Value(*first, ValueTest::Query(query))
+            }
+            _ => Self::Query(query),
+        }
+    }
+
+    fn take_statuses(query: &mut Query) -> Result<Option<Self>, Problem> {
+        let statuses = query.words("status", &STATUSES)?;
+        Ok(statuses.map(|statuses| Self::Value(Field::Status, ValueTest::Statuses(statuses))))
+    }
+
+    /// Checks whether an agent meets the condition at the time `now`.
+    pub(super) fn accepts(&self, row: &Row<'_>, now: Timestamp) -> bool {
+        match self {
+            Self::Only(only) => only.is_met_by(row),
+            Self::OlderThan(duration) => is_older(row, *duration, now),
+            Self::Value(_, ValueTest::Query(query)) | Self::Query(query) => do_hold(query, row, now),
+            Self::Value(field, test) => test.accepts(row.value(*field), now),
+            Self::Contained(search) => search.finds(row),
+        }
+    }
+
+    /// Returns the fields that it reads. For a search, these are only the texts that differ between agents.
+    pub(super) fn fields(&self) -> Vec<Field> {
+        match self {
+            Self::Only(Only::WithoutGroup) => vec![Field::Group],
+            Self::Only(Only::OlderThan(_)) => vec![Field::Version],
+            Self::OlderThan(_) => vec![Field::LastKeepAlive, Field::DateAdd],
+            Self::Value(field, _) => vec![*field],
+            Self::Contained(_) => vec![Field::Name, Field::Ip],
+            Self::Query(query) => query.fields(),
+        }
+    }
+
+    /// Returns the field and its test, if this is a condition on one field.
+    pub(super) fn on_one_field(&self) -> Option<(Field, &ValueTest)> {
+        if let Self::Value(field, test) = self { Some((*field, test)) } else { None }
+    }
+}
+
 /// Conditions on an agent. All of them must be met.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(crate) struct Filter {
-    /// Condition of a special list.
-    only: Option<Only>,
-    /// The agent has one of these statuses.
-    statuses: Option<Vec<Status>>,
-    /// The agent was last seen at least this long ago.
-    older_than: Option<Millis>,
-    /// The agent is a member of this group.
-    group: Option<String>,
-    /// Whether the agent has the current files of its groups.
-    synced: Option<String>,
-    /// Fields with this value.
-    texts: Vec<(Field, TextCondition)>,
-    /// Text that a column contains.
-    contained: Option<ColumnSearch>,
-    /// Condition in the query language.
-    conditions: Option<Database<Field>>,
-}
+pub(crate) struct Filter(Vec<Condition>);
 
 impl Filter {
     /// Parses the conditions that operations for listing, counting and deleting share.
@@ -103,11 +164,14 @@ impl Filter {
     /// # Errors
     /// If a parameter is invalid.
     pub(crate) fn take(query: &mut Query) -> Result<Self, Problem> {
-        let mut texts = Vec::new();
+        let mut conditions = Vec::new();
         for (name, field, format) in TEXTS {
-            texts.extend(query.parsed(name, format, |text| Ok((field, TextCondition::new(field, text))))?);
+            let test = query.parsed(name, format, |text| Ok(ValueTest::of_text(field, text)))?;
+            conditions.extend(test.map(|test| Condition::Value(field, test)));
         }
-        Ok(Self { group: query.lower_case("group", format::GROUP_NAME)?, texts, ..Self::take_conditions(query)? })
+        let group = query.lower_case("group", format::GROUP_NAME)?;
+        conditions.extend(group.map(|group| Condition::Value(Field::Group, ValueTest::Member(group))));
+        Ok(Self(conditions).and(Self::take_conditions(query)?.0))
     }
 
     /// Parses the query, which all lists of agents support.
@@ -115,12 +179,21 @@ impl Filter {
     /// # Errors
     /// If the query is invalid.
     pub(crate) fn take_conditions(query: &mut Query) -> Result<Self, Problem> {
-        Ok(Self { conditions: Database::take(query, Field::queried)?, ..Self::default() })
+        Ok(Database::take(query, Field::queried)?.map(Self::of_parsed).unwrap_or_default())
+    }
+
+    fn of_parsed(query: Database<Field>) -> Self {
+        Self(query.into_required().into_iter().map(Condition::of_query).collect())
+    }
+
+    fn and(mut self, conditions: impl IntoIterator<Item = Condition>) -> Self {
+        self.0.extend(conditions);
+        self
     }
 
     /// Adds the condition of a special list.
     pub(crate) fn only(self, only: Only) -> Self {
-        Self { only: Some(only), ..self }
+        self.and([Condition::Only(only)])
     }
 
     /// Returns a filter that contains only a query.
@@ -129,8 +202,7 @@ impl Filter {
     /// If the query is invalid or empty.
     pub(crate) fn of_query(text: &str) -> Result<Self, Problem> {
         let conditions = Database::parse(text, Field::queried)?;
-        let conditions = conditions.ok_or_else(|| Problem::schema("the query is empty"))?;
-        Ok(Self { conditions: Some(conditions), ..Self::default() })
+        conditions.map(Self::of_parsed).ok_or_else(|| Problem::schema("the query is empty"))
     }
 
     /// Parses the conditions of `GET /groups/{group_id}/agents`.
@@ -138,7 +210,7 @@ impl Filter {
     /// # Errors
     /// If a parameter is invalid.
     pub(crate) fn take_statuses(query: &mut Query) -> Result<Self, Problem> {
-        Ok(Self { statuses: query.words("status", &STATUSES)?, ..Self::take_conditions(query)? })
+        Ok(Self::default().and(Condition::take_statuses(query)?).and(Self::take_conditions(query)?.0))
     }
 
     /// Parses the conditions of `GET /agents`.
@@ -147,67 +219,44 @@ impl Filter {
     /// If a parameter is invalid.
     pub(crate) fn take_for_list(query: &mut Query) -> Result<Self, Problem> {
         let synced = query.word("group_config_status", &[("synced", "synced"), ("not synced", "not synced")])?;
-        Ok(Self {
-            statuses: query.words("status", &STATUSES)?,
-            older_than: query.timeframe("older_than")?.filter(|secs| *secs > 0).map(Millis::from_secs),
-            synced: synced.map(str::to_owned),
-            contained: ColumnSearch::take(query)?,
-            ..Self::take(query)?
-        })
+        let statuses = Condition::take_statuses(query)?;
+        let older_than = query.timeframe("older_than")?.filter(|secs| *secs > 0).map(Millis::from_secs);
+        Ok(Self::default()
+            .and(statuses)
+            .and(older_than.map(Condition::OlderThan))
+            .and(synced.map(|text| Condition::Value(Field::GroupConfigStatus, ValueTest::Text(text.to_owned()))))
+            .and(ColumnSearch::take(query)?.map(Condition::Contained))
+            .and(Self::take(query)?.0))
     }
 
     /// Checks whether an agent meets all conditions at the time `now`.
     pub(crate) fn accepts(&self, row: &Row<'_>, now: Timestamp) -> bool {
-        self.only.is_none_or(|only| only.is_met_by(row))
-            && self.statuses.as_ref().is_none_or(|statuses| has_status(row, statuses))
-            && self.older_than.is_none_or(|duration| is_older(row, duration, now))
-            && self.synced.as_ref().is_none_or(|expected| row.text(Field::GroupConfigStatus) == Some(expected))
-            && self.group.as_ref().is_none_or(|group| is_member(row, group))
-            && self.texts.iter().all(|(field, expected)| row.text(*field).is_some_and(|text| expected.is(text)))
-            && self.contained.as_ref().is_none_or(|search| search.finds(row))
-            && self.conditions.as_ref().is_none_or(|conditions| do_hold(conditions, row, now))
+        self.0.iter().all(|condition| condition.accepts(row, now))
     }
 
-    /// Returns the fields in the query. For a search, it adds the texts that differ between agents.
+    /// Returns the conditions that a registered agent can fail. Clients add `id!=000` to leave out only the manager.
+    pub(super) fn on_registered(&self) -> impl Iterator<Item = &Condition> {
+        self.0.iter().filter(|condition| {
+            !matches!(condition, Condition::Value(Field::Id, ValueTest::Query(query)) if query.holds_from_one())
+        })
+    }
+
+    /// Returns the fields that a scan should load ahead.
     pub(crate) fn queried(&self) -> Vec<Field> {
-        let mut fields = self.conditions.as_ref().map(Database::fields).unwrap_or_default();
-        fields.extend(self.contained.iter().flat_map(|_| [Field::Name, Field::Ip]));
-        fields
+        self.0.iter().flat_map(Condition::fields).collect()
     }
 
     /// Checks whether the filter has no conditions.
     pub(crate) fn is_empty(&self) -> bool {
-        *self == Self::default()
+        self.0.is_empty()
     }
 
     /// Checks whether there are conditions other than status and age. The state machine can check only these two.
     pub(crate) fn has_texts(&self) -> bool {
-        self.only.is_some()
-            || self.group.is_some()
-            || self.synced.is_some()
-            || !self.texts.is_empty()
-            || self.contained.is_some()
-            || self.conditions.is_some()
-    }
-
-    /// Checks whether the filter has a condition on the status.
-    pub(crate) fn has_statuses(&self) -> bool {
-        self.statuses.is_some()
-    }
-
-    /// Returns the number of matching registered agents, if the state has counted them. Agent 000 is not included.
-    pub(crate) fn count(&self, control: &Control) -> Option<usize> {
-        if self.has_texts() || self.older_than.is_some() {
-            return None;
-        }
-        let counters = control.agents().counters();
-        Some(match &self.statuses {
-            None => control.agents().len(),
-            Some(statuses) => {
-                let expected = Status::ALL.into_iter().filter(|status| statuses.contains(status));
-                expected.map(|status| counters.status(status) as usize).sum()
-            }
-        })
+        let is_simple = |condition: &Condition| {
+            matches!(condition, Condition::OlderThan(_) | Condition::Value(_, ValueTest::Statuses(_)))
+        };
+        !self.0.iter().all(is_simple)
     }
 }
 
@@ -222,13 +271,6 @@ impl Only {
                 row.text(Field::Version).is_some_and(is_older)
             }
         }
-    }
-}
-
-fn has_status(row: &Row<'_>, statuses: &[Status]) -> bool {
-    match row {
-        Row::Agent(agent, _) => statuses.contains(&agent.shown_status()),
-        Row::Manager(_) => statuses.contains(&Status::Active),
     }
 }
 
@@ -253,13 +295,6 @@ fn is_older(row: &Row<'_>, duration: Millis, now: Timestamp) -> bool {
             now.since(sign) >= duration
         }
         Row::Manager(_) => false,
-    }
-}
-
-fn is_member(row: &Row<'_>, group: &str) -> bool {
-    match row.value(Field::Group) {
-        Value::Groups(names) => names.iter().any(|name| name.as_str().eq_ignore_ascii_case(group)),
-        _ => false,
     }
 }
 
@@ -297,7 +332,8 @@ mod tests {
     #[test]
     fn only_known_statuses_parse_in_either_case() {
         let take = |raw| Filter::take_for_list(&mut Query::parse(Some(raw)).unwrap());
-        assert_eq!(take("status=ACTIVE,pending").unwrap().statuses, Some(vec![Status::Active, Status::Pending]));
+        let statuses = ValueTest::Statuses(vec![Status::Active, Status::Pending]);
+        assert_eq!(take("status=ACTIVE,pending").unwrap().0, [Condition::Value(Field::Status, statuses)]);
         for raw in ["status=gone", "status=all", "status=", "group=all", "name=a/b", "node_name=a b"] {
             assert!(take(raw).is_err(), "{raw}");
         }

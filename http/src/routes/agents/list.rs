@@ -1,9 +1,12 @@
 //! Lists of agents: filter, search, sort, page and JSON representation.
 
+mod index_plan;
+mod page;
+#[cfg(test)]
+mod tests;
+
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
-use std::ops::Bound;
-use std::ops::Bound::{Excluded, Included, Unbounded};
 
 use muster_api::Items;
 use muster_api::wazuh::agents as api;
@@ -11,6 +14,7 @@ use muster_control::{Agent, AgentId, AgentVersion, Control, GroupName, Scope};
 use muster_raft::View;
 use serde::Serialize;
 
+use self::page::Order;
 use super::distinct_row::DistinctRow;
 use super::field::{Field, Fields};
 use super::filter::{Filter, Only};
@@ -18,7 +22,7 @@ use super::list_response::respond;
 use super::row::{Item, Manager, Row};
 use super::search::{AgentSearch, OWN_TEXTS};
 use super::sort_key::Key;
-use super::value_index::page_by_value;
+use crate::agent_index::IndexCache;
 use crate::app::App;
 use crate::list::{List, Overflow, Page, Search, Sort, first_in_order};
 use crate::request::params::AgentList;
@@ -62,18 +66,21 @@ impl AgentParams {
 
     /// Returns the maximum number of agents that the request has to scan.
     pub(crate) fn cost(&self, source: &Source, control: &Control, scope: &Scope) -> usize {
-        let list = &self.list;
-        let is_in_order = list.sort.as_ref().is_none_or(|sort| sort.fields == [Field::Name]);
-        let is_plain = is_in_order && list.search.is_none() && !list.distinct && self.filter.is_empty();
+        let (is_plain, list) = (self.takes_all(scope), &self.list);
         // Whether an agent is synchronized can depend on a checksum that was not computed yet.
         let checksum_cost = App::bytes_cost(control.unsummed_bytes());
         let agents = match source {
-            Source::All if is_plain && scope.has_all_agents() => list.page.end().min(control.agents().len()),
+            Source::All if is_plain && Order::of(list).is_some() => list.page.end().min(control.agents().len()),
             Source::All => control.agents().len(),
             Source::Listed(ids) => ids.ids.len(),
             Source::Group(name) => control.agents().group_len(name),
         };
         agents.saturating_add(checksum_cost)
+    }
+
+    /// Returns whether each registered agent is selected.
+    fn takes_all(&self, scope: &Scope) -> bool {
+        scope.has_all_agents() && self.list.search.is_none() && self.filter.on_registered().next().is_none()
     }
 }
 
@@ -94,7 +101,48 @@ const MESSAGES: ResultMessages = ResultMessages {
     none: "No agents information was returned",
 };
 
-/// Returns a list of agents. Agent 000 has this version.
+/// Rows of a page, and the number of rows on all pages.
+type Found<'a> = (Vec<Row<'a>>, usize);
+
+/// A request for a list of all agents.
+#[derive(Clone, Copy)]
+struct Request<'a> {
+    control: &'a Control,
+    /// Agent 000, if it is selected.
+    manager: Option<Row<'a>>,
+    scope: &'a Scope,
+    filter: &'a Filter,
+    list: &'a List<Field>,
+}
+
+impl<'a> Request<'a> {
+    fn new(control: &'a Control, manager: Option<Row<'a>>, params: &'a AgentParams, scope: &'a Scope) -> Self {
+        let request = Self { control, manager, scope, filter: &params.filter, list: &params.list };
+        Self { manager: manager.filter(request.is_selected()), ..request }
+    }
+
+    fn is_selected(&self) -> impl Fn(&Row<'a>) -> bool + use<'a> {
+        is_selected(self.control, self.scope, self.filter, self.list.search.as_ref())
+    }
+
+    /// Returns the rows in order of their ids.
+    fn all(&self) -> impl Iterator<Item = Row<'a>> + use<'a> {
+        let control = self.control;
+        self.manager.into_iter().chain(control.agents().iter().map(move |agent| Row::Agent(agent, control)))
+    }
+
+    /// Checks each of the rows, which are in order of their ids.
+    fn scan(&self, rows: impl Iterator<Item = Row<'a>>) -> Found<'a> {
+        let mut read = self.filter.queried();
+        read.extend(self.list.sort.iter().map(|sort| sort.fields[0]));
+        read.extend(self.list.search.iter().flat_map(|_| OWN_TEXTS));
+        read.sort_unstable();
+        read.dedup();
+        select(read_ahead(rows, &read).filter(self.is_selected()), self.list)
+    }
+}
+
+/// Returns a list of agents. Agent 000 has this version. With `index`, the call can block.
 ///
 /// # Errors
 /// If the response cannot be serialized.
@@ -104,12 +152,12 @@ pub(crate) fn list(
     source: &Source,
     params: &AgentParams,
     scope: &Scope,
+    index: Option<&IndexCache>,
 ) -> Result<ApiResponse<Items<api::Agent>>, Problem> {
     let control = &view.control;
     let manager = Manager::of(control, version);
     let mut failures = FailedItems::default();
     let AgentParams { filter, list } = params;
-    let sees_all = scope.has_all_agents();
     let is_selected = is_selected(control, scope, filter, list.search.as_ref());
     let fields = match (&list.select, list.distinct) {
         (None, _) => Fields::ALL,
@@ -119,37 +167,9 @@ pub(crate) fn list(
     let manager_row = manager.as_ref().map(Row::Manager);
     let (rows, total) = match source {
         Source::All => {
-            let all = || manager_row.into_iter().chain(control.agents().iter().map(|agent| Row::Agent(agent, control)));
-            let is_cut = sees_all && list.search.is_none() && !list.distinct;
-            let in_order: Option<Box<dyn Iterator<Item = Row<'_>>>> = match &list.sort {
-                None => Some(Box::new(all())),
-                Some(sort) if sort.fields == [Field::Name] => Some(by_name(control, manager_row, sort.descending)),
-                Some(_) => None,
-            };
-            if let (true, Some(in_order), Some(count)) = (is_cut, in_order, filter.count(control)) {
-                // Only the agents of the page are read.
-                let has_manager = manager_row.is_some_and(|row| is_selected(&row));
-                let rows = if filter.has_statuses() {
-                    list.page.of(in_order.filter(|row| is_selected(row))).collect()
-                } else {
-                    list.page.of(in_order).collect()
-                };
-                (rows, count + usize::from(has_manager))
-            } else if let Some(sort) = &list.sort
-                && is_cut
-                && filter.is_empty()
-                && let Some(found) =
-                    page_by_value(control, manager_row, read_ahead(all(), &sort.fields), sort, list.page)
-            {
-                found
-            } else {
-                let mut read = filter.queried();
-                read.extend(list.sort.iter().map(|sort| sort.fields[0]));
-                read.extend(list.search.iter().flat_map(|_| OWN_TEXTS));
-                read.sort_unstable();
-                read.dedup();
-                select(read_ahead(all(), &read).filter(|row| is_selected(row)), list)
-            }
+            let request = Request::new(control, manager_row, params, scope);
+            let found = request.page_by_counters().or_else(|| request.page_by_index(index?));
+            found.unwrap_or_else(|| request.scan(request.all()))
         }
         Source::Listed(ids) => {
             let mut rows = Vec::with_capacity(ids.ids.len());
@@ -164,6 +184,9 @@ pub(crate) fn list(
             beyond.iter().for_each(|id| failures.add(ErrorCode::UnknownAgent, id));
             select(rows.into_iter().filter(|row| is_selected(row)), list)
         }
+        Source::Group(name) if params.takes_all(scope) && Order::of(list) == Some(Order::Id) => {
+            page::members(control, name, list.page)
+        }
         Source::Group(name) => {
             let members = control.agents().in_group(name).filter_map(|id| control.agents().get(id));
             select(members.map(|agent| Row::Agent(agent, control)).filter(|row| is_selected(row)), list)
@@ -175,7 +198,7 @@ pub(crate) fn list(
 
 /// Returns a test for rows that the caller may read and that match the request.
 pub(super) fn is_selected<'a>(
-    control: &Control,
+    control: &'a Control,
     scope: &'a Scope,
     filter: &'a Filter,
     search: Option<&'a Search>,
@@ -188,29 +211,6 @@ pub(super) fn is_selected<'a>(
             || (sees_all || scope.allows(row.resource()))
                 && filter.accepts(row, now)
                 && search.as_ref().is_none_or(|search| search.keeps(row))
-    }
-}
-
-/// Returns all agents in the order of their names, for which the state has an index. If names are equal, the manager
-/// comes first.
-fn by_name<'a>(
-    control: &'a Control,
-    manager: Option<Row<'a>>,
-    descending: bool,
-) -> Box<dyn Iterator<Item = Row<'a>> + 'a> {
-    let agents = move |names: (Bound<&'a str>, Bound<&'a str>)| {
-        control.agents().by_name(names).map(move |agent| Row::Agent(agent, control))
-    };
-    let own = manager.as_ref().and_then(|row| row.text(Field::Name)).unwrap_or_default();
-    match descending {
-        false => {
-            let (before, after) = (agents((Unbounded, Excluded(own))), agents((Included(own), Unbounded)));
-            Box::new(before.chain(manager).chain(after))
-        }
-        true => {
-            let (before, after) = (agents((Excluded(own), Unbounded)), agents((Unbounded, Included(own))));
-            Box::new(before.rev().chain(manager).chain(after.rev()))
-        }
     }
 }
 
@@ -234,7 +234,7 @@ fn read_ahead<'a>(mut rows: impl Iterator<Item = Row<'a>>, fields: &[Field]) -> 
 }
 
 /// Returns the rows of the page, and the total number of rows.
-fn select<'a>(rows: impl Iterator<Item = Row<'a>>, list: &List<Field>) -> (Vec<Row<'a>>, usize) {
+fn select<'a>(rows: impl Iterator<Item = Row<'a>>, list: &List<Field>) -> Found<'a> {
     if list.distinct {
         return distinct(rows, list);
     }
@@ -246,7 +246,7 @@ fn select<'a>(rows: impl Iterator<Item = Row<'a>>, list: &List<Field>) -> (Vec<R
 }
 
 /// Returns the page of rows that are already in order, and counts all rows.
-fn page_of<'a>(rows: impl Iterator<Item = Row<'a>>, page: Page) -> (Vec<Row<'a>>, usize) {
+fn page_of<'a>(rows: impl Iterator<Item = Row<'a>>, page: Page) -> Found<'a> {
     let (mut kept, mut total) = (Vec::new(), 0);
     for row in rows {
         if total >= page.offset && kept.len() < page.limit {
@@ -258,7 +258,7 @@ fn page_of<'a>(rows: impl Iterator<Item = Row<'a>>, page: Page) -> (Vec<Row<'a>>
 }
 
 /// Returns the first `count` rows in the requested order, and the total number of rows.
-fn in_order<'a>(rows: impl Iterator<Item = Row<'a>>, sort: &Sort<Field>, count: usize) -> (Vec<Row<'a>>, usize) {
+fn in_order<'a>(rows: impl Iterator<Item = Row<'a>>, sort: &Sort<Field>, count: usize) -> Found<'a> {
     let (first, others) = (sort.fields[0], &sort.fields[1..]);
     // The rank decides most comparisons without access to the record. For rows with equal values, such as versions, the
     // key is stored and not computed again.
@@ -280,7 +280,7 @@ fn in_order<'a>(rows: impl Iterator<Item = Row<'a>>, sort: &Sort<Field>, count: 
 /// Returns one row for each combination of the selected fields, and the number of combinations. Rows with a missing
 /// value are left out.
 #[expect(clippy::mutable_key_type, reason = "only cached values in a state can change, and no field depends on them")]
-fn distinct<'a>(rows: impl Iterator<Item = Row<'a>>, list: &List<Field>) -> (Vec<Row<'a>>, usize) {
+fn distinct<'a>(rows: impl Iterator<Item = Row<'a>>, list: &List<Field>) -> Found<'a> {
     let fields = DistinctRow::order(list.select.as_deref().unwrap_or(Field::ALL));
     let (ordered, _) = match &list.sort {
         Some(sort) => in_order(rows, sort, usize::MAX / 2),

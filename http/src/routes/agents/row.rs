@@ -11,6 +11,7 @@ use muster_control::{
 use serde::ser::{Serialize, SerializeMap, Serializer};
 
 use super::field::{Field, Fields};
+use crate::agent_index::address;
 use crate::list::query_language::{FieldSource, FieldValue};
 
 /// Placeholder for missing values in counts.
@@ -169,8 +170,15 @@ impl From<Row<'_>> for api::Agent {
 }
 
 impl FieldSource<Field> for Row<'_> {
-    fn any(&self, field: Field, mut holds: impl FnMut(FieldValue<'_>) -> bool) -> bool {
-        match self.value(field) {
+    fn any(&self, field: Field, holds: impl FnMut(FieldValue<'_>) -> bool) -> bool {
+        self.value(field).any(field, holds)
+    }
+}
+
+/// An object that has this value in each field.
+impl FieldSource<Field> for Value<'_> {
+    fn any(&self, _: Field, mut holds: impl FnMut(FieldValue<'_>) -> bool) -> bool {
+        match *self {
             Value::Missing => false,
             Value::Id(id) => holds(FieldValue::Number(id.get().into())),
             Value::Number(number) => holds(FieldValue::Number(number.into())),
@@ -215,6 +223,9 @@ fn manager_value<'a>(manager: &'a Manager, field: Field) -> Value<'a> {
     }
 }
 
+/// Name of the node of an agent that has none.
+pub(super) const UNKNOWN_NODE: &str = "unknown";
+
 const SYNCED: &str = "synced";
 pub(super) const NOT_SYNCED: &str = "not synced";
 
@@ -228,7 +239,7 @@ fn agent_value<'a>(agent: &'a Agent, control: &'a Control, field: Field) -> Valu
         Field::StatusCode => Value::Number(agent.status_code.number()),
         Field::GroupConfigStatus => Value::Text(if control.is_synced(agent) { SYNCED } else { NOT_SYNCED }),
         Field::DateAdd => Value::At(agent.registered_at),
-        Field::NodeName => Value::Text(node_name(agent, control).unwrap_or("unknown")),
+        Field::NodeName => Value::Text(node_name(agent, control).unwrap_or(UNKNOWN_NODE)),
         Field::Group if agent.groups.is_empty() => Value::Missing,
         Field::Group => Value::Groups(&agent.groups),
         Field::LastKeepAlive => control.latest_keepalive(agent).map_or(Value::Missing, Value::At),
@@ -267,23 +278,6 @@ pub(crate) fn node_name<'a>(agent: &Agent, control: &'a Control) -> Option<&'a s
 
 fn owner<'a>(agent: &Agent, control: &'a Control) -> Option<&'a Node> {
     agent.owner.and_then(|owner| control.node(owner))
-}
-
-/// Returns the IP address of the agent: the one that it reported, else that of its connection, else the registered one.
-fn address(agent: &Agent) -> &str {
-    if let Some(address) = &agent.info.address {
-        return address.as_str();
-    }
-    match &agent.session {
-        Some(session) => host(session.peer.as_str()),
-        None => agent.address.as_str(),
-    }
-}
-
-/// Returns the host of `address:port` or `[address]:port`.
-fn host(peer: &str) -> &str {
-    let host = peer.rsplit_once(':').map_or(peer, |(host, _)| host);
-    host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host)
 }
 
 fn text(text: &Option<ShortText>) -> Value<'_> {
@@ -387,12 +381,6 @@ mod tests {
             lease_changed_at: None,
         };
         Manager { node, version: "Wazuh v4.14.7".to_owned() }
-    }
-
-    #[test]
-    fn the_host_of_a_peer_is_without_port_and_brackets() {
-        assert_eq!(host("10.0.0.5:40112"), "10.0.0.5");
-        assert_eq!(host("[2001:db8::1]:40112"), "2001:db8::1");
     }
 
     #[test]

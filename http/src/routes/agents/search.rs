@@ -1,15 +1,15 @@
 //! Search in all fields of agents (`docs/reference/wazuh-api.md`, section 1.7).
 //!
-//! The console searches all agents with each key that a user presses. Therefore a search reads no field that cannot
-//! match, and compares a text that many agents share only once.
+//! A search reads no field that cannot match, and compares a text that many agents share only once.
 
 use std::array;
 use std::cell::Cell;
 
-use muster_control::GroupName;
+use muster_control::{Agent, Control, GroupName, Uname};
 
 use super::field::Field;
 use super::row::{NOT_SYNCED, Row, Value};
+use crate::agent_index::{AgentIndex, Facet, Mask, OwnText};
 use crate::list::Search;
 
 /// Fields with texts that differ between agents. The search begins with the name, which matches most often.
@@ -25,6 +25,8 @@ pub(super) struct AgentSearch<'a> {
     shared: Vec<Field>,
     texts: Box<Results<'a, u8>>,
     groups: Box<Results<'a, GroupName>>,
+    /// See [`is_within_part`].
+    is_within_part: bool,
 }
 
 impl<'a> AgentSearch<'a> {
@@ -38,7 +40,7 @@ impl<'a> AgentSearch<'a> {
             field => !OWN_TEXTS.contains(field),
         };
         let shared = Field::ALL.iter().copied().filter(can_match).collect();
-        Self { search, shared, texts: Box::default(), groups: Box::default() }
+        Self { search, shared, texts: Box::default(), groups: Box::default(), is_within_part: is_within_part(search) }
     }
 
     /// Returns whether an agent is part of the list.
@@ -52,6 +54,24 @@ impl<'a> AgentSearch<'a> {
         self.search.keeps(has_own() || self.shared.iter().any(|field| self.is_in(row.value(*field))))
     }
 
+    /// Returns the rows of the index that are part of the list. [`is_within_part`] must be true for the search. Ids and
+    /// times do not count.
+    pub(super) fn rows(&self, index: &'a AgentIndex, control: &'a Control) -> Mask {
+        let text = self.search.as_literal().expect("the search has no wildcards");
+        let own = [OwnText::Name, OwnText::Address, OwnText::Others].into_iter().map(|own| index.by_text(own, text));
+        let shared = Facet::ALL.into_iter().map(|facet| {
+            let fields = self.shared.iter().filter(|field| field.facet() == Some(facet));
+            let is_found = |agent: &'a Agent| {
+                let row = Row::Agent(agent, control);
+                fields.clone().any(|field| self.is_in(row.value(*field)))
+                    || (facet == Facet::System && row.uname().is_some_and(|uname| self.is_around_host(uname)))
+            };
+            index.by_class(facet, is_found)
+        });
+        let found = own.chain(shared).fold(index.filled(false), Mask::or);
+        if self.search.keeps(true) { found } else { found.complement() }
+    }
+
     fn is_in(&self, value: Value<'a>) -> bool {
         match value {
             Value::Missing => false,
@@ -59,10 +79,27 @@ impl<'a> AgentSearch<'a> {
             Value::Number(number) => self.search.is_in_number(number.into()),
             Value::At(at) => self.search.is_in_number(at.as_secs()),
             Value::Text(text) => self.texts.of(text.as_bytes(), || self.search.is_in(text)),
+            Value::Uname(uname) if self.is_within_part => {
+                self.search.is_in(uname.parts()[1]) || self.is_around_host(uname)
+            }
             Value::Uname(uname) => self.search.is_in(&uname.to_text()),
             Value::Groups(names) => self.groups.of(names, || self.search.is_in(&joined(names))),
         }
     }
+
+    /// Returns whether the shared parts of the output of `uname` contain the search text.
+    fn is_around_host(&self, uname: Uname<'a>) -> bool {
+        let [before, _, after] = uname.parts();
+        // Their addresses are close, so they would replace each other's results.
+        let (short, long) = if before.len() < after.len() { (before, after) } else { (after, before) };
+        self.search.is_in(short) || self.is_in(Value::Text(long))
+    }
+}
+
+/// Returns whether each match in the output of `uname` is within one of its [`Uname::parts`]. The host name is between
+/// `|` and ` |`.
+pub(super) fn is_within_part(search: &Search) -> bool {
+    search.as_literal().is_some_and(|text| !text.contains('|') && !text.ends_with(' '))
 }
 
 /// Results for the latest shared texts or lists of groups. They are found by their address, which is the same for all

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use muster_control::Control;
+use muster_control::{Control, NodeId, Status};
 
 use super::field::Field;
-use super::row::{Row, Value, reported, system_value};
+use super::row::{Row, UNKNOWN_NODE, Value, reported, system_value};
 use super::sort_key::Key;
 use crate::list::{Page, Sort};
 
@@ -53,9 +53,19 @@ pub(super) fn page_by_value<'a>(
 }
 
 /// Returns the values of a field and the number of registered agents for each. Values can occur several times.
-fn counted(control: &Control, field: Field) -> Option<Vec<(Value<'_>, u32)>> {
+pub(super) fn counted(control: &Control, field: Field) -> Option<Vec<(Value<'_>, u32)>> {
     let counters = control.agents().counters();
     match field {
+        Field::Status => Some(Status::ALL.map(|status| (Value::Text(status.as_str()), counters.status(status))).into()),
+        Field::NodeName => {
+            let name = |owner: Option<NodeId>| control.node(owner?).map(|node| node.name.as_str());
+            Some(
+                counters
+                    .owners()
+                    .map(|(owner, count)| (Value::Text(name(owner).unwrap_or(UNKNOWN_NODE)), count))
+                    .collect(),
+            )
+        }
         Field::Version => Some(
             counters
                 .versions()

@@ -1,9 +1,8 @@
 //! Finds agents that connect again and again without a known reason.
 
-use muster_control::{Agent, Command, CommandKind, Control, History, Millis, Node, StatusCode, Timestamp, Transition};
+use muster_control::{Agent, Command, CommandKind, Control, History, Node, StatusCode, Timestamp, Transition};
 
-/// An agent is flapping if all its stored changes of status and owner are from this time, and none has a known reason.
-const FLAPPING_WITHIN: Millis = Millis::from_secs(300);
+use crate::agent_index::FLAPPING_WITHIN;
 
 /// Returns those of the agents that are flapping.
 ///

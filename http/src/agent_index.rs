@@ -1,0 +1,224 @@
+//! Compact copy of the values by which lists select agents. A request reads it instead of a million records.
+//!
+//! The index describes one version of the agents, and moves to any other version by the difference. It is no part of
+//! the state: [`IndexCache`] builds it for the first request that needs it, and drops it when it is not used.
+
+mod cache;
+mod classes;
+mod mask;
+mod texts;
+mod troubled;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::mem;
+use std::sync::Arc;
+
+use memchr::memmem::Finder;
+use muster_control::{Agent, AgentId, Agents, BeforeAfter};
+
+pub(crate) use self::cache::IndexCache;
+use self::classes::Classes;
+pub(crate) use self::classes::Facet;
+pub(crate) use self::mask::Mask;
+use self::texts::Texts;
+pub(crate) use self::texts::{OwnText, address};
+pub(crate) use self::troubled::{FLAPPING_WITHIN, may_be_troubled};
+
+/// Number of consecutive ids in a block. A change of a text moves at most the bytes of one block.
+const BLOCK_IDS: u32 = 1_024;
+
+/// Number of records that are loaded into the CPU cache together.
+const AHEAD: usize = 64;
+
+/// Parts of an index.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Content {
+    /// The classes of each agent: 16 bytes per agent.
+    Classes,
+    /// Also the texts that differ between agents, for searches.
+    Texts,
+}
+
+/// One row for each agent, in order of the ids.
+#[derive(Clone)]
+pub(crate) struct AgentIndex {
+    content: Content,
+    /// Version that the index describes.
+    agents: Agents,
+    /// By id divided by [`BLOCK_IDS`]. No block is empty.
+    blocks: BTreeMap<u32, Arc<Block>>,
+    /// By facet.
+    classes: [Classes; Facet::ALL.len()],
+    troubled: BTreeSet<AgentId>,
+}
+
+#[derive(Clone, Default)]
+struct Block {
+    ids: Vec<AgentId>,
+    /// Class of each row, by facet.
+    classes: [Vec<u32>; Facet::ALL.len()],
+    /// Empty without [`Content::Texts`]. Versions of the block share them until a text changes.
+    texts: Arc<Texts>,
+}
+
+impl AgentIndex {
+    /// Returns the index of no agents.
+    pub(crate) fn new(content: Content) -> Self {
+        let (agents, blocks, troubled) = Default::default();
+        Self { content, agents, blocks, classes: Facet::ALL.map(Classes::new), troubled }
+    }
+
+    /// Makes this the index of an earlier or later version. It reads only the agents that differ.
+    pub(crate) fn move_to(&mut self, agents: &Agents) {
+        let before = mem::replace(&mut self.agents, agents.clone());
+        let mut changes = agents.versions_since(&before);
+        let mut grown = BTreeSet::new();
+        loop {
+            let some: Vec<_> = changes.by_ref().take(AHEAD).collect();
+            if some.is_empty() {
+                break;
+            }
+            // Independent reads wait for memory at the same time.
+            std::hint::black_box(
+                some.iter().filter_map(|change| change.after).fold(0, |seen, agent| seen ^ touch(agent)),
+            );
+            for change in some {
+                match change {
+                    BeforeAfter { after: Some(agent), before } => {
+                        self.put(agent);
+                        grown.extend(before.is_none().then(|| block_of(agent.id)));
+                    }
+                    BeforeAfter { after: None, before } => before.into_iter().for_each(|agent| self.remove(agent.id)),
+                }
+            }
+        }
+        for number in grown {
+            if let Some(block) = self.blocks.get_mut(&number) {
+                Arc::make_mut(block).shrink();
+            }
+        }
+    }
+
+    fn put(&mut self, agent: &Arc<Agent>) {
+        let block = Arc::make_mut(self.blocks.entry(block_of(agent.id)).or_default());
+        let has_texts = self.content == Content::Texts;
+        let facets = self.classes.iter_mut().zip(&mut block.classes);
+        match block.ids.binary_search(&agent.id) {
+            Ok(row) => {
+                for (classes, of_rows) in facets {
+                    let joined = classes.join(agent);
+                    classes.leave(mem::replace(&mut of_rows[row], joined));
+                }
+                if has_texts && !block.texts.has(row, agent) {
+                    let texts = Arc::make_mut(&mut block.texts);
+                    texts.remove(row);
+                    texts.insert(row, agent);
+                }
+            }
+            Err(row) => {
+                block.ids.insert(row, agent.id);
+                facets.for_each(|(classes, of_rows)| of_rows.insert(row, classes.join(agent)));
+                if has_texts {
+                    Arc::make_mut(&mut block.texts).insert(row, agent);
+                }
+            }
+        }
+        if may_be_troubled(agent) {
+            self.troubled.insert(agent.id);
+        } else {
+            self.troubled.remove(&agent.id);
+        }
+    }
+
+    fn remove(&mut self, id: AgentId) {
+        let block = Arc::make_mut(self.blocks.get_mut(&block_of(id)).expect("each agent has a block"));
+        let row = block.ids.binary_search(&id).expect("each agent has a row");
+        block.ids.remove(row);
+        for (classes, of_rows) in self.classes.iter_mut().zip(&mut block.classes) {
+            classes.leave(of_rows.remove(row));
+        }
+        if self.content == Content::Texts {
+            Arc::make_mut(&mut block.texts).remove(row);
+        }
+        if block.ids.is_empty() {
+            self.blocks.remove(&block_of(id));
+        }
+        self.troubled.remove(&id);
+    }
+
+    /// Returns all rows, or none.
+    pub(crate) fn filled(&self, is_set: bool) -> Mask {
+        Mask(vec![is_set; self.agents.len()])
+    }
+
+    /// Returns the rows that pass a test. The test runs on one agent of each class, so it may read only the facet.
+    pub(crate) fn by_class<'a>(&'a self, facet: Facet, test: impl Fn(&'a Agent) -> bool) -> Mask {
+        let members = self.classes[facet as usize].members();
+        let passed: Vec<bool> = members.map(|agent| agent.is_some_and(&test)).collect();
+        if !passed.contains(&true) {
+            return self.filled(false);
+        }
+        self.by_block(|block, rows| {
+            rows.extend(block.classes[facet as usize].iter().map(|class| passed[*class as usize]))
+        })
+    }
+
+    /// Returns the rows whose ids pass a test. The test also gets an agent of the same class.
+    pub(crate) fn by_id(&self, facet: Facet, test: impl Fn(AgentId, &Agent) -> bool) -> Mask {
+        let members: Vec<Option<&Agent>> = self.classes[facet as usize].members().collect();
+        let passes = |(id, class): (&AgentId, &u32)| members[*class as usize].is_some_and(|agent| test(*id, agent));
+        self.by_block(|block, rows| rows.extend(block.ids.iter().zip(&block.classes[facet as usize]).map(passes)))
+    }
+
+    /// Returns the rows with a text that contains `part`, which is not empty. ASCII letters match in upper and lower
+    /// case. The index must have [`Content::Texts`].
+    pub(crate) fn by_text(&self, text: OwnText, part: &str) -> Mask {
+        assert_eq!(self.content, Content::Texts);
+        let part = part.to_ascii_lowercase();
+        let finder = Finder::new(&part);
+        self.by_block(|block, rows| {
+            let first = rows.len();
+            rows.resize(first + block.ids.len(), false);
+            block.texts.find(text, &finder, &mut rows[first..]);
+        })
+    }
+
+    fn by_block(&self, append: impl Fn(&Block, &mut Vec<bool>)) -> Mask {
+        let mut rows = Vec::with_capacity(self.agents.len());
+        self.blocks.values().for_each(|block| append(block, &mut rows));
+        Mask(rows)
+    }
+
+    /// Returns the ids of the rows, in order.
+    pub(crate) fn ids(&self, rows: &Mask) -> impl Iterator<Item = AgentId> {
+        let mut rest = &rows.0[..];
+        self.blocks.values().flat_map(move |block| {
+            let own;
+            (own, rest) = rest.split_at(block.ids.len());
+            block.ids.iter().zip(own).filter(|(_, is_set)| **is_set).map(|(id, _)| *id)
+        })
+    }
+
+    /// Returns the agents for which [`may_be_troubled`] is true, in order of their ids.
+    pub(crate) fn troubled(&self) -> impl Iterator<Item = AgentId> {
+        self.troubled.iter().copied()
+    }
+}
+
+impl Block {
+    /// Frees the spare capacity, which can be as large as the content.
+    fn shrink(&mut self) {
+        self.ids.shrink_to_fit();
+        self.classes.iter_mut().for_each(Vec::shrink_to_fit);
+        Arc::make_mut(&mut self.texts).shrink();
+    }
+}
+
+fn block_of(id: AgentId) -> u32 {
+    id.get() / BLOCK_IDS
+}
+
+/// Reads from the parts of a record that the index needs. The result has no meaning.
+fn touch(agent: &Agent) -> u8 {
+    agent.name.as_str().as_bytes()[0] ^ u8::from(agent.info.version.is_some())
+}

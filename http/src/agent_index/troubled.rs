@@ -1,0 +1,21 @@
+//! The few agents that the list of problems has to read.
+
+use muster_control::{Agent, History, Millis};
+
+/// An agent is flapping if all its stored changes of status and owner are from this time, and none has a known reason.
+pub(crate) const FLAPPING_WITHIN: Millis = Millis::from_secs(300);
+
+/// Returns whether an agent refused its files, had a key conflict, or changed fast enough to be flapping. It does not
+/// depend on the clock, so the problem may be over.
+pub(crate) fn may_be_troubled(agent: &Agent) -> bool {
+    agent.info.refused().is_some() || agent.key_conflict.is_some() || has_changed_fast(&agent.history)
+}
+
+fn has_changed_fast(history: &History) -> bool {
+    let mut changes = history.iter();
+    changes.len() == History::LIMIT
+        && changes
+            .next()
+            .zip(changes.next_back())
+            .is_some_and(|(first, last)| last.at.since(first.at) < FLAPPING_WITHIN)
+}
