@@ -1,13 +1,13 @@
 //! Lease of this node's sessions. The node renews it while it runs, and releases it when it stops.
 
 use std::pin::pin;
-use std::time::Duration;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use muster_control::{Change, ChangeId, Outcome, Refusal, ReleaseLease, RenewLease, Shared, ShortText};
 use muster_raft::{ProposeError, Replica, StartError};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
-use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
+use tokio::time::{Instant, sleep_until, timeout};
 use tokio_util::sync::CancellationToken;
 
 use super::host_info::system;
@@ -93,14 +93,15 @@ async fn renewing(
     hold: watch::Sender<bool>,
     stop: CancellationToken,
 ) -> Result<(), Failure> {
-    let mut ticks = interval(every);
-    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut next = Instant::now();
     let mut failing = false;
     loop {
         tokio::select! {
             () = stop.cancelled() => return Ok(()),
-            _ = ticks.tick() => {}
+            () = sleep_until(next) => {}
         }
+        let wall_clock = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+        next = Instant::now() + until_next_renewal(wall_clock, every);
         renew.responses = responses.update(&replica.view().control, renew.node).await;
         let id = ChangeId::new(rand::random());
         let mut renewal = pin!(replica.propose_as(id, Change::RenewLease(renew.clone()), Instant::now() + every));
@@ -137,6 +138,15 @@ async fn renewing(
     }
 }
 
+/// Returns the time until the wall clock reaches the next multiple of `every`.
+///
+/// So all nodes renew at the same moment, and the leader sends their entries in a few batches. Otherwise the number of
+/// messages would grow with the square of the nodes. The result is at most `every`, so a wrong clock does no harm.
+fn until_next_renewal(wall_clock: Duration, every: Duration) -> Duration {
+    let passed = wall_clock.as_nanos().checked_rem(every.as_nanos()).unwrap_or_default();
+    every.saturating_sub(Duration::from_nanos(u64::try_from(passed).unwrap_or_default()))
+}
+
 /// Returns an error and its causes on one line.
 fn chain(error: ProposeError) -> String {
     format!("{:#}", anyhow::Error::new(error))
@@ -162,4 +172,18 @@ fn accepted(outcome: &Outcome, renew: &RenewLease) -> Result<(), Failure> {
             format!("the cluster refuses generation {} of node {}: {refusal}", renew.generation, renew.node),
         ),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn all_nodes_renew_at_the_same_moment() {
+        let (every, moment) = (Duration::from_millis(2_500), Duration::from_secs(1_700_000_000));
+        for earlier in [1, 700, 2_500].map(Duration::from_millis) {
+            assert_eq!(until_next_renewal(moment - earlier, every), earlier);
+        }
+        assert_eq!(until_next_renewal(Duration::ZERO, every), every);
+    }
 }
