@@ -102,6 +102,8 @@ pub struct PeersConfig {
     pub members: Vec<MemberConfig>,
     /// Whether this node joins an existing cluster.
     pub joins: bool,
+    /// Whether this node may be a voter.
+    pub may_vote: bool,
     /// PEM file with the certificate authority of the cluster.
     pub ca: PathBuf,
     /// Certificate of this node for connections between nodes.

@@ -92,7 +92,7 @@ impl From<Fatal> for Failure {
         let exit = match &fatal {
             Fatal::Disk(_) => Exit::Disk,
             Fatal::Data(_) => Exit::Data,
-            Fatal::NotAMember(_) => Exit::Usage,
+            Fatal::Config(_) | Fatal::NotAMember(_) => Exit::Usage,
             Fatal::Removed(_) => Exit::Removed,
             Fatal::Software(_) => Exit::Software,
         };
@@ -150,6 +150,7 @@ mod tests {
         for (fatal, exit) in [
             (Fatal::Disk(why()), Exit::Disk),
             (Fatal::Data(why()), Exit::Data),
+            (Fatal::Config(why()), Exit::Usage),
             (Fatal::NotAMember(why()), Exit::Usage),
             (Fatal::Removed(why()), Exit::Removed),
             (Fatal::Software(why()), Exit::Software),

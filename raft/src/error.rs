@@ -71,6 +71,9 @@ pub enum Fatal {
     /// The data on the disk is not from this node, or this version does not support it.
     #[error("{0}")]
     Data(String),
+    /// The configuration does not fit the cluster.
+    #[error("{0}")]
+    Config(String),
     /// The cluster exists without this node.
     #[error("{0}")]
     NotAMember(String),

@@ -37,7 +37,7 @@ use crate::status::{Member, members};
 use crate::types;
 use crate::types::{Payload, StoreId, TypeConfig, index_of};
 use feature_level::Outdated;
-use planner::{ChangeRejection, JoinerInfo, MembershipPlanner, Step, settled, towards};
+use planner::{ChangeRejection, JoinerInfo, LearnerInfo, MembershipPlanner, Step, settled, towards};
 
 pub use change::{Group, MembersChange, MembersError};
 pub(crate) use change::{MembersRequest, MembershipReply};
@@ -212,7 +212,14 @@ impl Membership {
                     Err(objection) => Err(objection),
                 }
             }
-            (planned, _) => planned,
+            (planned, _) => match planner.promoted(change) {
+                Some(node) => {
+                    let learner = self.ask_learner(node).await;
+                    let Some(view) = self.caught_up(deadline).await else { return Next::Again };
+                    MembershipPlanner { control: &view.control, ..planner }.plan_promotion(change, node, learner)
+                }
+                None => planned,
+            },
         };
         match step {
             Err(objection) => Next::Rejected(objection),
@@ -322,6 +329,13 @@ impl Membership {
             StoreId::from_slice(&response.store).ok_or_else(|| unreachable("its disk has no valid id".to_owned()))?;
         let level = FeatureLevel::shared_with(response.feature_level);
         Ok(JoinerInfo { store, name: response.name, joins: response.joins, level })
+    }
+
+    /// Sends a Hello request to a learner that is to get a vote. Returns `None` if it does not respond.
+    async fn ask_learner(&self, node: NodeId) -> Option<LearnerInfo> {
+        let peer = self.peers.member(node, &self.monitor.member(node)?);
+        let response = reconciler::hello(&peer).await?;
+        Some(LearnerInfo { may_vote: !response.never_votes, level: FeatureLevel::shared_with(response.feature_level) })
     }
 
     /// Returns the members as this node knows them.

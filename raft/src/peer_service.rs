@@ -46,6 +46,7 @@ pub(crate) struct PeerService {
     pub(crate) raft: Raft,
     pub(crate) access: PeerAuthorizer,
     pub(crate) name: NodeName,
+    pub(crate) may_vote: bool,
     pub(crate) monitor: RaftMonitor,
     pub(crate) requests: Arc<RequestHandler>,
     pub(crate) membership: Membership,
@@ -121,6 +122,7 @@ impl Peer for PeerService {
             name: self.name.to_string(),
             you_were_removed: self.access.is_former(caller),
             feature_level: feature_level().get(),
+            never_votes: !self.may_vote,
         }))
     }
 

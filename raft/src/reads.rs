@@ -16,7 +16,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::counters::Counters;
 use crate::engine::Raft;
-use crate::engine::monitor::RaftMonitor;
+use crate::engine::monitor::{LEARNER_DELAY, RaftMonitor};
 use crate::error::ReadError;
 use crate::peer::Peers;
 use crate::state_machine::AppliedState;
@@ -24,7 +24,7 @@ use crate::store::LogStore;
 use crate::types::{TypeConfig, term_of};
 
 /// Timeout for one attempt.
-const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(1);
+pub(crate) const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(1);
 /// Delay before the next attempt with the same leader. A new leader ends the delay at once.
 const RETRY_DELAY: Duration = Duration::from_millis(50);
 
@@ -57,6 +57,20 @@ pub(crate) async fn read_index_with<S>(
 where
     S: RaftStateMachine<TypeConfig>,
 {
+    match read_index_by_votes(raft, votes).await {
+        None => read_index(raft).await,
+        confirmed => confirmed,
+    }
+}
+
+/// Like [`read_index_with`], but returns `None` instead of sending heartbeats.
+pub(crate) async fn read_index_by_votes<S>(
+    raft: &openraft::Raft<TypeConfig, S>,
+    votes: Vec<(NodeId, u64)>,
+) -> Option<LogIndex>
+where
+    S: RaftStateMachine<TypeConfig>,
+{
     let me = *raft.node_id();
     let (sender, response) = oneshot::channel();
     // `with_raft_state` does the same, but it logs an error if the reader was dropped, as when this node stops.
@@ -64,11 +78,7 @@ where
         sender.send(confirmed_index(state, me, &votes)).ok(); // the reader may have been dropped
     });
     checking.await.ok()?;
-    let confirmed = response.await.ok()?;
-    if confirmed.is_some() {
-        return confirmed;
-    }
-    read_index(raft).await
+    response.await.ok()?
 }
 
 /// Returns the read index if this node leads, and the votes confirm it.
@@ -93,7 +103,8 @@ fn confirmed_index(state: &RaftState<TypeConfig>, me: u64, votes: &[(NodeId, u64
 /// Timeout for the votes of other nodes. After it, the leader sends heartbeats.
 const VOTES_TIMEOUT: Duration = Duration::from_millis(100);
 
-/// Interval of the requests that a node sends without readers, to check whether reads succeed.
+/// Interval of the requests that a node sends without readers, to check whether reads succeed. A learner adds
+/// [`LEARNER_DELAY`].
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Requests the read index for all readers of this node. Cheap to clone.
@@ -130,11 +141,11 @@ impl ReadIndexBatcher {
         Self { waiters, outcome, applied_state }
     }
 
-    /// Checks whether a read could have begun within `duration` and succeeded.
+    /// Checks whether a read could have begun within `duration` and succeeded. A learner adds the delay of its checks.
     pub(crate) fn have_succeeded_within(&self, duration: Duration) -> bool {
         let mut outcome = self.outcome.lock().expect("no code panics while it holds this lock");
         outcome.apply(self.applied_state.view().index);
-        outcome.succeeded_at.is_some_and(|at| at.elapsed() <= duration)
+        outcome.succeeded_at.is_some_and(|at| at.elapsed().saturating_sub(outcome.delay) <= duration)
     }
 
     /// Returns a log index that covers everything that was acknowledged before this call.
@@ -156,6 +167,8 @@ struct ReadOutcome {
     succeeded_at: Option<Instant>,
     /// Read index that this node has not applied yet, and the time of its request.
     awaited: Option<(LogIndex, Instant)>,
+    /// Time by which the next check comes later than on a voter.
+    delay: Duration,
 }
 
 impl ReadOutcome {
@@ -194,7 +207,6 @@ impl Rounds {
                 Ok(None) => return,
                 Err(_) => Vec::new(),
             };
-            check_after = CHECK_INTERVAL;
             loop {
                 while let Ok(waiter) = arrivals.try_recv() {
                     waiters.push(waiter);
@@ -206,8 +218,11 @@ impl Rounds {
                 let began = Instant::now();
                 if let Some(index) = self.round().await {
                     let applied = self.applied_state.view().index;
+                    let delay = if self.monitor.is_voter(self.monitor.me()) { Duration::ZERO } else { LEARNER_DELAY };
+                    check_after = CHECK_INTERVAL + delay;
                     let mut outcome = self.outcome.lock().expect("no code panics while it holds this lock");
                     outcome.receive(index, began, applied);
+                    outcome.delay = delay;
                     drop(outcome);
                     for waiter in waiters.drain(..) {
                         waiter.send(index).ok(); // the reader may have been dropped

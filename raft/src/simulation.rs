@@ -1,5 +1,5 @@
 //! Simulated clusters with the real consensus and state machine, on a simulated network, clock and disk. The checker
-//! tests the guarantees after every entry that a node applies.
+//! tests the guarantees after every entry that a node applies. A cluster has three voters and a learner.
 //!
 //! A seed determines the faults: crashes that lose unsynced data, and partitions in one or both directions. Tasks
 //! within a node run in any order, so the same seed repeats the faults, but not every byte.
@@ -27,7 +27,7 @@ use rand::{Rng, SeedableRng};
 
 use checker::{Checker, Summary};
 use injected_bug::InjectedBug;
-use node::{DurableNode, NODES, name};
+use node::{DurableNode, LEARNER, NODES, name};
 
 /// Simulated time with faults.
 const FAULT_DURATION: Duration = Duration::from_secs(20);
@@ -78,6 +78,35 @@ impl Faults {
     }
 }
 
+/// Current faults of the learner. They do not depend on those of the voters.
+#[derive(Default)]
+struct LearnerFaults {
+    has_crashed: bool,
+}
+
+impl LearnerFaults {
+    /// Ends the current fault, and may inject another one.
+    fn change(&mut self, sim: &mut turmoil::Sim<'_>, random: &mut StdRng) {
+        self.end(sim);
+        match random.random_range(0..4) {
+            0 => {
+                sim.crash(name(LEARNER));
+                self.has_crashed = true;
+            }
+            // It reaches one voter, which may be a leader that the others have replaced.
+            1 => NODES.choose_multiple(random, 2).for_each(|voter| sim.partition(name(LEARNER), name(*voter))),
+            _ => {}
+        }
+    }
+
+    fn end(&mut self, sim: &mut turmoil::Sim<'_>) {
+        if std::mem::take(&mut self.has_crashed) {
+            sim.bounce(name(LEARNER));
+        }
+        NODES.into_iter().for_each(|voter| sim.repair(name(LEARNER), name(voter)));
+    }
+}
+
 /// Runs a cluster with the faults of a seed.
 ///
 /// # Errors
@@ -94,8 +123,13 @@ fn simulate(seed: u64, bug: Option<InjectedBug>) -> Result<Summary, String> {
         .max_message_latency(Duration::from_millis(30))
         .build();
     let durable_nodes = NODES.map(|id| Arc::new(DurableNode::new(id, random.random(), bug, Arc::clone(&checker))));
-    checker.watch(durable_nodes.iter().map(|durable| durable.disk.clone()));
-    for durable in durable_nodes {
+    // The learner has its own random numbers, so that a seed gives the voters the same faults with and without it.
+    let mut learner = bug.is_none().then(|| (LearnerFaults::default(), StdRng::seed_from_u64(!seed)));
+    let durable_learner = learner
+        .as_mut()
+        .map(|(_, random)| Arc::new(DurableNode::new(LEARNER, random.random(), None, Arc::clone(&checker))));
+    checker.watch(durable_nodes.iter().map(|durable| durable.disk.clone()), learner.is_some().then_some(LEARNER));
+    for durable in durable_nodes.into_iter().chain(durable_learner) {
         sim.host(name(durable.id), move || node::run(Arc::clone(&durable)));
     }
     let step = |sim: &mut turmoil::Sim<'_>| {
@@ -108,12 +142,18 @@ fn simulate(seed: u64, bug: Option<InjectedBug>) -> Result<Summary, String> {
     while sim.elapsed() < FAULT_DURATION {
         if sim.elapsed() >= next {
             faults.change(&mut sim, &mut random);
+            if let Some((faults, random)) = &mut learner {
+                faults.change(&mut sim, random);
+            }
             next += Duration::from_millis(random.random_range(100..2500));
         }
         step(&mut sim)?;
     }
 
     faults.end(&mut sim);
+    if let Some((faults, _)) = &mut learner {
+        faults.end(&mut sim);
+    }
     checker.end_faults();
     let deadline = sim.elapsed() + RECOVERY;
     while !checker.agree() {

@@ -150,6 +150,23 @@ async fn change_above_the_feature_level_stays_out_of_the_log() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn feature_level_rises_without_a_dead_learner() {
+    let scenario = FailScenario::setup();
+    fail::cfg("members::level", "return").expect("a fault");
+    let mut cluster = Cluster::start(1).await;
+    cluster.start_joining(2).await;
+    let add = MembersChange::Add { node: NodeId::new(2), address: cluster.address(2) };
+    cluster.node(1).change_members(add, None, Instant::now() + TIMEOUT).await.expect("the node is added");
+    cluster.crash(2).await;
+    assert_eq!(cluster.node(1).view().control.feature_level(), FeatureLevel::FIRST);
+    fail::remove("members::level");
+    cluster.await_newest_level().await;
+    cluster.restart(2).await;
+    cluster.await_newest_level().await;
+    scenario.teardown();
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_node_is_ready_only_after_the_key_is_replaced() {
     let scenario = FailScenario::setup();
     fail::cfg("peer::level", "return(1)").expect("a fault"); // the peers run version 0.1.0

@@ -1,7 +1,7 @@
 //! Feature levels: what the log may contain while nodes run different versions.
 //!
 //! Every replica must apply an entry in the same way. The cluster therefore has a feature level, which never falls. The
-//! leader raises it when every member supports a higher one.
+//! leader raises it when every member supports a higher one, except for learners that are switched off.
 //!
 //! To change the log format or the result of `apply` after a release:
 //!

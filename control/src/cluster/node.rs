@@ -3,7 +3,7 @@
 use minicbor::{Decode, Encode};
 
 use crate::agent::OperatingSystem;
-use crate::base::{Generation, LogIndex, NodeId, NodeName, Shared, ShortText, Timestamp};
+use crate::base::{Generation, LogIndex, Millis, NodeId, NodeName, Shared, ShortText, Timestamp};
 use crate::cluster::ResponseTable;
 
 /// The record of one node.
@@ -53,6 +53,16 @@ pub struct Node {
     /// [`FeatureLevel::FLEET_MAINTENANCE`](crate::FeatureLevel::FLEET_MAINTENANCE).
     #[n(13)]
     pub lease_changed_at: Option<Timestamp>,
+}
+
+impl Node {
+    /// Time without a lease after which a node counts as switched off. The start of a node takes seconds.
+    pub const START_TIMEOUT: Millis = Millis::from_secs(120);
+
+    /// Returns whether the node is known to be without a lease for longer than its start takes.
+    pub fn is_switched_off(&self, now: Timestamp) -> bool {
+        self.lease_until.is_none() && self.lease_changed_at.is_some_and(|since| now.since(since) > Self::START_TIMEOUT)
+    }
 }
 
 /// A restart of a node that a client ordered.

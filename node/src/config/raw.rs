@@ -71,6 +71,8 @@ pub(crate) struct RawNode {
     pub(crate) name: String,
     pub(crate) address: String,
     pub(crate) data_dir: PathBuf,
+    #[serde(default = "yes")]
+    pub(crate) voter: bool,
     #[serde(default = "ten_seconds")]
     pub(crate) session_lease: DurationValue,
     #[serde(default = "ten_seconds")]
@@ -190,6 +192,10 @@ pub enum LogFormat {
     Text,
     /// One JSON object per line.
     Json,
+}
+
+const fn yes() -> bool {
+    true
 }
 
 fn ten_seconds() -> DurationValue {

@@ -127,6 +127,16 @@ fn only_a_joining_node_may_be_missing_from_members() {
 }
 
 #[test]
+fn only_member_must_be_a_voter() {
+    assert!(parse(MINIMAL).unwrap().peers.may_vote);
+    let learner = MINIMAL.replacen("[node]\n", "[node]\nvoter = false\n", 1);
+    assert!(!parse(&learner).unwrap().peers.may_vote);
+    let alone = learner.lines().filter(|line| !line.contains("192.0.2.2:") && !line.contains("192.0.2.3:"));
+    let message = parse(&alone.collect::<Vec<_>>().join("\n")).unwrap_err().to_string();
+    assert!(message.contains("node.voter"), "{message}");
+}
+
+#[test]
 fn a_missing_key_is_named() {
     let text = MINIMAL.replace("name = \"node-1\"\n", "");
     assert!(parse(&text).unwrap_err().to_string().contains("`name`"));

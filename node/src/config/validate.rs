@@ -45,6 +45,9 @@ impl RawConfig {
         let name: NodeName = parse("node.name", &self.node.name)?;
         let node_id = NodeId::new(self.node.id);
         let members = members(&self.cluster, node_id)?;
+        if !self.node.voter && !self.cluster.join && members.len() == 1 {
+            return Err(value("node.voter", "false", "the only one of cluster.members must be a voter"));
+        }
         let path = |key, path: &Path| resolve(key, path, base);
         let manager = resolve_option("manager.home", &self.manager.home, base)?.map(Home::new);
         let active_responses = active_responses(&self.events, manager.as_ref());
@@ -64,6 +67,7 @@ impl RawConfig {
                 listen: self.peers.listen,
                 members,
                 joins: self.cluster.join,
+                may_vote: self.node.voter,
                 ca: path("peers.ca", &self.peers.ca)?,
                 tls: TlsFiles {
                     certificate: path("peers.certificate", &self.peers.certificate)?,

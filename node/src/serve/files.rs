@@ -145,6 +145,7 @@ fn replica_config(config: &Config, certificates: &mut CertificateReader) -> Resu
         listen: peers.listen,
         members: peers.members.clone(),
         joins: peers.joins,
+        may_vote: peers.may_vote,
         tls,
         tuning: peers.tuning.clone(),
     })

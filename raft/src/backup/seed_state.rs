@@ -18,7 +18,7 @@ use crate::membership::bootstrap::Bootstrap;
 use crate::state_machine::view::View;
 use crate::state_machine::{Restored, SnapshotDir, write_snapshot};
 use crate::store::{make_private, sync_directory};
-use crate::types::{Membership, StoredMembership, log_id};
+use crate::types::{StoredMembership, log_id};
 
 const NAME: &str = "beginning";
 
@@ -135,14 +135,11 @@ impl SeedState {
             log_index = saved.view.index.get(),
             "restored state found, waiting for the other nodes to start with empty disks"
         );
-        let members = bootstrap.gather().await?;
-        tracing::info!(?members, "creating the cluster with the restored state");
+        let membership = bootstrap.gather().await?;
+        tracing::info!(members = %membership, "creating the cluster with the restored state");
 
         // Term 0, like the first entry of a new log, which no leader proposed either.
         let first = log_id(0, saved.view.index.get());
-        let ids = members.keys().copied().collect();
-        let membership =
-            Membership::new(vec![ids], members).map_err(|error| StartError::Consensus(error.to_string()))?;
         let membership = StoredMembership::new(Some(first), membership);
         let control = saved.view.control.as_ref().clone();
         let (snapshots, state) = (snapshots.clone(), (control.clone(), membership.clone()));

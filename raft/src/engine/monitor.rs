@@ -16,6 +16,10 @@ use crate::error::Fatal;
 use crate::fatal::FatalSignal;
 use crate::types::{MemberNode, TypeConfig};
 
+/// Time by which the limits for the contact with a learner are longer than those for a voter. It gets fewer heartbeats,
+/// and checks its reads less often, so that many learners cost the leader little.
+pub(crate) const LEARNER_DELAY: Duration = Duration::from_secs(2);
+
 /// The leader of a term, as this node knows it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct LeaderInfo {
@@ -127,6 +131,11 @@ impl RaftMonitor {
         }
     }
 
+    /// Checks whether a node is a voter in the newest membership of this node's log.
+    pub(crate) fn is_voter(&self, node: NodeId) -> bool {
+        self.metrics.borrow_watched().membership_config.voter_ids().any(|voter| voter == node.get())
+    }
+
     /// Stores that a node closed a connection, if it is the leader.
     pub(crate) fn note_disconnect(&self, node: NodeId) {
         let leading = *self.leading.borrow();
@@ -145,9 +154,10 @@ impl RaftMonitor {
         &self.leader_contact
     }
 
-    /// Checks whether a node sent a message as the leader within `duration`.
+    /// Checks whether a node sent a message as the leader within `duration`. A learner adds [`LEARNER_DELAY`].
     pub(crate) fn has_heard_from(&self, leader: NodeId, duration: Duration) -> bool {
-        self.leader_contact.heard_at(leader).is_some_and(|at| at.elapsed() <= duration)
+        let Some(silence) = self.leader_contact.heard_at(leader).map(|at| at.elapsed()) else { return false };
+        silence <= duration || (silence - duration <= LEARNER_DELAY && !self.is_voter(self.me))
     }
 }
 

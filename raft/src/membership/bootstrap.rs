@@ -1,6 +1,6 @@
 //! First start of a cluster or of a joining node. A node that lost its data is refused.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ use crate::error::{Fatal, StartError};
 use crate::fatal::FatalSignal;
 use crate::peer::Peers;
 use crate::proto;
-use crate::types::{MemberNode, StoreId};
+use crate::types::{MemberNode, Membership, StoreId};
 
 const PEER_TIMEOUT: Duration = Duration::from_secs(1);
 const RETRY_DELAY: Duration = Duration::from_millis(200);
@@ -27,6 +27,8 @@ pub(crate) struct Bootstrap {
     pub(crate) configured: Vec<MemberConfig>,
     /// Whether this node waits to be added to an existing cluster. It then never creates one.
     pub(crate) joins: bool,
+    /// Whether this node may be a voter.
+    pub(crate) may_vote: bool,
 }
 
 /// Result of asking the peers.
@@ -41,7 +43,9 @@ pub(crate) enum DiscoveryResult {
     /// The cluster knows this node and will send it the missing entries.
     Awaited,
     /// All nodes are empty and have the same configured members.
-    Pristine(BTreeMap<u64, MemberNode>),
+    Pristine(Membership),
+    /// The same, but none of them may vote.
+    NoVoter,
     /// Some nodes have not responded, or their configurations differ.
     Undecided,
 }
@@ -56,12 +60,16 @@ impl Bootstrap {
             Some((member, response))
         });
         let responses: Vec<_> = join_all(requests).await;
-        conclude(self.me, &self.configured, &responses)
+        conclude(self.me, self.may_vote, &self.configured, &responses)
     }
 
     /// Waits until all other nodes respond, are empty, and have the same configured members. Then this node creates the
     /// cluster. It does not respond to the others meanwhile, so no other node can create one.
-    pub(crate) async fn gather(&self) -> Result<BTreeMap<u64, MemberNode>, StartError> {
+    pub(crate) async fn gather(&self) -> Result<Membership, StartError> {
+        if !self.may_vote {
+            let why = "node.voter = false, but the node with the restored state has to lead first: remove the key";
+            return Err(StartError::Config(why.to_owned()));
+        }
         let mut rounds = 0_u32;
         loop {
             rounds = rounds.wrapping_add(1);
@@ -73,15 +81,17 @@ impl Bootstrap {
                 DiscoveryResult::Removed => return Err(StartError::Removed { node_id: self.me.0 }),
                 DiscoveryResult::Wiped => return Err(StartError::WipedDisk { node_id: self.me.0 }),
                 DiscoveryResult::Excluded => return Err(StartError::NotAMember { node_id: self.me.0 }),
-                DiscoveryResult::Awaited | DiscoveryResult::Undecided => tokio::time::sleep(RETRY_DELAY).await,
+                DiscoveryResult::Awaited | DiscoveryResult::NoVoter | DiscoveryResult::Undecided => {
+                    tokio::time::sleep(RETRY_DELAY).await;
+                }
             }
         }
     }
 
-    /// Runs until this node is part of a cluster. The node with the lowest id creates the cluster, and the others wait
+    /// Runs until this node is part of a cluster. The voter with the lowest id creates the cluster, and the others wait
     /// for it. A joining node waits until it is added.
     pub(crate) async fn run(self, raft: Raft, fatal: FatalSignal) {
-        let is_first = !self.joins && self.configured.first().is_some_and(|first| first.node_id == self.me.0);
+        let is_first = |members: &Membership| !self.joins && members.voter_ids().min() == Some(self.me.0.get());
         loop {
             match raft.is_initialized().await {
                 Ok(false) => {}
@@ -100,8 +110,13 @@ impl Bootstrap {
                     fatal.raise(Fatal::NotAMember(StartError::NotAMember { node_id: self.me.0 }.to_string()));
                     return;
                 }
-                DiscoveryResult::Pristine(members) if is_first => {
-                    tracing::info!(?members, "creating the cluster");
+                DiscoveryResult::NoVoter if !self.joins => {
+                    let why = "all cluster.members have node.voter = false: remove the key on three or five of them";
+                    fatal.raise(Fatal::Config(why.to_owned()));
+                    return;
+                }
+                DiscoveryResult::Pristine(members) if is_first(&members) => {
+                    tracing::info!(%members, "creating the cluster");
                     if let Err(error) = raft.initialize(members).await {
                         tracing::warn!(%error, "creating the cluster failed, trying again");
                     }
@@ -116,6 +131,7 @@ impl Bootstrap {
 /// Evaluates the Hello responses of the other nodes. `None`: the node did not respond.
 fn conclude(
     (me, my_store): (NodeId, StoreId),
+    may_vote: bool,
     configured: &[MemberConfig],
     responses: &[Option<(&MemberConfig, proto::HelloResponse)>],
 ) -> DiscoveryResult {
@@ -134,7 +150,7 @@ fn conclude(
         return DiscoveryResult::Excluded;
     }
     let mine: Vec<u64> = configured.iter().map(|member| member.node_id.get()).collect();
-    let mut members = BTreeMap::new();
+    let (mut members, mut voters) = (BTreeMap::new(), BTreeSet::new());
     for response in responses {
         let Some((member, response)) = response else { return DiscoveryResult::Undecided };
         if response.configured != mine {
@@ -146,10 +162,16 @@ fn conclude(
             return DiscoveryResult::Undecided;
         }
         members.insert(member.node_id.get(), MemberNode { address: member.address.clone(), store });
+        voters.extend((!response.never_votes).then_some(member.node_id.get()));
     }
-    let itself = configured.iter().filter(|member| member.node_id == me);
-    members.extend(itself.map(|me| (me.node_id.get(), MemberNode { address: me.address.clone(), store: my_store })));
-    DiscoveryResult::Pristine(members)
+    if let Some(itself) = configured.iter().find(|member| member.node_id == me) {
+        members.insert(me.get(), MemberNode { address: itself.address.clone(), store: my_store });
+        voters.extend(may_vote.then_some(me.get()));
+    }
+    if voters.is_empty() {
+        return DiscoveryResult::NoVoter;
+    }
+    DiscoveryResult::Pristine(Membership::new(vec![voters], members).expect("there are voters, and all are members"))
 }
 
 #[cfg(test)]
@@ -178,19 +200,40 @@ mod tests {
 
     /// Returns the result of node 1 with disk 1 for the responses of nodes 2 and 3.
     fn found(two: Option<proto::HelloResponse>, three: Option<proto::HelloResponse>) -> DiscoveryResult {
-        let configured = configured();
-        let responses = [two.map(|two| (&configured[1], two)), three.map(|three| (&configured[2], three))];
-        conclude((NodeId::new(1), store(1)), &configured, &responses)
+        found_by(true, two, three)
     }
 
-    #[test]
-    fn bootstrap_requires_all_members_empty_and_agreeing() {
+    fn found_by(
+        may_vote: bool,
+        two: Option<proto::HelloResponse>,
+        three: Option<proto::HelloResponse>,
+    ) -> DiscoveryResult {
+        let configured = configured();
+        let responses = [two.map(|two| (&configured[1], two)), three.map(|three| (&configured[2], three))];
+        conclude((NodeId::new(1), store(1)), may_vote, &configured, &responses)
+    }
+
+    /// Returns the result for three empty nodes with these voters.
+    fn new_cluster(voters: &[u64]) -> DiscoveryResult {
         let peer = |node: u64| MemberNode {
             address: format!("host{node}:1"),
             store: store(u8::try_from(node).expect("small")),
         };
-        let all = [1, 2, 3].map(|node| (node, peer(node))).into();
-        assert_eq!(found(Some(pristine(2)), Some(pristine(3))), DiscoveryResult::Pristine(all));
+        let all = BTreeMap::from([1, 2, 3].map(|node| (node, peer(node))));
+        DiscoveryResult::Pristine(Membership::new(vec![voters.iter().copied().collect()], all).expect("valid"))
+    }
+
+    #[test]
+    fn bootstrap_gives_no_vote_to_a_node_that_never_votes() {
+        let learner = |byte| Some(proto::HelloResponse { never_votes: true, ..pristine(byte) });
+        assert_eq!(found_by(true, learner(2), learner(3)), new_cluster(&[1]));
+        assert_eq!(found_by(false, Some(pristine(2)), learner(3)), new_cluster(&[2]));
+        assert_eq!(found_by(false, learner(2), learner(3)), DiscoveryResult::NoVoter);
+    }
+
+    #[test]
+    fn bootstrap_requires_all_members_empty_and_agreeing() {
+        assert_eq!(found(Some(pristine(2)), Some(pristine(3))), new_cluster(&[1, 2, 3]));
         assert_eq!(found(Some(pristine(2)), None), DiscoveryResult::Undecided);
         let voted = proto::HelloResponse { initialized: true, ..pristine(3) };
         assert_eq!(found(Some(pristine(2)), Some(voted)), DiscoveryResult::Undecided);

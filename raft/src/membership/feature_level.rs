@@ -1,20 +1,23 @@
 //! Raises the feature level: what the log may contain while members run different versions.
+//!
+//! A learner that is switched off does not hold the level back. No majority needs it, and it serves no agents. If it
+//! returns with an earlier version, it stops at the entry or snapshot with the new level, before it applies anything that
+//! depends on it. Its data stays valid for the new version.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 use futures_util::future::join_all;
-use muster_control::{Change, FeatureLevel, NodeId};
+use muster_control::{Change, Control, FeatureLevel, NodeId};
 use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver;
-use tokio::time::{Instant, timeout};
+use tokio::time::Instant;
 
 use super::key_replacement::KeyReplacement;
-use super::reconciler::PEER_TIMEOUT;
+use super::reconciler::hello;
 use super::{FINISH, Membership};
 use crate::proposer::{WritePriority, random_change_id};
-use crate::proto;
 use crate::status::Member;
 
 /// Feature level that each member supports. `None`: it did not respond.
@@ -49,8 +52,18 @@ fn next(now: FeatureLevel, levels: &Levels) -> Option<FeatureLevel> {
     shared.filter(|shared| *shared > now)
 }
 
+/// Checks whether a learner that does not respond counts as switched off. One that restarts or is busy does not: it would
+/// stop in the middle of an upgrade.
+fn is_switched_off(learner: NodeId, control: &Control) -> bool {
+    control.node(learner).is_none_or(|node| match node.lease_changed_at {
+        Some(_) => node.is_switched_off(control.clock()),
+        None => node.lease_until.is_none(), // the first levels do not record the time
+    })
+}
+
 impl Membership {
-    /// Raises the feature level if this node leads and every member supports a higher one.
+    /// Raises the feature level if this node leads and every member supports a higher one, except for learners that are
+    /// switched off.
     ///
     /// If the next level ends all tokens, followers check the members too: see [`KeyReplacement`].
     pub(super) async fn raise_level(&self, key_replacement: &KeyReplacement) {
@@ -67,12 +80,13 @@ impl Membership {
             if node == self.monitor.me() {
                 return (node, Some(FeatureLevel::NEWEST));
             }
-            let mut client = self.peers.member(node, peer).control.clone();
-            let response = timeout(PEER_TIMEOUT, client.hello(proto::HelloRequest {})).await;
-            let level = response.ok().and_then(Result::ok).map(|response| response.into_inner().feature_level);
-            (node, level.map(FeatureLevel::shared_with))
+            let response = hello(&self.peers.member(node, peer)).await;
+            (node, response.map(|response| FeatureLevel::shared_with(response.feature_level)))
         });
-        let levels: Levels = join_all(levels).await.into_iter().collect();
+        let mut levels: Levels = join_all(levels).await.into_iter().collect();
+        let control = self.applied_state.view().control;
+        let is_voter = |node: NodeId| membership.voter_ids().any(|voter| voter == node.get());
+        levels.retain(|node, level| level.is_some() || is_voter(*node) || !is_switched_off(*node, &control));
         let next = next(now, &levels);
         if KeyReplacement::follows(now) {
             key_replacement.note_next_level(next);
@@ -97,7 +111,35 @@ impl Membership {
 
 #[cfg(test)]
 mod tests {
+    use muster_control::{ChangeId, Entry, Generation, Millis, Node, RenewLease, ShortText, Timestamp};
+
     use super::*;
+
+    #[test]
+    fn learner_holds_the_level_until_it_is_switched_off() {
+        let (mut control, learner) = (Control::default(), NodeId::new(4));
+        let mut is_off_after = |millis: u64, change| {
+            let (index, timestamp) = (control.index().next(), control.clock().plus(Millis::new(millis)));
+            let change_id = ChangeId::new(u128::from(index.get()).to_le_bytes());
+            control.apply(&Entry { index, timestamp, change_id, fingerprint: 0, change });
+            is_switched_off(learner, &control)
+        };
+        let start = Timestamp::from_secs(1_700_000_000).as_millis();
+        assert!(is_off_after(start, Change::RaiseLevel(FeatureLevel::FLEET_MAINTENANCE)), "it has never run");
+        let renewal = RenewLease {
+            node: learner,
+            name: "four".parse().unwrap(),
+            generation: Generation::new(1),
+            lease: Millis::from_secs(10),
+            address: ShortText::truncated("host"),
+            version: ShortText::truncated("0.2.0"),
+            system: None,
+            responses: None,
+        };
+        assert!(!is_off_after(0, Change::RenewLease(renewal)));
+        assert!(!is_off_after(10_000, Change::Tick), "it may be restarting");
+        assert!(is_off_after(Node::START_TIMEOUT.get() + 1, Change::Tick));
+    }
 
     #[test]
     fn feature_level_rises_only_if_all_members_support_it() {

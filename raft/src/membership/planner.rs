@@ -6,6 +6,7 @@ use std::time::Duration;
 use muster_control::{Control, FeatureLevel, LogIndex, NodeId, NodeName};
 
 use super::change::MembersChange;
+use crate::engine::monitor::LEARNER_DELAY;
 use crate::status::Member;
 use crate::types::{MemberNode, Membership, StoreId};
 
@@ -32,6 +33,15 @@ pub(crate) struct JoinerInfo {
     pub(crate) name: String,
     /// Whether the node was started with `cluster.join`, on an empty disk.
     pub(crate) joins: bool,
+    /// Feature level that the node supports.
+    pub(crate) level: FeatureLevel,
+}
+
+/// Hello response of a learner that is to get a vote.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct LearnerInfo {
+    /// Whether its configuration allows a vote.
+    pub(crate) may_vote: bool,
     /// Feature level that the node supports.
     pub(crate) level: FeatureLevel,
 }
@@ -83,8 +93,12 @@ pub(crate) enum ChangeRejection {
     Silent(NodeId),
     #[error("node {node} is {lag} entries behind: wait until it has caught up")]
     Behind { node: NodeId, lag: u64 },
-    #[error("node {0} has no vote: promote it first")]
+    #[error("node {0} has no vote: promote it first, unless it has node.voter = false")]
     Learner(NodeId),
+    #[error(
+        "node {0} has node.voter = false, so it never votes: remove the key and restart it, or choose another node"
+    )]
+    NeverVotes(NodeId),
     #[error("node {0} has the last vote: add and promote another node first")]
     LastVoter(NodeId),
     #[error(
@@ -137,6 +151,35 @@ impl MembershipPlanner<'_> {
             MembersChange::Remove(node) => self.remove(self.member(*node)?),
             MembersChange::Replace { old, new } => self.replace(*old, self.member(*new)?),
             MembersChange::TransferLeadership { from, to } => self.transfer_leadership(*from, *to),
+        }
+    }
+
+    /// Returns the learner to which a change would give a vote. Such a change needs [`Self::plan_promotion`].
+    pub(crate) fn promoted(&self, change: &MembersChange) -> Option<NodeId> {
+        let (MembersChange::Promote(node) | MembersChange::Replace { new: node, .. }) = change else { return None };
+        self.member(*node).is_ok_and(|member| !member.is_voter).then_some(*node)
+    }
+
+    /// Returns the next step of a change that would give a vote to `node`, by its Hello response.
+    pub(crate) fn plan_promotion(
+        &self,
+        change: &MembersChange,
+        node: NodeId,
+        learner: Option<LearnerInfo>,
+    ) -> Result<Step, ChangeRejection> {
+        let Some(learner) = learner else { return self.plan(change).and(Err(ChangeRejection::Silent(node))) };
+        let level = self.control.feature_level();
+        match change {
+            // The level may have risen while the learner was switched off.
+            _ if learner.level < level => Err(ChangeRejection::Outdated { node, level }),
+            _ if learner.may_vote => self.plan(change),
+            // A learner can replace another one without a vote.
+            MembersChange::Replace { old, .. } if self.is_gone(*old) => Ok(Step::Done),
+            MembersChange::Replace { old, .. } if *old != node && !self.member(*old)?.is_voter => {
+                self.is_fit(self.member(node)?)?;
+                self.remove(self.member(*old)?)
+            }
+            _ => Err(ChangeRejection::NeverVotes(node)),
         }
     }
 
@@ -255,7 +298,8 @@ impl MembershipPlanner<'_> {
     }
 
     fn responds(&self, member: &Member) -> bool {
-        member.node_id == self.me || member.last_contact.is_some_and(|ago| ago <= self.contact)
+        let contact = if member.is_voter { self.contact } else { self.contact + LEARNER_DELAY };
+        member.node_id == self.me || member.last_contact.is_some_and(|ago| ago <= contact)
     }
 
     /// Checks whether a member responds and lacks at most [`MAX_LAG_ENTRIES`] of the leader's entries.

@@ -21,12 +21,18 @@ use crate::store::{Database, mark_removed, mark_restored};
 /// Interval of the checks.
 const RECONCILE_INTERVAL: Duration = Duration::from_millis(500);
 /// Timeout for a Hello request to a peer.
-pub(super) const PEER_TIMEOUT: Duration = Duration::from_secs(1);
+const PEER_TIMEOUT: Duration = Duration::from_secs(1);
 /// Timeout for the report that this node was restored. It is sent only once.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// Sends a Hello request to a peer. Returns `None` if it does not respond in time.
+pub(super) async fn hello(peer: &PeerClient) -> Option<proto::HelloResponse> {
+    let mut client = peer.control.clone();
+    Some(timeout(PEER_TIMEOUT, client.hello(proto::HelloRequest {})).await.ok()?.ok()?.into_inner())
+}
+
 /// Finishes membership changes that an earlier leader started, raises the feature level, and stops this node after its
-/// removal, or if its disk is an older copy.
+/// removal, if its disk is an older copy, or if it is a voter against its configuration.
 ///
 /// A leader stops replicating to a node as soon as it removes it. The removed node may therefore never receive the
 /// entry about its removal. If it hears from no leader, it asks its peers.
@@ -34,6 +40,8 @@ pub(crate) struct MembershipReconciler {
     pub(crate) membership: Membership,
     /// Configured members. All members that this node knows from its log may be gone.
     pub(crate) configured: Vec<MemberConfig>,
+    /// Whether this node may be a voter.
+    pub(crate) may_vote: bool,
     pub(crate) key_replacement: KeyReplacement,
     pub(crate) database: Database,
     pub(crate) generation: Generation,
@@ -58,13 +66,21 @@ impl MembershipReconciler {
                 self.end().await;
                 return;
             }
+            let me = self.membership.monitor.me();
+            if !self.may_vote && self.membership.monitor.is_voter(me) {
+                self.fatal.raise(Fatal::Config(format!(
+                    "node.voter = false, but node {me} is a voter, and a voter cannot become a learner: remove the key, \
+                     or remove the node from the cluster and add it under a new id"
+                )));
+                return;
+            }
             self.membership.settle().await;
             self.membership.raise_level(&self.key_replacement).await;
         }
     }
 
     async fn is_removed(&self) -> bool {
-        let Membership { raft, monitor, applied_state, contact, .. } = &self.membership;
+        let Membership { raft, monitor, peers, applied_state, contact, .. } = &self.membership;
         let me = monitor.me();
         if applied_state.view().control.is_removed_node(me) {
             return true;
@@ -77,25 +93,33 @@ impl MembershipReconciler {
         };
         let leads = |leader| if leader == me { has_quorum() } else { monitor.has_heard_from(leader, *contact) };
         if monitor.leading().borrow().leader.is_some_and(leads) {
+            peers.close_non_members();
             return false;
         }
-        let responses = self.peers().into_iter().map(|peer| async move {
-            let mut client = peer.control.clone();
-            timeout(PEER_TIMEOUT, client.hello(proto::HelloRequest {})).await.ok()?.ok()
-        });
-        join_all(responses).await.into_iter().flatten().any(|response| response.into_inner().you_were_removed)
+        // Voters come first. Otherwise each pair of nodes would connect whenever the leader is missing.
+        let (voters, others): (Vec<_>, Vec<_>) =
+            self.peers().into_iter().partition(|(node, _)| monitor.is_voter(*node));
+        for group in [voters, others] {
+            let responses = join_all(group.iter().map(|(_, peer)| hello(peer))).await;
+            if responses.iter().any(Option::is_some) {
+                return responses.iter().flatten().any(|response| response.you_were_removed);
+            }
+        }
+        false
     }
 
     /// Returns the other members that this node's log contains, and the configured ones that it does not contain.
-    fn peers(&self) -> Vec<Arc<PeerClient>> {
+    fn peers(&self) -> Vec<(NodeId, Arc<PeerClient>)> {
         let Membership { raft, monitor, peers, .. } = &self.membership;
         let me = monitor.me();
         let metrics = raft.server_metrics().borrow_watched().clone();
         let known = metrics.membership_config.nodes().filter(|(node, _)| **node != me.get());
-        let known = known.map(|(node, peer)| peers.member(NodeId::new(*node), peer));
+        let known = known.map(|(node, peer)| (NodeId::new(*node), peers.member(NodeId::new(*node), peer)));
         let is_unknown = |member: &&MemberConfig| member.node_id != me && monitor.member(member.node_id).is_none();
         let configured = self.configured.iter().filter(is_unknown);
-        known.chain(configured.map(|member| peers.non_member(member.node_id, &member.address))).collect()
+        known
+            .chain(configured.map(|member| (member.node_id, peers.non_member(member.node_id, &member.address))))
+            .collect()
     }
 
     /// Stops this node because its disk is an older copy, and reports this to its peers. Its next start fails at once.
@@ -104,7 +128,7 @@ impl MembershipReconciler {
         raft.runtime_config().elect(false);
         let database = self.database.clone();
         let marking = tokio::task::spawn_blocking(move || mark_restored(&database));
-        let reports = self.peers().into_iter().map(|peer| async move {
+        let reports = self.peers().into_iter().map(|(_, peer)| async move {
             let report = proto::DiskPositions { positions: peers.guard().positions() };
             // One peer is enough, because it passes the report on.
             timeout(REPORT_TIMEOUT, peer.control.clone().report_restore(report)).await.ok();

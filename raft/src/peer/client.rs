@@ -164,6 +164,11 @@ impl Peers {
         self.client(node, address, None)
     }
 
+    /// Closes the connections of [`Peers::non_member`] after their last use. Otherwise their checks would go on for ever.
+    pub(crate) fn close_non_members(&self) {
+        self.clients.lock().expect("no code panics while it holds this lock").retain(|_, known| known.store.is_some());
+    }
+
     /// Must be called in the runtime that runs the connections.
     fn client(&self, node: NodeId, address: &str, store: Option<StoreId>) -> Arc<PeerClient> {
         let mut clients = self.clients.lock().expect("no code panics while it holds this lock");

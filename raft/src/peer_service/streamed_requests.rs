@@ -16,7 +16,7 @@ use crate::proposer::{ProposalReply, Proposer, WritePriority};
 use crate::proto;
 use crate::proto::peer_request::Request;
 use crate::proto::peer_response::Response;
-use crate::reads::read_index_with;
+use crate::reads::{ATTEMPT_TIMEOUT, ReadIndexBatcher, read_index_by_votes};
 use crate::store::LogStore;
 
 /// Limit for requests of one stream that this node handles at the same time. More wait.
@@ -27,6 +27,7 @@ pub(crate) struct RequestHandler {
     raft: Raft,
     monitor: RaftMonitor,
     proposer: Proposer,
+    reads: ReadIndexBatcher,
     log: LogStore,
     guard: RestoreGuard,
 }
@@ -36,10 +37,11 @@ impl RequestHandler {
         raft: Raft,
         monitor: RaftMonitor,
         proposer: Proposer,
+        reads: ReadIndexBatcher,
         log: LogStore,
         guard: RestoreGuard,
     ) -> Arc<Self> {
-        Arc::new(Self { raft, monitor, proposer, log, guard })
+        Arc::new(Self { raft, monitor, proposer, reads, log, guard })
     }
 
     /// Returns the responses to the requests of a stream, each as soon as it is ready.
@@ -89,10 +91,19 @@ impl RequestHandler {
     }
 
     /// Returns the read index for a node that has voted in no term after `term`.
+    ///
+    /// If its vote does not make a majority with this leader, the request joins the leader's own readers. They ask only
+    /// the voters, whereas heartbeats would go to all learners too.
     pub(super) async fn read_index(&self, caller: NodeId, term: u64) -> Option<proto::ReadIndexResponse> {
         // A restored node may have lost its newest vote.
-        let counts = self.monitor.member(caller).is_some_and(|member| !self.guard.is_peer_restored(member.store));
-        let index = read_index_with(&self.raft, Vec::from_iter(counts.then_some((caller, term)))).await?;
+        let counts = self.monitor.is_voter(caller)
+            && self.monitor.member(caller).is_some_and(|member| !self.guard.is_peer_restored(member.store));
+        let confirmed = if counts { read_index_by_votes(&self.raft, vec![(caller, term)]).await } else { None };
+        let index = match confirmed {
+            Some(index) => index,
+            None if self.monitor.leads() => self.reads.index(Instant::now() + ATTEMPT_TIMEOUT).await.ok()?,
+            None => return None,
+        };
         Some(proto::ReadIndexResponse { index: index.get() })
     }
 }

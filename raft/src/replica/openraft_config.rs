@@ -59,6 +59,7 @@ pub(crate) fn settings(config: &ReplicaConfig) -> Result<Config, StartError> {
         max_in_snapshot_log_to_keep: tuning.logs_to_keep,
         purge_batch_size: (tuning.logs_to_keep / 16).clamp(1, 4096),
         api_channel_size: Some(8192),
+        enable_elect: config.may_vote,
         enable_pre_vote: Some(true),
         // openraft would start a single election directly after the start, when the other nodes may not run yet.
         // `LeaderFailureDetector::lead_again` does it when they follow this node.
@@ -86,6 +87,7 @@ mod tests {
             node_id: NodeId::new(2),
             node_name: "two".parse().expect("a name"),
             joins: false,
+            may_vote: true,
             data_dir: "unused".into(),
             listen: "127.0.0.1:0".parse().expect("an address"),
             members: [1, 2, 3].map(member).to_vec(),

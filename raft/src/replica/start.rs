@@ -120,8 +120,8 @@ async fn begin(
     let peers =
         Arc::new(Peers::new(client_tls, config.cluster_id.clone(), me, log.positions().clone(), Arc::clone(&counters)));
 
-    let bootstrap =
-        Bootstrap { peers: Arc::clone(&peers), me, configured: config.members.clone(), joins: config.joins };
+    let ReplicaConfig { joins, may_vote, .. } = config;
+    let bootstrap = Bootstrap { peers: Arc::clone(&peers), me, configured: config.members.clone(), joins, may_vote };
     let newest = match SeedState::find(&config.data_dir) {
         Some(seed) if is_pristine => {
             let begun = stop.run_until_cancelled(seed.begin(&config, &bootstrap, &snapshots)).await;
@@ -175,6 +175,9 @@ async fn check_with_peers(bootstrap: &Bootstrap) -> Result<(), StartError> {
             tracing::info!(%node_id, "waiting to be added to the cluster");
             Ok(())
         }
-        DiscoveryResult::Awaited | DiscoveryResult::Pristine(_) | DiscoveryResult::Undecided => Ok(()),
+        DiscoveryResult::Awaited
+        | DiscoveryResult::Pristine(_)
+        | DiscoveryResult::NoVoter
+        | DiscoveryResult::Undecided => Ok(()),
     }
 }

@@ -67,6 +67,7 @@ pub(super) struct Checker(Mutex<History>);
 struct History {
     violation: Option<String>,
     disks: Vec<Disk>,
+    learner: Option<u64>,
     /// Leader of each term.
     leaders: BTreeMap<u64, u64>,
     /// Last vote that each node reported as synced.
@@ -93,9 +94,11 @@ impl Checker {
         self.0.lock().expect("no code panics while it holds this lock")
     }
 
-    /// Sets the disks. An entry may be committed only if a majority of them contains it.
-    pub(super) fn watch(&self, disks: impl Iterator<Item = Disk>) {
-        self.history().disks = disks.collect();
+    /// Sets the disks of the voters, and the learner. An entry may be committed only if a majority of these disks contains
+    /// it.
+    pub(super) fn watch(&self, disks: impl Iterator<Item = Disk>, learner: Option<u64>) {
+        let mut history = self.history();
+        (history.disks, history.learner) = (disks.collect(), learner);
     }
 
     /// # Errors
@@ -123,7 +126,10 @@ impl Checker {
         let history = self.history();
         let last = history.committed.last_key_value().map(|(index, _)| *index);
         history.has_served_since
-            && NODES.iter().all(|node| history.views.get(node).map(|view| view.index.get()) == last)
+            && NODES
+                .iter()
+                .chain(&history.learner)
+                .all(|node| history.views.get(node).map(|view| view.index.get()) == last)
     }
 
     /// Returns the counts after all nodes agree.
@@ -179,6 +185,9 @@ impl Checker {
     pub(super) fn node_voted(&self, node: u64, vote: Vote) {
         let mut history = self.history();
         history.votes.insert(node, vote);
+        // Term 0 has no election.
+        let is_for_learner = vote.leader_id.term > 0 && history.learner == Some(vote.leader_id.voted_for);
+        history.require(!is_for_learner, || format!("node {node} voted for the learner: {vote}"));
         if vote.committed {
             let (term, leader) = (vote.leader_id.term, vote.leader_id.voted_for);
             let first = *history.leaders.entry(term).or_insert(leader);

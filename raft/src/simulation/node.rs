@@ -1,5 +1,6 @@
 //! One simulated node: its durable data, and its tasks between two crashes.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -23,12 +24,15 @@ use crate::peer::pre_vote_order::PreVoteOrder;
 use crate::replica::openraft_config::settings;
 use crate::state_machine::{AppliedState, FeedLimits, SnapshotDir, StateMachine};
 use crate::store::disk_space::DiskSpace;
-use crate::types::{MemberNode, StoreId, TypeConfig};
+use crate::types::{MemberNode, Membership, StoreId, TypeConfig};
 
 pub(super) type SimulatedRaft = openraft::Raft<TypeConfig, CheckedStateMachine>;
 
-/// Ids of all nodes.
+/// Ids of the voters.
 pub(super) const NODES: [u64; 3] = [1, 2, 3];
+
+/// Id of a node that never votes. Runs with an injected bug do not have it.
+pub(super) const LEARNER: u64 = 4;
 
 /// Returns the host name of a node on the simulated network.
 pub(super) fn name(node: u64) -> String {
@@ -61,6 +65,7 @@ impl DurableNode {
             node_id,
             node_name: name(self.id).parse().expect("a name"),
             joins: false,
+            may_vote: self.id != LEARNER,
             data_dir: self.snapshots.path().to_owned(),
             listen: "127.0.0.1:0".parse().expect("an address"),
             members: vec![MemberConfig { node_id, address: String::new() }],
@@ -100,7 +105,9 @@ pub(super) async fn run(durable: Arc<DurableNode>) -> turmoil::Result {
     if durable.id == NODES[0] && !raft.is_initialized().await? {
         let store = |node: u64| StoreId::from_slice(&u128::from(node).to_le_bytes()).expect("16 bytes");
         let peer = |node: u64| (node, MemberNode { address: name(node), store: store(node) });
-        raft.initialize(std::collections::BTreeMap::from(NODES.map(peer))).await?;
+        let members: BTreeMap<_, _> =
+            NODES.into_iter().chain(durable.bug.is_none().then_some(LEARNER)).map(peer).collect();
+        raft.initialize(Membership::new(vec![NODES.into()], members)?).await?;
     }
     Load::new(&durable, raft, applied_state, random(2)).run().await;
     Ok(())

@@ -74,6 +74,7 @@ fn configs(directory: &Path, members: u64) -> Vec<ReplicaConfig> {
         listen: address.parse().unwrap(),
         members: members.clone(),
         joins: false,
+        may_vote: true,
         tls: certify(*node_id),
         tuning: Tuning {
             // Other tests can delay this machine for longer than the default timeout of an election.

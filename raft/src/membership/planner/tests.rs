@@ -140,6 +140,51 @@ fn only_a_caught_up_learner_is_promoted() {
     assert_eq!(planned(&late, promote()), Err(ChangeRejection::Silent(id(4))));
 }
 
+/// Plans a change that would give a vote to node 4. Node 5 is a learner too.
+fn promotion(change: MembersChange, learner: Option<LearnerInfo>, control: &Control) -> Result<Step, ChangeRejection> {
+    let members = [group(), vec![member(5, false)]].concat();
+    let (membership, contact) = (membership(&members), Duration::from_secs(1));
+    let planner = MembershipPlanner { me: id(1), membership: &membership, members: &members, contact, control };
+    assert_eq!(planner.promoted(&change), Some(id(4)));
+    planner.plan_promotion(&change, id(4), learner)
+}
+
+#[test]
+fn node_that_never_votes_is_not_promoted() {
+    let learner = |may_vote| Some(LearnerInfo { may_vote, level: FeatureLevel::NEWEST });
+    let (control, never) = (control(), Err(ChangeRejection::NeverVotes(id(4))));
+    let promote = || MembersChange::Promote(id(4));
+    assert_eq!(promotion(promote(), learner(true), &control), becomes(&[1, 2, 3, 4], &[5]));
+    assert_eq!(promotion(promote(), learner(false), &control), never);
+    assert_eq!(promotion(promote(), None, &control), Err(ChangeRejection::Silent(id(4))));
+    let replace = |old| promotion(MembersChange::Replace { old: id(old), new: id(4) }, learner(false), &control);
+    for old in [1, 3, 4] {
+        assert_eq!(replace(old), never);
+    }
+    assert_eq!(replace(5), becomes(&[1, 2, 3], &[4]), "no vote changes");
+    assert_eq!(replace(9), Ok(Step::Done));
+    assert_eq!(replace(7), Err(ChangeRejection::NoMember(id(7))));
+}
+
+#[test]
+fn learner_below_the_feature_level_is_not_promoted() {
+    let mut control = control();
+    apply(&mut control, Change::RaiseLevel(FeatureLevel::NEWEST));
+    let earlier = Some(LearnerInfo { may_vote: true, level: FeatureLevel::FIRST });
+    let refused = ChangeRejection::Outdated { node: id(4), level: FeatureLevel::NEWEST };
+    assert_eq!(promotion(MembersChange::Promote(id(4)), earlier, &control), Err(refused));
+}
+
+#[test]
+fn learner_may_be_silent_for_longer_than_a_voter() {
+    let mut members = group();
+    members[3].last_contact = Some(LEARNER_DELAY);
+    assert_eq!(planned(&members, MembersChange::Promote(id(4))), becomes(&[1, 2, 3, 4], &[]));
+    members[2].last_contact = Some(LEARNER_DELAY);
+    let transfer = MembersChange::TransferLeadership { from: None, to: Some(id(3)) };
+    assert_eq!(planned(&members, transfer), Err(ChangeRejection::Silent(id(3))));
+}
+
 #[test]
 fn removal_preserves_the_last_voter_and_the_quorum() {
     let remove = |node| MembersChange::Remove(id(node));
