@@ -141,6 +141,9 @@ pub struct ClusterMember {
     /// leader knows it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub outdated: bool,
+    /// Whether it has had no lease for more than two minutes. Nothing waits for such a learner.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub switched_off: bool,
     /// Data from the state. Missing before the node has registered.
     #[serde(flatten)]
     pub registered: Option<RegisteredNode>,

@@ -28,9 +28,10 @@ pub(crate) fn text_of(
         (objects.len(), examples)
     };
     let name = objects.first().map(|key| name(*key, conditions)).unwrap_or_default();
+    let has_voter = || objects.iter().any(|key| conditions.voters.iter().any(|voter| voter.node.get() == key.object));
     let is_critical = match kind {
         NotificationKind::QuorumAtRisk => true,
-        NotificationKind::LostNode => missing.is_some(),
+        NotificationKind::LostNode => missing.is_some() && has_voter(),
         _ => false,
     };
     let mut detail = detail(kind).to_owned();
@@ -41,6 +42,8 @@ pub(crate) fn text_of(
         }
         if is_critical {
             detail.push_str(" If one more node fails, the cluster accepts no changes.");
+        } else if !has_voter() {
+            detail.push_str(" It has no vote, so this costs no fault tolerance.");
         }
     }
     NotificationText {

@@ -8,6 +8,9 @@ const MAX_LAG: u64 = 100;
 /// Time without contact to the leader after which a member is shown as silent.
 const CONTACT_TIMEOUT_MS: u64 = 2_000;
 
+/// The same for a learner, which gets fewer heartbeats.
+const LEARNER_CONTACT_TIMEOUT_MS: u64 = 4_000;
+
 /// Returns whether the member is in contact with the leader and lacks at most [`MAX_LAG`] entries.
 pub(super) fn has_caught_up(member: &ClusterMember) -> bool {
     !is_silent(member) && member.lag.is_some_and(|lag| lag <= MAX_LAG)
@@ -28,8 +31,10 @@ pub(super) fn is_rebalancing(member: &ClusterMember) -> bool {
     member.registered.as_ref().is_some_and(|node| node.rebalancing)
 }
 
-fn is_silent(member: &ClusterMember) -> bool {
-    member.last_contact_ms.is_none_or(|ago| ago > CONTACT_TIMEOUT_MS)
+/// Returns whether the leader has no contact with the member.
+pub(super) fn is_silent(member: &ClusterMember) -> bool {
+    let timeout = if member.voter { CONTACT_TIMEOUT_MS } else { LEARNER_CONTACT_TIMEOUT_MS };
+    member.last_contact_ms.is_none_or(|ago| ago > timeout)
 }
 
 /// Returns the number of connected agents on the member.

@@ -28,6 +28,11 @@ pub(super) fn stopped(members: &Members) -> Vec<u64> {
     members.members.iter().filter(|member| !member::is_running(member)).map(|member| member.node_id).collect()
 }
 
+/// Returns the learners that are switched off.
+pub(super) fn switched_off_learners(members: &Members) -> Vec<u64> {
+    members.members.iter().filter(|member| member.switched_off && !member.voter).map(|member| member.node_id).collect()
+}
+
 /// Returns the nodes that ran in `before`, and still have the same process.
 pub(super) fn with_same_process(members: &Members, before: &Members) -> Vec<String> {
     let generation = |member: &ClusterMember| member.registered.as_ref().map(|node| node.generation);
@@ -58,6 +63,10 @@ pub(super) fn table(members: &Members) -> String {
     if members.members.iter().any(|member| member.outdated) {
         let level = members.feature_level;
         text += &format!("the feature level stays {level} until all nodes are reachable and upgraded\n");
+    }
+    // A learner without a name has just been added.
+    if members.members.iter().any(|member| !member.voter && member.registered.is_some() && member::is_silent(member)) {
+        text += "a silent learner costs no fault tolerance\n";
     }
     if members.changing {
         text += "a membership change is in progress\n";
@@ -118,6 +127,16 @@ the feature level stays 3 until all nodes are reachable and upgraded
         assert_eq!(missing(3, r#""generation": 1, "restarting": true"#).as_deref(), Some("node 3: restart ordered"));
         let (before, after) = (members(0, r#""generation": 1"#), members(0, r#""generation": 2"#));
         assert_eq!(with_same_process(&after, &before), ["1", "2"]);
+    }
+
+    #[test]
+    fn only_a_switched_off_learner_is_not_awaited() {
+        let mut members = members(0, r#""generation": 1, "switched_off": true"#);
+        members.members[2].last_contact_ms = None;
+        assert!(switched_off_learners(&members).is_empty() && !table(&members).contains("fault tolerance"));
+        members.members[2].voter = false;
+        assert_eq!(missing(&members, &switched_off_learners(&members)), None);
+        assert!(table(&members).ends_with("a silent learner costs no fault tolerance\n"));
     }
 
     #[test]

@@ -12,7 +12,8 @@ use crate::client::{Client, ClusterArgs, items};
 /// Time for which nothing may be missing. The cluster notices within this time that a killed process has ended.
 const STABLE_TIME: Duration = Duration::from_secs(3);
 
-/// Waits until all nodes run, and the agents of nodes that restarted are connected again.
+/// Waits until all nodes run, and the agents of nodes that restarted are connected again. It does not wait for
+/// learners that were switched off at its start. One that stops later may show a failed restart.
 ///
 /// # Errors
 /// Fails after the timeout, or if more than a third of the agents does not connect again.
@@ -41,14 +42,15 @@ pub(super) async fn restart(cluster: &ClusterArgs, timeout: Duration) -> anyhow:
 
 /// Waits until nothing is missing, and prints the progress. `before` are the members before a restart of all nodes.
 async fn until_complete(client: &mut Client, deadline: Instant, before: Option<&Members>) -> anyhow::Result<Members> {
-    let stopped = before.map(members::stopped).unwrap_or_default();
+    let mut stopped = before.map(members::stopped);
     let mut shown = String::new();
     let mut fleet: usize = 0;
     let mut complete_since: Option<Instant> = None;
     loop {
         let members = read_members(client).await?;
         fleet = fleet.max(members::connected_agents(&members) + members.returning_agents.unwrap_or_default());
-        let missing = members::missing(&members, &stopped);
+        let stopped = stopped.get_or_insert_with(|| members::switched_off_learners(&members));
+        let missing = members::missing(&members, stopped);
         // The leader cancels the other restarts if a restart fails. Then the others stay as they are.
         if let Some(before) = before.filter(|_| !members.members.iter().any(member::is_restarting)) {
             let left = members::with_same_process(&members, before).join(", ");

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use axum::extract::State;
 use muster_api::problems::{ClusterProblem, ProblemKind, Problems};
 use muster_control::{Agent, Control, FilePath, NodeId, Resource, RolloutState, StopCause};
-use muster_raft::View;
+use muster_raft::{Member, Status, View};
 
 use crate::agent_index::{Content, IndexCache, may_be_troubled};
 use crate::app::App;
@@ -44,13 +44,13 @@ pub(super) async fn problems(
     let scopes = ReadScopes::of(caller.permissions());
     let cost = cost(&caller.view.control);
     let certificate_expiry = app.config().certificate_expiry;
-    let restored = app.replica().status().restored;
+    let Status { restored, members, .. } = app.replica().status();
     let index = app.index_for_scan(cost);
     app.scan(caller.view, cost, move |view: &View| {
         let control = &*view.control;
         let agents = troubled_agents(control, &scopes, index.as_deref());
         let found = restored_nodes(control, &scopes, &restored)
-            .chain(lost_nodes(control, &scopes, &restored))
+            .chain(lost_nodes(control, &scopes, &restored, &members))
             .chain(certificates::expiring(control, &scopes, certificate_expiry))
             .chain(manager_interfaces(control, &scopes))
             .chain(rejected_files(control, &scopes))
@@ -96,11 +96,17 @@ fn lost_nodes<'a>(
     control: &'a Control,
     scopes: &'a ReadScopes,
     restored: &'a [NodeId],
+    members: &'a [Member],
 ) -> impl Iterator<Item = ClusterProblem> + 'a {
     let lost = control.nodes().filter(|node| node.lease_until.is_none() && !restored.contains(&node.id));
     lost.filter(|node| scopes.nodes.allows(Resource::Node(&node.name))).map(|node| {
+        let advice = if members.iter().any(|member| member.node_id == node.id && !member.is_voter) {
+            "It has no vote, so this costs no fault tolerance. If it does not return, remove it: muster cluster remove."
+        } else {
+            "If its disk is lost, replace it: muster cluster replace."
+        };
         let detail = format!(
-            "Node {} does not run, or the other nodes cannot reach it. Start it, or check its network. If its disk is lost, replace it: muster cluster replace.",
+            "Node {} does not run, or the other nodes cannot reach it. Start it, or check its network. {advice}",
             node.name
         );
         ClusterProblem { node: Some(node.name.to_string()), ..ClusterProblem::new(ProblemKind::LostNode, detail) }

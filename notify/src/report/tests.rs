@@ -203,6 +203,21 @@ fn receiver_gets_only_its_configured_kinds() {
 }
 
 #[test]
+fn lost_learner_is_never_critical() {
+    let mut cluster = TestCluster::new();
+    let mut leader = Leader::default();
+    cluster.start(4);
+    cluster.lose(3);
+    cluster.pass(60);
+    assert_eq!(leader.report(&mut cluster), ["Node node-3 is lost"]);
+    cluster.lose(4);
+    cluster.pass(3_600);
+    assert_eq!(leader.report(&mut cluster), ["Node node-4 is lost"]);
+    let text = &last(&cluster).text;
+    assert!(!text.is_critical && text.detail.as_str().ends_with("costs no fault tolerance."), "{text:?}");
+}
+
+#[test]
 fn recurring_condition_is_reported_again() {
     let mut cluster = TestCluster::new();
     let mut leader = Leader::default();

@@ -9,6 +9,7 @@ use muster_api::wazuh::cluster::NodeReload;
 use muster_control::{Action, Resource};
 use serde_json::Value;
 
+use super::node_info::is_up;
 use super::node_request::{NodeRequest, deadline};
 use super::{NodesList, readable, select_nodes};
 use crate::app::App;
@@ -46,6 +47,10 @@ pub(in crate::routes) async fn reload(
     if is_implicit && nodes.is_empty() {
         return Err(Problem::denied(Action::ClusterRestart).at(caller.view.index));
     }
+    // A request to a machine that is switched off would wait for a timeout.
+    let (nodes, down): (Vec<_>, Vec<_>) =
+        nodes.into_iter().partition(|(node, _)| is_up(node) || node.id == app.replica().node_id());
+    down.iter().for_each(|(node, _)| failures.add(ErrorCode::NotReloaded, &node.name));
     let deadline = deadline(app.config());
     let replies = join_all(nodes.iter().map(|(node, _)| {
         let (method, path, user) = ("PUT".to_owned(), RELOAD.to_owned(), writer.user().to_string());

@@ -3,6 +3,7 @@
 //! The log contains the ordered restarts. The leader restarts one node after the other, and itself last. Before each
 //! restart it waits until the agents of the former nodes are connected again. If the leadership changes, the new leader
 //! continues. If a node does not come back, or another one that is needed does not run, it cancels the remaining restarts.
+//! It skips a learner that has stopped before its turn.
 //!
 //! Until all nodes support this, the leader has the orders in memory, and they end with its leadership.
 
@@ -170,8 +171,8 @@ impl RollingRestart {
             }
             Some(Step::Begin { node, gone }) => {
                 let ordered_at = orders.values().map(|order| order.ordered_at).min().unwrap_or_default();
-                if let Some(starting) = self.starting_node(control, ordered_at).await {
-                    return progress.await_nodes(vec![starting]);
+                if let Some(silent) = self.silent_node(control, ordered_at, node).await {
+                    return progress.await_nodes(vec![silent]);
                 }
                 if gone > 0 {
                     tracing::warn!(gone, "agents of restarted nodes did not connect again, continuing without them");
@@ -189,16 +190,25 @@ impl RollingRestart {
                     Err(why) => tracing::debug!(peer = %node, %why, "node does not answer restart requests"),
                 }
             }
+            Some(Step::Skip(node)) => {
+                let is_unlogged = self.unlogged().remove(&node).is_some();
+                if is_unlogged || self.propose(vec![node], MaintenanceStep::CancelRestarts).await {
+                    tracing::warn!(peer = %node, "learner does not run, its restart is skipped");
+                    *progress = Progress::default();
+                }
+            }
             Some(Step::Cancel(why)) => return Err(why),
         }
         Ok(())
     }
 
-    /// Returns a node that restarted and does not serve clients again yet.
-    async fn starting_node(&self, control: &Control, ordered_at: Timestamp) -> Option<NodeId> {
-        let restarted = control.nodes().filter(|other| is_up(other) && other.started_at >= ordered_at);
-        let restarted: Vec<NodeId> = restarted.map(|other| other.id).collect();
-        for other in restarted {
+    /// Returns a node that has a lease and does not serve clients: one that restarted, or the `next` one, which may have
+    /// just failed.
+    async fn silent_node(&self, control: &Control, ordered_at: Timestamp, next: NodeId) -> Option<NodeId> {
+        let needed =
+            control.nodes().filter(|other| is_up(other) && (other.started_at >= ordered_at || other.id == next));
+        let needed: Vec<NodeId> = needed.map(|other| other.id).collect();
+        for other in needed {
             if RestartMessage::PROBE.send(&node_rpc(&self.replica), other).await.is_err() {
                 return Some(other);
             }

@@ -10,9 +10,6 @@ use crate::routes::cluster::node_info::is_up;
 /// Time limit for the restart of one node, including the time in which its agents move to other nodes.
 const RESTART_TIMEOUT: Millis = Millis::from_secs(300);
 
-/// Time without a lease after which a node counts as switched off. The start of a node takes seconds.
-const START_TIMEOUT: Millis = Millis::from_secs(120);
-
 /// Largest lag, in log entries, with which a node counts as available.
 const MAX_LAG_ENTRIES: u64 = 1000;
 
@@ -38,6 +35,8 @@ pub(super) enum Step {
     },
     /// Request the restart of this process of a node. The request is repeated until the node has another one.
     Restart(NodeId, Generation),
+    /// Cancel the restart of a learner that has stopped before its turn.
+    Skip(NodeId),
     /// Cancel the remaining restarts for this reason.
     Cancel(String),
 }
@@ -47,14 +46,19 @@ pub(super) fn next_step(control: &Control, members: &[Member], orders: &Orders, 
     let ordered_at = orders.values().map(|order| order.ordered_at).min()?;
     if let Some((node, began_at)) = orders.iter().find_map(|(node, order)| Some((*node, order.began_at?))) {
         let known = control.node(node)?;
-        if control.clock().since(began_at) > RESTART_TIMEOUT || is_off(known, control) {
+        if control.clock().since(began_at) > RESTART_TIMEOUT || known.is_switched_off(control.clock()) {
             return Some(Step::Cancel(format!("node {node} did not come back in time")));
         }
         return Some(Step::Restart(node, known.generation));
     }
     let node = *orders.keys().find(|node| **node != leader).or(orders.keys().next())?;
+    let is_learner = members.iter().any(|member| member.node_id == node && !member.is_voter);
+    if is_learner && !control.node(node).is_some_and(is_up) {
+        return Some(Step::Skip(node));
+    }
     let missing = missing_voters(node, members, control);
-    if let Some(off) = missing.iter().find(|voter| control.node(**voter).is_some_and(|voter| is_off(voter, control))) {
+    let is_off = |voter: &&NodeId| control.node(**voter).is_some_and(|voter| voter.is_switched_off(control.clock()));
+    if let Some(off) = missing.iter().find(is_off) {
         return Some(Step::Cancel(format!("node {off} does not run, so the cluster needs node {node}")));
     }
     if !missing.is_empty() {
@@ -96,12 +100,6 @@ fn missing_voters(node: NodeId, members: &[Member], control: &Control) -> Vec<No
     let (available, missing): (Vec<&Member>, Vec<&Member>) = others.partition(|voter| is_available(voter));
     let is_enough = available.len() >= majority.min(available.len() + missing.len());
     if is_enough { Vec::new() } else { missing.iter().map(|voter| voter.node_id).collect() }
-}
-
-/// Returns whether a node is without a lease for longer than its start takes.
-fn is_off(node: &Node, control: &Control) -> bool {
-    let is_long_ago = |since| control.clock().since(since) > START_TIMEOUT;
-    !is_up(node) && node.lease_changed_at.is_some_and(is_long_ago)
 }
 
 #[cfg(test)]
@@ -273,7 +271,7 @@ mod tests {
         };
         assert_eq!((blocking(&state, &[1, 2]), blocking(&state, &[3])), (Some(3), None));
         assert_eq!(state.next(&left), Some(Step::AwaitNodes(vec![NodeId::new(3)])));
-        state.pass(START_TIMEOUT);
+        state.pass(Node::START_TIMEOUT);
         assert_eq!(state.next(&left), Some(Step::AwaitNodes(vec![NodeId::new(3)])));
         state.pass(Millis::from_secs(1));
         let Some(Step::Cancel(why)) = state.next(&left) else { panic!("node 3 will not start") };
@@ -284,10 +282,21 @@ mod tests {
         let mut begun = left;
         begun.get_mut(&NodeId::new(2)).unwrap().began_at = Some(state.now());
         state.stop(2, 1);
-        state.pass(START_TIMEOUT);
+        state.pass(Node::START_TIMEOUT);
         assert_eq!(state.next(&begun), Some(Step::Restart(NodeId::new(2), Generation::new(1))));
         state.pass(Millis::from_secs(1));
         assert!(matches!(state.next(&begun), Some(Step::Cancel(_))), "node 2 was switched off while it restarted");
+    }
+
+    #[test]
+    fn stopped_learner_is_skipped() {
+        let mut state = State::with_nodes(&[1, 2, 3, 4]);
+        let members = [voter(1), Member { is_voter: false, ..voter(2) }, voter(3), voter(4)];
+        let next = |state: &State, nodes| next_step(&state.control, &members, &orders(state, nodes), NodeId::new(1));
+        assert_eq!(next(&state, &[1, 2, 3]), Some(Step::Begin { node: NodeId::new(2), gone: 0 }));
+        state.stop(2, 1);
+        assert_eq!(next(&state, &[1, 2, 3]), Some(Step::Skip(NodeId::new(2))));
+        assert_eq!(next(&state, &[1, 3]), Some(Step::Begin { node: NodeId::new(3), gone: 0 }));
     }
 
     #[test]
