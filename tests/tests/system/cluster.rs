@@ -5,6 +5,7 @@ mod clocks;
 mod durability;
 mod full_disk;
 mod identity;
+mod learners;
 pub(crate) mod membership;
 mod minority;
 mod node_restarts;

@@ -1,5 +1,6 @@
 //! Commands for agents, also during faults.
 
+mod large_fleet;
 mod restarts;
 mod rollouts;
 mod triggered_responses;

@@ -209,9 +209,9 @@ fn check_agent(agent: &Agent, deliveries: &BTreeMap<u64, Delivery>, is_polling: 
     assert_eq!(received, done, "agent {id} did not execute each restart command");
 }
 
-async fn race(size: Size) {
+async fn race(settings: Settings, size: Size) {
     let _lock = MachineLock::exclusive().await;
-    let settings = Settings::new().with_https_agents().with("enrollment.enrollments_per_address", 0_i64);
+    let settings = settings.with_https_agents().with("enrollment.enrollments_per_address", 0_i64);
     let mut cluster = Cluster::start(PROGRAM, settings).await;
     let fleets = Fleets::start(&cluster, size).await;
     let ids: Arc<[String]> = fleets.ids().collect();
@@ -507,7 +507,7 @@ mod slow {
 
     #[tokio::test(flavor = "multi_thread")]
     async fn moving_agents_restart_once_per_send_during_failovers() {
-        race(SIZE).await;
+        race(Settings::new(), SIZE).await;
     }
 
     #[tokio::test(flavor = "multi_thread")]
@@ -523,7 +523,15 @@ mod measure {
     #[tokio::test(flavor = "multi_thread")]
     #[ignore = "long run: run it with make bench"]
     async fn ten_thousand_offline_agents_restart_once_during_failovers() {
-        race(LARGE_SIZE).await;
+        race(Settings::new(), LARGE_SIZE).await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "long run: run it with make bench"]
+    async fn agents_that_move_between_25_nodes_restart_once() {
+        // Each node has a client. Together they send as many requests as those of three nodes.
+        let size = Size { ask_every: SIZE.ask_every * 25 / 3, ..SIZE };
+        race(Settings::new().with_nodes(25).with_voters(3).with_late_elections(), size).await;
     }
 
     #[tokio::test(flavor = "multi_thread")]

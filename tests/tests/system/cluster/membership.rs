@@ -24,7 +24,7 @@ const FIXED: usize = 16;
 const REMOVED: i32 = 77;
 
 /// Runs `muster cluster` against one node.
-async fn muster_cluster(cluster: &Cluster, via: usize, arguments: &[&str]) -> Output {
+pub(super) async fn muster_cluster(cluster: &Cluster, via: usize, arguments: &[&str]) -> Output {
     let mut command = Command::new(PROGRAM);
     command.arg("cluster").args(arguments).stdin(Stdio::null());
     command.args(["--api", &format!("https://{}", cluster.node(via).layout().api)]);
