@@ -21,7 +21,6 @@ use crate::fair_queue::{FairQueue, Turn};
 use crate::limits::current_user;
 use crate::limits::login_throttle::{LoginLimits, LoginThrottle};
 use crate::limits::rate_limit::RateLimit;
-use crate::limits::request_memory::RequestMemory;
 use crate::limits::shares::Shares;
 use crate::metrics::Metrics;
 use crate::pinned_views::PinnedViews;
@@ -86,7 +85,6 @@ pub(crate) struct App {
     pub(crate) agent_index: Arc<IndexCache>,
     pub(crate) metrics: Metrics,
     pub(crate) registry: Registry,
-    pub(crate) request_memory: Arc<RequestMemory>,
     scans: FairQueue<Option<UserName>>,
     /// Requests to agents and to other nodes.
     remote_requests: FairQueue<Option<UserName>>,
@@ -122,7 +120,6 @@ impl App {
             pinned_views: PinnedViews::default(),
             agent_index: Arc::default(),
             watchers: Shares::new(config.max_watchers, config.max_watchers.div_ceil(WATCH_SHARES)),
-            request_memory: Arc::new(RequestMemory::new(config.max_body_bytes)),
             saves: Arc::new(Semaphore::new(MAX_CONCURRENT_SNAPSHOTS)),
             stopping: CancellationToken::new(),
             upstream,

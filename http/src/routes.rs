@@ -21,28 +21,23 @@ pub(crate) mod watch;
 use std::sync::Arc;
 
 use axum::Router;
-use axum::middleware::{from_fn_with_state, map_request};
+use axum::middleware::from_fn_with_state;
 use muster_api as api;
 use muster_api::wazuh;
 
 use crate::app::App;
 use crate::routes::openapi::registry::Routes;
 use crate::server::middleware;
-use crate::server::open_request;
-use crate::server::request_target::without_last_slash;
 
 /// Returns the router with all operations. Unknown paths and methods are reported before the token is checked.
 pub(crate) fn router(app: Arc<App>) -> Router {
     let (router, _) = operations().published();
-    let routed = router
+    // One layer only: for each request, axum copies every layer together with all layers below it.
+    router
         .method_not_allowed_fallback(middleware::no_method)
         .fallback(middleware::no_route)
-        .layer(from_fn_with_state(app.clone(), middleware::handle))
         .layer(from_fn_with_state(app.clone(), console::handle))
-        .layer(from_fn_with_state(app.clone(), open_request::handle))
-        .with_state(app);
-    // A router selects the route before its middleware runs, so another one changes the path.
-    Router::new().fallback_service(routed).layer(map_request(without_last_slash))
+        .with_state(app)
 }
 
 /// Returns the OpenAPI document of the API, which each node serves at `/openapi.json`.

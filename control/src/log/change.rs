@@ -171,6 +171,22 @@ impl Change {
         minicbor::to_vec(self).expect("encoding into memory cannot fail")
     }
 
+    /// Returns the length of [`Change::to_bytes`], without an allocation.
+    pub fn encoded_len(&self) -> usize {
+        struct Length(usize);
+        impl minicbor::encode::Write for Length {
+            type Error = std::convert::Infallible;
+
+            fn write_all(&mut self, bytes: &[u8]) -> Result<(), Self::Error> {
+                self.0 += bytes.len();
+                Ok(())
+            }
+        }
+        let mut length = Length(0);
+        minicbor::encode(self, &mut length).expect("counting cannot fail");
+        length.0
+    }
+
     /// Decodes the bytes of [`Change::to_bytes`], of this or an earlier version.
     ///
     /// # Errors

@@ -439,6 +439,7 @@ fn changes_written_by_earlier_versions_keep_their_meaning() {
 
 fn assert_meaning(golden: &str, changes: Vec<Change>) {
     let now: Vec<_> = changes.iter().map(|change| format!("{} {}", change.name(), hex(&change.to_bytes()))).collect();
+    changes.iter().for_each(|change| assert_eq!(change.encoded_len(), change.to_bytes().len()));
     let lines: Vec<_> = golden.lines().collect();
     assert_eq!(lines.len(), now.len(), "one line for each change:\n{}", now.join("\n"));
     for (line, change) in lines.iter().zip(changes) {

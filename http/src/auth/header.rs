@@ -19,7 +19,8 @@ pub(crate) fn bearer(headers: &HeaderMap) -> Result<&str, Problem> {
         return Err(no_token());
     }
     let token = token.trim();
-    if token.is_empty() || token.contains(char::is_whitespace) {
+    // `to_str` has refused all other white space.
+    if token.is_empty() || token.contains(' ') || token.contains('\t') {
         return Err(Problem::bad_token("Invalid authorization header"));
     }
     Ok(token)
@@ -46,7 +47,7 @@ mod tests {
 
     #[test]
     fn bearer_values_that_are_no_token_are_refused() {
-        for value in ["Bearer", "Bearer ", "Bearer a b", "Basic abc", "abc"] {
+        for value in ["Bearer", "Bearer ", "Bearer a b", "Bearer a\tb", "Bearer a\u{a0}b", "Basic abc", "abc"] {
             assert!(bearer(&headers(value)).is_err(), "{value}");
         }
         assert_eq!(bearer(&headers("bearer abc")).unwrap(), "abc");

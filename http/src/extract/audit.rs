@@ -7,7 +7,7 @@ use muster_control::{AuditKind, AuditReport, AuditResult, Author, RequestOrigin,
 use crate::app::App;
 use crate::request::query::Query;
 use crate::response::problem::Problem;
-use crate::server::client_connection::ClientConnection;
+use crate::server::open_request::OpenRequest;
 
 /// Header with the conditions by which a client has selected the agents that it lists.
 const SELECTION: HeaderName = HeaderName::from_static("muster-selection");
@@ -31,8 +31,7 @@ const FILTERS: [&str; 13] = [
 
 /// Returns the address of the client of a request.
 pub(crate) fn address(extensions: &Extensions) -> Option<ShortText> {
-    let connection = extensions.get::<ClientConnection>()?;
-    Some(ShortText::truncated(&connection.address().to_canonical().to_string()))
+    extensions.get::<OpenRequest>().map(|open| open.connection().address_text().clone())
 }
 
 /// Returns the address of the client, and the conditions that select the agents of the request.

@@ -8,8 +8,7 @@ use sha2::{Digest as _, Sha256};
 use tokio::time::Instant;
 
 use crate::app::App;
-use crate::extract::write_context::WriteContext;
-use crate::request::consistency::Consistency;
+use crate::extract::write_context::{WriteContext, newest_view};
 use crate::response::problem::Problem;
 
 /// Largest change or body, in bytes, whose permission only the log checks. A denied one is replicated as it is.
@@ -43,24 +42,31 @@ impl App {
             None => change,
         };
         let change = self.authored(writer, change);
-        let size = change.to_bytes().len();
+        let size = change.encoded_len();
+        // The rare checks are boxed, because their futures would enlarge that of every write.
         if size > SMALL_BYTES
-            && let Some(denied) = self.deny(writer, &change, size).await?
+            && let Some(denied) = Box::pin(self.deny(writer, &change, size)).await?
         {
             return Ok(denied);
         }
-        if self.replica().view().control.is_denied_repeatedly(&writer.author()) {
-            // A user without permissions must not fill the log. The response is the same as after an entry.
-            let view = writer.read(self).await?.view;
-            let (index, agents, tried) = (view.index, view.control.agents().len(), change.clone());
-            let found = self.scan(view, agents, move |view| Ok(view.control.without_effect(&tried))).await;
-            if let Some((outcome, report)) = found.map_err(Problem::before_change)? {
-                self.audit.record(report).await;
-                return Ok(Proposed { index, outcome });
-            }
+        if writer.is_denied_repeatedly(&self.replica().view())
+            && let Some(denied) = Box::pin(self.without_entry(writer, &change)).await?
+        {
+            return Ok(denied);
         }
         let deadline = Instant::now() + self.config().request_timeout;
         Ok(self.replica().propose_as(ChangeId::new(rand::random()), change, deadline).await?)
+    }
+
+    /// Returns the outcome of a change that has no effect, and records the attempt. A user without permissions must not
+    /// fill the log. The response is the same as after an entry.
+    async fn without_entry(&self, writer: &WriteContext, change: &Change) -> Result<Option<Proposed>, Problem> {
+        let view = writer.read(self).await?.view;
+        let (index, agents, tried) = (view.index, view.control.agents().len(), change.clone());
+        let found = self.scan(view, agents, move |view| Ok(view.control.without_effect(&tried))).await;
+        let Some((outcome, report)) = found.map_err(Problem::before_change)? else { return Ok(None) };
+        self.audit.record(report).await;
+        Ok(Some(Proposed { index, outcome }))
     }
 
     /// Checks the permissions for a change with an author, without the log. If they are missing, records the attempt
@@ -82,7 +88,7 @@ impl App {
             return Ok(None);
         }
         // The state of this node may lack a new permission.
-        let view = self.read(Consistency::Linearizable).await.map_err(Problem::before_change)?;
+        let view = newest_view(self).await?;
         let Some(refusal) = self.denial(view.clone(), change, cost).await? else { return Ok(None) };
         if let Some(report) = view.control.report_of_refusal(change, refusal) {
             self.audit.record(report).await;

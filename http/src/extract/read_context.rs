@@ -21,7 +21,6 @@ use crate::request::params::{AgentList, AgentRef};
 use crate::response::envelope::FailedItems;
 use crate::response::error_code::ErrorCode;
 use crate::response::problem::{Problem, ProblemKind};
-use crate::server::middleware::NodeVisibility;
 use crate::server::open_request::OpenRequest;
 
 /// Authenticated caller of an operation that changes nothing. For changes, see
@@ -168,8 +167,7 @@ impl FromRequestParts<Arc<App>> for ReadContext {
 
     async fn from_request_parts(parts: &mut Parts, app: &Arc<App>) -> Result<Self, Problem> {
         let caller = Self::admit(parts, app).await?;
-        NodeVisibility::record(&parts.extensions, app, &caller.permissions);
-        OpenRequest::admit(&parts.extensions, &caller.author, &caller.permissions)?;
+        OpenRequest::admit(&parts.extensions, &caller.author, caller.permissions.clone())?;
         Ok(Self { address: audit::address(&parts.extensions), ..caller })
     }
 }

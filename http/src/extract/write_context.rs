@@ -18,7 +18,6 @@ use crate::extract::read_context::ReadContext;
 use crate::openapi::{AuthRequirement, DescribeOperation, Operation, schema};
 use crate::request::consistency::{Consistency, consistency};
 use crate::response::problem::{Problem, ProblemKind};
-use crate::server::middleware::NodeVisibility;
 use crate::server::open_request::OpenRequest;
 
 /// Header with the idempotency key of a request.
@@ -36,7 +35,8 @@ pub(crate) struct WriteContext {
     author: Author,
     claims: Arc<Claims>,
     key: Option<IdempotencyKey>,
-    /// Method, path and query. It is empty under `/v1`, where the change alone identifies a request.
+    /// Method, path and query. It is empty without an idempotency key, and under `/v1`, where the change alone
+    /// identifies a request.
     line: String,
     /// See [`WriteContext::identified_by`].
     identity: Option<Vec<u8>>,
@@ -90,6 +90,11 @@ impl WriteContext {
         self.author.clone()
     }
 
+    /// Returns whether the caller has no permission, and has been denied before.
+    pub(super) fn is_denied_repeatedly(&self, view: &View) -> bool {
+        view.control.is_denied_repeatedly(&self.author)
+    }
+
     /// Sets the query that has selected the agents, for the audit record.
     pub(crate) fn selected_by(self, query: &str) -> Self {
         Self { origin: RequestOrigin { query: Some(ShortText::truncated(query)), ..self.origin }, ..self }
@@ -111,7 +116,7 @@ impl WriteContext {
     /// # Errors
     /// If no quorum confirms the read in time, or if the token is revoked.
     pub(crate) async fn read(&self, app: &App) -> Result<ReadContext, Problem> {
-        let view = app.read(Consistency::Linearizable).await.map_err(Problem::before_change)?;
+        let view = newest_view(app).await?;
         ReadContext::new(app, &self.claims, view, Consistency::Linearizable)
     }
 
@@ -149,13 +154,13 @@ impl WriteContext {
         let mut claims = verify(&view);
         if claims.is_err() && may_have_later_key(token, &view.control) {
             // This node may not have the key yet, because the cluster was initialized or the key was replaced.
-            view = app.read(Consistency::Linearizable).await.map_err(Problem::before_change)?;
+            view = newest_view(app).await?;
             claims = verify(&view);
         }
         let claims = claims.map_err(|problem| problem.before_change().at(view.index))?;
         let path = parts.uri.path();
         let line = match parts.uri.query() {
-            _ if path.starts_with("/v1/") => String::new(),
+            _ if request_key.is_none() || path.starts_with("/v1/") => String::new(),
             query => format!("{} {path}?{}", parts.method, query.unwrap_or_default()),
         };
         let origin = audit::origin(parts);
@@ -174,13 +179,17 @@ impl WriteContext {
         }
         // Either the token is not valid any more, or this node does not know the user or its roles yet.
         let permissions = match security.permissions_of(&writer.author) {
-            Ok(permissions) if !writer.claims.has_ended(&view.control) => permissions,
+            Ok(permissions) if !view.control.has_ended(user, writer.claims.login()) => permissions,
             _ => writer.read(app).await?.permissions().clone(),
         };
-        NodeVisibility::record(&parts.extensions, app, &permissions);
-        OpenRequest::admit(&parts.extensions, &writer.author, &permissions)?;
+        OpenRequest::admit(&parts.extensions, &writer.author, permissions)?;
         Ok(writer)
     }
+}
+
+/// Reads the current state before a change. Few writes need it, so the box keeps its future out of all others.
+pub(super) async fn newest_view(app: &App) -> Result<View, Problem> {
+    Box::pin(app.read(Consistency::Linearizable)).await.map_err(Problem::before_change)
 }
 
 /// Returns the idempotency key of a request.

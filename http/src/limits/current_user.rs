@@ -12,8 +12,8 @@ tokio::task_local! {
 }
 
 /// Runs the handler of one request.
-pub(crate) async fn scope<T>(handler: impl Future<Output = T>) -> T {
-    USER.scope(OnceCell::new(), handler).await
+pub(crate) fn scope<F: Future>(handler: F) -> impl Future<Output = F::Output> {
+    USER.scope(OnceCell::new(), handler)
 }
 
 /// Sets the user of the request, after its token was checked.

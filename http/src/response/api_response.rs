@@ -3,7 +3,7 @@
 use std::marker::PhantomData;
 
 use axum::body::Body;
-use axum::http::{HeaderName, HeaderValue, StatusCode, header};
+use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use muster_control::{CommandId, FileContent, LogIndex};
 use serde::Serialize;
@@ -17,6 +17,9 @@ pub(crate) const INDEX: HeaderName = HeaderName::from_static("muster-index");
 
 /// Header with the id of the command that a request issued.
 pub(crate) const COMMAND: HeaderName = HeaderName::from_static("muster-command");
+
+/// Number of headers of a usual response, with those that the middleware and the router add.
+const USUAL_HEADERS: usize = 12;
 
 /// Marks a body that no type of `muster_api` has produced.
 pub(crate) enum Untyped {}
@@ -118,6 +121,7 @@ impl<T> IntoResponse for ApiResponse<T> {
         let mut response = self.body.into_response();
         *response.status_mut() = self.status;
         let headers = response.headers_mut();
+        *headers = HeaderMap::with_capacity(USUAL_HEADERS);
         headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(self.media_type));
         if let Some(index) = self.index {
             headers.insert(INDEX, HeaderValue::from(index.get()));

@@ -16,10 +16,11 @@ use axum::response::Response;
 
 use crate::app::App;
 use crate::node_origin::NodeOrigin;
-use crate::server::middleware::COMMON_HEADERS;
+use crate::server::middleware::{self, COMMON_HEADERS};
 use bundle::BundleFile;
 
-/// Serves the console, and handles requests of a console that another node served.
+/// Serves the console, and passes all other requests to [`middleware::handle`]. A console that another node served may
+/// read the responses.
 pub(crate) async fn handle(State(app): State<Arc<App>>, request: Request, next: Next) -> Response {
     if matches!(*request.method(), Method::GET | Method::HEAD) {
         if request.uri().path() == "/" && wants_page(request.headers()) {
@@ -29,11 +30,15 @@ pub(crate) async fn handle(State(app): State<Arc<App>>, request: Request, next: 
             return served(file, request.headers(), "public, max-age=31536000, immutable");
         }
     }
-    let Some(origin) = cross_origin::origin(request.headers(), || nodes(&app)) else { return next.run(request).await };
-    if cross_origin::is_preflight(&request) {
-        return cross_origin::preflight(origin);
+    let origin = match cross_origin::origin(request.headers(), || nodes(&app)) {
+        Some(origin) if cross_origin::is_preflight(&request) => return cross_origin::preflight(origin),
+        origin => origin,
+    };
+    let response = middleware::handle(&app, request, next).await;
+    match origin {
+        Some(origin) => cross_origin::allow(response, origin),
+        None => response,
     }
-    cross_origin::allow(next.run(request).await, origin)
 }
 
 /// Whether a browser opens the address. `GET /` is also an operation of the Wazuh API, for clients with a token.

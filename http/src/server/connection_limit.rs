@@ -7,8 +7,6 @@ use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
-use axum::Extension;
-use axum::middleware::AddExtension;
 use axum_server::accept::Accept;
 use muster_net::{Balancers, ConnectionLimit, ConnectionPermit};
 use prometheus_client::metrics::counter::Counter;
@@ -16,9 +14,9 @@ use prometheus_client::metrics::gauge::Gauge;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 use tokio_io_timeout::TimeoutWriter;
-use tower::Layer as _;
 
 use crate::config::ApiConfig;
+use crate::limits::request_memory::RequestMemory;
 use crate::metrics::{InFlightGuard, Metrics};
 use crate::server::client_connection::ClientConnection;
 use crate::server::connection_shares::{ConnectionShares, Place};
@@ -33,6 +31,7 @@ const MIN_SHARES: usize = 3;
 pub(crate) struct ConnectionLimiter {
     limit: ConnectionLimit,
     shares: Arc<ConnectionShares>,
+    memory: Arc<RequestMemory>,
     balancers: Arc<Balancers>,
     open: Gauge,
     rejected: Counter,
@@ -45,6 +44,7 @@ impl ConnectionLimiter {
         Self {
             limit: ConnectionLimit::new(config.max_connections),
             shares: ConnectionShares::new(config.connections_per_user.min(config.max_connections.div_ceil(MIN_SHARES))),
+            memory: Arc::new(RequestMemory::new(config.max_body_bytes)),
             balancers: Arc::new(Balancers::new("api.balancers", config.balancers.clone())),
             open: metrics.connections.clone(),
             rejected: metrics.rejected.clone(),
@@ -86,23 +86,19 @@ impl ConnectionLimiter {
         stream.set_nodelay(true)?;
         let mut stream = TimeoutWriter::new(stream);
         stream.set_timeout(Some(self.write_timeout));
-        let connection = ClientConnection::new(address, permit, place);
+        let connection = ClientConnection::new(address, permit, place, Arc::clone(&self.memory));
         Ok(LimitedConnection { stream: Box::pin(stream), connection, displaced: Some(displaced), _open: open })
     }
 }
 
 impl<S: Send + 'static> Accept<TcpStream, S> for ConnectionLimiter {
     type Stream = LimitedConnection;
-    type Service = AddExtension<S, ClientConnection>;
+    type Service = S;
     type Future = Pin<Box<dyn Future<Output = io::Result<(LimitedConnection, Self::Service)>> + Send>>;
 
     fn accept(&self, stream: TcpStream, service: S) -> Self::Future {
         let admitted = self.clone().admit(stream);
-        Box::pin(async {
-            let guest = admitted.await?;
-            let service = Extension(guest.connection.clone()).layer(service);
-            Ok((guest, service))
-        })
+        Box::pin(async { Ok((admitted.await?, service)) })
     }
 }
 
@@ -123,6 +119,11 @@ pub(crate) struct LimitedConnection {
 }
 
 impl LimitedConnection {
+    /// Returns the state that the requests of this connection share.
+    pub(super) fn connection(&self) -> &ClientConnection {
+        &self.connection
+    }
+
     /// Returns an error if another connection has replaced this one. Otherwise the replacement wakes the task.
     fn check_place(&mut self, context: &mut Context<'_>) -> io::Result<()> {
         if let Some(displaced) = &mut self.displaced

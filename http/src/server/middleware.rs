@@ -1,16 +1,14 @@
 //! Middleware for every request: rate limit, `Expect` header, common response headers, error format and metrics.
 
 use std::net::{IpAddr, Ipv4Addr};
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 
 use axum::body::Body;
-use axum::extract::{MatchedPath, Request, State};
-use axum::http::{Extensions, HeaderMap, HeaderName, HeaderValue, header};
+use axum::extract::{MatchedPath, Request};
+use axum::http::{HeaderMap, HeaderName, HeaderValue, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse as _, Response};
-use muster_control::{Action, Permissions, Resource};
+use muster_control::{Action, Resource};
 use tracing::Instrument as _;
 
 use crate::app::App;
@@ -22,7 +20,7 @@ use crate::request::query::Query;
 use crate::response::api_response::INDEX;
 use crate::response::pretty_json::Pretty;
 use crate::response::problem::{Problem, RequestInfo};
-use crate::server::client_connection::ClientConnection;
+use crate::server::open_request::OpenRequest;
 use crate::upstream::Unmodified;
 
 /// Paths of health probes and metrics. They need no token and do not count for the rate limit.
@@ -44,7 +42,7 @@ pub(crate) const COMMON_HEADERS: [(HeaderName, HeaderValue); 8] = [
 ];
 
 /// Handles one request.
-pub(crate) async fn handle(State(app): State<Arc<App>>, mut request: Request, next: Next) -> Response {
+pub(crate) async fn handle(app: &App, request: Request, next: Next) -> Response {
     let start = Instant::now();
     let request_id: u64 = rand::random();
     let _under_way = InFlightGuard::new(&app.metrics.in_flight);
@@ -58,19 +56,20 @@ pub(crate) async fn handle(State(app): State<Arc<App>>, mut request: Request, ne
     let span =
         tracing::debug_span!("request", request_id = format_args!("{request_id:016x}"), %client_address, %method, path);
 
-    let node_name = NodeVisibility::default();
-    request.extensions_mut().insert(node_name.clone());
-    let record_response = async {
-        let admitted = if is_probe { Ok(()) } else { app.rate.count(|| client(&app, &request), start) };
-        match admitted.and_then(|()| check_expectation(request.headers(), app.config().max_body_bytes)) {
-            Ok(()) => next.run(request).await,
-            Err(problem) => problem.into_response(),
+    let open = request.extensions().get::<OpenRequest>().cloned();
+    let admitted = span.in_scope(|| {
+        if !is_probe {
+            app.rate.count(|| client(app, &request), start)?;
         }
+        check_expectation(request.headers(), app.config().max_body_bytes)
+    });
+    let mut response = match admitted {
+        Ok(()) => next.run(request).instrument(span.clone()).await,
+        Err(problem) => problem.into_response(),
     };
-    let mut response = record_response.instrument(span.clone()).await;
 
     if let Some(problem) = response.extensions_mut().remove::<Problem>() {
-        let request_info = RequestInfo { native: is_native, node: node_name.shown(&app), request_id };
+        let request_info = RequestInfo { native: is_native, node: node_name(app, open.as_ref()), request_id };
         let allow = response.headers_mut().remove(header::ALLOW);
         response = problem.render(&request_info);
         if let Some(allow) = allow {
@@ -90,22 +89,15 @@ pub(crate) async fn handle(State(app): State<Arc<App>>, mut request: Request, ne
     response
 }
 
-/// Whether an error response may contain the node name. Callers without `cluster:read` on this node do not see it
-/// (`docs/reference/wazuh-api.md`, section 1.12). The extractors set it, because they know the permissions of the caller.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct NodeVisibility(Arc<AtomicBool>);
-
-impl NodeVisibility {
-    /// Sets the visibility from the permissions of the caller.
-    pub(crate) fn record(extensions: &Extensions, app: &App, permissions: &Permissions) {
-        let may = permissions.authorize(Action::ClusterRead, Resource::Node(&app.config().node_name)).is_ok();
-        if let Some(Self(hidden)) = extensions.get() {
-            hidden.store(!may, Ordering::Relaxed);
+/// Returns the node name for an error response. Callers without `cluster:read` on this node do not see it
+/// (`docs/reference/wazuh-api.md`, section 1.12).
+fn node_name<'a>(app: &'a App, request: Option<&OpenRequest>) -> &'a str {
+    let name = &app.config().node_name;
+    match request.and_then(OpenRequest::permissions) {
+        Some(permissions) if permissions.authorize(Action::ClusterRead, Resource::Node(name)).is_err() => {
+            "unknown-node"
         }
-    }
-
-    fn shown<'a>(&self, app: &'a App) -> &'a str {
-        if self.0.load(Ordering::Relaxed) { "unknown-node" } else { app.config().node_name.as_str() }
+        _ => name.as_str(),
     }
 }
 
@@ -129,8 +121,8 @@ fn client(app: &App, request: &Request) -> Client {
 }
 
 fn address(request: &Request) -> IpAddr {
-    let connection = request.extensions().get::<ClientConnection>();
-    connection.map_or(IpAddr::V4(Ipv4Addr::UNSPECIFIED), ClientConnection::address)
+    let open = request.extensions().get::<OpenRequest>();
+    open.map_or(IpAddr::V4(Ipv4Addr::UNSPECIFIED), |open| open.connection().address())
 }
 
 /// Returns the error for an unknown path.

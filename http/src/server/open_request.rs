@@ -1,17 +1,13 @@
 //! What one request holds of the shares of its user, from its head to the end of its response.
 
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
-use axum::extract::{Request, State};
-use axum::http::{Extensions, HeaderValue, header};
-use axum::middleware::Next;
-use axum::response::Response;
+use axum::http::{Extensions, HeaderMap, HeaderValue, Request, header};
 use muster_control::{Author, Permissions};
 
-use crate::app::App;
 use crate::limits::current_user;
-use crate::limits::request_memory::{MemoryAccount, RequestMemory};
+use crate::limits::request_memory::MemoryAccount;
 use crate::response::problem::Problem;
 use crate::server::client_connection::ClientConnection;
 use crate::server::connection_shares::HEAVY_BYTES;
@@ -19,48 +15,59 @@ use crate::server::connection_shares::HEAVY_BYTES;
 /// Memory for each byte of a head: the buffer of the connection, copies, and parsed parameters.
 const HEAD_COST: usize = 8;
 
-/// A request in progress. The request and its response have it in their extensions.
+/// A request in progress. The request has it in its extensions, and the body of the response keeps it.
 #[derive(Clone)]
 pub(crate) struct OpenRequest(Arc<Inner>);
 
 struct Inner {
     connection: ClientConnection,
-    memory: Arc<RequestMemory>,
     head_bytes: usize,
     /// `None` without a valid token. Only logins read a body then, and a small one.
     account: Mutex<Option<MemoryAccount>>,
+    /// Those of the caller, after its token was checked.
+    permissions: OnceLock<Permissions>,
     is_last: AtomicBool,
 }
 
-/// Handles one request.
-pub(crate) async fn handle(State(app): State<Arc<App>>, mut request: Request, next: Next) -> Response {
-    let Some(connection) = request.extensions().get::<ClientConnection>().cloned() else {
-        return next.run(request).await;
-    };
-    let target = request.uri().path_and_query().map_or(0, |target| target.as_str().len());
-    let head_bytes =
-        request.headers().iter().fold(target, |sum, (name, value)| sum + name.as_str().len() + value.len());
-    connection.place().set_busy(true);
-    // The buffer for a long head would stay as long as the connection.
-    let is_last = AtomicBool::new(head_bytes >= HEAVY_BYTES);
-    let memory = Arc::clone(&app.request_memory);
-    let open = OpenRequest(Arc::new(Inner { connection, memory, head_bytes, account: Mutex::default(), is_last }));
-    request.extensions_mut().insert(open.clone());
-    let mut response = current_user::scope(next.run(request)).await;
-    if open.0.is_last.load(Ordering::Relaxed) {
-        response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
-    }
-    response.extensions_mut().insert(open);
-    response
-}
-
 impl OpenRequest {
+    /// Starts a request of this connection, and adds the result to its extensions.
+    pub(super) fn begin<B>(connection: ClientConnection, request: &mut Request<B>) -> Self {
+        let target = request.uri().path_and_query().map_or(0, |target| target.as_str().len());
+        let head_bytes =
+            request.headers().iter().fold(target, |sum, (name, value)| sum + name.as_str().len() + value.len());
+        connection.place().set_busy(true);
+        // The buffer for a long head would stay as long as the connection.
+        let is_last = AtomicBool::new(head_bytes >= HEAVY_BYTES);
+        let (account, permissions) = (Mutex::default(), OnceLock::new());
+        let open = Self(Arc::new(Inner { connection, head_bytes, account, permissions, is_last }));
+        request.extensions_mut().insert(open.clone());
+        open
+    }
+
+    /// Adds `Connection: close` to the headers of the response, if no further request may follow.
+    pub(super) fn announce_close(&self, headers: &mut HeaderMap) {
+        if self.0.is_last.load(Ordering::Relaxed) {
+            headers.insert(header::CONNECTION, HeaderValue::from_static("close"));
+        }
+    }
+
+    /// Returns the connection of the request.
+    pub(crate) fn connection(&self) -> &ClientConnection {
+        &self.0.connection
+    }
+
+    /// Returns the permissions that [`OpenRequest::admit`] got.
+    pub(super) fn permissions(&self) -> Option<&Permissions> {
+        self.0.permissions.get()
+    }
+
     /// Counts a request with a valid token, and its connection, for the user.
     ///
     /// # Errors
     /// If the user has used up a share.
-    pub(crate) fn admit(extensions: &Extensions, author: &Author, permissions: &Permissions) -> Result<(), Problem> {
+    pub(crate) fn admit(extensions: &Extensions, author: &Author, permissions: Permissions) -> Result<(), Problem> {
         let Some(open) = extensions.get::<Self>() else { return Ok(()) };
+        let permissions = open.0.permissions.get_or_init(|| permissions);
         current_user::set(&author.user);
         // A dashboard uses the same connections for all its `run_as` logins.
         let has_permissions = author.run_as.is_some() || !permissions.allows_nothing();
@@ -82,7 +89,7 @@ impl OpenRequest {
     /// # Errors
     /// If the share of the user does not allow it.
     pub(crate) fn take_memory(&self, bytes: usize) -> Result<(), Problem> {
-        self.account().as_mut().map_or(Ok(()), |account| account.take(&self.0.memory, bytes))
+        self.account().as_mut().map_or(Ok(()), |account| account.take(self.0.connection.memory(), bytes))
     }
 
     /// Closes the connection after the response.

@@ -20,13 +20,17 @@ use bytes::{Buf as _, Bytes};
 use http_body::{Frame, SizeHint};
 use prometheus_client::metrics::gauge::Gauge;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio_rustls::server::TlsStream;
 use tower::Service;
 
+use crate::limits::current_user;
 use crate::metrics::InFlightGuard;
 use crate::response::problem::{PROBLEM_JSON, Problem, RequestInfo};
+use crate::server::client_connection::ClientConnection;
+use crate::server::connection_limit::LimitedConnection;
 use crate::server::middleware::COMMON_HEADERS;
 use crate::server::open_request::OpenRequest;
-use crate::server::request_target::{QueryFilter, Replaced};
+use crate::server::request_target::{QueryFilter, Replaced, remove_last_slash};
 
 /// Accepts connections like `A` and replaces hyper's error responses on them.
 #[derive(Clone)]
@@ -34,19 +38,22 @@ pub(crate) struct ParseErrorAcceptor<A>(pub(crate) A);
 
 impl<A, I, S> Accept<I, S> for ParseErrorAcceptor<A>
 where
-    A: Accept<I, S>,
+    A: Accept<I, (), Stream = TlsStream<LimitedConnection>>,
     A::Future: Send + 'static,
+    S: Send + 'static,
 {
-    type Stream = Outgoing<A::Stream>;
-    type Service = ResponseTracker<A::Service>;
+    type Stream = Outgoing<TlsStream<LimitedConnection>>;
+    type Service = ResponseTracker<S>;
     type Future = Pin<Box<dyn Future<Output = io::Result<(Self::Stream, Self::Service)>> + Send>>;
 
     fn accept(&self, stream: I, service: S) -> Self::Future {
-        let accepting = self.0.accept(stream, service);
-        Box::pin(async {
-            let (stream, service) = accepting.await?;
+        // `A` gets no service, because it would wrap it in one that adds unused details of TLS to each request.
+        let accepting = self.0.accept(stream, ());
+        Box::pin(async move {
+            let (stream, _) = accepting.await?;
+            let connection = stream.get_ref().0.connection().clone();
             let requests = Requests::default();
-            Ok((Outgoing::new(stream, requests.clone()), ResponseTracker { service, requests }))
+            Ok((Outgoing::new(stream, requests.clone()), ResponseTracker { service, connection, requests }))
         })
     }
 }
@@ -62,10 +69,11 @@ struct Requests {
     replaced: Replaced,
 }
 
-/// Service that reports to the connection whether a response is in progress.
+/// Service of one connection. It prepares each request for the router, and reports whether a response is in progress.
 #[derive(Clone)]
 pub(crate) struct ResponseTracker<S> {
     service: S,
+    connection: ClientConnection,
     requests: Requests,
 }
 
@@ -75,9 +83,9 @@ where
     S::Future: Send + 'static,
     S::Error: 'static,
 {
-    type Response = Response;
+    type Response = Response<TrackedBody>;
     type Error = S::Error;
-    type Future = Pin<Box<dyn Future<Output = Result<Response, S::Error>> + Send>>;
+    type Future = Pin<Box<dyn Future<Output = Result<Self::Response, S::Error>> + Send>>;
 
     fn poll_ready(&mut self, context: &mut Context<'_>) -> Poll<Result<(), S::Error>> {
         self.service.poll_ready(context)
@@ -87,20 +95,22 @@ where
         let in_flight = InFlightGuard::new(&self.requests.in_flight);
         self.requests.is_served.store(true, Ordering::Release);
         self.requests.replaced.restore(request.uri_mut());
-        let answering = self.service.call(request);
-        Box::pin(async {
+        remove_last_slash(request.uri_mut());
+        let open = OpenRequest::begin(self.connection.clone(), &mut request);
+        let answering = current_user::scope(self.service.call(request));
+        Box::pin(async move {
             let mut response = answering.await?;
-            let request = response.extensions_mut().remove();
-            Ok(response.map(|body| Body::new(TrackedBody { body, _in_flight: in_flight, _request: request })))
+            open.announce_close(response.headers_mut());
+            Ok(response.map(|body| TrackedBody { body, _in_flight: in_flight, _request: open }))
         })
     }
 }
 
 /// Response body. hyper drops it after it has read all of it.
-struct TrackedBody {
+pub(crate) struct TrackedBody {
     body: Body,
     _in_flight: InFlightGuard,
-    _request: Option<OpenRequest>,
+    _request: OpenRequest,
 }
 
 impl HttpBody for TrackedBody {

@@ -9,7 +9,6 @@
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use axum::extract::Request;
 use axum::http::Uri;
 
 /// Placeholder for the replaced characters. If a client sends this character itself, it stays.
@@ -19,16 +18,15 @@ const PLACEHOLDER: u8 = b'^';
 const MAX_REPLACED: usize = u16::MAX as usize;
 
 /// Removes a slash from the end of the path.
-pub(crate) async fn without_last_slash(mut request: Request) -> Request {
-    let path = request.uri().path().strip_suffix('/').filter(|path| !path.is_empty() && !path.ends_with('/'));
-    let target = path.map(|path| match request.uri().query() {
+pub(super) fn remove_last_slash(uri: &mut Uri) {
+    let path = uri.path().strip_suffix('/').filter(|path| !path.is_empty() && !path.ends_with('/'));
+    let target = path.map(|path| match uri.query() {
         Some(query) => format!("{path}?{query}"),
         None => path.to_owned(),
     });
-    if let Some(uri) = target.and_then(|target| with_target(request.uri(), &target)) {
-        *request.uri_mut() = uri;
+    if let Some(shorter) = target.and_then(|target| with_target(uri, &target)) {
+        *uri = shorter;
     }
-    request
 }
 
 /// Returns the URI with another path and query. Returns `None` if they are too long.
@@ -160,8 +158,8 @@ mod tests {
         }
     }
 
-    #[tokio::test]
-    async fn one_slash_at_the_end_of_the_path_does_not_count() {
+    #[test]
+    fn one_slash_at_the_end_of_the_path_does_not_count() {
         for (target, expected) in [
             ("/security/roles/?role_ids=1", "/security/roles?role_ids=1"),
             ("/agents/", "/agents"),
@@ -172,8 +170,9 @@ mod tests {
             ("//", "//"),
             ("/agents//", "/agents//"),
         ] {
-            let request = Request::builder().uri(target).body(axum::body::Body::empty()).unwrap();
-            assert_eq!(without_last_slash(request).await.uri().to_string(), expected);
+            let mut uri: Uri = target.parse().unwrap();
+            remove_last_slash(&mut uri);
+            assert_eq!(uri.to_string(), expected);
         }
     }
 

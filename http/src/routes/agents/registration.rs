@@ -211,16 +211,18 @@ pub(crate) async fn insert_quick(
 /// with the permission.
 async fn register(
     app: &App,
-    writer: WriteContext,
+    mut writer: WriteContext,
     checked: Result<EnrollAgent, Problem>,
 ) -> Result<ApiResponse<Object<AgentKey>>, Problem> {
     let enroll = match checked {
         Ok(enroll) => enroll,
         Err(problem) => return Err(writer.denied_or(app, Action::AgentCreate, problem).await),
     };
-    // Requests with an id also contain the key. In others it is random, so it does not identify them.
-    let given = enroll.id.map(|id| format!("{id} {}", enroll.key));
-    let writer = writer.identified_by(format!("{} {} {given:?} {:?}", enroll.name, enroll.address, enroll.force));
+    if writer.key().is_some() {
+        // Requests with an id also contain the key. In others it is random, so it does not identify them.
+        let given = enroll.id.map(|id| format!("{id} {}", enroll.key));
+        writer = writer.identified_by(format!("{} {} {given:?} {:?}", enroll.name, enroll.address, enroll.force));
+    }
     let (name, address, mut key) = (enroll.name.clone(), enroll.address.clone(), enroll.key.clone());
     let Proposed { index, outcome } = app.propose(&writer, Change::EnrollAgent(enroll)).await?;
     let Outcome::Enrolled(enrolled) = outcome else { return Err(unexpected(outcome, index)) };
@@ -269,7 +271,10 @@ fn registered_address(text: Option<&str>) -> Result<RegisteredAddress, Problem> 
 
 /// Returns 32 random bytes as 64 lower-case hex digits.
 fn fresh_key() -> ClientKey {
-    hex::encode(rand::random::<[u8; 32]>()).parse().expect("hex digits are valid in a key")
+    let (mut bytes, mut digits) = ([0_u8; 32], [0; 64]);
+    rand::fill(&mut bytes); // `rand::random` would take a whole word for each byte
+    hex::encode_to_slice(bytes, &mut digits).expect("32 bytes are 64 digits");
+    str::from_utf8(&digits).ok().and_then(|digits| digits.parse().ok()).expect("hex digits are valid in a key")
 }
 
 #[cfg(test)]

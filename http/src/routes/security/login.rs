@@ -32,7 +32,7 @@ use crate::request::params::{Common, FromQuery, Params, parse};
 use crate::request::query::Query;
 use crate::response::api_response::ApiResponse;
 use crate::response::problem::{Problem, ProblemKind};
-use crate::server::client_connection::ClientConnection;
+use crate::server::open_request::OpenRequest;
 
 /// Maximum size of an authorization context, in bytes.
 const CONTEXT_LIMIT: usize = 8_192;
@@ -84,9 +84,9 @@ impl FromRequestParts<Arc<App>> for LogIn {
     type Rejection = Problem;
 
     async fn from_request_parts(parts: &mut Parts, app: &Arc<App>) -> Result<Self, Problem> {
-        let connection = Extension::<ClientConnection>::from_request_parts(parts, app).await;
-        let Extension(connection) = connection.map_err(|error| Problem::internal(&error))?;
-        Ok(Self { address: connection.address(), parts: parts.clone() })
+        let open = Extension::<OpenRequest>::from_request_parts(parts, app).await;
+        let Extension(open) = open.map_err(|error| Problem::internal(&error))?;
+        Ok(Self { address: open.connection().address(), parts: parts.clone() })
     }
 }
 
