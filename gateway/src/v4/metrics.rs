@@ -1,5 +1,7 @@
 //! Metrics of the gateway.
 
+use std::sync::OnceLock;
+
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
@@ -41,6 +43,8 @@ pub(crate) struct Metrics {
     /// Key conflicts in which one of two machines was refused.
     pub(crate) key_conflicts: Counter,
     messages: Family<Label, Counter>,
+    /// The counter of `messages` for events, which are too frequent for a lookup.
+    event_messages: OnceLock<Counter>,
     /// Replies of the analysis daemon that were sent to agents.
     pub(crate) replies_sent: Counter,
     replies_dropped: Family<Label, Counter>,
@@ -121,7 +125,12 @@ impl Metrics {
 
     /// Counts a valid message.
     pub(crate) fn message(&self, kind: &'static str) {
-        self.messages.get_or_create(&[("kind", kind)]).inc();
+        let counter = || self.messages.get_or_create(&[("kind", kind)]);
+        if kind == "event" {
+            self.event_messages.get_or_init(|| counter().clone()).inc();
+        } else {
+            counter().inc();
+        }
     }
 
     /// Counts a dropped reply of the analysis daemon.

@@ -70,7 +70,14 @@ impl FrameStream {
         if self.inbox.capacity() == self.inbox.len() {
             self.inbox.reserve(READ_BYTES);
         }
-        match self.stream.try_read_buf(&mut self.inbox) {
+        let space = self.inbox.capacity() - self.inbox.len();
+        // A short read has emptied the socket. `WouldBlock` tells this to tokio, which saves a read that finds nothing.
+        // tokio still reports bytes that arrive after the start of `try_io`, and the end of the connection.
+        let read = self.stream.try_io(Interest::READABLE, || match self.stream.try_read_buf(&mut self.inbox)? {
+            count if 0 < count && count < space => Err(io::ErrorKind::WouldBlock.into()),
+            count => Ok(count),
+        });
+        match read {
             Ok(0) => Err(CloseReason::ByPeer),
             Err(error) if error.kind() != io::ErrorKind::WouldBlock => Err(error.into()),
             Ok(_) | Err(_) => Ok(()),
@@ -101,6 +108,8 @@ fn probe(stream: &TcpStream) -> io::Result<()> {
 
 #[cfg(test)]
 mod tests {
+    use std::io::Write as _;
+
     use super::*;
 
     #[tokio::test]
@@ -112,6 +121,39 @@ mod tests {
         let other = tokio::spawn(async {});
         while frames.take().await.unwrap().is_some() {}
         assert!(other.is_finished());
+    }
+
+    /// Returns a stream, and the socket of its peer.
+    async fn connected() -> (FrameStream, std::net::TcpStream) {
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let peer = std::net::TcpStream::connect(listener.local_addr().unwrap()).unwrap();
+        (FrameStream::new(listener.accept().await.unwrap().0), peer)
+    }
+
+    async fn read(frames: &mut FrameStream) -> Result<(), CloseReason> {
+        tokio::time::timeout(Duration::from_secs(30), frames.ready(Interest::READABLE)).await.unwrap().unwrap();
+        frames.read()
+    }
+
+    #[tokio::test]
+    async fn short_read_is_not_followed_by_an_empty_one() {
+        let (mut frames, mut peer) = connected().await;
+        for length in 1..=3 {
+            peer.write_all(b"x").unwrap();
+            assert_eq!((read(&mut frames).await, frames.inbox.len()), (Ok(()), length));
+            assert!(frames.stream.try_io(Interest::READABLE, || Ok(())).is_err(), "the socket counts as readable");
+        }
+    }
+
+    #[tokio::test]
+    async fn all_bytes_and_the_end_are_read() {
+        for length in [1, READ_BYTES - 1, READ_BYTES, READ_BYTES + 1, 3 * READ_BYTES] {
+            let (mut frames, mut peer) = connected().await;
+            peer.write_all(&vec![b'x'; length]).unwrap();
+            drop(peer);
+            while read(&mut frames).await.is_ok() {}
+            assert_eq!((frames.read(), frames.inbox.len()), (Err(CloseReason::ByPeer), length));
+        }
     }
 
     #[tokio::test]
