@@ -141,6 +141,14 @@ impl Queue {
         self.memory.push_back(record);
     }
 
+    /// Removes the oldest record, which the receiver has accepted. The reader has `next` after it.
+    pub(crate) fn deliver(&mut self, record: &Record, next: Option<&Record>) {
+        self.release(record.number);
+        self.forget(record);
+        self.delivered = record.number;
+        self.oldest = next.map(|next| next.timestamp);
+    }
+
     /// Stops counting a record that was delivered or dropped.
     pub(crate) fn forget(&mut self, record: &Record) {
         self.shares.remove(record);

@@ -1,8 +1,9 @@
 //! Returns the records of a spool in order.
 
 use std::collections::VecDeque;
+use std::collections::vec_deque::Drain;
 use std::io;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use crate::metrics::DropCause;
@@ -47,16 +48,34 @@ impl Reader {
     pub fn advance(&mut self) -> Option<Record> {
         let record = self.taken.pop_front()?;
         let mut queue = self.shared.queue();
-        queue.release(record.number);
-        queue.forget(&record);
-        queue.delivered = record.number;
-        queue.oldest = self.taken.front().map(|next| next.timestamp);
+        queue.deliver(&record, self.taken.front());
         let is_in_file = record.number <= queue.written.max(queue.writing);
         drop(queue);
         if let Some(position) = self.position.as_mut().filter(|_| is_in_file) {
             position.store(record.number);
         }
         Some(record)
+    }
+
+    /// Offers the oldest records to `send`, at most `most`, and removes and returns as many as it reports. `send` must not
+    /// block, because no file is written in this time.
+    ///
+    /// It offers nothing if there is only one record, or if a record is in a file: a crash would then repeat all of them.
+    /// Use [`Reader::peek`] and [`Reader::advance`] in these cases.
+    pub fn advance_many(&mut self, most: usize, send: impl FnOnce(&[Record]) -> usize) -> Drain<'_, Record> {
+        let offered = self.taken.len().min(most);
+        if offered < 2 {
+            return self.taken.drain(..0);
+        }
+        let segments = self.shared.segments.as_ref().map(Mutex::try_lock);
+        if matches!(segments, Some(Err(_))) || self.taken[0].number <= self.shared.queue().written {
+            return self.taken.drain(..0);
+        }
+        let records = &*self.taken.make_contiguous();
+        let sent = send(&records[..offered]);
+        let mut queue = self.shared.queue();
+        (0..sent).for_each(|at| queue.deliver(&records[at], records.get(at + 1)));
+        self.taken.drain(..sent)
     }
 
     /// Undoes the last calls of [`Reader::advance`], because the receiver has lost these records. The oldest comes first.

@@ -166,6 +166,29 @@ fn crash_keeps_the_event_that_is_being_sent() {
 }
 
 #[test]
+fn partial_delivery_leaves_the_rest_in_order() {
+    let mut site = Site::open(8 * MIB, None);
+    site.push(LOUD, 0..10);
+    assert!(site.reader.peek(Duration::ZERO).is_some());
+    assert_eq!(site.reader.advance_many(5, |_| 0).len(), 0);
+    let sent: Vec<_> = site.reader.advance_many(5, |records| records.len() - 2).map(|record| record.data).collect();
+    assert_eq!(sent, [0, 1, 2].map(event));
+    until("the delivered events do not count", || site.gauges.records.get() == 7);
+    assert_eq!(site.numbers(usize::MAX), Vec::from_iter(3..10));
+}
+
+#[test]
+fn events_in_files_are_delivered_one_by_one() {
+    let directory = tempdir().unwrap();
+    let mut site = Site::in_directory(directory.path());
+    site.push(LOUD, 0..10);
+    assert!(site.reader.peek(Duration::ZERO).is_some());
+    until("the events are in files", || size_of(directory.path()) >= 10 * SIZE);
+    assert_eq!(site.reader.advance_many(5, <[Record]>::len).len(), 0);
+    assert_eq!(site.numbers(usize::MAX), Vec::from_iter(0..10));
+}
+
+#[test]
 fn stop_neither_loses_nor_duplicates_events() {
     let directory = tempdir().unwrap();
     let mut delivered = Vec::new();

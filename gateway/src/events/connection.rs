@@ -7,12 +7,13 @@
 //! blocks after a few unread events. The wide one takes bursts, for which the narrow one would cost CPU time.
 
 use std::collections::VecDeque;
-use std::io;
+use std::io::{self, IoSlice};
 use std::os::unix::net::UnixDatagram;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
 use muster_spool::Record;
+use rustix::net::{MMsgHdr, SendAncillaryBuffer, SendFlags, sendmmsg};
 use socket2::SockRef;
 
 /// Timeout for one write. After it, the thread checks whether the node is stopping, and repeats the write.
@@ -109,6 +110,22 @@ impl Connection {
         Ok(width)
     }
 
+    /// Returns whether [`Connection::send_many`] may be used: the narrow socket is not due, and the last write succeeded.
+    pub(super) fn takes_many(&self, now: Instant) -> bool {
+        now < self.narrow_at && self.failed.is_none()
+    }
+
+    /// Sends datagrams on the wide socket with one system call, and returns how many it took. It never waits. The kernel
+    /// does not tell why it took only some, so [`Connection::send`] must try the next one.
+    pub(super) fn send_many<'a>(&mut self, datagrams: impl Iterator<Item = &'a [u8]>) -> usize {
+        let mut parts: Vec<_> =
+            datagrams.map(|datagram| ([IoSlice::new(datagram)], SendAncillaryBuffer::default())).collect();
+        let mut messages: Vec<_> = parts.iter_mut().map(|(data, control)| MMsgHdr::new(&data[..], control)).collect();
+        let sent = sendmmsg(&self.wide, &mut messages, SendFlags::DONTWAIT | SendFlags::NOSIGNAL).unwrap_or(0);
+        self.failed = (sent < messages.len()).then_some(Width::Wide);
+        sent
+    }
+
     /// Keeps an event that was sent, until later ones prove that the daemon has read it.
     pub(super) fn keep(&mut self, width: Width, record: Record) {
         while (self.sent.len() >= self.max_datagrams || self.sent_bytes >= self.max_bytes)
@@ -150,5 +167,60 @@ impl Connection {
             first = Some(position);
         }
         Ok(first.filter(|_| sender.send(b"full?").is_err()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use rustix::io::Errno;
+
+    use super::*;
+
+    fn connected() -> (Connection, UnixDatagram) {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("queue");
+        let daemon = UnixDatagram::bind(&path).unwrap();
+        daemon.set_nonblocking(true).unwrap();
+        (Connection::open(&path).unwrap(), daemon)
+    }
+
+    fn received(daemon: &UnixDatagram) -> Vec<Vec<u8>> {
+        let mut bytes = [0; 64];
+        std::iter::from_fn(|| daemon.recv(&mut bytes).ok().map(|length| bytes[..length].to_vec())).collect()
+    }
+
+    #[test]
+    fn full_socket_takes_the_first_datagrams() {
+        let (mut connection, daemon) = connected();
+        let now = Instant::now();
+        assert_eq!(connection.send(b"first", now).unwrap(), Width::Narrow);
+        assert!(connection.takes_many(now) && !connection.takes_many(now + NARROW_INTERVAL));
+        assert_eq!(received(&daemon), [b"first"]);
+        let datagrams: Vec<_> = (0..100_000).map(|number| format!("{number}").into_bytes()).collect();
+        let mut sent = 0;
+        while connection.takes_many(now) {
+            sent += connection.send_many(datagrams[sent..sent + 7].iter().map(Vec::as_slice));
+        }
+        assert!(sent > 0);
+        assert_eq!(received(&daemon), datagrams[..sent]);
+    }
+
+    #[test]
+    fn oversized_datagram_stops_the_following_ones() {
+        let (mut connection, daemon) = connected();
+        let oversized = vec![0; connection.max_bytes];
+        assert_eq!(connection.send_many([&b"before"[..], &oversized[..], &b"after"[..]].into_iter()), 1);
+        let error = connection.send(&oversized, Instant::now()).unwrap_err();
+        assert_eq!(Errno::from_io_error(&error), Some(Errno::MSGSIZE));
+        assert_eq!(received(&daemon), [b"before"]);
+    }
+
+    #[test]
+    fn end_of_the_daemon_is_reported_by_the_next_write() {
+        let (mut connection, daemon) = connected();
+        drop(daemon);
+        assert_eq!(connection.send_many([&b"one"[..], &b"two"[..]].into_iter()), 0);
+        let kind = connection.send(b"one", Instant::now()).unwrap_err().kind();
+        assert!(matches!(kind, io::ErrorKind::NotConnected | io::ErrorKind::ConnectionRefused), "{kind}");
     }
 }

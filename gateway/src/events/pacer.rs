@@ -138,11 +138,16 @@ impl Pacer {
         self.space.target > 0
     }
 
-    /// Counts a sent event.
-    pub(super) fn count(&mut self) {
-        self.space = self.space.without(1);
+    /// Returns how many events may be sent after [`Pacer::allows`].
+    pub(super) fn allowed(&self) -> u64 {
+        self.space.target
+    }
+
+    /// Counts sent events.
+    pub(super) fn count(&mut self, events: u64) {
+        self.space = self.space.without(events);
         if let Some(request) = &mut self.request {
-            request.events += 1;
+            request.events += events;
         }
     }
 
@@ -242,7 +247,7 @@ mod tests {
         pacer.request.as_mut().unwrap().sent_at -= GIVE_UP_AFTER;
         for _ in 0..3 * WINDOW {
             assert!(pacer.allows(Instant::now()));
-            pacer.count();
+            pacer.count(1);
         }
     }
 

@@ -126,6 +126,31 @@ async fn events_name_their_agent_and_keep_their_order() {
 }
 
 #[tokio::test]
+async fn burst_passes_a_full_socket_complete_and_in_order() {
+    const EVENTS: u64 = 5_000;
+    for site in [Site::with_backlog(16 << 20), Site::with_spool()] {
+        let daemon = analysis(&site.path());
+        site.offer_all(0..EVENTS);
+        expect(&daemon, 0..EVENTS);
+        site.finish().await;
+        let expected = (0..EVENTS).map(|number| format!("1:[001] (web-01) any->a:{number}").into_bytes());
+        assert_eq!(*site.observer.0.lock().unwrap(), Vec::from_iter(expected));
+        assert_eq!(site.metrics.forwarded.get(), EVENTS);
+    }
+}
+
+#[tokio::test]
+async fn oversized_event_is_the_only_one_that_is_dropped() {
+    let site = Site::with_backlog(64 << 20);
+    let limit = socket2::SockRef::from(&UnixDatagram::unbound().unwrap()).send_buffer_size().unwrap();
+    site.offer_all(0..100);
+    site.events.sink.as_ref().unwrap().spool.push(site.source.agent(), vec![b'x'; limit].into());
+    site.offer_all(100..200);
+    expect(&analysis(&site.path()), 0..200);
+    assert_eq!(site.metrics.dropped("failed"), 1);
+}
+
+#[tokio::test]
 async fn events_wait_for_a_daemon_that_restarts() {
     let site = Site::with_spool();
     site.offer_all(0..100);

@@ -5,12 +5,12 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{Duration, Instant};
 
-use muster_spool::Reader;
+use muster_spool::{Reader, Record};
 use rustix::io::Errno;
 
 use super::EventDropReason;
 use super::config::EventObserver;
-use super::connection::{Connection, connect};
+use super::connection::{Connection, Width, connect};
 use super::metrics::Metrics;
 use super::pacer::Pacer;
 
@@ -22,6 +22,9 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Duration of a write that shows that the buffer of the socket was full.
 const BLOCKED: Duration = Duration::from_millis(1);
+
+/// Largest number of events in one system call.
+const MAX_AT_ONCE: u64 = 64;
 
 /// State that the thread and its owner share.
 #[derive(Debug, Default)]
@@ -87,11 +90,40 @@ impl Writer {
             if !is_connected {
                 std::thread::sleep(RETRY_DELAY);
             } else if has_event && self.pacer.allows(now) {
-                self.write(now);
+                if !self.write_many(now) {
+                    self.write(now);
+                }
             } else if now >= self.checked_at + CHECK_INTERVAL {
                 self.check(now);
             }
         }
+    }
+
+    /// Sends the oldest events with one system call, without waiting. Returns `false` if it has sent none. It leaves all
+    /// errors to [`Writer::write`].
+    fn write_many(&mut self, now: Instant) -> bool {
+        let Some(connection) = self.connection.as_mut().filter(|connection| connection.takes_many(now)) else {
+            return false;
+        };
+        let send = |records: &[Record]| connection.send_many(records.iter().map(|record| &record.data[..]));
+        let sent = self.reader.advance_many(self.pacer.allowed().min(MAX_AT_ONCE) as usize, send);
+        let events = sent.len() as u64;
+        for record in sent {
+            if let Some(observer) = &self.observer {
+                observer.forwarded(&record.data);
+            }
+            connection.keep(Width::Wide, record);
+        }
+        if events > 0 {
+            self.count_sent(events, now);
+        }
+        events > 0
+    }
+
+    fn count_sent(&mut self, events: u64, now: Instant) {
+        (self.is_blocked, self.checked_at) = (false, now);
+        self.pacer.count(events);
+        self.metrics.forwarded.inc_by(events);
     }
 
     /// Makes one attempt to send the oldest event. If it can succeed later, the event stays in the spool.
@@ -101,13 +133,11 @@ impl Writer {
             Err(error) => error,
             Ok(width) => {
                 let Some(record) = self.reader.advance() else { return };
-                (self.is_blocked, self.checked_at) = (false, now);
-                self.pacer.count();
-                self.metrics.forwarded.inc();
                 if let Some(observer) = &self.observer {
                     observer.forwarded(&record.data);
                 }
-                return connection.keep(width, record);
+                connection.keep(width, record);
+                return self.count_sent(1, now);
             }
         };
         match error.kind() {
