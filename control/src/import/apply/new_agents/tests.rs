@@ -146,6 +146,24 @@ fn writes_during_an_import_survive_its_commit() {
 }
 
 #[test]
+fn journal_of_the_commit_has_exactly_the_imported_agents() {
+    let mut script = cluster();
+    [(20, "aa"), (21, "bb")].into_iter().for_each(|(id, name)| register(&mut script, agent(id, name)));
+    stage(&mut script, 0, moved(1..=18));
+    script.apply(stage_in("moving", 1, ImportPart::Agents(batch(moved(19..=19)))));
+    rename(&mut script, 20, "zz");
+    script.remove(AgentId::new(21));
+    for script in [&mut restored(&script), &mut script] {
+        script.control.agents.open_journal();
+        assert_eq!(commit(script, 2), Imported::default());
+        let written = script.control.agents.close_journal();
+        assert!(written.iter().all(|agent| agent.before.is_none()));
+        let ids: Vec<u32> = written.into_iter().filter_map(|agent| agent.after).map(|agent| agent.id.get()).collect();
+        assert_eq!(ids, (1..=19).collect::<Vec<u32>>());
+    }
+}
+
+#[test]
 fn conflict_after_the_staging_stops_the_commit() {
     let mut script = cluster();
     stage(&mut script, 0, moved(1..=2));
