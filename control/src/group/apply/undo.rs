@@ -56,7 +56,7 @@ impl Control {
                 return Outcome::Refused(refusal);
             }
         }
-        *self = next;
+        self.continue_as(next);
         Outcome::Done
     }
 

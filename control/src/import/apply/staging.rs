@@ -80,7 +80,7 @@ impl Control {
         if has_agents && next.level >= FeatureLevel::FLEET_MAINTENANCE {
             next.imported_at = next.imported_at.or(Some(context.index));
         }
-        *self = next;
+        self.continue_as(next);
         self.revoke_orphaned_tokens(context.now);
         Outcome::Imported(result)
     }
