@@ -1,4 +1,4 @@
-//! When an agent was last seen. The log lacks most keepalives, so there are two answers: one to show, and one to decide.
+//! When an agent was last seen. The log lacks most keepalives, so showing, filtering and deciding differ.
 
 use crate::agent::Agent;
 use crate::base::{Epoch, FeatureLevel, Timestamp};
@@ -20,15 +20,19 @@ impl Control {
 
     /// Returns the time of the agent's last startup or keepalive, for readers. Nodes may differ for a moment, so `apply`
     /// must use [`Control::alive_until`].
-    ///
-    /// If this node misses the keepalives of an agent that is not overdue, the result is an estimate. So no filter takes
-    /// such an agent for one that has been silent for long.
     pub fn latest_keepalive(&self, agent: &Agent) -> Option<Timestamp> {
         // The first session sets a time that is later than all of an earlier agent with this id.
         if agent.epoch == Epoch::default() {
             return agent.last_keepalive;
         }
-        let known = agent.last_keepalive.max(self.keepalive_times.get(agent.id));
+        agent.last_keepalive.max(self.keepalive_times.get(agent.id))
+    }
+
+    /// Works like [`Control::latest_keepalive`], for filters. If this node misses the keepalives of an agent that is not
+    /// overdue, the result is an estimate, which must not be shown. So no filter takes such an agent for one that has
+    /// been silent for long.
+    pub fn presumed_keepalive(&self, agent: &Agent) -> Option<Timestamp> {
+        let known = self.latest_keepalive(agent);
         // Twice the limit, because the owner needs time to report an overdue agent.
         let earliest = Some(Timestamp::from_millis(self.clock.as_millis().saturating_sub(2 * OVERDUE_AFTER.get())));
         if known < earliest && is_withheld(agent) { earliest } else { known }
@@ -132,11 +136,12 @@ mod tests {
     }
 
     #[test]
-    fn readers_get_the_time_of_the_table_or_an_estimate() {
+    fn readers_get_a_known_time_and_only_filters_an_estimate() {
         let (mut script, agent, _) = withheld();
         let never_connected = script.enroll();
         let now = script.control.clock();
-        let estimate = script.control.latest_keepalive(&script.agent(agent)).unwrap();
+        assert_eq!(script.control.latest_keepalive(&script.agent(agent)), script.agent(agent).last_keepalive);
+        let estimate = script.control.presumed_keepalive(&script.agent(agent)).unwrap();
         assert_eq!(now.since(estimate), Millis::from_secs(120));
 
         let mut times = KeepaliveTimes::default();

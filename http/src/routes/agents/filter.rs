@@ -289,7 +289,7 @@ fn is_older(row: &Row<'_>, duration: Millis, now: Timestamp) -> bool {
             let sign = match agent.status {
                 Status::NeverConnected => agent.registered_at,
                 Status::Pending | Status::Active | Status::Disconnected => {
-                    control.latest_keepalive(agent).unwrap_or(agent.registered_at)
+                    control.presumed_keepalive(agent).unwrap_or(agent.registered_at)
                 }
             };
             now.since(sign) >= duration

@@ -171,7 +171,13 @@ impl From<Row<'_>> for api::Agent {
 
 impl FieldSource<Field> for Row<'_> {
     fn any(&self, field: Field, holds: impl FnMut(FieldValue<'_>) -> bool) -> bool {
-        self.value(field).any(field, holds)
+        let value = match (self, field) {
+            (Self::Agent(agent, control), Field::LastKeepAlive) => {
+                control.presumed_keepalive(agent).map_or(Value::Missing, Value::At)
+            }
+            _ => self.value(field),
+        };
+        value.any(field, holds)
     }
 }
 
