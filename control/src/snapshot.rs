@@ -182,6 +182,20 @@ impl Record {
 }
 
 impl Control {
+    /// Works like [`Control::records`], but each agent has its [`Control::latest_keepalive`]. It is for backups: the
+    /// records may differ between nodes.
+    pub fn records_with_keepalives(&self) -> impl Iterator<Item = Record> {
+        self.records().map(move |mut record| {
+            if let Record::Agent(agent) = &mut record {
+                let latest = self.latest_keepalive(agent);
+                if latest != agent.last_keepalive {
+                    agent.make_mut().last_keepalive = latest;
+                }
+            }
+            record
+        })
+    }
+
     /// Returns the whole state as records.
     pub fn records(&self) -> impl Iterator<Item = Record> {
         let head = Record::Head(Head {

@@ -20,7 +20,7 @@ pub(crate) use snapshot_builder::{SPACE_RETRY_DELAY, is_disk_full};
 pub(crate) use snapshot_dir::SnapshotDir;
 pub(crate) use snapshot_file::{Snapshot, SnapshotFile};
 pub(crate) use snapshot_read::{Restored, read_envelope, read_state};
-pub(crate) use snapshot_write::write_snapshot;
+pub(crate) use snapshot_write::{write_records, write_snapshot};
 
 #[cfg(test)]
 pub(crate) use snapshot_read::read_snapshot;

@@ -6,8 +6,8 @@ use crate::control::Control;
 use crate::session::{KeepaliveTimes, OVERDUE_AFTER};
 
 impl Control {
-    /// Returns a copy for readers, with the keepalives that one node knows of. `apply` never reads them, and snapshots do
-    /// not contain them.
+    /// Returns a copy for readers, with the keepalives that one node knows of. `apply` never reads them, and snapshots of
+    /// Raft do not contain them.
     #[must_use]
     pub fn with_keepalive_times(&self, keepalive_times: KeepaliveTimes) -> Self {
         Self { keepalive_times, ..self.clone() }
@@ -65,6 +65,7 @@ mod tests {
     use crate::enrollment::{ApproveEnrollment, EnrollAgent, RemoveAgents};
     use crate::log::{Change, Outcome};
     use crate::session::LivenessUpdate;
+    use crate::snapshot::Record;
     use crate::testing::{Script, enrollment};
 
     const TEN_MINUTES: u64 = 600_000;
@@ -133,6 +134,18 @@ mod tests {
             script.keep_leases(60_000);
             assert!(is_removed(&mut script, agent));
         }
+    }
+
+    #[test]
+    fn only_records_for_backups_have_withheld_keepalives() {
+        let (script, agent, _) = withheld();
+        let at = Timestamp::from_secs(script.control.clock().as_secs());
+        let mut times = KeepaliveTimes::default();
+        times.extend([(agent, at)]);
+        let control = script.control.with_keepalive_times(times);
+        let time = |record: Record| if let Record::Agent(agent) = record { agent.last_keepalive } else { None };
+        assert_eq!(control.records_with_keepalives().find_map(time), Some(at));
+        assert_eq!(control.records().find_map(time), script.agent(agent).last_keepalive);
     }
 
     #[test]

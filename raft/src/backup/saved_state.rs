@@ -17,7 +17,7 @@ use crate::encoding::envelope;
 use crate::encoding::envelope::EnvelopeKind;
 use crate::proto;
 use crate::state_machine::view::View;
-use crate::state_machine::{Restored, read_envelope, read_state, write_snapshot};
+use crate::state_machine::{Restored, read_envelope, read_state, write_records};
 use crate::types::{StoredMembership, index_of, log_id};
 
 /// A state for use outside of its cluster.
@@ -49,7 +49,7 @@ impl SavedState {
         Self { cluster, version: env!("CARGO_PKG_VERSION").to_owned(), view }
     }
 
-    /// Writes the state. Records are encoded one by one, which uses little memory.
+    /// Writes the state, with the keepalives that the log lacks. Records are encoded one by one, which uses little memory.
     ///
     /// # Errors
     /// If writing fails.
@@ -57,7 +57,8 @@ impl SavedState {
         let header = proto::SavedHeader { cluster: self.cluster.clone(), version: self.version.clone() };
         into.write_all(&envelope::seal_message(EnvelopeKind::SavedHeader, &header))?;
         let last = log_id(0, self.view.index.get());
-        write_snapshot(into, &self.view.control, Some(&last), &StoredMembership::default())?.flush()
+        let records = self.view.control.records_with_keepalives();
+        write_records(into, records, Some(&last), &StoredMembership::default())?.flush()
     }
 
     /// Reads and checks a file of [`SavedState::write`].

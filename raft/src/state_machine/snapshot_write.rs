@@ -4,7 +4,7 @@ use std::io;
 use std::io::{BufWriter, Write};
 
 use bytes::Bytes;
-use muster_control::Control;
+use muster_control::{Control, Record};
 use sha2::{Digest, Sha256};
 
 use super::state_hash::hash_record;
@@ -23,6 +23,16 @@ pub(crate) fn write_snapshot<F: Write>(
     last: Option<&LogId>,
     membership: &StoredMembership,
 ) -> io::Result<F> {
+    write_records(file, control.records(), last, membership)
+}
+
+/// Works like [`write_snapshot`], for a state that is given as records.
+pub(crate) fn write_records<F: Write>(
+    file: F,
+    state: impl Iterator<Item = Record>,
+    last: Option<&LogId>,
+    membership: &StoredMembership,
+) -> io::Result<F> {
     let mut file = BufWriter::new(file);
     let header = proto::SnapshotHeader {
         last: last.map(Into::into),
@@ -34,7 +44,7 @@ pub(crate) fn write_snapshot<F: Write>(
     let mut hash = Sha256::new();
     let (mut sections, mut records) = (0, 0);
     let mut section = Vec::with_capacity(SECTION_BYTES * 2);
-    for record in control.records() {
+    for record in state {
         let record = record.to_bytes();
         hash_record(&mut hash, &record);
         records += 1;
