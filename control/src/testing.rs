@@ -298,7 +298,9 @@ impl Script {
     }
 
     pub(crate) fn close(&mut self, agent: AgentId, epoch: Epoch, cause: CloseCause) -> Result<(), Refusal> {
-        single(self.apply(Change::CloseSessions(CloseSessions { closes: vec![CloseSession { agent, epoch, cause }] })))
+        single(self.apply(Change::CloseSessions(CloseSessions {
+            closes: vec![CloseSession { agent, epoch, cause, keepalive_at: None }],
+        })))
     }
 
     pub(crate) fn issue(&mut self, kind: CommandKind, selector: Selector) -> Result<Issued, Refusal> {

@@ -49,6 +49,9 @@ impl Change {
             Self::Notify(NotifyChange::Node(facts)) if facts.faults.is_some() => FeatureLevel::MANAGER_HOSTS,
             Self::Notify(_) => FeatureLevel::FLEET_MAINTENANCE,
             Self::RenewLease(renew) if renew.responses.is_some() => FeatureLevel::WAZUH_COMPATIBILITY,
+            Self::CloseSessions(close) if close.closes.iter().any(|one| one.keepalive_at.is_some()) => {
+                FeatureLevel::V0_3
+            }
             Self::RecordLiveness(record) if record.updates.iter().any(|update| update.withholds.is_some()) => {
                 FeatureLevel::V0_3
             }

@@ -117,6 +117,9 @@ impl Control {
 
     fn close_session(&mut self, close: &CloseSession, context: &mut ApplyContext) -> Result<(), Refusal> {
         self.check_epoch(close.agent, close.epoch)?;
+        if let Some(at) = close.keepalive_at.map(|at| at.min(context.now)) {
+            self.agents.update(close.agent, |agent| agent.last_keepalive = agent.last_keepalive.max(Some(at)));
+        }
         match close.cause {
             CloseCause::Shutdown => {
                 self.note_shutdown(close.agent);

@@ -67,6 +67,9 @@ pub struct CloseSession {
     /// Reason for the end.
     #[n(2)]
     pub cause: CloseCause,
+    /// Time of the last keepalive, if the owner withheld it. It needs [`FeatureLevel::V0_3`](crate::FeatureLevel::V0_3).
+    #[n(3)]
+    pub keepalive_at: Option<Timestamp>,
 }
 
 /// Reason why an owner ends a session.

@@ -325,8 +325,8 @@ fn changes() -> Vec<Change> {
         }),
         Change::CloseSessions(CloseSessions {
             closes: vec![
-                CloseSession { agent, epoch, cause: CloseCause::Shutdown },
-                CloseSession { agent, epoch, cause: CloseCause::Silent },
+                CloseSession { agent, epoch, cause: CloseCause::Shutdown, keepalive_at: None },
+                CloseSession { agent, epoch, cause: CloseCause::Silent, keepalive_at: None },
             ],
         }),
         Change::RecordLiveness(RecordLiveness {

@@ -356,7 +356,9 @@ pub(crate) fn change_of(log: &mut Log, step: &Step) -> Option<Change> {
         Step::Close { agent, behind, cause } => {
             let agent = id(&log.control, agent);
             let epoch = epoch(&log.control, agent, behind);
-            Change::CloseSessions(CloseSessions { closes: vec![CloseSession { agent, epoch, cause }] })
+            Change::CloseSessions(CloseSessions {
+                closes: vec![CloseSession { agent, epoch, cause, keepalive_at: None }],
+            })
         }
         Step::Seen { agent, behind, keepalive, version } => {
             let agent = id(&log.control, agent);

@@ -166,7 +166,7 @@ impl World {
                 Change::RecordLiveness(RecordLiveness { updates: vec![liveness], refused: None })
             }
             Message::Closed(connection, cause) => {
-                let close = CloseSession { agent: AGENT, epoch: epoch(connection), cause };
+                let close = CloseSession { agent: AGENT, epoch: epoch(connection), cause, keepalive_at: None };
                 Change::CloseSessions(CloseSessions { closes: vec![close] })
             }
         }

@@ -338,9 +338,9 @@ impl World {
             Update::Evidence { command, evidence, attempt } => {
                 Change::Receipts(Receipts { receipts: vec![Receipt { agent, epoch, command, evidence, attempt }] })
             }
-            Update::Close(cause) => {
-                Change::CloseSessions(CloseSessions { closes: vec![CloseSession { agent, epoch, cause }] })
-            }
+            Update::Close(cause) => Change::CloseSessions(CloseSessions {
+                closes: vec![CloseSession { agent, epoch, cause, keepalive_at: None }],
+            }),
             Update::Open { .. } => unreachable!("handled above"),
         });
     }

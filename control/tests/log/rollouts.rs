@@ -143,7 +143,9 @@ fn take(log: &mut Log, step: &Step) {
             let agent = AgentId::new(agent);
             let epoch = log.control.agents().get(agent).map(|agent| agent.epoch).unwrap_or_default();
             let cause = if shutdown { CloseCause::Shutdown } else { CloseCause::Silent };
-            log.apply(Change::CloseSessions(CloseSessions { closes: vec![CloseSession { agent, epoch, cause }] }));
+            log.apply(Change::CloseSessions(CloseSessions {
+                closes: vec![CloseSession { agent, epoch, cause, keepalive_at: None }],
+            }));
         }
         Step::Send(agent) => {
             if let Some(dispatch) = log.control.sendable(AgentId::new(agent)) {

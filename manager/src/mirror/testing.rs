@@ -79,7 +79,7 @@ impl State {
 
     pub(super) fn shut_down(&mut self, agent: AgentId) {
         let epoch = self.control.agents().get(agent).unwrap().epoch;
-        let closes = vec![CloseSession { agent, epoch, cause: CloseCause::Shutdown }];
+        let closes = vec![CloseSession { agent, epoch, cause: CloseCause::Shutdown, keepalive_at: None }];
         self.apply(Change::CloseSessions(CloseSessions { closes }));
     }
 }

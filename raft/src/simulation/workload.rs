@@ -147,7 +147,7 @@ impl Load {
                 }],
             }),
             (6, Some((agent, epoch))) => {
-                let close = CloseSession { agent, epoch, cause: CloseCause::Shutdown };
+                let close = CloseSession { agent, epoch, cause: CloseCause::Shutdown, keepalive_at: None };
                 Change::CloseSessions(CloseSessions { closes: vec![close] })
             }
             (7, Some((agent, epoch))) => {

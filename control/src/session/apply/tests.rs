@@ -143,7 +143,7 @@ fn late_update_of_the_previous_owner_changes_nothing() {
     let new = script.connect(agent, 2);
     let before = script.agent(agent);
     for cause in [CloseCause::Shutdown, CloseCause::Silent, CloseCause::ConnectionLost] {
-        let close = CloseSession { agent, epoch: old, cause };
+        let close = CloseSession { agent, epoch: old, cause, keepalive_at: None };
         let outcome = script.apply(Change::CloseSessions(CloseSessions { closes: vec![close] }));
         let refusal = Refusal::StaleEpoch;
         let expected = PerAgent { refused: vec![RefusedAgent { agent, refusal }], ..PerAgent::default() };

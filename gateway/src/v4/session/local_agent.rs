@@ -30,6 +30,8 @@ pub(crate) struct LocalAgent {
     pub(crate) liveness: Option<PendingLiveness>,
     /// Time of the last keepalive before `liveness`, while the log is told that keepalives are withheld.
     pub(crate) withheld: Option<Timestamp>,
+    /// Value of `withheld` at the last shutdown. The end of the session commits it. In a later one it has no effect.
+    pub(crate) withheld_at_shutdown: Option<Timestamp>,
     /// Number of changes of the agent info since the last interval or startup.
     pub(crate) reports: usize,
     /// State of the agent's group files.
@@ -65,6 +67,7 @@ impl LocalAgent {
             requested_permit: None,
             liveness: None,
             withheld: None,
+            withheld_at_shutdown: None,
             reports: 0,
             group_files,
         }

@@ -252,6 +252,9 @@ impl SessionManager {
 
     fn shutdown(&mut self, agent: AgentId) {
         self.spoke(agent);
+        if let Some(local) = self.agents.get_mut(&agent).filter(|local| local.liveness.is_none()) {
+            local.withheld_at_shutdown = local.withheld_at_shutdown.max(local.withheld.take());
+        }
         self.flush_liveness(agent, false);
         if let Some(local) = self.agents.get_mut(&agent) {
             local.hang_up();

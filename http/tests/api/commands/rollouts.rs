@@ -55,7 +55,7 @@ async fn rollout_proceeds_in_steps_and_reports_progress() {
     let (agent, epoch, command_id) = ("001".parse().unwrap(), Epoch::new(1), CommandId::new(id));
     let send = Send { agent, epoch, command: command_id, attempt: Some(1), heard: None };
     server.propose(Change::MarkSent(MarkSent { sends: vec![send] })).await;
-    let close = CloseSession { agent, epoch, cause: CloseCause::Shutdown };
+    let close = CloseSession { agent, epoch, cause: CloseCause::Shutdown, keepalive_at: None };
     server.propose(Change::CloseSessions(CloseSessions { closes: vec![close] })).await;
     server.open(agent, 1, true).await;
     let actual = command(&server, id).await["command"].clone();

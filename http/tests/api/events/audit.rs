@@ -49,7 +49,7 @@ async fn records_are_selected_by_time_and_by_the_object_that_they_name() {
 async fn history_returns_the_session_at_a_timestamp() {
     let server = Server::start().await;
     let agent = server.active("web-01", 2, "Wazuh v4.14.7").await;
-    let close = CloseSession { agent, epoch: Epoch::new(1), cause: CloseCause::Shutdown };
+    let close = CloseSession { agent, epoch: Epoch::new(1), cause: CloseCause::Shutdown, keepalive_at: None };
     server.propose(Change::CloseSessions(CloseSessions { closes: vec![close] })).await;
     let body = server.send("GET /v1/agents/001/history").await.json();
     let history = body["history"].as_array().unwrap();

@@ -426,7 +426,7 @@ impl Server {
         let epoch = self.open(agent, node, true).await;
         self.send_agent_info(agent, epoch, agent_info("Wazuh v4.14.7")).await;
         self.sync(agent).await;
-        let close = CloseSession { agent, epoch, cause: CloseCause::Shutdown };
+        let close = CloseSession { agent, epoch, cause: CloseCause::Shutdown, keepalive_at: None };
         self.propose(Change::CloseSessions(CloseSessions { closes: vec![close] })).await;
         agent
     }

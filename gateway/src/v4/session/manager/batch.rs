@@ -202,7 +202,8 @@ impl SessionManager {
                 content.liveness.push(LivenessUpdate { agent, epoch, keepalive_at, info, withholds });
             }
             (AgentUpdate::Close(cause), UpdateContext::Epoch(Some(epoch))) => {
-                content.closes.push(CloseSession { agent, epoch, cause });
+                let keepalive_at = self.agents.get(&agent).and_then(|local| local.withheld_at_shutdown);
+                content.closes.push(CloseSession { agent, epoch, cause, keepalive_at });
             }
             // The session has ended, and not by an expired lease: in that case its resumption would be first.
             (AgentUpdate::Evidence(..) | AgentUpdate::Liveness(_) | AgentUpdate::Close(_), _) => {}

@@ -212,7 +212,7 @@ fn take_step(control: &mut Control, id: u32, step: Step) {
             report(AgentInfo { merged_sum: Some(checksum), refused_files, ..AgentInfo::default() })
         }
         Step::Disconnect => {
-            let close = CloseSession { agent, epoch, cause: CloseCause::Shutdown };
+            let close = CloseSession { agent, epoch, cause: CloseCause::Shutdown, keepalive_at: None };
             Change::CloseSessions(CloseSessions { closes: vec![close] })
         }
         Step::Rename(name) => Change::RenameAgent(RenameAgent { agent, name: name.parse().unwrap() }),

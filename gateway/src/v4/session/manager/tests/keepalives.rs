@@ -106,6 +106,18 @@ fn last_keepalive_is_committed_before_any_end() {
 }
 
 #[test]
+fn shutdown_takes_one_entry() {
+    let mut scenario = scenario();
+    let agent = reporting(&mut scenario);
+    assert!(is_next_withheld(&mut scenario, agent));
+    let last = scenario.timestamp;
+    scenario.pass_with_leases(5);
+    scenario.say(agent, SessionMessage::Shutdown);
+    assert_eq!(scenario.settle().len(), 1);
+    assert_eq!(scenario.agent(agent).last_keepalive, Some(last));
+}
+
+#[test]
 fn withheld_keepalive_does_not_count_for_the_next_session() {
     let mut scenario = scenario();
     let agent = reporting(&mut scenario);
