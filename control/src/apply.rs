@@ -3,6 +3,7 @@
 mod denial;
 mod due_timers;
 mod idempotency;
+mod quick;
 
 use crate::audit::AuditReport;
 use crate::base::{Refusal, Shared};

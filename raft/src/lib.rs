@@ -9,6 +9,7 @@
 //! `election`, `membership` and `backup` each implement one subject on top of these.
 
 mod backup;
+mod blocking;
 mod clock;
 mod config;
 mod counters;

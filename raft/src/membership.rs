@@ -60,7 +60,7 @@ pub(crate) struct Membership {
     peers: Arc<Peers>,
     leadership: LeadershipTransfer,
     applied_state: Arc<AppliedState>,
-    proposer: Proposer,
+    proposer: Arc<Proposer>,
     /// A member that was silent for longer counts as unreachable.
     contact: Duration,
     /// Lock for membership changes on this node.
@@ -89,7 +89,7 @@ impl Membership {
         peers: Arc<Peers>,
         leadership: LeadershipTransfer,
         applied_state: Arc<AppliedState>,
-        proposer: Proposer,
+        proposer: Arc<Proposer>,
         stopping: CancellationToken,
     ) -> Self {
         let (contact, change_lock, outdated) = (proposer.contact(), Arc::default(), Outdated::default());

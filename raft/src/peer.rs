@@ -6,6 +6,7 @@ mod client;
 mod handshake_limit;
 pub(crate) mod listener;
 mod network;
+mod pace;
 pub(crate) mod pre_vote_order;
 pub(crate) mod request_metadata;
 mod request_stream;

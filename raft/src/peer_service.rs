@@ -260,8 +260,8 @@ impl Peer for PeerService {
         &self,
         request: Request<proto::ProposeRequest>,
     ) -> Result<Response<proto::ProposeResponse>, Status> {
-        self.access.member(&request)?;
-        Ok(Response::new(self.requests.propose(request.into_inner()).await?))
+        let caller = self.access.member(&request)?;
+        Ok(Response::new(self.requests.propose(caller, request.into_inner()).await?))
     }
 
     type RequestsStream = ResponseStream<proto::PeerResponse>;

@@ -1,11 +1,14 @@
 //! Proposals from any node, and their way into the leader's log.
 
+mod finish_on_drop;
+mod write_queue;
+
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use muster_control::{Change, ChangeId, LogIndex, NodeId, Outcome};
-use openraft::errors::{ClientWriteError, RaftError};
+use openraft::errors::ClientWriteError;
 use tokio::sync::{Semaphore, watch};
 use tokio::time::{Instant, timeout_at};
 use tokio_util::sync::CancellationToken;
@@ -21,6 +24,8 @@ use crate::peer::{NoResponse, Peers};
 use crate::proto;
 use crate::state_machine::AppliedState;
 use crate::store::disk_space::DiskSpace;
+use finish_on_drop::FinishOnDrop;
+use write_queue::WriteQueue;
 
 /// Delay before the next attempt with the same leader. A new leader ends the delay at once.
 const RETRY_DELAY: Duration = Duration::from_millis(50);
@@ -38,9 +43,8 @@ pub struct Proposed {
 }
 
 /// Proposes changes, on the leader or through it.
-#[derive(Clone)]
 pub(crate) struct Proposer {
-    raft: Raft,
+    writes: WriteQueue,
     monitor: RaftMonitor,
     peers: Arc<Peers>,
     leadership: LeadershipTransfer,
@@ -50,11 +54,11 @@ pub(crate) struct Proposer {
     counters: Arc<Counters>,
     limits: Limits,
     /// Permits for proposals of this node.
-    own: Arc<Semaphore>,
+    own: Semaphore,
     /// Permits for proposals of all nodes that this leader processes.
-    led: Arc<Semaphore>,
+    led: Semaphore,
     /// Permits for their size, in KiB.
-    led_kib: Arc<Semaphore>,
+    led_kib: Semaphore,
     stopping: CancellationToken,
 }
 
@@ -109,6 +113,7 @@ pub(crate) enum ProposalReply {
 }
 
 impl Proposer {
+    /// Must be called in the replica's runtime.
     pub(crate) fn new(
         raft: Raft,
         monitor: RaftMonitor,
@@ -116,13 +121,13 @@ impl Proposer {
         deps: ProposerDeps,
         limits: Limits,
         stopping: CancellationToken,
-    ) -> Self {
+    ) -> Arc<Self> {
         let ProposerDeps { leadership, applied_state, disk, clock, counters } = deps;
         // The leader accepts the full share of three nodes, so one node cannot use up the capacity of the others.
         let (own, led) = (limits.in_flight, limits.in_flight.saturating_mul(3).min(Semaphore::MAX_PERMITS));
-        let [own, led, led_kib] = [own, led, LED_KIB].map(|permits| Arc::new(Semaphore::new(permits)));
-        Self {
-            raft,
+        let [own, led, led_kib] = [own, led, LED_KIB].map(Semaphore::new);
+        Arc::new(Self {
+            writes: WriteQueue::start(raft, applied_state.applied()),
             monitor,
             peers,
             leadership,
@@ -135,12 +140,23 @@ impl Proposer {
             led,
             led_kib,
             stopping,
-        }
+        })
     }
 
     /// Returns the contact limit: a leader that was silent for longer receives no requests.
     pub(crate) fn contact(&self) -> Duration {
         self.limits.contact
+    }
+
+    /// Like [`Proposer::propose`], but dropping the future does not cancel the change. It is not async, so that only this
+    /// crate compiles the future.
+    pub(crate) fn propose_to_the_end(
+        self: Arc<Self>,
+        id: ChangeId,
+        change: Change,
+        deadline: Instant,
+    ) -> FinishOnDrop<Result<Proposed, ProposeError>> {
+        FinishOnDrop::new(async move { self.propose(id, &change, deadline).await })
     }
 
     /// Proposes a change and waits for its outcome. If the leader changes, it tries the next one.
@@ -263,16 +279,16 @@ impl Proposer {
             return ProposalReply::Refused(NotApplied::Overloaded);
         };
         let body = seal_change(self.clock.now(), id, change);
-        match timeout_at(deadline, self.raft.client_write(body)).await {
-            Ok(Ok(written)) => match written.data.0 {
+        match timeout_at(deadline, self.writes.write(body)).await {
+            Ok(Some(Ok(written))) => match written.data.0 {
                 Some((index, outcome)) => {
                     self.counters.proposals_led.increment();
                     ProposalReply::Applied(index, outcome)
                 }
                 None => ProposalReply::Unknown, // not the response to a change; openraft does not mix them up
             },
-            Ok(Err(RaftError::APIError(ClientWriteError::ForwardToLeader(_)))) => ProposalReply::NotLeader,
-            Ok(Err(_)) | Err(_) => ProposalReply::Unknown,
+            Ok(Some(Err(ClientWriteError::ForwardToLeader(_)))) => ProposalReply::NotLeader,
+            Ok(Some(Err(_)) | None) | Err(_) => ProposalReply::Unknown,
         }
     }
 

@@ -10,7 +10,6 @@ mod start;
 
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
-use std::thread::available_parallelism;
 use std::time::Duration;
 
 use muster_control::{AgentId, Change, ChangeId, Event, Generation, LogIndex, NodeId, Timestamp};
@@ -35,11 +34,11 @@ use start::start;
 
 pub use shared_reads::SharedReads;
 
-/// Largest number of threads of the replica's own runtime. Load in the rest of the process cannot delay heartbeats.
-const MAX_THREADS: usize = 3;
-
-/// Smallest number of these threads. An entry that takes long to apply occupies one, and must not delay heartbeats either.
-const MIN_THREADS: usize = 2;
+/// Threads of the replica's own runtime. Load in the rest of the process cannot delay heartbeats there.
+///
+/// The steps of a write follow each other, so a second thread would mostly be woken in vain. Work that can take long
+/// must use [`run_blocking_if`](crate::blocking::run_blocking_if) or `spawn_blocking`.
+const THREADS: usize = 1;
 
 /// Timeout for the tasks to end after the last handle was dropped.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -87,11 +86,6 @@ impl Drop for Inner {
     }
 }
 
-/// Returns the number of threads. More threads than cores would only take time from each other.
-fn threads() -> usize {
-    available_parallelism().map_or(MAX_THREADS, |cores| cores.get().clamp(MIN_THREADS, MAX_THREADS))
-}
-
 /// Starts all components on this runtime. This function is not async, so that only this crate compiles them, and not
 /// each crate that starts a replica.
 fn spawn_start(
@@ -127,7 +121,7 @@ impl Replica {
     /// As for [`Replica::start`].
     pub async fn start_until(config: ReplicaConfig, stop: CancellationToken) -> Result<Self, StartError> {
         let runtime = runtime::Builder::new_multi_thread()
-            .worker_threads(threads())
+            .worker_threads(THREADS)
             .thread_name("muster-raft")
             .enable_all()
             .build()
@@ -179,9 +173,7 @@ impl Replica {
     /// # Cancel safety
     /// As for [`Replica::propose`].
     pub async fn propose_as(&self, id: ChangeId, change: Change, deadline: Instant) -> Result<Proposed, ProposeError> {
-        let proposer = self.0.parts.proposer.clone();
-        let proposing = self.0.handle.spawn(async move { proposer.propose(id, &change, deadline).await });
-        proposing.await.unwrap_or(Err(ProposeError::Stopped)) // the runtime ended
+        Arc::clone(&self.0.parts.proposer).propose_to_the_end(id, change, deadline).await
     }
 
     /// Returns a view that contains every change that any node reported as applied before this call.

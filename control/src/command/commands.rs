@@ -100,6 +100,11 @@ impl Commands {
         self.stats.unsettled_of(issuer)
     }
 
+    /// Checks whether an unfinished rollout may have more than this number of deliveries.
+    pub(crate) fn may_have_rollout_above(&self, deliveries: usize) -> bool {
+        self.stats.unsettled() > deliveries && self.stats.rollouts(None).0 > 0
+    }
+
     /// Removes the oldest finished commands until a new command with `coming` deliveries fits into the limits. With
     /// shares, they are those of the issuer that has most, so a busy user displaces only its own.
     pub(crate) fn free_capacity(&mut self, coming: usize, has_shares: bool) {

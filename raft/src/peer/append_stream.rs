@@ -71,7 +71,7 @@ where
     let expected = guard.expect((NodeId::new(route.to), store), &first.vote);
     let pending = Arc::<PendingRequests>::default();
     let (sent, sending_guard) = (Arc::clone(&pending), guard.clone());
-    let requests = requests.map(move |request| {
+    let requests = client.pace.apply(requests).map(move |request| {
         let request = proto::AppendRequest { positions: sending_guard.positions(), ..(&request).into() };
         sent.add(request.entries.iter().map(|entry| entry.body.len() as u64).sum());
         request
@@ -136,6 +136,7 @@ impl Session {
                     if let Err(status) = self.guard.receive_append(self.expected, &response) {
                         return Some(Err(rpc_error(&status)));
                     }
+                    self.client.pace.note_response();
                     self.client.record_disk_status(response.disk_is_full);
                     let unknown = || NetworkError::from_string("the response has an unknown type").into();
                     return Some(append_result(response).ok_or_else(unknown));

@@ -15,6 +15,7 @@ use muster_control::NodeId;
 use rustls::pki_types::ServerName;
 use socket2::SockRef;
 use tokio::net::TcpStream;
+use tokio::runtime::Handle;
 use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
@@ -23,6 +24,7 @@ use tonic::codegen::{InterceptedService, Service};
 use tonic::transport::{Channel, Endpoint};
 
 use super::MESSAGE_BYTES_MAX;
+use super::pace::Pace;
 use super::request_metadata::MetadataInterceptor;
 use super::request_stream::RequestStream;
 use super::restore_guard::RestoreGuard;
@@ -62,6 +64,8 @@ pub(crate) struct PeerClient {
     pub(crate) reads: RequestStream,
     /// Forwarded proposals on the bulk connection.
     pub(crate) proposals: RequestStream,
+    /// Pace of entries and heartbeats.
+    pub(super) pace: Arc<Pace>,
     /// Whether the peer's disk is nearly full, by its last response.
     disk_is_full: AtomicBool,
     contact: Mutex<Contact>,
@@ -122,9 +126,13 @@ pub(crate) struct Peers {
     counters: Arc<Counters>,
     guard: RestoreGuard,
     clients: Mutex<HashMap<NodeId, Known>>,
+    paces: Mutex<HashMap<NodeId, Arc<Pace>>>,
+    /// Runtime that runs the connections.
+    runtime: Handle,
 }
 
 impl Peers {
+    /// Must be called in the runtime that will run the connections.
     pub(crate) fn new(
         tls: ClientTls,
         cluster: ClusterId,
@@ -132,7 +140,8 @@ impl Peers {
         positions: Positions,
         counters: Arc<Counters>,
     ) -> Self {
-        Self { tls, cluster, me, counters, guard: RestoreGuard::new(me, positions), clients: Mutex::default() }
+        let (guard, runtime) = (RestoreGuard::new(me, positions), Handle::current());
+        Self { tls, cluster, me, counters, guard, clients: Mutex::default(), paces: Mutex::default(), runtime }
     }
 
     pub(crate) fn me(&self) -> NodeId {
@@ -153,6 +162,11 @@ impl Peers {
         self.client(node, &peer.address, Some(peer.store))
     }
 
+    /// Returns the pace of the messages to a member.
+    pub(crate) fn pace(&self, node: NodeId) -> Arc<Pace> {
+        Arc::clone(self.paces.lock().expect("no code panics while it holds this lock").entry(node).or_default())
+    }
+
     /// Checks whether a member has free disk space, by its last response.
     pub(crate) fn has_disk_space(&self, node: NodeId) -> bool {
         let clients = self.clients.lock().expect("no code panics while it holds this lock");
@@ -169,7 +183,6 @@ impl Peers {
         self.clients.lock().expect("no code panics while it holds this lock").retain(|_, known| known.store.is_some());
     }
 
-    /// Must be called in the runtime that runs the connections.
     fn client(&self, node: NodeId, address: &str, store: Option<StoreId>) -> Arc<PeerClient> {
         let mut clients = self.clients.lock().expect("no code panics while it holds this lock");
         if let Some(known) = clients.get(&node)
@@ -178,6 +191,7 @@ impl Peers {
         {
             return Arc::clone(&known.client);
         }
+        let _runtime = self.runtime.enter();
         let connect = |keepalive_interval| {
             let connector = Connector {
                 address: address.to_owned(),
@@ -198,12 +212,13 @@ impl Peers {
         };
         let (control, bulk) = (connect(CONTROL_KEEPALIVE_INTERVAL), connect(KEEPALIVE_INTERVAL));
         let client = Arc::new(PeerClient {
-            reads: RequestStream::new(control.clone()),
-            proposals: RequestStream::new(bulk.clone()),
+            reads: RequestStream::new(control.clone(), self.runtime.clone()),
+            proposals: RequestStream::new(bulk.clone(), self.runtime.clone()),
             control,
             log: connect(KEEPALIVE_INTERVAL),
             bulk,
             node_rpc: connect(KEEPALIVE_INTERVAL),
+            pace: self.pace(node),
             disk_is_full: AtomicBool::default(),
             contact: Mutex::default(),
         });

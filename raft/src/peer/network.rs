@@ -4,7 +4,7 @@ use std::future::Future;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use futures_util::{Stream, StreamExt};
+use futures_util::{Stream, StreamExt, stream};
 use muster_control::NodeId;
 use openraft::base::{BoxFuture, BoxStream};
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError};
@@ -38,6 +38,8 @@ const VOTE_RETRY_DELAY: Duration = Duration::from_millis(20);
 pub(crate) struct Network {
     pub(crate) peers: Arc<Peers>,
     pub(crate) pre_votes: PreVoteOrder,
+    /// Time without a response after which a learner gets a heartbeat.
+    pub(crate) learner_heartbeat: Duration,
 }
 
 /// Purpose of a connection.
@@ -57,6 +59,7 @@ pub(crate) struct Connection {
     used_for: Use,
     counters: Arc<Counters>,
     pre_votes: PreVoteOrder,
+    learner_heartbeat: Duration,
 }
 
 impl Network {
@@ -65,7 +68,8 @@ impl Network {
         let counters = Arc::clone(self.peers.counters());
         let client = self.peers.member(NodeId::new(target), node);
         let (store, guard) = (node.store, self.peers.guard().clone());
-        Connection { client, route, store, guard, used_for, counters, pre_votes: self.pre_votes.clone() }
+        let (pre_votes, learner_heartbeat) = (self.pre_votes.clone(), self.learner_heartbeat);
+        Connection { client, route, store, guard, used_for, counters, pre_votes, learner_heartbeat }
     }
 }
 
@@ -138,6 +142,7 @@ impl Connection {
         });
         self.client.record_heartbeat(self.route.to, began, response.as_ref().err());
         let response = response?;
+        self.client.pace.note_response();
         self.client.record_disk_status(response.disk_is_full);
         append_result(response).ok_or_else(|| NetworkError::from_string("the response has an unknown type").into())
     }
@@ -156,6 +161,12 @@ impl NetStreamAppend<TypeConfig> for Connection {
             match self.used_for {
                 Use::Replication => {
                     append(Arc::clone(&self.client), self.route, self.store, self.guard.clone(), input).await
+                }
+                // openraft has one interval for all members. It treats this heartbeat as lost.
+                Use::Heartbeat
+                    if self.client.responds() && self.client.pace.can_skip_heartbeat(self.learner_heartbeat) =>
+                {
+                    Ok(stream::empty().boxed())
                 }
                 Use::Heartbeat => {
                     let this = &*self;

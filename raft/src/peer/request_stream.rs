@@ -7,6 +7,7 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, Weak};
 use std::time::{Duration, Instant};
 
+use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot};
 use tokio_stream::wrappers::UnboundedReceiverStream;
 use tonic::{Code, Status};
@@ -43,11 +44,12 @@ impl From<&Status> for NoResponse {
     }
 }
 
-/// Sends requests to one peer. The stream is opened for the first request, and reopened after a failure. Requests must be
-/// sent in the runtime that runs the connections.
+/// Sends requests to one peer. The stream is opened for the first request, and reopened after a failure.
 pub(crate) struct RequestStream {
     client: Client,
     state: Arc<Mutex<State>>,
+    /// Runtime that runs the connections.
+    runtime: Handle,
 }
 
 type Waiter = oneshot::Sender<Result<Option<Response>, NoResponse>>;
@@ -68,8 +70,8 @@ fn lock(state: &Mutex<State>) -> MutexGuard<'_, State> {
 }
 
 impl RequestStream {
-    pub(super) fn new(client: Client) -> Self {
-        Self { client, state: Arc::default() }
+    pub(super) fn new(client: Client, runtime: Handle) -> Self {
+        Self { client, state: Arc::default(), runtime }
     }
 
     /// Forwards a proposal.
@@ -82,7 +84,8 @@ impl RequestStream {
                 Err(cause) => return Err(cause),
             }
         }
-        match self.client.clone().propose(request).await {
+        // Boxed, so that this rare call does not enlarge the future of each proposal.
+        match Box::pin(self.client.clone().propose(request)).await {
             Ok(response) => Ok(response.into_inner()),
             Err(status) => Err(NoResponse::from(&status)),
         }
@@ -133,7 +136,7 @@ impl RequestStream {
     fn open(&self) -> mpsc::UnboundedSender<proto::PeerRequest> {
         let (stream, requests) = mpsc::unbounded_channel();
         // The stream ends with its sender, so this task must not keep the state alive.
-        tokio::spawn(receive(self.client.clone(), requests, Arc::downgrade(&self.state)));
+        self.runtime.spawn(receive(self.client.clone(), requests, Arc::downgrade(&self.state)));
         stream
     }
 }

@@ -9,9 +9,10 @@ use tokio::time::Instant;
 use tonic::{Status, Streaming};
 
 use super::undecodable;
+use crate::blocking::{SMALL_BYTES, run_blocking_if};
 use crate::engine::Raft;
 use crate::engine::monitor::RaftMonitor;
-use crate::peer::restore_guard::RestoreGuard;
+use crate::peer::Peers;
 use crate::proposer::{ProposalReply, Proposer, WritePriority};
 use crate::proto;
 use crate::proto::peer_request::Request;
@@ -26,22 +27,22 @@ const REQUESTS_AT_ONCE: usize = 16_384;
 pub(crate) struct RequestHandler {
     raft: Raft,
     monitor: RaftMonitor,
-    proposer: Proposer,
+    proposer: Arc<Proposer>,
     reads: ReadIndexBatcher,
     log: LogStore,
-    guard: RestoreGuard,
+    peers: Arc<Peers>,
 }
 
 impl RequestHandler {
     pub(crate) fn new(
         raft: Raft,
         monitor: RaftMonitor,
-        proposer: Proposer,
+        proposer: Arc<Proposer>,
         reads: ReadIndexBatcher,
         log: LogStore,
-        guard: RestoreGuard,
+        peers: Arc<Peers>,
     ) -> Arc<Self> {
-        Arc::new(Self { raft, monitor, proposer, reads, log, guard })
+        Arc::new(Self { raft, monitor, proposer, reads, log, peers })
     }
 
     /// Returns the responses to the requests of a stream, each as soon as it is ready.
@@ -62,11 +63,13 @@ impl RequestHandler {
         let is_member = || self.monitor.member(caller).is_some();
         let response = match message.request {
             // The stream may be older than the detection.
-            _ if self.guard.is_restored() => None,
+            _ if self.peers.guard().is_restored() => None,
             Some(Request::VotedTerm(_)) => {
                 Some(Response::VotedTerm(proto::VotedTermResponse { term: self.log.voted_term() }))
             }
-            Some(Request::Propose(request)) if is_member() => self.propose(request).await.ok().map(Response::Propose),
+            Some(Request::Propose(request)) if is_member() => {
+                self.propose(caller, request).await.ok().map(Response::Propose)
+            }
             Some(Request::Propose(_)) => Some(Response::Propose(ProposalReply::NotLeader.into())),
             Some(Request::ReadIndex(request)) if is_member() => {
                 self.read_index(caller, request.term).await.map(Response::ReadIndex)
@@ -80,14 +83,23 @@ impl RequestHandler {
     ///
     /// # Errors
     /// If the change cannot be decoded.
-    pub(super) async fn propose(&self, request: proto::ProposeRequest) -> Result<proto::ProposeResponse, Status> {
+    pub(super) async fn propose(
+        &self,
+        caller: NodeId,
+        request: proto::ProposeRequest,
+    ) -> Result<proto::ProposeResponse, Status> {
         let proto::ProposeRequest { id, change, timeout_ms } = request;
         let id = <[u8; 16]>::try_from(id.as_ref()).map_err(undecodable)?;
         // A change that this version does not support must not enter the log. Applying it would stop every node with
         // this version.
-        let priority = WritePriority::of(&Change::from_bytes(&change).map_err(undecodable)?);
+        let decode = || Change::from_bytes(&change).map(|change| WritePriority::of(&change));
+        let priority = run_blocking_if(change.len() > SMALL_BYTES, decode).map_err(undecodable)?;
         let deadline = Instant::now() + Duration::from_millis(timeout_ms.into());
-        Ok(self.proposer.lead(ChangeId::new(id), change, priority, deadline).await.into())
+        let reply = self.proposer.lead(ChangeId::new(id), change, priority, deadline).await;
+        if let ProposalReply::Applied(index, _) = &reply {
+            self.peers.pace(caller).note_proposal(*index);
+        }
+        Ok(reply.into())
     }
 
     /// Returns the read index for a node that has voted in no term after `term`.
@@ -97,13 +109,14 @@ impl RequestHandler {
     pub(super) async fn read_index(&self, caller: NodeId, term: u64) -> Option<proto::ReadIndexResponse> {
         // A restored node may have lost its newest vote.
         let counts = self.monitor.is_voter(caller)
-            && self.monitor.member(caller).is_some_and(|member| !self.guard.is_peer_restored(member.store));
+            && self.monitor.member(caller).is_some_and(|member| !self.peers.guard().is_peer_restored(member.store));
         let confirmed = if counts { read_index_by_votes(&self.raft, vec![(caller, term)]).await } else { None };
         let index = match confirmed {
             Some(index) => index,
             None if self.monitor.leads() => self.reads.index(Instant::now() + ATTEMPT_TIMEOUT).await.ok()?,
             None => return None,
         };
+        self.peers.pace(caller).await_index(index);
         Some(proto::ReadIndexResponse { index: index.get() })
     }
 }

@@ -4,7 +4,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use muster_control::LogIndex;
+use muster_control::{LogIndex, NodeId};
+use openraft::async_runtime::WatchReceiver;
 use tokio::net::TcpListener;
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
@@ -54,6 +55,7 @@ pub(super) struct Assembly {
     pub(super) parts: ReplicaParts,
     disk: Disk,
     snapshots: SnapshotDir,
+    peers: Arc<Peers>,
     pre_votes: PreVoteOrder,
     leader_clock: LeaderClock,
     rpc_server: NodeRpcServer,
@@ -134,7 +136,7 @@ impl Assembly {
             disconnecting: CancellationToken::new(),
             tasks: TaskTracker::new(),
         };
-        Self { parts, disk, snapshots, pre_votes, leader_clock, rpc_server, failure_detector }
+        Self { parts, disk, snapshots, peers, pre_votes, leader_clock, rpc_server, failure_detector }
     }
 
     /// Starts to respond to peers.
@@ -163,7 +165,7 @@ impl Assembly {
                 proposer.clone(),
                 parts.reads.clone(),
                 log.clone(),
-                guard.clone(),
+                Arc::clone(&self.peers),
             ),
             membership: parts.membership.clone(),
             failure_detector: self.failure_detector.clone(),
@@ -202,6 +204,7 @@ impl Assembly {
     pub(super) fn spawn_maintenance_tasks(&self) {
         let parts = &self.parts;
         parts.spawn(trigger_snapshots(parts.raft.clone(), Arc::clone(&parts.applied_state), self.snapshots.clone()));
+        parts.spawn(follow_roles(parts.raft.clone(), Arc::clone(&self.peers)));
         let ticker = Ticker {
             raft: parts.raft.clone(),
             monitor: parts.monitor.clone(),
@@ -237,6 +240,22 @@ impl Assembly {
         parts.spawn(self.failure_detector.clone().run());
         let (contact, pre_votes) = (parts.monitor.leader_contact().clone(), self.pre_votes.clone());
         parts.spawn(FirstElection::new(parts.raft.clone(), contact, pre_votes, &parts.config.tuning).run());
+    }
+}
+
+/// Sets the pace of each member by its role in the newest membership, committed or not.
+async fn follow_roles(raft: Raft, peers: Arc<Peers>) {
+    let mut metrics = raft.server_metrics();
+    loop {
+        let membership = Arc::clone(&metrics.borrow_watched().membership_config);
+        for (node, _) in membership.nodes() {
+            peers.pace(NodeId::new(*node)).set_learner(membership.voter_ids().all(|voter| voter != *node));
+        }
+        while Arc::ptr_eq(&metrics.borrow_watched().membership_config, &membership) {
+            if metrics.changed().await.is_err() {
+                return; // the replica stops
+            }
+        }
     }
 }
 

@@ -35,7 +35,7 @@ pub(crate) struct ReplicaParts {
     pub(crate) leadership: LeadershipTransfer,
     pub(crate) applied_state: Arc<AppliedState>,
     pub(crate) clock: Arc<ClusterClock>,
-    pub(crate) proposer: Proposer,
+    pub(crate) proposer: Arc<Proposer>,
     pub(crate) membership: Membership,
     pub(crate) reads: ReadIndexBatcher,
     pub(crate) node_rpc: NodeRpc,

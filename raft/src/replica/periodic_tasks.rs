@@ -31,7 +31,7 @@ pub(crate) struct Ticker {
     pub(crate) raft: Raft,
     pub(crate) monitor: RaftMonitor,
     pub(crate) leadership: LeadershipTransfer,
-    pub(crate) proposer: Proposer,
+    pub(crate) proposer: Arc<Proposer>,
     pub(crate) clock: LeaderClock,
     pub(crate) cluster_clock: Arc<ClusterClock>,
     pub(crate) applied_state: Arc<AppliedState>,

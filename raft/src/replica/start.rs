@@ -9,7 +9,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::assembly::{Assembly, Core};
 use super::openraft_config::{settings, validate};
-use super::parts::ReplicaParts;
+use super::parts::{ReplicaParts, contact_timeout};
 use crate::backup::SeedState;
 use crate::config::ReplicaConfig;
 use crate::counters::Counters;
@@ -144,7 +144,8 @@ async fn begin(
     let applied_state = Arc::new(AppliedState::new(backlog, tuning.snapshot_bytes, Arc::clone(&counters)));
     let machine = StateMachine::open(snapshots.clone(), newest, Arc::clone(&applied_state), fatal.clone());
     let pre_votes = PreVoteOrder::new(tuning);
-    let network = Network { peers: Arc::clone(&peers), pre_votes: pre_votes.clone() };
+    let learner_heartbeat = contact_timeout(tuning.election_max) / 3;
+    let network = Network { peers: Arc::clone(&peers), pre_votes: pre_votes.clone(), learner_heartbeat };
     let raft = Raft::new(config.node_id.get(), Arc::new(engine_settings), network, log.clone(), machine)
         .await
         .map_err(|error| fatal.get().map_or_else(|| StartError::Consensus(error.to_string()), StartError::Failed))?;

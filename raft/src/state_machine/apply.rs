@@ -17,6 +17,7 @@ use super::snapshot_dir::SnapshotDir;
 use super::snapshot_file::{Snapshot, SnapshotFile};
 use super::snapshot_read::Restored;
 use super::snapshot_schedule::ReplayCost;
+use crate::blocking::{SMALL_BYTES, run_blocking_if};
 use crate::encoding::convert::{bytes_of, open_change};
 use crate::error::{Fatal, LaterVersion};
 use crate::fatal::FatalSignal;
@@ -45,6 +46,8 @@ pub(crate) struct StateMachine {
 #[derive(Default)]
 struct Batch {
     entries: usize,
+    /// Whether an entry may have changed much of the state.
+    is_large: bool,
     cost: ReplayCost,
     notices: Vec<Notice>,
     changes: Vec<EntryChanges>,
@@ -87,7 +90,13 @@ impl StateMachine {
                 self.membership = StoredMembership::new(Some(entry.log_id), membership.clone());
                 ApplyResponse(None)
             }
-            Payload::Normal(body) => self.apply_change(entry.log_id.index, body, batch)?,
+            Payload::Normal(body) => {
+                let is_large = body.0.len() > SMALL_BYTES;
+                let entry = run_blocking_if(is_large, || decode(entry.log_id.index, body))?;
+                let is_long = is_large || !self.control.is_quick(&entry);
+                batch.is_large |= is_long;
+                run_blocking_if(is_long, || self.apply_change(entry, batch))
+            }
         };
         self.applied = Some(entry.log_id);
         Ok(response)
@@ -104,29 +113,22 @@ impl StateMachine {
             return;
         }
         let (index, before) = (LogIndex::new(index), self.control.clone());
-        let events = self.control.retire_nodes(index, gone);
-        batch.add(index, &self.control, events, self.control.diff_since(&before));
+        batch.is_large = true;
+        run_blocking_if(true, || {
+            let events = self.control.retire_nodes(index, gone);
+            batch.add(index, &self.control, events, self.control.diff_since(&before));
+        });
     }
 
-    /// # Errors
-    /// If the change cannot be decoded. The node must then stop, because skipping the change would make the replicas
-    /// differ.
-    fn apply_change(&mut self, index: u64, body: &ChangeBody, batch: &mut Batch) -> io::Result<ApplyResponse> {
+    fn apply_change(&mut self, entry: muster_control::Entry, batch: &mut Batch) -> ApplyResponse {
         let start = Instant::now();
-        let undecodable = |why: String| LaterVersion { what: format!("log entry {index}"), why };
-        let (timestamp, change_id, bytes) = open_change(body).map_err(|error| undecodable(error.to_string()))?;
-        let change = Change::from_bytes(&bytes).map_err(|error| undecodable(error.to_string()))?;
-        let index = LogIndex::new(index);
-        let plain = Change::bytes_without_author(&bytes).map_err(|error| undecodable(error.to_string()))?;
-        let fingerprint = crc32c::crc32c(plain);
-        let entry = muster_control::Entry { index, timestamp, change_id, fingerprint, change };
         let staged = self.control.staged_agents();
         let (applied, diff) = self.control.apply_with_diff(&entry);
         // A restart builds the draft of an import from a snapshot too, so a snapshot would save none of this time.
         let elapsed = if self.control.staged_agents() > staged { Duration::ZERO } else { start.elapsed() };
         batch.cost.add_change(&applied.outcome, &diff, elapsed);
-        batch.add(index, &self.control, applied.events, diff.objects);
-        Ok(ApplyResponse(Some((applied.index, applied.outcome))))
+        batch.add(entry.index, &self.control, applied.events, diff.objects);
+        ApplyResponse(Some((applied.index, applied.outcome)))
     }
 
     /// Publishes the batch: first the view, then the notices, then the responses. A proposer with a response therefore
@@ -147,11 +149,26 @@ impl StateMachine {
         if yields {
             tokio::task::yield_now().await;
         }
-        self.applied_state.record(self.applied.as_ref(), batch.changes);
-        if previous.control.staged_agents() >= self.control.staged_agents() + LARGE_STAGING {
-            tokio::task::spawn_blocking(move || drop(previous));
-        }
+        run_blocking_if(batch.is_large, || {
+            self.applied_state.record(self.applied.as_ref(), batch.changes);
+            if previous.control.staged_agents() >= self.control.staged_agents() + LARGE_STAGING {
+                tokio::task::spawn_blocking(move || drop(previous));
+            } else {
+                drop(previous);
+            }
+        });
     }
+}
+
+/// # Errors
+/// If the change cannot be decoded. The node must then stop, because skipping the change would make the replicas differ.
+fn decode(index: u64, body: &ChangeBody) -> io::Result<muster_control::Entry> {
+    let undecodable = |why: String| LaterVersion { what: format!("log entry {index}"), why };
+    let (timestamp, change_id, bytes) = open_change(body).map_err(|error| undecodable(error.to_string()))?;
+    let change = Change::from_bytes(&bytes).map_err(|error| undecodable(error.to_string()))?;
+    let plain = Change::bytes_without_author(&bytes).map_err(|error| undecodable(error.to_string()))?;
+    let fingerprint = crc32c::crc32c(plain);
+    Ok(muster_control::Entry { index: LogIndex::new(index), timestamp, change_id, fingerprint, change })
 }
 
 impl RaftStateMachine<TypeConfig> for StateMachine {
@@ -202,11 +219,13 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
             return Err(io::Error::new(io::ErrorKind::InvalidData, "the snapshot has another log id than expected"));
         }
         self.snapshots.keep(snapshot, restored.last).await?;
-        self.control = restored.control.clone();
+        // Freeing a large state takes long.
+        let previous = (std::mem::replace(&mut self.control, restored.control.clone()), self.applied_state.view());
         self.applied = restored.last;
         self.membership = restored.membership.clone();
         self.applied_state.schedule.reset();
         self.applied_state.replace(self.applied.as_ref(), &self.control);
+        tokio::task::spawn_blocking(move || drop(previous));
         self.applied_state.counters().snapshots_installed.increment();
         tracing::info!(log_index = meta.last_log_id.map(|id| id.index), "snapshot installed");
         Ok(())
