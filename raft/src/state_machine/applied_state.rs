@@ -1,6 +1,7 @@
 //! The applied state, shared with the rest of the node.
 
 use std::sync::{Arc, Mutex};
+use std::time::Instant;
 
 use arc_swap::ArcSwap;
 use muster_control::{AgentId, Control, LogIndex, Timestamp};
@@ -76,6 +77,11 @@ impl AppliedState {
 
     pub(crate) fn counters(&self) -> &Counters {
         &self.counters
+    }
+
+    /// Delays the first snapshot. The stored log must have been applied.
+    pub(crate) fn pause_snapshots_after_start(&self) {
+        self.schedule.pause_after_start(Instant::now());
     }
 
     /// Resolves when a snapshot is due.

@@ -12,7 +12,7 @@ const REPLAY_LIMIT: Duration = Duration::from_secs(2);
 /// Estimated replay time of an entry, of an object that it writes, and of one of its bytes, in nanoseconds. A clock
 /// would also count the time in which the thread waits for a core, and busy nodes would take too many snapshots.
 const ENTRY_NANOS: u64 = 4_000;
-const OBJECT_NANOS: u64 = 2_000;
+const OBJECT_NANOS: u64 = 4_000;
 const BYTE_NANOS: u64 = 4;
 
 /// Time from which the clock counts for an entry. It may have scanned many objects without writing them.
@@ -21,8 +21,7 @@ const SLOW_ENTRY: Duration = Duration::from_millis(10);
 /// Number of objects from which an import makes a snapshot due. A restart then repeats none of its parts.
 const LARGE_IMPORT: usize = 10_000;
 
-/// The pause after a snapshot is this many times as long as its building. A large state is thus not written all the time.
-const PAUSE_FACTOR: u32 = 4;
+/// The pause after a snapshot is as long as its building, up to this limit. A large state is thus not written all the time.
 const MAX_PAUSE: Duration = Duration::from_secs(60);
 
 /// What a restart must read and repeat for some entries.
@@ -54,6 +53,7 @@ impl ReplayCost {
 /// Counts the cost of the log that the next snapshot replaces.
 pub(super) struct SnapshotSchedule {
     bytes_limit: u64,
+    created: Instant,
     progress: Mutex<Progress>,
     due: Notify,
 }
@@ -70,7 +70,12 @@ struct Progress {
 impl SnapshotSchedule {
     /// Creates a schedule in which a snapshot is due after `bytes_limit` of log at the latest.
     pub(super) fn new(bytes_limit: u64) -> Self {
-        Self { bytes_limit, progress: Mutex::default(), due: Notify::new() }
+        Self { bytes_limit, created: Instant::now(), progress: Mutex::default(), due: Notify::new() }
+    }
+
+    /// Pauses for as long as the replay at the start took, so that no snapshot slows the node while it catches up.
+    pub(super) fn pause_after_start(&self, now: Instant) {
+        self.progress().paused_until = Some(now + MAX_PAUSE.min(now - self.created));
     }
 
     /// Adds applied entries. The end of a pause needs no timer: leases cause an entry every few seconds.
@@ -110,7 +115,7 @@ impl SnapshotSchedule {
         progress.cost =
             ReplayCost { bytes: bytes.saturating_sub(covered.bytes), time: time.saturating_sub(covered.time) };
         let since = progress.building_since.take();
-        progress.paused_until = since.map(|since| now + MAX_PAUSE.min((now - since) * PAUSE_FACTOR));
+        progress.paused_until = since.map(|since| now + MAX_PAUSE.min(now - since));
     }
 
     /// Resets the cost after a snapshot from another node was installed.
@@ -152,7 +157,7 @@ mod tests {
     #[test]
     fn snapshot_is_due_after_much_work_in_few_bytes() {
         let keepalives = change(&Outcome::Done, 100_000, Duration::ZERO);
-        assert_eq!([9, 10].map(|changes| is_due_after(changes, keepalives)), [false, true]);
+        assert_eq!([4, 5].map(|changes| is_due_after(changes, keepalives)), [false, true]);
         let [preempted, scan] = [5, 20].map(|millis| change(&Outcome::Done, 0, Duration::from_millis(millis)));
         assert_eq!([preempted, scan].map(|cost| is_due_after(1_000, cost)), [false, true]);
     }
@@ -161,6 +166,15 @@ mod tests {
     fn snapshot_is_due_after_a_large_import() {
         let import = |agents| change(&Outcome::Imported(Default::default()), agents, Duration::ZERO);
         assert_eq!([100, LARGE_IMPORT].map(|agents| is_due_after(1, import(agents))), [false, true]);
+    }
+
+    #[test]
+    fn long_replay_delays_the_first_snapshot() {
+        let schedule = SnapshotSchedule::new(u64::MAX);
+        let at = |secs| schedule.created + Duration::from_secs(secs);
+        schedule.count(change(&Outcome::Done, 0, REPLAY_LIMIT));
+        schedule.pause_after_start(at(3));
+        assert_eq!([5, 6].map(|secs| schedule.is_due(at(secs))), [false, true]);
     }
 
     #[test]
@@ -173,7 +187,7 @@ mod tests {
         schedule.count(work);
         assert!(!schedule.is_due(at(1)), "one is being built");
         schedule.end(covered, at(3));
-        assert_eq!([14, 15].map(|secs| schedule.is_due(at(secs))), [false, true]);
+        assert_eq!([5, 6].map(|secs| schedule.is_due(at(secs))), [false, true]);
         schedule.count(ReplayCost { bytes: 900, time: Duration::ZERO });
         assert!(schedule.is_due(at(4)));
         schedule.reset();
