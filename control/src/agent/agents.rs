@@ -209,7 +209,7 @@ impl Agents {
 
     /// Builds the index of the names.
     pub(crate) fn finish_restore(&mut self) {
-        self.by_name = self.by_id.values().map(|agent| (agent.name.clone(), agent.id)).collect();
+        self.by_name = self.by_id.values().map(|agent| (&agent.name, agent.id)).collect();
     }
 
     fn reindex(&mut self, before: Option<&Agent>, after: Option<&Agent>) {
