@@ -75,7 +75,7 @@ impl Control {
         self.add_agent_confs(import.groups.iter().cloned(), context);
         for agent in new {
             self.assign_id(agent.id);
-            self.agents.insert(registered(agent, self.owner_before(agent), context));
+            self.agents.insert(registered(agent.clone(), self.owner_before(agent), context));
             context.events.push(Event::AgentEnrolled { agent: agent.id });
             result.done.push(agent.id);
         }
@@ -157,13 +157,12 @@ fn is_same(known: &Agent, name: &AgentName, key: &ClientKey, address: &Registere
 ///
 /// An agent that has connected to the Wazuh manager is disconnected until it connects here. Its earlier session counts
 /// as the first one, so its next session has epoch 2. An agent without a session has never connected.
-fn registered(import: &ImportedAgent, owner: Option<NodeId>, context: &ApplyContext) -> Agent {
+fn registered(import: ImportedAgent, owner: Option<NodeId>, context: &ApplyContext) -> Agent {
     // The times are from another clock, so times after now are replaced by now.
     let at = |timestamp: Option<Timestamp>| timestamp.map_or(context.now, |timestamp| timestamp.min(context.now));
-    let (name, key, address) = (import.name.clone(), import.key.clone(), import.address.clone());
-    let identity = Identity { id: import.id, name, key, address };
+    let identity = Identity { id: import.id, name: import.name, key: import.key, address: import.address };
     let mut agent = Agent::registered(identity, &import.groups, at(import.registered_at), context.index);
-    agent.info = import.info.clone().into();
+    agent.info = import.info.into();
     if let Some(past) = &import.past {
         if agent.groups.is_empty() {
             agent.groups.make_mut().push(GroupName::default_group());

@@ -18,7 +18,8 @@ impl Control {
         let mut records = Vec::with_capacity(new.count());
         for agent in new.agents() {
             let agent = agent?;
-            records.push(draft.add(registered(&agent, self.owner_before(&agent), context))?);
+            let owner = self.owner_before(&agent);
+            records.push(draft.add(registered(agent, owner, context))?);
         }
         part.agents = Some(Shared::new(records));
         Ok(())
