@@ -171,6 +171,11 @@ impl Record {
         minicbor::to_vec(self).expect("encoding into memory cannot fail")
     }
 
+    /// Appends the bytes of [`Record::to_bytes`] to a buffer.
+    pub fn append_to(&self, buffer: &mut Vec<u8>) {
+        minicbor::encode(self, buffer).expect("encoding into memory cannot fail");
+    }
+
     /// Decodes a record that [`Record::to_bytes`] of this or an earlier version encoded.
     ///
     /// # Errors

@@ -55,11 +55,17 @@ impl BundleStats {
 
     fn join(&mut self, agent: &Agent) {
         let (groups, never, checksum) = facets(agent);
-        let stats = self.lists.entry(groups.clone()).or_default();
+        // Unlike `entry`, this searches once and copies no key.
+        let stats = match self.lists.get_mut(groups) {
+            Some(stats) => stats,
+            None => self.lists.entry(groups.clone()).or_default(),
+        };
         if never {
             stats.never += 1;
+        } else if let Some(count) = stats.by_checksum.get_mut(checksum) {
+            *count += 1;
         } else {
-            *stats.by_checksum.entry(checksum.clone()).or_default() += 1;
+            stats.by_checksum.insert(checksum.clone(), 1);
         }
     }
 

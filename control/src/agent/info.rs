@@ -36,7 +36,7 @@ pub struct AgentInfo {
 
 /// Group files whose configuration an agent refused. It stores the files and reports their checksum, but keeps its
 /// former settings (`docs/reference/agent-conf.md`).
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Encode, Decode)]
 pub struct RefusedFiles {
     /// Checksum of the files.
     #[n(0)]
@@ -47,7 +47,7 @@ pub struct RefusedFiles {
 }
 
 /// Operating system of an agent. Fields that the agent did not report are `None`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 pub struct OperatingSystem {
     /// For example `Debian GNU/Linux`.
     #[n(0)]

@@ -1,6 +1,9 @@
 //! Shares texts that many agents have in common. Most of a million agents report the same few operating systems.
 
-use imbl::OrdSet;
+use std::hash::{BuildHasher, Hash};
+
+use foldhash::fast::FixedState;
+use imbl::OrdMap;
 
 use crate::agent::{Agent, CommonInfo, OperatingSystem};
 use crate::base::{GroupName, RegisteredAddress, Shared, ShortText};
@@ -10,7 +13,7 @@ use crate::group::PreviousGroups;
 /// interner starts empty. It only saves memory, so nothing else changes.
 const LIMIT: usize = 2 << 20;
 
-/// The same for [`CommonInfo`]. A large fleet has many combinations of kernel, version and checksums: about 20,000 fit.
+/// The same for [`CommonInfo`]. A large fleet has many combinations of kernel, version and checksums: about 80,000 fit.
 const INFOS_LIMIT: usize = 16 << 20;
 
 /// Memory that a value or a text needs in addition to its content, in bytes. This is an estimate.
@@ -27,10 +30,11 @@ pub(crate) struct Interner {
     addresses: Pool<RegisteredAddress>,
 }
 
-/// Known values of one kind.
+/// Known values of one kind, by their hashes. A value replaces another one with its hash, so collisions cost no time, and
+/// the hash needs no secret key.
 #[derive(Clone, Debug)]
-struct Pool<T: Ord, const BYTES: usize = LIMIT> {
-    values: OrdSet<T>,
+struct Pool<T, const BYTES: usize = LIMIT> {
+    values: OrdMap<u64, T>,
     bytes: usize,
 }
 
@@ -57,16 +61,17 @@ impl Interner {
 
     /// Shares the common part of a report, or else its texts.
     fn share_info(&mut self, common: &mut Shared<CommonInfo>) {
-        if self.infos.reuse(common) {
-            return;
-        }
+        let Err(hash) = self.infos.reuse(common) else { return };
         let info = common.make_mut();
-        self.systems.share(&mut info.os, |system| system_size(system));
+        // A text counts only for the first combination that has it.
+        let refused = info.refused_files.iter().flat_map(|refused| [&refused.checksum, &refused.part]);
+        let mut size = OVERHEAD + size_of::<CommonInfo>() + refused.map(|text| text_size(text.as_str())).sum::<usize>();
+        size += self.systems.share(&mut info.os, |system| system_size(system));
         let texts = [&mut info.version, &mut info.config_sum, &mut info.merged_sum, &mut info.labels];
         for text in texts.into_iter().flatten().chain(info.uname.iter_mut().map(|uname| &mut uname.text)) {
-            self.labels.share(text, |text| text_size(text.as_str()));
+            size += self.labels.share(text, |text| text_size(text.as_str()));
         }
-        self.infos.add(common, info_size(common));
+        self.infos.add(hash, common, size);
     }
 }
 
@@ -81,30 +86,37 @@ fn share_own_texts(agent: &mut Agent) {
     }
 }
 
-impl<T: Ord, const BYTES: usize> Default for Pool<T, BYTES> {
+impl<T, const BYTES: usize> Default for Pool<T, BYTES> {
     fn default() -> Self {
-        Self { values: OrdSet::new(), bytes: 0 }
+        Self { values: OrdMap::new(), bytes: 0 }
     }
 }
 
-impl<T: Clone + Ord, const BYTES: usize> Pool<T, BYTES> {
-    /// Replaces a value by the known copy, or adds it. `size` returns its memory in bytes.
-    fn share(&mut self, value: &mut T, size: impl FnOnce(&T) -> usize) {
-        if !self.reuse(value) {
-            self.add(value, size(value));
-        }
+impl<T: Clone + Eq + Hash, const BYTES: usize> Pool<T, BYTES> {
+    /// Replaces a value by the known copy, or adds it. `size` returns its memory in bytes. Returns the added bytes.
+    fn share(&mut self, value: &mut T, size: impl FnOnce(&T) -> usize) -> usize {
+        let Err(hash) = self.reuse(value) else { return 0 };
+        let size = size(value);
+        self.add(hash, value, size);
+        size
     }
 
-    /// Replaces a value by the known copy. Returns whether there is one.
-    fn reuse(&self, value: &mut T) -> bool {
-        self.values.get(&*value).inspect(|known| value.clone_from(known)).is_some()
+    /// Replaces a value by the known copy.
+    ///
+    /// # Errors
+    /// The hash of the value, if there is no copy.
+    fn reuse(&self, value: &mut T) -> Result<(), u64> {
+        let hash = FixedState::default().hash_one(&*value);
+        let known = self.values.get(&hash).filter(|known| **known == *value).ok_or(hash)?;
+        value.clone_from(known);
+        Ok(())
     }
 
-    fn add(&mut self, value: &T, size: usize) {
+    fn add(&mut self, hash: u64, value: &T, size: usize) {
         if self.bytes + size > BYTES {
             *self = Self::default();
         }
-        self.values.insert(value.clone());
+        self.values.insert(hash, value.clone());
         self.bytes += size;
     }
 }
@@ -119,13 +131,6 @@ fn groups_size(groups: &[GroupName]) -> usize {
 
 fn system_size(system: &OperatingSystem) -> usize {
     OVERHEAD + size_of::<OperatingSystem>() + system.texts().map(|text| text_size(text.as_str())).sum::<usize>()
-}
-
-fn info_size(info: &CommonInfo) -> usize {
-    let refused = info.refused_files.iter().flat_map(|refused| [&refused.checksum, &refused.part]);
-    let texts = [&info.version, &info.config_sum, &info.merged_sum, &info.labels].into_iter().flatten();
-    let texts = texts.chain(refused).chain(info.uname.iter().map(|uname| &uname.text)).chain(info.os.texts());
-    OVERHEAD + size_of::<CommonInfo>() + texts.map(|text| text_size(text.as_str())).sum::<usize>()
 }
 
 #[cfg(test)]
@@ -163,6 +168,27 @@ mod tests {
             info
         });
         assert!(Shared::is_same(&one.common, &other.common));
+    }
+
+    #[test]
+    fn value_with_the_hash_of_another_one_stays_as_it_is() {
+        let (mut pool, mut value) = (Pool::<&str>::default(), "web");
+        let hash = pool.reuse(&mut value).unwrap_err();
+        pool.add(hash, &"db", 1);
+        assert_eq!((pool.share(&mut value, |_| 1), value), (1, "web"));
+        assert_eq!(pool.reuse(&mut value), Ok(()));
+    }
+
+    #[test]
+    fn many_combinations_of_few_texts_fit() {
+        let mut interner = Interner::default();
+        let texts: Vec<_> = (0..150).map(|number| text(&format!("{number:0500}"))).collect();
+        for (labels, version) in
+            texts.iter().flat_map(|one| texts.iter().map(move |other| (one.clone(), other.clone())))
+        {
+            interner.share_info(&mut Shared::new(CommonInfo { labels, version, ..CommonInfo::default() }));
+        }
+        assert_eq!(interner.infos.values.len(), 150 * 150);
     }
 
     #[test]

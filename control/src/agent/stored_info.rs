@@ -19,8 +19,7 @@ pub struct StoredInfo {
 }
 
 /// The part of an [`AgentInfo`] that many agents have in common.
-// Comparisons follow the order of the fields, so those that differ most often are first.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct CommonInfo {
     /// Checksum of the group files that the agent has.
     pub merged_sum: Option<ShortText>,
@@ -35,6 +34,27 @@ pub struct CommonInfo {
     pub refused_files: Option<Shared<RefusedFiles>>,
     /// Operating system.
     pub os: Shared<OperatingSystem>,
+}
+
+/// The fields of an [`AgentInfo`], with the same numbers. A snapshot encodes them without copying the shared texts.
+#[derive(Encode)]
+struct InfoRef<'a> {
+    #[n(0)]
+    version: Option<&'a ShortText>,
+    #[n(1)]
+    os: &'a OperatingSystem,
+    #[n(2)]
+    config_sum: Option<&'a ShortText>,
+    #[n(3)]
+    merged_sum: Option<&'a ShortText>,
+    #[n(4)]
+    address: Option<&'a ShortText>,
+    #[n(5)]
+    labels: Option<&'a ShortText>,
+    #[n(6)]
+    uname: Option<String>,
+    #[n(7)]
+    refused_files: Option<&'a RefusedFiles>,
 }
 
 impl StoredInfo {
@@ -114,7 +134,18 @@ impl Deref for StoredInfo {
 
 impl<C> Encode<C> for StoredInfo {
     fn encode<W: encode::Write>(&self, e: &mut Encoder<W>, ctx: &mut C) -> Result<(), encode::Error<W::Error>> {
-        self.to_info().encode(e, ctx)
+        let CommonInfo { merged_sum, uname: _, version, config_sum, labels, refused_files, os } = &*self.common;
+        let info = InfoRef {
+            version: version.as_ref(),
+            os,
+            config_sum: config_sum.as_ref(),
+            merged_sum: merged_sum.as_ref(),
+            address: self.address.as_ref(),
+            labels: labels.as_ref(),
+            uname: self.uname().map(Uname::to_text),
+            refused_files: refused_files.as_deref(),
+        };
+        info.encode(e, ctx)
     }
 }
 

@@ -9,7 +9,7 @@ use crate::base::ShortText;
 const SEPARATOR: &str = " |";
 
 /// The output of `uname` without the host name.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct UnameTemplate {
     pub(super) text: ShortText,
     /// Position of the host name in `text`, in bytes.

@@ -21,7 +21,7 @@ pub struct PreviousContent {
 }
 
 /// Groups of an agent before a user changed them.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Encode, Decode)]
 pub struct PreviousGroups {
     /// Log index of the change.
     #[n(0)]

@@ -44,13 +44,15 @@ pub(crate) fn write_records<F: Write>(
     let mut hash = Sha256::new();
     let (mut sections, mut records) = (0, 0);
     let mut section = Vec::with_capacity(SECTION_BYTES * 2);
+    let mut bytes = Vec::new();
     for record in state {
-        let record = record.to_bytes();
-        hash_record(&mut hash, &record);
+        bytes.clear();
+        record.append_to(&mut bytes);
+        hash_record(&mut hash, &bytes);
         records += 1;
-        let length = u32::try_from(record.len()).map_err(io::Error::other)?;
+        let length = u32::try_from(bytes.len()).map_err(io::Error::other)?;
         section.extend_from_slice(&length.to_le_bytes());
-        section.extend_from_slice(&record);
+        section.extend_from_slice(&bytes);
         if section.len() >= SECTION_BYTES {
             file.write_all(&envelope::seal(EnvelopeKind::SnapshotSection, &section))?;
             section.clear();
