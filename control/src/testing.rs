@@ -27,7 +27,7 @@ pub(crate) struct Script {
     pub(crate) lease: Millis,
     /// Events of the last change.
     pub(crate) events: Vec<Event>,
-    now: Timestamp,
+    pub(crate) now: Timestamp,
     generations: [u64; 10],
     names: u32,
 }
