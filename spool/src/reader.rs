@@ -18,7 +18,7 @@ const MAX_TAKEN: u64 = 64 << 10;
 
 /// Time for which records collect while more than one arrives in it. Waking the reader for each costs more CPU time than
 /// sending it.
-const COLLECT_FOR: Duration = Duration::from_millis(1);
+const COLLECT_FOR: Duration = Duration::from_millis(4);
 
 /// The only reader of a spool. Its functions can block on the disk.
 ///
