@@ -72,7 +72,8 @@ impl AgentIndex {
     pub(crate) fn move_to(&mut self, agents: &Agents) {
         let before = mem::replace(&mut self.agents, agents.clone());
         let mut changes = agents.versions_since(&before);
-        let mut grown = BTreeSet::new();
+        // Changes are in order of the ids, so each block reuses the memory in which the one before it grew.
+        let mut growing = None;
         loop {
             let some: Vec<_> = changes.by_ref().take(AHEAD).collect();
             if some.is_empty() {
@@ -85,17 +86,24 @@ impl AgentIndex {
             for change in some {
                 match change {
                     BeforeAfter { after: Some(agent), before } => {
+                        if before.is_none() && growing != Some(block_of(agent.id)) {
+                            self.compact(growing.replace(block_of(agent.id)));
+                        }
                         self.put(agent);
-                        grown.extend(before.is_none().then(|| block_of(agent.id)));
                     }
                     BeforeAfter { after: None, before } => before.into_iter().for_each(|agent| self.remove(agent.id)),
                 }
             }
         }
-        for number in grown {
-            if let Some(block) = self.blocks.get_mut(&number) {
-                Arc::make_mut(block).shrink();
-            }
+        self.compact(growing);
+    }
+
+    /// Replaces a block by a copy without spare capacity. Shrinking it would free nothing: the allocator keeps a buffer
+    /// that is at least half full.
+    fn compact(&mut self, number: Option<u32>) {
+        if let Some(block) = number.and_then(|number| self.blocks.get_mut(&number)) {
+            let (ids, classes, texts) = (block.ids.clone(), block.classes.clone(), Texts::clone(&block.texts));
+            *block = Arc::new(Block { ids, classes, texts: Arc::new(texts) });
         }
     }
 
@@ -202,15 +210,6 @@ impl AgentIndex {
     /// Returns the agents for which [`may_be_troubled`] is true, in order of their ids.
     pub(crate) fn troubled(&self) -> impl Iterator<Item = AgentId> {
         self.troubled.iter().copied()
-    }
-}
-
-impl Block {
-    /// Frees the spare capacity, which can be as large as the content.
-    fn shrink(&mut self) {
-        self.ids.shrink_to_fit();
-        self.classes.iter_mut().for_each(Vec::shrink_to_fit);
-        Arc::make_mut(&mut self.texts).shrink();
     }
 }
 

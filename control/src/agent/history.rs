@@ -54,6 +54,11 @@ impl History {
         self.0.newest_first().next()
     }
 
+    /// Returns the transitions, the newest first. Unlike [`History::iter`], it allocates nothing.
+    pub fn newest_first(&self) -> impl Iterator<Item = Transition> {
+        self.0.newest_first()
+    }
+
     /// Returns the transitions, the oldest first.
     pub fn iter(&self) -> impl DoubleEndedIterator<Item = Transition> + ExactSizeIterator {
         let newest_first: Vec<_> = self.0.newest_first().collect();

@@ -89,13 +89,6 @@ impl Texts {
         }
     }
 
-    pub(super) fn shrink(&mut self) {
-        for column in &mut self.0 {
-            column.bytes.shrink_to_fit();
-            column.ends.shrink_to_fit();
-        }
-    }
-
     /// Sets the rows in which the finder has a match.
     pub(super) fn find(&self, text: OwnText, finder: &Finder<'_>, rows: &mut [bool]) {
         let Column { bytes, ends } = &self.0[text as usize];

@@ -12,10 +12,7 @@ pub(crate) fn may_be_troubled(agent: &Agent) -> bool {
 }
 
 fn has_changed_fast(history: &History) -> bool {
-    let mut changes = history.iter();
-    changes.len() == History::LIMIT
-        && changes
-            .next()
-            .zip(changes.next_back())
-            .is_some_and(|(first, last)| last.at.since(first.at) < FLAPPING_WITHIN)
+    let mut changes = history.newest_first();
+    let ends = changes.next().zip(changes.nth(History::LIMIT - 2));
+    ends.is_some_and(|(last, first)| last.at.since(first.at) < FLAPPING_WITHIN)
 }
