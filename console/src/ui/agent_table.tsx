@@ -26,6 +26,9 @@ const NAME_WIDTH = 12;
 /** Time without typing after which the result of a search is read again, from the leader. */
 const SETTLED = 1_000;
 
+/** Number of agents above which the node prepares for a search before the user types. */
+const MANY = 100_000;
+
 /** Time after which a failed request is repeated. */
 const RETRY = 5_000;
 
@@ -63,6 +66,7 @@ export class AgentTable extends Component<Props, State> {
     private next: Rows<Agent> | null = null;
     /** Whether `next` has other agents, or another order. Then the list begins at the top. */
     private isOther = false;
+    private isPrepared = false;
     private box: HTMLElement | undefined;
     private end: () => void = () => undefined;
     private timer: number | undefined;
@@ -100,6 +104,10 @@ export class AgentTable extends Component<Props, State> {
         this.setState({ problem });
         if (problem?.isTemporary) this.planIn(RETRY);
         if (rows.total !== null && !this.next) this.props.counted(rows.total, rows.at(0));
+        if (!this.isPrepared && (rows.total ?? 0) > MANY) {
+            this.isPrepared = true;
+            agents.prepareSearch();
+        }
     }
 
     componentDidMount(): void {
