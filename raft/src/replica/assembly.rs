@@ -213,6 +213,7 @@ impl Assembly {
             clock: self.leader_clock.clone(),
             cluster_clock: Arc::clone(&parts.clock),
             applied_state: Arc::clone(&parts.applied_state),
+            log: parts.log.clone(),
             disk: parts.disk.clone(),
             fatal: parts.fatal.clone(),
             contact: contact_timeout(parts.config.tuning.election_max),

@@ -16,6 +16,7 @@ use crate::engine::{Raft, end_of};
 use crate::fatal::FatalSignal;
 use crate::proposer::{Proposer, WritePriority, random_change_id};
 use crate::state_machine::AppliedState;
+use crate::store::LogStore;
 use crate::store::disk_space::DiskSpace;
 use crate::store::log_retention::LogRetention;
 use crate::types::index_of;
@@ -35,6 +36,7 @@ pub(crate) struct Ticker {
     pub(crate) clock: LeaderClock,
     pub(crate) cluster_clock: Arc<ClusterClock>,
     pub(crate) applied_state: Arc<AppliedState>,
+    pub(crate) log: LogStore,
     pub(crate) disk: DiskSpace,
     pub(crate) fatal: FatalSignal,
     /// Contact limit. A leader that was silent for longer may have failed.
@@ -65,6 +67,7 @@ impl Ticker {
                 }
                 return;
             }
+            self.log.trim_cache();
             self.update_cluster_clock();
             self.leadership.check_disk_space();
             if self.monitor.leads() {

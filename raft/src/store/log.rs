@@ -175,6 +175,11 @@ impl LogStore {
         &self.positions
     }
 
+    /// Removes old entries from the cache. The node calls it at each tick.
+    pub(crate) fn trim_cache(&self) {
+        self.tail().tick();
+    }
+
     /// Writes all pending data, ends the thread and closes the database. Blocks.
     pub(crate) fn close(&self) {
         self.writer.close();

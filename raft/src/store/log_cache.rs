@@ -7,7 +7,14 @@ use std::ops::Range;
 use crate::encoding::convert::bytes_of;
 use crate::types::Entry;
 
-/// The newest entries of the log. Entries that are not on the disk yet always stay here. Others stay while they fit.
+/// Number of ticks after which an entry on the disk is old. Followers that keep up have read it by then.
+const RECENT_TICKS: usize = 20;
+
+/// Size up to which the cache keeps old entries.
+const OLD_BYTES: usize = 4 << 20;
+
+/// The newest entries of the log. Entries that are not on the disk yet always stay here. Others stay while they fit,
+/// until they are old.
 pub(crate) struct LogCache {
     /// Entries up to `next`, without gaps.
     entries: VecDeque<Entry>,
@@ -15,6 +22,8 @@ pub(crate) struct LogCache {
     next: u64,
     /// Entries below this log index are on the disk.
     durable: u64,
+    /// Value of `durable` at each of the latest ticks, the oldest first.
+    durable_at_ticks: VecDeque<u64>,
     bytes: usize,
     capacity_bytes: usize,
 }
@@ -22,7 +31,14 @@ pub(crate) struct LogCache {
 impl LogCache {
     /// Creates a cache for a log whose entries below `next` are all on the disk.
     pub(crate) fn new(next: u64, capacity_bytes: usize) -> Self {
-        Self { entries: VecDeque::new(), next, durable: next, bytes: 0, capacity_bytes }
+        Self {
+            entries: VecDeque::new(),
+            next,
+            durable: next,
+            durable_at_ticks: VecDeque::new(),
+            bytes: 0,
+            capacity_bytes,
+        }
     }
 
     /// Returns the log index after the last entry.
@@ -83,6 +99,19 @@ impl LogCache {
         self.durable = self.durable.max(durable);
         while self.bytes > self.capacity_bytes && self.first() < self.durable {
             self.pop_front();
+        }
+    }
+
+    /// Removes old entries, so that a burst of writes does not fill the cache forever.
+    pub(crate) fn tick(&mut self) {
+        self.durable_at_ticks.push_back(self.durable);
+        if self.durable_at_ticks.len() > RECENT_TICKS
+            && let Some(recent) = self.durable_at_ticks.pop_front()
+        {
+            // After a truncation, these log indexes may belong to entries that are not on the disk.
+            while self.bytes > OLD_BYTES && self.first() < recent.min(self.durable) {
+                self.pop_front();
+            }
         }
     }
 
@@ -150,6 +179,33 @@ mod tests {
         assert_eq!(tail.first(), 0);
         tail.mark_durable(4);
         assert_eq!((tail.first(), tail.next()), (4, 10));
+    }
+
+    #[test]
+    fn cache_shrinks_to_its_newest_entries_after_a_burst() {
+        let kept = (OLD_BYTES / bytes_of(&blank(0))) as u64;
+        let mut tail = tail_of(0..kept + 10, usize::MAX);
+        tail.mark_durable(4);
+        (0..RECENT_TICKS).for_each(|_| tail.tick());
+        assert_eq!(tail.first(), 0);
+        tail.mark_durable(kept + 10);
+        (0..RECENT_TICKS).for_each(|_| tail.tick());
+        assert_eq!(tail.first(), 4);
+        tail.tick();
+        assert_eq!(tail.first(), 10);
+    }
+
+    #[test]
+    fn cache_keeps_unsynced_entries_that_replace_old_ones() {
+        let end = (OLD_BYTES / bytes_of(&blank(0))) as u64 + 10;
+        let mut tail = tail_of(0..end, usize::MAX);
+        tail.mark_durable(end);
+        tail.tick();
+        tail.truncate(2);
+        tail.mark_truncated(2);
+        (2..end).for_each(|index| tail.append(blank(index)).expect("the entry is the next one"));
+        (0..RECENT_TICKS).for_each(|_| tail.tick());
+        assert_eq!(tail.first(), 2);
     }
 
     #[test]

@@ -24,6 +24,8 @@ pub(crate) fn for_each_entry(
     // The bounds keep the iterator away from the tombstones of purged entries.
     options.set_iterate_lower_bound(entry_key(range.start));
     options.set_iterate_upper_bound(entry_key(range.end));
+    // An entry is rarely read twice. The check at the start would fill RocksDB's block cache for good.
+    options.fill_cache(false);
     let start = entry_key(range.start);
     let mut expected = None;
     for item in db.iterator_cf_opt(&log, options, IteratorMode::From(&start, Direction::Forward)) {
