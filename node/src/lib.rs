@@ -14,6 +14,7 @@ mod config;
 mod deploy_tests;
 mod dev;
 mod failure;
+mod free_memory;
 mod health;
 mod manager;
 mod metrics;

@@ -34,6 +34,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::config::Config;
 use crate::failure::Failure;
+use crate::free_memory;
 use files::Files;
 use kept_socket::KeptSocket;
 use node::Node;
@@ -73,6 +74,7 @@ pub(crate) async fn run(args: &ServeArgs) -> Result<(), Failure> {
     let log = logging::start(&config.log);
     warnings.iter().for_each(Warning::log);
     open_file_limit::take_all();
+    free_memory::return_periodically();
     let stop = signals::watch(args.stop_with_stdin)?;
     tracing::info!(
         node_id = %config.node.id,
