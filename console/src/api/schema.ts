@@ -257,6 +257,7 @@ export interface ClusterMember {
     restarting?: boolean;
     started_at?: string;
     surplus_agents?: number;
+    switched_off?: boolean;
     version?: string;
     voter: boolean;
 }
