@@ -77,14 +77,6 @@ impl Control {
         outcome
     }
 
-    /// Replaces the state by a changed copy, which must have stored no outcome. The outcome caches stay: those of a copy
-    /// have no index, and building it for the outcomes of a busy cluster would delay the next entry.
-    pub(crate) fn continue_as(&mut self, mut next: Self) {
-        std::mem::swap(&mut self.outcomes, &mut next.outcomes);
-        std::mem::swap(&mut self.idempotency_keys, &mut next.idempotency_keys);
-        *self = next;
-    }
-
     pub(crate) fn apply_change(&mut self, change: &Change, context: &mut ApplyContext) -> Outcome {
         match change {
             Change::Tick => Outcome::Done,

@@ -4,7 +4,7 @@ use std::ops::Deref;
 
 use minicbor::{Decode, Decoder, Encode, Encoder, decode, encode};
 
-use super::uname::UnameTemplate;
+use crate::agent::uname::UnameTemplate;
 use crate::agent::{AgentInfo, OperatingSystem, RefusedFiles, Uname};
 use crate::base::{Shared, ShortText};
 

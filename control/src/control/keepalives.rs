@@ -62,7 +62,7 @@ fn is_withheld(agent: &Agent) -> bool {
 mod tests {
     use super::*;
     use crate::base::{AgentId, AgentSet, Millis, ShortText};
-    use crate::enrollment::{ApproveEnrollment, EnrollAgent, RemoveAgents};
+    use crate::enrollment::{ApproveEnrollment, EnrollAgent, EnrollAgents, EnrollmentOutcome, RemoveAgents};
     use crate::log::{Change, Outcome};
     use crate::session::LivenessUpdate;
     use crate::snapshot::Record;
@@ -112,8 +112,8 @@ mod tests {
             ..enrollment(script.agent(agent).name.as_str())
         };
         let continues = |script: &mut Script| {
-            let outcome = script.apply(Change::EnrollAgent(enroll.clone()));
-            matches!(outcome, Outcome::Enrolled(enrolled) if enrolled.agent == agent)
+            let outcome = script.apply(Change::EnrollAgents(EnrollAgents { enrollments: vec![enroll.clone()] }));
+            matches!(outcome, Outcome::Enrollments(each) if matches!(each[..], [EnrollmentOutcome::Continued(_)]))
         };
         assert!(!continues(&mut script));
         script.keepalive(agent, epoch).unwrap();

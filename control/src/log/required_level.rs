@@ -188,6 +188,6 @@ mod tests {
         let mut beyond = newest;
         *beyond.last_mut().expect("the level is the last byte") += 1;
         let refused = Change::from_bytes(&beyond).expect_err("unknown").to_string();
-        assert!(refused.contains("feature level 7 is required, but this program supports only 6"), "{refused}");
+        assert!(refused.contains("feature level 8 is required, but this program supports only 7"), "{refused}");
     }
 }
