@@ -16,8 +16,7 @@ use crate::wire::Wire;
 /// Timeout for operations without a target.
 const TIMEOUT: Duration = Duration::from_secs(180);
 
-/// Keepalive interval. Each agent sends one keepalive between the measurements, which puts its agent info into the
-/// state.
+/// Keepalive interval. A new agent is pending until its first keepalive, which comes between the measurements.
 const NOTIFY: Duration = Duration::from_secs(60);
 
 /// Measures both, and the memory of the nodes. All connections are closed afterwards. The agents still count as active
@@ -34,6 +33,8 @@ pub(crate) async fn measure(
     let identities = &identities[..sizes.sessions];
     let mut parts = Parts::start(site.directory(), &site.channels(), identities, NOTIFY)?;
     connect(site, sizes, &mut parts, table).await?;
+    parts.order(Order::Keepalives, sizes.sessions, 1).await?;
+    until_active(&mut site.connect(0).await?, sizes.sessions).await?;
     restart(site, sizes, &mut parts, table).await?;
     for node in 0..site.nodes() {
         let bytes = machine::resident_bytes(site.process(node))? as f64 / f64::from(1 << 20);
@@ -44,16 +45,7 @@ pub(crate) async fn measure(
             Aim::None,
         );
     }
-    parts.order(Order::Keepalives, sizes.sessions, 1).await?;
-    let last = identities.last().context("there are no agents")?;
-    let mut wire = site.connect(0).await?;
-    let reported = async {
-        while !wire.get(&format!("/agents?agents_list={}&select=os.platform", last.id)).await?.contains("debian") {
-            sleep(Duration::from_millis(100)).await;
-        }
-        anyhow::Ok(())
-    };
-    timeout(TIMEOUT, reported).await.context("the agent info of the last agent is missing after 180 s")?
+    Ok(())
 }
 
 /// Connects groups of agents until the wanted number of sessions is reached. All agents of a group connect at once.
@@ -68,7 +60,7 @@ async fn connect(site: &Site, sizes: Sizes, parts: &mut Parts, table: &mut Table
         let start = Instant::now();
         let launched = parts.order(Order::Launch, connected, 1);
         let active = async {
-            until_active(&mut wire, connected).await?;
+            until_counted(&mut wire, &["active", "pending"], connected).await?;
             anyhow::Ok(start.elapsed())
         };
         let (_, time) = tokio::try_join!(launched, active)?;
@@ -77,7 +69,7 @@ async fn connect(site: &Site, sizes: Sizes, parts: &mut Parts, table: &mut Table
             entries.push(index(&mut wire).await? - before);
         }
     }
-    let what = format!("{} agents connect at once: time until all are active", sizes.crowd);
+    let what = format!("{} agents connect at once: time until all have a session", sizes.crowd);
     table.times(what, &times, Aim::P99(Duration::from_secs(5)));
     let most = entries.iter().max().copied().unwrap_or_default();
     table.value("  new log entries of all kinds during this time, at most", entries.len(), most as f64, Aim::None);
@@ -134,21 +126,25 @@ async fn until_finished(wire: &mut Wire, command: u64, deliveries: usize) -> any
 /// # Errors
 /// If it is not reached within 180 s.
 pub(crate) async fn until_active(wire: &mut Wire, count: usize) -> anyhow::Result<()> {
-    let mut active = 0;
+    until_counted(wire, &["active"], count).await
+}
+
+/// Waits until this number of agents has one of the statuses.
+async fn until_counted(wire: &mut Wire, statuses: &[&str], count: usize) -> anyhow::Result<()> {
+    let mut found = 0;
     let reached = async {
         loop {
             let status = wire.get("/agents/summary/status").await?.success()?.json()?;
-            active = status["data"]["connection"]["active"]
-                .as_u64()
-                .context("the response contains no number of active agents")?;
-            if active == count as u64 {
+            let counts = statuses.iter().map(|name| status["data"]["connection"][name].as_u64());
+            found = counts.sum::<Option<u64>>().context("the response lacks a number of agents")?;
+            if found == count as u64 {
                 return anyhow::Ok(());
             }
             sleep(Duration::from_millis(20)).await;
         }
     };
     let ended = timeout(TIMEOUT, reached).await;
-    ended.with_context(|| format!("{active} agents are active, expected {count}"))?
+    ended.with_context(|| format!("{found} agents are {statuses:?}, expected {count}"))?
 }
 
 /// Returns the current log index.
