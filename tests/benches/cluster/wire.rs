@@ -210,11 +210,6 @@ impl ApiResponse {
         Ok(self)
     }
 
-    /// Returns whether the body contains this text.
-    pub(crate) fn contains(&self, text: &str) -> bool {
-        self.body.windows(text.len()).any(|part| part == text.as_bytes())
-    }
-
     /// Returns the parsed body.
     ///
     /// # Errors
