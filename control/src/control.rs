@@ -26,7 +26,7 @@ use crate::ruleset::Ruleset;
 use crate::security::{EndedLogins, Permissions, Security, SigningKey, User, WorkBudget};
 use crate::session::KeepaliveTimes;
 
-/// The state of the cluster. It depends on the log only.
+/// The state of the cluster. Except for [`Control::keepalive_times`], it depends on the log only.
 ///
 /// A clone is cheap at any size: the copies share their maps until one of them changes. A reader therefore has its own
 /// version and never blocks `apply`.

@@ -12,6 +12,7 @@ use minicbor::{Decode, Encode};
 use crate::agent::{AgentInfo, StatusCode};
 use crate::base::{
     AgentId, AgentName, ClientKey, GroupName, IdempotencyKey, NodeName, Refusal, RegisteredAddress, Shared, Timestamp,
+    encoded_len,
 };
 use crate::group::PutGroupFile;
 use crate::ruleset::RulesetEdit;
@@ -141,20 +142,6 @@ pub enum ImportPart {
 impl ImportPart {
     /// Returns the encoded size in bytes.
     pub(crate) fn bytes(&self) -> u64 {
-        let mut count = ByteCount(0);
-        minicbor::encode(self, &mut count).expect("counting cannot fail");
-        count.0
-    }
-}
-
-/// A writer that only counts. A part has up to some megabytes.
-struct ByteCount(u64);
-
-impl minicbor::encode::Write for ByteCount {
-    type Error = std::convert::Infallible;
-
-    fn write_all(&mut self, bytes: &[u8]) -> Result<(), Self::Error> {
-        self.0 += bytes.len() as u64;
-        Ok(())
+        encoded_len(self) as u64
     }
 }

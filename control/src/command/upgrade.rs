@@ -2,7 +2,7 @@
 
 use minicbor::{Decode, Encode};
 
-use crate::agent::{AgentInfo, OperatingSystem};
+use crate::agent::{AgentInfo, CommonInfo, OperatingSystem};
 use crate::base::{AgentVersion, FeatureLevel, Refusal, ShortText};
 
 /// Oldest agent version that supports remote upgrades.
@@ -200,7 +200,7 @@ impl Upgrade {
 
     /// Returns the reason why an agent with this report cannot be upgraded, or does not need it. `level` is the feature
     /// level of the cluster.
-    pub fn refusal(&self, info: &AgentInfo, level: FeatureLevel) -> Option<Refusal> {
+    pub fn refusal(&self, info: &CommonInfo, level: FeatureLevel) -> Option<Refusal> {
         let version = info.version.as_ref().and_then(|version| version.as_str().parse::<AgentVersion>().ok());
         let Some(version) = version else { return Some(Refusal::UnknownVersion) };
         if version < OLDEST {

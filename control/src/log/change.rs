@@ -7,7 +7,7 @@
 use minicbor::{Decode, Encode};
 
 use crate::audit::AuditChange;
-use crate::base::{CommitImport, FeatureLevel, GroupName, IdempotencyKey, LogIndex, NodeId, UserName};
+use crate::base::{CommitImport, FeatureLevel, GroupName, IdempotencyKey, LogIndex, NodeId, UserName, encoded_len};
 use crate::cluster::{DrainNode, InitializeCluster, MaintainNodes, ReleaseLease, RenewLease, ReplaceSigningKey};
 use crate::command::{ControlRollout, IssueCommand, MarkSent, Receipts, RollOut};
 use crate::enrollment::{
@@ -173,18 +173,7 @@ impl Change {
 
     /// Returns the length of [`Change::to_bytes`], without an allocation.
     pub fn encoded_len(&self) -> usize {
-        struct Length(usize);
-        impl minicbor::encode::Write for Length {
-            type Error = std::convert::Infallible;
-
-            fn write_all(&mut self, bytes: &[u8]) -> Result<(), Self::Error> {
-                self.0 += bytes.len();
-                Ok(())
-            }
-        }
-        let mut length = Length(0);
-        minicbor::encode(self, &mut length).expect("counting cannot fail");
-        length.0
+        encoded_len(self)
     }
 
     /// Decodes the bytes of [`Change::to_bytes`], of this or an earlier version.

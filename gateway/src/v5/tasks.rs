@@ -127,7 +127,7 @@ impl Tasks {
         let upgrade = control.command(offer.command)?.head.upgrade.as_ref()?;
         let info = &caller.agent.info.to_info();
         // The agent may have changed since the command was issued.
-        let refusal = upgrade.refusal(info, control.feature_level()).filter(|_| !offer.is_permitted);
+        let refusal = upgrade.refusal(&caller.agent.info, control.feature_level()).filter(|_| !offer.is_permitted);
         let found = match refusal {
             Some(refusal) => Err(refusal.to_string()),
             None => self.packages.find(upgrade, info)?.and_then(checked),

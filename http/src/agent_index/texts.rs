@@ -129,7 +129,7 @@ pub(crate) fn address(agent: &Agent) -> &str {
 }
 
 /// Returns the host of `address:port` or `[address]:port`.
-fn host(peer: &str) -> &str {
+pub(crate) fn host(peer: &str) -> &str {
     let host = peer.rsplit_once(':').map_or(peer, |(host, _)| host);
     host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host)
 }

@@ -147,10 +147,7 @@ fn host(node: &Node) -> &str {
     let address = node.address.as_str();
     match address.parse::<std::net::IpAddr>() {
         Ok(_) => address,
-        Err(_) => {
-            let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
-            host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host)
-        }
+        Err(_) => crate::agent_index::host(address),
     }
 }
 

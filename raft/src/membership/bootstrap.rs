@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use muster_control::NodeId;
-use tokio::time::timeout;
 
+use super::reconciler::hello;
 use crate::config::MemberConfig;
 use crate::engine::Raft;
 use crate::error::{Fatal, StartError};
@@ -16,7 +16,6 @@ use crate::peer::Peers;
 use crate::proto;
 use crate::types::{MemberNode, Membership, StoreId};
 
-const PEER_TIMEOUT: Duration = Duration::from_secs(1);
 const RETRY_DELAY: Duration = Duration::from_millis(200);
 
 /// Discovery for a node with an empty disk.
@@ -55,9 +54,7 @@ impl Bootstrap {
     pub(crate) async fn discover(&self) -> DiscoveryResult {
         let others = self.configured.iter().filter(|member| member.node_id != self.me.0);
         let requests = others.map(|member| async move {
-            let mut client = self.peers.non_member(member.node_id, &member.address).control.clone();
-            let response = timeout(PEER_TIMEOUT, client.hello(proto::HelloRequest {})).await.ok()?.ok()?.into_inner();
-            Some((member, response))
+            Some((member, hello(&self.peers.non_member(member.node_id, &member.address)).await?))
         });
         let responses: Vec<_> = join_all(requests).await;
         conclude(self.me, self.may_vote, &self.configured, &responses)

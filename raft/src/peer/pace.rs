@@ -22,7 +22,7 @@ use crate::types::index_of;
 const COMMIT_DELAY: Duration = Duration::from_millis(2);
 
 /// Longest time that entries or a commit index wait for more entries to a learner.
-const LEARNER_DELAY: Duration = Duration::from_millis(50);
+const BATCH_DELAY: Duration = Duration::from_millis(50);
 
 /// Size of a request that waits for no more entries. A learner that catches up is therefore not slowed down.
 const FULL_ENTRIES: usize = 512;
@@ -138,7 +138,7 @@ impl<S: Stream<Item = AppendRequest> + Unpin> Paced<S> {
         if is_full(request) {
             return;
         }
-        self.timer.as_mut().reset(Instant::now() + LEARNER_DELAY);
+        self.timer.as_mut().reset(Instant::now() + BATCH_DELAY);
         tokio::select! {
             biased;
             _ = self.needs.wait_for(|needs| !needs.is_learner || needs.awaited > sent_commit) => {}

@@ -268,6 +268,7 @@ impl Server {
             Some(proto::TransferResponse { refused }.encode_to_vec())
         } else if is(RequestKind::ReadIndex) {
             let FollowerRead { sender, term } = FollowerRead::decode(message).ok()?;
+            // If this vote makes no majority, a real leader asks the voters first. The simulation does not cover that.
             let index = read_index_with(raft, vec![(NodeId::new(sender), term)]).await?;
             Some(proto::ReadIndexResponse { index: index.get() }.encode_to_vec())
         } else {

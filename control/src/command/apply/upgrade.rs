@@ -56,7 +56,7 @@ impl Control {
     pub fn upgrade_refusal(&self, agent: &Agent, upgrade: &Upgrade) -> Option<Refusal> {
         let is_checked = self.feature_level() >= FeatureLevel::FLEET_MAINTENANCE && upgrade.installs_wazuh_5();
         let migration = || agent.migration_refusals().next().filter(|_| is_checked).map(Refusal::Migration);
-        upgrade.refusal(&agent.info.to_info(), self.feature_level()).or_else(migration)
+        upgrade.refusal(&agent.info, self.feature_level()).or_else(migration)
     }
 
     /// Returns whether the agent was ordered to install a package and has not reported the result. It stops for some

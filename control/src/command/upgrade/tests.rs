@@ -1,6 +1,7 @@
 //! Tests of package names and refusals.
 
 use super::*;
+use crate::agent::StoredInfo;
 use crate::base::Shared;
 
 fn system(platform: &str, arch: &str) -> OperatingSystem {
@@ -112,7 +113,7 @@ fn macos_upgrade_requires_its_feature_level() {
     let refusal = |version: &str, level| {
         let os = Shared::new(system("darwin", "arm64"));
         let info = AgentInfo { version: Some(ShortText::truncated(version)), os, ..AgentInfo::default() };
-        Upgrade::Release(release(false)).refusal(&info, level)
+        Upgrade::Release(release(false)).refusal(&StoredInfo::from(info), level)
     };
     assert_eq!(refusal("Wazuh v4.3.0", FeatureLevel::WAZUH_COMPATIBILITY), None);
     assert_eq!(refusal("Wazuh v4.2.7", FeatureLevel::WAZUH_COMPATIBILITY), Some(Refusal::TooOldToUpgrade));
@@ -124,7 +125,7 @@ fn wazuh_5_agent_is_not_downgraded_to_4() {
     let refusal = |version: &str| {
         let version = Some(ShortText::truncated(version));
         let info = AgentInfo { version, os: Shared::new(system("debian", "x86_64")), ..AgentInfo::default() };
-        Upgrade::Release(release(true)).refusal(&info, FeatureLevel::FLEET_MAINTENANCE)
+        Upgrade::Release(release(true)).refusal(&StoredInfo::from(info), FeatureLevel::FLEET_MAINTENANCE)
     };
     assert_eq!(refusal("Wazuh v5.0.0"), Some(Refusal::NotOlder));
     assert_eq!(refusal("Wazuh v4.15.0"), None);
@@ -135,7 +136,7 @@ fn same_or_newer_agent_is_upgraded_only_if_forced() {
     let refusal = |version: Option<&str>, platform: &str, force| {
         let os = Shared::new(system(platform, "x86_64"));
         let info = AgentInfo { version: version.map(ShortText::truncated), os, ..AgentInfo::default() };
-        Upgrade::Release(release(force)).refusal(&info, FeatureLevel::FIRST)
+        Upgrade::Release(release(force)).refusal(&StoredInfo::from(info), FeatureLevel::FIRST)
     };
     assert_eq!(refusal(Some("Wazuh v4.14.7"), "debian", false), None);
     assert_eq!(refusal(Some("Wazuh v4.14.9"), "debian", false), Some(Refusal::NotOlder));

@@ -196,7 +196,7 @@ fn has_other_numbers(newest: u64, highest: u64, sequence: SequenceNumber) -> boo
 ///
 /// The decision depends only on the log and its clock, so all nodes agree. It needs a conflict that a node has reported,
 /// or several moves between nodes that a single machine does not cause. The owner keeps the key until it is silent for
-/// `overtake_time`. Zero means always.
+/// `overtake_time`. Zero means always. While its keepalives are withheld, it does not count as silent.
 pub(super) fn is_kept_elsewhere(
     agent: &Agent,
     here: NodeId,

@@ -168,7 +168,7 @@ async fn copy_from(replica: &Replica, node: NodeId) -> Option<()> {
     Some(())
 }
 
-/// Handles the requests of other nodes. The reference is weak, because the replica holds the handler.
+/// Handles the requests of other nodes. The replica owns the handler, so `Weak` avoids a reference cycle.
 struct Handler(Weak<Replica>);
 
 impl NodeRpcHandler for Handler {
@@ -220,6 +220,16 @@ mod tests {
         let Ok(Request::Add(packed)) = minicbor::decode(&bytes) else { panic!("the request does not decode") };
         assert_eq!(packed.unpack(), keepalives);
         bytes.len()
+    }
+
+    #[test]
+    fn messages_keep_their_encoding() {
+        let keepalives = [(7, 100), (9, 90)].map(|(id, secs)| (AgentId::new(id), Timestamp::from_secs(secs)));
+        let packed = || Packed::new(&keepalives);
+        assert_eq!(hex::encode(encode(&Request::Add(packed()))), "8200818218648282070082020a");
+        assert_eq!(hex::encode(encode(&Request::Read(AgentId::new(7)))), "82018107");
+        let page = Page { keepalives: packed(), next: Some(AgentId::new(9)) };
+        assert_eq!(hex::encode(encode(&page)), "828218648282070082020a09");
     }
 
     #[test]

@@ -95,7 +95,7 @@ async fn learner_gets_entries_in_batches() {
     stream.offer(3..3, 2);
     stream.offer(3..6, 2);
     stream.offer(6..6, 5);
-    assert_eq!(stream.next().await, (2..6, 5, LEARNER_DELAY));
+    assert_eq!(stream.next().await, (2..6, 5, BATCH_DELAY));
 }
 
 #[tokio::test(start_paused = true)]
