@@ -3,7 +3,9 @@
 import { h } from "preact";
 import { ago, count, local } from "../lib/time";
 
-type Children = { children?: JSX.Element | JSX.Element[] | string };
+type Child = JSX.Element | string | null | Child[];
+
+export type Children = { children?: Child };
 
 /** A time as a distance from now. The full time is in its title. */
 export function Time(props: { at: string | undefined | null }): JSX.Element {
@@ -13,7 +15,9 @@ export function Time(props: { at: string | undefined | null }): JSX.Element {
     return <time dateTime={at} title={local(at)}>{ago(at)}</time>;
 }
 
-const TONES: Record<string, string> = {
+export type Tone = "good" | "busy" | "warn" | "bad" | "idle";
+
+const TONES: Record<string, Tone> = {
     active: "good",
     confirmed: "good",
     finished: "good",
@@ -36,12 +40,13 @@ const TONES: Record<string, string> = {
 };
 
 /** Returns the class for the colour of a state. The word itself is always written too. */
-export function tone(state: string): string {
+export function tone(state: string): Tone {
     return TONES[state] ?? "idle";
 }
 
-export function Badge(props: { state: string }): JSX.Element {
-    return <span class={`badge ${tone(props.state)}`}>{props.state.replace(/_/g, " ")}</span>;
+/** `tone` replaces the usual colour of the state. */
+export function Badge(props: { state: string; tone?: Tone }): JSX.Element {
+    return <span class={`badge ${props.tone ?? tone(props.state)}`}>{props.state.replace(/_/g, " ")}</span>;
 }
 
 export interface Share {
@@ -95,8 +100,8 @@ export function Panel(props: { title: string; action?: JSX.Element | null } & Ch
 }
 
 /** A table that is wider than a phone scrolls in its own box. */
-export function Table(props: { label: string; head: string[]; rows: JSX.Element[]; empty: string }): JSX.Element {
-    if (props.rows.length === 0) return <p class="quiet">{props.empty}</p>;
+export function Table(props: { label: string; head: string[]; rows: JSX.Element[]; empty: string | JSX.Element }): JSX.Element {
+    if (props.rows.length === 0) return typeof props.empty === "string" ? <p class="quiet">{props.empty}</p> : props.empty;
     return (
         <div class="scroll" tabIndex={0} role="region" aria-label={props.label}>
             <table>

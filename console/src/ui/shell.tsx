@@ -5,31 +5,15 @@ import { logOut } from "../api/client";
 import { permissions } from "../api/permissions";
 import { hasExpired, session } from "../api/session";
 import { link, parseRoute, Route } from "../lib/route";
-import { AgentPage } from "../pages/agent";
-import { AgentsPage } from "../pages/agents";
-import { AuditPage } from "../pages/audit";
-import { ClusterPage } from "../pages/cluster";
-import { CommandPage } from "../pages/command";
-import { CommandsPage } from "../pages/commands";
-import { GroupPage } from "../pages/group";
-import { GroupsPage } from "../pages/groups";
 import { LoginForm, LoginPage } from "../pages/login";
-import { OverviewPage } from "../pages/overview";
-import { UsersPage } from "../pages/users";
+import { findPage, pagesIn } from "../pages/table";
 import { Banner } from "./banner";
 import { Dialog } from "./dialog";
 import { focusField } from "./focus";
+import { ConfirmationHost } from "./kit/confirmation";
+import { Icon } from "./kit/icon";
+import { Tabs } from "./kit/tabs";
 import { Notices } from "./notices";
-
-const PAGES: [string, string][] = [
-    ["", "Overview"],
-    ["agents", "Agents"],
-    ["groups", "Groups"],
-    ["commands", "Commands"],
-    ["cluster", "Cluster"],
-    ["audit", "Audit"],
-    ["users", "Users"],
-];
 
 /** Time after which the page shows again how long ago something was. */
 const TICK = 10_000;
@@ -73,7 +57,7 @@ export class Shell extends Component<{}, State> {
         const { route, visit, user, isExpired } = this.state;
         if (!user) return <div class="shell outside"><Banner /><LoginPage /></div>;
         const current = route.path[0] ?? "";
-        const name = PAGES.find(([path]) => path === current)?.[1] ?? "Not found";
+        const name = findPage(route.path)?.page.title ?? "Not found";
         document.title = `${route.path[1] ?? name} · muster`;
         return (
             <div class="shell">
@@ -81,8 +65,8 @@ export class Shell extends Component<{}, State> {
                 <nav aria-label="Pages">
                     <a class="brand" href={link([])}>muster</a>
                     <ul>
-                        {PAGES.map(([path, title]) => (
-                            <li key={path}><a href={link(path ? [path] : [])} aria-current={path === current ? "page" : undefined}>{title}</a></li>
+                        {[...pagesIn("fleet"), ...pagesIn("system"), ...pagesIn("settings")].map(({ path, title, icon }) => (
+                            <li key={path}><a href={`#/${path}`} aria-current={path === current ? "page" : undefined}><Icon svg={icon} /> {title}</a></li>
                         ))}
                     </ul>
                     <div class="account">
@@ -95,6 +79,7 @@ export class Shell extends Component<{}, State> {
                     <main id="main" tabIndex={-1}>{page(route, visit)}</main>
                 </div>
                 <Notices />
+                <ConfirmationHost />
                 {isExpired ? <Dialog title="Your login has ended. Log in to continue."><LoginForm user={user} /></Dialog> : null}
             </div>
         );
@@ -102,25 +87,15 @@ export class Shell extends Component<{}, State> {
 }
 
 function page({ path, query }: Route, visit: number): JSX.Element {
-    const [first = "", second] = path;
-    switch (first) {
-        case "":
-            return <OverviewPage key="overview" />;
-        case "agents":
-            return second ? <AgentPage key={`agent ${second}`} id={second} /> : <AgentsPage key="agents" query={query} visit={visit} />;
-        case "groups":
-            return second ? <GroupPage key={`group ${second}`} name={second} /> : <GroupsPage key="groups" />;
-        case "commands":
-            return second ? <CommandPage key={`command ${second}`} id={second} /> : <CommandsPage key="commands" />;
-        case "cluster":
-            return <ClusterPage key="cluster" />;
-        case "audit":
-            return <AuditPage key="audit" query={query} />;
-        case "users":
-            return <UsersPage key="users" />;
-        default:
-            return <p key="unknown">This page does not exist. <a href={link([])}>Open the overview</a></p>;
-    }
+    const found = findPage(path);
+    if (!found) return <p key="unknown">This page does not exist. <a href={link([])}>Open the overview</a></p>;
+    const tabs = pagesIn("settings").map((other) => ({ title: other.title, href: `#/${other.path}`, isCurrent: other === found.page }));
+    return (
+        <div key={path.join("/")}>
+            {found.page.section === "settings" ? <Tabs label="Settings" tabs={tabs} /> : null}
+            {found.page.render({ name: found.name, query, visit })}
+        </div>
+    );
 }
 
 function skip(event: Event): void {
