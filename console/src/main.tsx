@@ -1,5 +1,6 @@
 import { h, options, render } from "preact";
 import { renewSession } from "./api/client";
+import { followHealth } from "./api/health";
 import { returnHome } from "./api/nodes";
 import { followPermissions } from "./api/permissions";
 import { replaceControls } from "./lib/direction";
@@ -11,6 +12,7 @@ const root = document.getElementById("console");
 if (root) {
     renewSession();
     followPermissions();
+    followHealth();
     returnHome();
     render(<Shell />, root);
 }

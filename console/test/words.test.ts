@@ -80,5 +80,5 @@ test("a node without contact to the leader is lost", () => {
     equal(memberState(member, true), "follower");
     equal(memberState({ ...member, last_contact_ms: 9_000 }, true), "lost");
     equal(memberState({ ...member, last_contact_ms: null, lease_until: null }, true), "lost");
-    equal(memberState({ ...member, last_contact_ms: 9_000 }, false), "follower");
+    equal(memberState({ ...member, last_contact_ms: 9_000 }, false), "no response");
 });

@@ -1,7 +1,8 @@
 /** Requests to the API. They continue on another node if one does not respond. */
 
+import { isLeaderless } from "../lib/health";
 import { RequestCounter } from "../lib/pace";
-import { connection, NODES, responded, switchFrom, waitFor } from "./nodes";
+import { connection, health, NODES, responded, switchFrom, waitFor } from "./nodes";
 import { type Arguments, methodAndPath, type Operation, type Read, type Write } from "./operations";
 import { Problem, problemFrom, problemOf, reason } from "./problem";
 import type { Responses } from "./schema";
@@ -24,8 +25,12 @@ export interface Options {
     stale?: boolean;
     /** Time until another node is tried, if the response may take longer than usual. */
     timeout?: number;
+    /** The body of the response may take minutes. */
+    isLarge?: boolean;
     /** The request has another method than `GET`, but changes nothing. After an expired login, it is repeated. */
     isDryRun?: boolean;
+    /** The operation refuses idempotency keys. Therefore it is sent only once. */
+    isSentOnce?: boolean;
 }
 
 /** Time after which another node is tried. A read usually takes milliseconds, and an election less than 2 s. */
@@ -34,9 +39,12 @@ const WRITE_TIMEOUT = 20_000;
 
 /** Time for the body of a response, which begins when its head has arrived. Long lists take seconds. */
 const BODY_TIMEOUT = 60_000;
+const LARGE_BODY_TIMEOUT = 3_600_000;
 
 /** Codes of a 503 that concerns one agent only. */
 const AGENT_UNREACHABLE = [1118, 3022];
+
+const NO_MAJORITY = "the cluster has no majority";
 
 export const requests = new RequestCounter();
 
@@ -65,21 +73,38 @@ export function getText<O extends Read>(operation: O, ...[options]: Arguments<O,
     return read(operation, options ?? {}, text);
 }
 
+/** Reads a file that may not be text. */
+export function getBytes<O extends Read>(operation: O, ...[options]: Arguments<O, Options>): Promise<Uint8Array> {
+    return read(operation, options ?? {}, async (response) => new Uint8Array(await response.arrayBuffer()));
+}
+
+/** Reads JSON from this node, with one attempt. */
+export function getFrom<O extends Read>(node: string, operation: O, ...[given]: Arguments<O, Options>): Promise<Responses[O]> {
+    const options: Options = given ?? {};
+    return send(node, operation, options, options.timeout ?? READ_TIMEOUT, json<Responses[O]>);
+}
+
+/** Without a leader, a read returns what the node in use knows. The banner says so. */
 async function read<T>(operation: Read, options: Options, parse: Parse<T>): Promise<T> {
     for (let attempt = 0; ; attempt += 1) {
         const node = connection.value.node;
+        const isStale = isLeaderless(health.value);
         try {
-            const result = await send(node, operation, options, options.timeout ?? READ_TIMEOUT, parse);
+            const result = await send(node, operation, { ...options, stale: options.stale || isStale }, options.timeout ?? READ_TIMEOUT, parse);
             responded(node);
             return result;
         } catch (error) {
             if (options.signal?.aborted) throw error;
             const problem = problemFrom(error);
-            // 503: this node knows no leader, or it is overloaded. Another node may be better off.
             if (problem.status === 401) {
                 await loggedIn(options.signal);
                 continue;
             }
+            if (isStale !== isLeaderless(health.value)) continue;
+            if (isStale && (problem.isTemporary || problem.detail.includes("linearizable"))) {
+                throw new Problem(`This cannot be read while ${NO_MAJORITY}.`, 503);
+            }
+            // 503: this node knows no leader, or it is overloaded. Another node may be better off.
             if (problem.status === 0) switchFrom(node);
             else if (problem.status === 503 && !AGENT_UNREACHABLE.includes(problem.code)) {
                 if (attempt >= NODES.length) waitFor(`The cluster cannot answer: ${problem.detail}`);
@@ -100,7 +125,8 @@ async function read<T>(operation: Read, options: Options, parse: Parse<T>): Prom
  */
 export async function change<O extends Write>(operation: O, ...[given]: Arguments<O, Options>): Promise<Responses[O]> {
     const options: Options = given ?? {};
-    const headers = { ...options.headers, "Idempotency-Key": newKey() };
+    if (lacksMajority()) throw new Problem(`Nothing was changed, because ${NO_MAJORITY}.`, 503);
+    const headers = options.isSentOnce ? options.headers : { ...options.headers, "Idempotency-Key": newKey() };
     for (let attempt = 0; ; attempt += 1) {
         const node = connection.value.node;
         try {
@@ -117,7 +143,10 @@ export async function change<O extends Write>(operation: O, ...[given]: Argument
             }
             if (problem.status === 401 && attempt === 0) throw new Problem("Nothing was changed, because your login had ended. Try again.", 401);
             const isOpen = problem.status === 0 || problem.status === 503 || problem.isUnknown;
-            if (isOpen && attempt < 2 * NODES.length) {
+            if (isOpen && lacksMajority()) {
+                throw new Problem("The cluster has lost its majority. The change may have been applied: check when the majority is back.", 503);
+            }
+            if (isOpen && !options.isSentOnce && attempt < 2 * NODES.length) {
                 await sleep(attempt < NODES.length ? 200 : 1_000, options.signal);
                 continue;
             }
@@ -125,6 +154,10 @@ export async function change<O extends Write>(operation: O, ...[given]: Argument
             throw new Problem("No node responds. The change may have been applied: check before you repeat it.", 0);
         }
     }
+}
+
+function lacksMajority(): boolean {
+    return health.value.state === "no majority";
 }
 
 function newKey(): string {
@@ -146,11 +179,16 @@ async function send<T>(node: string, operation: Operation, options: Options, tim
     const stop = () => aborter.abort();
     let timer = setTimeout(stop, timeout);
     options.signal?.addEventListener("abort", stop);
+    // Without a leader, only stale reads get a response. A change may still succeed after an election.
+    const needsLeader = !options.stale && operation !== "GET /readyz";
+    const unfollow = health.follow((now) => {
+        if (needsLeader && (method === "GET" ? isLeaderless(now) : now.state === "no majority")) stop();
+    });
     requests.add(Date.now());
     try {
         const response = await fetch(node + url(path, options.query), { ...init, signal: aborter.signal });
         clearTimeout(timer);
-        timer = setTimeout(stop, BODY_TIMEOUT);
+        timer = setTimeout(stop, options.isLarge ? LARGE_BODY_TIMEOUT : BODY_TIMEOUT);
         if (response.ok) return await parse(response);
         const problem = await problemOf(response);
         if (response.status === 401 && current && session.value) {
@@ -161,6 +199,7 @@ async function send<T>(node: string, operation: Operation, options: Options, tim
         throw problem;
     } finally {
         clearTimeout(timer);
+        unfollow();
         options.signal?.removeEventListener("abort", stop);
     }
 }
@@ -205,8 +244,9 @@ export async function logIn(user: string, password: string): Promise<void> {
             return;
         } catch (error) {
             if (error instanceof Problem && error.status !== 503) throw error;
+            if (lacksMajority()) throw new Problem(`Nobody can log in while ${NO_MAJORITY}.`, 503);
             switchFrom(node);
-            if (attempt >= NODES.length) throw error;
+            if (attempt >= NODES.length) throw error instanceof Problem ? error : new Problem("No node responds.", 0);
         }
     }
 }

@@ -4,35 +4,54 @@
  */
 
 import { Observable } from "../lib/emitter";
+import { type Health, isLeaderless } from "../lib/health";
 
 export interface Connection {
     state: "connected" | "waiting";
     /** Address of the node in use. */
     node: string;
-    /** What the page waits for. */
+    /** What the page waits for. Empty while it tries another node. */
     detail: string;
 }
 
 /** Node that served the page. */
 export const HOME = location.origin;
 
+/** Nodes that the page lists. The node that served it may have another address there. */
+export const LISTED = listed();
+
 /** All nodes, starting with the one that served the page. */
-export const NODES: string[] = [HOME, ...listed().filter((node) => node !== HOME)];
+export const NODES: string[] = [HOME, ...LISTED.filter((node) => node !== HOME)];
 
 export const connection = new Observable<Connection>({ state: "connected", node: HOME, detail: "" });
+
+/** `health.ts` keeps it current. */
+export const health = new Observable<Health>({ state: "unknown", members: [], changing: false });
+
+/** Reports each node that did not serve a request. */
+export const doubts = new Observable("");
 
 function listed(): string[] {
     const meta = document.querySelector<HTMLMetaElement>('meta[name="muster-nodes"]');
     return (meta?.content ?? "").split(" ").filter((node) => node.startsWith("https://"));
 }
 
-/** Uses the next node, because `failed` did not respond. Does nothing if the page already uses another one. */
+/**
+ * Uses the next node, because `failed` did not respond. Does nothing if the page already uses another one, or if no node has a
+ * leader: then the check of the health chooses the node.
+ */
 export function switchFrom(failed: string): void {
     const { node } = connection.value;
-    if (node !== failed) return;
+    if (node !== failed || isLeaderless(health.value)) return;
+    doubts.set(failed);
     const next = NODES[(NODES.indexOf(node) + 1) % NODES.length] ?? HOME;
-    const trying = next === failed ? "" : ` Trying ${host(next)}.`;
-    connection.set({ state: "waiting", node: next, detail: `${host(failed)} does not respond.${trying}` });
+    connection.set({ ...connection.value, state: "waiting", node: next });
+}
+
+/** Continues with a node that is known to respond. */
+export function use(node: string): void {
+    if (connection.value.node === node) responded(node);
+    else connection.set({ state: "connected", node, detail: "" });
 }
 
 /** Reports that a node responded. */
@@ -58,6 +77,6 @@ export function returnHome(): void {
     setInterval(async () => {
         if (connection.value.node === HOME || document.hidden) return;
         const isReady = await fetch(`${HOME}/readyz`, { credentials: "omit", cache: "no-store" }).then((response) => response.ok, () => false);
-        if (isReady) connection.set({ state: "connected", node: HOME, detail: "" });
+        if (isReady) use(HOME);
     }, RETURN_INTERVAL);
 }

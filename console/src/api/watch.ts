@@ -1,8 +1,9 @@
 /** Follows `/v1/watch` while the page is visible, and notifies the parts of the page of changes. */
 
 import { EventParser, ServerEvent } from "../lib/events";
+import { isLeaderless } from "../lib/health";
 import { sleep } from "./client";
-import { connection, responded, switchFrom } from "./nodes";
+import { connection, health, responded, switchFrom } from "./nodes";
 import type { WatchEnd, WatchEvent } from "./schema";
 import { end, session } from "./session";
 
@@ -47,7 +48,7 @@ function adjust(): void {
     isScheduled = true;
     setTimeout(() => {
         isScheduled = false;
-        const followed = document.hidden || !session.value ? [] : [...followers].flatMap((follower) => follower.kinds);
+        const followed = document.hidden || !session.value || isLeaderless(health.value) ? [] : [...followers].flatMap((follower) => follower.kinds);
         const kinds = [...new Set(followed)].sort().join(",");
         if (kinds === (current?.kinds ?? "")) return;
         if (!kinds) lastId = ""; // The page may be hidden for hours. Then it reads its data again.
@@ -60,6 +61,8 @@ function adjust(): void {
 // Browsers open few connections to one address, so hidden tabs close theirs.
 document.addEventListener("visibilitychange", adjust);
 session.follow(adjust);
+// Nothing changes without a leader. The stream after an outage makes the page read its data again.
+health.follow(adjust);
 
 function notifyFollowers(events: ServerEvent[] | null): void {
     for (const follower of [...followers]) {

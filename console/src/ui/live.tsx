@@ -2,6 +2,7 @@
 
 import { Component, h } from "preact";
 import { requests } from "../api/client";
+import { health } from "../api/nodes";
 import { Problem, problemFrom } from "../api/problem";
 import { follow, Kind } from "../api/watch";
 import { refreshDelay, retryDelay } from "../lib/pace";
@@ -39,7 +40,13 @@ export class Live<T> extends Component<Props<T>, State<T>> {
     private ends: (() => void)[] = [];
 
     componentDidMount(): void {
+        let { state } = health.value;
         this.ends = [
+            // An outage begins or ends.
+            health.follow((now) => {
+                if (now.state !== state && state !== "unknown") this.scheduleRefresh();
+                state = now.state;
+            }),
             follow(this.props.kinds, (events) => {
                 const { about = "" } = this.props;
                 if (!events || events.some((event) => event.data.includes(about))) this.scheduleRefresh();
@@ -111,7 +118,7 @@ export class Live<T> extends Component<Props<T>, State<T>> {
         const { data, shown, problem, isLoading } = this.state;
         const retry = () => void this.load();
         if (data === null || (problem && shown !== this.props.id)) {
-            return problem ? <Failure problem={problem} retry={retry} /> : <p class="quiet" role="status">Loading…</p>;
+            return problem ? <Failure problem={problem} retry={retry} /> : <p class="quiet loading" role="status">Loading…</p>;
         }
         return (
             <div class="live" aria-busy={isLoading ? "true" : "false"}>
