@@ -9,3 +9,7 @@ declare module "node:assert/strict" {
     export function throws(run: () => unknown, expected: RegExp): void;
     export function match(actual: string, expected: RegExp): void;
 }
+
+declare module "node:crypto" {
+    export const webcrypto: Crypto;
+}

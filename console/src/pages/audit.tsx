@@ -1,5 +1,8 @@
 /** Who changed what, who logged in, and what was refused. */
 
+import calendar from "bootstrap-icons/calendar-range.svg";
+import journal from "bootstrap-icons/journal-text.svg";
+import shield from "bootstrap-icons/shield-check.svg";
 import { Component, h } from "preact";
 import { get } from "../api/client";
 import { readGroupChanges } from "../api/group_changes";
@@ -8,6 +11,11 @@ import { concerns, names, outcome, sentence } from "../lib/audit";
 import { rangeOf, RANGES } from "../lib/days";
 import { link } from "../lib/route";
 import { local, plural } from "../lib/time";
+import { RetentionDialog } from "../ui/audit/retention";
+import { Verification } from "../ui/audit/verification";
+import { EmptyState } from "../ui/kit/empty_state";
+import { Icon } from "../ui/kit/icon";
+import { PageHeader } from "../ui/kit/page_header";
 import { Live } from "../ui/live";
 import { Table, value } from "../ui/parts";
 import { UndoButton } from "../ui/undo_button";
@@ -47,13 +55,20 @@ async function load(query: Record<string, string>, signal: AbortSignal): Promise
     }
 }
 
-export class AuditPage extends Component<Props, {}> {
+interface State {
+    dialog: "retention" | "verification" | null;
+}
+
+export class AuditPage extends Component<Props, State> {
+    state: State = { dialog: null };
+
     private set(name: string, text: string): void {
         location.replace(link(["audit"], { ...this.props.query, [name]: text }));
     }
 
     render(): JSX.Element {
         const { query } = this.props;
+        const close = () => this.setState({ dialog: null });
         const input = (name: string, label: string) => (
             <input
                 id={name === "object" ? "search" : name}
@@ -66,7 +81,10 @@ export class AuditPage extends Component<Props, {}> {
         );
         return (
             <div>
-                <header class="head"><h1>Audit</h1></header>
+                <PageHeader title="Audit" about="Who changed what, who logged in, and what was refused.">
+                    <button type="button" onClick={() => this.setState({ dialog: "retention" })}><Icon svg={calendar} />Retention</button>
+                    <button type="button" onClick={() => this.setState({ dialog: "verification" })}><Icon svg={shield} />Verify</button>
+                </PageHeader>
                 <div class="filters" role="search">
                     <div class="choice" role="group" aria-label="Time">
                         {RANGES.map(([name, label]) => (
@@ -86,13 +104,19 @@ export class AuditPage extends Component<Props, {}> {
                             <Table
                                 label="Audit log"
                                 head={["Time", "User", "Address", "Change", "Result", ""]}
-                                empty="No change matches. Choose a longer time, or remove a filter."
+                                empty={
+                                    <EmptyState icon={journal} title="No record matches" text="Choose a longer time, or remove a filter.">
+                                        <a class="button" href={link(["audit"])}>Show all records</a>
+                                    </EmptyState>
+                                }
                                 rows={records.map((record) => row(record, changes.get(record.index)))}
                             />
                             {total > records.length ? <p class="quiet">The newest {plural(records.length, "record")}. Choose a time or a user to see others.</p> : null}
                         </div>
                     )}
                 />
+                {this.state.dialog === "retention" ? <RetentionDialog close={close} /> : null}
+                {this.state.dialog === "verification" ? <Verification close={close} /> : null}
             </div>
         );
     }
