@@ -1,8 +1,11 @@
 /** Login with an account of the API: as a page, or in front of the page whose login has expired. */
 
-import { Component, h } from "preact";
+import { h } from "preact";
 import { logIn } from "../api/client";
+import { health } from "../api/nodes";
 import { reason } from "../api/problem";
+import { Following } from "../ui/frame/following";
+import { Logo } from "../ui/frame/logo";
 import { Field, value } from "../ui/parts";
 
 interface State {
@@ -13,13 +16,15 @@ interface State {
 }
 
 /** `user`: name of the user whose login has expired. */
-export class LoginForm extends Component<{ user?: string }, State> {
+export class LoginForm extends Following<{ user?: string }, State> {
     state: State = { user: this.props.user ?? "", password: "", problem: "", isSending: false };
 
+    protected readonly sources = [health];
     private user: HTMLInputElement | undefined;
 
     /** A dialog moves the focus by itself. */
     componentDidMount(): void {
+        super.componentDidMount();
         if (!this.props.user) this.user?.focus();
     }
 
@@ -35,6 +40,7 @@ export class LoginForm extends Component<{ user?: string }, State> {
 
     render(): JSX.Element {
         const { user, password, problem, isSending } = this.state;
+        const isImpossible = health.value.state === "no majority";
         return (
             <form class="login" onSubmit={(event) => void this.send(event)}>
                 <Field label="User">
@@ -59,7 +65,7 @@ export class LoginForm extends Component<{ user?: string }, State> {
                     />
                 </Field>
                 {problem ? <p class="notice bad" role="alert">{problem}</p> : null}
-                <button type="submit" class="primary" disabled={isSending}>{isSending ? "Logging in…" : "Log in"}</button>
+                <button type="submit" class="primary" disabled={isSending || isImpossible}>{isImpossible ? "Waiting for the majority" : isSending ? "Logging in…" : "Log in"}</button>
             </form>
         );
     }
@@ -69,8 +75,10 @@ export function LoginPage(): JSX.Element {
     return (
         <main class="entrance" id="main">
             <div>
-                <h1>muster</h1>
+                <Logo />
+                <h1>Log in to your cluster</h1>
                 <LoginForm />
+                <p class="quiet">Use your account of the API.</p>
             </div>
         </main>
     );

@@ -44,13 +44,14 @@ export const PAGES: Page[] = [
     { path: "groups/*", title: "Group", icon: boxes, render: ({ name }) => <GroupPage name={name} /> },
     { path: "commands", title: "Commands", icon: send, section: "fleet", render: () => <CommandsPage /> },
     { path: "commands/*", title: "Command", icon: send, render: ({ name }) => <CommandPage id={name} /> },
-    { path: "cluster", title: "Cluster", icon: network, section: "system", render: () => <ClusterPage /> },
+    { path: "cluster", title: "Cluster", icon: network, section: "system", permission: "cluster:read", render: () => <ClusterPage /> },
     { path: "audit", title: "Audit", icon: journal, section: "system", permission: "security:read_config", render: ({ query }) => <AuditPage query={query} /> },
     { path: "users", title: "Users", icon: people, section: "settings", permission: "security:read", render: () => <UsersPage /> },
 ];
 
-/** Returns the first page that matches, and the value of its `*`. */
+/** Returns the first page that matches, and the value of its `*`. The settings begin with their first tab. */
 export function findPage(path: string[]): { page: Page; name: string } | undefined {
+    if (path.join("/") === "settings") return pagesIn("settings").map((page) => ({ page, name: "" }))[0];
     for (const page of PAGES) {
         const parts = page.path.split("/").filter(Boolean);
         const matches = parts.length === path.length && parts.every((part, index) => part === "*" || part === path[index]);

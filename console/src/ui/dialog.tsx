@@ -1,9 +1,12 @@
 /** A modal dialog. The browser keeps the focus in it, begins at the field with `autofocus`, and closes it with Escape. */
 
+import cross from "bootstrap-icons/x-lg.svg";
 import { Component, h } from "preact";
+import { Icon } from "./kit/icon";
 
 interface Props {
     title: string;
+    class?: string;
     /** Closes the dialog. Without it, the dialog hides the page and stays. */
     close?: () => void;
     children?: JSX.Element | JSX.Element[];
@@ -18,6 +21,8 @@ export class Dialog extends Component<Props, {}> {
     private element: HTMLDialogElement | undefined;
 
     componentDidMount(): void {
+        // Preact may reuse the element of a former dialog.
+        this.element?.close();
         this.element?.showModal();
     }
 
@@ -35,10 +40,10 @@ export class Dialog extends Component<Props, {}> {
             close?.();
         };
         return (
-            <dialog class={close ? "" : "lock"} ref={hold} onCancel={cancel} onKeyDown={refuseHeldKey} aria-labelledby="dialog-title">
+            <dialog class={close ? this.props.class ?? "" : "lock"} ref={hold} onCancel={cancel} onKeyDown={refuseHeldKey} aria-label={title}>
                 <header>
-                    <h2 id="dialog-title">{title}</h2>
-                    {close ? <button type="button" class="plain" aria-label="Close" onClick={close}>✕</button> : null}
+                    <h2>{title}</h2>
+                    {close ? <button type="button" class="plain" aria-label="Close" onClick={close}><Icon svg={cross} /></button> : null}
                 </header>
                 {children as JSX.Element[]}
             </dialog>

@@ -1,17 +1,21 @@
 /** The frame of all pages: navigation, login, and the page that the address names. */
 
+import lock from "bootstrap-icons/lock.svg";
+import signpost from "bootstrap-icons/signpost-split.svg";
 import { Component, h } from "preact";
-import { logOut } from "../api/client";
 import { permissions } from "../api/permissions";
 import { hasExpired, session } from "../api/session";
-import { link, parseRoute, Route } from "../lib/route";
+import { link, parseRoute, type Route } from "../lib/route";
 import { LoginForm, LoginPage } from "../pages/login";
-import { findPage, pagesIn } from "../pages/table";
-import { Banner } from "./banner";
+import { findPage, isAllowed, type Page, pagesIn } from "../pages/table";
 import { Dialog } from "./dialog";
 import { focusField } from "./focus";
+import { Banner } from "./frame/banner";
+import { Navigation } from "./frame/navigation";
+import { Palette } from "./frame/palette";
+import { followPosition, leave, scrollTo } from "./frame/position";
 import { ConfirmationHost } from "./kit/confirmation";
-import { Icon } from "./kit/icon";
+import { EmptyState } from "./kit/empty_state";
 import { Tabs } from "./kit/tabs";
 import { Notices } from "./notices";
 
@@ -25,10 +29,11 @@ interface State {
     /** Name of the user, also after the login has expired. */
     user: string;
     isExpired: boolean;
+    hasPalette: boolean;
 }
 
 export class Shell extends Component<{}, State> {
-    state: State = { route: parseRoute(location.hash), visit: 0, user: session.value?.user ?? "", isExpired: false };
+    state: State = { route: parseRoute(location.hash), visit: 0, user: session.value?.user ?? "", isExpired: false, hasPalette: false };
 
     componentDidMount(): void {
         window.addEventListener("hashchange", () => this.open());
@@ -39,62 +44,68 @@ export class Shell extends Component<{}, State> {
         window.setInterval(() => document.hidden || this.forceUpdate(), TICK);
         permissions.follow(() => this.forceUpdate());
         window.addEventListener("keydown", shortcut);
+        window.addEventListener("keydown", (event) => this.togglePalette(event));
+        followPosition();
+    }
+
+    private togglePalette(event: KeyboardEvent): void {
+        if (!(event.ctrlKey || event.metaKey) || event.altKey || event.shiftKey || event.key.toLowerCase() !== "k" || !session.value) return;
+        event.preventDefault();
+        if (!document.querySelector("dialog[open]:not(.palette)")) this.setState({ hasPalette: !this.state.hasPalette });
     }
 
     private open(): void {
         const route = parseRoute(location.hash);
         const isOther = route.path.join("/") !== this.state.route.path.join("/");
-        this.setState({ route, visit: this.state.visit + 1 }, () => {
+        const position = leave();
+        this.setState({ route, visit: this.state.visit + 1, hasPalette: false }, () => {
             if (!isOther) return;
             // Screen readers continue at the new page.
             if (!focusField()) document.getElementById("main")?.focus();
-            window.scrollTo(0, 0);
-            document.querySelector("nav [aria-current]")?.scrollIntoView({ block: "nearest", inline: "center" });
+            scrollTo(position ?? 0);
         });
     }
 
     render(): JSX.Element {
-        const { route, visit, user, isExpired } = this.state;
+        const { route, visit, user, isExpired, hasPalette } = this.state;
         if (!user) return <div class="shell outside"><Banner /><LoginPage /></div>;
-        const current = route.path[0] ?? "";
-        const name = findPage(route.path)?.page.title ?? "Not found";
-        document.title = `${route.path[1] ?? name} · muster`;
+        const found = findPage(route.path);
+        document.title = `${found?.name || found?.page.title || "Not found"} · muster`;
+        const current = found?.page.section === "settings" ? "settings" : route.path[0] ?? "";
         return (
             <div class="shell">
                 <a class="skip" href="#main" onClick={skip}>Skip to the content</a>
-                <nav aria-label="Pages">
-                    <a class="brand" href={link([])}>muster</a>
-                    <ul>
-                        {[...pagesIn("fleet"), ...pagesIn("system"), ...pagesIn("settings")].map(({ path, title, icon }) => (
-                            <li key={path}><a href={`#/${path}`} aria-current={path === current ? "page" : undefined}><Icon svg={icon} /> {title}</a></li>
-                        ))}
-                    </ul>
-                    <div class="account">
-                        <span>{user}</span>
-                        <button type="button" class="plain" onClick={logOut}>Log out</button>
-                    </div>
-                </nav>
+                <Navigation user={user} current={current} openPalette={() => this.setState({ hasPalette: true })} />
                 <div class="content">
-                    <Banner />
-                    <main id="main" tabIndex={-1}>{page(route, visit)}</main>
+                    {isExpired ? <div /> : <Banner />}
+                    <main id="main" tabIndex={-1}>
+                        <div key={route.path.join("/")}>{found ? content(found.page, { name: found.name, query: route.query, visit }) : missing()}</div>
+                    </main>
                 </div>
                 <Notices />
-                <ConfirmationHost />
-                {isExpired ? <Dialog title="Your login has ended. Log in to continue."><LoginForm user={user} /></Dialog> : null}
+                <div>{hasPalette ? <Palette close={() => this.setState({ hasPalette: false })} /> : null}</div>
+                <div><ConfirmationHost /></div>
+                {isExpired ? <Dialog title="Your login has ended. Log in to continue."><Banner /><LoginForm user={user} /></Dialog> : null}
             </div>
         );
     }
 }
 
-function page({ path, query }: Route, visit: number): JSX.Element {
-    const found = findPage(path);
-    if (!found) return <p key="unknown">This page does not exist. <a href={link([])}>Open the overview</a></p>;
-    const tabs = pagesIn("settings").map((other) => ({ title: other.title, href: `#/${other.path}`, isCurrent: other === found.page }));
+function content(page: Page, address: Parameters<Page["render"]>[0]): JSX.Element | JSX.Element[] {
+    if (!isAllowed(page)) {
+        const text = `It needs the permission ${page.permission}. An administrator can add it to one of your roles.`;
+        return <EmptyState icon={lock} title={`Your roles do not allow the page ${page.title}`} text={text} />;
+    }
+    if (page.section !== "settings") return page.render(address);
+    const tabs = pagesIn("settings").map((other) => ({ title: other.title, href: `#/${other.path}`, isCurrent: other === page }));
+    return [<Tabs key="tabs" label="Settings" tabs={tabs} />, page.render(address)];
+}
+
+function missing(): JSX.Element {
     return (
-        <div key={path.join("/")}>
-            {found.page.section === "settings" ? <Tabs label="Settings" tabs={tabs} /> : null}
-            {found.page.render({ name: found.name, query, visit })}
-        </div>
+        <EmptyState icon={signpost} title="This page does not exist" text="Check the address, or press Ctrl-K to search.">
+            <a class="button primary" href={link([])}>Open the overview</a>
+        </EmptyState>
     );
 }
 

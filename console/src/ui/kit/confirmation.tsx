@@ -82,7 +82,7 @@ class Confirmation extends Component<{ question: Question }, State> {
                     {problem ? <Failure problem={problem} /> : null}
                     <footer>
                         <button type="button" autofocus={!typed} onClick={close}>Cancel</button>
-                        <button type="submit" class={isDangerous ? "primary danger" : "primary"} disabled={isBusy || text.trim() !== (typed ?? "")}>{action}</button>
+                        <button type="submit" class={isDangerous ? "primary danger" : "primary"} disabled={isBusy || text.trim() !== (typed ?? "")}>{action}{isBusy ? "…" : ""}</button>
                     </footer>
                 </form>
             </Dialog>

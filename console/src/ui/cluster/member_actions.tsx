@@ -1,0 +1,74 @@
+/** What an operator can do with one node. Each action asks first, and names its consequences. */
+
+import { h } from "preact";
+import { change } from "../../api/client";
+import { can } from "../../api/permissions";
+import { afterRemoval, survives, votes } from "../../lib/health";
+import { isLost, type Member, memberName } from "../../lib/members";
+import { plural } from "../../lib/time";
+import { ask, type Question } from "../kit/confirmation";
+import { notify } from "../notices";
+import { restart } from "./operations";
+
+export function MemberActions(props: { member: Member; members: Member[] }): JSX.Element {
+    const { member, members } = props;
+    const name = memberName(member);
+    const path = { node_id: member.node_id };
+    const agents = plural(member.connected_agents ?? 0, "agent");
+    const runs = !isLost(member);
+    const button = (label: string, question: Omit<Question, "action">, done: string) => {
+        const run = () => question.run().then(() => notify(done));
+        return can("cluster:update_config")
+            ? <button type="button" class={question.isDangerous ? "danger" : ""} aria-label={`${label}: ${name}`} onClick={() => ask({ ...question, action: label, run })}>{label}</button>
+            : null;
+    };
+    const withVote = votes(members.map((other) => (other === member ? { ...other, voter: true } : other)));
+    return (
+        <div class="actions">
+            {runs && member.voter && !member.leader
+                ? button("Make leader", {
+                    title: `Transfer the leadership to ${name}?`,
+                    body: "Changes wait for a moment. Agents stay connected.",
+                    run: () => change("PUT /v1/cluster/leader", { query: { to: member.node_id } }),
+                }, `${name} is the leader.`)
+                : null}
+            {runs && !member.voter
+                ? button("Make voter", {
+                    title: `Make ${name} a voter?`,
+                    body: `With ${withVote.all} voters, the cluster ${survives(withVote)}.`,
+                    run: () => change("PUT /v1/cluster/members/{node_id}/vote", { path }),
+                }, `${name} becomes a voter.`)
+                : null}
+            {member.draining_since
+                ? button("End draining", {
+                    title: `Let ${name} accept agents again?`,
+                    body: "Agents return when they next connect, or when you rebalance them.",
+                    run: () => change("DELETE /v1/cluster/members/{node_id}/draining", { path }),
+                }, `${name} accepts agents again.`)
+                : button("Drain", {
+                    title: `Drain ${name}?`,
+                    body: `This moves ${agents} to the other nodes, in batches. The node keeps its vote, and accepts no agents until you end the draining.`,
+                    run: () => change("PUT /v1/cluster/members/{node_id}/draining", { path }),
+                }, `${name} is being drained.`)}
+            {runs && member.name && can("cluster:restart")
+                ? <button type="button" aria-label={`Restart: ${name}`} onClick={() => restart(name)}>Restart</button>
+                : null}
+            {member.leader
+                ? null
+                : button("Remove", {
+                    title: `Remove ${name} from the cluster?`,
+                    body: (
+                        <ul class="consequences">
+                            <li><b>{afterRemoval(members, member)}</b>{member.voter ? " To keep the number of voters, replace the node instead." : ""}</li>
+                            <li><b>All users are logged out,</b> also you and all scripts, because the node knows the key that signs tokens.</li>
+                            {runs ? <li>The node stops. Its {agents} must connect to the others, and events that wait on it are not delivered.</li> : null}
+                            <li>This cannot be undone. To return, the machine needs a new id and an empty data directory.</li>
+                        </ul>
+                    ),
+                    typed: name,
+                    isDangerous: true,
+                    run: () => change("DELETE /v1/cluster/members/{node_id}", { path }),
+                }, `${name} was removed.`)}
+        </div>
+    );
+}

@@ -1,0 +1,102 @@
+/** Adds a node, or replaces a lost one. */
+
+import { Component, h } from "preact";
+import { change, get, sleep } from "../../api/client";
+import { type Problem, problemFrom } from "../../api/problem";
+import { isLost, type Member, memberName } from "../../lib/members";
+import { count } from "../../lib/time";
+import { Dialog } from "../dialog";
+import { Failure } from "../live";
+import { notify } from "../notices";
+import { Field, value } from "../parts";
+
+/** Entries that a node may lack when it is asked to vote. */
+const CAUGHT_UP = 100;
+
+interface State {
+    id: string;
+    address: string;
+    old: string;
+    /** What the dialog waits for. */
+    progress: string;
+    problem: Problem | null;
+}
+
+export class NewMember extends Component<{ members: Member[]; close: () => void }, State> {
+    state: State = { id: "", address: "", old: "", progress: "", problem: null };
+    private readonly aborter = new AbortController();
+
+    componentWillUnmount(): void {
+        this.aborter.abort();
+    }
+
+    private async send(event: Event): Promise<void> {
+        event.preventDefault();
+        const { id, address, old } = this.state;
+        const path = { node_id: Number(id) };
+        this.setState({ progress: `Adding node ${id}…`, problem: null });
+        try {
+            await change("PUT /v1/cluster/members/{node_id}", { path, query: { peer_address: address.trim() } });
+            notify(`Node ${id} joins as a learner.`);
+            if (old) {
+                await this.caughtUp(path.node_id);
+                await change("PUT /v1/cluster/members/{node_id}/vote", { path, query: { instead_of: old } });
+                notify(`Node ${id} replaces node ${old}.`);
+            }
+            this.props.close();
+        } catch (error) {
+            if (!this.aborter.signal.aborted) this.setState({ progress: "", problem: problemFrom(error) });
+        }
+    }
+
+    /** The leader gives no vote to a node that lacks much of the log. */
+    private async caughtUp(id: number): Promise<void> {
+        const { signal } = this.aborter;
+        for (;;) {
+            const { members } = await get("GET /v1/cluster/members", { signal });
+            const member = members.find((other) => other.node_id === id);
+            const lag = member?.name && !isLost(member) ? member.lag : null;
+            if (lag !== null && lag <= CAUGHT_UP) return;
+            this.setState({ progress: `Node ${id} ${lag === null ? "is starting" : `lacks ${count(lag)} entries`}. If you cancel, it stays a learner.` });
+            await sleep(1_000, signal);
+        }
+    }
+
+    render(): JSX.Element {
+        const { members, close } = this.props;
+        const { id, address, old, progress, problem } = this.state;
+        const next = Math.max(0, ...members.map((member) => member.node_id)) + 1;
+        return (
+            <Dialog title="Add or replace a node" close={close}>
+                <form onSubmit={(event) => void this.send(event)}>
+                    <p>First start the new node with its own certificate, an empty data directory and <code>cluster.join = true</code>.</p>
+                    <div class="fields">
+                        <Field label="Id of the new node" hint={`One that no node ever had, such as ${next}`}>
+                            <input autofocus inputMode="numeric" required pattern="\s*\d+\s*" value={id} onInput={(event) => this.setState({ id: value(event) })} />
+                        </Field>
+                        <Field label="Peer address" hint="host:port, such as 192.0.2.4:1516">
+                            <input required value={address} onInput={(event) => this.setState({ address: value(event) })} />
+                        </Field>
+                        <Field label="Replaces" hint="The new node takes over its vote">
+                            <select value={old} onChange={(event) => this.setState({ old: value(event) })}>
+                                <option value="">no node</option>
+                                {members.filter((member) => member.voter && !member.leader).map((member) => (
+                                    <option key={String(member.node_id)} value={String(member.node_id)}>{memberName(member)}</option>
+                                ))}
+                            </select>
+                        </Field>
+                    </div>
+                    {old
+                        ? <p class="why">The old node is removed permanently, and all users are logged out.</p>
+                        : <p class="quiet">It joins as a learner: it serves agents, but has no vote until you make it a voter.</p>}
+                    <p role="status">{progress}</p>
+                    {problem ? <Failure problem={problem} /> : null}
+                    <footer>
+                        <button type="button" onClick={close}>Cancel</button>
+                        <button type="submit" class="primary" disabled={progress !== ""}>{old ? "Replace" : "Add"}</button>
+                    </footer>
+                </form>
+            </Dialog>
+        );
+    }
+}
