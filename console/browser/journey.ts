@@ -2,20 +2,15 @@
  * What an operator does at night: logs in, finds one agent among many, restarts a group with a canary, corrects a
  * configuration, and continues when the node of the page dies.
  *
- * Needs the variables NODES (addresses, separated by blanks), PASSWORD (of the user wazuh), PID and LAST_PID (processes of the
- * first and of the last node), AGENT (name of one agent), GROUP and MEMBERS (its name and size). With MUSTER_TEST_TARGETS,
+ * Needs the variables NODES (addresses, separated by blanks), PASSWORD (of the user wazuh), PID (process of the
+ * first node), AGENT (name of one agent), GROUP and MEMBERS (its name and size). With MUSTER_TEST_TARGETS,
  * results above their targets are errors.
  */
 
-import { Chromium } from "./chromium";
+import type { Chromium } from "./chromium";
 import { memoryForPages, report, timePerKey } from "./measure";
-import { Page } from "./page";
-
-const variable = (name: string): string => {
-    const value = process.env[name];
-    if (!value) throw new Error(`the variable ${name} is missing`);
-    return value;
-};
+import type { Page } from "./page";
+import { journey, request, variable } from "./runner";
 
 /** Returns the time of a step in milliseconds. */
 async function timed(step: () => Promise<void>): Promise<number> {
@@ -107,68 +102,48 @@ async function correctConfiguration(page: Page, group: string): Promise<void> {
     await page.until("the former text", `!document.querySelector("textarea").value.includes("syscheck")`);
 }
 
-async function surviveNode(page: Page, nodes: string[], pid: number): Promise<void> {
+async function surviveNode(page: Page, nodes: string[]): Promise<void> {
     await page.click("link", "Cluster");
     await page.sees("leader");
-    process.kill(pid, "SIGKILL");
+    await request("kill 0");
     await page.sees(`This page continues with ${(nodes[1] ?? "").replace("https://", "")}`);
-    await page.until("the lost node", `[...document.querySelectorAll("tr")].some((row) => row.innerText.includes("node-1") && row.innerText.includes("lost"))`, 40_000);
+    await page.until("the lost node", `[...document.querySelectorAll(".nodes > li")].some((row) => row.innerText.includes("node-1") && row.innerText.includes("lost"))`, 40_000);
     await page.click("link", "Groups");
     await page.type("Name of the new group", "after-the-failure");
     await page.click("button", "Create");
     await page.sees("Group after-the-failure");
 }
 
-/** The node of the page runs, but without the others nothing changes. */
-async function noticeOldData(page: Page, pid: number): Promise<void> {
-    process.kill(pid, "SIGKILL");
-    await page.until("the warning", `document.querySelector(".banner.bad") !== null`, 60_000);
-}
-
-async function run(): Promise<void> {
+async function run(page: Page, chromium: Chromium): Promise<void> {
     const nodes = variable("NODES").split(" ");
     const [home = ""] = nodes;
-    const chromium = new Chromium();
-    try {
-        const page = await Page.open(chromium);
-        await page.size(1280, 800);
-        const first = await timed(async () => {
-            await page.go(home);
-            await page.sees("Log in");
-        });
-        report("first page", first, "ms");
-        await page.logIn(home, "wazuh", variable("PASSWORD"));
-        await page.sees("All agents");
-        await page.evaluate("window.isFormerPage = true");
-        const agents = await timed(async () => {
-            await page.send("Page.reload");
-            await page.until("the agents", `!window.isFormerPage && document.querySelector(".big")?.innerText.endsWith("agents")`);
-        });
-        report("agents on the first page", agents, "ms");
-        await findAgent(page, variable("AGENT"));
-        const pid = Number(variable("PID"));
-        report("memory for ten pages", await memoryForPages(chromium, page, home, pid, 10), "MiB");
-        await selectFound(page, Number(variable("MEMBERS")));
-        await restartGroup(page, variable("GROUP"), Number(variable("MEMBERS")));
-        await seeNewName(page, variable("GROUP"));
-        await correctConfiguration(page, variable("GROUP"));
-        const before = page.errors.splice(0);
-        await surviveNode(page, nodes, pid);
-        // Browsers report each failed connection to the dead node.
-        const after = page.errors.filter((error) => !(error.includes("net::ERR_") && error.includes(home)));
-        if (before.length + after.length > 0) throw new Error(`errors in the browser:\n${[...before, ...after].join("\n")}`);
-        const foreign = page.requests.filter((url) => !url.startsWith("blob:") && !nodes.some((node) => url.startsWith(`${node}/`)));
-        if (foreign.length > 0) throw new Error(`requests to other hosts:\n${foreign.join("\n")}`);
-        await noticeOldData(page, Number(variable("LAST_PID")));
-    } finally {
-        await chromium.close();
-    }
+    const first = await timed(async () => {
+        await page.go(home);
+        await page.sees("Log in");
+    });
+    report("first page", first, "ms");
+    await page.logIn(home, "wazuh", variable("PASSWORD"));
+    await page.sees("All agents");
+    await page.evaluate("window.isFormerPage = true");
+    const agents = await timed(async () => {
+        await page.send("Page.reload");
+        await page.until("the agents", `!window.isFormerPage && document.querySelector(".big")?.innerText.endsWith("agents")`);
+    });
+    report("agents on the first page", agents, "ms");
+    await findAgent(page, variable("AGENT"));
+    const pid = Number(variable("PID"));
+    report("memory for ten pages", await memoryForPages(chromium, page, home, pid, 10), "MiB");
+    await selectFound(page, Number(variable("MEMBERS")));
+    await restartGroup(page, variable("GROUP"), Number(variable("MEMBERS")));
+    await seeNewName(page, variable("GROUP"));
+    await correctConfiguration(page, variable("GROUP"));
+    const before = page.errors.splice(0);
+    await surviveNode(page, nodes);
+    // Browsers report each failed connection to the dead node.
+    const after = page.errors.filter((error) => !(error.includes("net::ERR_") && error.includes(home)));
+    if (before.length + after.length > 0) throw new Error(`errors in the browser:\n${[...before, ...after].join("\n")}`);
+    const foreign = page.requests.filter((url) => !url.startsWith("blob:") && !nodes.some((node) => url.startsWith(`${node}/`)));
+    if (foreign.length > 0) throw new Error(`requests to other hosts:\n${foreign.join("\n")}`);
 }
 
-run().then(
-    () => process.exit(0),
-    (error) => {
-        console.error(error);
-        process.exit(1);
-    },
-);
+journey(run);

@@ -26,6 +26,7 @@ declare module "node:fs" {
 
 declare const process: {
     env: Record<string, string | undefined>;
+    stdin: { once(event: "data", listen: () => void): void };
     exit(code: number): never;
     kill(pid: number, signal: string): void;
 };

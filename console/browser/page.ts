@@ -130,6 +130,11 @@ export class Page {
         await this.send("Input.dispatchKeyEvent", { type: "keyUp", key: character });
     }
 
+    /** Presses a key that writes nothing, such as `Enter`. */
+    async key(key: string, held: { control?: boolean } = {}): Promise<void> {
+        for (const type of ["keyDown", "keyUp"]) await this.send("Input.dispatchKeyEvent", { type, key, modifiers: held.control ? 2 : 0 });
+    }
+
     /** Replaces the text of a field. */
     async type(field: string, text: string): Promise<void> {
         await this.click("field", field);

@@ -1,0 +1,98 @@
+/** The cluster loses its majority and gets it back, while one operator is logged in and another one is not. */
+
+import { checkLook } from "./look";
+import { Page } from "./page";
+import { visit } from "./pages";
+import { journey, request, variable } from "./runner";
+
+const OUTAGE = "1 of 3 nodes runs, changes are impossible, agents stay connected";
+
+/** Time for the start of a node and an election. */
+const RECOVERY = 60_000;
+
+function showsHealth(page: Page, text: string): Promise<unknown> {
+    return page.until(`the health "${text}"`, `document.querySelector(".health")?.textContent === ${JSON.stringify(text)}`, RECOVERY);
+}
+
+function showsNodes(page: Page, states: string): Promise<unknown> {
+    return page.until(`the states ${states}`, `[...document.querySelectorAll(".nodes .badge")].map((e) => e.innerText).join() === "${states}"`);
+}
+
+async function lacks(page: Page, pattern: RegExp): Promise<void> {
+    const text = await page.evaluate<string>("document.body.innerText");
+    if (pattern.test(text)) throw new Error(`the page must not match ${pattern}:\n${text}`);
+}
+
+/** Makes node 3 the leader, so that the node of the page is left with a dead leader. */
+async function moveLeadership(page: Page): Promise<void> {
+    await page.sees("Peer address");
+    if (await page.evaluate(`document.querySelector('[aria-label="Make leader: node-3"]') !== null`)) {
+        await page.click("button", "Make leader: node-3");
+        await page.click("button", "Make leader");
+    }
+    await showsNodes(page, "follower,follower,leader");
+}
+
+async function readOutage(page: Page, home: string): Promise<void> {
+    await page.sees(OUTAGE, RECOVERY);
+    await page.sees("Start one of node-2, node-3.");
+    await showsNodes(page, "no majority,no response,no response");
+    await page.sees("Get the majority back");
+    await lacks(page, new RegExp(`certificate|less than 1 s|${new URL(home).host} (does|is) not`));
+}
+
+journey(async (page, chromium) => {
+    const [home] = variable("NODES").split(" ");
+    const password = variable("PASSWORD");
+    await page.logIn(home, "wazuh", password);
+    await showsHealth(page, "3 of 3 nodes, survives one failure");
+    await page.click("link", "Cluster");
+    await moveLeadership(page);
+    await page.click("button", "Remove: node-2");
+    await page.sees("The cluster loses fault tolerance: now it survives one failure, but with 2 of 2 nodes it survives no failure.");
+    await page.sees("All users are logged out");
+    await checkLook(page, "removal of a node");
+    await page.click("button", "Cancel");
+
+    await request("kill 1");
+    await showsHealth(page, "2 of 3 nodes, survives no further failure");
+    await page.sees("Start node-2, and do not stop another node.");
+    await request("kill 2");
+    await readOutage(page, home);
+    await checkLook(page, "outage");
+
+    await page.evaluate("document.body.replaceChildren()");
+    await page.send("Page.reload");
+    await readOutage(page, home);
+    await page.click("link", "Agents");
+    await page.until("the stale agents", `document.querySelectorAll("tbody a").length >= 5`);
+    await page.sees("The data is stale");
+    await page.click("link", "Audit");
+    await page.click("button", "Retention");
+    await page.click("button", "Save");
+    await page.sees("Nothing was changed, because the cluster has no majority.");
+
+    const other = await Page.open(chromium);
+    await other.go(home);
+    await other.sees(OUTAGE);
+    await other.sees("A login needs the majority too.");
+    await checkLook(other, "login in an outage");
+
+    await request("start 1");
+    await other.until("the end of the outage", `document.querySelector(".banner.none") !== null`, RECOVERY);
+    await other.logIn(home, "wazuh", password);
+    await other.close();
+    await showsHealth(page, "2 of 3 nodes, survives no further failure");
+    await page.click("button", "Save");
+    await page.sees("Audit records stay for 90 days");
+    await lacks(page, /data is stale/);
+
+    await visit(page, "#/cluster");
+    await page.click("button", "Remove: node-3");
+    await page.type("Type node-3 to confirm", "node-3");
+    await page.click("button", "Remove");
+    await page.sees("Your login has ended.");
+    await page.type("Password", password);
+    await page.click("button", "Log in");
+    await showsHealth(page, "2 of 2 nodes, survives no failure");
+});
