@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::{ApiTimestamp, Confirmation};
+use crate::{ApiTimestamp, Confirmation, Raw};
 
 operations! {
     /// Checks a configuration for agents, and stores nothing.
@@ -14,6 +14,10 @@ operations! {
     RemoveGroupFile(group_id, path): DELETE "/v1/groups/{group_id}/files/{*path}" -> Confirmation;
     /// Lists the last changes of group files and memberships, newest first, and whether they can be undone.
     ListGroupChanges: GET "/v1/group-changes" -> GroupChanges;
+    /// Returns the content that a change replaced in a file of a group. An undo restores it.
+    GetPreviousGroupFile(change, group_id, path): GET "/v1/group-changes/{change}/previous/{group_id}/{*path}" -> Raw {
+        media_types: &["application/octet-stream"],
+    };
     /// Restores the files or memberships that a change replaced.
     UndoGroupChange(change): POST "/v1/group-changes/{change}/undo" -> Confirmation;
 }

@@ -204,6 +204,7 @@ fn own_operations() -> Routes {
         .add(api::groups::PutGroupFile, groups::file_upload::put_file)
         .add(api::groups::RemoveGroupFile, groups::file_upload::remove_file)
         .add(api::groups::ListGroupChanges, groups::changes::changes)
+        .add(api::groups::GetPreviousGroupFile, groups::changes::previous_file)
         .add(api::groups::UndoGroupChange, groups::changes::undo)
         .add(api::ruleset::GetRuleset, ruleset::status::status)
         .add(api::ruleset::GetRulesetFile, ruleset::status::file)

@@ -5,9 +5,10 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use muster_api::groups::{self as api, GroupChanges};
-use muster_api::{ApiTimestamp, Confirmation};
+use muster_api::{ApiTimestamp, Confirmation, Raw};
 use muster_control::{
-    Action, AuditRecord, Change, Control, GroupName, LogIndex, Outcome, PerAgent, Resource, Timestamp,
+    Action, AuditRecord, Change, Control, FilePath, GroupName, LogIndex, Outcome, PerAgent, Refusal, Resource,
+    Timestamp,
 };
 use muster_raft::{Proposed, View};
 
@@ -120,6 +121,22 @@ fn to_api(index: LogIndex, change: GroupChange<'_>, records: &[&AuditRecord]) ->
         left: change.left.into_iter().map(GroupName::to_string).collect(),
         undoable: !change.is_incomplete,
     }
+}
+
+/// Returns the content that a change replaced in a file, while it is the last change of this file.
+pub(in crate::routes) async fn previous_file(
+    caller: ReadContext,
+    PathParams((change, group, path)): PathParams<(u64, GroupName, FilePath)>,
+    _: Params<NoParams>,
+) -> Result<ApiResponse<Raw>, Problem> {
+    caller.require_linearizable()?;
+    caller.authorize(Action::GroupRead, Resource::Group(&group))?;
+    let index = caller.view.index;
+    let file = caller.view.control.files().get(&group, &path).filter(|file| file.revision == LogIndex::new(change));
+    let previous = file.and_then(|file| file.previous.as_ref());
+    let previous = previous.ok_or_else(|| Problem::from_refusal(Refusal::NothingToUndo, index))?;
+    let content = previous.content.clone().ok_or_else(|| Problem::from_refusal(Refusal::PreviousNotStored, index))?;
+    Ok(ApiResponse::files(index, "application/octet-stream", vec![content]).described_as())
 }
 
 /// Restores the previous files, or the previous groups of the agents, that a change replaced.

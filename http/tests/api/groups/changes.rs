@@ -51,3 +51,18 @@ async fn changes_of_groups_are_listed_newest_first_until_they_are_undone() {
     assert_eq!(undone.len(), 2, "an undo can be undone: {undone:?}");
     server.stop().await;
 }
+
+#[tokio::test]
+async fn replaced_content_is_readable_until_the_next_change() {
+    let server = Server::quiet(config()).await;
+    server.group("db").await;
+    let file = "/v1/groups/db/files/sca/policy.yml";
+    write(&server, file, "first").await;
+    write(&server, file, "second").await;
+    let changes = last_changes(&server, "").await;
+    let request = format!("GET /v1/group-changes/{}/previous/db/sca/policy.yml", changes[0]["index"]);
+    assert_eq!(server.send(&request).await.text, "first");
+    write(&server, file, "third").await;
+    assert_eq!(server.send(&request).await.status, 409, "an undo would not restore it any more");
+    server.stop().await;
+}
