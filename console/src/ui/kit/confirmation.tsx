@@ -27,7 +27,7 @@ export function ask(question: Question): void {
 }
 
 /** Shows the question of `ask`. The shell has one. */
-export class ConfirmationHost extends Component<{}, {}> {
+export class ConfirmationHost extends Component<object, object> {
     private end: () => void = () => undefined;
     private readonly close = () => asked.set(null);
 

@@ -8,16 +8,13 @@
 //!     --nocapture console::
 //! ```
 
-use std::path::{Path, PathBuf};
-use std::process::Stdio;
+mod journey;
+
 use std::time::Duration;
 
 use muster_simulator::Fleet;
-use muster_tests::{Cluster, MachineLock, PASSWORD, QUICK, Settings, enroll, fleet_config, until};
+use muster_tests::{Cluster, MachineLock, QUICK, Settings, enroll, fleet_config, until};
 use serde_json::{Value, json};
-use tokio::process::Command;
-
-use crate::PROGRAM;
 
 /// Registered agents, and agents in one request of the import.
 const REGISTERED: usize = 50_000;
@@ -27,33 +24,6 @@ const IN_ONE_REQUEST: usize = 2_000;
 const MEMBERS: usize = 5;
 
 const DEADLINE: Duration = Duration::from_secs(60);
-
-/// Programs that the test needs: see `tools/install-prerequisites --console`.
-const TOOLS: [&str; 3] = ["node", "esbuild", "chromium"];
-
-fn in_repository(path: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(path)
-}
-
-/// Checks that the tools are installed.
-async fn require_tools() {
-    for tool in TOOLS {
-        let started = Command::new(tool).arg("--version").stdout(Stdio::null()).status().await;
-        assert!(started.is_ok(), "{tool} is not installed: run tools/install-prerequisites --console");
-    }
-}
-
-/// Starts a cluster whose consoles know all nodes.
-async fn cluster() -> (Cluster, Vec<String>) {
-    let mut cluster = Cluster::prepare(PROGRAM, Settings::new());
-    let nodes: Vec<String> = cluster.layouts().map(|layout| format!("https://{}", layout.api)).collect();
-    for number in 0..cluster.size() {
-        cluster.configure(number, None, |settings| settings.with("api.console_nodes", nodes.clone()));
-        cluster.node_mut(number).start();
-    }
-    cluster.ready().await;
-    (cluster, nodes)
-}
 
 /// Registers agents that never connect. Returns the name of one of them.
 async fn register(cluster: &Cluster, first: usize) -> String {
@@ -74,9 +44,9 @@ mod slow {
 
         #[tokio::test(flavor = "multi_thread")]
         async fn console_workflow_survives_the_failure_of_its_node() {
-            require_tools().await;
+            journey::require_tools().await;
             let _lock = MachineLock::exclusive().await;
-            let (cluster, nodes) = cluster().await;
+            let mut cluster = journey::cluster(Settings::new()).await;
             let identities = enroll(&cluster, "web", MEMBERS).await;
             let ids: Vec<String> = identities.iter().map(|identity| identity.id.clone()).collect();
             let _fleet = Fleet::launch(fleet_config(&cluster, QUICK), identities);
@@ -93,32 +63,32 @@ mod slow {
             api.put(&assigned).await.expect("the node responds").success();
             let agent = register(&cluster, MEMBERS + 1).await;
 
-            let directory = tempfile::tempdir().expect("the temporary directory is writable");
-            let script = directory.path().join("journey.js");
-            let mut bundling = Command::new("esbuild");
-            bundling
-                .args(["--bundle", "--platform=node", "--log-level=warning"])
-                .arg(in_repository("console/browser/journey.ts"));
-            let bundled = bundling.arg(format!("--outfile={}", script.display())).status().await;
-            assert!(bundled.expect("esbuild starts").success());
-            let journey = Command::new("node")
-                .arg(&script)
-                .env("NODES", nodes.join(" "))
-                .env("PASSWORD", PASSWORD)
-                .env("PID", cluster.node(0).pid().to_string())
-                .env("LAST_PID", cluster.node(2).pid().to_string())
-                .env("AGENT", agent)
-                .env("GROUP", "web")
-                .env("MEMBERS", MEMBERS.to_string())
-                .kill_on_drop(true)
-                .output();
-            let output =
-                tokio::time::timeout(Duration::from_secs(240), journey).await.expect("the journey ends in time");
-            let output = output.expect("node starts");
-            let [printed, errors] =
-                [&output.stdout, &output.stderr].map(|text| String::from_utf8_lossy(text).into_owned());
-            println!("{printed}");
-            assert!(output.status.success(), "{printed}{errors}");
+            let variables = [
+                ("PID", cluster.node(0).pid().to_string()),
+                ("AGENT", agent),
+                ("GROUP", "web".to_owned()),
+                ("MEMBERS", MEMBERS.to_string()),
+            ];
+            journey::run(&mut cluster, "journey.ts", &variables).await;
+        }
+
+        #[tokio::test(flavor = "multi_thread")]
+        async fn console_explains_an_outage_and_recovers() {
+            journey::require_tools().await;
+            let _lock = MachineLock::exclusive().await;
+            let mut cluster = journey::cluster(Settings::new()).await;
+            enroll(&cluster, "web", MEMBERS).await;
+            journey::run(&mut cluster, "outage.ts", &[]).await;
+        }
+
+        #[tokio::test(flavor = "multi_thread")]
+        async fn all_pages_are_readable_and_fit_a_phone() {
+            journey::require_tools().await;
+            let _lock = MachineLock::exclusive().await;
+            let mut cluster = journey::cluster(Settings::new()).await;
+            let identities = enroll(&cluster, "web", MEMBERS).await;
+            let _fleet = Fleet::launch(fleet_config(&cluster, QUICK), identities);
+            journey::run(&mut cluster, "tour.ts", &[]).await;
         }
     }
 }
