@@ -1,9 +1,10 @@
-//! Operations below `/v1/agents`: history, name, re-enrollment and retention of agents.
+//! Operations below `/v1/agents`: history, labels, name, re-enrollment and retention of agents.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::commands::AgentDeliveries;
+use crate::wazuh::agents::Agent;
 use crate::{ApiTimestamp, Confirmation, Items};
 
 operations! {
@@ -27,6 +28,8 @@ operations! {
     ConfirmRetentionPolicy(group_id): POST "/v1/agents/retention/{group_id}/confirm" -> Confirmation {
         actions: &["agent:delete"],
     };
+    /// Lists the labels that agents report, the most frequent one first.
+    ListAgentLabels: GET "/v1/agents/labels" -> LabelCounts { actions: &["agent:read"] };
     /// Renames an agent.
     RenameAgent(agent_id): PUT "/v1/agents/{agent_id}/name" with NewName -> Confirmation {
         actions: &["agent:create", "agent:delete"],
@@ -35,6 +38,28 @@ operations! {
     GetAgentHistory(agent_id): GET "/v1/agents/{agent_id}/history" -> AgentHistory;
     /// Lists what stored commands did to an agent, the newest command first.
     ListAgentDeliveries(agent_id): GET "/v1/agents/{agent_id}/deliveries" -> AgentDeliveries;
+}
+
+/// Labels that agents report, without hidden ones. Only agents that the caller may read count.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct LabelCounts {
+    /// One page of the labels.
+    pub labels: Vec<LabelCount>,
+    /// Number of items on all pages.
+    pub total: usize,
+    /// Log index of the state that was read.
+    pub index: u64,
+}
+
+/// A label, and the number of agents that report it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct LabelCount {
+    /// Key, such as `env`.
+    pub key: String,
+    /// Value, such as `prod`.
+    pub value: String,
+    /// Number of agents.
+    pub agents: u32,
 }
 
 /// A new name.
@@ -50,6 +75,9 @@ pub struct NewName {
 pub struct AgentHistory {
     /// Id of the agent.
     pub agent: String,
+    /// The agent with its labels, from the same state as the changes. Nodes before 0.3.0 leave it out.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub record: Option<Agent>,
     /// The changes, oldest first.
     pub history: Vec<AgentTransition>,
     /// Whether the list starts with the registration of the agent.
@@ -76,6 +104,9 @@ pub struct AgentTransition {
     pub at: ApiTimestamp,
     /// Connection status, such as `active`.
     pub status: String,
+    /// Status that lists show, if it differs: commands reach a new agent, but it is `pending` until its first keepalive.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub shown_status: Option<String>,
     /// Name of the node that owns the session.
     pub node: Option<String>,
     /// Epoch of the session.

@@ -2,6 +2,7 @@
 
 mod change;
 mod explanation;
+mod label;
 mod list;
 mod listing;
 mod migration;

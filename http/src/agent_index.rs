@@ -4,6 +4,7 @@
 //! the state: [`IndexCache`] builds it for the first request that needs it, and drops it when it is not used.
 
 mod cache;
+mod class_column;
 mod classes;
 mod mask;
 mod texts;
@@ -17,6 +18,7 @@ use memchr::memmem::Finder;
 use muster_control::{Agent, AgentId, Agents, BeforeAfter};
 
 pub(crate) use self::cache::IndexCache;
+use self::class_column::ClassColumn;
 use self::classes::Classes;
 pub(crate) use self::classes::Facet;
 pub(crate) use self::mask::Mask;
@@ -33,7 +35,7 @@ const AHEAD: usize = 64;
 /// Parts of an index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Content {
-    /// The classes of each agent: 16 bytes per agent.
+    /// The classes of each agent: 16 bytes per agent, and 4 more for labels.
     Classes,
     /// Also the texts that differ between agents, for searches.
     Texts,
@@ -56,7 +58,7 @@ pub(crate) struct AgentIndex {
 struct Block {
     ids: Vec<AgentId>,
     /// Class of each row, by facet.
-    classes: [Vec<u32>; Facet::ALL.len()],
+    classes: [ClassColumn; Facet::ALL.len()],
     /// Empty without [`Content::Texts`]. Versions of the block share them until a text changes.
     texts: Arc<Texts>,
 }
@@ -115,7 +117,7 @@ impl AgentIndex {
             Ok(row) => {
                 for (classes, of_rows) in facets {
                     let joined = classes.join(agent);
-                    classes.leave(mem::replace(&mut of_rows[row], joined));
+                    classes.leave(of_rows.replace(row, joined));
                 }
                 if has_texts && !block.texts.has(row, agent) {
                     let texts = Arc::make_mut(&mut block.texts);
@@ -166,16 +168,23 @@ impl AgentIndex {
         if !passed.contains(&true) {
             return self.filled(false);
         }
-        self.by_block(|block, rows| {
-            rows.extend(block.classes[facet as usize].iter().map(|class| passed[*class as usize]))
-        })
+        self.by_block(|block, rows| block.classes[facet as usize].append_results(&passed, rows))
+    }
+
+    /// Returns one agent of each class, and the size of the class. Only the facet of these agents is current.
+    pub(crate) fn class_sizes(&self, facet: Facet) -> impl Iterator<Item = (&Agent, u32)> {
+        self.classes[facet as usize].sizes()
     }
 
     /// Returns the rows whose ids pass a test. The test also gets an agent of the same class.
     pub(crate) fn by_id(&self, facet: Facet, test: impl Fn(AgentId, &Agent) -> bool) -> Mask {
         let members: Vec<Option<&Agent>> = self.classes[facet as usize].members().collect();
-        let passes = |(id, class): (&AgentId, &u32)| members[*class as usize].is_some_and(|agent| test(*id, agent));
-        self.by_block(|block, rows| rows.extend(block.ids.iter().zip(&block.classes[facet as usize]).map(passes)))
+        self.by_block(|block, rows| {
+            let member = |row| members[block.classes[facet as usize].get(row) as usize];
+            rows.extend(
+                block.ids.iter().enumerate().map(|(row, id)| member(row).is_some_and(|agent| test(*id, agent))),
+            );
+        })
     }
 
     /// Returns the rows with a text that contains `part`, which is not empty. ASCII letters match in upper and lower

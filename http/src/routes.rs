@@ -174,6 +174,7 @@ fn own_operations() -> Routes {
         .add(api::agents::SetRetentionPolicy, agents::retention::set)
         .add(api::agents::RemoveRetentionPolicy, agents::retention::remove)
         .add(api::agents::ConfirmRetentionPolicy, agents::retention::confirm)
+        .add(api::agents::ListAgentLabels, agents::labels::counts::list)
         .add(api::agents::RenameAgent, agents::rename::rename)
         .add(api::agents::GetAgentHistory, agents::history::history)
         .add(api::agents::ListAgentDeliveries, commands::agent_deliveries::deliveries)

@@ -1,5 +1,7 @@
 //! Lists, registration and keys of agents.
 
+use std::collections::BTreeMap;
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -77,6 +79,9 @@ pub struct Agent<T = ApiTimestamp> {
     /// Host name of the node that received the agent info.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub manager: Option<String>,
+    /// Labels that the agent reports, without hidden ones. Lists have them only if `select` names them, or is `all`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub labels: Option<BTreeMap<String, String>>,
 }
 
 /// Operating system of an agent.

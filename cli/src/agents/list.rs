@@ -3,11 +3,12 @@
 use clap::Args;
 use muster_api::wazuh::agents::Agent;
 
+use super::label;
 use super::selection::SelectionArgs;
 use crate::client::ClusterArgs;
 use crate::output::{Column, OutputArgs, cell, print_list};
 
-const COLUMNS: [Column<Agent>; 8] = [
+const COLUMNS: [Column<Agent>; 9] = [
     ("ID", |agent| cell(&agent.id)),
     ("NAME", |agent| cell(&agent.name)),
     ("ADDRESS", |agent| cell(&agent.ip)),
@@ -16,6 +17,7 @@ const COLUMNS: [Column<Agent>; 8] = [
     ("VERSION", |agent| cell(&agent.version)),
     ("SYSTEM", |agent| cell(&agent.os.as_ref().and_then(|os| os.name.as_ref()))),
     ("GROUPS", |agent| cell(&agent.group)),
+    ("LABELS", label::cell_of),
 ];
 
 /// Arguments of `muster agents list`.
@@ -23,6 +25,9 @@ const COLUMNS: [Column<Agent>; 8] = [
 pub struct ListArgs {
     #[command(flatten)]
     selection: SelectionArgs,
+    /// Also show the labels that the agents report.
+    #[arg(long)]
+    show_labels: bool,
     #[command(flatten)]
     output: OutputArgs,
     #[command(flatten)]
@@ -31,8 +36,9 @@ pub struct ListArgs {
 
 pub(super) async fn run(args: &ListArgs) -> anyhow::Result<()> {
     let mut client = args.cluster.log_in().await?;
-    let agents = args.selection.read(&mut client).await?;
-    print_list(&agents, args.output.format, &COLUMNS, |agent| cell(&agent.id))?;
+    let agents = args.selection.read_fields(&mut client, args.show_labels.then_some("all")).await?;
+    let columns = &COLUMNS[..COLUMNS.len() - usize::from(!args.show_labels)];
+    print_list(&agents, args.output.format, columns, |agent| cell(&agent.id))?;
     let unknown = args.selection.unknown_groups(&mut client, &agents).await;
     if !unknown.is_empty() {
         eprintln!("muster: warning: no such group: {}", unknown.join(", "));

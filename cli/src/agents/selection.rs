@@ -1,4 +1,4 @@
-//! Selects agents by id, name, group, node, status or query.
+//! Selects agents by id, name, group, node, status, label or query.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,6 +11,7 @@ use muster_api::wazuh::groups::ListGroups;
 use muster_control::AgentId;
 use reqwest::StatusCode;
 
+use super::label;
 use super::listing::{Target, first_of};
 use super::reference::{AgentReference, resolve};
 use crate::client::{Client, items};
@@ -41,6 +42,9 @@ pub(super) struct SelectionArgs {
     /// Agents with a connection status.
     #[arg(long, value_name = "STATUS", value_delimiter = ',', value_enum)]
     status: Vec<Status>,
+    /// Agents with a label, such as env=prod, or with a key and any value. If it is repeated: agents with all of them.
+    #[arg(short = 'l', long, value_name = "KEY[=VALUE]", value_parser = label::condition)]
+    label: Vec<String>,
     /// Agents that match a query, for example "os.name~ubuntu;version<4.12". docs/reference/wazuh-api.md, section 1.9, explains the
     /// language.
     #[arg(short = 'q', long, value_name = "QUERY", value_parser = query)]
@@ -109,7 +113,7 @@ impl SelectionArgs {
             each("node_name", &self.node),
             each("status", &statuses),
         ];
-        all.into_iter().flatten().collect()
+        all.into_iter().flatten().chain(self.label.iter().cloned()).collect()
     }
 
     /// Reads the selected agents, in order of their ids.
@@ -121,7 +125,11 @@ impl SelectionArgs {
     }
 
     /// Reads some fields of the selected agents, like [`SelectionArgs::read`]. They include `id`, `name` and `group`.
-    async fn read_fields(&self, client: &mut Client, fields: Option<&str>) -> anyhow::Result<Vec<Received<Agent>>> {
+    pub(super) async fn read_fields(
+        &self,
+        client: &mut Client,
+        fields: Option<&str>,
+    ) -> anyhow::Result<Vec<Received<Agent>>> {
         if self.agents.is_empty() {
             return Ok(self.read_matching(client, &[self.conditions()], fields).await?.into_values().collect());
         }
@@ -276,7 +284,7 @@ impl TargetArgs {
     /// Fails without a condition and without `--all`, or with both.
     pub(super) fn check(&self) -> anyhow::Result<()> {
         let mistake = match (self.all, self.selection.is_empty()) {
-            (false, true) => "no agents selected: name agents, or set --group, --node, --status, -q or --all",
+            (false, true) => "no agents selected: name agents, or set --group, --node, --status, --label, -q or --all",
             (true, false) => "--all selects all agents: remove it, or the other conditions",
             _ => return Ok(()),
         };
@@ -304,6 +312,7 @@ mod tests {
             (&[][..], ""),
             (&["--group", "web,db", "--node", "node-1"], "(group=web,group=db);(node_name=node-1)"),
             (&["--status", "never_connected", "-q", "id>5,name~x"], "(id>5,name~x);(status=never_connected)"),
+            (&["-l", "env=prod", "--label", "site"], "labels=`env=prod`;labels=`site`"),
             (&["7", "-q", "id>5;name~x"], "id>5;name~x"),
         ] {
             assert_eq!(conditions(line).as_deref(), Some(query), "{line:?}");
@@ -342,6 +351,8 @@ mod tests {
             &["--node", ","],
             &["--status", ""],
             &["--status", "active,"],
+            &["--label", ""],
+            &["--label", "env="],
             &["-q", ""],
             &["-q", " \t\n"],
             &["--query="],

@@ -7,28 +7,33 @@ use muster_api::wazuh::agents::Agent;
 use serde_json::json;
 
 use super::explanation::explain;
+use super::label;
 use super::reference::AgentReference;
 use super::selection::read_one;
 use crate::client::ClusterArgs;
 use crate::output::{Column, Format, OutputArgs, cell, print, structured, table};
 
 /// Properties in the output.
-const PROPERTIES: [Column<Agent>; 8] = [
+const PROPERTIES: [Column<Agent>; 9] = [
     ("id", |agent| cell(&agent.id)),
     ("name", |agent| cell(&agent.name)),
     ("address", |agent| cell(&agent.ip)),
     ("version", |agent| cell(&agent.version)),
     ("system", |agent| cell(&agent.os.as_ref().and_then(|os| os.name.as_ref()))),
     ("groups", |agent| cell(&agent.group)),
+    ("labels", label::cell_of),
     ("group files", |agent| cell(&agent.group_config_status)),
     ("registered", |agent| cell(&agent.date_add)),
 ];
 
 const HISTORY: [Column<AgentTransition>; 4] = [
     ("SINCE", |change| cell(&change.at)),
-    ("STATUS", |change| cell(&change.status)),
+    ("STATUS", |change| cell(change.shown_status.as_ref().unwrap_or(&change.status))),
     ("NODE", |change| cell(&change.node)),
-    ("REASON", |change| cell(&change.reason)),
+    (
+        "REASON",
+        |change| if change.shown_status.is_some() { "no keepalive yet".to_owned() } else { cell(&change.reason) },
+    ),
 ];
 
 /// Arguments of `muster agents show`.
@@ -45,8 +50,14 @@ pub struct ShowArgs {
 
 pub(super) async fn run(args: &ShowArgs) -> anyhow::Result<()> {
     let mut client = args.cluster.log_in().await?;
-    let (id, agent) = read_one(&mut client, &args.agent).await?;
+    let (id, listed) = read_one(&mut client, &args.agent).await?;
     let response = client.send(GetAgentHistory::request(id).keep_json()).await?;
+    // The status may have changed since the first request. The record is from the same state as the history.
+    let record = received_field!(response.clone(), record);
+    let agent = match record.value.clone() {
+        Some(agent) => record.map(|_| agent),
+        None => listed,
+    };
     let history = received_field!(response, history);
     let text = match args.output.format {
         Format::Table => description(&agent.value, &history.value),
@@ -87,5 +98,15 @@ SINCE                 STATUS        NODE  REASON
 2027-01-15T08:00:00Z  active        n     -
 ";
         assert!(text.ends_with(changes), "{text}");
+    }
+
+    #[test]
+    fn history_of_a_new_agent_agrees_with_its_status() {
+        let agent = json!({ "name": "web-07", "status": "pending", "node_name": "n", "labels": { "env": "prod" } });
+        let at = "2027-01-15T08:00:00Z";
+        let change = json!({ "index": 1, "epoch": 1, "at": at, "status": "active", "shown_status": "pending" });
+        let text = description(&serde_json::from_value(agent).unwrap(), &[serde_json::from_value(change).unwrap()]);
+        assert!(text.ends_with("pending  -     no keepalive yet\n") && !text.contains("active"), "{text}");
+        assert!(text.contains("\nlabels       env=prod\n"), "{text}");
     }
 }

@@ -15,6 +15,8 @@ pub(crate) enum Facet {
     Files,
     /// Version, operating system, and the output of `uname` without the host name.
     System,
+    /// Labels. They can differ between all agents, so they must not multiply the classes of another facet.
+    Labels,
 }
 
 /// Agents with equal keys have equal values in a facet. A key has no other values, so classes do not multiply.
@@ -28,7 +30,7 @@ type Part = [u64; 3];
 
 impl Facet {
     /// All facets, in the order of their numbers.
-    pub(crate) const ALL: [Self; 3] = [Self::Connection, Self::Files, Self::System];
+    pub(crate) const ALL: [Self; 4] = [Self::Connection, Self::Files, Self::System, Self::Labels];
 
     fn key(self, agent: &Agent) -> Key {
         let reported = |text: &Option<ShortText>| text.as_ref().map_or([u64::MAX; 3], |text| part(text.as_str()));
@@ -48,6 +50,7 @@ impl Facet {
                 let [before, _, after] = info.uname().map(Uname::parts).unwrap_or_default();
                 [[place(&*info.os), 0, 0], reported(&info.version), part(before), part(after)]
             }
+            Self::Labels => [part(info.labels.as_ref().map_or("", ShortText::as_str)), unused, unused, unused],
         }
     }
 }
@@ -113,6 +116,11 @@ impl Classes {
         }
     }
 
+    /// Returns a record and the number of agents for each class.
+    pub(super) fn sizes(&self) -> impl Iterator<Item = (&Agent, u32)> {
+        self.classes.iter().flatten().map(|class| (&*class.member, class.len))
+    }
+
     /// Returns a record for each number, unless the number is free.
     pub(super) fn members(&self) -> impl Iterator<Item = Option<&Agent>> {
         self.classes.iter().map(|class| class.as_ref().map(|class| &*class.member))
@@ -158,6 +166,6 @@ mod tests {
             let agent = Arc::new(agent);
             classes.iter_mut().for_each(|classes| _ = classes.join(&agent));
         }
-        assert_eq!(classes.map(|classes| classes.members().count()), [1, 5, 3 * 2]);
+        assert_eq!(classes.map(|classes| classes.members().count()), [1, 5, 3 * 2, 30]);
     }
 }

@@ -9,6 +9,7 @@ pub(crate) mod enrollment_tokens;
 pub(crate) mod field;
 pub(crate) mod filter;
 pub(crate) mod history;
+pub(crate) mod labels;
 pub(crate) mod list;
 pub(crate) mod list_response;
 pub(crate) mod reenrollment;

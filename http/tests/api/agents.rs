@@ -3,6 +3,7 @@
 mod enrollment_tokens;
 mod import;
 mod inventory;
+mod labels;
 mod lifecycle;
 mod queries;
 mod runtime_info;

@@ -24,10 +24,12 @@ enum Column {
     Version,
     /// Name and version of the operating system, with a space between them.
     System,
+    /// Each visible label as `key=value`.
+    Labels,
 }
 
 /// Values of `contains_in`.
-const COLUMNS: [(&str, Column); 7] = [
+const COLUMNS: [(&str, Column); 8] = [
     ("name", Column::Name),
     ("id", Column::Id),
     ("ip", Column::Ip),
@@ -35,6 +37,7 @@ const COLUMNS: [(&str, Column); 7] = [
     ("node_name", Column::Node),
     ("version", Column::Version),
     ("os", Column::System),
+    ("labels", Column::Labels),
 ];
 
 /// A text that one of some columns must contain.
@@ -80,6 +83,7 @@ impl ColumnSearch {
                 Column::Group => shared(Facet::Files),
                 Column::Node => shared(Facet::Connection),
                 Column::Version | Column::System => shared(Facet::System),
+                Column::Labels => shared(Facet::Labels),
             }
         });
         rows.fold(index.filled(false), Mask::or)
@@ -97,6 +101,7 @@ impl ColumnSearch {
             },
             Column::Node => row.text(Field::NodeName).is_some_and(|node| node != UNKNOWN_NODE && is_in(node)),
             Column::Version => row.text(Field::Version).is_some_and(|text| is_in(text.trim_start_matches("Wazuh "))),
+            Column::Labels => matches!(row.value(Field::Labels), Value::Labels(labels) if labels.any(is_in)),
             Column::System => match (row.text(Field::OsName), row.text(Field::OsVersion)) {
                 (Some(name), Some(version)) if self.text.as_str().contains(' ') => is_in(&format!("{name} {version}")),
                 (name, version) => name.into_iter().chain(version).any(is_in),

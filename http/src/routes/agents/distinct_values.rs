@@ -14,6 +14,7 @@ use super::filter::Filter;
 use super::list::is_selected;
 use super::list_response::respond;
 use super::row::{Count, Item, Manager, Row};
+use super::search::AgentSearch;
 use super::sort_key::Key;
 use crate::list::{Overflow, Page, Search, Sort, select};
 use crate::request::query::Query;
@@ -45,7 +46,8 @@ impl CombinationParams {
     /// # Errors
     /// If a parameter is invalid, or if the sort field is not one of the combined fields.
     pub(crate) fn take(query: &mut Query) -> Result<Self, Problem> {
-        let fields = select::take(query, "fields", Field::named)?.unwrap_or_else(|| Field::ALL.to_vec());
+        let combinable = |name: &str| Field::named(name).filter(|field| Field::DEFAULT.contains(field));
+        let fields = select::take(query, "fields", combinable)?.unwrap_or_else(|| Field::DEFAULT.to_vec());
         let by = |name: &str| match (name, Field::named(name)) {
             ("count", _) => Some(By::Count),
             (_, field) => field.filter(|field| fields.contains(field)).map(By::Field),
@@ -83,7 +85,8 @@ pub(crate) fn combinations(
     let manager = Manager::of(control, version);
     let agents = control.agents().iter().map(|agent| Row::Agent(agent, control));
     let rows = manager.iter().map(Row::Manager).chain(agents);
-    let is_selected = is_selected(control, scope, &params.filter, params.search.as_ref());
+    let search = params.search.as_ref().map(|search| AgentSearch::new(search, Field::DEFAULT));
+    let is_selected = is_selected(control, scope, &params.filter, search);
     let compared = DistinctRow::order(&params.fields);
     let (mut places, mut combinations, mut total) = (BTreeMap::new(), Vec::<Combination<'_>>::new(), 0);
     for row in rows.filter(|row| is_selected(row)) {

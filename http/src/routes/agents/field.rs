@@ -78,9 +78,19 @@ fields! {
     Name = "name";
     /// Node that received the agent info.
     Manager = "manager";
+    /// Visible labels. This is the only field that Wazuh does not have, so it is the last one.
+    Labels = "labels";
 }
 
 impl Field {
+    /// Fields of Wazuh's agent object. Clients that name no fields get these.
+    pub(crate) const DEFAULT: &'static [Self] = Self::ALL.split_at(Self::Labels as usize).0;
+
+    /// Returns the fields that a name in `select` means.
+    pub(crate) fn selected(name: &str) -> Option<&'static [Self]> {
+        if name == "all" { Some(Self::ALL) } else { Self::ALL.chunks(1).find(|field| field[0].name() == name) }
+    }
+
     /// Returns the field with this name.
     pub(crate) fn named(name: &str) -> Option<Self> {
         Self::ALL.iter().copied().find(|field| field.name() == name)
@@ -97,7 +107,7 @@ impl Field {
             Self::DisconnectionTime => FieldType::Seconds,
             Self::Ip | Self::RegisterIp => FieldType::Address,
             Self::DateAdd | Self::LastKeepAlive => FieldType::Date,
-            Self::Group => FieldType::List,
+            Self::Group | Self::Labels => FieldType::List,
             Self::Version | Self::OsVersion => FieldType::Version,
             Self::OsArch
             | Self::OsBuild
@@ -122,6 +132,7 @@ impl Field {
         match self {
             Self::Status | Self::StatusCode | Self::NodeName | Self::Manager => Some(Facet::Connection),
             Self::Group | Self::GroupConfigStatus | Self::MergedSum | Self::ConfigSum => Some(Facet::Files),
+            Self::Labels => Some(Facet::Labels),
             Self::OsUname => None,
             field => (field == Self::Version || field.os_leaf().is_some()).then_some(Facet::System),
         }

@@ -41,6 +41,9 @@ const TEXTS: [(&str, Field, Format); 9] = [
     ("registerIP", Field::RegisterIp, format::ANY),
 ];
 
+/// Largest number of parameters `label`. Each one is checked for each agent.
+const MAX_LABELS: usize = 20;
+
 /// Condition on the value of one field.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum ValueTest {
@@ -52,6 +55,8 @@ pub(super) enum ValueTest {
     Address(Address),
     /// A list with this group.
     Member(String),
+    /// Labels with this key, or with this `key=value`. ASCII letters match in upper and lower case.
+    Label(String),
     /// Condition in the query language.
     Query(Database<Field>),
 }
@@ -75,6 +80,7 @@ impl ValueTest {
             (Self::Member(group), Value::Groups(names)) => {
                 names.iter().any(|name| name.as_str().eq_ignore_ascii_case(group))
             }
+            (Self::Label(label), Value::Labels(labels)) => labels.any(|text| text.eq_ignore_ascii_case(label)),
             (Self::Query(query), value) => query.hold(&value, now),
             _ => false,
         }
@@ -123,6 +129,16 @@ impl Condition {
     fn take_statuses(query: &mut Query) -> Result<Option<Self>, Problem> {
         let statuses = query.words("status", &STATUSES)?;
         Ok(statuses.map(|statuses| Self::Value(Field::Status, ValueTest::Statuses(statuses))))
+    }
+
+    fn take_labels(query: &mut Query) -> Result<Vec<Self>, Problem> {
+        query.note("label", format::ANY.schema, false);
+        let labels = query.take("label");
+        if labels.len() > MAX_LABELS || labels.iter().any(String::is_empty) {
+            let expected = format!("must be 'key' or 'key=value', and occur at most {MAX_LABELS} times");
+            return Err(Problem::schema(format!("query parameter 'label' {expected}")));
+        }
+        Ok(labels.into_iter().map(|label| Self::Value(Field::Labels, ValueTest::Label(label))).collect())
     }
 
     /// Checks whether an agent meets the condition at the time `now`.
@@ -225,6 +241,7 @@ impl Filter {
             .and(statuses)
             .and(older_than.map(Condition::OlderThan))
             .and(synced.map(|text| Condition::Value(Field::GroupConfigStatus, ValueTest::Text(text.to_owned()))))
+            .and(Condition::take_labels(query)?)
             .and(ColumnSearch::take(query)?.map(Condition::Contained))
             .and(Self::take(query)?.0))
     }
@@ -327,6 +344,12 @@ mod tests {
     fn an_age_of_zero_is_no_condition() {
         let filter = Filter::take_for_list(&mut Query::parse(Some("older_than=0s")).unwrap()).unwrap();
         assert_eq!(filter, Filter::default());
+    }
+
+    #[test]
+    fn the_number_of_labels_is_limited() {
+        let take = |count| Filter::take_for_list(&mut Query::parse(Some(&"label=a&".repeat(count))).unwrap());
+        assert!(take(MAX_LABELS).is_ok() && take(MAX_LABELS + 1).is_err());
     }
 
     #[test]

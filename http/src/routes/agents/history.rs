@@ -1,9 +1,15 @@
 //! `GET /v1/agents/{agent_id}/history`
 
+use std::sync::Arc;
+
+use axum::extract::State;
 use muster_api::ApiTimestamp;
 use muster_api::agents::{AgentHistory, AgentTransition, AgentWarnings, KeyConflict, RefusedFiles};
 use muster_control::{Action, Agent, Control, History, Timestamp, Transition};
+use muster_raft::View;
 
+use super::row::with_labels;
+use crate::app::App;
 use crate::extract::read_context::ReadContext;
 use crate::request::params::{AgentRef, FromQuery, Params, PathParams};
 use crate::request::query::Query;
@@ -26,13 +32,19 @@ impl FromQuery for HistoryParams {
 /// Lists the changes of an agent's owner and status, oldest first. The state stores a limited number of them.
 pub(in crate::routes) async fn history(
     caller: ReadContext,
+    State(app): State<Arc<App>>,
     PathParams(agent): PathParams<AgentRef>,
     Params(HistoryParams { at }): Params<HistoryParams>,
 ) -> Result<ApiResponse<AgentHistory>, Problem> {
     caller.need_agent(Action::AgentRead, &agent)?;
-    let index = caller.view.index;
-    let record = caller.agent(&agent).ok_or_else(|| Problem::not_found(ErrorCode::UnknownAgent).at(index))?;
-    let convert = |transition: Transition| to_api(transition, &caller.view.control);
+    let checksum_cost = App::bytes_cost(caller.view.control.unsummed_bytes());
+    app.scan(caller.view, checksum_cost, move |view: &View| respond(view, &agent, at)).await
+}
+
+fn respond(view: &View, agent: &AgentRef, at: Option<Timestamp>) -> Result<ApiResponse<AgentHistory>, Problem> {
+    let (index, control) = (view.index, &*view.control);
+    let record = agent.record(control).ok_or_else(|| Problem::not_found(ErrorCode::UnknownAgent).at(index))?;
+    let convert = |transition: Transition| to_api(transition, record, control);
     let history = match at {
         None => record.history.iter().map(convert).collect(),
         Some(at) => record.history.iter().rfind(|transition| transition.at <= at).map(convert).into_iter().collect(),
@@ -40,17 +52,23 @@ pub(in crate::routes) async fn history(
     let complete = record.history.iter().len() < History::LIMIT;
     let (agent, warnings) = (record.id.to_string(), warnings(record));
     let own_name = Some(record.own_name().as_str()).filter(|own| *own != record.name.as_str()).map(str::to_owned);
-    let approved = record.approved_until().filter(|until| *until > caller.view.control.clock());
+    let approved = record.approved_until().filter(|until| *until > control.clock());
     let may_enroll_until = approved.map(ApiTimestamp::millis);
-    let body = AgentHistory { agent, history, complete, warnings, own_name, may_enroll_until, index: index.get() };
+    let record = Some(with_labels(record, control));
+    let body =
+        AgentHistory { agent, record, history, complete, warnings, own_name, may_enroll_until, index: index.get() };
     ApiResponse::new(index, &body)
 }
 
-fn to_api(transition: Transition, control: &Control) -> AgentTransition {
+fn to_api(transition: Transition, agent: &Agent, control: &Control) -> AgentTransition {
+    // An agent that has not sent a keepalive yet was never shown as active.
+    let shown = agent.shown_status();
+    let differs = transition.status == agent.status && shown != agent.status;
     AgentTransition {
         index: transition.index.get(),
         at: ApiTimestamp::millis(transition.at),
         status: transition.status.as_str().to_owned(),
+        shown_status: differs.then(|| shown.as_str().to_owned()),
         node: transition.owner.and_then(|owner| control.node(owner)).map(|node| node.name.to_string()),
         epoch: transition.epoch.get(),
         reason: transition.reason.map(|reason| reason.as_str().to_owned()),

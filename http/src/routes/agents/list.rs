@@ -24,7 +24,7 @@ use super::search::{AgentSearch, OWN_TEXTS};
 use super::sort_key::Key;
 use crate::agent_index::IndexCache;
 use crate::app::App;
-use crate::list::{List, Overflow, Page, Search, Sort, first_in_order};
+use crate::list::{List, Overflow, Page, Sort, first_in_order};
 use crate::request::params::AgentList;
 use crate::request::query::Query;
 use crate::response::api_response::ApiResponse;
@@ -47,7 +47,7 @@ impl AgentParams {
     /// # Errors
     /// If a parameter is invalid.
     pub(crate) fn take(query: &mut Query, filter: Filter) -> Result<Self, Problem> {
-        Ok(Self { filter, list: List::take(query, Overflow::Refused, Field::named, Field::named)? })
+        Ok(Self::new(filter, List::take(query, Overflow::Refused, Field::named, Field::selected)?))
     }
 
     /// Parses the parameters of a special list.
@@ -56,7 +56,11 @@ impl AgentParams {
     /// If a parameter is invalid.
     pub(crate) fn take_special(query: &mut Query) -> Result<Self, Problem> {
         let filter = Filter::take_conditions(query)?;
-        Ok(Self { filter, list: List::take_indistinct(query, Overflow::Refused, Field::named, Field::named)? })
+        Ok(Self::new(filter, List::take_indistinct(query, Overflow::Refused, Field::named, Field::selected)?))
+    }
+
+    fn new(filter: Filter, List { page, sort, search, select, distinct }: List<Field, &[Field]>) -> Self {
+        Self { filter, list: List { page, sort, search, select: select.map(|fields| fields.concat()), distinct } }
     }
 
     /// Adds the condition of a special list.
@@ -122,7 +126,7 @@ impl<'a> Request<'a> {
     }
 
     fn is_selected(&self) -> impl Fn(&Row<'a>) -> bool + use<'a> {
-        is_selected(self.control, self.scope, self.filter, self.list.search.as_ref())
+        is_selected(self.control, self.scope, self.filter, AgentSearch::of(self.list))
     }
 
     /// Returns the rows in order of their ids.
@@ -158,9 +162,9 @@ pub(crate) fn list(
     let manager = Manager::of(control, version);
     let mut failures = FailedItems::default();
     let AgentParams { filter, list } = params;
-    let is_selected = is_selected(control, scope, filter, list.search.as_ref());
+    let is_selected = is_selected(control, scope, filter, AgentSearch::of(list));
     let fields = match (&list.select, list.distinct) {
-        (None, _) => Fields::ALL,
+        (None, _) => Fields::of(Field::DEFAULT),
         (Some(fields), true) => Fields::of(fields),
         (Some(fields), false) => Fields::of(fields).with(Field::Id),
     };
@@ -201,11 +205,10 @@ pub(super) fn is_selected<'a>(
     control: &'a Control,
     scope: &'a Scope,
     filter: &'a Filter,
-    search: Option<&'a Search>,
+    search: Option<AgentSearch<'a>>,
 ) -> impl Fn(&Row<'a>) -> bool {
     let (now, sees_all) = (control.clock(), scope.has_all_agents());
     let takes_all = sees_all && filter.is_empty() && search.is_none();
-    let search = search.map(AgentSearch::new);
     move |row| {
         takes_all
             || (sees_all || scope.allows(row.resource()))
@@ -281,7 +284,7 @@ fn in_order<'a>(rows: impl Iterator<Item = Row<'a>>, sort: &Sort<Field>, count: 
 /// value are left out.
 #[expect(clippy::mutable_key_type, reason = "only cached values in a state can change, and no field depends on them")]
 fn distinct<'a>(rows: impl Iterator<Item = Row<'a>>, list: &List<Field>) -> Found<'a> {
-    let fields = DistinctRow::order(list.select.as_deref().unwrap_or(Field::ALL));
+    let fields = DistinctRow::order(list.select.as_deref().unwrap_or(Field::DEFAULT));
     let (ordered, _) = match &list.sort {
         Some(sort) => in_order(rows, sort, usize::MAX / 2),
         None => page_of(rows, Page { offset: 0, limit: usize::MAX }),
@@ -294,7 +297,7 @@ fn distinct<'a>(rows: impl Iterator<Item = Row<'a>>, list: &List<Field>) -> Foun
     page_of(unlike, list.page)
 }
 
-/// Returns an agent in the format of lists.
+/// Returns an agent in the format of lists, with its labels.
 pub(crate) fn one<'a>(control: &'a Control, agent: &'a Agent) -> impl Serialize + 'a {
     Item { row: Row::Agent(agent, control), fields: Fields::ALL, count: None }
 }

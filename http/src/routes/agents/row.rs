@@ -11,6 +11,7 @@ use muster_control::{
 use serde::ser::{Serialize, SerializeMap, Serializer};
 
 use super::field::{Field, Fields};
+use super::labels::Labels;
 use crate::agent_index::address;
 use crate::list::query_language::{FieldSource, FieldValue};
 
@@ -74,6 +75,8 @@ pub(crate) enum Value<'a> {
     Uname(Uname<'a>),
     /// Names of groups in order of priority, at least one.
     Groups(&'a [GroupName]),
+    /// Visible labels, at least one.
+    Labels(Labels<'a>),
 }
 
 impl<'a> Row<'a> {
@@ -116,9 +119,13 @@ impl<'a> Row<'a> {
     pub(crate) fn text(&self, field: Field) -> Option<&'a str> {
         match self.value(field) {
             Value::Text(text) => Some(text),
-            Value::Missing | Value::Id(_) | Value::Number(_) | Value::At(_) | Value::Uname(_) | Value::Groups(_) => {
-                None
-            }
+            Value::Missing
+            | Value::Id(_)
+            | Value::Number(_)
+            | Value::At(_)
+            | Value::Uname(_)
+            | Value::Groups(_)
+            | Value::Labels(_) => None,
         }
     }
 
@@ -128,6 +135,7 @@ impl<'a> Row<'a> {
     }
 }
 
+/// Converts the [`Field::DEFAULT`] fields.
 impl From<Row<'_>> for api::Agent {
     fn from(row: Row<'_>) -> Self {
         let text = |field| row.text(field).map(str::to_owned);
@@ -165,8 +173,16 @@ impl From<Row<'_>> for api::Agent {
             version: text(Field::Version),
             name: text(Field::Name),
             manager: text(Field::Manager),
+            labels: None,
         }
     }
+}
+
+/// Returns all fields of an agent, also its labels.
+pub(super) fn with_labels(agent: &Agent, control: &Control) -> api::Agent {
+    let owned = |(key, value): (&str, &str)| (key.to_owned(), value.to_owned());
+    let labels = Labels::of(agent).map(|labels| labels.to_map().into_iter().map(owned).collect());
+    api::Agent { labels, ..Row::Agent(agent, control).into() }
 }
 
 impl FieldSource<Field> for Row<'_> {
@@ -192,6 +208,7 @@ impl FieldSource<Field> for Value<'_> {
             Value::Text(text) => holds(FieldValue::Text(text)),
             Value::Uname(uname) => holds(FieldValue::Text(&uname.to_text())),
             Value::Groups(names) => names.iter().any(|name| holds(FieldValue::Text(name.as_str()))),
+            Value::Labels(labels) => labels.any(|text| holds(FieldValue::Text(text))),
         }
     }
 }
@@ -203,7 +220,7 @@ impl Value<'_> {
             Self::Text(text) => text.as_bytes(),
             Self::Uname(uname) => uname.parts()[1].as_bytes(),
             Self::Groups(names) => names.first().map_or(&[][..], |name| name.as_str().as_bytes()),
-            Self::Missing | Self::Id(_) | Self::Number(_) | Self::At(_) => &[],
+            Self::Missing | Self::Id(_) | Self::Number(_) | Self::At(_) | Self::Labels(_) => &[],
         };
         text.first().copied().unwrap_or(0)
     }
@@ -221,7 +238,7 @@ fn manager_value<'a>(manager: &'a Manager, field: Field) -> Value<'a> {
         Field::Version => Value::Text(&manager.version),
         Field::DateAdd => Value::At(manager.node.started_at),
         Field::LastKeepAlive => Value::At(NEVER_LATE),
-        Field::Group | Field::ConfigSum | Field::MergedSum | Field::DisconnectionTime => Value::Missing,
+        Field::Group | Field::ConfigSum | Field::MergedSum | Field::DisconnectionTime | Field::Labels => Value::Missing,
         of_system => match &manager.node.system {
             Some(system) => system_value(&system.os, system.uname.as_ref().map(Uname::from), of_system),
             None => Value::Missing,
@@ -257,6 +274,7 @@ fn agent_value<'a>(agent: &'a Agent, control: &'a Control, field: Field) -> Valu
         Field::Version => text(&agent.info.version),
         Field::ConfigSum => text(&agent.info.config_sum),
         Field::MergedSum => text(&agent.info.merged_sum),
+        Field::Labels => Labels::of(agent).map_or(Value::Missing, Value::Labels),
         of_system => system_value(&agent.info.os, agent.info.uname(), of_system),
     }
 }
@@ -309,6 +327,7 @@ impl Serialize for JsonValue<'_> {
             (Value::Text(text), _) => serializer.serialize_str(text),
             (Value::Uname(uname), _) => serializer.collect_str(&uname),
             (Value::Groups(names), _) => serializer.collect_seq(names.iter().map(GroupName::as_str)),
+            (Value::Labels(labels), _) => serializer.collect_map(labels.to_map()),
         }
     }
 }

@@ -10,7 +10,7 @@ use muster_control::{Agent, Control, GroupName, Uname};
 use super::field::Field;
 use super::row::{NOT_SYNCED, Row, Value};
 use crate::agent_index::{AgentIndex, Facet, Mask, OwnText};
-use crate::list::Search;
+use crate::list::{List, Search};
 
 /// Fields with texts that differ between agents. The search begins with the name, which matches most often.
 pub(super) const OWN_TEXTS: [Field; 3] = [Field::Name, Field::Ip, Field::OsUname];
@@ -30,8 +30,13 @@ pub(super) struct AgentSearch<'a> {
 }
 
 impl<'a> AgentSearch<'a> {
-    /// Prepares a search.
-    pub(super) fn new(search: &'a Search) -> Self {
+    /// Prepares the search of a list, if it has one.
+    pub(super) fn of(list: &'a List<Field>) -> Option<Self> {
+        list.search.as_ref().map(|search| Self::new(search, searched_fields(list)))
+    }
+
+    /// Prepares a search in [`OWN_TEXTS`] and these fields.
+    pub(super) fn new(search: &'a Search, fields: &[Field]) -> Self {
         let can_match = |field: &Field| match field {
             Field::Id => search.number().is_some(),
             Field::StatusCode | Field::DateAdd | Field::LastKeepAlive | Field::DisconnectionTime => search.is_numeric(),
@@ -39,7 +44,7 @@ impl<'a> AgentSearch<'a> {
             Field::GroupConfigStatus => search.is_in(NOT_SYNCED),
             field => !OWN_TEXTS.contains(field),
         };
-        let shared = Field::ALL.iter().copied().filter(can_match).collect();
+        let shared = fields.iter().copied().filter(can_match).collect();
         Self { search, shared, texts: Box::default(), groups: Box::default(), is_within_part: is_within_part(search) }
     }
 
@@ -59,7 +64,8 @@ impl<'a> AgentSearch<'a> {
     pub(super) fn rows(&self, index: &'a AgentIndex, control: &'a Control) -> Mask {
         let text = self.search.as_literal().expect("the search has no wildcards");
         let own = [OwnText::Name, OwnText::Address, OwnText::Others].into_iter().map(|own| index.by_text(own, text));
-        let shared = Facet::ALL.into_iter().map(|facet| {
+        let is_searched = |facet: &Facet| self.shared.iter().any(|field| field.facet() == Some(*facet));
+        let shared = Facet::ALL.into_iter().filter(is_searched).map(|facet| {
             let fields = self.shared.iter().filter(|field| field.facet() == Some(facet));
             let is_found = |agent: &'a Agent| {
                 let row = Row::Agent(agent, control);
@@ -84,6 +90,7 @@ impl<'a> AgentSearch<'a> {
             }
             Value::Uname(uname) => self.search.is_in(&uname.to_text()),
             Value::Groups(names) => self.groups.of(names, || self.search.is_in(&joined(names))),
+            Value::Labels(labels) => labels.any(|text| self.search.is_in(text)),
         }
     }
 
@@ -94,6 +101,11 @@ impl<'a> AgentSearch<'a> {
         let (short, long) = if before.len() < after.len() { (before, after) } else { (after, before) };
         self.search.is_in(short) || self.is_in(Value::Text(long))
     }
+}
+
+/// Returns the fields in which a list searches. Labels count only if the client selects them.
+pub(super) fn searched_fields(list: &List<Field>) -> &'static [Field] {
+    if list.select.iter().flatten().any(|field| *field == Field::Labels) { Field::ALL } else { Field::DEFAULT }
 }
 
 /// Returns whether each match in the output of `uname` is within one of its [`Uname::parts`]. The host name is between

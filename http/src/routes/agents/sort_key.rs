@@ -3,6 +3,7 @@
 use muster_control::{GroupName, Uname};
 
 use super::field::Field;
+use super::labels::Labels;
 use super::row::{Row, Value};
 
 /// Sort key of a row. Rows without a value come first.
@@ -15,6 +16,7 @@ pub(crate) enum Key<'a> {
     Text(&'a str),
     Uname(Uname<'a>),
     Groups(&'a [GroupName]),
+    Labels(Labels<'a>),
 }
 
 impl<'a> Key<'a> {
@@ -47,6 +49,7 @@ impl<'a> Key<'a> {
             Self::Text(text) => prefix(text),
             Self::Uname(uname) => uname.bytes().chain([0; 8]).take(8).fold(0, |rank, byte| rank << 8 | u64::from(byte)),
             Self::Groups(names) => names.first().map_or(0, |name| prefix(name.as_str())),
+            Self::Labels(_) => 1,
         }
     }
 
@@ -60,6 +63,7 @@ impl<'a> Key<'a> {
             Value::Text(text) => Self::Text(text),
             Value::Uname(uname) => Self::Uname(uname),
             Value::Groups(names) => Self::Groups(names),
+            Value::Labels(labels) => Self::Labels(labels),
         }
     }
 }

@@ -75,6 +75,10 @@ const PARAMETERS: &[(&str, &str)] = &[
     ("keep", "Reject the request if the file exists with other content."),
     ("kind", "Return only commands of this kind."),
     ("kinds", "Return only changes of these kinds of objects."),
+    (
+        "label",
+        "Return only agents with this label: `key=value`, or `key` for any value. If it is repeated, they need all.",
+    ),
     ("level", "Return only log lines of this level."),
     ("limit", "Maximum number of items to return. Default: 500."),
     ("manager", "Return only agents that report to this node."),
@@ -121,7 +125,7 @@ const PARAMETERS: &[(&str, &str)] = &[
     ("rule_id", "Id of a rule."),
     ("rule_ids", "Ids of rules. `all` selects all rules, if the operation accepts it."),
     ("search", "Return only items with this text in any field. With a leading `-`: only items without it."),
-    ("select", "Fields to return, such as `id,os.name`."),
+    ("select", "Fields to return, such as `id,os.name`. Agents have `labels` only if it names them, or is `all`."),
     ("selector", "Return only changes that selected their objects in this way."),
     ("set_at", "Value of `set_at` in an earlier response. The request fails if the members have changed since then."),
     (

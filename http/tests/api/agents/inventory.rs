@@ -56,11 +56,17 @@ async fn agent_is_pending_until_it_sends_agent_info() {
         (listed, ids(&server, "status=pending").await, counts["pending"].clone(), counts["active"].clone())
     };
     assert_eq!(statuses().await, (json!("pending"), vec!["001".to_owned()], json!(1), json!(0)));
+    let newest = async || {
+        let body = server.send("GET /v1/agents/001/history").await.json();
+        json!([body["record"]["status"], body["history"][0]["shown_status"], body["history"][0]["status"]])
+    };
+    assert_eq!(newest().await, json!(["pending", "pending", "active"]));
     server.group("web").await;
     server.assign(agent, "web").await;
     assert_eq!(server.send("PUT /agents/restart?agents_list=001").await.items(), [json!("001")]);
     server.send_agent_info(agent, epoch, agent_info("Wazuh v4.14.7")).await;
     assert_eq!(statuses().await, (json!("active"), Vec::new(), json!(0), json!(1)));
+    assert_eq!(newest().await, json!(["active", null, "active"]));
     // It is active at its next first message.
     server.open(agent, 2, true).await;
     assert_eq!(statuses().await.0, json!("active"));

@@ -9,7 +9,7 @@ use crate::routes::agents::column_search::ColumnSearch;
 use crate::routes::agents::field::Field;
 use crate::routes::agents::filter::{Condition, ValueTest};
 use crate::routes::agents::row::{Row, Value};
-use crate::routes::agents::search::{AgentSearch, is_within_part};
+use crate::routes::agents::search::{AgentSearch, is_within_part, searched_fields};
 
 /// Largest number of parts of a search with wildcards that are searched in the index.
 const MAX_LITERALS: usize = 3;
@@ -62,7 +62,7 @@ impl<'a> IndexPlan<'a> {
 
     /// Returns the agents that the caller may read, and that meet the conditions of the plan.
     pub(super) fn candidates(&self, index: &AgentIndex) -> Mask {
-        let Request { control, scope, .. } = self.request;
+        let Request { control, scope, list, .. } = self.request;
         let now = control.clock();
         let mut rows = if scope.has_all_agents() {
             index.filled(true)
@@ -82,7 +82,10 @@ impl<'a> IndexPlan<'a> {
         if let Some(search) = self.contained {
             rows = rows.and(search.rows(index, control));
         }
-        self.literals.iter().map(|search| AgentSearch::new(search).rows(index, control)).fold(rows, Mask::and)
+        self.literals
+            .iter()
+            .map(|search| AgentSearch::new(search, searched_fields(list)).rows(index, control))
+            .fold(rows, Mask::and)
     }
 }
 

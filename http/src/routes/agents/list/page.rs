@@ -58,6 +58,7 @@ impl<'a> Request<'a> {
         let tests: Vec<_> = conditions.iter().map(test).collect::<Option<_>>()?;
         let accepts = |value: Value<'_>| tests.iter().all(|(_, test)| test.accepts(value, control.clock()));
         if let [(_, test)] = tests[..]
+            && field == Field::Group
             && test.is_membership()
         {
             // Names of groups can differ only in case. The state does not count the members of several groups.

@@ -45,10 +45,21 @@ const QUERIES: &[&str] = &[
     "(status=active,group=db)",
     "name~web",
     "dateAdd<1d",
+    "labels=env=prod",
+    "labels=db",
+    "labels!=env",
+    "labels=null",
 ];
 
-const FILTERS: &[&str] =
-    &["status=active,pending", "group=db", "group=WEB", "node_name=node-2", "version=4.9.0", "older_than=2s"];
+const FILTERS: &[&str] = &[
+    "status=active,pending",
+    "group=db",
+    "group=WEB",
+    "node_name=node-2",
+    "version=4.9.0",
+    "older_than=2s",
+    "label=env=web",
+];
 
 const PARTS: &[&str] = &[
     "web", "WEB-1", "b-1", "1", "02", "10.0", "db8", "é", "e", "de", "node-", "unknown", "v4.9", "n 12", "synced",
@@ -68,6 +79,8 @@ const ORDERS: &[&str] = &[
     "sort=version",
     "sort=ip,name",
     "select=status&distinct=true",
+    "select=all",
+    "sort=labels",
 ];
 
 /// Resources that a caller may read, and those that it may not.
@@ -98,11 +111,12 @@ fn info() -> impl Strategy<Value = AgentInfo> {
     let unames = &["Linux |web-1 |6.1 |#1 SMP", "Linux |Host |6.1 |#1 SMP", "Linux |host", "Microsoft Windows É é", ""];
     let versions = text(&["Wazuh v4.9.0", "Wazuh v4.14.7", ""]);
     let (addresses, sums) = (text(&["10.0.0.1", "2001:DB8::1", ""]), text(&["c0ffee", "12"]));
-    (versions, text(&["debian", "windows"]), text(unames), addresses, sums).prop_map(
-        |(version, platform, uname, address, config_sum)| {
+    let labels = text(&["", "\"env\":prod", "\"env\":web\n\"db\":a text that is not inline", "!\"env\":prod"]);
+    (versions, text(&["debian", "windows"]), text(unames), addresses, sums, labels).prop_map(
+        |(version, platform, uname, address, config_sum, labels)| {
             let (name, number) = (platform.clone(), Some(ShortText::truncated("12")));
             let os = Shared::new(OperatingSystem { name, version: number, platform, ..OperatingSystem::default() });
-            AgentInfo { version, os, uname, address, config_sum, ..AgentInfo::default() }
+            AgentInfo { version, os, uname, address, config_sum, labels, ..AgentInfo::default() }
         },
     )
 }
@@ -125,7 +139,8 @@ fn step() -> impl Strategy<Value = Step> {
 /// Returns the query string of a request.
 fn request() -> impl Strategy<Value = String> {
     let q = prop::collection::vec(one_of(QUERIES), 0..3).prop_map(|clauses| format!("q={}", clauses.join(";")));
-    let columns = prop::sample::subsequence(&["name", "id", "ip", "group", "node_name", "version", "os"][..], 1..=7);
+    let columns =
+        prop::sample::subsequence(&["name", "id", "ip", "group", "node_name", "version", "os", "labels"][..], 1..=8);
     let search = prop_oneof![
         3 => Just(String::new()),
         2 => one_of(PARTS).prop_map(|part| format!("search={part}")),
@@ -249,7 +264,7 @@ fn results(control: &Control, cache: &IndexCache, scope: &Scope, raw: &str) -> (
     let ids = |(rows, total): Found<'_>| (rows.iter().map(|row| row.id().get()).collect(), total);
     let all =
         [Row::Manager(&manager)].into_iter().chain(control.agents().iter().map(|agent| Row::Agent(agent, control)));
-    let is_selected = is_selected(control, scope, &params.filter, params.list.search.as_ref());
+    let is_selected = is_selected(control, scope, &params.filter, AgentSearch::of(&params.list));
     let scanned = ids(select(all.filter(is_selected), &params.list));
     let request = Request::new(control, Some(Row::Manager(&manager)), &params, scope);
     (scanned, [request.page_by_counters().map(ids), request.page_by_index(cache).map(ids)])
@@ -263,7 +278,8 @@ fn requests_of_the_console_need_no_scan() {
     }
     take_step(&mut control, 2, Step::Connect(1, "10.0.0.2:40000"));
     let uname = Some(ShortText::truncated("Linux |db-1 |6.1 |#1 SMP"));
-    take_step(&mut control, 2, Step::Report(Box::new(AgentInfo { uname, ..AgentInfo::default() })));
+    let labels = Some(ShortText::truncated("\"env\":prod"));
+    take_step(&mut control, 2, Step::Report(Box::new(AgentInfo { uname, labels, ..AgentInfo::default() })));
     let (counters, index) = (0, 1);
     for (raw, source, expected) in [
         ("q=id!=000", counters, &[1, 2, 2_000][..]),
@@ -278,6 +294,8 @@ fn requests_of_the_console_need_no_scan() {
         ("q=id!=000;id>1", index, &[2, 2_000]),
         ("q=id!=000&contains=WEB&contains_in=name,id,ip,group,node_name,version", index, &[1, 2_000]),
         ("q=id!=000&contains=002&contains_in=name,id", index, &[2]),
+        ("q=id!=000;labels=env=prod", index, &[2]),
+        ("q=id!=000&contains=prod&contains_in=name,labels", index, &[2]),
         ("search=smp", index, &[2]),
     ] {
         let (_, found) = results(&control, &cache, &scope, raw);
