@@ -104,6 +104,19 @@ impl AgentInfo {
         }
     }
 
+    /// Returns whether [`AgentInfo::merge`] would change anything.
+    pub fn is_changed_by(&self, newer: &Self) -> bool {
+        let Self { version, os, config_sum, merged_sum, address, labels, uname, refused_files } = newer;
+        is_new(&self.version, version)
+            || is_new(&self.config_sum, config_sum)
+            || is_new(&self.merged_sum, merged_sum)
+            || is_new(&self.address, address)
+            || is_new(&self.labels, labels)
+            || is_new(&self.uname, uname)
+            || is_new(&self.refused_files, refused_files)
+            || (**os != OperatingSystem::default() && *os != self.os)
+    }
+
     /// Returns the number of bytes of all texts.
     pub fn text_bytes(&self) -> usize {
         let Self { version, os, config_sum, merged_sum, address, labels, uname, refused_files } = self;
@@ -114,8 +127,46 @@ impl AgentInfo {
     }
 }
 
+fn is_new<T: PartialEq>(known: &Option<T>, reported: &Option<T>) -> bool {
+    reported.is_some() && reported != known
+}
+
 fn take<T: Clone>(known: &mut Option<T>, reported: &Option<T>) {
     if reported.is_some() {
         known.clone_from(reported);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns a report for each part, with this text in it.
+    fn reports(text: &str) -> [AgentInfo; 8] {
+        let (text, empty) = (ShortText::truncated(text), AgentInfo::default);
+        let some = || Some(text.clone());
+        let refused = RefusedFiles { checksum: text.clone(), part: text.clone() };
+        [
+            AgentInfo { version: some(), ..empty() },
+            AgentInfo { os: Shared::new(OperatingSystem { name: some(), ..OperatingSystem::default() }), ..empty() },
+            AgentInfo { config_sum: some(), ..empty() },
+            AgentInfo { merged_sum: some(), ..empty() },
+            AgentInfo { address: some(), ..empty() },
+            AgentInfo { labels: some(), ..empty() },
+            AgentInfo { uname: some(), ..empty() },
+            AgentInfo { refused_files: Some(Shared::new(refused)), ..empty() },
+        ]
+    }
+
+    #[test]
+    fn report_is_a_change_only_if_its_merge_is_one() {
+        let all: Vec<_> = reports("a").into_iter().chain(reports("b")).chain([AgentInfo::default()]).collect();
+        for known in &all {
+            for newer in &all {
+                let mut merged = known.clone();
+                merged.merge(newer);
+                assert_eq!(known.is_changed_by(newer), merged != *known, "{known:?} with {newer:?}");
+            }
+        }
     }
 }

@@ -19,11 +19,9 @@ pub(crate) fn of_notify(report: &Report) -> AgentInfo {
     }
 }
 
-/// Returns a report without the parts that the state already has. `None` if nothing is new.
+/// Returns the report, or `None` if nothing in it is new.
 pub(crate) fn if_changed(known: &AgentInfo, info: AgentInfo) -> Option<AgentInfo> {
-    let mut merged = known.clone();
-    merged.merge(&info);
-    (merged != *known).then_some(info)
+    known.is_changed_by(&info).then_some(info)
 }
 
 /// Returns the version as 4.x agents report it.
