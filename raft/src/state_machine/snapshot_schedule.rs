@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use muster_control::{Outcome, StateDiff};
 use tokio::sync::Notify;
 
-/// Replay time at which a snapshot is due.
+/// Replay time at which the next snapshot should be complete.
 const REPLAY_LIMIT: Duration = Duration::from_secs(2);
 
 /// Estimated replay time of an entry, of an object that it writes, and of one of its bytes, in nanoseconds. A clock
@@ -21,7 +21,10 @@ const SLOW_ENTRY: Duration = Duration::from_millis(10);
 /// Number of objects from which an import makes a snapshot due. A restart then repeats none of its parts.
 const LARGE_IMPORT: usize = 10_000;
 
-/// The pause after a snapshot is as long as its building, up to this limit. A large state is thus not written all the time.
+/// The pause after a snapshot is this fraction of its building. The disk is thus not busy all the time.
+const PAUSE_DIVISOR: u32 = 4;
+
+/// Longest pause after a snapshot or a start.
 const MAX_PAUSE: Duration = Duration::from_secs(60);
 
 /// What a restart must read and repeat for some entries.
@@ -61,6 +64,8 @@ pub(super) struct SnapshotSchedule {
 #[derive(Default)]
 struct Progress {
     cost: ReplayCost,
+    /// Replay time that was added while the last snapshot was built. The next one starts this much earlier.
+    lead: Duration,
     /// Start of the snapshot that is being built.
     building_since: Option<Instant>,
     /// Until this time, only the bytes of the log make a snapshot due.
@@ -114,20 +119,23 @@ impl SnapshotSchedule {
         let ReplayCost { bytes, time } = progress.cost;
         progress.cost =
             ReplayCost { bytes: bytes.saturating_sub(covered.bytes), time: time.saturating_sub(covered.time) };
+        progress.lead = progress.cost.time;
         let since = progress.building_since.take();
-        progress.paused_until = since.map(|since| now + MAX_PAUSE.min(now - since));
+        progress.paused_until = since.map(|since| now + MAX_PAUSE.min((now - since) / PAUSE_DIVISOR));
     }
 
     /// Resets the cost after a snapshot from another node was installed.
     pub(super) fn reset(&self) {
-        self.progress().cost = ReplayCost::default();
+        let mut progress = self.progress();
+        (progress.cost, progress.lead) = (ReplayCost::default(), Duration::ZERO);
     }
 
     fn is_due(&self, now: Instant) -> bool {
         let progress = self.progress();
         let is_paused = progress.paused_until.is_some_and(|until| now < until);
         progress.building_since.is_none()
-            && (progress.cost.bytes >= self.bytes_limit || (progress.cost.time >= REPLAY_LIMIT && !is_paused))
+            && (progress.cost.bytes >= self.bytes_limit
+                || (progress.cost.time + progress.lead >= REPLAY_LIMIT && !is_paused))
     }
 
     fn progress(&self) -> MutexGuard<'_, Progress> {
@@ -178,6 +186,19 @@ mod tests {
     }
 
     #[test]
+    fn snapshot_starts_early_enough_to_end_at_the_limit() {
+        let (schedule, now) = (SnapshotSchedule::new(u64::MAX), Instant::now());
+        let quarter = ReplayCost { bytes: 0, time: REPLAY_LIMIT / 4 };
+        let covered = schedule.begin(now);
+        schedule.count(quarter);
+        schedule.end(covered, now);
+        schedule.count(quarter);
+        assert!(!schedule.is_due(now));
+        schedule.count(quarter);
+        assert!(schedule.is_due(now), "the last quarter is added while it is built");
+    }
+
+    #[test]
     fn slow_snapshot_delays_the_next_one_unless_the_log_is_large() {
         let (schedule, start) = (SnapshotSchedule::new(1_000), Instant::now());
         let at = |secs| start + Duration::from_secs(secs);
@@ -186,8 +207,8 @@ mod tests {
         let covered = schedule.begin(at(0));
         schedule.count(work);
         assert!(!schedule.is_due(at(1)), "one is being built");
-        schedule.end(covered, at(3));
-        assert_eq!([5, 6].map(|secs| schedule.is_due(at(secs))), [false, true]);
+        schedule.end(covered, at(4));
+        assert_eq!([4, 5].map(|secs| schedule.is_due(at(secs))), [false, true]);
         schedule.count(ReplayCost { bytes: 900, time: Duration::ZERO });
         assert!(schedule.is_due(at(4)));
         schedule.reset();
