@@ -3,6 +3,7 @@
 mod applied_state;
 mod apply;
 pub(crate) mod change_feed;
+mod keepalive_file;
 pub(crate) mod notices;
 mod snapshot_builder;
 mod snapshot_dir;
@@ -16,6 +17,7 @@ pub(crate) mod view;
 
 pub(crate) use applied_state::{AppliedState, FeedLimits};
 pub(crate) use apply::StateMachine;
+pub(crate) use keepalive_file::KeepaliveFile;
 pub(crate) use snapshot_builder::{SPACE_RETRY_DELAY, is_disk_full};
 pub(crate) use snapshot_dir::SnapshotDir;
 pub(crate) use snapshot_file::{Snapshot, SnapshotFile};

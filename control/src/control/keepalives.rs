@@ -1,7 +1,7 @@
 //! When an agent was last seen. The log lacks most keepalives, so showing, filtering and deciding differ.
 
 use crate::agent::Agent;
-use crate::base::{Epoch, FeatureLevel, Timestamp};
+use crate::base::{AgentId, Epoch, FeatureLevel, Timestamp};
 use crate::control::Control;
 use crate::session::{KeepaliveTimes, OVERDUE_AFTER};
 
@@ -16,6 +16,13 @@ impl Control {
     /// Returns the times from [`Control::with_keepalive_times`].
     pub fn keepalive_times(&self) -> &KeepaliveTimes {
         &self.keepalive_times
+    }
+
+    /// Returns those of these times that are later than the log's, for the agents after an id, in order of the ids.
+    pub fn withheld_keepalives(&self, after: AgentId) -> impl Iterator<Item = (AgentId, Timestamp)> {
+        self.keepalive_times
+            .after(after)
+            .filter(move |(agent, at)| self.agents.get(*agent).is_some_and(|agent| Some(*at) > agent.last_keepalive))
     }
 
     /// Returns the time of the agent's last startup or keepalive, for readers. Nodes may differ for a moment, so `apply`
@@ -61,7 +68,7 @@ fn is_withheld(agent: &Agent) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::base::{AgentId, AgentSet, Millis, ShortText};
+    use crate::base::{AgentSet, Millis, ShortText};
     use crate::enrollment::{ApproveEnrollment, EnrollAgent, EnrollAgents, EnrollmentOutcome, RemoveAgents};
     use crate::log::{Change, Outcome};
     use crate::session::LivenessUpdate;
@@ -146,6 +153,18 @@ mod tests {
         let time = |record: Record| if let Record::Agent(agent) = record { agent.last_keepalive } else { None };
         assert_eq!(control.records_with_keepalives().find_map(time), Some(at));
         assert_eq!(control.records().find_map(time), script.agent(agent).last_keepalive);
+    }
+
+    #[test]
+    fn time_is_withheld_only_if_the_log_has_an_earlier_one() {
+        let (script, agent, _) = withheld();
+        let count = |agent, at| {
+            let mut times = KeepaliveTimes::default();
+            times.extend([(agent, at)]);
+            script.control.with_keepalive_times(times).withheld_keepalives(AgentId::MANAGER).count()
+        };
+        let (now, unknown) = (script.control.clock(), AgentId::new(99));
+        assert_eq!([count(agent, now), count(agent, Timestamp::from_secs(1)), count(unknown, now)], [1, 0, 0]);
     }
 
     #[test]

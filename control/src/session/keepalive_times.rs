@@ -28,6 +28,15 @@ impl KeepaliveTimes {
         let secs = self.blocks.get(&(agent.get() / BLOCK))?[(agent.get() % BLOCK) as usize];
         (secs > 0).then(|| Timestamp::from_secs(secs.into()))
     }
+
+    /// Returns the times of the agents after an id, in order of the ids.
+    pub fn after(&self, after: AgentId) -> impl Iterator<Item = (AgentId, Timestamp)> {
+        let ids = self.blocks.range(after.get() / BLOCK..).flat_map(|(number, block)| {
+            block.iter().zip(0..BLOCK).map(move |(secs, offset)| (AgentId::new(number * BLOCK + offset), *secs))
+        });
+        ids.filter(move |(agent, secs)| *agent > after && *secs > 0)
+            .map(|(agent, secs)| (agent, Timestamp::from_secs(secs.into())))
+    }
 }
 
 /// The later time of an agent wins, so keepalives may arrive twice and in any order.
@@ -54,5 +63,7 @@ mod tests {
         times.extend([(near, at(40))]);
         assert_eq!([before.get(near), times.get(near), times.get(far)], [20, 40, 30].map(|secs| Some(at(secs))));
         assert_eq!((times.get(AgentId::new(2)), times.blocks.len()), (None, 2));
+        assert_eq!(times.after(AgentId::MANAGER).collect::<Vec<_>>(), [(near, at(40)), (far, at(30))]);
+        assert_eq!([near, far].map(|agent| times.after(agent).count()), [1, 0]);
     }
 }

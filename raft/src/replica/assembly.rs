@@ -32,7 +32,7 @@ use crate::peer_service::streamed_requests::RequestHandler;
 use crate::peer_service::{PeerService, serve};
 use crate::proposer::{Limits, Proposer, ProposerDeps};
 use crate::reads::ReadIndexBatcher;
-use crate::state_machine::{AppliedState, SPACE_RETRY_DELAY, SnapshotDir};
+use crate::state_machine::{AppliedState, KeepaliveFile, SPACE_RETRY_DELAY, SnapshotDir};
 use crate::store::disk_space::DiskSpace;
 use crate::store::{Disk, LogStore};
 
@@ -200,10 +200,12 @@ impl Assembly {
         });
     }
 
-    /// Starts the tasks for snapshots, timers and the membership.
+    /// Starts the tasks for snapshots, keepalives, timers and the membership.
     pub(super) fn spawn_maintenance_tasks(&self) {
         let parts = &self.parts;
         parts.spawn(trigger_snapshots(parts.raft.clone(), Arc::clone(&parts.applied_state), self.snapshots.clone()));
+        let keepalives = KeepaliveFile::new(&parts.config.data_dir, self.disk.store);
+        parts.spawn(keepalives.keep_current(Arc::clone(&parts.applied_state)));
         parts.spawn(follow_roles(parts.raft.clone(), Arc::clone(&self.peers)));
         let ticker = Ticker {
             raft: parts.raft.clone(),

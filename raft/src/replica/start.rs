@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::{io, panic, thread};
 
+use muster_control::{AgentId, Timestamp};
 use tokio::net::{TcpListener, TcpSocket};
 use tokio_util::sync::CancellationToken;
 
@@ -19,7 +20,7 @@ use crate::fatal::FatalSignal;
 use crate::membership::bootstrap::{Bootstrap, DiscoveryResult};
 use crate::peer::pre_vote_order::PreVoteOrder;
 use crate::peer::{ClientTls, Network, Peers, ServerTls};
-use crate::state_machine::{AppliedState, FeedLimits, Restored, SnapshotDir, StateMachine};
+use crate::state_machine::{AppliedState, FeedLimits, KeepaliveFile, Restored, SnapshotDir, StateMachine};
 use crate::store::disk_space::DiskSpace;
 use crate::store::{Disk, LogStore, check_log};
 
@@ -40,6 +41,7 @@ struct Opened {
     newest: Option<Restored>,
     log: LogStore,
     space: DiskSpace,
+    keepalives: Vec<(AgentId, Timestamp)>,
     /// Whether it is empty: no log, no vote, no snapshot.
     is_pristine: bool,
 }
@@ -64,7 +66,8 @@ fn open(config: &ReplicaConfig, counters: Arc<Counters>, fatal: FatalSignal) -> 
     if is_pristine {
         disk.set_joins(config.joins)?;
     }
-    Ok(Opened { disk, snapshots, newest, log, space, is_pristine })
+    let keepalives = KeepaliveFile::new(&config.data_dir, disk.store).read();
+    Ok(Opened { disk, snapshots, newest, log, space, keepalives, is_pristine })
 }
 
 /// Backlog of the listener. If the backlog is full, clients retry with growing delays.
@@ -114,7 +117,7 @@ async fn begin(
     stop: CancellationToken,
 ) -> Result<ReplicaParts, StartError> {
     let Ready { engine_settings, server_tls, client_tls, listener, counters, fatal } = ready;
-    let Opened { disk, snapshots, newest, log, space, is_pristine } = opened;
+    let Opened { disk, snapshots, newest, log, space, keepalives, is_pristine } = opened;
     config.members.sort_unstable_by_key(|member| member.node_id);
     let me = (config.node_id, disk.store);
     let peers =
@@ -142,6 +145,7 @@ async fn begin(
     let tuning = &config.tuning;
     let backlog = FeedLimits { notices: tuning.notice_backlog, changed_objects: tuning.watch_backlog };
     let applied_state = Arc::new(AppliedState::new(backlog, tuning.snapshot_bytes, Arc::clone(&counters)));
+    applied_state.add_keepalives(keepalives.into_iter());
     let machine = StateMachine::open(snapshots.clone(), newest, Arc::clone(&applied_state), fatal.clone());
     let pre_votes = PreVoteOrder::new(tuning);
     let learner_heartbeat = contact_timeout(tuning.election_max) / 3;

@@ -5,7 +5,7 @@ use std::time::Instant;
 
 use arc_swap::ArcSwap;
 use muster_control::{AgentId, Control, LogIndex, Timestamp};
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 
 use super::change_feed::{ChangeFeed, EntryChanges};
 use super::notices::{EventFilter, Notice, Notices, Subscribers};
@@ -28,6 +28,8 @@ pub(crate) struct AppliedState {
     view: ArcSwap<View>,
     /// Held while keepalives are added to the view. The state machine does not take it.
     adding_keepalives: Mutex<()>,
+    /// Notified after keepalives were added.
+    pub(super) keepalives_added: Notify,
     applied: watch::Sender<LogIndex>,
     subscribers: Subscribers,
     change_feed: Arc<ChangeFeed>,
@@ -42,6 +44,7 @@ impl AppliedState {
         Self {
             view: ArcSwap::from_pointee(view),
             adding_keepalives: Mutex::default(),
+            keepalives_added: Notify::new(),
             applied: watch::Sender::new(LogIndex::default()),
             subscribers: Subscribers::new(backlog.notices),
             change_feed: Arc::new(ChangeFeed::new(backlog.changed_objects)),
@@ -126,6 +129,7 @@ impl AppliedState {
         times.extend(keepalives);
         self.view
             .rcu(|old| View { index: old.index, control: Arc::new(old.control.with_keepalive_times(times.clone())) });
+        self.keepalives_added.notify_one();
     }
 
     fn notify(&self, index: LogIndex, notices: &[Notice]) {

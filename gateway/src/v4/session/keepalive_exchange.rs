@@ -1,8 +1,11 @@
 //! Sends the keepalives that are withheld from the log to all nodes.
 //!
-//! An owner sends those of each interval to every node with a lease, with about three bytes for each. Nothing is sent
-//! again: the next keepalive replaces a lost one, and the last one enters the log. Only the last keepalives of a failed
-//! owner do neither. So a node that gets its lease copies the times of another node.
+//! An owner sends those of each interval to every node with a lease, with about three bytes for each. It repeats a
+//! request until the node has it or loses its lease. If the node does not reply, the leader relays the request: both
+//! reach it, or they could not renew their leases.
+//!
+//! A node without a lease is sent nothing, and a node that starts may have later times on its disk than the others. So
+//! two nodes copy each other's times whenever one of them gets its lease.
 
 use std::collections::HashMap;
 use std::future::Future;
@@ -12,8 +15,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use minicbor::{Decode, Encode};
-use muster_control::{AgentId, Control, FeatureLevel, Node, NodeId, Timestamp};
+use muster_control::{AgentId, Control, FeatureLevel, Generation, Node, NodeId, Timestamp};
 use muster_raft::{NodeRpc, NodeRpcHandler, NodeRpcTopic, Replica};
+use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep};
 use tokio_util::task::AbortOnDropHandle;
 
@@ -22,8 +26,14 @@ const PAGE: usize = 10_000;
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Interval of the check whether this node has a new lease.
-const LEASE_CHECK_INTERVAL: Duration = Duration::from_millis(500);
+/// Interval of the check for new leases, and delay after a failed request.
+const RETRY_INTERVAL: Duration = Duration::from_millis(500);
+
+/// Time after which a node that did not reply gets requests directly again.
+const RELAY_TIME: Duration = Duration::from_secs(60);
+
+/// Most requests that wait for one node. Further ones are dropped, and later keepalives replace them.
+const BACKLOG: usize = 256;
 
 /// Request to another node. Nodes of different versions exchange it, so the numbers must stay.
 #[derive(Debug, Encode, Decode)]
@@ -34,6 +44,9 @@ enum Request {
     /// Reply with the [`Page`] of the agents after this id.
     #[n(1)]
     Read(#[n(0)] AgentId),
+    /// Send these keepalives to that node. The reply is `true` if it has them.
+    #[n(2)]
+    Relay(#[n(0)] NodeId, #[n(1)] Packed),
 }
 
 /// Keepalives of some agents that are later than those in the log.
@@ -47,7 +60,7 @@ struct Page {
 }
 
 /// Keepalives as small numbers, most of which take one byte.
-#[derive(Debug, Encode, Decode)]
+#[derive(Clone, Debug, Encode, Decode)]
 struct Packed {
     /// Newest time, in seconds since the Unix epoch.
     #[n(0)]
@@ -82,8 +95,8 @@ impl Packed {
 /// This node's part of the exchange. It ends when it is dropped.
 pub(super) struct KeepaliveExchange {
     replica: Arc<Replica>,
-    /// Requests in flight. A node that does not reply gets no further ones meanwhile.
-    sending: HashMap<NodeId, AbortOnDropHandle<()>>,
+    /// The queue of each other node with a lease, and the task that sends it.
+    sending: HashMap<NodeId, (mpsc::Sender<Arc<Packed>>, AbortOnDropHandle<()>)>,
     _copying: AbortOnDropHandle<()>,
 }
 
@@ -98,63 +111,81 @@ impl KeepaliveExchange {
 
     /// Adds keepalives to the views of this node, and starts to send them to the others.
     pub(super) fn share(&mut self, keepalives: &[(AgentId, Timestamp)]) {
+        let control = self.replica.view().control;
+        self.sending.retain(|node, _| control.node(*node).is_some_and(|node| node.lease_until.is_some()));
         if keepalives.is_empty() {
             return;
         }
         self.replica.add_keepalives(keepalives);
-        let requests: Arc<[Bytes]> =
-            keepalives.chunks(PAGE).map(|page| encode(&Request::Add(Packed::new(page)))).collect();
-        self.sending.retain(|_, task| !task.is_finished());
-        let control = self.replica.view().control;
+        let pages: Vec<_> = keepalives.chunks(PAGE).map(|page| Arc::new(Packed::new(page))).collect();
         for node in peers(&control, self.replica.node_id()).map(|node| node.id) {
-            let sending = send(rpc(&self.replica), node, Arc::clone(&requests));
-            self.sending.entry(node).or_insert_with(|| AbortOnDropHandle::new(tokio::spawn(sending)));
+            let (queue, _) = self.sending.entry(node).or_insert_with(|| {
+                let (queue, waiting) = mpsc::channel(BACKLOG);
+                (queue, AbortOnDropHandle::new(tokio::spawn(send_all(Replica::clone(&self.replica), node, waiting))))
+            });
+            if pages.iter().any(|page| queue.try_send(Arc::clone(page)).is_err()) {
+                tracing::debug!(peer = %node, "keepalives dropped");
+            }
         }
     }
 }
 
-async fn send(rpc: NodeRpc, node: NodeId, requests: Arc<[Bytes]>) {
-    for request in requests.iter() {
-        if let Err(error) = rpc.request(node, request.clone(), Instant::now() + REQUEST_TIMEOUT).await {
-            tracing::debug!(peer = %node, %error, "keepalives not sent");
-            return;
+/// Sends each page to a node until it has it. After a failure, the next attempt takes the other route.
+async fn send_all(replica: Replica, node: NodeId, mut waiting: mpsc::Receiver<Arc<Packed>>) {
+    let (rpc, mut relay_until) = (rpc(&replica), None);
+    while let Some(page) = waiting.recv().await {
+        loop {
+            let is_relayed = relay_until.is_some_and(|until| Instant::now() < until);
+            let leader = is_relayed.then(|| replica.status().leader).flatten();
+            let (page, deadline) = (Packed::clone(&page), Instant::now() + REQUEST_TIMEOUT);
+            let is_sent = match leader {
+                Some(leader) => {
+                    let reply = rpc.request(leader, encode(&Request::Relay(node, page)), deadline).await;
+                    reply.is_ok_and(|reply| minicbor::decode(&reply).unwrap_or(false))
+                }
+                None => send(&rpc, node, page, deadline).await,
+            };
+            if is_sent {
+                break;
+            }
+            tracing::debug!(peer = %node, is_relayed, "keepalives not sent");
+            relay_until = (!is_relayed).then(|| Instant::now() + RELAY_TIME);
+            sleep(RETRY_INTERVAL).await;
         }
     }
 }
 
-/// Copies the times of another node whenever this one gets its lease. Without a lease, it was sent none.
+/// Returns whether the node has added the keepalives.
+async fn send(rpc: &NodeRpc, node: NodeId, page: Packed, deadline: Instant) -> bool {
+    rpc.request(node, encode(&Request::Add(page)), deadline).await.is_ok()
+}
+
+/// Since when this node has its lease, and the process of another node with the start of its lease.
+type Leases = (Option<Timestamp>, Generation, Option<Timestamp>);
+
+/// Copies the times of each other node once for each pair of leases.
 async fn copy_with_each_lease(replica: Replica) {
-    let mut copied_for = None;
+    let mut copied = HashMap::new();
     loop {
-        let (lease, sources) = lease_and_sources(&replica);
-        if lease.is_some() && lease != copied_for && copy_from_any(&replica, sources).await {
-            copied_for = lease;
+        for (node, leases) in sources(&replica) {
+            if copied.get(&node) != Some(&leases) && copy_from(&replica, node).await.is_some() {
+                copied.insert(node, leases);
+            }
         }
-        sleep(LEASE_CHECK_INTERVAL).await;
+        sleep(RETRY_INTERVAL).await;
     }
 }
 
-/// Returns since when this process has its lease, and the nodes to copy from. The one with the oldest lease is first,
-/// because it has missed the least.
-fn lease_and_sources(replica: &Replica) -> (Option<Timestamp>, Vec<NodeId>) {
+/// Returns the nodes to copy from. There are none while this process has no lease.
+fn sources(replica: &Replica) -> Vec<(NodeId, Leases)> {
     let control = replica.view().control;
     let is_held = |node: &&Node| node.generation == replica.generation() && node.lease_until.is_some();
-    let own = control.node(replica.node_id()).filter(is_held);
-    let mut sources: Vec<_> = peers(&control, replica.node_id()).collect();
-    sources.retain(|_| control.feature_level() >= FeatureLevel::V0_3);
-    sources.sort_by_key(|node| node.lease_changed_at);
-    (own.and_then(|node| node.lease_changed_at), sources.iter().map(|node| node.id).collect())
-}
-
-/// Returns whether one of the nodes gave all its times, or there is no node.
-async fn copy_from_any(replica: &Replica, sources: Vec<NodeId>) -> bool {
-    for node in &sources {
-        if copy_from(replica, *node).await.is_some() {
-            return true;
-        }
-        tracing::debug!(peer = %node, "keepalives not copied");
+    match control.node(replica.node_id()).filter(is_held) {
+        Some(own) if control.feature_level() >= FeatureLevel::V0_3 => peers(&control, own.id)
+            .map(|node| (node.id, (own.lease_changed_at, node.generation, node.lease_changed_at)))
+            .collect(),
+        _ => Vec::new(),
     }
-    sources.is_empty()
 }
 
 async fn copy_from(replica: &Replica, node: NodeId) -> Option<()> {
@@ -172,13 +203,17 @@ async fn copy_from(replica: &Replica, node: NodeId) -> Option<()> {
 struct Handler(Weak<Replica>);
 
 impl NodeRpcHandler for Handler {
-    fn reply(&self, request: Bytes, _: Instant) -> Pin<Box<dyn Future<Output = Bytes> + Send>> {
+    fn reply(&self, request: Bytes, deadline: Instant) -> Pin<Box<dyn Future<Output = Bytes> + Send>> {
         let reply = match (self.0.upgrade(), minicbor::decode(&request)) {
             (Some(replica), Ok(Request::Add(keepalives))) => {
                 replica.add_keepalives(&keepalives.unpack());
                 Bytes::new()
             }
             (Some(replica), Ok(Request::Read(after))) => encode(&page(&replica.view().control, after)),
+            (Some(replica), Ok(Request::Relay(node, keepalives))) => {
+                let rpc = rpc(&replica);
+                return Box::pin(async move { encode(&send(&rpc, node, keepalives, deadline).await) });
+            }
             (None, _) | (_, Err(_)) => Bytes::new(),
         };
         Box::pin(std::future::ready(reply))
@@ -186,12 +221,8 @@ impl NodeRpcHandler for Handler {
 }
 
 fn page(control: &Control, after: AgentId) -> Page {
-    let agents: Vec<_> = control.agents().after(after).take(PAGE).collect();
-    let later = agents.iter().filter_map(|agent| {
-        let at = control.keepalive_times().get(agent.id).filter(|at| Some(*at) > agent.last_keepalive)?;
-        Some((agent.id, at))
-    });
-    Page { keepalives: Packed::new(&later.collect::<Vec<_>>()), next: agents.get(PAGE - 1).map(|agent| agent.id) }
+    let keepalives: Vec<_> = control.withheld_keepalives(after).take(PAGE).collect();
+    Page { keepalives: Packed::new(&keepalives), next: keepalives.get(PAGE - 1).map(|(agent, _)| *agent) }
 }
 
 /// Returns the other nodes that have a lease.
@@ -228,6 +259,7 @@ mod tests {
         let packed = || Packed::new(&keepalives);
         assert_eq!(hex::encode(encode(&Request::Add(packed()))), "8200818218648282070082020a");
         assert_eq!(hex::encode(encode(&Request::Read(AgentId::new(7)))), "82018107");
+        assert_eq!(hex::encode(encode(&Request::Relay(NodeId::new(3), packed()))), "820282038218648282070082020a");
         let page = Page { keepalives: packed(), next: Some(AgentId::new(9)) };
         assert_eq!(hex::encode(encode(&page)), "828218648282070082020a09");
     }

@@ -1,9 +1,12 @@
 //! Keepalives reach all nodes, but not the log.
 
+use std::fs;
 use std::time::Duration;
 
 use muster_simulator::{AgentTimings, Count, Fleet, Member};
-use muster_tests::{Api, Cluster, MachineLock, QUICK, Settings, enroll, fleet_config, until, until_counted};
+use muster_tests::{
+    Api, Cluster, Cut, CutMode, MachineLock, QUICK, Settings, TestNetwork, enroll, fleet_config, until, until_counted,
+};
 
 use crate::PROGRAM;
 
@@ -35,18 +38,36 @@ async fn committed(api: &Api) -> u64 {
     count.map_or(0, |count| count.parse().expect("a counter is a number"))
 }
 
+/// Connects agent 001 to a node. Returns when it has sent its first keepalives, which enter the log.
+async fn connect(cluster: &Cluster, node: usize) -> Fleet {
+    cluster.at_newest_level().await;
+    let config = fleet_config(cluster, TIMINGS);
+    let identities = enroll(cluster, "agent", 1).await;
+    let fleet = Fleet::of(identities.into_iter().map(|identity| Member::new(config.clone(), identity, node)));
+    until_counted(fleet.agents()[0].stats(), Count::Keepalives, 2).await;
+    fleet
+}
+
+/// Waits until a node has shown this number of different times, and returns the last one.
+async fn after_times(api: &Api, times: usize) -> String {
+    let mut time = String::new();
+    for _ in 0..times {
+        time = later_keepalive(api, &time).await;
+    }
+    time
+}
+
+fn settings() -> Settings {
+    Settings::new().with("agents.seen_interval", "100ms")
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn keepalives_reach_all_nodes_without_the_log() {
     let _lock = MachineLock::shared().await;
-    let mut cluster = Cluster::start(PROGRAM, Settings::new().with("agents.seen_interval", "100ms")).await;
-    cluster.at_newest_level().await;
-    let config = fleet_config(&cluster, TIMINGS);
-    let identities = enroll(&cluster, "agent", 1).await;
-    let fleet = Fleet::of(identities.into_iter().map(|identity| Member::new(config.clone(), identity, 0)));
+    let mut cluster = Cluster::start(PROGRAM, settings()).await;
+    let fleet = connect(&cluster, 0).await;
     let stats = fleet.agents()[0].stats();
-    until_counted(stats, Count::Keepalives, 2).await;
-    let first = later_keepalive(cluster.api(1), "").await;
-    let second = later_keepalive(cluster.api(1), &first).await;
+    let second = after_times(cluster.api(1), 2).await;
 
     let before = committed(cluster.api(0)).await;
     until_counted(stats, Count::Keepalives, stats.get(Count::Keepalives) + 12).await;
@@ -73,4 +94,69 @@ async fn keepalives_reach_all_nodes_without_the_log() {
     })
     .await;
     cluster.agree().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn keepalives_survive_a_crash_of_all_nodes() {
+    let _lock = MachineLock::shared().await;
+    let mut cluster = Cluster::start(PROGRAM, settings()).await;
+    let fleet = connect(&cluster, 0).await;
+    let files: Vec<_> = cluster.layouts().map(|layout| layout.data_dir.join("raft/keepalives")).collect();
+    let withheld = after_times(cluster.api(2), 3).await;
+    later_keepalive(cluster.api(2), &withheld).await;
+    let before = fs::read(&files[2]).ok();
+    until("the node stores later times", DEADLINE, async || {
+        if fs::read(&files[2]).ok() == before { Err("the file is the same".to_owned()) } else { Ok(()) }
+    })
+    .await;
+    // The owner is last, so the agent connects to no other node.
+    for node in [2, 1, 0] {
+        cluster.node_mut(node).kill().await;
+    }
+    drop(fleet);
+
+    // Only the node that starts last has the times.
+    fs::remove_file(&files[0]).expect("the owner has stored the times");
+    fs::write(&files[1], "damaged").expect("the file can be written");
+    for node in [0, 1] {
+        cluster.node_mut(node).start();
+    }
+    for node in [0, 1] {
+        cluster.node_ready(node).await;
+    }
+    cluster.node_mut(2).start();
+    cluster.node_ready(2).await;
+    let stored = last_keepalive(cluster.api(2)).await.expect("the node is ready");
+    assert!(stored >= withheld, "{stored} is before {withheld}");
+    for node in [0, 1] {
+        until("the other nodes show the stored time", DEADLINE, async || {
+            let time = last_keepalive(cluster.api(node)).await?;
+            if time == stored { Ok(()) } else { Err(format!("{time}, {stored}")) }
+        })
+        .await;
+    }
+}
+
+mod needs_root {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn keepalives_pass_a_cut_between_two_followers() {
+        let _lock = MachineLock::shared().await;
+        let network = TestNetwork::create(3);
+        let cluster = Cluster::start(PROGRAM, settings().with_late_elections().on(&network)).await;
+        let (leader, _) = cluster.leader().await;
+        let [owner, other] = [1, 2].map(|step| (leader + step) % 3);
+        let _fleet = connect(&cluster, owner).await;
+        after_times(cluster.api(other), 2).await;
+
+        let before = committed(cluster.api(owner)).await;
+        let links = network.cut(Cut::Between(owner, other), CutMode::Lost);
+        let after_cut = after_times(cluster.api(owner), 2).await;
+        let relayed = later_keepalive(cluster.api(other), &after_cut).await;
+        later_keepalive(cluster.api(other), &relayed).await;
+        let added = committed(cluster.api(owner)).await - before;
+        assert!(added <= 3, "{added} keepalives are in the log"); // a refresh, or news of the first keepalives
+        links.heal();
+    }
 }

@@ -15,7 +15,7 @@ use crate::v4::session::local_agent::LocalAgent;
 const PROMPT_REPORTS: usize = 3;
 
 /// Interval at which a keepalive of each agent is committed anyway, in milliseconds: 30 minutes. No decision depends on
-/// it. It limits the error of the shown times after all nodes have crashed.
+/// it. It limits the error of the shown times if no node has its file of keepalives after all were down.
 const REFRESH_INTERVAL: u64 = 1_800_000;
 
 /// Offset between the refreshes of consecutive ids. It is the golden ratio of the interval, which spreads any range of

@@ -1,0 +1,146 @@
+//! Stores the keepalives that are not in the log, so that they survive a failure of all nodes.
+//!
+//! The file is one envelope with `Keepalives` of `stored.proto`, and takes about two bytes for each agent. Only shown
+//! times depend on it, so a node starts and runs without it.
+
+use std::fs::File;
+use std::io::Write;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+use std::{fs, io};
+
+use bytes::Bytes;
+use muster_control::{AgentId, Timestamp};
+
+use super::applied_state::AppliedState;
+use crate::encoding::envelope;
+use crate::encoding::envelope::EnvelopeKind;
+use crate::proto;
+use crate::store::sync_directory;
+use crate::types::StoreId;
+
+/// Pause after a write for each agent with a time. It limits the writes to about 30 MB per hour, up to 240,000 agents.
+const PAUSE_PER_AGENT: Duration = Duration::from_micros(250);
+const MIN_PAUSE: Duration = Duration::from_secs(5);
+const MAX_PAUSE: Duration = Duration::from_secs(60);
+
+/// The file of one disk. A restored cluster has new disks, so it never takes the times of the earlier one.
+#[derive(Clone)]
+pub(crate) struct KeepaliveFile {
+    path: PathBuf,
+    store: StoreId,
+}
+
+impl KeepaliveFile {
+    pub(crate) fn new(data_dir: &Path, store: StoreId) -> Self {
+        Self { path: data_dir.join("keepalives"), store }
+    }
+
+    /// Returns the stored keepalives. There are none if the file is missing, damaged or from another disk.
+    pub(crate) fn read(&self) -> Vec<(AgentId, Timestamp)> {
+        self.try_read().unwrap_or_else(|error| {
+            if error.kind() != io::ErrorKind::NotFound {
+                tracing::warn!(%error, path = %self.path.display(), "stored keepalives ignored");
+            }
+            Vec::new()
+        })
+    }
+
+    fn try_read(&self) -> io::Result<Vec<(AgentId, Timestamp)>> {
+        let bytes = Bytes::from(fs::read(&self.path)?);
+        let proto::Keepalives { store, newest, distances, ages } =
+            envelope::open_message(EnvelopeKind::Keepalives, &bytes)?;
+        if StoreId::from_slice(&store) != Some(self.store) {
+            return Err(io::Error::other("the file is from another data directory"));
+        }
+        let mut id = 0_u32;
+        let keepalives = distances.into_iter().zip(ages).map(|(distance, age)| {
+            id = id.wrapping_add(distance);
+            (AgentId::new(id), Timestamp::from_secs(newest.saturating_sub(age)))
+        });
+        Ok(keepalives.collect())
+    }
+
+    /// Writes the file whenever keepalives were added, with a pause after each write.
+    pub(crate) async fn keep_current(self, applied_state: Arc<AppliedState>) {
+        let mut has_failed = false;
+        loop {
+            applied_state.keepalives_added.notified().await;
+            let (file, control) = (self.clone(), applied_state.view().control);
+            let writing = tokio::task::spawn_blocking(move || {
+                let agents = control.keepalive_times().after(AgentId::MANAGER).count();
+                let keepalives: Vec<_> = control.withheld_keepalives(AgentId::MANAGER).collect();
+                // Without agents that sent a keepalive, the node writes no file.
+                (agents, if agents == 0 { Ok(()) } else { file.write(&keepalives) })
+            });
+            let Ok((agents, written)) = writing.await else { return }; // the runtime ends
+            if let (Err(error), false) = (&written, has_failed) {
+                tracing::warn!(%error, path = %self.path.display(), "storing keepalives failed");
+            }
+            has_failed = written.is_err();
+            tokio::time::sleep(pause(agents)).await;
+        }
+    }
+
+    /// Replaces the file. The new one is synced before it gets the name, so a power failure leaves one of the two.
+    fn write(&self, keepalives: &[(AgentId, Timestamp)]) -> io::Result<()> {
+        let newest = keepalives.iter().map(|(_, at)| at.as_secs()).max().unwrap_or_default();
+        let mut previous = 0;
+        let steps = keepalives.iter().map(|(agent, at)| {
+            (agent.get().wrapping_sub(std::mem::replace(&mut previous, agent.get())), newest - at.as_secs())
+        });
+        let (distances, ages) = steps.unzip();
+        let stored =
+            proto::Keepalives { store: Bytes::copy_from_slice(self.store.as_bytes()), newest, distances, ages };
+        let draft = self.path.with_extension("new");
+        let mut file = File::create(&draft)?;
+        file.write_all(&envelope::seal_message(EnvelopeKind::Keepalives, &stored))?;
+        file.sync_data()?;
+        fs::rename(&draft, &self.path)?;
+        self.path.parent().map_or(Ok(()), sync_directory)
+    }
+}
+
+fn pause(agents: usize) -> Duration {
+    PAUSE_PER_AGENT.saturating_mul(u32::try_from(agents).unwrap_or(u32::MAX)).clamp(MIN_PAUSE, MAX_PAUSE)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn keepalives(agents: u32) -> Vec<(AgentId, Timestamp)> {
+        (1..=agents).map(|id| (AgentId::new(id), Timestamp::from_secs(1_700_000_000 + u64::from(id % 20)))).collect()
+    }
+
+    #[test]
+    fn large_fleet_writes_30_mb_per_hour() {
+        let directory = tempfile::tempdir().unwrap();
+        let file = KeepaliveFile::new(directory.path(), StoreId::random());
+        file.write(&keepalives(100_000)).unwrap();
+        assert_eq!(file.read(), keepalives(100_000));
+        assert_eq!([1, 100_000, 1_000_000].map(|agents| pause(agents).as_secs()), [5, 25, 60]);
+        assert!(fs::metadata(&file.path).unwrap().len() * 3_600 / pause(100_000).as_secs() < 30_000_000);
+    }
+
+    #[test]
+    fn missing_foreign_or_damaged_file_is_ignored() {
+        let directory = tempfile::tempdir().unwrap();
+        let file = KeepaliveFile::new(directory.path(), StoreId::random());
+        assert!(file.read().is_empty());
+        file.write(&keepalives(3)).unwrap();
+        assert!(KeepaliveFile::new(directory.path(), StoreId::random()).read().is_empty());
+        let sound = fs::read(&file.path).unwrap();
+        for position in 0..sound.len() {
+            let mut flipped = sound.clone();
+            flipped[position] ^= 1;
+            for damaged in [&flipped[..], &sound[..position]] {
+                fs::write(&file.path, damaged).unwrap();
+                assert!(file.read().is_empty(), "byte {position}");
+            }
+        }
+        file.write(&keepalives(3)).unwrap();
+        assert_eq!(file.read(), keepalives(3));
+    }
+}
