@@ -19,6 +19,8 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 const AGENTS: u32 = 1_000_000;
 const COMMANDED: u32 = 50_000;
+/// Number of active agents at the restart of all.
+const FLEET: u32 = 100_000;
 const BATCH: u32 = 10_000;
 /// Bytes of state that an agent may take.
 const PER_AGENT_MAX: u64 = 1_024;
@@ -35,6 +37,14 @@ struct Bench {
 }
 
 impl Bench {
+    /// Returns a state with one node.
+    fn new() -> Self {
+        let (now, next) = (Timestamp::from_millis(1_700_000_000_000), LogIndex::new(1));
+        let mut bench = Self { control: Control::default(), held: Control::default(), now, next };
+        bench.renew();
+        bench
+    }
+
     fn apply(&mut self, change: Change) -> Outcome {
         let index = self.next;
         self.next = index.next();
@@ -97,6 +107,23 @@ impl Bench {
             "one of them sent, proven and followed by the next",
             start.elapsed().as_secs_f64() * 1000.0
         );
+    }
+
+    /// As a node does it: with the state diff, while a reader holds the state before.
+    fn restart_all(mut self) {
+        (1..=FLEET).for_each(|number| _ = self.apply(enrollment(number)));
+        for from in (1..=FLEET).step_by(BATCH as usize) {
+            self.apply(open(from, BATCH));
+            self.apply(record_liveness(self.now, FIRST, from, BATCH, true));
+        }
+        let issue = IssueCommand::new(CommandKind::Restart, Selector::All, None, Millis::from_secs(120));
+        let (change_id, change) = (ChangeId::new([0xff; 16]), Change::IssueCommand(issue));
+        let entry = Entry { index: self.next, timestamp: self.now, change_id, fingerprint: 0, change };
+        let start = Instant::now();
+        let (applied, diff) = self.control.apply_with_diff(&entry);
+        let took = start.elapsed().as_secs_f64() * 1000.0;
+        assert_eq!((applied.events.len(), diff.objects.len()), (FLEET as usize, FLEET as usize + 1));
+        println!("{:<58} {took:>9.1} ms", "restart of all 100,000 agents, with its state diff");
     }
 
     fn renew(&mut self) {
@@ -184,13 +211,7 @@ fn print_memory(what: &str, empty: u64) {
 }
 
 fn main() {
-    let mut bench = Bench {
-        control: Control::default(),
-        held: Control::default(),
-        now: Timestamp::from_millis(1_700_000_000_000),
-        next: LogIndex::new(1),
-    };
-    bench.renew();
+    let mut bench = Bench::new();
     let empty = resident_bytes();
 
     let start = Instant::now();
@@ -234,4 +255,6 @@ fn main() {
     let bytes: usize = bench.control.records().map(|record| record.to_bytes().len()).sum();
     let took = start.elapsed().as_secs_f64();
     println!("{:<58} {:>9.1} ms, {} MiB", "all records of a million agents encoded", took * 1000.0, bytes >> 20);
+
+    Bench::new().restart_all();
 }

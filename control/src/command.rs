@@ -4,6 +4,7 @@ mod active_response;
 mod apply;
 mod change;
 mod commands;
+mod deliveries;
 mod delivery;
 mod delivery_queue;
 mod effect_window;
@@ -18,7 +19,6 @@ mod upgrade;
 
 use std::ops::Bound;
 
-use imbl::OrdMap;
 use minicbor::{Decode, Encode};
 
 use crate::base::{Action, AgentId, CommandId, LogIndex, Millis, Selector, Shared, Timestamp, UserName};
@@ -31,6 +31,7 @@ pub use change::{
 pub(crate) use commands::Commands;
 #[cfg(test)]
 pub(crate) use commands::{DELIVERIES_LIMIT, REMEMBERED_DELIVERIES, ROLLOUTS_LIMIT, ROLLOUTS_OF_ONE};
+pub use deliveries::Deliveries;
 pub use delivery::{Delivery, Reason, Stage};
 use delivery_queue::{Added, HeadLoss, TakenOut};
 pub use delivery_queue::{DeliveryQueue, DeliveryQueueItem, SendRecord, SendState};
@@ -110,7 +111,7 @@ pub struct Command {
     /// Properties of the command as a whole.
     pub head: CommandHead,
     /// Deliveries by agent.
-    pub deliveries: OrdMap<AgentId, Delivery>,
+    pub deliveries: Deliveries,
     /// Number of deliveries in each stage, by [`Stage::index`].
     counts: [u32; Stage::ALL.len()],
     /// Position of the rollout, if the command has one.
@@ -199,7 +200,7 @@ impl CommandHead {
 }
 
 impl Command {
-    pub(crate) fn new(head: CommandHead, deliveries: OrdMap<AgentId, Delivery>) -> Self {
+    pub(crate) fn new(head: CommandHead, deliveries: Deliveries) -> Self {
         let mut counts = [0; Stage::ALL.len()];
         deliveries.values().for_each(|delivery| counts[delivery.stage.index()] += 1);
         let mut command = Self { head, deliveries, counts, cursor: RolloutCursor::default() };
@@ -242,7 +243,7 @@ impl Command {
     /// Returns the next held delivery whose agent is not awaited.
     pub(crate) fn take_next_held(&mut self) -> Option<AgentId> {
         let looked_at = self.cursor.looked_at.unwrap_or(AgentId::MANAGER);
-        let further = self.deliveries.range((Bound::Excluded(looked_at), Bound::Unbounded));
+        let further = self.deliveries.starting_at(Bound::Excluded(looked_at));
         let mut next = None;
         for (agent, delivery) in further {
             if delivery.stage == Stage::Held {

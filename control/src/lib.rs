@@ -63,11 +63,11 @@ pub use cluster::{
     ReleaseLease, RemovedNode, RenewLease, ReplaceSigningKey, ReplacementCause, ResponseTable,
 };
 pub use command::{
-    ActiveResponse, Command, CommandHead, CommandKind, ControlRollout, Delivery, DeliveryQueue, DeliveryQueueItem,
-    Evidence, FailureThreshold, IssueCommand, Issued, IssuedUnderKey, MarkSent, MessageFormat, Offline, PackageFile,
-    PackageKind, ProcessNumbers, ProcessState, Reason, Receipt, Receipts, Release, ResponseProgram, RollOut, Rollout,
-    RolloutAction, RolloutPlan, RolloutState, Send, SendRecord, SendState, Stage, StopCause, TaskOffer,
-    TriggeredMessage, TriggeredResponse, Upgrade, WRITE_WITHIN,
+    ActiveResponse, Command, CommandHead, CommandKind, ControlRollout, Deliveries, Delivery, DeliveryQueue,
+    DeliveryQueueItem, Evidence, FailureThreshold, IssueCommand, Issued, IssuedUnderKey, MarkSent, MessageFormat,
+    Offline, PackageFile, PackageKind, ProcessNumbers, ProcessState, Reason, Receipt, Receipts, Release,
+    ResponseProgram, RollOut, Rollout, RolloutAction, RolloutPlan, RolloutState, Send, SendRecord, SendState, Stage,
+    StopCause, TaskOffer, TriggeredMessage, TriggeredResponse, Upgrade, WRITE_WITHIN,
 };
 pub use control::Control;
 pub use enrollment::{

@@ -7,7 +7,6 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use imbl::OrdMap;
-use imbl::ordmap::DiffItem;
 
 use crate::agent::Agent;
 use crate::base::{AgentId, BeforeAfter, CommandId, GroupName, NodeId, versions};
@@ -128,12 +127,12 @@ impl Control {
             let Some(command) = changed_by(command, |command| command.head.revision) else { continue };
             changed.push(ObjectChange::Command(command.clone()));
             let Some(after) = command.after else { continue };
-            let known = command.before.map(|command| command.deliveries.clone()).unwrap_or_default();
-            let agents = known.diff(&after.deliveries).filter_map(|item| match item {
-                DiffItem::Add(agent, _) | DiffItem::Update { new: (agent, _), .. } => Some(*agent),
-                DiffItem::Remove(..) => None, // no delivery is removed without its command
-            });
-            changed.extend(agents.map(|agent| ObjectChange::Delivery { command: Arc::clone(&after), agent }));
+            let agents = match command.before {
+                Some(before) => after.deliveries.changed_since(&before.deliveries),
+                None => after.deliveries.keys().copied().collect(),
+            };
+            let delivery = |agent| ObjectChange::Delivery { command: Arc::clone(&after), agent };
+            changed.extend(agents.into_iter().map(delivery));
         }
         changed
     }

@@ -54,6 +54,11 @@ impl Agents {
         self.by_id.get(&id)
     }
 
+    /// Returns the agents with these ids. It is fastest if the ids ascend.
+    pub(crate) fn get_all<'a>(&'a self, ids: &'a [AgentId]) -> impl Iterator<Item = &'a Arc<Agent>> {
+        self.by_id.get_all(ids)
+    }
+
     /// Returns all agents, in order of their ids.
     pub fn iter(&self) -> impl Iterator<Item = &Arc<Agent>> {
         self.by_id.values()

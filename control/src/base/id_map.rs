@@ -45,6 +45,26 @@ impl<V: Clone + PartialEq> IdMap<V> {
         self.blocks.get(&number)?.get(slot)
     }
 
+    pub(crate) fn get_mut(&mut self, id: &AgentId) -> Option<&mut V> {
+        let (number, slot) = place(*id);
+        let block = self.blocks.get_mut(&number).filter(|block| block.has(slot))?;
+        let position = block.position(slot);
+        Some(&mut Arc::make_mut(&mut block.values)[position])
+    }
+
+    /// Returns the values of those ids that have one. Neighbours in the same block need only one search.
+    pub(crate) fn get_all<'a>(&'a self, ids: &'a [AgentId]) -> impl Iterator<Item = &'a V> {
+        let blocks = by_block(ids).filter_map(|(number, ids)| Some((self.blocks.get(&number)?, ids)));
+        blocks.flat_map(|(block, ids)| ids.iter().filter_map(|id| block.get(place(*id).1)))
+    }
+
+    /// Returns all ids with their values, in order.
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (AgentId, &V)> {
+        self.blocks.iter().flat_map(|(number, block)| {
+            slots(block.present).map(move |slot| AgentId::new(number * BLOCK_IDS + slot)).zip(block.values.iter())
+        })
+    }
+
     /// Returns all values, in order of their ids.
     pub(crate) fn values(&self) -> impl DoubleEndedIterator<Item = &V> {
         self.blocks.values().flat_map(|block| block.values.iter())
@@ -89,6 +109,24 @@ impl<V: Clone + PartialEq> IdMap<V> {
         None
     }
 
+    /// Gives this value to those ids that have none, one block at a time. Returns the other ids.
+    pub(crate) fn fill(&mut self, ids: &[AgentId], value: &V) -> Vec<AgentId> {
+        let mut occupied = Vec::new();
+        for (number, ids) in by_block(ids) {
+            let old = self.blocks.get(&number);
+            let before = old.map_or(0, |block| block.present);
+            occupied.extend(ids.iter().filter(|id| before & (1 << place(**id).1) != 0));
+            let present = ids.iter().fold(before, |present, id| present | (1 << place(*id).1));
+            if present != before {
+                let values = slots(present).map(|slot| old.and_then(|block| block.get(slot)).unwrap_or(value).clone());
+                let block = Block { present, values: values.collect() };
+                self.blocks.insert(number, block);
+                self.len += (present ^ before).count_ones() as usize;
+            }
+        }
+        occupied
+    }
+
     pub(crate) fn remove(&mut self, id: &AgentId) -> Option<V> {
         let removed = self.get(id)?.clone();
         let (number, slot) = place(*id);
@@ -107,6 +145,20 @@ impl<V: Clone + PartialEq> IdMap<V> {
 /// Returns the number of an id's block, and its slot there.
 fn place(id: AgentId) -> (u32, u32) {
     (id.get() / BLOCK_IDS, id.get() % BLOCK_IDS)
+}
+
+/// Splits ids into runs of the same block, and returns each with the number of its block.
+fn by_block(ids: &[AgentId]) -> impl Iterator<Item = (u32, &[AgentId])> {
+    ids.chunk_by(|one, next| place(*one).0 == place(*next).0).map(|ids| (place(ids[0]).0, ids))
+}
+
+/// Returns the slots whose bits are set. The length is known, so `collect` allocates once.
+fn slots(mut present: u16) -> impl Iterator<Item = u32> {
+    (0..present.count_ones()).map(move |_| {
+        let slot = present.trailing_zeros();
+        present &= present - 1;
+        slot
+    })
 }
 
 impl<V> Block<V> {
@@ -141,6 +193,22 @@ mod tests {
     }
 
     proptest! {
+        #[test]
+        fn fill_sets_only_ids_without_a_value(lists in prop::collection::vec(prop::collection::btree_set(id(), 0..30), 0..5)) {
+            let (mut map, mut plain) = (IdMap::default(), OrdMap::<AgentId, usize>::new());
+            for (value, ids) in lists.into_iter().map(Vec::from_iter).enumerate() {
+                prop_assert!(map.get_all(&ids).eq(ids.iter().filter_map(|id| plain.get(id))));
+                let occupied: Vec<_> = ids.iter().copied().filter(|id| plain.contains_key(id)).collect();
+                prop_assert_eq!(map.fill(&ids, &value), occupied);
+                ids.iter().for_each(|id| _ = plain.entry(*id).or_insert(value));
+                if let Some(first) = ids.first() {
+                    [map.get_mut(first), plain.get_mut(first)].into_iter().flatten().for_each(|value| *value += 10);
+                }
+                prop_assert_eq!(map.len(), plain.len());
+                prop_assert!(map.iter().eq(plain.iter().map(|(id, value)| (*id, value))));
+            }
+        }
+
         #[test]
         fn id_map_behaves_like_a_plain_map(steps in prop::collection::vec((id(), prop::option::of(0..3_u8)), 0..100)) {
             let (mut map, mut plain) = (IdMap::default(), OrdMap::new());

@@ -11,16 +11,14 @@ mod upgrade;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use imbl::OrdMap;
-
 use crate::agent::apply::selection::{SelectedAgents, sorted};
 use crate::agent::{Agent, RefusedAgent, Status};
 use crate::base::{
     Action, AgentId, AgentSet, AgentVersion, CommandId, FeatureLevel, GroupName, NodeName, Refusal, Selector, Shared,
 };
 use crate::command::{
-    ActiveResponse, Command, CommandHead, CommandKind, Delivery, IssueCommand, Issued, Offline, RollOut, Rollout,
-    RolloutPlan, RolloutState,
+    ActiveResponse, Command, CommandHead, CommandKind, Deliveries, Delivery, IssueCommand, Issued, Offline, RollOut,
+    Rollout, RolloutPlan, RolloutState,
 };
 use crate::control::{ApplyContext, Control};
 use crate::log::Outcome;
@@ -80,18 +78,13 @@ impl Control {
         let format = issue.triggered.as_ref().and_then(|response| response.format);
         let at_once = plan.map_or(targets.len(), |plan| plan.first_step_size(targets.len(), context.now));
         context.events.reserve_exact(at_once); // first access to new memory dominates the cost here
-        let mut delivery = |agent: &AgentId| {
-            let delivery = if plan.is_some() {
-                Delivery::held(context.now, context.index)
-            } else if is_direct {
-                self.response_delivery(*agent, id, format, context)
-            } else {
-                let coalesced_into = self.enqueue(*agent, id, issue.kind, context);
-                Delivery::queued(context.now, context.index, coalesced_into)
-            };
-            (*agent, delivery)
+        let deliveries = if plan.is_some() {
+            Deliveries::all(&targets, Delivery::held(context.now, context.index))
+        } else if is_direct {
+            targets.iter().map(|agent| (*agent, self.response_delivery(*agent, id, format, context))).collect()
+        } else {
+            self.enqueue_all(&targets, id, issue.kind, context)
         };
-        let deliveries: OrdMap<AgentId, Delivery> = targets.iter().map(&mut delivery).collect();
         self.commands.insert(Command::new(head, deliveries), context.now);
         context.concerned.insert(id);
         Outcome::Issued(Issued { command: id, targets, refused, first_task })

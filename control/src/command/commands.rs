@@ -16,7 +16,7 @@ use std::sync::Arc;
 
 use imbl::{OrdMap, OrdSet};
 
-use crate::base::{AgentId, AppliedAt, CommandId, LogIndex, Refusal, Timer, Timers, Timestamp, UserName};
+use crate::base::{AgentId, AppliedAt, CommandId, IdMap, LogIndex, Refusal, Timer, Timers, Timestamp, UserName};
 use crate::command::{
     Added, Command, CommandHead, CommandKind, CommandStats, Delivery, DeliveryQueue, DeliveryQueueItem, EffectWindow,
     HeadLoss, Offline, Rollout, RolloutPlan, RolloutState, Stage, TakenOut,
@@ -41,8 +41,8 @@ pub(crate) const ROLLOUTS_OF_ONE: usize = 100;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Commands {
     by_id: OrdMap<CommandId, Arc<Command>>,
-    /// Delivery queues by agent. Idle queues are removed.
-    queues: OrdMap<AgentId, DeliveryQueue>,
+    /// Delivery queues by agent. Idle queues are removed. Agents share the queue that a command has started.
+    queues: IdMap<Arc<DeliveryQueue>>,
     /// Highest task number that was used.
     last_task: u64,
     /// Derived from the commands without a triggered response.
@@ -213,12 +213,16 @@ impl Commands {
 /// Delivery queues.
 impl Commands {
     pub(crate) fn queue(&self, agent: AgentId) -> Option<&DeliveryQueue> {
-        self.queues.get(&agent)
+        self.queues.get(&agent).map(Arc::as_ref)
+    }
+
+    fn queue_mut(&mut self, agent: AgentId) -> Option<&mut DeliveryQueue> {
+        self.queues.get_mut(&agent).map(Arc::make_mut)
     }
 
     /// Returns all queues, in order of their agents.
     pub(crate) fn queues(&self) -> impl Iterator<Item = (AgentId, &DeliveryQueue)> {
-        self.queues.iter().map(|(agent, queue)| (*agent, queue))
+        self.queues.iter().map(|(agent, queue)| (agent, queue.as_ref()))
     }
 
     /// Returns the first item of the agent's queue. Only this item is sent.
@@ -231,7 +235,12 @@ impl Commands {
         if let Some(due) = queue.head().map(DeliveryQueueItem::due).filter(|due| *due > now) {
             self.timers.set(due, Timer::DeliveryQueue(agent));
         }
-        self.queues.insert(agent, queue);
+        self.queues.insert(agent, Arc::new(queue));
+    }
+
+    /// Gives this queue to the agents that have none. Its head must be due. Returns the other agents.
+    pub(crate) fn start_queues(&mut self, agents: &[AgentId], queue: DeliveryQueue) -> Vec<AgentId> {
+        self.queues.fill(agents, &Arc::new(queue))
     }
 
     /// Adds a command to the queue of an agent. See [`DeliveryQueue::add`] for `coalesces`.
@@ -245,7 +254,13 @@ impl Commands {
     ) -> Added {
         let earlier = self.by_id.get(&command).and_then(|command| command.deliveries.get(&agent));
         let attempts = earlier.map_or(0, |delivery| delivery.attempts); // above 0 after a lost turn
-        let added = self.queues.entry(agent).or_default().add(command, kind, attempts, coalesces, now);
+        let add = |queue: &mut DeliveryQueue| queue.add(command, kind, attempts, coalesces, now);
+        let added = self.queue_mut(agent).map(add).unwrap_or_else(|| {
+            let mut queue = DeliveryQueue::default();
+            let added = add(&mut queue);
+            self.queues.insert(agent, Arc::new(queue));
+            added
+        });
         if let Some(due) = added.displaced {
             self.timers.clear(due, Timer::DeliveryQueue(agent));
         }
@@ -259,7 +274,7 @@ impl Commands {
         now: Timestamp,
         change: impl FnOnce(&mut DeliveryQueueItem) -> R,
     ) -> Option<R> {
-        let head = self.queues.get_mut(&agent).and_then(DeliveryQueue::head_mut)?;
+        let head = self.queue_mut(agent).and_then(DeliveryQueue::head_mut)?;
         let before = head.due();
         let result = change(head);
         let due = head.due();
@@ -286,7 +301,7 @@ impl Commands {
     /// If the agent may still restart because of it, the next restart waits: see [`DeliveryQueue::unresolved`].
     pub(crate) fn remove_head(&mut self, agent: AgentId, stage: Stage, now: Timestamp) -> Option<DeliveryQueueItem> {
         let may_have_restarted = matches!(stage, Stage::Written | Stage::Unproven) && self.restarts_by_itself(agent);
-        let queue = self.queues.get_mut(&agent)?;
+        let queue = self.queue_mut(agent)?;
         let head = queue.remove_head()?;
         if may_have_restarted {
             queue.unresolved = Some(EffectWindow::since(now));
@@ -315,7 +330,7 @@ impl Commands {
     /// Removes commands from the queue of an agent. Returns those that were in it, and whether the queue has a new head
     /// or its head lost commands.
     pub(crate) fn take_out(&mut self, agent: AgentId, commands: &[CommandId], at: AppliedAt) -> (Vec<CommandId>, bool) {
-        let Some(queue) = self.queues.get_mut(&agent) else { return (Vec::new(), false) };
+        let Some(queue) = self.queue_mut(agent) else { return (Vec::new(), false) };
         let TakenOut { commands, carriers, of_head } = queue.take_out(commands);
         let has_new_head = of_head.is_some() && queue.head().is_some();
         if let Some(HeadLoss::All(due)) = of_head {
@@ -329,7 +344,7 @@ impl Commands {
     }
 
     /// Removes the queue of an agent. The caller ends its deliveries.
-    pub(crate) fn remove_queue(&mut self, agent: AgentId) -> Option<DeliveryQueue> {
+    pub(crate) fn remove_queue(&mut self, agent: AgentId) -> Option<Arc<DeliveryQueue>> {
         let queue = self.queues.remove(&agent)?;
         if let Some(head) = queue.head() {
             self.timers.clear(head.due(), Timer::DeliveryQueue(agent));
@@ -339,10 +354,10 @@ impl Commands {
 
     /// Records a keepalive of the agent. Returns whether the next restart no longer has to wait for an earlier command.
     pub(crate) fn note_keepalive(&mut self, agent: AgentId, at: Timestamp) -> bool {
-        if !self.queues.contains_key(&agent) {
-            return false; // avoids `get_mut`, which copies parts of a shared map
+        if self.queue(agent).is_none() {
+            return false; // avoids `queue_mut`, which copies parts of a shared map
         }
-        let Some(queue) = self.queues.get_mut(&agent) else { return false };
+        let Some(queue) = self.queue_mut(agent) else { return false };
         if let Some(watch) = queue.watch_mut() {
             watch.keepalive(at);
         }

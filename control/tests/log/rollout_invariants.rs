@@ -1,6 +1,7 @@
 //! Invariants of all rollouts, which are checked after each entry.
 
 use std::collections::BTreeMap;
+use std::ops::Bound;
 use std::sync::Arc;
 
 use muster_control::{
@@ -119,7 +120,8 @@ fn invariant_releasable_deliveries_are_released(control: &Control, command: &Com
         && !has_waited
         && let Some((first, _)) = held.next()
     {
-        let overtaken = command.deliveries.range(*first..).find(|(_, delivery)| delivery.stage != Stage::Held);
+        let overtaken =
+            command.deliveries.starting_at(Bound::Included(*first)).find(|(_, delivery)| delivery.stage != Stage::Held);
         assert_eq!(overtaken.map(|(agent, _)| agent), None, "before agent {first} in command {}", command.head.id);
     }
 }

@@ -11,11 +11,13 @@
 
 use std::collections::BTreeMap;
 
+use crate::agent::Agent;
 use crate::agent::apply::refused;
 use crate::base::{AgentId, CommandId, Millis, NodeId, Refusal, Timestamp};
 use crate::command::apply::upgrade::INSTALL_WITHIN;
 use crate::command::{
-    CommandKind, EffectWindow, MarkSent, MessageFormat, Reason, Rollout, Send, SendRecord, SendState, Stage,
+    CommandKind, Deliveries, Delivery, DeliveryQueue, EffectWindow, MarkSent, MessageFormat, Reason, Rollout, Send,
+    SendRecord, SendState, Stage,
 };
 use crate::control::{ApplyContext, Control};
 use crate::log::{Dispatch, Event, Outcome};
@@ -47,6 +49,40 @@ impl Control {
         added.coalesced_into
     }
 
+    /// Like [`Control::enqueue`], for all agents of a new command. Their ids must ascend. Returns the deliveries.
+    ///
+    /// Most agents have no queue yet. They all share one, until it changes for an agent.
+    pub(super) fn enqueue_all(
+        &mut self,
+        agents: &[AgentId],
+        command: CommandId,
+        kind: CommandKind,
+        context: &mut ApplyContext,
+    ) -> Deliveries {
+        let mut deliveries = Deliveries::all(agents, Delivery::queued(context.now, context.index, None));
+        let mut queue = DeliveryQueue::default();
+        queue.add(command, kind, 0, false, context.now);
+        let mut rest = agents;
+        for busy in self.commands.start_queues(agents, queue.clone()) {
+            let position = rest.partition_point(|agent| *agent < busy);
+            self.offer_all(&rest[..position], &queue, context);
+            rest = &rest[position + 1..];
+            if let Some(carrier) = self.enqueue(busy, command, kind, context)
+                && let Some(delivery) = deliveries.get_mut(&busy)
+            {
+                delivery.coalesced_into = Some(carrier);
+            }
+        }
+        self.offer_all(rest, &queue, context);
+        deliveries
+    }
+
+    /// Like [`Control::offer`], for agents that all have this queue.
+    fn offer_all(&self, agents: &[AgentId], queue: &DeliveryQueue, context: &mut ApplyContext) {
+        let dispatches = self.agents.get_all(agents).filter_map(|record| self.dispatch(record, queue));
+        dispatches.for_each(|dispatch| context.events.push(Event::DeliveryQueued(dispatch)));
+    }
+
     /// Reports the next delivery to the agent's owner, if the agent has one.
     pub(super) fn offer(&self, agent: AgentId, context: &mut ApplyContext) {
         context.events.extend(self.sendable(agent).map(Event::DeliveryQueued));
@@ -55,8 +91,11 @@ impl Control {
     /// Returns the next delivery for this agent, if its owner may send it now.
     pub fn sendable(&self, agent: AgentId) -> Option<Dispatch> {
         let queue = self.commands.queue(agent)?;
+        self.dispatch(self.agents.get(agent)?, queue)
+    }
+
+    fn dispatch(&self, record: &Agent, queue: &DeliveryQueue) -> Option<Dispatch> {
         let head = queue.head()?;
-        let record = self.agents.get(agent)?;
         let session = record.session.as_ref()?;
         let may_be_sent = match &head.sending {
             SendState::Waiting(from) => *from <= self.clock && !queue.is_blocked(),
@@ -68,7 +107,7 @@ impl Control {
             (CommandKind::ActiveResponse, _) | (_, Some(_)) => MessageFormat::execd(record.info.version.as_ref()),
             (kind, None) => kind.format(),
         };
-        let (node, epoch) = (session.node, session.epoch);
+        let (agent, node, epoch) = (record.id, session.node, session.epoch);
         let (command, kind, attempt) = (head.command, head.kind, head.attempts + 1);
         may_be_sent.then_some(Dispatch { agent, node, epoch, command, kind, format, attempt })
     }

@@ -39,6 +39,21 @@ fn active_agent_without_a_known_version_gets_commands() {
 }
 
 #[test]
+fn agents_with_a_shared_queue_advance_separately() {
+    let mut script = Script::new();
+    script.node(1);
+    let [(first, epoch), (busy, _), (last, _)] = [(); 3].map(|()| script.connected(1));
+    let earlier = script.restart(busy);
+    let command = script.issue(CommandKind::Restart, Selector::All).expect("the command is not refused").command;
+    assert_eq!(script.offered().iter().map(|dispatch| dispatch.agent).collect::<Vec<_>>(), [first, last]);
+    let carriers = [first, busy, last].map(|agent| script.delivery(command, agent).coalesced_into);
+    assert_eq!(carriers, [None, Some(earlier), None]);
+    assert_eq!(script.send(first, epoch, command), Ok(()));
+    assert_eq!([first, last].map(|agent| script.delivery(command, agent).attempts), [1, 0]);
+    assert_eq!([first, last].map(|agent| script.control.sendable(agent).is_some()), [false, true]);
+}
+
+#[test]
 fn old_agent_is_refused_a_reconnect_but_not_a_restart() {
     let mut script = Script::new();
     script.node(1);
