@@ -15,7 +15,7 @@ pub struct EntryChanges {
     /// Cluster clock at the entry.
     pub at: Timestamp,
     /// The changed objects, in the same order on every node. Never empty.
-    pub objects: Arc<[ObjectChange]>,
+    pub objects: Arc<Vec<ObjectChange>>,
 }
 
 /// The newest changes, up to a number of objects. All readers share one copy, so a slow reader costs no memory. It

@@ -15,8 +15,8 @@ pub enum Notice {
     Applied {
         /// Log index of the entry.
         index: LogIndex,
-        /// The events in their order. Never empty.
-        events: Arc<[Event]>,
+        /// The events in their order. Never empty. The vector is shared as it is, because a large one is slow to copy.
+        events: Arc<Vec<Event>>,
     },
     /// The reader missed notices: a snapshot replaced entries, or the reader was too slow. A reader with derived data
     /// must read [`Replica::view`](crate::Replica::view) again.
@@ -113,7 +113,7 @@ mod tests {
     const REMOVED: Event = Event::AgentRemoved { agent: AgentId::new(1) };
 
     fn applied(index: u64, events: &[Event]) -> Notice {
-        Notice::Applied { index: LogIndex::new(index), events: events.into() }
+        Notice::Applied { index: LogIndex::new(index), events: events.to_vec().into() }
     }
 
     /// Returns the log index and the number of events of each notice, or `None` for a gap.
