@@ -27,9 +27,12 @@ impl SessionManager {
     /// Handles a delivery that can be sent: requests the send permit, if the agent's connection is here and
     /// acknowledged.
     pub(super) fn queued(&mut self, dispatch: &Dispatch) {
-        if dispatch.node == self.config.node && dispatch.kind == CommandKind::Upgrade {
+        if dispatch.node != self.config.node {
+            return;
+        }
+        if dispatch.kind == CommandKind::Upgrade {
             self.upgrade_queued(dispatch);
-        } else if dispatch.node == self.config.node && may_be_deferred(dispatch) {
+        } else if may_be_deferred(dispatch) {
             self.deferred.add(dispatch.agent);
         } else {
             self.request_permit(dispatch);
