@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 pub(crate) use muster_api::ItemId;
 use muster_api::{Failure, FailureCause, Items, ItemsData};
 use muster_control::{AgentId, LogIndex, RefusedAgent};
-use serde::Serialize;
+use serde::{Serialize, Serializer};
 
 use crate::response::api_response::ApiResponse;
 use crate::response::error_code::ErrorCode;
@@ -62,6 +62,35 @@ impl<T: Serialize> ApiResponse<Items<T>> {
         messages: ResultMessages,
     ) -> Result<Self, Problem> {
         ApiResponse::json(index, &messages.page(rows, total, failures)).map(ApiResponse::described_as)
+    }
+}
+
+impl ApiResponse<Items<String>> {
+    /// Like [`ApiResponse::items`] for the ids of agents, without a string for each of them.
+    pub(crate) fn agents(
+        index: LogIndex,
+        agents: &[AgentId],
+        failures: &FailedItems,
+        messages: ResultMessages,
+    ) -> Result<Self, Problem> {
+        Self::rows(index, agents.iter().copied().map(IdText).collect(), agents.len(), failures, messages)
+    }
+}
+
+/// An agent id that is serialized as its text. The formatter would take several times as long.
+struct IdText(AgentId);
+
+impl Serialize for IdText {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let (mut digits, mut rest) = ([b'0'; 10], self.0.get());
+        let mut start = digits.len();
+        while rest > 0 {
+            start -= 1;
+            digits[start] += (rest % 10) as u8;
+            rest /= 10;
+        }
+        let padded = &digits[start.min(digits.len() - 3)..];
+        serializer.serialize_str(str::from_utf8(padded).expect("digits are ASCII"))
     }
 }
 
@@ -262,6 +291,12 @@ mod tests {
         failures.add(ErrorCode::NotActive, "001");
         failures.suppress(&[ErrorCode::UnknownAgent]);
         assert_eq!(failures.len(), 1);
+    }
+
+    #[test]
+    fn serialized_ids_equal_their_texts() {
+        let ids = [0, 7, 10, 999, 1_000, 100_000, u32::MAX].map(AgentId::new);
+        assert_eq!(serde_json::json!(ids.map(IdText)), serde_json::json!(agent_ids(&ids)));
     }
 
     proptest! {

@@ -29,7 +29,6 @@ use crate::extract::write_context::WriteContext;
 use crate::request::params::{AgentList, AgentRef, FromQuery, NoParams, NodeRef, Params, PathParams};
 use crate::request::query::Query;
 use crate::response::api_response::ApiResponse;
-use crate::response::envelope::agent_ids;
 use crate::response::envelope::{FailedItems, ResultMessages};
 use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
@@ -202,5 +201,5 @@ fn respond(
     messages: ResultMessages,
 ) -> Result<ApiResponse<Items<String>>, Problem> {
     failures.add_agents(&issued.refused);
-    Ok(ApiResponse::items(index, agent_ids(&issued.targets), &failures, messages)?.with_command(issued.command))
+    Ok(ApiResponse::agents(index, &issued.targets, &failures, messages)?.with_command(issued.command))
 }
