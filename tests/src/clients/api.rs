@@ -313,6 +313,7 @@ async fn read(response: Response) -> Result<ApiResponse, reqwest::Error> {
     let (index, command) = (number("muster-index"), number("muster-command"));
     let media_type = header("content-type").unwrap_or_default().to_owned();
     let bytes = response.bytes().await?.to_vec();
+    let received_at = std::time::Instant::now();
     Ok(ApiResponse {
         status,
         media_type,
@@ -320,5 +321,6 @@ async fn read(response: Response) -> Result<ApiResponse, reqwest::Error> {
         bytes,
         index,
         command,
+        received_at,
     })
 }

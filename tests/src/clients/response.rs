@@ -1,5 +1,7 @@
 //! Responses of the API, and errors of requests without a response.
 
+use std::time::Instant;
+
 use serde_json::Value;
 
 /// A response of the API.
@@ -17,6 +19,8 @@ pub struct ApiResponse {
     pub index: Option<u64>,
     /// Command id in the header `Muster-Command`.
     pub command: Option<u64>,
+    /// Time when the last byte had arrived. The body is parsed afterwards.
+    pub received_at: Instant,
 }
 
 /// Reason for a missing response.

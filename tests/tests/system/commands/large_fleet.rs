@@ -29,6 +29,9 @@ const CONNECTS_PER_SECOND: usize = 3_000;
 /// Number of the node that leads, and is killed.
 const LEADER: usize = 0;
 
+/// Longest time from the request for the restart to the last byte of its response.
+const RESPONSE_WITHIN: Duration = Duration::from_millis(200);
+
 /// Timeout for each phase. A restart that the leader has not sent before its end is repeated after 120 s at the latest.
 const DEADLINE: Duration = Duration::from_secs(330);
 
@@ -113,7 +116,7 @@ mod measure {
         cluster.transfer_leadership(LEADER).await; // it also opens the connection for the next request
         let began = Instant::now();
         let response = cluster.api(LEADER).put("/agents/restart").await.expect("the leader responds");
-        let answered = began.elapsed();
+        let answered = response.received_at - began;
         cluster.node_mut(LEADER).kill().await;
         report_duration(&format!("restart of {agents} connected agents: response (target: 200 ms)"), answered);
         let command = response.command.expect("the response names the command");
@@ -134,5 +137,6 @@ mod measure {
             restarts += totals["restarts_received"].as_u64().expect("the totals count restarts");
         }
         assert_eq!(restarts, agents as u64, "each agent restarts once");
+        assert!(answered <= RESPONSE_WITHIN, "the response took {answered:?}");
     }
 }
