@@ -2,15 +2,18 @@
 
 import { get, type Options } from "./client";
 import type { Arguments } from "./operations";
-import type { Responses } from "./schema";
+import { Problem } from "./problem";
+import type { Failure, Responses } from "./schema";
 
 /** Fields that each item of a list has, unless `select` leaves them out. */
 interface PresentFields {
     "GET /agents": "id" | "name" | "status";
     "GET /groups": "name" | "count";
     "GET /groups/{group_id}/files": "filename" | "hash";
-    "GET /security/roles": "id" | "name";
-    "GET /security/users": "id" | "username" | "roles";
+    "GET /security/policies": "id" | "name" | "policy" | "roles";
+    "GET /security/roles": "id" | "name" | "policies" | "rules" | "users";
+    "GET /security/rules": "id" | "name" | "rule" | "roles";
+    "GET /security/users": "id" | "username" | "roles" | "allow_run_as";
 }
 
 type List = keyof PresentFields;
@@ -21,6 +24,8 @@ type Item<L extends List> = Complete<Data<L>["affected_items"][number], PresentF
 export type Agent = Item<"GET /agents">;
 export type Group = Item<"GET /groups">;
 export type GroupFile = Item<"GET /groups/{group_id}/files">;
+export type Mapping = Item<"GET /security/rules">;
+export type Policy = Item<"GET /security/policies">;
 export type Role = Item<"GET /security/roles">;
 export type User = Item<"GET /security/users">;
 
@@ -34,4 +39,11 @@ export interface Page<T> {
 export async function readList<L extends List>(operation: L, ...options: Arguments<L, Options>): Promise<Page<Item<L>>> {
     const { data } = await get(operation, ...options);
     return { items: data.affected_items as Item<L>[], total: data.total_affected_items };
+}
+
+/** Returns the items of a response. The Wazuh API reports a refusal with the status 200, so this throws its reason. */
+export function changed<T>({ data }: { data: { affected_items: T[]; failed_items: Failure[] } }): T[] {
+    const error = data.failed_items[0]?.error;
+    if (error) throw new Problem(error.message, 400, error.code, "", error.remediation);
+    return data.affected_items;
 }

@@ -1,6 +1,7 @@
 /** Takes back changes of groups. */
 
 import type { GroupChange } from "../api/schema";
+import { plural } from "./time";
 
 export interface GroupStep {
     ids: string[];
@@ -36,4 +37,16 @@ export function undoRemoval(before: { id: string; group?: string[] }[], group: s
 export function permissionToUndo(change: GroupChange): string | null {
     if (!change.undoable) return null;
     return change.files.length > 0 ? "group:update_config" : "agent:modify_group";
+}
+
+/** Returns the files of a change. The API names them as `group/path`. */
+export function changedFiles(change: GroupChange): { group: string; path: string }[] {
+    return change.files.map((file) => ({ group: file.slice(0, file.indexOf("/")), path: file.slice(file.indexOf("/") + 1) }));
+}
+
+/** Returns what the undo of a change of memberships does, as sentences. */
+export function undoOfMemberships({ agents, joined, left }: GroupChange): string {
+    const moves = [joined.length > 0 ? `leave ${joined.join(", ")}` : "", left.length > 0 ? `return to ${left.join(", ")}` : ""];
+    const move = moves.filter(Boolean).join(" and ") || "get the previous order of groups";
+    return `${plural(agents, "agent")} will ${move}. Each gets other files with its next keepalive, and may restart to load them.`;
 }

@@ -1,64 +1,56 @@
 /** All groups, with the actions that concern a whole group. */
 
+import collection from "bootstrap-icons/collection.svg";
 import { Component, h } from "preact";
 import type { Target } from "../api/agents";
 import { change } from "../api/client";
-import { can } from "../api/permissions";
+import { AGENT_CONF, groupFile } from "../api/group_files";
 import { type Group, type Page, readList } from "../api/lists";
+import { can } from "../api/permissions";
 import { equals } from "../lib/query";
 import { link } from "../lib/route";
-import { count, plural } from "../lib/time";
+import { plural } from "../lib/time";
 import { Actions } from "../ui/actions";
+import { DraftMark } from "../ui/editor/drafts";
+import { EmptyState } from "../ui/kit/empty_state";
+import { PageHeader } from "../ui/kit/page_header";
 import { Live } from "../ui/live";
-import { notify, notifyFailure } from "../ui/notices";
 import { Table, value } from "../ui/parts";
+import { FormButton } from "../ui/settings/form";
 
 /** Groups on the page. A search finds the others. */
 const SHOWN = 500;
 
-export class GroupsPage extends Component<{}, { search: string; name: string }> {
-    state = { search: "", name: "" };
-
-    private async create(event: Event): Promise<void> {
-        event.preventDefault();
-        const { name } = this.state;
-        try {
-            await change("POST /groups", { json: { group_id: name } });
-            this.setState({ name: "" });
-            location.hash = link(["groups", name]);
-        } catch (error) {
-            notifyFailure(error);
-        }
-    }
+export class GroupsPage extends Component<object, { search: string }> {
+    state = { search: "" };
 
     render(): JSX.Element {
-        const { search, name } = this.state;
-        const load = (signal: AbortSignal) => {
-            const query = { limit: SHOWN, contains: search.trim() || undefined };
-            return readList("GET /groups", { query, signal });
-        };
+        const { search } = this.state;
+        const contains = search.trim();
+        const empty = contains
+            ? <EmptyState icon={collection} title="No group matches" text={`No group has "${contains}" in its name.`}>
+                <button type="button" onClick={() => this.setState({ search: "" })}>Show all groups</button>
+            </EmptyState>
+            : <EmptyState icon={collection} title="No groups" text="Your roles show no groups. Ask an administrator for access to one." />;
         return (
             <div>
-                <header class="head">
-                    <h1>Groups</h1>
-                    {can("group:create")
-                        ? <form class="inline" onSubmit={(event) => void this.create(event)}>
-                            <input aria-label="Name of the new group" placeholder="New group" value={name} onInput={(event) => this.setState({ name: value(event) })} />
-                            <button type="submit" disabled={!name.trim()}>Create</button>
-                        </form>
-                        : null}
-                </header>
-                <div class="filters" role="search">
+                <PageHeader title="Groups" about="The agents of a group share their settings and files.">
+                    {can("group:create") ? <NewGroup /> : null}
+                </PageHeader>
+                <div class="filters">
                     <input id="search" type="search" placeholder="Search groups   ( / )" aria-label="Search groups" value={search} onInput={(event) => this.setState({ search: value(event) })} />
                 </div>
                 <Live
-                    id={search}
+                    id={contains}
                     kinds={["group"]}
-                    load={load}
+                    load={(signal) => readList("GET /groups", { query: { limit: SHOWN, contains }, signal })}
                     render={({ items, total }: Page<Group>) => (
                         <div>
-                            <Table label="Groups" head={["Group", "Agents", ""]} empty="No group matches." rows={items.map(row)} />
+                            <Table label="Groups" head={["Group", "Agents", ""]} empty={empty} rows={items.map(row)} />
                             {total > SHOWN ? <p class="quiet">{plural(total - SHOWN, "more group")}: search for a name.</p> : null}
+                            {total === 1 && !contains && can("group:create")
+                                ? <EmptyState icon={collection} title="One group so far" text="Create a group for each kind of machine that needs its own settings, such as web servers or laptops." />
+                                : null}
                         </div>
                     )}
                 />
@@ -67,11 +59,30 @@ export class GroupsPage extends Component<{}, { search: string; name: string }> 
     }
 }
 
+function NewGroup(): JSX.Element {
+    const run = async ({ name }: { name: string }) => {
+        await change("POST /groups", { json: { group_id: name.trim() } });
+        location.hash = link(["groups", name.trim()]);
+        return undefined;
+    };
+    return (
+        <FormButton
+            label="New group"
+            class="primary"
+            title="New group"
+            action="Create"
+            initial={{ name: "" }}
+            fields={({ text }) => text("name", "Name of the new group", "Letters, digits and . _ -", { autofocus: true, required: true })}
+            run={run}
+        />
+    );
+}
+
 function row(group: Group): JSX.Element {
     return (
         <tr key={group.name}>
-            <td class="wrap"><a href={link(["groups", group.name])}>{group.name}</a></td>
-            <td><a href={link(["agents"], { group: group.name })}>{count(group.count)}</a></td>
+            <td class="wrap"><a href={link(["groups", group.name])}>{group.name}</a> <DraftMark name={groupFile(group.name, AGENT_CONF).name} /></td>
+            <td>{group.count > 0 ? <a href={link(["agents"], { group: group.name })}>{plural(group.count, "agent")}</a> : <span class="quiet">none</span>}</td>
             <td class="right one-line">
                 {group.count > 0 ? <Actions target={groupTarget(group.name)} only={["restart", "upgrade"]} /> : null}
             </td>
@@ -82,17 +93,4 @@ function row(group: Group): JSX.Element {
 /** Returns the members of a group as the target of an action. */
 export function groupTarget(name: string): Target {
     return { ids: null, q: equals("group", name), search: null, group: name, label: `group ${name}` };
-}
-
-/** Removes a group after a question. */
-export async function removeGroup(group: Group): Promise<void> {
-    const question = `Remove group ${group.name} with its files? ${plural(group.count, "agent")} will leave it. You cannot undo this.`;
-    if (!window.confirm(question)) return;
-    try {
-        await change("DELETE /groups", { query: { groups_list: group.name } });
-        notify(`Group ${group.name} removed.`);
-        location.hash = link(["groups"]);
-    } catch (error) {
-        notifyFailure(error);
-    }
 }

@@ -1,0 +1,180 @@
+/** The editor for all files. It keeps a draft, checks the text while the user types, and shows a diff before it saves. */
+
+import { Component, h } from "preact";
+import { type EditableFile, type StoredFile, stored } from "../../api/editable_file";
+import { Problem, problemFrom, reason } from "../../api/problem";
+import type { ConfigurationFinding } from "../../api/schema";
+import { decode, EDITOR_LIMIT, encode, isSame } from "../../lib/editor/content";
+import { type Draft, remainingDraft } from "../../lib/editor/drafts";
+import { bytes } from "../../lib/time";
+import { ask } from "../kit/confirmation";
+import { notify, notifyFailure } from "../notices";
+import { Panel } from "../parts";
+import { CodeArea } from "./code_area";
+import { Conflict } from "./conflict";
+import { ContentDiff, DiffView } from "./diff_view";
+import { draftKey, drafts } from "./drafts";
+import { Findings, remark } from "./findings";
+import { Transfer } from "./transfer";
+
+interface Props {
+    file: EditableFile;
+    /** The file as the page has last read it. */
+    saved: StoredFile;
+}
+
+interface State {
+    saved: StoredFile;
+    draft: Draft | null;
+    findings: ConfigurationFinding[];
+    isChecked: boolean;
+}
+
+/** Time without typing after which the draft is stored and checked. */
+const TYPING = 300;
+
+/** Each file needs an editor of its own: give it the name of the file as `key`. */
+export class FileEditor extends Component<Props, State> {
+    private readonly storageKey = draftKey(this.props.file.name);
+    state: State = { saved: this.props.saved, draft: null, findings: [], isChecked: true };
+    private timer: number | undefined;
+    private aborter = new AbortController();
+    private area: CodeArea | undefined;
+    private readonly store = () => drafts.set(this.storageKey, this.state.draft);
+
+    componentWillMount(): void {
+        this.setDraft(drafts.get(this.storageKey), this.props.saved);
+        window.addEventListener("pagehide", this.store);
+    }
+
+    componentWillReceiveProps({ saved }: Props): void {
+        if (saved !== this.props.saved) this.follow(saved);
+    }
+
+    componentWillUnmount(): void {
+        window.removeEventListener("pagehide", this.store);
+        window.clearTimeout(this.timer);
+        this.aborter.abort();
+        this.store();
+    }
+
+    /** Continues with another version of the file. What the user typed stays. */
+    private follow(saved: StoredFile): void {
+        const known = this.state.saved;
+        if (saved.exists !== known.exists || !isSame(saved.bytes, known.bytes)) this.setDraft(this.state.draft, saved);
+    }
+
+    private setDraft(next: Draft | null, saved = this.state.saved): void {
+        const draft = remainingDraft(next, saved.text ?? "");
+        this.aborter.abort();
+        this.setState({ saved, draft, findings: draft ? this.state.findings : [], isChecked: !draft || !this.props.file.check });
+        window.clearTimeout(this.timer);
+        this.timer = window.setTimeout(() => void this.pause(), TYPING);
+    }
+
+    private edit(text: string): void {
+        const { draft, saved } = this.state;
+        this.setDraft({ base: draft?.base ?? saved.text ?? "", text });
+    }
+
+    private async pause(): Promise<void> {
+        this.store();
+        const [{ draft }, { check }] = [this.state, this.props.file];
+        if (!draft || !check) return;
+        this.aborter = new AbortController();
+        const { signal } = this.aborter;
+        const findings = await check(draft.text, signal).catch((error) => [remark(`The text was not checked: ${reason(error)}`)]);
+        if (!signal.aborted) this.setState({ findings, isChecked: true });
+    }
+
+    private upload(content: Uint8Array): void {
+        const { text } = decode(content);
+        if (text === null || this.state.saved.text === null) this.review(content);
+        else this.edit(text);
+    }
+
+    private review(content: Uint8Array): void {
+        const [{ file }, { saved, findings }] = [this.props, this.state];
+        const question = (effect: string) => {
+            const body = (
+                <div>
+                    <p class="why">{effect}</p>
+                    <ContentDiff before={saved} after={decode(content)} />
+                    {file.check ? <Findings findings={findings} /> : null}
+                </div>
+            );
+            ask({ title: `Save ${file.name}?`, body, action: "Save the file", run: () => this.save(saved, content) });
+        };
+        file.effect().then(question, notifyFailure);
+    }
+
+    /** `reviewed` is the version with which the user has compared the content. */
+    private async save(reviewed: StoredFile, content: Uint8Array): Promise<void> {
+        const { file } = this.props;
+        const current = await file.read();
+        if (!isSame(current, reviewed.exists ? reviewed.bytes : null)) {
+            this.follow(stored(current));
+            throw new Problem("Nothing was saved, because the file has changed meanwhile. Cancel to see how.", 409);
+        }
+        try {
+            const { message, warnings } = await file.write(content, current === null);
+            this.setDraft(null, stored(content));
+            this.setState({ findings: warnings.map(remark) });
+            drafts.set(this.storageKey, null);
+            notify(message);
+        } catch (error) {
+            // The messages stay beside the text, where the user corrects it.
+            const { detail, remediation } = problemFrom(error);
+            this.setState({ findings: [detail, ...remediation.split("\n")].filter(Boolean).map(remark) });
+            throw error;
+        }
+    }
+
+    private discard(draft: Draft): void {
+        const body = <div><p>You lose these changes:</p><DiffView before={draft.base} after={draft.text} /></div>;
+        ask({ title: "Discard your draft?", body, action: "Discard the draft", isDangerous: true, run: async () => this.setDraft(null) });
+    }
+
+    render(): JSX.Element {
+        const [{ file }, { saved, draft, findings, isChecked }] = [this.props, this.state];
+        const text = draft?.text ?? saved.text;
+        const content = () => (draft ? encode(draft.text, saved.lineEnd) : saved.bytes);
+        const hasConflict = draft !== null && draft.base !== (saved.text ?? "");
+        const isFatal = findings.some((finding) => finding.is_fatal);
+        const isValid = draft && file.check && isChecked && !isFatal && findings.every((finding) => finding.line > 0);
+        const transfer = <Transfer path={file.path} content={content} upload={file.isWritable ? (uploaded) => this.upload(uploaded) : undefined} />;
+        return (
+            <Panel title={file.path} action={transfer}>
+                <div>{hasConflict ? <Conflict draft={draft} saved={saved.text ?? ""} resolve={(next) => this.setDraft({ base: saved.text ?? "", text: next })} /> : null}</div>
+                {text === null
+                    ? <p class="quiet">This file has {bytes(saved.bytes.length)}. The editor opens only text in UTF-8, up to {bytes(EDITOR_LIMIT)}.</p>
+                    : <CodeArea
+                        ref={(area: CodeArea | undefined) => (this.area = area)}
+                        label={file.name}
+                        text={text}
+                        isXml={file.isXml}
+                        marked={new Set(findings.map((finding) => finding.line))}
+                        edit={file.isWritable ? (next) => this.edit(next) : undefined}
+                    />}
+                <div id="findings" role="status">
+                    <Findings findings={findings} select={(line) => this.area?.select(line)} />
+                    {isValid ? <p>The file is valid.</p> : null}
+                </div>
+                <footer class="editor-footer">
+                    <span class="quiet">{this.note()}</span>
+                    {draft ? <button type="button" onClick={() => this.discard(draft)}>Discard</button> : null}
+                    {file.isWritable && text !== null
+                        ? <button type="button" class="primary" disabled={!draft || !isChecked || isFatal || hasConflict} onClick={() => this.review(content())}>Review and save</button>
+                        : null}
+                </footer>
+            </Panel>
+        );
+    }
+
+    private note(): string {
+        const { saved, draft } = this.state;
+        if (!this.props.file.isWritable) return "You can only read this file.";
+        if (draft) return `Draft, not saved. It stays until you ${drafts.isAtRisk ? "reload or " : ""}close this tab.`;
+        return saved.exists ? "" : "This file does not exist yet. Type or upload its content.";
+    }
+}

@@ -1,0 +1,93 @@
+/** A button that opens a form in a dialog. An error leaves the dialog open, with all that the user typed. */
+
+import { Component, h } from "preact";
+import { type Problem, problemFrom } from "../../api/problem";
+import { Dialog } from "../dialog";
+import { Failure } from "../live";
+import { notify } from "../notices";
+import { Field, value } from "../parts";
+
+/** The values of an open form. */
+export interface Inputs<T> {
+    values: T;
+    set: (changed: Partial<T>) => void;
+    /** Returns a text field for one value. */
+    text: (name: { [K in keyof T]: T[K] extends string ? K : never }[keyof T], label: string, hint?: string, more?: JSX.HTMLAttributes) => JSX.Element;
+}
+
+interface Props<T> {
+    /** Text and class of the button. */
+    label: string;
+    class?: string;
+    title: string;
+    /** Text of the button that submits: a verb and its object. */
+    action: string;
+    initial: T;
+    fields: (inputs: Inputs<T>) => JSX.Element;
+    /** Whether the values can be submitted. Default: always. */
+    isReady?: (values: T) => boolean;
+    /** Returns a message, or a result that stays in the dialog until the user closes it. */
+    run: (values: T) => Promise<string | JSX.Element | undefined>;
+}
+
+interface State<T> {
+    /** `null` while the dialog is closed. */
+    values: T | null;
+    isBusy: boolean;
+    problem: Problem | null;
+    result: JSX.Element | null;
+}
+
+const CLOSED = { values: null, isBusy: false, problem: null, result: null };
+
+export class FormButton<T> extends Component<Props<T>, State<T>> {
+    state: State<T> = { ...CLOSED };
+    private readonly close = () => this.setState(CLOSED);
+
+    private async submit(event: Event, values: T): Promise<void> {
+        event.preventDefault();
+        this.setState({ isBusy: true, problem: null });
+        try {
+            const result = await this.props.run(values);
+            if (typeof result === "object") return this.setState({ isBusy: false, result });
+            if (result) notify(result);
+            this.close();
+        } catch (error) {
+            this.setState({ isBusy: false, problem: problemFrom(error) });
+        }
+    }
+
+    private form(values: T): JSX.Element {
+        const { action, fields, isReady } = this.props;
+        const { isBusy, problem } = this.state;
+        const set = (changed: Partial<T>) => this.state.values && this.setState({ values: { ...this.state.values, ...changed } });
+        const text: Inputs<T>["text"] = (name, label, hint, more) => (
+            <Field label={label} hint={hint}>
+                <input autocomplete="off" {...more} value={String(values[name])} onInput={(event) => set({ [name]: value(event) } as Partial<T>)} />
+            </Field>
+        );
+        return (
+            <form class="settings-form" onSubmit={(event) => void this.submit(event, values)}>
+                {fields({ values, set, text })}
+                {problem ? <Failure problem={problem} /> : null}
+                <footer>
+                    <button type="button" onClick={this.close}>Cancel</button>
+                    <button type="submit" class="primary" disabled={isBusy || isReady?.(values) === false}>{action}</button>
+                </footer>
+            </form>
+        );
+    }
+
+    render(): JSX.Element {
+        const { label, title, initial } = this.props;
+        const { values, result } = this.state;
+        const done = <div>{result}<footer><button type="button" class="primary" onClick={this.close}>Done</button></footer></div>;
+        return (
+            <span>
+                <button type="button" class={this.props.class} title={title} onClick={() => this.setState({ ...CLOSED, values: initial })}>{label}</button>
+                {result ? <Dialog key="result" title={title} close={this.close}>{done}</Dialog> : null}
+                {values && !result ? <Dialog key="form" title={title} close={this.close}>{this.form(values)}</Dialog> : null}
+            </span>
+        );
+    }
+}
