@@ -1,11 +1,18 @@
 /** All pages. The navigation, the palette and the browser test read this table. */
 
+import bell from "bootstrap-icons/bell.svg";
 import boxes from "bootstrap-icons/collection.svg";
+import fileCode from "bootstrap-icons/file-earmark-code.svg";
 import network from "bootstrap-icons/hdd-network.svg";
+import hourglass from "bootstrap-icons/hourglass-split.svg";
 import journal from "bootstrap-icons/journal-text.svg";
+import key from "bootstrap-icons/key.svg";
 import display from "bootstrap-icons/pc-display.svg";
 import people from "bootstrap-icons/people.svg";
+import person from "bootstrap-icons/person.svg";
+import plug from "bootstrap-icons/plug.svg";
 import send from "bootstrap-icons/send.svg";
+import shield from "bootstrap-icons/shield-lock.svg";
 import speedometer from "bootstrap-icons/speedometer2.svg";
 import { h } from "preact";
 import { can } from "../api/permissions";
@@ -17,8 +24,19 @@ import { CommandPage } from "./command";
 import { CommandsPage } from "./commands";
 import { GroupPage } from "./group";
 import { GroupsPage } from "./groups";
+import { ManagerPage } from "./managers/manager";
+import { ManagersPage } from "./managers/managers";
+import { RulesetPage } from "./managers/ruleset";
 import { OverviewPage } from "./overview";
-import { UsersPage } from "./users";
+import { AccountPage } from "./settings/account";
+import { MappingsPage } from "./settings/mappings";
+import { NotificationsPage } from "./settings/notifications";
+import { PoliciesPage } from "./settings/policies";
+import { RetentionPage } from "./settings/retention";
+import { RolesPage } from "./settings/roles";
+import { SecurityPage } from "./settings/security";
+import { TokensPage } from "./settings/tokens";
+import { UsersPage } from "./settings/users";
 
 /** A part of the navigation. The pages of `settings` are tabs under one entry. */
 export type Section = "fleet" | "system" | "settings";
@@ -30,8 +48,8 @@ export interface Page {
     icon: string;
     /** Without it, the navigation does not list the page. */
     section?: Section;
-    /** Action that the roles of the user must allow. */
-    permission?: string;
+    /** Action that the roles of the user must allow. Of several, one is enough. */
+    permission?: string | string[];
     /** `name` is the value of `*`. `visit` counts the addresses that the user opened. */
     render: (address: { name: string; query: Record<string, string>; visit: number }) => JSX.Element;
 }
@@ -41,12 +59,24 @@ export const PAGES: Page[] = [
     { path: "agents", title: "Agents", icon: display, section: "fleet", permission: "agent:read", render: ({ query, visit }) => <AgentsPage query={query} visit={visit} /> },
     { path: "agents/*", title: "Agent", icon: display, render: ({ name }) => <AgentPage id={name} /> },
     { path: "groups", title: "Groups", icon: boxes, section: "fleet", permission: "group:read", render: () => <GroupsPage /> },
-    { path: "groups/*", title: "Group", icon: boxes, render: ({ name }) => <GroupPage name={name} /> },
+    { path: "groups/*", title: "Group", icon: boxes, render: ({ name, query }) => <GroupPage name={name} path={query.file} /> },
     { path: "commands", title: "Commands", icon: send, section: "fleet", render: () => <CommandsPage /> },
     { path: "commands/*", title: "Command", icon: send, render: ({ name }) => <CommandPage id={name} /> },
     { path: "cluster", title: "Cluster", icon: network, section: "system", permission: "cluster:read", render: () => <ClusterPage /> },
+    { path: "managers", title: "Managers", icon: plug, section: "system", permission: "cluster:read", render: () => <ManagersPage /> },
+    { path: "managers/*", title: "Manager", icon: plug, render: ({ name }) => <ManagerPage node={name} /> },
+    { path: "ruleset", title: "Ruleset", icon: fileCode, section: "system", permission: ["rules:read", "decoders:read", "lists:read"], render: ({ query }) => <RulesetPage path={query.file} /> },
     { path: "audit", title: "Audit", icon: journal, section: "system", permission: "security:read_config", render: ({ query }) => <AuditPage query={query} /> },
-    { path: "users", title: "Users", icon: people, section: "settings", permission: "security:read", render: () => <UsersPage /> },
+    { path: "settings/users", title: "Users", icon: people, section: "settings", permission: "security:read", render: () => <UsersPage /> },
+    { path: "settings/roles", title: "Roles", icon: people, section: "settings", permission: "security:read", render: () => <RolesPage /> },
+    { path: "settings/policies", title: "Policies", icon: people, section: "settings", permission: "security:read", render: () => <PoliciesPage /> },
+    { path: "settings/mappings", title: "Role mappings", icon: people, section: "settings", permission: "security:read", render: () => <MappingsPage /> },
+    { path: "settings/security", title: "Security", icon: shield, section: "settings", permission: ["security:read_config", "security:revoke"], render: () => <SecurityPage /> },
+    { path: "settings/tokens", title: "Enrollment tokens", icon: key, section: "settings", permission: "agent:create", render: () => <TokensPage /> },
+    { path: "settings/retention", title: "Retention", icon: hourglass, section: "settings", permission: "agent:read", render: () => <RetentionPage /> },
+    { path: "settings/notifications", title: "Notifications", icon: bell, section: "settings", permission: "cluster:read", render: () => <NotificationsPage /> },
+    { path: "settings/account", title: "Your account", icon: person, section: "settings", render: () => <AccountPage /> },
+    { path: "users", title: "Users", icon: people, permission: "security:read", render: () => <UsersPage /> },
 ];
 
 /** Returns the first page that matches, and the value of its `*`. The settings begin with their first tab. */
@@ -61,7 +91,7 @@ export function findPage(path: string[]): { page: Page; name: string } | undefin
 }
 
 export function isAllowed(page: Page): boolean {
-    return !page.permission || can(page.permission);
+    return !page.permission || [page.permission].flat().some(can);
 }
 
 /** Returns the pages of a section that the user may open. */

@@ -1,0 +1,49 @@
+/** The user of this login: permissions, password and other logins. */
+
+import { h } from "preact";
+import { change, get } from "../../api/client";
+import { can } from "../../api/permissions";
+import type { Me } from "../../api/schema";
+import { policiesInWords } from "../../api/security";
+import { endInAllTabs } from "../../api/session";
+import { ask } from "../../ui/kit/confirmation";
+import { PageHeader } from "../../ui/kit/page_header";
+import { Live } from "../../ui/live";
+import { Panel } from "../../ui/parts";
+import { PasswordButton } from "../../ui/settings/password";
+import { Setting } from "../../ui/settings/setting";
+
+export function AccountPage(): JSX.Element {
+    const load = async (signal: AbortSignal) => (await get("GET /security/users/me", { signal })).data.affected_items[0];
+    return (
+        <div>
+            <PageHeader title="Your account" />
+            <Live id="me" kinds={["security"]} load={load} render={account} />
+        </div>
+    );
+}
+
+function account({ id, username, roles }: Me): JSX.Element {
+    const setsPassword = can("security:update");
+    return (
+        <Panel title={username}>
+            <Setting title={`Roles: ${roles.map((role) => role.name).join(", ") || "none"}`} text={policiesInWords(roles.flatMap((role) => role.policies.map(({ policy }) => policy)))} />
+            <Setting title="Password" text={setsPassword ? "A new password ends all your logins." : "Your roles do not allow you to change it. Ask an administrator."}>
+                {setsPassword ? <PasswordButton label="Change password" id={id} name={username} isOwn /> : null}
+            </Setting>
+            <Setting title="Logins" text="If you left a login on another machine, end them all.">
+                <button type="button" class="danger" onClick={() => endLogins(username)}>Log out everywhere</button>
+            </Setting>
+        </Panel>
+    );
+}
+
+function endLogins(user: string): void {
+    ask({
+        title: "Log out everywhere?",
+        body: `All logins of ${user} end: this one, other browsers, the command line and programs. The password stays valid.`,
+        action: "End all my logins",
+        isDangerous: true,
+        run: () => change("DELETE /security/user/authenticate").then(endInAllTabs),
+    });
+}

@@ -1,0 +1,103 @@
+/** Role mappings: conditions under which a run_as login gets roles. */
+
+import { h } from "preact";
+import { change } from "../../api/client";
+import { changed, type Mapping } from "../../api/lists";
+import { can } from "../../api/permissions";
+import { describeRoles, isBuiltIn, linkNew, names, type Security, setMappedRoles } from "../../api/security";
+import { typedObject } from "../../lib/settings/inputs";
+import { PageHeader } from "../../ui/kit/page_header";
+import { Field, value } from "../../ui/parts";
+import { FormButton, type Inputs } from "../../ui/settings/form";
+import { LinkPicker } from "../../ui/settings/link_picker";
+import { Listing } from "../../ui/settings/listing";
+import { BuiltInMark, ownFirst, RemoveButton, WithSecurity } from "../../ui/settings/security_page";
+
+interface Values {
+    name: string;
+    condition: string;
+    roles: number[];
+}
+
+const HINT = 'Such as {"FIND": {"user_name": "alice"}}. MATCH looks only at the top level. AND, OR and NOT combine conditions.';
+
+export function MappingsPage(): JSX.Element {
+    const render = (security: Security) => (
+        <div>
+            <PageHeader title="Role mappings" about="A program such as the Wazuh dashboard logs in on behalf of a person, with run_as. This login gets the roles of all mappings that match.">
+                {can("security:create") ? <MappingForm security={security} /> : null}
+            </PageHeader>
+            <Listing<Mapping>
+                label="role mappings"
+                head={["Mapping", "Condition", "Roles", ""]}
+                items={ownFirst(security.mappings)}
+                text={({ name, rule }) => `${name} ${JSON.stringify(rule)}`}
+                row={(mapping) => row(mapping, security)}
+                empty="Your roles show no role mappings."
+            />
+        </div>
+    );
+    return <WithSecurity render={render} />;
+}
+
+function row(mapping: Mapping, security: Security): JSX.Element {
+    const remove = async () => changed(await change("DELETE /security/rules", { query: { rule_ids: mapping.id } }));
+    const roles = names(mapping.roles, security.roles).join(", ");
+    const effect = roles ? `run_as logins no longer get ${roles} from it. All logins with one of these roles end.` : "It gives no roles.";
+    return (
+        <tr key={String(mapping.id)}>
+            <td class="wrap">{mapping.name} <BuiltInMark object={mapping} /></td>
+            <td class="wrap"><code>{JSON.stringify(mapping.rule)}</code></td>
+            <td class="wrap">{roles || "none"}</td>
+            <td class="right one-line">
+                {isBuiltIn(mapping)
+                    ? null
+                    : <span class="actions">
+                        {can("security:update") ? <MappingForm mapping={mapping} security={security} /> : null}
+                        <RemoveButton kind="mapping" name={mapping.name} effect={effect} remove={remove} />
+                    </span>}
+            </td>
+        </tr>
+    );
+}
+
+async function save(mapping: Mapping | undefined, values: Values): Promise<string> {
+    const json = { name: values.name.trim(), rule: typedObject(values.condition) };
+    if (!mapping) {
+        const [created] = changed(await change("POST /security/rules", { json }));
+        await linkNew(`Mapping ${json.name}`, setMappedRoles((created as Mapping).id, [], values.roles));
+        return `Mapping ${json.name} created.`;
+    }
+    // A new condition may end the user's own login, so it comes last. New roles end only run_as logins.
+    await setMappedRoles(mapping.id, mapping.roles, values.roles);
+    if (json.name !== mapping.name || JSON.stringify(json.rule) !== JSON.stringify(mapping.rule)) {
+        changed(await change("PUT /security/rules/{rule_id}", { path: { rule_id: mapping.id }, json }));
+    }
+    return `Mapping ${json.name} saved.`;
+}
+
+/** Creates a mapping, or changes the given one. */
+function MappingForm({ mapping, security }: { mapping?: Mapping; security: Security }): JSX.Element {
+    const fields = ({ values, set, text }: Inputs<Values>) => (
+        <div>
+            {text("name", "Name", undefined, { autofocus: true, required: true, maxLength: 64 })}
+            <Field label="Condition" hint={HINT}>
+                <textarea required rows={6} value={values.condition} onInput={(event) => set({ condition: value(event) })} />
+            </Field>
+            <LinkPicker label="Roles" add="Add a role" choices={security.roles} chosen={values.roles} set={(roles) => set({ roles })} />
+            <p class="preview" role="status">{describeRoles(values.roles, security)}</p>
+            <p class="why">A change of the roles ends all run_as logins.{mapping ? " Another name or condition ends all logins with one of these roles." : ""}</p>
+        </div>
+    );
+    return (
+        <FormButton<Values>
+            label={mapping ? "Edit" : "New mapping"}
+            class={mapping ? "" : "primary"}
+            title={mapping ? `Edit mapping ${mapping.name}` : "New role mapping"}
+            action={mapping ? "Save the mapping" : "Create the mapping"}
+            initial={{ name: mapping?.name ?? "", condition: mapping ? JSON.stringify(mapping.rule, null, 2) : "", roles: mapping?.roles ?? [] }}
+            fields={fields}
+            run={(values) => save(mapping, values)}
+        />
+    );
+}

@@ -1,0 +1,124 @@
+/** Policies: each allows or denies actions on resources. */
+
+import { h } from "preact";
+import { change, get } from "../../api/client";
+import { changed, type Policy } from "../../api/lists";
+import { can } from "../../api/permissions";
+import type { Actions } from "../../api/schema";
+import { isBuiltIn, names, type Security } from "../../api/security";
+import { typedList, unmatchedActions } from "../../lib/settings/inputs";
+import { PageHeader } from "../../ui/kit/page_header";
+import { Live } from "../../ui/live";
+import { Badge, checked, Field, value } from "../../ui/parts";
+import { FormButton, type Inputs } from "../../ui/settings/form";
+import { Listing } from "../../ui/settings/listing";
+import { BuiltInMark, ownFirst, RemoveButton, WithSecurity } from "../../ui/settings/security_page";
+
+interface Values {
+    name: string;
+    effect: string;
+    actions: string[];
+    resources: string;
+}
+
+export function PoliciesPage(): JSX.Element {
+    const render = (security: Security) => (
+        <div>
+            <PageHeader title="Policies" about="A policy allows or denies actions on resources. It takes effect in a role.">
+                {can("security:create") ? <PolicyForm security={security} /> : null}
+            </PageHeader>
+            <Listing<Policy>
+                label="policies"
+                head={["Policy", "Statement", "Roles", ""]}
+                items={ownFirst(security.policies)}
+                text={({ name, policy }) => [name, policy.actions, policy.resources].join(" ")}
+                row={(policy) => row(policy, security)}
+                empty="Your roles show no policies."
+            />
+        </div>
+    );
+    return <WithSecurity render={render} />;
+}
+
+function concerned({ roles }: Policy, security: Security): string {
+    if (roles.length === 0) return "No role has this policy.";
+    return `This changes the permissions of ${names(roles, security.roles).join(", ")}. All logins with one of these roles end.`;
+}
+
+function row(policy: Policy, security: Security): JSX.Element {
+    const { actions = [], resources = [], effect = "" } = policy.policy;
+    const remove = async () => changed(await change("DELETE /security/policies", { query: { policy_ids: policy.id } }));
+    return (
+        <tr key={String(policy.id)}>
+            <td>{policy.name}<div><BuiltInMark object={policy} /></div></td>
+            <td class="wrap"><Badge state={effect} tone={effect === "allow" ? "good" : "bad"} /> {actions.join(", ")}<div class="quiet">on {resources.join(", ")}</div></td>
+            <td class="wrap">{names(policy.roles, security.roles).join(", ") || "none"}</td>
+            <td class="right one-line">
+                {isBuiltIn(policy)
+                    ? null
+                    : <span class="actions">
+                        {can("security:update") ? <PolicyForm policy={policy} security={security} /> : null}
+                        <RemoveButton kind="policy" name={policy.name} effect={concerned(policy, security)} remove={remove} />
+                    </span>}
+            </td>
+        </tr>
+    );
+}
+
+function actionsAndResources({ values, set, text }: Inputs<Values>, catalog: Actions): JSX.Element {
+    const { actions } = values;
+    const kinds = [...new Set(actions.flatMap((action) => catalog[action]?.resources ?? []))];
+    const hint = kinds.length > 0 ? `These actions take ${kinds.map((kind) => `${kind}:*`).join(", ")}. Replace the last * with a name or an id for one object.` : "Such as agent:group:web";
+    const unmatched = values.resources.trim() ? unmatchedActions(actions, typedList(values.resources), catalog) : [];
+    const choice = (action: string) => (
+        <label key={action}>
+            <input type="checkbox" aria-label={action} checked={actions.includes(action)} onChange={(event) => set({ actions: checked(event) ? [...actions, action] : actions.filter((one) => one !== action) })} />
+            <span><code>{action}</code> <span class="quiet">{catalog[action]?.description}</span></span>
+        </label>
+    );
+    return (
+        <div>
+            <fieldset class="field">
+                <legend>Actions ({actions.length})</legend>
+                <div class="check-list">{[...new Set([...Object.keys(catalog), ...actions])].sort().map(choice)}</div>
+            </fieldset>
+            {text("resources", "Resources", hint, { required: true })}
+            {unmatched.length > 0 ? <p class="why">No resource fits {unmatched.join(", ")}. There the policy has no effect.</p> : null}
+        </div>
+    );
+}
+
+/** Creates a policy, or changes the given one. */
+function PolicyForm({ policy, security }: { policy?: Policy; security: Security }): JSX.Element {
+    const { effect = "allow", actions = [], resources = [] } = policy?.policy ?? {};
+    const fields = (inputs: Inputs<Values>) => (
+        <div>
+            {inputs.text("name", "Name", undefined, { autofocus: true, required: true, maxLength: 64 })}
+            <Field label="Effect">
+                <select value={inputs.values.effect} onChange={(event) => inputs.set({ effect: value(event) })}>
+                    <option value="allow">allow</option>
+                    <option value="deny">deny</option>
+                </select>
+            </Field>
+            <Live id="actions" kinds={[]} load={(signal) => get("GET /security/actions", { signal }).then(({ data }) => data)} render={(catalog: Actions) => actionsAndResources(inputs, catalog)} />
+            {policy ? <p class="why">{concerned(policy, security)}</p> : null}
+        </div>
+    );
+    const run = async (values: Values) => {
+        const json = { name: values.name.trim(), policy: { actions: values.actions, resources: typedList(values.resources), effect: values.effect } };
+        changed(await (policy ? change("PUT /security/policies/{policy_id}", { path: { policy_id: policy.id }, json }) : change("POST /security/policies", { json })));
+        return policy ? `Policy ${json.name} saved.` : `Policy ${json.name} created. Add it to a role.`;
+    };
+    return (
+        <FormButton<Values>
+            label={policy ? "Edit" : "New policy"}
+            class={policy ? "" : "primary"}
+            title={policy ? `Edit policy ${policy.name}` : "New policy"}
+            action={policy ? "Save the policy" : "Create the policy"}
+            initial={{ name: policy?.name ?? "", effect: effect === "allow" ? effect : "deny", actions, resources: resources.join(", ") }}
+            fields={fields}
+            isReady={(values) => values.actions.length > 0}
+            run={run}
+        />
+    );
+}

@@ -1,0 +1,112 @@
+/** Policies that remove agents which have been gone for a long time. */
+
+import hourglass from "bootstrap-icons/hourglass-split.svg";
+import { Component, h } from "preact";
+import { change, get } from "../../api/client";
+import { can } from "../../api/permissions";
+import type { RetentionPolicies, RetentionPolicy, RetentionPreview } from "../../api/schema";
+import { ALL, policyInWords, subjectOf } from "../../lib/settings/retention";
+import { count, plural } from "../../lib/time";
+import { ask } from "../../ui/kit/confirmation";
+import { EmptyState } from "../../ui/kit/empty_state";
+import { PageHeader } from "../../ui/kit/page_header";
+import { Live } from "../../ui/live";
+import { notify, notifyFailure } from "../../ui/notices";
+import { Badge, Panel, Table, Time } from "../../ui/parts";
+import { DueAgents, PREVIEWED, RetentionForm } from "../../ui/settings/retention_form";
+
+/** Policies have no events, so the list is read again after this time. */
+const REFRESH = 15_000;
+
+function readPreview(group: string, signal?: AbortSignal): Promise<RetentionPreview> {
+    return get("GET /v1/agents/retention/{group_id}", { path: { group_id: group }, query: { limit: PREVIEWED }, signal });
+}
+
+interface State {
+    changes: number;
+    /** Group of the policy whose agents are listed. */
+    listed: string | null;
+}
+
+export class RetentionPage extends Component<object, State> {
+    state: State = { changes: 0, listed: null };
+    private readonly reload = () => this.setState({ changes: this.state.changes + 1 });
+
+    private async send(request: Promise<{ message: string }>): Promise<void> {
+        notify(`${(await request).message}.`);
+        this.reload();
+    }
+
+    private resume(policy: RetentionPolicy): void {
+        const path = { group_id: policy.group ?? ALL };
+        const question = (preview: RetentionPreview) => ask({
+            title: `Continue the policy for ${subjectOf(policy)}?`,
+            body: <div class="preview"><DueAgents preview={preview} /></div>,
+            action: `Remove ${plural(preview.policy.due, "agent")}`,
+            isDangerous: true,
+            run: () => this.send(change("POST /v1/agents/retention/{group_id}/confirm", { path })),
+        });
+        readPreview(path.group_id).then(question, notifyFailure);
+    }
+
+    private remove(policy: RetentionPolicy, all: RetentionPolicy[]): void {
+        const general = all.find((one) => one.group === null && one !== policy);
+        const instead = general ? `Members without a policy in another group then fall under the one for all agents: ${policyInWords(general)}` : "It then removes no more agents.";
+        ask({
+            title: `Remove the policy for ${subjectOf(policy)}?`,
+            body: policy.group === null ? instead : `The policies of their other groups then decide on its members. ${instead}`,
+            action: "Remove the policy",
+            isDangerous: true,
+            run: () => this.send(change("DELETE /v1/agents/retention/{group_id}", { path: { group_id: policy.group ?? ALL } })),
+        });
+    }
+
+    private row(policy: RetentionPolicy, all: RetentionPolicy[]): JSX.Element {
+        const group = policy.group ?? ALL;
+        const due = `${count(policy.due)} now, ${count(policy.due_within_7_days)} within 7 days`;
+        return (
+            <tr key={group}>
+                <td>{subjectOf(policy)} {policy.paused_since ? <Badge state="paused" /> : null}</td>
+                <td class="wrap">{policyInWords(policy)}</td>
+                <td>{policy.max_percent} %</td>
+                <td>{policy.due + policy.due_within_7_days > 0 ? <button type="button" class="plain" onClick={() => this.setState({ listed: group })}>{due}</button> : "none"}</td>
+                <td class="right one-line">
+                    {can("agent:delete")
+                        ? <span class="actions">
+                            {policy.paused_since ? <button type="button" class="primary" onClick={() => this.resume(policy)}>Review and continue</button> : null}
+                            <RetentionForm policy={policy} existing={all} done={this.reload} />
+                            <button type="button" class="danger" onClick={() => this.remove(policy, all)}>Remove</button>
+                        </span>
+                        : null}
+                </td>
+            </tr>
+        );
+    }
+
+    private page({ policies, next_check: next }: RetentionPolicies): JSX.Element {
+        const listed = policies.find((policy) => (policy.group ?? ALL) === this.state.listed);
+        const empty = <EmptyState icon={hourglass} title="No agent is removed automatically" text="A policy removes agents that have been gone for a time that you choose. You see which ones before you set it." />;
+        return (
+            <div>
+                <PageHeader title="Retention" about="The policy for all agents applies to those without one for their groups. Of several groups, the longest time counts.">
+                    {can("agent:delete") ? <RetentionForm existing={policies} done={this.reload} /> : null}
+                </PageHeader>
+                {policies.some((policy) => policy.paused_since)
+                    ? <p class="why">A policy has paused, because it would remove unusually many agents, or the cluster was down for long. Check that these agents are really gone.</p>
+                    : null}
+                <Table label="Retention policies" head={["Agents", "Policy", "Safety stop", "Due", ""]} rows={policies.map((policy) => this.row(policy, policies))} empty={empty} />
+                {next && policies.length > 0 ? <p class="quiet">Next run: <Time at={next} />.</p> : null}
+                {listed
+                    ? <Panel title={`Due in ${subjectOf(listed)}`}>
+                        <Live id={JSON.stringify(listed)} kinds={[]} load={(signal) => readPreview(listed.group ?? ALL, signal)} render={(preview: RetentionPreview) => <DueAgents preview={preview} />} />
+                    </Panel>
+                    : null}
+            </div>
+        );
+    }
+
+    render(): JSX.Element {
+        const load = (signal: AbortSignal) => get("GET /v1/agents/retention", { signal });
+        return <Live id={String(this.state.changes)} kinds={[]} every={REFRESH} load={load} render={(data: RetentionPolicies) => this.page(data)} />;
+    }
+}

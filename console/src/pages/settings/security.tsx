@@ -1,0 +1,111 @@
+/** Security settings of the cluster, and the actions after a theft of tokens. */
+
+import { Component, h } from "preact";
+import { change, get } from "../../api/client";
+import { can } from "../../api/permissions";
+import type { SecurityConfiguration } from "../../api/schema";
+import { end } from "../../api/session";
+import { timeText, typedSeconds } from "../../lib/settings/inputs";
+import { ask } from "../../ui/kit/confirmation";
+import { PageHeader } from "../../ui/kit/page_header";
+import { Live } from "../../ui/live";
+import { notify } from "../../ui/notices";
+import { Panel } from "../../ui/parts";
+import { FormButton } from "../../ui/settings/form";
+import { Setting } from "../../ui/settings/setting";
+
+interface Data extends SecurityConfiguration {
+    isStrict: boolean;
+}
+
+const ALL_LOGINS = "All logins of all users end, also yours. Agents stay connected.";
+
+const MODES = {
+    white: "Users can do only what a policy allows.",
+    black: "Users can do everything that no policy denies, also those without a role.",
+};
+
+const STRICT = "Nobody can give more permissions than their own, and agent keys need the permission agent:export.";
+const NOT_STRICT = "Whoever may change users or roles can become an administrator, and whoever reads agents can read their keys.";
+
+async function load(signal: AbortSignal): Promise<Data> {
+    const [{ data }, own] = await Promise.all([get("GET /security/config", { signal }), get("GET /v1/security/config", { signal })]);
+    return { ...data, isStrict: own.strict_permissions };
+}
+
+export class SecurityPage extends Component<object, { changes: number }> {
+    state = { changes: 0 };
+
+    /** Reads the settings again after a change. If it has ended all logins, the page asks for the password first. */
+    private done(message: string, endsLogins: boolean): void {
+        if (endsLogins) end();
+        notify(message);
+        this.setState({ changes: this.state.changes + 1 });
+    }
+
+    /** Returns a button that asks before a request. */
+    private button(label: string, body: string, request: () => Promise<{ message: string }>, endsLogins = true): JSX.Element {
+        const run = async () => this.done((await request()).message, endsLogins);
+        const question = { title: `${label}?`, body: endsLogins ? `${body} ${ALL_LOGINS}` : body, action: label, isDangerous: true, run };
+        return <button type="button" onClick={() => ask(question)}>{label}</button>;
+    }
+
+    private lifetime(current: string): JSX.Element {
+        const run = async ({ lifetime }: { lifetime: string }) => {
+            const { message } = await change("PUT /security/config", { json: { auth_token_exp_timeout: typedSeconds(lifetime) } });
+            this.done(message, true);
+            return undefined;
+        };
+        return (
+            <FormButton<{ lifetime: string }>
+                label="Change the lifetime"
+                title="Lifetime of tokens"
+                action="Save the lifetime"
+                initial={{ lifetime: current }}
+                fields={({ text }) => <div>{text("lifetime", "Lifetime", "Such as 15m or 1h. At least 30s.", { autofocus: true, required: true })}<p class="why">{ALL_LOGINS}</p></div>}
+                run={run}
+            />
+        );
+    }
+
+    private settings({ auth_token_exp_timeout: seconds, rbac_mode: mode, isStrict }: Data): JSX.Element {
+        const isWritable = can("security:update_config");
+        const other = mode === "white" ? "black" : "white";
+        const setMode = () => change("PUT /security/config", { json: { rbac_mode: other } });
+        const setStrict = () => change("PUT /v1/security/config", { json: { strict_permissions: !isStrict } });
+        const reset = this.button("Restore the defaults", "The mode becomes white, and tokens get the lifetime in the configuration of the nodes.", () => change("DELETE /security/config"));
+        return (
+            <Panel title="Logins and permissions" action={isWritable ? reset : null}>
+                <Setting title={`Lifetime of tokens: ${timeText(seconds)}`} text="A stolen token works for this long. The console renews its own for up to 12 hours.">
+                    {isWritable ? this.lifetime(timeText(seconds)) : null}
+                </Setting>
+                <Setting title={`RBAC mode: ${mode}`} text={MODES[mode]}>
+                    {isWritable ? this.button(`Switch to ${other} mode`, MODES[other], setMode) : null}
+                </Setting>
+                <Setting title={`Strict permissions: ${isStrict ? "on" : "off"}`} text={isStrict ? STRICT : NOT_STRICT}>
+                    {isWritable ? this.button(`Turn strict permissions ${isStrict ? "off" : "on"}`, isStrict ? NOT_STRICT : STRICT, setStrict, false) : null}
+                </Setting>
+            </Panel>
+        );
+    }
+
+    render(): JSX.Element {
+        const stay = "Passwords and enrollment tokens stay valid.";
+        return (
+            <div>
+                <PageHeader title="Security" about="These settings apply to all nodes." />
+                <Live id={String(this.state.changes)} kinds={["security"]} load={load} render={(data: Data) => this.settings(data)} />
+                {can("security:revoke")
+                    ? <Panel title="After a theft">
+                        <Setting title="Tokens" text="Use this if somebody may have a token of a user.">
+                            {this.button("Revoke all tokens", stay, () => change("PUT /security/user/revoke"))}
+                        </Setting>
+                        <Setting title="Signing key" text="Use this if somebody may have a copy of a node's data directory. With the key in it, they can create tokens for any user.">
+                            {this.button("Replace the signing key", stay, () => change("POST /v1/cluster/signing-key"))}
+                        </Setting>
+                    </Panel>
+                    : null}
+            </div>
+        );
+    }
+}

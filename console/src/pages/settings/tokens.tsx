@@ -1,0 +1,121 @@
+/** Tokens with which Wazuh 5.x agents enroll. */
+
+import key from "bootstrap-icons/key.svg";
+import { Component, h } from "preact";
+import { change, get } from "../../api/client";
+import type { EnrollmentToken } from "../../api/schema";
+import { typedNumber } from "../../lib/numbers";
+import { typedTime } from "../../lib/settings/inputs";
+import { count, plural } from "../../lib/time";
+import { ask } from "../../ui/kit/confirmation";
+import { CopyBlock } from "../../ui/kit/copy_block";
+import { EmptyState } from "../../ui/kit/empty_state";
+import { PageHeader } from "../../ui/kit/page_header";
+import { Live } from "../../ui/live";
+import { notify } from "../../ui/notices";
+import { Badge, Time } from "../../ui/parts";
+import { FormButton, type Inputs } from "../../ui/settings/form";
+import { Listing } from "../../ui/settings/listing";
+
+interface Values {
+    address: string;
+    lifetime: string;
+    uses: string;
+}
+
+/** Tokens have no events, so the list is read again after this time. */
+const REFRESH = 10_000;
+
+function fields({ text }: Inputs<Values>): JSX.Element {
+    return (
+        <div>
+            {text("address", "Address of the cluster", "As agents reach it, such as wazuh.example.com. The default port is 1517.", { autofocus: true, required: true })}
+            {text("lifetime", "Valid for", "Such as 12h or 7d. At most 365d.", { required: true })}
+            {text("uses", "Number of agents", "Empty: no limit.")}
+        </div>
+    );
+}
+
+export class TokensPage extends Component<object, { changes: number }> {
+    state = { changes: 0 };
+
+    private reload(): void {
+        this.setState({ changes: this.state.changes + 1 });
+    }
+
+    private async create({ address, lifetime, uses }: Values): Promise<JSX.Element> {
+        const json = { address: address.trim(), valid_for: typedTime(lifetime), max_uses: typedNumber(uses) };
+        const { data } = await change("POST /agents/enrollment-tokens", { json });
+        this.reload();
+        return (
+            <div>
+                <p class="why">Copy the token now. You cannot see it again. Anyone who has it can enroll agents.</p>
+                <CopyBlock text={data.token} label="token" />
+                <p>Installers take it as <code>WAZUH_ENROLLMENT_TOKEN</code>. Its id is <code>{data.id}</code>.</p>
+            </div>
+        );
+    }
+
+    private revoke({ id, uses }: EnrollmentToken): void {
+        ask({
+            title: "Revoke this token?",
+            body: `Installers with the token ${id} can enroll no more agents. It has enrolled ${plural(uses, "agent")}, and these stay registered. You cannot undo this.`,
+            action: "Revoke the token",
+            isDangerous: true,
+            run: async () => {
+                await change("DELETE /agents/enrollment-tokens/{token_id}", { path: { token_id: id } });
+                notify("The token is revoked.");
+                this.reload();
+            },
+        });
+    }
+
+    private row(token: EnrollmentToken): JSX.Element {
+        const isValid = token.state === "valid";
+        return (
+            <tr key={token.id}>
+                <td class="wrap"><code>{token.id}</code></td>
+                <td><Badge state={token.state} tone={isValid ? "good" : "idle"} /></td>
+                <td>{count(token.uses)}{token.max_uses === null ? "" : ` of ${count(token.max_uses)}`}</td>
+                <td><Time at={isValid || token.state === "expired" ? token.expires_at : null} /></td>
+                <td><Time at={token.created_at} />{token.created_by ? ` by ${token.created_by}` : ""}</td>
+                <td class="right">{isValid ? <button type="button" class="danger" onClick={() => this.revoke(token)}>Revoke</button> : null}</td>
+            </tr>
+        );
+    }
+
+    render(): JSX.Element {
+        const empty = <EmptyState icon={key} title="No enrollment tokens" text="Create a token, and give it to the installer of Wazuh 5.x agents. Agents of Wazuh 4.x use the enrollment password instead." />;
+        return (
+            <div>
+                <PageHeader title="Enrollment tokens" about="A token lets new Wazuh 5.x agents enroll, and tells them which cluster to trust.">
+                    <FormButton<Values>
+                        label="New token"
+                        class="primary"
+                        title="New enrollment token"
+                        action="Create the token"
+                        initial={{ address: location.hostname, lifetime: "1d", uses: "" }}
+                        fields={fields}
+                        run={(values) => this.create(values)}
+                    />
+                </PageHeader>
+                <Live
+                    id={String(this.state.changes)}
+                    kinds={[]}
+                    every={REFRESH}
+                    load={async (signal) => (await get("GET /agents/enrollment-tokens", { signal })).data.affected_items}
+                    render={(tokens: EnrollmentToken[]) => (
+                        <Listing<EnrollmentToken>
+                            label="tokens"
+                            head={["Id", "State", "Uses", "Expires", "Created", ""]}
+                            items={tokens}
+                            text={(token) => `${token.id} ${token.state} ${token.created_by ?? ""}`}
+                            row={(token) => this.row(token)}
+                            empty={empty}
+                        />
+                    )}
+                />
+            </div>
+        );
+    }
+}
