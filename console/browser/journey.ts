@@ -8,9 +8,11 @@
  */
 
 import type { Chromium } from "./chromium";
+import { correctConfiguration } from "./editor";
 import { memoryForPages, report, timePerKey } from "./measure";
 import type { Page } from "./page";
 import { journey, request, variable } from "./runner";
+import { manageSettings } from "./settings";
 
 /** Returns the time of a step in milliseconds. */
 async function timed(step: () => Promise<void>): Promise<number> {
@@ -84,24 +86,6 @@ async function seeNewName(page: Page, group: string): Promise<void> {
     await page.sees(name);
 }
 
-async function correctConfiguration(page: Page, group: string): Promise<void> {
-    const editor = `agent.conf of group ${group}`;
-    await openGroup(page, group);
-    await page.type(editor, "<agent_config>\n<syscheck>\n<disabled>maybe</disabled>\n</syscheck>\n</agent_config>\n");
-    await page.sees("Line 3");
-    await page.type(editor, " ");
-    await page.sees("The file is empty.");
-    await page.type(editor, "<agent_config><syscheck><disabled>a\u202eb</disabled></syscheck></agent_config>");
-    await page.sees("'a\ufffdb' is not valid");
-    await page.type(editor, "<agent_config>\n<syscheck>\n<disabled>no</disabled>\n</syscheck>\n</agent_config>\n");
-    await page.sees("The file is valid.");
-    await page.click("button", "Save");
-    await page.sees("agent.conf of group web saved.");
-    await page.click("button", `Undo: ${group}/agent.conf changed`);
-    await page.sees("The former content of the group files is back.");
-    await page.until("the former text", `!document.querySelector("textarea").value.includes("syscheck")`);
-}
-
 async function surviveNode(page: Page, nodes: string[]): Promise<void> {
     await page.click("link", "Cluster");
     await page.sees("leader");
@@ -109,6 +93,7 @@ async function surviveNode(page: Page, nodes: string[]): Promise<void> {
     await page.sees(`This page continues with ${(nodes[1] ?? "").replace("https://", "")}`);
     await page.until("the lost node", `[...document.querySelectorAll(".nodes > li")].some((row) => row.innerText.includes("node-1") && row.innerText.includes("lost"))`, 40_000);
     await page.click("link", "Groups");
+    await page.click("button", "New group");
     await page.type("Name of the new group", "after-the-failure");
     await page.click("button", "Create");
     await page.sees("Group after-the-failure");
@@ -136,7 +121,9 @@ async function run(page: Page, chromium: Chromium): Promise<void> {
     await selectFound(page, Number(variable("MEMBERS")));
     await restartGroup(page, variable("GROUP"), Number(variable("MEMBERS")));
     await seeNewName(page, variable("GROUP"));
-    await correctConfiguration(page, variable("GROUP"));
+    await openGroup(page, variable("GROUP"));
+    await correctConfiguration(page, variable("GROUP"), Number(variable("MEMBERS")));
+    await manageSettings(page);
     const before = page.errors.splice(0);
     await surviveNode(page, nodes);
     // Browsers report each failed connection to the dead node.

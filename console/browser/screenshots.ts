@@ -18,7 +18,7 @@ journey(async (page) => {
     await page.sees("Log in");
     await page.screenshot(`${out}/login.png`);
     await page.logIn(url, "wazuh", password);
-    for (const [name, address] of addresses({ agents: "001", groups: "default", commands: command })) {
+    for (const [name, address] of addresses({ agents: "001", groups: "default", managers: "node-1", commands: command })) {
         if (selected && !selected.split(",").includes(name)) continue;
         await visit(page, address);
         await inAllLooks(page, (look) => page.screenshot(`${out}/${name}-${look}.png`));

@@ -32,7 +32,7 @@ async function checkAllPages(page: Page): Promise<void> {
     await call(page, "PUT", "/agents/restart");
     const { commands } = await call<{ commands: { id: number }[] }>(page, "GET", "/v1/commands");
     const faults: string[] = [];
-    for (const [name, address] of addresses({ agents: "001", groups: "default", commands: String(commands[0].id) })) {
+    for (const [name, address] of addresses({ agents: "001", groups: "default", managers: "node-1", commands: String(commands[0].id) })) {
         await visit(page, address);
         faults.push(...(await faultsOfLook(page, name)));
         await page.until(`the heading and the health on ${name}`, `document.querySelector("main h1") && document.querySelector(".health").innerText.includes("3 of 3 nodes")`);
