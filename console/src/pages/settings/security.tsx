@@ -94,7 +94,7 @@ export class SecurityPage extends Component<object, { changes: number }> {
         return (
             <div>
                 <PageHeader title="Security" about="These settings apply to all nodes." />
-                <Live id={String(this.state.changes)} kinds={["security"]} load={load} render={(data: Data) => this.settings(data)} />
+                {can("security:read_config") ? <Live id={String(this.state.changes)} kinds={["security"]} load={load} render={(data: Data) => this.settings(data)} /> : null}
                 {can("security:revoke")
                     ? <Panel title="After a theft">
                         <Setting title="Tokens" text="Use this if somebody may have a token of a user.">

@@ -82,7 +82,9 @@ function NewUser({ security }: { security: Security }): JSX.Element {
                 <div>
                     {inputs.text("name", "Name", "4 to 64 letters, digits and _ . % -", { autofocus: true, required: true })}
                     {passwordFields(inputs)}
-                    {rolePicker(security, inputs.values.roles, (roles) => inputs.set({ roles }))}
+                    {security.roles.length > 0
+                        ? rolePicker(security, inputs.values.roles, (roles) => inputs.set({ roles }))
+                        : <p class="why">Your roles show no roles, so the user gets none. An administrator can add them.</p>}
                 </div>
             )}
             isReady={isPasswordReady}
