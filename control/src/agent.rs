@@ -316,7 +316,7 @@ impl Agent {
     }
 
     /// Returns the status that a condition in an entry means at this level. The result of old entries must not change.
-    pub(crate) fn status_at(&self, level: FeatureLevel) -> Status {
+    pub fn status_at(&self, level: FeatureLevel) -> Status {
         if level >= FeatureLevel::MANAGER_HOSTS {
             self.shown_status()
         } else if level >= FeatureLevel::WAZUH_COMPATIBILITY {

@@ -208,7 +208,12 @@ impl Script {
     }
 
     pub(crate) fn remove(&mut self, agent: AgentId) {
-        let remove = RemoveAgents { agents: AgentSet::Only(vec![agent]), statuses: None, older_than: Millis::new(0) };
+        let remove = RemoveAgents {
+            agents: AgentSet::Only(vec![agent]),
+            statuses: None,
+            older_than: Millis::new(0),
+            idle: None,
+        };
         let done = PerAgent { done: vec![agent], ..PerAgent::default() };
         assert_eq!(self.apply(Change::RemoveAgents(remove)), Outcome::Agents(done));
     }

@@ -119,7 +119,8 @@ mod tests {
     fn long_lists_are_truncated_and_old_records_evicted() {
         let mut script = Script::initialized();
         let ids = (1..=20).map(AgentId::new).collect();
-        let remove = RemoveAgents { agents: AgentSet::Only(ids), statuses: None, older_than: Millis::new(0) };
+        let remove =
+            RemoveAgents { agents: AgentSet::Only(ids), statuses: None, older_than: Millis::new(0), idle: None };
         script.apply_by("wazuh", Change::RemoveAgents(remove));
         let (_, _, target, is_done) = records(&script).remove(0);
         assert!(!is_done, "no agent exists");

@@ -1,9 +1,12 @@
 //! When an agent was last seen. The log lacks most keepalives, so showing, filtering and deciding differ.
 
 use crate::agent::Agent;
-use crate::base::{AgentId, Epoch, FeatureLevel, Timestamp};
+use crate::base::{AgentId, Epoch, FeatureLevel, Millis, NodeId, Timestamp};
 use crate::control::Control;
 use crate::session::{KeepaliveTimes, OVERDUE_AFTER};
+
+/// Time that a node with a new lease needs to copy the keepalives that it has missed.
+const COPIED_AFTER: Millis = Millis::from_secs(6);
 
 impl Control {
     /// Returns a copy for readers, with the keepalives that one node knows of. `apply` never reads them, and snapshots of
@@ -45,6 +48,21 @@ impl Control {
         if known < earliest && is_withheld(agent) { earliest } else { known }
     }
 
+    /// Returns the agents with withheld keepalives whose last one is at least `age` old, in order of the ids. The proposer
+    /// of a removal names them, because the log takes them for alive until they are overdue.
+    ///
+    /// `here` is the node whose times this state carries. An agent is left out if that node may have missed its keepalives.
+    pub fn idle_agents(&self, here: NodeId, age: Millis, now: Timestamp) -> impl Iterator<Item = &Agent> {
+        let leased_at = self.node(here).filter(|node| node.lease_until.is_some()).map(|node| node.lease_changed_at);
+        let has_copied = leased_at.is_some_and(|at| now.since(at.unwrap_or_default()) >= COPIED_AFTER);
+        self.agents.iter().map(|agent| &**agent).filter(move |agent| {
+            let is_own = agent.session.as_ref().is_some_and(|session| session.node == here);
+            let latest = self.latest_keepalive(agent);
+            let is_known = (is_own || has_copied) && latest == self.presumed_keepalive(agent);
+            is_withheld(agent) && is_known && latest.is_some_and(|at| now.since(at) >= age)
+        })
+    }
+
     /// Returns the latest time at which the agent may have sent a keepalive, as far as the log shows. Decisions against an
     /// agent use it: it is never too early because keepalives were withheld.
     pub fn alive_until(&self, agent: &Agent, now: Timestamp) -> Option<Timestamp> {
@@ -68,7 +86,7 @@ fn is_withheld(agent: &Agent) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::base::{AgentSet, Millis, ShortText};
+    use crate::base::{AgentSet, ShortText};
     use crate::enrollment::{ApproveEnrollment, EnrollAgent, EnrollAgents, EnrollmentOutcome, RemoveAgents};
     use crate::log::{Change, Outcome};
     use crate::session::LivenessUpdate;
@@ -93,7 +111,8 @@ mod tests {
 
     /// Removes the agent if it was not seen for a minute. Returns whether it is gone.
     fn is_removed(script: &mut Script, agent: AgentId) -> bool {
-        let remove = RemoveAgents { agents: AgentSet::All, statuses: None, older_than: Millis::from_secs(60) };
+        let remove =
+            RemoveAgents { agents: AgentSet::All, statuses: None, older_than: Millis::from_secs(60), idle: None };
         script.apply(Change::RemoveAgents(remove));
         script.control.agents().get(agent).is_none()
     }
@@ -105,6 +124,41 @@ mod tests {
         script.keepalive(agent, epoch).unwrap();
         script.keep_leases(OVERDUE_AFTER.get());
         assert!(is_removed(&mut script, agent));
+    }
+
+    #[test]
+    fn idle_agent_is_removed_unless_the_log_has_news() {
+        for has_news in [false, true] {
+            let (mut script, agent, epoch) = withheld();
+            if has_news {
+                let keepalive_at = Some(script.control.clock());
+                let update = LivenessUpdate { agent, epoch, keepalive_at, info: None, withholds: Some(true) };
+                script.record_liveness(update).unwrap();
+            }
+            let (older_than, idle) = (Millis::from_secs(30), Some(vec![agent]));
+            let remove = RemoveAgents { agents: AgentSet::All, statuses: None, older_than, idle };
+            let change = Change::RemoveAgents(remove);
+            assert_eq!(change.needs(), FeatureLevel::V0_3);
+            script.apply(change);
+            assert_eq!(script.control.agents().get(agent).is_some(), has_news);
+        }
+    }
+
+    #[test]
+    fn agent_is_idle_only_if_the_node_knows_its_keepalives() {
+        let (mut script, agent, _) = withheld();
+        script.node(2);
+        let now = script.control.clock();
+        let count = |here, secs_ago: u64, at: Timestamp| {
+            let mut times = KeepaliveTimes::default();
+            times.extend([(agent, Timestamp::from_secs(now.as_secs() - secs_ago))]);
+            let control = script.control.with_keepalive_times(times);
+            control.idle_agents(NodeId::new(here), Millis::from_secs(30), at).count()
+        };
+        assert_eq!([10, 40, 300].map(|secs_ago| count(1, secs_ago, now)), [0, 1, 0], "an overdue time was missed");
+        let later = now.plus(COPIED_AFTER);
+        assert_eq!([count(2, 40, now), count(2, 40, later)], [0, 1], "a node with a new lease copies first");
+        assert_eq!(count(3, 40, later), 0, "a node without a lease is sent nothing");
     }
 
     #[test]

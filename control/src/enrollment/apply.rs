@@ -279,6 +279,7 @@ mod tests {
             agents: crate::base::AgentSet::Only(Vec::new()),
             statuses: None,
             older_than: Millis::new(0),
+            idle: None,
         };
         let (early, late) = (crate::base::ChangeId::new([1; 16]), crate::base::ChangeId::new([2; 16]));
         let reused = Outcome::Refused(Refusal::ChangeIdReused);

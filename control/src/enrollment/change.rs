@@ -111,6 +111,10 @@ pub struct RemoveAgents {
     /// Minimum time since the last keepalive, or since the registration if the agent never connected.
     #[n(2)]
     pub older_than: Millis,
+    /// Agents whose withheld keepalives were old enough when the proposer looked, in order of their ids: see
+    /// [`Control::idle_agents`](crate::Control::idle_agents). For them, only the times in the log count.
+    #[n(3)]
+    pub idle: Option<Vec<AgentId>>,
 }
 
 /// See [`Change::RenameAgent`](crate::Change::RenameAgent).

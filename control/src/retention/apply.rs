@@ -123,7 +123,8 @@ impl Control {
     ) {
         let done = || Outcome::Agents(PerAgent { done: agents.clone(), ..PerAgent::default() });
         let outcome = refusal.map_or_else(done, Outcome::Refused);
-        let removal = RemoveAgents { agents: AgentSet::Only(agents), statuses: None, older_than: Millis::new(0) };
+        let removal =
+            RemoveAgents { agents: AgentSet::Only(agents), statuses: None, older_than: Millis::new(0), idle: None };
         let (author, removal) = (UserName::of_retention(group), Change::RemoveAgents(removal));
         self.record(AuditReport::of_change(&author, None, (&removal, &outcome), [self, self]), context);
     }

@@ -309,6 +309,7 @@ fn changes() -> Vec<Change> {
             agents: AgentSet::All,
             statuses: Some(vec![Status::NeverConnected, Status::Disconnected]),
             older_than: Millis::from_secs(60),
+            idle: None,
         }),
         Change::OpenSessions(OpenSessions {
             node,

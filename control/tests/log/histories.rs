@@ -332,6 +332,7 @@ pub(crate) fn change_of(log: &mut Log, step: &Step) -> Option<Change> {
             agents: AgentSet::Only(vec![id(&log.control, pick)]),
             statuses: None,
             older_than: Millis::new(0),
+            idle: None,
         }),
         Step::Rename { agent, name } => {
             let (agent, name) = (id(&log.control, agent), format!("agent-{name}").parse().expect("a valid agent name"));

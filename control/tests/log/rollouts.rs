@@ -171,7 +171,7 @@ fn take(log: &mut Log, step: &Step) {
         }
         Step::Remove(agent) => {
             let (agents, statuses) = (AgentSet::Only(vec![AgentId::new(agent)]), None);
-            log.apply(Change::RemoveAgents(RemoveAgents { agents, statuses, older_than: Millis::new(0) }));
+            log.apply(Change::RemoveAgents(RemoveAgents { agents, statuses, older_than: Millis::new(0), idle: None }));
         }
         Step::Pass(millis) => pass(log, millis),
     }

@@ -47,7 +47,12 @@ impl State {
 
     pub(super) fn remove(&mut self, agent: AgentId) {
         let agents = AgentSet::Only(vec![agent]);
-        self.apply(Change::RemoveAgents(RemoveAgents { agents, statuses: None, older_than: Millis::new(0) }));
+        self.apply(Change::RemoveAgents(RemoveAgents {
+            agents,
+            statuses: None,
+            older_than: Millis::new(0),
+            idle: None,
+        }));
     }
 
     pub(super) fn create_group(&mut self, name: &str) -> GroupName {

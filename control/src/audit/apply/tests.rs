@@ -232,7 +232,10 @@ fn a_restart_names_its_group_and_all_its_agents() {
 fn a_removed_agent_is_found_by_its_name() {
     let mut script = cluster();
     let agents = AgentSet::Only(vec![script.enroll(), AgentId::new(9)]);
-    script.apply_by("wazuh", Change::RemoveAgents(RemoveAgents { agents, statuses: None, older_than: Millis::new(0) }));
+    script.apply_by(
+        "wazuh",
+        Change::RemoveAgents(RemoveAgents { agents, statuses: None, older_than: Millis::new(0), idle: None }),
+    );
     assert_eq!(found(&script, "agent agent-1"), ["remove_agents"]);
     let record = newest(&script);
     assert!(record.result() == AuditResult::Partial && record.facts().unwrap().objects[1].is_skipped, "{record:?}");

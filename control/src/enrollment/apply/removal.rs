@@ -28,7 +28,7 @@ impl Control {
         let agent = self.agents.get(agent).ok_or(Refusal::UnknownAgent)?;
         let status = agent.status_at(self.level);
         let has_status = remove.statuses.as_ref().is_none_or(|statuses| statuses.contains(&status));
-        if has_status && now.since(self.last_sign(agent, now)) >= remove.older_than {
+        if has_status && now.since(self.last_sign(agent, remove, now)) >= remove.older_than {
             Ok(())
         } else {
             Err(Refusal::NotEligible)
@@ -36,9 +36,11 @@ impl Control {
     }
 
     /// Returns when the agent may have been seen last. For an agent that never connected, this is its registration.
-    fn last_sign(&self, agent: &Agent, now: Timestamp) -> Timestamp {
-        match agent.status {
-            Status::NeverConnected => agent.registered_at,
+    fn last_sign(&self, agent: &Agent, remove: &RemoveAgents, now: Timestamp) -> Timestamp {
+        let is_idle = remove.idle.as_ref().is_some_and(|idle| idle.binary_search(&agent.id).is_ok());
+        match (agent.status, &agent.session) {
+            (Status::NeverConnected, _) => agent.registered_at,
+            (_, Some(session)) if is_idle => agent.last_keepalive.unwrap_or_default().max(session.opened_at),
             _ => self.alive_until(agent, now).unwrap_or(agent.registered_at),
         }
     }
@@ -65,7 +67,7 @@ mod tests {
 
     fn remove(script: &mut Script, agents: AgentSet, statuses: Option<Vec<Status>>, older_than: u64) -> PerAgent {
         let older_than = Millis::new(older_than);
-        match script.apply(Change::RemoveAgents(RemoveAgents { agents, statuses, older_than })) {
+        match script.apply(Change::RemoveAgents(RemoveAgents { agents, statuses, older_than, idle: None })) {
             Outcome::Agents(result) => result,
             other => panic!("{other:?}"),
         }
@@ -119,7 +121,7 @@ mod tests {
         let [mine, other] = [script.enroll(), script.enroll()];
         script.user_with("ops", &[("allow", &["agent:delete"], &["agent:id:001"])]);
         let by_ops = |script: &mut Script, agents| {
-            let remove = RemoveAgents { agents, statuses: None, older_than: Millis::new(0) };
+            let remove = RemoveAgents { agents, statuses: None, older_than: Millis::new(0), idle: None };
             script.apply_by("ops", Change::RemoveAgents(remove))
         };
         let denied = Refusal::Denied(Action::AgentDelete);

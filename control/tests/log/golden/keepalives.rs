@@ -1,8 +1,8 @@
 //! Changes of withheld keepalives, which require [`FeatureLevel::V0_3`].
 
 use muster_control::{
-    AgentId, Change, CloseCause, CloseSession, CloseSessions, Epoch, FeatureLevel, LivenessUpdate, RecordLiveness,
-    Timestamp,
+    AgentId, AgentSet, Change, CloseCause, CloseSession, CloseSessions, Epoch, FeatureLevel, LivenessUpdate, Millis,
+    RecordLiveness, RemoveAgents, Timestamp,
 };
 
 pub(super) const GOLDEN: &str = include_str!("keepalives.txt");
@@ -14,6 +14,12 @@ pub(super) fn changes() -> Vec<Change> {
     let changes = vec![
         Change::RecordLiveness(RecordLiveness { updates: vec![update], refused: None }),
         Change::CloseSessions(CloseSessions { closes: vec![close] }),
+        Change::RemoveAgents(RemoveAgents {
+            agents: AgentSet::All,
+            statuses: None,
+            older_than: Millis::from_secs(60),
+            idle: Some(vec![agent]),
+        }),
     ];
     assert!(changes.iter().all(|change| change.needs() == FeatureLevel::V0_3));
     changes

@@ -86,6 +86,7 @@ pub(super) fn changes() -> Vec<Change> {
         agents: AgentSet::Among(vec![muster_control::AgentId::new(7)]),
         statuses: None,
         older_than: Millis::from_secs(0),
+        idle: None,
     };
     let reconfigure = Reconfigure { mode: None, token_lifetime: Some(Millis::from_secs(60)) };
     let later = [

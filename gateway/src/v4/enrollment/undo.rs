@@ -54,7 +54,7 @@ impl<L: Log> Undo<L> {
         let undo = self.clone();
         self.tasks.spawn(async move {
             let no_agents = AgentSet::Only(Vec::new());
-            let no_effect = RemoveAgents { agents: no_agents, statuses: None, older_than: Millis::new(0) };
+            let no_effect = RemoveAgents { agents: no_agents, statuses: None, older_than: Millis::new(0), idle: None };
             match undo.propose_until_done(id, Change::RemoveAgents(no_effect)).await {
                 Some(Outcome::Refused(Refusal::ChangeIdReused)) => {}
                 Some(_) => return,
@@ -81,6 +81,7 @@ impl<L: Log> Undo<L> {
             agents: AgentSet::Only(agents),
             statuses: Some(vec![Status::NeverConnected]),
             older_than: Millis::new(0),
+            idle: None,
         });
         if self.propose_until_done(ChangeId::new(rand::random()), change).await.is_none() {
             log_failure(count);

@@ -179,7 +179,8 @@ async fn end_of_a_session_fails_its_queries_at_once() {
     let pending = send_query(&site, agent.id(), client());
     agent.expect_request("agent", "getconfig client").await;
     let agents = AgentSet::Only(vec![agent.id()]);
-    site.propose(Change::RemoveAgents(RemoveAgents { agents, statuses: None, older_than: Millis::new(0) })).await;
+    site.propose(Change::RemoveAgents(RemoveAgents { agents, statuses: None, older_than: Millis::new(0), idle: None }))
+        .await;
     assert_eq!(result_of(pending).await, Err(RelayError::NotActive));
 }
 

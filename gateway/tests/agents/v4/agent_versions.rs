@@ -106,7 +106,8 @@ async fn is_active(site: &Site, mut agent: Agent) -> Agent {
 
 async fn is_removed(site: &Site, mut agent: Agent) {
     let agents = AgentSet::Only(vec![agent.id()]);
-    site.propose(Change::RemoveAgents(RemoveAgents { agents, statuses: None, older_than: Millis::new(0) })).await;
+    site.propose(Change::RemoveAgents(RemoveAgents { agents, statuses: None, older_than: Millis::new(0), idle: None }))
+        .await;
     if agent.is_udp() {
         let unknown = "muster_agent_datagrams_dropped_total{cause=\"unknown_agent\"}";
         let before = site.count(1, unknown);

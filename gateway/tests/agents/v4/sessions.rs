@@ -111,7 +111,8 @@ async fn trap_6_1_removed_agent_is_disconnected_and_refused() {
     let site = Site::start().await;
     let mut agent = site.active("web-01").await;
     let agents = AgentSet::Only(vec![agent.id()]);
-    site.propose(Change::RemoveAgents(RemoveAgents { agents, statuses: None, older_than: Millis::new(0) })).await;
+    site.propose(Change::RemoveAgents(RemoveAgents { agents, statuses: None, older_than: Millis::new(0), idle: None }))
+        .await;
     agent.expect_close().await;
     let mut again = site.reconnect(agent).await;
     again.say(&FromAgent::Startup(Startup::Silent)).await;

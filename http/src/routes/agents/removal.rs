@@ -1,10 +1,12 @@
 //! `DELETE /agents`
 
+use std::collections::HashSet;
 use std::sync::Arc;
 
 use axum::extract::State;
 use muster_api::Items;
-use muster_control::{Action, Change, Millis, RemoveAgents, Status};
+use muster_control::{Action, AgentId, AgentSet, Change, Millis, OVERDUE_AFTER, RemoveAgents, Status};
+use muster_raft::View;
 
 use crate::app::App;
 use crate::extract::body::NoBody;
@@ -67,7 +69,9 @@ pub(crate) async fn remove(
     let is_implicit = agents.is_none();
     let writer = writer.identified_by([]); // the state decides which agents match the filter
     let (agents, mut failures) = select_agents(&app, &writer, agents, filter, Action::AgentDelete).await?;
-    let change = Change::RemoveAgents(RemoveAgents { agents, statuses, older_than });
+    let mut remove = RemoveAgents { agents, statuses, older_than, idle: None };
+    remove.idle = idle_agents(&app, &writer, &remove).await?;
+    let change = Change::RemoveAgents(remove);
     let (index, outcome) = app.propose_for_agents(&writer, change).await?;
     failures.add_agents(&outcome.refused);
     let removed = outcome.done;
@@ -75,6 +79,36 @@ pub(crate) async fn remove(
         failures.suppress(&SUPPRESSED);
     }
     ApiResponse::items(index, agent_ids(&removed), &failures, MESSAGES)
+}
+
+/// Returns the selected agents that are old enough, although the log cannot tell because their keepalives are withheld.
+async fn idle_agents(app: &App, writer: &WriteContext, remove: &RemoveAgents) -> Result<Option<Vec<AgentId>>, Problem> {
+    let age = remove.older_than;
+    // Every agent has the age zero, and the log has the last keepalive of an overdue agent.
+    if age == Millis::new(0) || age > OVERDUE_AFTER {
+        return Ok(None);
+    }
+    let listed: Option<HashSet<AgentId>> = match &remove.agents {
+        AgentSet::All => None,
+        AgentSet::Only(ids) | AgentSet::Among(ids) => Some(ids.iter().copied().collect()),
+    };
+    let caller = writer.read(app).await?;
+    let (scope, statuses) = (caller.scope(Action::AgentDelete), remove.statuses.clone());
+    if scope.has_no_agent() {
+        return Ok(None);
+    }
+    let (here, now, cost) = (app.replica().node_id(), app.replica().now(), caller.view.control.agents().len());
+    let find = move |view: &View| -> Result<Option<Vec<AgentId>>, Problem> {
+        let level = view.control.feature_level();
+        let selected = view.control.idle_agents(here, age, now).filter(|agent| {
+            listed.as_ref().is_none_or(|ids| ids.contains(&agent.id))
+                && statuses.as_ref().is_none_or(|statuses| statuses.contains(&agent.status_at(level)))
+                && scope.allows(agent.as_resource())
+        });
+        let idle: Vec<AgentId> = selected.map(|agent| agent.id).collect();
+        Ok((!idle.is_empty()).then_some(idle))
+    };
+    app.scan(caller.view, cost, find).await.map_err(Problem::before_change)
 }
 
 #[cfg(test)]

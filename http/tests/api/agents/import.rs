@@ -179,7 +179,12 @@ async fn key_export_has_all_agents_and_reserves_the_last_id() {
     assert_eq!(exported.header("content-type"), Some("text/plain; charset=utf-8"));
     let gone = AgentSet::Only(vec!["1235".parse().unwrap()]);
     server
-        .propose(Change::RemoveAgents(RemoveAgents { agents: gone, statuses: None, older_than: Millis::new(0) }))
+        .propose(Change::RemoveAgents(RemoveAgents {
+            agents: gone,
+            statuses: None,
+            older_than: Millis::new(0),
+            idle: None,
+        }))
         .await;
     let held = format!("1235 !removed-1235 any {:064}\n", 0);
     assert_eq!(server.send("GET /v1/export/client-keys").await.text, living + &held);

@@ -117,7 +117,13 @@ impl Site {
 
     pub(crate) async fn remove(&self, agent: AgentId) {
         let agents = AgentSet::Only(vec![agent]);
-        self.propose(Change::RemoveAgents(RemoveAgents { agents, statuses: None, older_than: Millis::new(0) })).await;
+        self.propose(Change::RemoveAgents(RemoveAgents {
+            agents,
+            statuses: None,
+            older_than: Millis::new(0),
+            idle: None,
+        }))
+        .await;
     }
 
     /// Opens a TLS connection to the enrollment port, without SNI, as agents do.

@@ -125,7 +125,7 @@ impl Site {
     /// Removes an agent. No other agent ever gets its id.
     pub(crate) async fn remove(&self, agent: &Identity) {
         let agents = AgentSet::Only(vec![agent.id]);
-        let remove = RemoveAgents { agents, statuses: None, older_than: Millis::new(0) };
+        let remove = RemoveAgents { agents, statuses: None, older_than: Millis::new(0), idle: None };
         match self.propose(Change::RemoveAgents(remove)).await {
             Outcome::Agents(removed) if removed.done == [agent.id] => {}
             other => panic!("{other:?}"),

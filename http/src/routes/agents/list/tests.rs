@@ -237,7 +237,7 @@ fn take_step(control: &mut Control, id: u32, step: Step) {
         }
         Step::Remove => {
             let agents = AgentSet::Only(vec![agent]);
-            Change::RemoveAgents(RemoveAgents { agents, statuses: None, older_than: Millis::new(0) })
+            Change::RemoveAgents(RemoveAgents { agents, statuses: None, older_than: Millis::new(0), idle: None })
         }
     };
     apply(control, change);

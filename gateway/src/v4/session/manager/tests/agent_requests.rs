@@ -122,7 +122,12 @@ fn timeout_and_removal_of_an_agent_end_its_requests() {
     let (removed, _) = scenario.connected();
     let mut replies = [silent, removed].map(|agent| request(&mut scenario, agent));
     let agents = AgentSet::Only(vec![removed]);
-    scenario.apply(Change::RemoveAgents(RemoveAgents { agents, statuses: None, older_than: Millis::new(0) }));
+    scenario.apply(Change::RemoveAgents(RemoveAgents {
+        agents,
+        statuses: None,
+        older_than: Millis::new(0),
+        idle: None,
+    }));
     assert_eq!(replies[1].try_recv(), Ok(Err(AgentRequestError::NotActive)));
     scenario.now += DISCONNECTION_TIME + Duration::from_secs(30); // the agents sent messages after the start of the test
     scenario.sweep(scenario.now);

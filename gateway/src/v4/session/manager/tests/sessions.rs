@@ -254,7 +254,12 @@ fn removed_agent_is_disconnected_at_once() {
     let mut scenario = Scenario::new();
     let (agent, sink) = scenario.connected();
     let agents = AgentSet::Only(vec![agent]);
-    scenario.apply(Change::RemoveAgents(RemoveAgents { agents, statuses: None, older_than: Millis::new(0) }));
+    scenario.apply(Change::RemoveAgents(RemoveAgents {
+        agents,
+        statuses: None,
+        older_than: Millis::new(0),
+        idle: None,
+    }));
     assert!(is_closed(&sink));
     let again = scenario.connect(agent);
     scenario.settle();
