@@ -136,6 +136,7 @@ impl Bench {
             version: ShortText::truncated("0.1.0"),
             system: None,
             responses: None,
+            events: None,
         }));
     }
 }

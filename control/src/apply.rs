@@ -34,6 +34,7 @@ impl Control {
             }
         };
         self.advance_rollouts(&mut context);
+        self.record_commands(&context);
         Applied { index, outcome, events: context.events }
     }
 

@@ -17,6 +17,7 @@ use crate::base::{
 use crate::cluster::{AR_CONF, Node, RemovedNode};
 use crate::command::{Command, Commands, DeliveryQueue};
 use crate::enrollment::EnrollmentToken;
+use crate::fleet_history::FleetHistory;
 use crate::group::{FileContent, Group, GroupFiles};
 use crate::import::Staging;
 use crate::log::{Event, OutcomeCache};
@@ -55,6 +56,8 @@ pub struct Control {
     pub(crate) files: GroupFiles,
     /// See [`Control::ar_conf`]. It follows from the nodes.
     pub(crate) ar_conf: FileContent,
+    /// Time of the last change of `ar_conf` or removal of a group: see [`Control::files_due_since`].
+    pub(crate) bundles_changed_at: Option<Timestamp>,
     pub(crate) commands: Commands,
     /// Timers of leases, imports and trials. Those of commands are in `commands`.
     pub(crate) timers: Timers,
@@ -70,6 +73,7 @@ pub struct Control {
     pub(crate) notifications: Notifications,
     pub(crate) enrollment_tokens: OrdMap<EnrollmentTokenId, EnrollmentToken>,
     pub(crate) ruleset: Ruleset,
+    pub(crate) fleet_history: Shared<FleetHistory>,
     /// Not part of the state: see [`Control::with_keepalive_times`].
     pub(crate) keepalive_times: KeepaliveTimes,
 }
@@ -124,6 +128,7 @@ impl Default for Control {
             created_at: Timestamp::default(),
             revision: LogIndex::default(),
             created_by: None,
+            files_changed_at: None,
         };
         Self {
             index: LogIndex::default(),
@@ -143,6 +148,7 @@ impl Default for Control {
             groups: OrdMap::unit(name, group),
             files: GroupFiles::default(),
             ar_conf: FileContent::new(AR_CONF.as_bytes()),
+            bundles_changed_at: None,
             commands: Commands::default(),
             timers: Timers::default(),
             outcomes: OutcomeCache::to_retries(),
@@ -153,6 +159,7 @@ impl Default for Control {
             notifications: Notifications::default(),
             enrollment_tokens: OrdMap::new(),
             ruleset: Ruleset::default(),
+            fleet_history: Shared::default(),
             keepalive_times: KeepaliveTimes::default(),
         }
     }

@@ -17,7 +17,7 @@ pub use bundle::{Bundle, BundleChecksum};
 pub use change::{AssignGroup, LeaveGroups, PutGroupFile, RemoveGroupFile, RemoveGroups, UnassignGroup};
 pub use file_path::{FilePath, InvalidPath};
 use files::Directory;
-pub use files::{EMPTY_AGENT_CONF, FileContent, GroupFile, GroupFiles};
+pub use files::{EMPTY_AGENT_CONF, FILES_OVERDUE_AFTER, FileContent, GroupFile, GroupFiles};
 pub use outcome::{PerGroup, RefusedGroup};
 pub use previous_version::{PreviousContent, PreviousGroups};
 
@@ -36,6 +36,10 @@ pub struct Group {
     /// User for whose share the group counts. Groups from feature levels without shares have none.
     #[n(3)]
     pub created_by: Option<UserId>,
+    /// Time of the last change of its files. It is `None` if that was before
+    /// [`FeatureLevel::V0_3`](crate::FeatureLevel::V0_3).
+    #[n(4)]
+    pub files_changed_at: Option<Timestamp>,
 }
 
 /// Largest number of groups of one agent.

@@ -26,6 +26,7 @@ mod cluster;
 mod command;
 mod control;
 mod enrollment;
+mod fleet_history;
 mod group;
 mod import;
 mod log;
@@ -75,10 +76,11 @@ pub use enrollment::{
     EnrollmentToken, EnrollmentTokenChange, EnrollmentTokenSecret, Force, NewEnrollmentToken, RemoveAgents,
     RenameAgent, TokenAuthor,
 };
+pub use fleet_history::{Bucket, EventReport, FleetHistory, HistoryRange, HistoryRecord, LastRenewal, Mark, MarkKind};
 pub use group::{
-    AssignGroup, Bundle, BundleChecksum, EMPTY_AGENT_CONF, FileContent, FilePath, GROUPS_LIMIT, Group, GroupFile,
-    GroupFiles, InvalidPath, LeaveGroups, PerGroup, PreviousContent, PreviousGroups, PutGroupFile, RefusedGroup,
-    RemoveGroupFile, RemoveGroups, UnassignGroup,
+    AssignGroup, Bundle, BundleChecksum, EMPTY_AGENT_CONF, FILES_OVERDUE_AFTER, FileContent, FilePath, GROUPS_LIMIT,
+    Group, GroupFile, GroupFiles, InvalidPath, LeaveGroups, PerGroup, PreviousContent, PreviousGroups, PutGroupFile,
+    RefusedGroup, RemoveGroupFile, RemoveGroups, UnassignGroup,
 };
 pub use import::{
     ImportAgents, ImportPart, ImportVerdict, Imported, ImportedAgent, NewAgents, Past, STAGED_AGENTS_LIMIT,
@@ -88,7 +90,8 @@ pub use log::{Applied, Authored, CachedOutcome, Change, Dispatch, EndCause, Entr
 pub use notification::{
     AgentListener, CertificateFact, ConditionKey, InterfaceFault, LowDiskSpace, NewNotification, NodeFacts,
     Notification, NotificationKind, NotificationReceiver, NotificationRecord, NotificationText, Notifications,
-    NotifyChange, ReceiverFailure, RecordNotification, RecordRecipients, ReportConditions, ReportedCondition,
+    NotifyChange, OpenEnrollment, ReceiverFailure, RecordNotification, RecordRecipients, ReportConditions,
+    ReportedCondition,
 };
 pub use retention::{Expiry, Retention, RetentionChange, RetentionPolicy, RetentionRecord, RetentionState};
 pub use ruleset::{

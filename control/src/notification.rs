@@ -220,6 +220,20 @@ pub struct NodeFacts {
     /// [`FeatureLevel::MANAGER_HOSTS`](crate::FeatureLevel::MANAGER_HOSTS).
     #[n(4)]
     pub faults: Option<Vec<InterfaceFault>>,
+    /// Set if agents enroll without a password or certificate. It needs [`FeatureLevel::V0_3`](crate::FeatureLevel::V0_3).
+    #[n(5)]
+    pub open_enrollment: Option<OpenEnrollment>,
+}
+
+/// A listener at which every machine can enroll.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct OpenEnrollment {
+    /// Address and port of the listener.
+    #[n(0)]
+    pub listen: ShortText,
+    /// Time at which the node first reported it.
+    #[n(1)]
+    pub since: Timestamp,
 }
 
 /// An interface between a node and the Wazuh manager on its host that does not work.
@@ -231,6 +245,10 @@ pub struct InterfaceFault {
     /// Cause, effect and remedy, as sentences.
     #[n(1)]
     pub detail: ShortText,
+    /// Time at which the node first reported a fault of this interface. It needs
+    /// [`FeatureLevel::V0_3`](crate::FeatureLevel::V0_3).
+    #[n(2)]
+    pub since: Option<Timestamp>,
 }
 
 /// Little disk space on a node.

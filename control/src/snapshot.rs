@@ -12,6 +12,7 @@ use crate::cluster::{Node, RemovedNode};
 use crate::command::{Command, CommandHead, Commands, Delivery, DeliveryQueue};
 use crate::control::Control;
 use crate::enrollment::EnrollmentToken;
+use crate::fleet_history::HistoryRecord;
 use crate::group::{Group, GroupFile};
 use crate::import::StagedPart;
 use crate::log::CachedOutcome;
@@ -104,6 +105,9 @@ pub enum Record {
     /// A part of the audit log other than a record.
     #[n(28)]
     Audit(#[n(0)] AuditPart),
+    /// A part of the fleet history.
+    #[n(29)]
+    History(#[n(0)] HistoryRecord),
 }
 
 /// See [`Record::Head`].
@@ -125,6 +129,8 @@ pub struct Head {
     key_exposed_at: Option<LogIndex>,
     #[n(7)]
     imported_at: Option<LogIndex>,
+    #[n(8)]
+    bundles_changed_at: Option<Timestamp>,
 }
 
 /// See [`Record::Delivery`].
@@ -212,6 +218,7 @@ impl Control {
             key_set_at: self.key_set_at,
             key_exposed_at: self.key_exposed_at,
             imported_at: self.imported_at,
+            bundles_changed_at: self.bundles_changed_at,
         });
         let level = (self.level > FeatureLevel::FIRST).then_some(Record::Level(self.level));
         std::iter::once(head)
@@ -243,6 +250,7 @@ impl Control {
             .chain(self.notifications.records().map(Record::Notification))
             .chain(self.enrollment_tokens.values().cloned().map(Record::EnrollmentToken))
             .chain(self.ruleset.records().map(Record::Ruleset))
+            .chain(self.fleet_history.records().map(Record::History))
     }
 }
 
@@ -292,8 +300,17 @@ impl Restore {
             if self.control.is_some() {
                 return Err(RestoreError::Head);
             }
-            let Head { index, clock, last_agent, signing_key, last_task, key_set_at, key_exposed_at, imported_at } =
-                head;
+            let Head {
+                index,
+                clock,
+                last_agent,
+                signing_key,
+                last_task,
+                key_set_at,
+                key_exposed_at,
+                imported_at,
+                bundles_changed_at,
+            } = head;
             self.control = Some(Control {
                 index,
                 clock,
@@ -302,6 +319,7 @@ impl Restore {
                 key_set_at,
                 key_exposed_at,
                 imported_at,
+                bundles_changed_at,
                 commands: Commands::after_task(last_task),
                 groups: OrdMap::new(),
                 ..Control::default()
@@ -357,6 +375,7 @@ impl Restore {
             Record::Notification(record) => control.notifications.restore(record),
             Record::EnrollmentToken(token) => _ = control.enrollment_tokens.insert(token.id, token),
             Record::Ruleset(record) => control.restore_ruleset(record),
+            Record::History(record) => control.fleet_history.make_mut().restore(record),
         }
         Ok(())
     }

@@ -181,6 +181,7 @@ impl Script {
             version: ShortText::truncated("0.1.0"),
             system: None,
             responses: None,
+            events: None,
         })
     }
 

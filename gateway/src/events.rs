@@ -19,6 +19,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use muster_control::Agent;
 use muster_spool::{DropCause, Refusal, Spool, SpoolConfig};
+use prometheus_client::metrics::counter::Counter;
 use prometheus_client::registry::Registry;
 use tokio::time::Instant;
 
@@ -36,6 +37,7 @@ const SEND_AT_STOP: Duration = Duration::from_secs(1);
 pub struct EventForwarder {
     sink: Option<Queue>,
     metrics: Metrics,
+    received: Counter,
 }
 
 /// The waiting events, and the thread that writes them.
@@ -65,11 +67,21 @@ impl EventForwarder {
 
     fn with_metrics(config: &EventsConfig, metrics: Metrics) -> io::Result<Self> {
         let sink = config.socket.clone().map(|socket| Queue::start(socket, config, metrics.clone()));
-        Ok(Self { sink: sink.transpose()?, metrics })
+        Ok(Self { sink: sink.transpose()?, metrics, received: Counter::default() })
     }
 
-    /// Forwards an event of an agent, or drops it.
+    /// Returns the counter of the events that agents of all versions have sent to this node.
+    pub fn received(&self) -> &Counter {
+        &self.received
+    }
+
+    /// Counts an event of an agent, and forwards or drops it.
     pub(crate) fn offer(&self, source: &EventSource, event: &Event<'_>) {
+        self.received.inc();
+        self.push(source, event);
+    }
+
+    fn push(&self, source: &EventSource, event: &Event<'_>) {
         let Some(queue) = &self.sink else { return self.metrics.count_dropped(EventDropReason::NoSink, 1) };
         match event.to_datagram(source) {
             Some(datagram) => queue.spool.push(source.agent(), datagram.into()),
@@ -81,7 +93,7 @@ impl EventForwarder {
     pub(crate) fn report(&self, agent: &Agent, text: impl FnOnce(&str, &str) -> Vec<u8>) {
         let (source, address) = source_of(agent);
         let text = text(agent.name.as_str(), &address);
-        self.offer(&source, &Event { queue: b'1', text: &text });
+        self.push(&source, &Event { queue: b'1', text: &text });
     }
 
     /// Returns whether the configuration names a socket. Without it, all events are dropped.
@@ -104,7 +116,7 @@ impl EventForwarder {
         agent: &Agent,
         events: impl IntoIterator<Item = (u8, Vec<u8>)>,
     ) -> Result<(), Refusal> {
-        let Self { sink, metrics } = self;
+        let Self { sink, metrics, .. } = self;
         let Some(sink) = sink else {
             metrics.count_dropped(EventDropReason::NoSink, events.into_iter().count() as u64);
             return Ok(());

@@ -85,7 +85,8 @@ impl Health {
                 tracing::info!(interface = name, "interface to the manager works again");
                 all.remove(&key);
             }
-            *faults = all.into_iter().map(|(interface, detail)| InterfaceFault { interface, detail }).collect();
+            *faults =
+                all.into_iter().map(|(interface, detail)| InterfaceFault { interface, detail, since: None }).collect();
             true
         });
     }

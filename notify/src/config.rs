@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use muster_control::{Agent, AgentListener, CertificateFact, GroupName, Millis, NotificationKind, Shared};
@@ -17,6 +18,8 @@ pub struct NotifyConfig {
     pub certificates: Vec<CertificateFact>,
     /// Listener of this node for agents of Wazuh 5.x. `None`: it has none.
     pub agent_listener: Option<Shared<AgentListener>>,
+    /// Address at which other machines can enroll without a password or certificate.
+    pub open_enrollment: Option<SocketAddr>,
     /// Largest size of a change, in bytes: see [`Tuning::change_bytes`](muster_raft::Tuning::change_bytes).
     pub change_bytes: usize,
 }

@@ -1,10 +1,14 @@
 //! Reports facts that only this node knows: little disk space, the expiry of its certificates, its listener for
-//! agents of Wazuh 5.x, and the faults of its interfaces to a Wazuh manager.
+//! agents of Wazuh 5.x, open enrollment, and the faults of its interfaces to a Wazuh manager.
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use muster_control::{Change, FeatureLevel, InterfaceFault, LowDiskSpace, NodeFacts, NotifyChange, Shared, Timestamp};
+use muster_control::{
+    Change, FeatureLevel, InterfaceFault, LowDiskSpace, NodeFacts, NotifyChange, OpenEnrollment, Shared, ShortText,
+    Timestamp,
+};
 use muster_raft::Replica;
 use tokio::sync::watch;
 use tokio::time::{MissedTickBehavior, interval, sleep};
@@ -49,9 +53,11 @@ pub(crate) async fn run(
         let (certificates, agent_listener) = (config.certificates.clone(), config.agent_listener.clone());
         let is_supported = control.feature_level() >= FeatureLevel::MANAGER_HOSTS;
         let faults = Some(faults.borrow_and_update().clone()).filter(|faults| is_supported && !faults.is_empty());
-        let Some(facts) = news(known, NodeFacts { node, low_disk, certificates, agent_listener, faults }) else {
-            continue;
-        };
+        let mut facts = NodeFacts { node, low_disk, certificates, agent_listener, faults, open_enrollment: None };
+        if control.feature_level() >= FeatureLevel::V0_3 {
+            add_starts(&mut facts, config.open_enrollment, known, replica.now());
+        }
+        let Some(facts) = news(known, facts) else { continue };
         let change = Change::Notify(NotifyChange::Node(Shared::new(facts)));
         if let Err(error) = replica.propose(change).await {
             tracing::warn!(%error, "facts of this node not stored, trying again");
@@ -67,6 +73,18 @@ fn low_disk(known: Option<&NodeFacts>, free_bytes: u64, limit: u64, now: Timesta
     }
 }
 
+/// Adds open enrollment, and the start of each problem. A problem that the node has reported before keeps its start.
+fn add_starts(facts: &mut NodeFacts, open_enrollment: Option<SocketAddr>, known: Option<&NodeFacts>, now: Timestamp) {
+    let since = known.and_then(|known| known.open_enrollment.as_ref()).map_or(now, |open| open.since);
+    facts.open_enrollment =
+        open_enrollment.map(|listen| OpenEnrollment { listen: ShortText::truncated(&listen.to_string()), since });
+    let known_faults = known.and_then(|known| known.faults.as_deref()).unwrap_or_default();
+    for fault in facts.faults.iter_mut().flatten() {
+        let known = known_faults.iter().find(|known| known.interface == fault.interface);
+        fault.since = known.and_then(|known| known.since).or(Some(now));
+    }
+}
+
 /// Returns the facts if they differ from those that the node reported last.
 fn news(known: Option<&NodeFacts>, facts: NodeFacts) -> Option<NodeFacts> {
     (known != Some(&facts)).then_some(facts)
@@ -74,12 +92,19 @@ fn news(known: Option<&NodeFacts>, facts: NodeFacts) -> Option<NodeFacts> {
 
 #[cfg(test)]
 mod tests {
-    use muster_control::{AgentListener, CertificateFact, NodeId, ShortText};
+    use muster_control::{AgentListener, CertificateFact, NodeId};
 
     use super::*;
 
     fn facts(low_disk: Option<LowDiskSpace>, certificates: Vec<CertificateFact>) -> NodeFacts {
-        NodeFacts { node: NodeId::new(1), low_disk, certificates, agent_listener: None, faults: None }
+        NodeFacts {
+            node: NodeId::new(1),
+            low_disk,
+            certificates,
+            agent_listener: None,
+            faults: None,
+            open_enrollment: None,
+        }
     }
 
     #[test]
@@ -96,6 +121,25 @@ mod tests {
         }
         assert_eq!(reports, [(2000, None), (999, Some(1)), (1100, None), (998, Some(8))]);
         assert_eq!(low_disk(None, 0, 0, Timestamp::default()), None, "0 disables the limit");
+    }
+
+    #[test]
+    fn a_problem_keeps_its_start() {
+        let at = |secs, interfaces: &[&str], known: Option<&NodeFacts>| {
+            let fault = |name: &&str| InterfaceFault {
+                interface: ShortText::truncated(name),
+                detail: ShortText::truncated("down"),
+                since: None,
+            };
+            let mut facts = NodeFacts { faults: Some(interfaces.iter().map(fault).collect()), ..facts(None, vec![]) };
+            add_starts(&mut facts, "0.0.0.0:1515".parse().ok(), known, Timestamp::from_secs(secs));
+            facts
+        };
+        let first = at(1, &["database"], None);
+        assert!(news(Some(&first), at(2, &["database"], Some(&first))).is_none());
+        let later = at(3, &["database", "events"], Some(&first));
+        let starts: Vec<_> = later.faults.iter().flatten().map(|fault| fault.since.unwrap().as_secs()).collect();
+        assert_eq!((starts, later.open_enrollment.unwrap().since.as_secs()), (vec![1, 3], 1));
     }
 
     #[test]

@@ -58,6 +58,7 @@ impl TestCluster {
             version: label("0.1.0"),
             system: None,
             responses: None,
+            events: None,
         }));
         assert_eq!(outcome, Outcome::Done);
     }

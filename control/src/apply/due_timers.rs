@@ -10,7 +10,10 @@ impl Control {
         // Runs all due timers, even after a long pause. Otherwise the state would have to contain the remaining ones.
         while let Some(timer) = self.take_due(context.now) {
             match timer {
-                Timer::Lease(node) => self.lose_node(node, context),
+                Timer::Lease(node) => {
+                    self.mark_failover(node, context.now);
+                    self.lose_node(node, context);
+                }
                 Timer::SendBefore(command) => {
                     let mut late = vec![command];
                     while let Some((_, Timer::SendBefore(next))) =

@@ -32,6 +32,10 @@ pub struct RenewLease {
     /// Active responses of the analysis daemon on the node's host. `None` keeps what the node reported before.
     #[n(7)]
     pub responses: Option<Shared<ResponseTable>>,
+    /// Number of events that this generation has received from agents. It needs
+    /// [`FeatureLevel::V0_3`](crate::FeatureLevel::V0_3).
+    #[n(8)]
+    pub events: Option<u64>,
 }
 
 /// See [`Change::DrainNode`](crate::Change::DrainNode).

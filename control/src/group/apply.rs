@@ -2,6 +2,7 @@
 
 mod agent_conf;
 mod file;
+mod outstanding_files;
 mod undo;
 
 use crate::agent::apply::selection::{SelectedAgents, each_agent, select_groups};
@@ -25,7 +26,13 @@ impl Control {
             return Outcome::Refused(refusal);
         }
         let created_by = self.share_owner(context);
-        let group = Group { name: name.clone(), created_at: context.now, revision: context.index, created_by };
+        let group = Group {
+            name: name.clone(),
+            created_at: context.now,
+            revision: context.index,
+            created_by,
+            files_changed_at: None,
+        };
         self.groups.insert(name.clone(), group);
         self.add_agent_confs([name.clone()], context);
         Outcome::Done
@@ -51,6 +58,9 @@ impl Control {
                 self.files.remove_group(&group);
                 self.remove_retention(Some(&group));
                 let members: Vec<_> = self.agents.in_group(&group).collect();
+                if !members.is_empty() {
+                    self.note_changed_bundles();
+                }
                 for member in members {
                     self.agents.update(member, |agent| leave(agent, &group, context.index));
                 }

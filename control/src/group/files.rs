@@ -7,13 +7,16 @@ use std::sync::Arc;
 use imbl::OrdMap;
 use minicbor::{Decode, Decoder, Encode, Encoder, decode, encode};
 
-use crate::base::{GroupName, LogIndex, Shared};
+use crate::base::{GroupName, LogIndex, Millis, Shared};
 use crate::group::{FilePath, PreviousContent};
 
 /// Content of `agent.conf` in a new group. Agents accept it, and it configures nothing.
 ///
 /// It is part of the result of `apply`, so a change of this text needs a new feature level.
 pub const EMPTY_AGENT_CONF: &str = "<agent_config>\n  <!-- Settings of the agents in this group -->\n</agent_config>\n";
+
+/// Time after which outstanding group files are a problem: 5 min. A node has then sent them several times.
+pub const FILES_OVERDUE_AFTER: Millis = Millis::from_secs(300);
 
 /// Content of a file. Copies of the state and responses share the bytes.
 #[derive(Clone, Default, PartialEq, Eq)]

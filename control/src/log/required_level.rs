@@ -47,8 +47,15 @@ impl Change {
             Self::Ruleset(_) => FeatureLevel::MANAGER_HOSTS,
             Self::ReplaceSigningKey(_) | Self::BarNode(_) => FeatureLevel::SECURITY_HARDENING,
             Self::MaintainNodes(_) => FeatureLevel::FLEET_MAINTENANCE,
+            Self::Notify(NotifyChange::Node(facts))
+                if facts.open_enrollment.is_some()
+                    || facts.faults.iter().flatten().any(|fault| fault.since.is_some()) =>
+            {
+                FeatureLevel::V0_3
+            }
             Self::Notify(NotifyChange::Node(facts)) if facts.faults.is_some() => FeatureLevel::MANAGER_HOSTS,
             Self::Notify(_) => FeatureLevel::FLEET_MAINTENANCE,
+            Self::RenewLease(renew) if renew.events.is_some() => FeatureLevel::V0_3,
             Self::RenewLease(renew) if renew.responses.is_some() => FeatureLevel::WAZUH_COMPATIBILITY,
             Self::CloseSessions(close) if close.closes.iter().any(|one| one.keepalive_at.is_some()) => {
                 FeatureLevel::V0_3

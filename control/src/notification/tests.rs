@@ -114,8 +114,14 @@ fn a_snapshot_contains_all_that_the_next_leader_needs() {
     script.node(1);
     let low_disk = Some(super::LowDiskSpace { since: script.control.clock(), free_bytes: 7 });
     for number in [1, 9] {
-        let facts =
-            NodeFacts { node: node(number), low_disk, certificates: vec![], agent_listener: None, faults: None };
+        let facts = NodeFacts {
+            node: node(number),
+            low_disk,
+            certificates: vec![],
+            agent_listener: None,
+            faults: None,
+            open_enrollment: None,
+        };
         script.apply(Change::Notify(NotifyChange::Node(Shared::new(facts))));
     }
     assert!(script.control.notifications().node(node(9)).is_none(), "node 9 is no member");

@@ -13,6 +13,7 @@ mod maintenance;
 mod new_agents;
 mod node_maintenance;
 mod notifications;
+mod overview;
 mod polling;
 mod ruleset;
 mod security;
@@ -262,6 +263,7 @@ fn active_responses_of_a_node() -> Change {
         version: label("0.1.0"),
         system: None,
         responses: Some(Shared::new(ResponseTable::parse("firewall-drop180 - firewall-drop - 180\n"))),
+        events: None,
     })
 }
 
@@ -291,6 +293,7 @@ fn changes() -> Vec<Change> {
             version: label("0.1.0"),
             system: None,
             responses: None,
+            events: None,
         }),
         Change::ReleaseLease(ReleaseLease { node, generation }),
         Change::EnrollAgent(EnrollAgent {
@@ -398,6 +401,7 @@ fn changes() -> Vec<Change> {
             version: label("0.1.0"),
             system: Some(Shared::new(NodeSystem { os: (*info().os).clone(), uname: Some(label("Linux")) })),
             responses: None,
+            events: None,
         }),
         Change::ImportAgents(import_of_agents(Some("node-2"))),
         numbered_startup(),
@@ -430,6 +434,7 @@ fn changes_written_by_earlier_versions_keep_their_meaning() {
     assert_meaning(lost_agents::GOLDEN, lost_agents::changes());
     assert_meaning(new_agents::GOLDEN, new_agents::changes());
     assert_meaning(notifications::GOLDEN, notifications::changes());
+    assert_meaning(overview::GOLDEN, overview::changes());
     assert_meaning(polling::GOLDEN, polling::changes());
     assert_meaning(ruleset::GOLDEN, ruleset::changes());
     assert_meaning(security::GOLDEN, security::changes());

@@ -26,12 +26,14 @@ const LAYERS: &[&str] = &[
     "import",
     "audit",
     "notification",
+    "fleet_history",
     // Types that combine all subjects.
     "log",
     "control",
     // Transitions.
     "audit::apply",
     "notification::apply",
+    "fleet_history::apply",
     "agent::apply",
     "command::apply",
     "session::apply",

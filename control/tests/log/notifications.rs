@@ -42,7 +42,14 @@ pub(crate) fn notification_change(control: &Control, pick: u8, object: u64, is_l
         }
         _ => {
             let node = NodeId::new(object);
-            let facts = NodeFacts { node, low_disk: None, certificates: vec![], agent_listener: None, faults: None };
+            let facts = NodeFacts {
+                node,
+                low_disk: None,
+                certificates: vec![],
+                agent_listener: None,
+                faults: None,
+                open_enrollment: None,
+            };
             NotifyChange::Node(Shared::new(facts))
         }
     }

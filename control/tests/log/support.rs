@@ -93,6 +93,8 @@ impl Log {
             version: ShortText::truncated("0.1.0"),
             system: None,
             responses: None,
+            events: (self.control.feature_level() >= FeatureLevel::V0_3)
+                .then(|| self.control.index().get() % 50 * number),
         }))
     }
 

@@ -26,7 +26,7 @@ pub(crate) struct Events {
     replica: Replica,
     polls: Arc<PollRecorder>,
     tasks: Arc<Tasks>,
-    analysis: Option<Arc<EventForwarder>>,
+    forwarder: Arc<EventForwarder>,
     engine: Option<Engine>,
     /// Memory for batches that are being received. All agents can send at once, for example after an
     /// interruption.
@@ -42,12 +42,12 @@ impl Events {
         replica: Replica,
         polls: Arc<PollRecorder>,
         tasks: Arc<Tasks>,
-        analysis: Option<Arc<EventForwarder>>,
+        forwarder: Arc<EventForwarder>,
         engine: Option<Engine>,
         space: AgentShares,
         metrics: Metrics,
     ) -> Self {
-        Self { replica, polls, tasks, analysis, engine, space, decoding: AgentShares::new(1, usize::MAX), metrics }
+        Self { replica, polls, tasks, forwarder, engine, space, decoding: AgentShares::new(1, usize::MAX), metrics }
     }
 
     /// Accepts a batch. Without a receiver, it drops the batch, and reads it only if it can contain a report for the
@@ -63,7 +63,7 @@ impl Events {
         body: Incoming,
         caller: &Caller,
     ) -> Result<(), RequestError> {
-        let has_receiver = self.analysis.is_some() || self.engine.is_some();
+        let has_receiver = self.forwarder.has_socket() || self.engine.is_some();
         let expects_report = caller.view.control.expects_report(&caller.agent, self.replica.now());
         if !has_receiver {
             self.metrics.batch(BatchResult::NoReceiver);
@@ -95,14 +95,15 @@ impl Events {
         if let Some((engine, text)) = &for_engine {
             engine.check(caller.agent.id, text).map_err(refused)?;
         }
-        if let Some(analysis) = &self.analysis {
+        if self.forwarder.has_socket() {
             let text = |event: &Event<'_>| (event.queue, [&event.location[..], b":", &event.message[..]].concat());
-            analysis.forward(&caller.agent, events.iter().map(text)).map_err(refused)?;
+            self.forwarder.forward(&caller.agent, events.iter().map(text)).map_err(refused)?;
             self.metrics.batch(BatchResult::Analysis);
         }
         if let Some((engine, text)) = for_engine {
             engine.push(caller.agent.id, text);
         }
+        self.forwarder.received().inc_by(events.len() as u64);
         Ok(())
     }
 

@@ -98,10 +98,9 @@ impl HttpsGateway {
         recorders.extend(engine_writer.map(tokio::spawn));
         let slots = DownloadSlots::new(config.max_downloads);
         let tasks = Arc::new(Tasks::new(replica.clone(), deliveries, packages, slots, config.read_within));
-        let analysis = forwarder.has_socket().then_some(forwarder);
         let (polled, offered) = (Arc::clone(&polls), Arc::clone(&tasks));
         let space = AgentShares::new(config.agent_event_bytes, config.event_bytes);
-        let events = Events::new(replica.clone(), polled, offered, analysis, engine.clone(), space, metrics.clone());
+        let events = Events::new(replica.clone(), polled, offered, forwarder, engine.clone(), space, metrics.clone());
         let service = Service::new(config.clone(), replica, authority, polls, tasks, events, metrics.clone());
         let server = Arc::new(Server::new(config, acceptor, service, metrics));
         let listening = tokio::spawn(Arc::clone(&server).listen(socket));

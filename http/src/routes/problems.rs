@@ -271,6 +271,7 @@ mod tests {
                 version: ShortText::truncated("0.1.0"),
                 system: None,
                 responses: None,
+                events: None,
             }));
         }
 

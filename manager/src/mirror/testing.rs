@@ -30,6 +30,7 @@ impl State {
             version: ShortText::truncated("0.1.0"),
             system: None,
             responses: None,
+            events: None,
         }));
         state
     }

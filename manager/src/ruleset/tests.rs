@@ -45,6 +45,7 @@ impl Site {
             version: text,
             system: None,
             responses: None,
+            events: None,
         }));
         let host = RulesetHost {
             node: NODE,

@@ -1,10 +1,12 @@
 //! Lease of this node's sessions. The node renews it while it runs, and releases it when it stops.
 
 use std::pin::pin;
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use muster_control::{Change, ChangeId, Outcome, Refusal, ReleaseLease, RenewLease, Shared, ShortText};
+use muster_control::{Change, ChangeId, FeatureLevel, Outcome, Refusal, ReleaseLease, RenewLease, Shared, ShortText};
 use muster_raft::{ProposeError, Replica, StartError};
+use prometheus_client::metrics::counter::Counter;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep_until, timeout};
@@ -26,6 +28,8 @@ pub(super) struct Lease {
     replica: Replica,
     stop: CancellationToken,
     held: watch::Receiver<bool>,
+    /// Counter of the events of agents. The gateway that has it starts later.
+    events: Arc<OnceLock<Counter>>,
     task: JoinHandle<Result<(), Failure>>,
 }
 
@@ -43,11 +47,19 @@ impl Lease {
             version: ShortText::truncated(env!("CARGO_PKG_VERSION")),
             system: Some(Shared::new(system())),
             responses: None,
+            events: None,
         };
         let every = node.session_lease / RENEWALS;
         let responses = ResponseFile::new(node.active_responses.clone());
-        let task = tokio::spawn(renewing(replica.clone(), renew, responses, every, hold, stop.clone()));
-        Self { replica, stop, held, task }
+        let events = Arc::new(OnceLock::new());
+        let task =
+            tokio::spawn(renewing(replica.clone(), renew, responses, Arc::clone(&events), every, hold, stop.clone()));
+        Self { replica, stop, held, events, task }
+    }
+
+    /// Reports this counter of events with each renewal, for the fleet history.
+    pub(super) fn report_events(&self, events: &Counter) {
+        self.events.get_or_init(|| events.clone());
     }
 
     /// Waits for the first successful renewal.
@@ -89,6 +101,7 @@ async fn renewing(
     replica: Replica,
     mut renew: RenewLease,
     mut responses: ResponseFile,
+    events: Arc<OnceLock<Counter>>,
     every: Duration,
     hold: watch::Sender<bool>,
     stop: CancellationToken,
@@ -103,6 +116,8 @@ async fn renewing(
         let wall_clock = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         next = Instant::now() + until_next_renewal(wall_clock, every);
         renew.responses = responses.update(&replica.view().control, renew.node).await;
+        let has_history = replica.view().control.feature_level() >= FeatureLevel::V0_3;
+        renew.events = has_history.then(|| events.get().map_or(0, |events| events.get()));
         let id = ChangeId::new(rand::random());
         let mut renewal = pin!(replica.propose_as(id, Change::RenewLease(renew.clone()), Instant::now() + every));
         let renewed = tokio::select! {

@@ -99,6 +99,7 @@ impl Node {
             let notifier = Notifier::start(notify, host.health.subscribe(), &replica, &mut registry)?;
             let gateway = Gateway::start(agents, replica.clone(), &mut registry, enrollment_tls)?;
             let (packages, events) = (gateway.packages(), gateway.event_forwarder());
+            lease.report_events(events.received());
             let agent_queries = Arc::new(AgentQueryAdapter(Relay::new(replica.clone())));
             let rest = async {
                 let https_gateway = match https_agents {

@@ -8,6 +8,7 @@ use muster_notify::{MailConfig, NotifyConfig, ReceiverAddress, ReceiverConfig, W
 
 use super::certificate_expiry::setting;
 use super::tls::{certificates, of_file};
+use super::warnings::open_enrollment;
 use crate::config::{Config, MailSource, WebhookSource, WebhookUrl};
 use crate::failure::Failure;
 
@@ -38,6 +39,7 @@ pub(super) fn config(
         receivers,
         certificates: certificates.iter().map(fact).collect(),
         agent_listener: agent_listener.map(Shared::new),
+        open_enrollment: open_enrollment(config),
         change_bytes: config.peers.tuning.change_bytes,
     }
 }

@@ -103,6 +103,7 @@ mod tests {
             version: ShortText::truncated("0.1.0"),
             system: None,
             responses: Some(responses),
+            events: None,
         };
         apply(control, Change::RenewLease(renew));
     }

@@ -53,12 +53,7 @@ impl Warning {
         let mut warnings: Vec<_> =
             private.iter().filter_map(|path| ExposedFile::check(path)).map(Self::ExposedFile).collect();
 
-        let enrollment = &config.gateway.enrollment;
-        let files = &config.enrollment;
-        let is_open = enrollment.password.is_none() && files.password.is_none() && files.agent_ca.is_none();
-        if is_open && !enrollment.listen.ip().to_canonical().is_loopback() {
-            warnings.push(Self::OpenEnrollment(enrollment.listen));
-        }
+        warnings.extend(open_enrollment(config).map(Self::OpenEnrollment));
         let has_space = |file: &&PathBuf| password_file::read(file).is_ok_and(|found| has_outer_space(&found));
         warnings.extend(upstream.filter(has_space).cloned().map(Self::OuterSpace));
         warnings
@@ -112,6 +107,17 @@ impl fmt::Display for Warning {
             Self::Expiring(setting, end) => write!(f, "{setting} expires on {}: replace it", end.date()),
         }
     }
+}
+
+/// Returns the address at which other machines can enroll without a password or certificate. Of two such listeners, it
+/// prefers one on all addresses.
+pub(super) fn open_enrollment(config: &Config) -> Option<SocketAddr> {
+    let (enrollment, files) = (&config.gateway.enrollment, &config.enrollment);
+    let is_open = enrollment.password.is_none() && files.password.is_none() && files.agent_ca.is_none();
+    let listeners =
+        [enrollment.listen].into_iter().chain(config.https_agents.as_ref().map(|agents| agents.gateway.listen));
+    let open = listeners.filter(|listen| is_open && !listen.ip().to_canonical().is_loopback());
+    open.min_by_key(|listen| !listen.ip().is_unspecified())
 }
 
 /// Returns whether the configuration file itself contains a password.

@@ -166,7 +166,14 @@ fn low_disk_and_expiring_certificate_are_conditions() {
     };
     let low_disk = Some(LowDiskSpace { since: cluster.now, free_bytes: 7 });
     let certificates = vec![certificate("api.certificate", 40), certificate("peers.certificate", 50)];
-    cluster.facts(NodeFacts { node: NodeId::new(1), low_disk, certificates, agent_listener: None, faults: None });
+    cluster.facts(NodeFacts {
+        node: NodeId::new(1),
+        low_disk,
+        certificates,
+        agent_listener: None,
+        faults: None,
+        open_enrollment: None,
+    });
     assert_eq!(found(&cluster, NotificationKind::LowDiskSpace), [1]);
     assert!(found(&cluster, NotificationKind::ExpiringCertificate).is_empty());
     let occurrence = |cluster: &TestCluster| {

@@ -186,6 +186,7 @@ fn receiver_gets_only_its_configured_kinds() {
         certificates: vec![],
         agent_listener: None,
         faults: None,
+        open_enrollment: None,
     });
     let mut leader = Leader::default();
     let names = |cluster: &TestCluster| -> Vec<String> {

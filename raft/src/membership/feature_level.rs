@@ -135,6 +135,7 @@ mod tests {
             version: ShortText::truncated("0.2.0"),
             system: None,
             responses: None,
+            events: None,
         };
         assert!(!is_off_after(0, Change::RenewLease(renewal)));
         assert!(!is_off_after(10_000, Change::Tick), "it may be restarting");

@@ -131,6 +131,7 @@ impl Load {
                 version: ShortText::truncated("0.1.0"),
                 system: None,
                 responses: None,
+                events: None,
             }),
             (2, _) if agents.len() < AGENTS as usize => self.enrollment(),
             (3..6, _) => Change::OpenSessions(OpenSessions {

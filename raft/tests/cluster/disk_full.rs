@@ -25,6 +25,7 @@ fn renewal(lease: Duration) -> Change {
         version: ShortText::truncated("1.0.0"),
         system: None,
         responses: None,
+        events: None,
     })
 }
 

@@ -151,6 +151,7 @@ async fn later_generation_in_the_log_reveals_a_restore() {
         version: ShortText::truncated("1.0.0"),
         system: None,
         responses: None,
+        events: None,
     };
     cluster.node(leader).propose(Change::RenewLease(renewal)).await.expect("a quorum");
     detected(&cluster, restored).await;

@@ -10,12 +10,14 @@ impl Control {
         &self.ar_conf
     }
 
-    /// Updates `ar.conf` after a change of the nodes.
-    pub(crate) fn update_ar_conf(&mut self) {
+    /// Updates `ar.conf` after a change of the nodes. Returns whether it has changed.
+    pub(crate) fn update_ar_conf(&mut self) -> bool {
         let updated = ar_conf(self.nodes.values().filter_map(|node| node.responses.as_deref()));
-        if updated != self.ar_conf {
+        let has_changed = updated != self.ar_conf;
+        if has_changed {
             self.ar_conf = updated;
             self.agents.invalidate_checksums(&self.groups.keys().cloned().collect());
         }
+        has_changed
     }
 }

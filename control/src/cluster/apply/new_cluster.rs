@@ -35,6 +35,7 @@ impl Control {
         let nodes: Vec<_> = self.nodes.keys().copied().collect();
         for node in nodes {
             self.lose_node(node, &mut context);
+            self.fleet_history.make_mut().remove_node(node);
         }
         let polling: Vec<_> = self.agents.iter().filter(|agent| agent.is_polling()).map(|agent| agent.id).collect();
         for agent in polling {

@@ -21,12 +21,15 @@ impl Control {
             self.nodes.remove(&previous.id);
             self.notifications.remove_node(previous.id);
             self.ruleset.hosts.remove(&previous.id);
+            self.fleet_history.make_mut().remove_node(previous.id);
             self.removed_nodes.insert(previous.id, previous);
             if self.level >= FeatureLevel::SECURITY_HARDENING {
                 self.expose_signing_key(index); // the disk of the removed node contains it
             }
         }
-        self.update_ar_conf();
+        if self.update_ar_conf() {
+            self.note_changed_bundles();
+        }
         self.advance_rollouts(&mut context);
         context.events
     }
@@ -57,7 +60,10 @@ impl Control {
             Some(generation) if renew.generation < generation => {
                 return Outcome::Refused(Refusal::StaleGeneration);
             }
-            Some(generation) if renew.generation > generation => self.lose_node(renew.node, context),
+            Some(generation) if renew.generation > generation => {
+                self.mark_failover(renew.node, context.now);
+                self.lose_node(renew.node, context);
+            }
             _ => {}
         }
         let until = context.now.plus(renew.lease);
@@ -90,9 +96,10 @@ impl Control {
             }
         }
         self.timers.set(until, Timer::Lease(renew.node));
+        self.record_renewal(renew, node.started_at, context.now);
         self.nodes.insert(renew.node, node);
-        if renew.responses.is_some() {
-            self.update_ar_conf();
+        if renew.responses.is_some() && self.update_ar_conf() {
+            self.note_changed_bundles();
         }
         Outcome::Done
     }
@@ -102,6 +109,7 @@ impl Control {
             None => Outcome::Refused(Refusal::UnknownNode),
             Some(node) if node.generation != release.generation => Outcome::Refused(Refusal::StaleGeneration),
             Some(_) => {
+                self.mark_node_stop(release.node, context.now);
                 self.lose_node(release.node, context);
                 Outcome::Done
             }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use crate::agent::{Agent, Status};
-use crate::base::{GroupName, Refusal, Shared};
+use crate::base::{FeatureLevel, GroupName, Refusal, Shared};
 use crate::control::{ApplyContext, Control};
 use crate::group::{Bundle, GroupFile, GroupFiles, PutGroupFile, RemoveGroupFile};
 use crate::log::Outcome;
@@ -78,6 +78,7 @@ impl Control {
         for group in groups {
             if let Some(group) = self.groups.get_mut(group) {
                 group.revision = context.index;
+                group.files_changed_at = (self.level >= FeatureLevel::V0_3).then_some(context.now);
             }
         }
     }
@@ -88,7 +89,7 @@ impl Control {
     }
 
     /// Returns the bundle for agents in these groups. It is `None` if the groups have no files: agents then keep the
-    /// files that they have. From [`WAZUH_COMPATIBILITY`](crate::FeatureLevel::WAZUH_COMPATIBILITY) on, each group has
+    /// files that they have. From [`WAZUH_COMPATIBILITY`](FeatureLevel::WAZUH_COMPATIBILITY) on, each group has
     /// files.
     pub fn bundle(&self, groups: &Shared<Vec<GroupName>>) -> Option<Bundle> {
         if self.files.is_empty() || groups.iter().all(|group| self.files.directory(group).is_none()) {

@@ -40,6 +40,7 @@ pub(super) fn changes() -> Vec<Change> {
         certificates: vec![CertificateFact { name: label("api.certificate"), expires_at: at }],
         agent_listener: None,
         faults: None,
+        open_enrollment: None,
     };
     let listener = AgentListener { hosts: vec![label("node-1")], expires_at: at, fault: Some(label("expired")) };
     let with_listener = NodeFacts {
@@ -48,6 +49,7 @@ pub(super) fn changes() -> Vec<Change> {
         certificates: vec![],
         agent_listener: Some(Shared::new(listener)),
         faults: None,
+        open_enrollment: None,
     };
     let recipients = RecordRecipients {
         receiver: label("mail"),

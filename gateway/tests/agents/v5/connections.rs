@@ -95,6 +95,7 @@ async fn a_node_that_drains_closes_its_port_until_the_drain_ends() {
             version: ShortText::truncated("0.1.0"),
             system: None,
             responses: None,
+            events: None,
         };
         assert_eq!(site.propose(Change::RenewLease(renewal)).await, Outcome::Done);
     }

@@ -619,6 +619,7 @@ async fn the_manager_of_an_agent_is_the_host_of_its_node() {
         version: "0.1.0".parse().unwrap(),
         system: Some(Shared::new(NodeSystem { uname, ..NodeSystem::default() })),
         responses: None,
+        events: None,
     };
     assert_eq!(server.propose(Change::RenewLease(renew)).await, Outcome::Done);
     server.active("agent1", 1, "Wazuh v4.14.7").await;

@@ -23,8 +23,14 @@ async fn listen(server: &Server, node: u64, host: &str, fault: Option<&str>) {
         fault: fault.map(ShortText::truncated),
     };
     let agent_listener = Some(Shared::new(listener));
-    let facts =
-        NodeFacts { node: NodeId::new(node), low_disk: None, certificates: vec![], agent_listener, faults: None };
+    let facts = NodeFacts {
+        node: NodeId::new(node),
+        low_disk: None,
+        certificates: vec![],
+        agent_listener,
+        faults: None,
+        open_enrollment: None,
+    };
     assert_eq!(server.propose(Change::Notify(NotifyChange::Node(Shared::new(facts)))).await, Outcome::Done);
 }
 

@@ -282,6 +282,7 @@ impl Server {
             version: "0.1.0".parse().unwrap(),
             system: Some(Shared::new(NodeSystem { os: (*os).clone(), uname })),
             responses: None,
+            events: None,
         };
         assert_eq!(self.propose(Change::RenewLease(renew)).await, Outcome::Done);
     }

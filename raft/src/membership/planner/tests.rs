@@ -56,6 +56,7 @@ fn renewal(node: u64, name: &str) -> Change {
         version: ShortText::truncated("0.1.0"),
         system: None,
         responses: None,
+        events: None,
     })
 }
 

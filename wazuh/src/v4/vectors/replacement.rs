@@ -63,6 +63,7 @@ impl Site {
             version: ShortText::truncated("0.1.0"),
             system: None,
             responses: None,
+            events: None,
         };
         assert_eq!(self.apply(Change::RenewLease(renewal)), Outcome::Done);
         let session = OpenSession {

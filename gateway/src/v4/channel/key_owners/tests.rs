@@ -227,6 +227,7 @@ impl Cluster {
                 version: ShortText::truncated("x"),
                 system: None,
                 responses: None,
+                events: None,
             }));
         }
         cluster

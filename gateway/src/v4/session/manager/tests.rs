@@ -302,6 +302,7 @@ fn renewal(node: NodeId) -> Change {
         version: ShortText::truncated("0.1.0"),
         system: None,
         responses: None,
+        events: None,
     })
 }
 

@@ -80,6 +80,7 @@ impl Site {
             version: ShortText::truncated("0.1.0"),
             system: None,
             responses: None,
+            events: None,
         };
         assert_eq!(self.propose(Change::RenewLease(renewal)).await, Outcome::Done);
     }

@@ -179,6 +179,7 @@ fn cluster() -> Control {
             version: ShortText::truncated("0.1.0"),
             system: None,
             responses: None,
+            events: None,
         };
         apply(&mut control, Change::RenewLease(lease));
     }

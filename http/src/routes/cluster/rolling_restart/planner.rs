@@ -148,6 +148,7 @@ mod tests {
                 version: "0.1.0".parse().unwrap(),
                 system: None,
                 responses: None,
+                events: None,
             }));
         }
 
