@@ -85,6 +85,9 @@ pub struct AgentHistory {
     /// Problems of the agent.
     #[serde(flatten)]
     pub warnings: AgentWarnings,
+    /// Set while the agent is active and reports other group files than its current ones, unless it has refused them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub outstanding_files: Option<OutstandingFiles>,
     /// Name in the agent's own key file, if it differs.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub own_name: Option<String>,
@@ -125,6 +128,15 @@ pub struct AgentWarnings {
     /// Group files that the agent has and refused.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub refused_files: Option<RefusedFiles>,
+}
+
+/// Group files that an active agent does not have yet.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct OutstandingFiles {
+    /// Start of the agent's session, or the last change of its groups or their files if that is later.
+    pub since: ApiTimestamp,
+    /// Whether 5 minutes have passed since then. The agent then counts as one that does not accept its files.
+    pub overdue: bool,
 }
 
 /// Another machine that uses the key of an agent. Its connections are refused.

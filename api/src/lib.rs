@@ -20,6 +20,7 @@ pub mod cluster;
 pub mod commands;
 mod envelope;
 pub mod groups;
+pub mod history;
 pub mod import;
 pub mod notifications;
 mod point_in_time;
@@ -50,6 +51,7 @@ pub fn declarations() -> impl Iterator<Item = &'static Declaration> {
         cluster::OPERATIONS,
         commands::OPERATIONS,
         groups::OPERATIONS,
+        history::OPERATIONS,
         import::OPERATIONS,
         notifications::OPERATIONS,
         probes::OPERATIONS,

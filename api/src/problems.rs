@@ -1,7 +1,10 @@
 //! `GET /v1/problems`: conditions that need the attention of an operator.
 
+use muster_control::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+
+use crate::ApiTimestamp;
 
 operations! {
     /// Lists lost nodes, rejected group files, stopped commands, and agents with a problem, the most serious first.
@@ -24,6 +27,13 @@ pub struct Problems {
 pub struct ClusterProblem {
     /// Kind of the problem.
     pub kind: ProblemKind,
+    /// How urgent the problem is. Nodes before version 0.3.0 do not send it.
+    pub severity: Option<Severity>,
+    /// Time at which the problem began, if it is known.
+    pub since: Option<ApiTimestamp>,
+    /// Number of agents or nodes, if the problem can concern several.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub count: Option<usize>,
     /// Name of the node.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub node: Option<String>,
@@ -45,8 +55,30 @@ pub struct ClusterProblem {
 
 impl ClusterProblem {
     /// Creates a problem without an object.
-    pub const fn new(kind: ProblemKind, detail: String) -> Self {
-        Self { kind, node: None, interface: None, group: None, command: None, agent: None, detail }
+    pub fn new(kind: ProblemKind, severity: Severity, since: Option<Timestamp>, detail: String) -> Self {
+        let (severity, since) = (Some(severity), since.map(ApiTimestamp::millis));
+        Self {
+            kind,
+            severity,
+            since,
+            count: None,
+            node: None,
+            interface: None,
+            group: None,
+            command: None,
+            agent: None,
+            detail,
+        }
+    }
+}
+
+keywords! {
+    /// How urgent a problem is.
+    Severity {
+        /// Fault tolerance, security or the analysis of events is affected. Act now.
+        Critical = "critical",
+        /// Some agents are affected, or the cluster will be. Act soon.
+        Warning = "warning",
     }
 }
 
@@ -73,5 +105,9 @@ keywords! {
         PausedRetention = "paused_retention",
         /// An interface of a node to a Wazuh manager has a fault.
         ManagerInterface = "manager_interface",
+        /// Active agents do not accept their group files.
+        OutstandingFiles = "outstanding_files",
+        /// Machines can enroll without a password at an address that is or may be public.
+        OpenEnrollment = "open_enrollment",
     }
 }

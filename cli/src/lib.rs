@@ -17,6 +17,7 @@ pub mod events;
 pub mod export;
 mod failure;
 pub mod groups;
+pub mod history;
 pub mod import;
 pub mod input;
 pub mod login;

@@ -1,14 +1,21 @@
 //! `muster problems`: what an operator should look at.
 
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
 use clap::Args;
 use muster_api::problems::{ClusterProblem, ListProblems};
-use muster_api::received_field;
+use muster_api::{ApiTimestamp, received_field};
 
 use crate::client::{ClusterArgs, MAX_LIMIT};
+use crate::input::duration::UNITS;
 use crate::output::{Column, OutputArgs, cell, print_list};
 
-const COLUMNS: [Column<ClusterProblem>; 2] =
-    [("KIND", |problem| cell(&problem.kind)), ("PROBLEM", |problem| cell(&problem.detail))];
+const COLUMNS: [Column<ClusterProblem>; 4] = [
+    ("SEVERITY", |problem| cell(&problem.severity)),
+    ("AGE", |problem| cell(&problem.since.map(age))),
+    ("KIND", |problem| cell(&problem.kind)),
+    ("PROBLEM", |problem| cell(&problem.detail)),
+];
 
 /// Arguments of `muster problems`.
 #[derive(Debug, Args)]
@@ -30,6 +37,14 @@ pub async fn run(args: &ProblemsArgs) -> anyhow::Result<()> {
     print_list(&problems, args.output.format, &COLUMNS, |problem| cell(&problem.kind))
 }
 
+/// Returns the time since `since` in its largest unit, such as `3h`.
+fn age(since: ApiTimestamp) -> String {
+    let began = UNIX_EPOCH + Duration::from_millis(since.timestamp().as_millis());
+    let millis = u128::from(SystemTime::now().duration_since(began).unwrap_or_default().as_secs()) * 1_000;
+    let unit = UNITS.into_iter().find(|(_, length)| millis >= u128::from(*length));
+    unit.map_or_else(|| "0s".to_owned(), |(unit, length)| format!("{}{unit}", millis / u128::from(length)))
+}
+
 #[cfg(test)]
 mod tests {
     use muster_api::problems::Problems;
@@ -40,15 +55,17 @@ mod tests {
 
     #[test]
     fn problems_are_listed_in_the_order_of_the_cluster() {
+        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs();
+        let since = ApiTimestamp::millis(muster_control::Timestamp::from_secs(now - 3 * 3_600 - 60));
         let response = json!({ "total": 2, "index": 7, "problems": [
-            { "kind": "lost_node", "node": "node-2", "detail": "Node node-2 does not run." },
+            { "kind": "lost_node", "severity": "critical", "since": since, "node": "node-2", "detail": "Node node-2 does not run." },
             { "kind": "flapping_agent", "agent": "001", "detail": "Agent web connects again and again." },
         ] });
         let Problems { problems, .. } = serde_json::from_value(response).unwrap();
         let expected = "\
-KIND            PROBLEM
-lost_node       Node node-2 does not run.
-flapping_agent  Agent web connects again and again.
+SEVERITY  AGE  KIND            PROBLEM
+critical  3h   lost_node       Node node-2 does not run.
+-         -    flapping_agent  Agent web connects again and again.
 ";
         assert_eq!(table(&problems, &COLUMNS), expected);
     }

@@ -6,7 +6,8 @@ pub(crate) mod cluster;
 mod commands;
 mod console;
 pub(crate) mod groups;
-pub(crate) mod import;
+pub(crate) mod history;
+mod import;
 mod notifications;
 pub(crate) mod openapi;
 mod overview;
@@ -178,6 +179,7 @@ fn own_operations() -> Routes {
         .add(api::agents::RenameAgent, agents::rename::rename)
         .add(api::agents::GetAgentHistory, agents::history::history)
         .add(api::agents::ListAgentDeliveries, commands::agent_deliveries::deliveries)
+        .add(api::history::GetHistory, history::history)
         .add(api::problems::ListProblems, problems::problems)
         .add(api::notifications::ListNotifications, notifications::notifications)
         .add(api::security::RenewToken, security::renewal::renew)

@@ -8,6 +8,7 @@ use muster_cli::commands::CommandsCommand;
 use muster_cli::events::EventsArgs;
 use muster_cli::export::ExportArgs;
 use muster_cli::groups::GroupsCommand;
+use muster_cli::history::HistoryArgs;
 use muster_cli::import::ImportArgs;
 use muster_cli::login::LoginArgs;
 use muster_cli::problems::ProblemsArgs;
@@ -127,6 +128,8 @@ pub(crate) enum Command {
     /// Lists what needs attention, most serious first: lost nodes, files that agents reject, stopped commands, and agents
     /// with a problem.
     Problems(ProblemsArgs),
+    /// Shows active agents, events and restarts over time, with rollouts and failovers.
+    History(HistoryArgs),
     /// Tests the receivers of notifications, and lists what was sent.
     #[command(subcommand)]
     Notify(NotifyCommand),

@@ -66,6 +66,7 @@ fn run(command: Command) -> Result<(), Failure> {
             Command::Audit(args) => audit::run(&args).await.map_err(Failure::from),
             Command::Events(args) => events::run(&args).await.map_err(Failure::of_request),
             Command::Problems(args) => problems::run(&args).await.map_err(Failure::of_request),
+            Command::History(args) => muster_cli::history::run(&args).await.map_err(Failure::of_request),
             Command::Completion(args) => completion::complete(&args, Cli::command()).map_err(Failure::of_request),
             Command::ManPages(args) => completion::write_man_pages(&args, Cli::command()).map_err(Failure::of_request),
             Command::Certs(_) => Ok(()),

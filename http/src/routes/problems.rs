@@ -2,12 +2,14 @@
 
 mod certificates;
 mod flapping;
+mod open_enrollment;
+mod outstanding_files;
 
 use std::sync::Arc;
 
 use axum::extract::State;
-use muster_api::problems::{ClusterProblem, ProblemKind, Problems};
-use muster_control::{Agent, Control, FilePath, NodeId, Resource, RolloutState, StopCause};
+use muster_api::problems::{ClusterProblem, ProblemKind, Problems, Severity};
+use muster_control::{Agent, Command, Control, FilePath, NodeId, Resource, RolloutState, Stage, StopCause, Timestamp};
 use muster_raft::{Member, Status, View};
 
 use crate::agent_index::{Content, IndexCache, may_be_troubled};
@@ -35,7 +37,7 @@ impl FromQuery for ProblemsParams {
     }
 }
 
-/// Lists the problems, the most serious first. Those that can concern many agents come last.
+/// Lists the problems, the most serious first. Within a severity, those that can concern many agents come last.
 pub(super) async fn problems(
     caller: ReadContext,
     State(app): State<Arc<App>>,
@@ -52,14 +54,17 @@ pub(super) async fn problems(
         let found = restored_nodes(control, &scopes, &restored)
             .chain(lost_nodes(control, &scopes, &restored, &members))
             .chain(certificates::expiring(control, &scopes, certificate_expiry))
+            .chain(open_enrollment::open_enrollment(control, &scopes))
             .chain(manager_interfaces(control, &scopes))
             .chain(rejected_files(control, &scopes))
             .chain(stopped_commands(control, &scopes))
             .chain(paused_policies(control, &scopes))
-            .chain(refused_files(&agents))
+            .chain(refused_files(control, &agents))
+            .chain(outstanding_files::outstanding_files(control, &scopes, index.as_deref()))
             .chain(key_conflicts(control, &agents))
             .chain(flapping_agents(control, &agents));
-        let found: Vec<ClusterProblem> = found.collect();
+        let mut found: Vec<ClusterProblem> = found.collect();
+        found.sort_by(|one, other| one.severity.cmp(&other.severity));
         let total = found.len();
         let problems = page.of(found.into_iter()).collect();
         ApiResponse::new(view.index, &Problems { problems, total, index: view.index.get() })
@@ -72,7 +77,11 @@ fn cost(control: &Control) -> usize {
     let path = FilePath::agent_conf();
     let files = control.groups().filter_map(|group| control.files().get(&group.name, &path));
     let bytes = files.map(|file| file.content.len()).sum();
-    control.agents().len().saturating_add(agent_conf::cost(bytes))
+    control
+        .agents()
+        .len()
+        .saturating_add(agent_conf::cost(bytes))
+        .saturating_add(App::bytes_cost(control.unsummed_bytes()))
 }
 
 /// Returns the nodes whose data directory is an older copy.
@@ -87,7 +96,7 @@ fn restored_nodes<'a>(
             "The data directory of node {} was restored from an older copy, so the node counts in no majority. Start a new node with cluster.join = true, then run: muster cluster replace --old {} --new ID --peer-address HOST:PORT",
             node.name, node.id
         );
-        ClusterProblem { node: Some(node.name.to_string()), ..ClusterProblem::new(ProblemKind::RestoredNode, detail) }
+        ClusterProblem { node: Some(node.name.to_string()), ..ClusterProblem::new(ProblemKind::RestoredNode, Severity::Critical, node.lease_changed_at, detail) }
     })
 }
 
@@ -100,16 +109,16 @@ fn lost_nodes<'a>(
 ) -> impl Iterator<Item = ClusterProblem> + 'a {
     let lost = control.nodes().filter(|node| node.lease_until.is_none() && !restored.contains(&node.id));
     lost.filter(|node| scopes.nodes.allows(Resource::Node(&node.name))).map(|node| {
-        let advice = if members.iter().any(|member| member.node_id == node.id && !member.is_voter) {
-            "It has no vote, so this costs no fault tolerance. If it does not return, remove it: muster cluster remove."
+        let (severity, advice) = if members.iter().any(|member| member.node_id == node.id && !member.is_voter) {
+            (Severity::Warning, "It has no vote, so this costs no fault tolerance. If it does not return, remove it: muster cluster remove.")
         } else {
-            "If its disk is lost, replace it: muster cluster replace."
+            (Severity::Critical, "If its disk is lost, replace it: muster cluster replace.")
         };
         let detail = format!(
             "Node {} does not run, or the other nodes cannot reach it. Start it, or check its network. {advice}",
             node.name
         );
-        ClusterProblem { node: Some(node.name.to_string()), ..ClusterProblem::new(ProblemKind::LostNode, detail) }
+        ClusterProblem { node: Some(node.name.to_string()), ..ClusterProblem::new(ProblemKind::LostNode, severity, node.lease_changed_at, detail) }
     })
 }
 
@@ -121,7 +130,12 @@ fn manager_interfaces<'a>(control: &'a Control, scopes: &'a ReadScopes) -> impl 
         faults.unwrap_or_default().iter().map(|fault| ClusterProblem {
             node: Some(node.name.to_string()),
             interface: Some(fault.interface.to_string()),
-            ..ClusterProblem::new(ProblemKind::ManagerInterface, format!("Node {}: {}", node.name, fault.detail))
+            ..ClusterProblem::new(
+                ProblemKind::ManagerInterface,
+                Severity::Critical,
+                fault.since,
+                format!("Node {}: {}", node.name, fault.detail),
+            )
         })
     })
 }
@@ -137,7 +151,7 @@ fn rejected_files<'a>(control: &'a Control, scopes: &'a ReadScopes) -> impl Iter
             format!("Agents reject agent.conf of group {}: line {}, {}", group.name, error.line, error.message);
         Some(ClusterProblem {
             group: Some(group.name.to_string()),
-            ..ClusterProblem::new(ProblemKind::RejectedFile, detail)
+            ..ClusterProblem::new(ProblemKind::RejectedFile, Severity::Warning, group.files_changed_at, detail)
         })
     })
 }
@@ -157,9 +171,17 @@ fn stopped_commands<'a>(control: &'a Control, scopes: &'a ReadScopes) -> impl It
             format!("Command {} ({}) stopped, because {cause}.", head.id, head.kind.as_str().replace('_', " "));
         Some(ClusterProblem {
             command: Some(head.id.get()),
-            ..ClusterProblem::new(ProblemKind::StoppedCommand, detail)
+            ..ClusterProblem::new(ProblemKind::StoppedCommand, Severity::Warning, stopped_at(command), detail)
         })
     })
+}
+
+/// Returns when a command stopped. Its unsent deliveries were cancelled then. Without any, its last failure counts.
+fn stopped_at(command: &Command) -> Option<Timestamp> {
+    let deliveries = || command.deliveries.values();
+    let cancelled = deliveries().find(|delivery| delivery.stage == Stage::Cancelled).map(|delivery| delivery.since);
+    cancelled
+        .or_else(|| deliveries().filter(|delivery| delivery.stage.is_failure()).map(|delivery| delivery.since).max())
 }
 
 /// Returns the agents that may have a problem and that the caller may read, in order of their ids.
@@ -174,13 +196,19 @@ fn troubled_agents<'a>(control: &'a Control, scopes: &ReadScopes, index: Option<
 }
 
 /// Returns the agents that refused their group files. They are one problem, because it usually concerns a whole group.
-fn refused_files(agents: &[&Agent]) -> Option<ClusterProblem> {
+fn refused_files(control: &Control, agents: &[&Agent]) -> Option<ClusterProblem> {
     let mut refusing = agents.iter().filter_map(|agent| Some((agent, agent.info.refused()?)));
     let (agent, refused) = refusing.next()?;
     let count = 1 + refusing.count();
+    let refusing = agents.iter().filter(|agent| agent.info.refused().is_some());
+    let since = refusing.filter_map(|agent| control.files_due_since(agent).or_else(|| agent.disconnected_at())).min();
     let example = format!("{} refused {}", agent.name, refused.part);
     let detail = format!("Agents that refused their group files: {count}. They keep their old settings. {example}.");
-    Some(ClusterProblem { agent: Some(agent.id.to_string()), ..ClusterProblem::new(ProblemKind::RefusedFiles, detail) })
+    Some(ClusterProblem {
+        agent: Some(agent.id.to_string()),
+        count: Some(count),
+        ..ClusterProblem::new(ProblemKind::RefusedFiles, Severity::Warning, since, detail)
+    })
 }
 
 /// Returns the agents whose key another machine uses too.
@@ -191,7 +219,7 @@ fn key_conflicts<'a>(control: &'a Control, agents: &'a [&Agent]) -> impl Iterato
             format!("The machine at {} uses the key of agent {} too. Enroll it again.", conflict.peer, agent.name);
         Some(ClusterProblem {
             agent: Some(agent.id.to_string()),
-            ..ClusterProblem::new(ProblemKind::KeyConflict, detail)
+            ..ClusterProblem::new(ProblemKind::KeyConflict, Severity::Critical, Some(conflict.since), detail)
         })
     })
 }
@@ -208,9 +236,11 @@ fn flapping_agents(control: &Control, agents: &[&Agent]) -> Option<ClusterProble
         let (count, names) = (agents.len(), names.join(", "));
         format!("{count} agents connect again and again: {names}{more}. Their ossec.log has the reason.")
     };
+    let since = agents.iter().filter_map(|agent| agent.history.newest_first().last()).map(|change| change.at).min();
     Some(ClusterProblem {
         agent: Some(first.id.to_string()),
-        ..ClusterProblem::new(ProblemKind::FlappingAgent, detail)
+        count: Some(agents.len()),
+        ..ClusterProblem::new(ProblemKind::FlappingAgent, Severity::Warning, since, detail)
     })
 }
 
@@ -223,16 +253,16 @@ fn paused_policies<'a>(control: &'a Control, scopes: &'a ReadScopes) -> impl Ite
             "The retention policy for {} is paused: it would remove too many agents, or the cluster was down for a day. Confirm or change it.",
             group.as_deref().unwrap_or("all agents")
         );
-        ClusterProblem { group, ..ClusterProblem::new(ProblemKind::PausedRetention, detail) }
+        ClusterProblem { group, ..ClusterProblem::new(ProblemKind::PausedRetention, Severity::Warning, state.paused_since, detail) }
     })
 }
 
 #[cfg(test)]
 mod tests {
     use muster_control::{
-        AgentId, Change, ChangeId, CommandId, CommandKind, EnrollAgent, Entry, FeatureLevel, Generation, IssueCommand,
-        MarkSent, Millis, NodeId, Offline, OpenSession, OpenSessions, Permissions, RenewLease, RollOut, RolloutPlan,
-        Selector, Send, ShortText, Timestamp,
+        AgentId, AgentInfo, Change, ChangeId, CommandId, CommandKind, EnrollAgent, Entry, FILES_OVERDUE_AFTER,
+        FeatureLevel, Generation, IssueCommand, LivenessUpdate, MarkSent, Millis, NodeId, Offline, OpenSession,
+        OpenSessions, Permissions, RecordLiveness, RenewLease, RollOut, RolloutPlan, Selector, Send, ShortText,
     };
 
     use super::*;
@@ -313,6 +343,35 @@ mod tests {
             let found = stopped_commands(&self.control, &scopes);
             found.filter_map(|problem| problem.command).collect()
         }
+    }
+
+    #[test]
+    fn outstanding_files_are_a_problem_after_a_while() {
+        let mut cluster = Cluster::new();
+        let report = |cluster: &mut Cluster, agent: u32, checksum: &str| {
+            let (agent, keepalive_at) = (AgentId::new(agent), Some(cluster.now));
+            let epoch = cluster.control.agents().get(agent).unwrap().epoch;
+            let info = Some(AgentInfo { merged_sum: Some(ShortText::truncated(checksum)), ..AgentInfo::default() });
+            let updates = vec![LivenessUpdate { agent, epoch, keepalive_at, info, withholds: None }];
+            cluster.apply(Change::RecordLiveness(RecordLiveness { updates, refused: None }));
+        };
+        let listed = |cluster: &Cluster| {
+            let scopes = ReadScopes::of(&Permissions::default());
+            let [scanned, indexed] = [None, Some(&cluster.index)]
+                .map(|index| outstanding_files::outstanding_files(&cluster.control, &scopes, index));
+            assert_eq!(scanned, indexed);
+            scanned.map(|problem| (problem.count, problem.since.map(|since| since.timestamp())))
+        };
+        let since = cluster.now;
+        [1, 2].into_iter().for_each(|agent| report(&mut cluster, agent, "other"));
+        cluster.pass(Millis::new(FILES_OVERDUE_AFTER.get() - 1));
+        assert_eq!(listed(&cluster), None);
+        cluster.pass(Millis::new(1));
+        assert_eq!(listed(&cluster), Some((Some(2), Some(since))));
+        let groups = &cluster.control.agents().get(AgentId::new(1)).unwrap().groups;
+        let checksum = cluster.control.bundle(groups).unwrap().checksum();
+        report(&mut cluster, 1, checksum.as_str());
+        assert_eq!(listed(&cluster), Some((Some(1), Some(since))));
     }
 
     #[test]

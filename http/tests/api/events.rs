@@ -3,5 +3,6 @@
 mod audit;
 mod audit_log;
 mod notifications;
+mod overview;
 mod records;
 mod watch;

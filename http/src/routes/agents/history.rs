@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use muster_api::ApiTimestamp;
-use muster_api::agents::{AgentHistory, AgentTransition, AgentWarnings, KeyConflict, RefusedFiles};
-use muster_control::{Action, Agent, Control, History, Timestamp, Transition};
+use muster_api::agents::{AgentHistory, AgentTransition, AgentWarnings, KeyConflict, OutstandingFiles, RefusedFiles};
+use muster_control::{Action, Agent, Control, FILES_OVERDUE_AFTER, History, Timestamp, Transition};
 use muster_raft::View;
 
 use super::row::with_labels;
@@ -54,9 +54,22 @@ fn respond(view: &View, agent: &AgentRef, at: Option<Timestamp>) -> Result<ApiRe
     let own_name = Some(record.own_name().as_str()).filter(|own| *own != record.name.as_str()).map(str::to_owned);
     let approved = record.approved_until().filter(|until| *until > control.clock());
     let may_enroll_until = approved.map(ApiTimestamp::millis);
+    let outstanding_files = control.files_outstanding_since(record).map(|since| OutstandingFiles {
+        since: ApiTimestamp::millis(since),
+        overdue: control.clock().since(since) >= FILES_OVERDUE_AFTER,
+    });
     let record = Some(with_labels(record, control));
-    let body =
-        AgentHistory { agent, record, history, complete, warnings, own_name, may_enroll_until, index: index.get() };
+    let body = AgentHistory {
+        agent,
+        record,
+        history,
+        complete,
+        warnings,
+        outstanding_files,
+        own_name,
+        may_enroll_until,
+        index: index.get(),
+    };
     ApiResponse::new(index, &body)
 }
 

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use muster_api::ApiTimestamp;
-use muster_api::problems::{ClusterProblem, ProblemKind};
-use muster_control::{Control, Resource};
+use muster_api::problems::{ClusterProblem, ProblemKind, Severity};
+use muster_control::{Control, Millis, Resource, Timestamp};
 
 use crate::routes::read_scopes::ReadScopes;
 
@@ -20,12 +20,18 @@ pub(super) fn expiring<'a>(
         let expiring =
             certificates.unwrap_or_default().iter().filter(move |certificate| certificate.expires_at <= last);
         expiring.map(move |certificate| {
-            let verb = if certificate.expires_at < now { "expired" } else { "expires" };
+            let (verb, severity, since) = if certificate.expires_at < now {
+                ("expired", Severity::Critical, certificate.expires_at)
+            } else {
+                let due = certificate.expires_at.as_millis().saturating_sub(Millis::from(within).get());
+                // The node may have got the certificate with its last start.
+                ("expires", Severity::Warning, Timestamp::from_millis(due).max(node.started_at))
+            };
             let (name, at) = (&certificate.name, ApiTimestamp::seconds(certificate.expires_at));
             let detail = format!("Node {}: {name} {verb} at {at}. Replace it, and restart the node.", node.name);
             ClusterProblem {
                 node: Some(node.name.to_string()),
-                ..ClusterProblem::new(ProblemKind::ExpiringCertificate, detail)
+                ..ClusterProblem::new(ProblemKind::ExpiringCertificate, severity, Some(since), detail)
             }
         })
     })

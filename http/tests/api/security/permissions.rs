@@ -126,6 +126,7 @@ async fn user_without_permissions_reads_and_changes_nothing() {
         "PUT /manager/restart",
         "GET /v1/audit",
         "GET /v1/notifications",
+        "GET /v1/history",
         "GET /v1/agents/001/history",
         "GET /agents/enrollment-tokens",
         "DELETE /agents/enrollment-tokens/AAEAAAAAAAAAAAAAAAAAAA",

@@ -1,8 +1,9 @@
 //! All nodes return the same responses.
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use muster_simulator::Fleet;
+use muster_simulator::{AgentConfig, Count, EventLoad, Fleet};
 use muster_tests::{Api, Cluster, MachineLock, QUICK, Settings, enroll, fleet_config, until};
 use serde_json::{Value, json};
 
@@ -11,7 +12,7 @@ use crate::PROGRAM;
 const DEADLINE: Duration = Duration::from_secs(60);
 
 /// All responses that depend only on the replicated state. Data about a single node is left out.
-const READS: [&str; 32] = [
+const READS: [&str; 33] = [
     "/agents",
     "/agents?select=id,name,group,os.name&sort=-name&limit=3&offset=1",
     "/agents?q=(status=active;id!=000),name~disconnected",
@@ -40,6 +41,7 @@ const READS: [&str; 32] = [
     "/v1/agents/001/history",
     "/v1/agents/001/deliveries",
     "/v1/problems",
+    "/v1/history",
     "/v1/audit",
     "/v1/group-changes",
     "/v1/commands",
@@ -118,4 +120,50 @@ async fn three_nodes_give_the_same_bytes_at_the_same_index() {
         let texts: Vec<_> = responses.iter().map(|bytes| String::from_utf8_lossy(bytes)).collect();
         assert!(texts.iter().all(|text| *text == texts[0]), "{path}: {texts:#?}");
     }
+}
+
+/// Returns the sum of a count over the history of 30 days.
+fn total(history: &Value, count: &str) -> u64 {
+    let buckets = history["buckets"].as_array().expect("a list");
+    buckets.iter().filter_map(|bucket| bucket["counts"][count].as_u64()).sum()
+}
+
+/// Waits until all nodes return the same history, and it meets a condition.
+async fn history(cluster: &Cluster, claim: &str, holds: impl Fn(&Value) -> bool) -> Value {
+    until(claim, DEADLINE, async || {
+        let responses = responses(cluster, "/v1/history?range=30d").await;
+        assert!(responses.iter().all(|bytes| *bytes == responses[0]), "the nodes differ");
+        let history: Value = serde_json::from_slice(&responses[0]).expect("JSON");
+        let last = history["buckets"].as_array().and_then(|buckets| buckets.last());
+        if holds(&history) { Ok(history) } else { Err(format!("{last:?} {}", history["marks"])) }
+    })
+    .await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn history_is_equal_and_survives_a_restart_of_all_nodes() {
+    let _lock = MachineLock::shared().await;
+    let mut cluster = Cluster::start(PROGRAM, Settings::new()).await;
+    let events = Some(EventLoad { every: Duration::from_millis(50), bytes: 100 });
+    let config = Arc::new(AgentConfig { events, ..(*fleet_config(&cluster, QUICK)).clone() });
+    let fleet = Fleet::launch(config, enroll(&cluster, "history", 4).await);
+    history(&cluster, "all agents are active", |history| history["buckets"][359]["counts"]["active"] == 4).await;
+    let command = cluster.any().put("/agents/restart").await.expect("the node responds").command;
+    history(&cluster, "the restarts are proven", |history| total(history, "restarts") == 4).await;
+    let stats = Arc::clone(fleet.stats());
+    fleet.stop(DEADLINE).await;
+    let sent = stats.get(Count::Events) + stats.get(Count::StartedEvents);
+    let before =
+        history(&cluster, "the nodes have reported", |history| history["buckets"][359]["counts"]["active"] == 0).await;
+    assert!(total(&before, "events") > 0);
+    assert_eq!(before["marks"][0]["command"].as_u64(), command, "{}", before["marks"]);
+
+    for number in 0..cluster.size() {
+        cluster.node_mut(number).kill().await;
+    }
+    (0..cluster.size()).for_each(|number| cluster.node_mut(number).start());
+    cluster.ready().await;
+    let after = history(&cluster, "the failure has a mark", |history| history["marks"][1].is_object()).await;
+    assert_eq!((total(&after, "restarts"), &after["marks"][0]), (4, &before["marks"][0]));
+    assert!((total(&before, "events")..=sent).contains(&total(&after, "events")), "no event is lost or counted twice");
 }
