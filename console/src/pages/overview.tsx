@@ -1,16 +1,21 @@
 /** What needs attention, and the state of the cluster at a glance. */
 
+import display from "bootstrap-icons/pc-display.svg";
 import { h } from "preact";
 import { get } from "../api/client";
 import { can } from "../api/permissions";
 import { readList } from "../api/lists";
-import type { AgentOverview, AuditRecord, ClusterMember, ClusterProblem, Command, Problems } from "../api/schema";
+import type { AgentOverview, AuditRecord, ClusterMember, Command } from "../api/schema";
 import { sentence } from "../lib/audit";
 import { memberState } from "../lib/members";
 import { link } from "../lib/route";
-import { count, duration, plural } from "../lib/time";
+import { count, duration } from "../lib/time";
 import { describe } from "../lib/words";
+import { EmptyState } from "../ui/kit/empty_state";
+import { PageHeader } from "../ui/kit/page_header";
 import { Live } from "../ui/live";
+import { HistoryPanel } from "../ui/overview/history";
+import { ProblemList } from "../ui/overview/problems";
 import { Badge, Panel, Shares, Table, Time } from "../ui/parts";
 import { Cluster, diskSpace, readCluster } from "./cluster";
 import { Progress } from "./commands";
@@ -22,12 +27,13 @@ interface Agents extends AgentOverview {
 
 const STATUSES = ["active", "pending", "disconnected", "never_connected"] as const;
 
-export function OverviewPage(): JSX.Element {
+export function OverviewPage(props: { range: string | undefined }): JSX.Element {
+    const fleet = (agents: Agents) => (agents.agent_status.connection.total ? <div>{figures(agents)}<HistoryPanel range={props.range} /></div> : noAgents());
     return (
         <div>
-            <header class="head"><h1>Overview</h1></header>
-            <Live id="problems" kinds={["node", "command", "group"]} every={10_000} load={readProblems} render={problems} />
-            <Live id="agents" kinds={["agent", "session"]} load={readAgents} render={agents} />
+            <PageHeader title="Overview" />
+            <ProblemList />
+            <Live id="agents" kinds={["agent", "session"]} load={readAgents} render={fleet} />
             <Panel title="Nodes" action={<a href={link(["cluster"])}>Cluster</a>}>
                 <Live id="nodes" kinds={["node", "session"]} every={4_000} load={readCluster} render={nodes} />
             </Panel>
@@ -45,30 +51,6 @@ export function OverviewPage(): JSX.Element {
     );
 }
 
-function readProblems(signal: AbortSignal): Promise<Problems> {
-    return get("GET /v1/problems", { signal });
-}
-
-function problems({ problems: list, total }: Problems): JSX.Element {
-    if (list.length === 0) return <p class="fine" role="status">Nothing needs attention.</p>;
-    return (
-        <section class="attention" aria-label="Needs attention">
-            <h2>{plural(total, "problem")} {total === 1 ? "needs" : "need"} attention</h2>
-            <ul>
-                {list.map((problem) => <li key={`${problem.kind} ${problem.detail}`}><a href={targetOf(problem)}>{problem.detail}</a></li>)}
-            </ul>
-            {total > list.length ? <p class="quiet">{plural(total - list.length, "more problem")}.</p> : null}
-        </section>
-    );
-}
-
-function targetOf(problem: ClusterProblem): string {
-    if (problem.agent) return link(["agents", problem.agent]);
-    if (problem.group) return link(["groups", problem.group]);
-    if (problem.command) return link(["commands", String(problem.command)]);
-    return link(["cluster"]);
-}
-
 async function readAgents(signal: AbortSignal): Promise<Agents> {
     const query = { q: "id!=000;status=active;group_config_status=not synced", select: "id", limit: 1 };
     const [overview, waiting] = await Promise.all([
@@ -78,19 +60,33 @@ async function readAgents(signal: AbortSignal): Promise<Agents> {
     return { ...overview.data, waiting: waiting.total };
 }
 
-function agents({ agent_status: status, agent_version: versions, waiting }: Agents): JSX.Element {
+function noAgents(): JSX.Element {
+    if (!can("agent:create")) return <EmptyState icon={display} title="No agents" text="The cluster has no agents that your roles may read." />;
+    return (
+        <EmptyState icon={display} title="No agents yet" text="One command installs an agent and connects it to all nodes.">
+            <a class="button primary" href={link(["add-agent"])}>Add agent</a>
+        </EmptyState>
+    );
+}
+
+function figure(label: string, number: number, query: Record<string, string> = {}): JSX.Element {
+    return <a href={link(["agents"], query)}><span class="figure">{count(number)}</span> {label}</a>;
+}
+
+function figures({ agent_status: status, agent_version: versions, waiting }: Agents): JSX.Element {
     const { connection } = status;
     const largest = [...versions].filter((item) => item.version !== "N/A").sort((a, b) => b.count - a.count).slice(0, 6);
     const shares = STATUSES.map((name) => ({ name, value: connection[name] ?? 0, href: link(["agents"], { status: name }) }));
     return (
         <Panel title="Agents" action={<a href={link(["agents"])}>All agents</a>}>
-            <p class="big"><a href={link(["agents"])}>{plural(connection.total ?? 0, "agent")}</a></p>
+            <div class="figures">
+                {figure(connection.total === 1 ? "agent" : "agents", connection.total ?? 0)}
+                {figure("active", connection.active ?? 0, { status: "active" })}
+                {figure("disconnected", connection.disconnected ?? 0, { status: "disconnected" })}
+                {figure("wait for group files", waiting, { status: "active", files: "not synced" })}
+            </div>
             <Shares shares={shares} label="Agents by status" />
             <p class="quiet">
-                {waiting > 0
-                    ? <a href={link(["agents"], { status: "active", files: "not synced" })}>{plural(waiting, "connected agent")} without the current group files</a>
-                    : "All connected agents have their group files"}
-                {largest.length > 0 ? " · " : ""}
                 {largest.map(({ version, count: number }, index) => (
                     <span key={version}>{index > 0 ? ", " : ""}<a href={link(["agents"], { version })}>{version.replace(/^Wazuh /, "")}</a> {count(number)}</span>
                 ))}

@@ -55,7 +55,7 @@ export interface Page {
 }
 
 export const PAGES: Page[] = [
-    { path: "", title: "Overview", icon: speedometer, section: "fleet", render: () => <OverviewPage /> },
+    { path: "", title: "Overview", icon: speedometer, section: "fleet", render: ({ query }) => <OverviewPage range={query.range} /> },
     { path: "agents", title: "Agents", icon: display, section: "fleet", permission: "agent:read", render: ({ query, visit }) => <AgentsPage query={query} visit={visit} /> },
     { path: "agents/*", title: "Agent", icon: display, render: ({ name }) => <AgentPage id={name} /> },
     { path: "groups", title: "Groups", icon: boxes, section: "fleet", permission: "group:read", render: () => <GroupsPage /> },

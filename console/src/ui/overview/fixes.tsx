@@ -1,0 +1,86 @@
+/** The button of a problem. It performs the fix if one operation does it. Otherwise it opens the place, or shows the steps. */
+
+import { Component, h } from "preact";
+import { change } from "../../api/client";
+import { can } from "../../api/permissions";
+import type { ClusterProblem } from "../../api/schema";
+import { link } from "../../lib/route";
+import { Dialog } from "../dialog";
+import { ask } from "../kit/confirmation";
+import { CopyBlock } from "../kit/copy_block";
+import { notify } from "../notices";
+
+/** What to do on a host, with the text to copy. */
+type Step = [text: string, command: string];
+
+const CHECK_AND_RESTART = "sudo -u muster muster serve --config /etc/muster/muster.toml --check &&\nsudo systemctl restart muster";
+const REPLACE = "muster cluster replace --old ID --new NEW_ID --peer-address HOST:PORT";
+
+export function Fix(props: { problem: ClusterProblem }): JSX.Element {
+    const { kind, node, group, command, agent, count = 1 } = props.problem;
+    const open = (text: string, path: string[], query = {}) => <a class="button" href={link(path, query)}>{text}</a>;
+    const openAgent = () => open(count > 1 ? "Open the first agent" : "Open the agent", ["agents", agent ?? ""]);
+    switch (kind) {
+        case "lost_node":
+            return <Steps action="Bring it back" title={`Bring ${node} back`} steps={[
+                ["On its host, start the node and read its log.", "sudo systemctl start muster\nsudo journalctl -u muster -n 50"],
+                ["If its disk is lost, start a new node with cluster.join = true. Then replace the old one. The page Cluster has the ids.", REPLACE],
+            ]} />;
+        case "restored_node":
+            return <Steps action="Replace it" title={`Replace ${node}`} steps={[
+                ["Start a new node with an empty data directory and cluster.join = true. Then replace the old one. The page Cluster has the ids.", REPLACE],
+            ]} />;
+        case "expiring_certificate":
+            return <Steps action="Renew it" title={`Renew the certificate of ${node}`} steps={[
+                ["On its host, replace the files of the certificate and its key. Then check them, and restart the node.", CHECK_AND_RESTART],
+            ]} />;
+        case "open_enrollment":
+            return <Steps action="Set a password" title="Require a password for enrollment" steps={[
+                ["Put the same password in a file on each node, readable only by muster. Name the file under [enrollment] in the configuration.", 'password_file = "/etc/muster/enrollment.password"'],
+                ["Restart the nodes one after the other. Enrolled agents keep their keys. New ones need the password in etc/authd.pass.", CHECK_AND_RESTART],
+            ]} />;
+        case "manager_interface":
+            return <Steps action="Test the host" title={`Test the manager of ${node}`} steps={[
+                ["On its host, test each interface. The output names the fix.", "sudo muster manager check"],
+            ]} />;
+        case "rejected_file":
+            return open("Edit agent.conf", ["groups", group ?? ""]);
+        case "stopped_command":
+            return open("Open the failures", ["commands", String(command)]);
+        case "paused_retention":
+            return can("agent:delete") ? <button type="button" onClick={() => confirmRetention(group)}>Confirm the policy</button> : open("Open the agents", ["agents"], { group });
+        case "outstanding_files":
+        case "refused_files":
+            return count > 1 ? open("Open the agents", ["agents"], { status: "active", files: "not synced" }) : openAgent();
+        default:
+            return agent ? openAgent() : open("Open the cluster", ["cluster"]);
+    }
+}
+
+function confirmRetention(group: string | undefined): void {
+    ask({
+        title: `Confirm the retention policy for ${group ?? "all agents"}`,
+        body: "The policy then removes the agents that are due, with their keys. They must enroll again to return.",
+        action: "Remove the due agents",
+        isDangerous: true,
+        run: async () => {
+            await change("POST /v1/agents/retention/{group_id}/confirm", { path: { group_id: group ?? "all" } });
+            notify("The retention policy continues.");
+        },
+    });
+}
+
+class Steps extends Component<{ action: string; title: string; steps: Step[] }, { isOpen: boolean }> {
+    state = { isOpen: false };
+
+    render(): JSX.Element {
+        const { action, title, steps } = this.props;
+        const items = steps.map(([text, command]) => <div><p>{text}</p><CopyBlock text={command} label="text" /></div>);
+        return (
+            <div>
+                <button type="button" onClick={() => this.setState({ isOpen: true })}>{action}</button>
+                {this.state.isOpen ? <Dialog title={title} close={() => this.setState({ isOpen: false })}>{items}</Dialog> : null}
+            </div>
+        );
+    }
+}

@@ -1,0 +1,41 @@
+/** What needs attention: one row for each problem. */
+
+import { h } from "preact";
+import { get } from "../../api/client";
+import type { ClusterProblem, Problems } from "../../api/schema";
+import { count, duration, local, plural } from "../../lib/time";
+import { Live } from "../live";
+import { Badge, Panel } from "../parts";
+import { Fix } from "./fixes";
+
+/** Number of rows before the others are unfolded. */
+const SHOWN = 5;
+
+export function ProblemList(): JSX.Element {
+    const load = (signal: AbortSignal) => get("GET /v1/problems", { query: { limit: 100 }, signal });
+    return <Live id="problems" kinds={["node", "command", "group"]} every={10_000} load={load} render={list} />;
+}
+
+function list({ problems, total }: Problems): JSX.Element {
+    if (problems.length === 0) return <p class="fine" role="status">Nothing needs attention.</p>;
+    const rows = problems.map(row);
+    return (
+        <Panel title={`${plural(total, "problem")} ${total === 1 ? "needs" : "need"} attention`}>
+            <ul class="problems">{rows.slice(0, SHOWN)}</ul>
+            {rows.length > SHOWN ? <details><summary>{rows.length - SHOWN} more</summary><ul class="problems">{rows.slice(SHOWN)}</ul></details> : null}
+            {total > rows.length ? <p class="quiet"><code>muster problems</code> lists the other {count(total - rows.length)}.</p> : null}
+        </Panel>
+    );
+}
+
+function row(problem: ClusterProblem): JSX.Element {
+    const { kind, node, group, command, agent, severity, since, detail } = problem;
+    return (
+        <li key={[kind, node, problem.interface, group, command, agent, kind === "expiring_certificate" && detail].join()}>
+            <Badge state={severity ?? "problem"} tone={severity === "critical" ? "bad" : "warn"} />
+            <p>{detail}</p>
+            <span class="quiet">{since ? <time dateTime={since} title={`Since ${local(since)}`}>for {duration(Math.max(1000, Date.now() - Date.parse(since)))}</time> : null}</span>
+            <Fix problem={problem} />
+        </li>
+    );
+}
