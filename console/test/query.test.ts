@@ -20,6 +20,12 @@ test("filter values cannot change the query's structure", () => {
     equal(toQuery({ group: "web;id!=000", status: "active" }), "status=active;group=`web;id!=000`");
 });
 
+test("values of one filter are alternatives", () => {
+    equal(toQuery({ status: "active,pending", group: "web" }), "(status=active,status=pending);group=web");
+    equal(toQuery({ label: "env=prod\nsite\nenv=a,b" }), "(labels=`env=prod`,labels=`env=a,b`);labels=site");
+    equal(toQuery({ q: "id>5\nid=1,id=9" }), "id>5;(id=1,id=9)");
+});
+
 test("no condition matches agent 000", () => {
     equal(withoutManager(""), "id!=000");
     equal(withoutManager("group=web"), "id!=000;group=web");

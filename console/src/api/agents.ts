@@ -2,6 +2,7 @@
 
 import type { Search } from "../lib/columns";
 import { after, withoutManager } from "../lib/query";
+import { count } from "../lib/time";
 import type { GroupStep } from "../lib/undo";
 import { readWhole } from "../lib/whole_list";
 import { change } from "./client";
@@ -76,6 +77,28 @@ export async function sortedIds(target: Pick<Target, "q" | "search">, sort: stri
         ids = ids.concat(items.map((agent) => agent.id));
         if (items.length < PAGE_OF_IDS) return ids;
     }
+}
+
+/** An agent, and its index in a list. */
+export interface Position {
+    index: number;
+    id: string;
+}
+
+/** Returns the ids from one row of a list to another. `known` has the rows on the page; if one is missing, the range is read. */
+export async function idsBetween(
+    target: Pick<Target, "q" | "search">,
+    sort: string,
+    ends: [Position, Position],
+    known: (index: number) => string | undefined,
+): Promise<string[]> {
+    const [first, last] = [...ends].sort((a, b) => a.index - b.index);
+    const limit = last.index - first.index + 1;
+    if (limit > PAGE_OF_IDS) throw new Error(`A range can have at most ${count(PAGE_OF_IDS)} agents. Filter the list, and select all agents that match.`);
+    let ids = Array.from({ length: limit }, (_, offset) => known(first.index + offset) ?? "");
+    if (ids.includes("")) ids = (await page(target, { offset: first.index, limit, select: "id", sort })).items.map((agent) => agent.id);
+    if (ids[0] !== first.id || ids[limit - 1] !== last.id) throw new Error("The list changed between the two clicks. Select the range again.");
+    return ids;
 }
 
 function parts(ids: string[]): string[][] {

@@ -12,32 +12,33 @@ export interface Column {
     text: (agent: Agent) => string;
     /** Value of the parameter `contains_in`, if the search covers the column. */
     searched?: string;
-    /** Width in em. The name gets the rest. */
+    /** Width in pixels. The name gets the rest. */
     width?: number;
     isOptional?: boolean;
 }
 
 export const COLUMNS: Column[] = [
     { id: "name", title: "Name", fields: ["name"], searched: "name", text: (agent) => agent.name },
-    { id: "id", title: "Id", fields: ["id"], searched: "id", text: (agent) => agent.id, width: 5.5, isOptional: true },
-    { id: "status", title: "Status", fields: ["status"], text: (agent) => agent.status, width: 10.5 },
-    { id: "ip", title: "Address", fields: ["ip"], searched: "ip", text: (agent) => agent.ip ?? "", width: 10.5, isOptional: true },
+    { id: "id", title: "Id", fields: ["id"], searched: "id", text: (agent) => agent.id, width: 68, isOptional: true },
+    { id: "status", title: "Status", fields: ["status"], text: (agent) => agent.status, width: 142 },
+    { id: "ip", title: "Address", fields: ["ip"], searched: "ip", text: (agent) => agent.ip ?? "", width: 140, isOptional: true },
     {
         id: "group",
         title: "Groups",
         fields: ["group"],
         searched: "group",
         text: (agent) => (agent.group ?? []).join(" "),
-        width: 11,
+        width: 116,
         isOptional: true,
     },
+    { id: "labels", title: "Labels", fields: ["labels"], searched: "labels", text: (agent) => labelsOf(agent).join(", "), width: 176, isOptional: true },
     {
         id: "node",
         title: "Node",
         fields: ["node_name", "version"],
         searched: "node_name",
         text: (agent) => (isServedByAnyNode(agent) ? "any" : agent.node_name ?? ""),
-        width: 8,
+        width: 92,
         isOptional: true,
     },
     {
@@ -46,7 +47,7 @@ export const COLUMNS: Column[] = [
         fields: ["version"],
         searched: "version",
         text: (agent) => (agent.version ?? "").replace(/^Wazuh /, ""),
-        width: 7,
+        width: 80,
         isOptional: true,
     },
     {
@@ -55,7 +56,7 @@ export const COLUMNS: Column[] = [
         fields: ["os.name", "os.version"],
         searched: "os",
         text: (agent) => [agent.os?.name, agent.os?.version].filter(Boolean).join(" "),
-        width: 13,
+        width: 180,
         isOptional: true,
     },
     {
@@ -63,7 +64,7 @@ export const COLUMNS: Column[] = [
         title: "Last seen",
         fields: ["lastKeepAlive"],
         text: (agent) => agent.lastKeepAlive ?? "",
-        width: 8,
+        width: 100,
         isOptional: true,
     },
     {
@@ -71,24 +72,40 @@ export const COLUMNS: Column[] = [
         title: "Group files",
         fields: ["group_config_status"],
         text: (agent) => agent.group_config_status ?? "",
-        width: 8,
+        width: 112,
         isOptional: true,
     },
-    { id: "added", title: "Registered", fields: ["dateAdd"], text: (agent) => agent.dateAdd ?? "", width: 8, isOptional: true },
+    { id: "added", title: "Registered", fields: ["dateAdd"], text: (agent) => agent.dateAdd ?? "", width: 104, isOptional: true },
 ];
 
 const DEFAULT = ["name", "id", "status", "ip", "group", "node", "version", "seen"];
 const KEY = "muster-columns";
 
-/** Returns the columns that the user chose in this browser. */
-export function chosenColumns(): string[] {
+/** Width of a window, in pixels, below which the labels take the place of the node. */
+const WIDE = 1_440;
+
+/** Whether this tab has seen labels. Then the next list has their column at once. */
+let hasLabels = false;
+
+/** Returns the labels of an agent as `key=value`. */
+export function labelsOf(agent: Agent): string[] {
+    return Object.entries(agent.labels ?? {}).map(([key, value]) => `${key}=${value}`);
+}
+
+export function columnsOf(ids: string[]): Column[] {
+    return COLUMNS.filter((column) => !column.isOptional || ids.includes(column.id));
+}
+
+/** Returns the columns that the user chose in this browser. By default, a fleet with labels shows them. */
+export function chosenColumns(seesLabels = false): string[] {
+    hasLabels ||= seesLabels;
     try {
         const saved = JSON.parse(localStorage.getItem(KEY) ?? "null") as unknown;
         if (Array.isArray(saved)) return saved.filter((id) => COLUMNS.some((column) => column.id === id)) as string[];
     } catch {
         // The browser does not store anything, or something else.
     }
-    return DEFAULT;
+    return hasLabels ? [...DEFAULT.filter((id) => id !== "node" || window.innerWidth >= WIDE), "labels"] : DEFAULT;
 }
 
 export function keepColumns(ids: string[]): void {

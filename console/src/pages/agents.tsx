@@ -1,22 +1,31 @@
 /** The list of agents with search, filters and actions. The filters are part of the address. */
 
 import { Component, h } from "preact";
-import { all, sortedIds, Target } from "../api/agents";
+import { FIXED_CHOICES, readChoices, readLabels } from "../api/agent_choices";
+import type { Target } from "../api/agents";
 import { requests } from "../api/client";
-import { reason } from "../api/problem";
 import type { Agent } from "../api/lists";
-import { COLUMNS, chosenColumns, Column, keepColumns, searchOf, selectOf } from "../lib/columns";
-import { line } from "../lib/csv";
+import { can } from "../api/permissions";
+import { type Choice, parseTyped, withChips } from "../lib/agents/chips";
+import { storedPlace, storePlace } from "../lib/agents/place";
+import type { View } from "../lib/agents/views";
+import { chosenColumns, type Column, columnsOf, keepColumns, searchOf, selectOf } from "../lib/columns";
 import { typingDelay } from "../lib/pace";
-import { AgentFilter, toQuery } from "../lib/query";
+import { type AgentFilter, filterOf, toQuery } from "../lib/query";
 import { link } from "../lib/route";
 import { count, plural } from "../lib/time";
-import { arrange } from "../lib/whole_list";
 import { Actions } from "../ui/actions";
-import { AgentFilters } from "../ui/agent_filters";
-import { AgentTable, Selection } from "../ui/agent_table";
+import { AgentTable, type Selection } from "../ui/agent_table";
+import { EmptyList } from "../ui/agents/empty_list";
+import { toCsv } from "../ui/agents/export";
+import { FilterHints } from "../ui/agents/filter_hints";
+import { RegistrationDialog } from "../ui/agents/key_dialog";
+import { ColumnMenu, ViewMenu } from "../ui/agents/list_menus";
+import { Menu } from "../ui/agents/menu";
+import { SearchBox } from "../ui/agents/search_box";
+import { download } from "../ui/kit/download";
+import { PageHeader } from "../ui/kit/page_header";
 import { notify, notifyFailure } from "../ui/notices";
-import { value } from "../ui/parts";
 
 interface Props {
     query: Record<string, string>;
@@ -24,12 +33,21 @@ interface Props {
     visit: number;
 }
 
-interface State {
+/** What the address and the entry in the browser's history determine. */
+interface Visit {
+    /** Text in the search box. `search` follows it. */
+    text: string;
     search: string;
     filter: AgentFilter;
     sort: string;
-    columns: Column[];
     selection: Selection;
+    isRegistering: boolean;
+}
+
+interface State extends Visit {
+    columns: Column[];
+    choices: Choice[];
+    hasAllLabels: boolean;
     total: number | null;
     exported: number | null;
 }
@@ -37,32 +55,58 @@ interface State {
 /** Time without a change after which the address of the page follows. Browsers do much when it changes. */
 const ADDRESS_DELAY = 300;
 
+const NONE: Selection = { ids: new Set() };
+
+function visitOf(query: Record<string, string>): Visit {
+    const { search = "", sort = "", register } = query;
+    return { text: search, search, filter: filterOf(query), sort, selection: { ids: new Set(storedPlace().selected) }, isRegistering: Boolean(register) };
+}
+
 export class AgentsPage extends Component<Props, State> {
-    state: State = {
-        search: this.props.query.search ?? "",
-        filter: filterOf(this.props.query),
-        sort: this.props.query.sort ?? "",
-        columns: columnsOf(chosenColumns()),
-        selection: { ids: new Set() },
-        total: null,
-        exported: null,
-    };
+    state: State = { ...visitOf(this.props.query), columns: columnsOf(chosenColumns()), choices: FIXED_CHOICES, hasAllLabels: true, total: null, exported: null };
     private timer: number | undefined;
     private addressing: number | undefined;
-    private typed = this.state.search;
+    private top = storedPlace().top;
     /** First agent of the list, or `null` until the list fits to what the user typed. */
     private first: Agent | null | undefined = null;
     private opensFirst = false;
+    /** A click or Enter may lead to another page, so a change that waits is stored before. */
+    private readonly beforeLeaving = (event: Event) => {
+        if (this.addressing !== undefined && (!(event instanceof KeyboardEvent) || event.key === "Enter")) this.store();
+    };
+
+    componentDidMount(): void {
+        for (const type of ["click", "keydown"]) window.addEventListener(type, this.beforeLeaving, true);
+        void this.loadChoices();
+    }
 
     componentWillReceiveProps(next: Props): void {
         if (next.visit === this.props.visit) return;
-        this.typed = next.query.search ?? "";
-        this.setState({ search: this.typed, filter: filterOf(next.query), sort: next.query.sort ?? "", selection: { ids: new Set() } });
+        this.clearTimers();
+        this.top = storedPlace().top;
+        this.setState(visitOf(next.query));
     }
 
     componentWillUnmount(): void {
+        this.clearTimers();
+        for (const type of ["click", "keydown"]) window.removeEventListener(type, this.beforeLeaving, true);
+    }
+
+    private clearTimers(): void {
         window.clearTimeout(this.timer);
         window.clearTimeout(this.addressing);
+        this.addressing = undefined;
+    }
+
+    /** Without suggestions, the user can still type each filter. */
+    private async loadChoices(): Promise<void> {
+        const [others, labels] = await Promise.all([readChoices().catch(() => FIXED_CHOICES), readLabels().catch(() => null)]);
+        const hadLabels = this.state.choices.some(({ key }) => key === "label");
+        this.setState({ choices: [...others, ...(labels?.choices ?? [])], hasAllLabels: labels?.isComplete ?? true });
+        // Other columns can match other agents, so they stay while all agents that match are selected.
+        if (!labels?.choices.length || hadLabels || this.state.selection.ids === null) return;
+        const columns = columnsOf(chosenColumns(true));
+        if (selectOf(columns) !== selectOf(this.state.columns)) this.setState({ columns });
     }
 
     private query(): Record<string, string> {
@@ -72,32 +116,45 @@ export class AgentsPage extends Component<Props, State> {
     }
 
     /** Changes the list and the address, without a new entry in the history of the browser. */
-    private set(change: Partial<Pick<State, "search" | "filter" | "sort">>): void {
-        const keepsAgents = change.search === undefined && change.filter === undefined;
-        const selection = keepsAgents ? this.state.selection : { ids: new Set<string>() };
-        this.setState({ ...this.state, ...change, selection });
+    private set(change: Partial<Visit>): void {
+        const { search = this.state.search, filter = this.state.filter } = change;
+        const keepsAgents = search === this.state.search && filter === this.state.filter;
+        this.setState({ ...this.state, ...(keepsAgents ? {} : { selection: NONE }), ...change });
+        this.storeSoon();
+    }
+
+    private storeSoon(): void {
         window.clearTimeout(this.addressing);
-        this.addressing = window.setTimeout(() => this.showAddress(), ADDRESS_DELAY);
+        this.addressing = window.setTimeout(() => this.store(), ADDRESS_DELAY);
+    }
+
+    private store(): void {
+        window.clearTimeout(this.addressing);
+        this.addressing = undefined;
+        storePlace(this.query(), this.top, this.state.selection.ids);
     }
 
     /** The search covers the columns, so other columns can match other agents. */
-    private setColumns(columns: Column[]): void {
-        const { search, selection } = this.state;
-        this.setState({ columns, selection: search ? { ids: new Set() } : selection });
+    private setColumns(ids: string[]): void {
+        keepColumns(ids);
+        this.setState({ columns: columnsOf(ids), selection: this.state.search ? NONE : this.state.selection });
     }
 
-    private showAddress(): void {
-        history.replaceState(null, "", link(["agents"], this.query()));
+    private openView({ query, columns }: View): void {
+        if (columns) this.setColumns(columns);
+        location.hash = link(["agents"], query);
     }
 
-    private type(text: string): void {
-        this.typed = text;
-        this.first = null;
+    private type(text: string, filter: AgentFilter): void {
+        const { search, draft } = parseTyped(text);
+        if (draft && !parseTyped(this.state.text).draft) void this.loadChoices();
+        if (search !== this.state.search || toQuery(filter) !== toQuery(this.state.filter)) this.first = null;
         this.opensFirst = false;
         window.clearTimeout(this.timer);
-        const delay = typingDelay(requests.inLastMinute(Date.now()));
-        if (delay === 0) this.set({ search: text });
-        else this.timer = window.setTimeout(() => this.set({ search: text }), delay);
+        const delay = filter === this.state.filter ? typingDelay(requests.inLastMinute(Date.now())) : 0;
+        if (delay === 0) return this.set({ text, search, filter });
+        this.setState({ text });
+        this.timer = window.setTimeout(() => this.set({ search }), delay);
     }
 
     /** Enter opens the first agent, also if the list is still on its way. The arrow key leads into the list. */
@@ -115,19 +172,14 @@ export class AgentsPage extends Component<Props, State> {
         if (!this.opensFirst || this.first === null) return;
         this.opensFirst = false;
         if (!this.first) return;
-        this.showAddress(); // so that the user can go back to this list
+        this.store(); // so that the user can go back to this list
         location.hash = link(["agents", this.first.id]);
     }
 
     private counted(total: number, first: Agent | undefined): void {
-        this.first = this.typed === this.state.search ? first : null;
+        this.first = parseTyped(this.state.text).search === this.state.search ? first : null;
         if (total !== this.state.total) this.setState({ total });
         this.openFirst();
-    }
-
-    private clear(): void {
-        this.typed = "";
-        this.set({ filter: {}, search: "" });
     }
 
     private target(): Target {
@@ -138,15 +190,11 @@ export class AgentsPage extends Component<Props, State> {
 
     private async exportAll(): Promise<void> {
         const { columns, sort } = this.state;
-        const target = { ...this.target(), ids: null };
         this.setState({ exported: 0 });
         try {
-            const found = await all(target, selectOf(columns), (exported) => this.setState({ exported }));
-            const agents = sort ? arrange(found, await sortedIds(target, sort)) : found;
-            const lines = agents.map((agent) => line(columns.map((column) => column.text(agent))));
-            const head = line(columns.map((column) => column.title));
-            download(new Blob(["\uFEFF", head, ...lines], { type: "text/csv" }), "agents.csv");
-            notify(`${plural(agents.length, "agent")} exported.`);
+            const [file, agents] = await toCsv({ ...this.target(), ids: null }, columns, sort, (exported) => this.setState({ exported }));
+            download(file, "agents.csv");
+            notify(`${plural(agents, "agent")} exported.`);
         } catch (error) {
             notifyFailure(error);
         } finally {
@@ -155,102 +203,69 @@ export class AgentsPage extends Component<Props, State> {
     }
 
     render(): JSX.Element {
-        const { search, filter, sort, columns, selection, total, exported } = this.state;
+        const { text, search, filter, sort, columns, selection, choices, hasAllLabels, isRegistering } = this.state;
         const q = toQuery(filter);
-        const selected = selection.ids ? selection.ids.size : total ?? 0;
-        const isFiltered = Boolean(q || search);
         return (
             <div class="fill">
-                <header class="head">
-                    <h1>Agents</h1>
-                    <p class="total" role="status">{total === null ? "" : `${count(total)}${isFiltered ? " found" : ""}`}</p>
-                    <button type="button" disabled={exported !== null || !total} onClick={() => void this.exportAll()}>
-                        {exported === null ? "Export CSV" : `Exporting ${count(exported)}…`}
-                    </button>
-                    <ColumnMenu columns={columns} set={(next) => this.setColumns(next)} />
-                </header>
-                <div class="filters" role="search">
-                    <input
-                        id="search"
-                        type="search"
-                        placeholder="Search name, id, address, group…   ( / )"
-                        aria-label="Search agents"
-                        autocomplete="off"
-                        autofocus
-                        value={this.typed}
-                        onInput={(event) => this.type(value(event))}
-                        onKeyDown={(event: KeyboardEvent) => this.key(event)}
-                    />
-                    <AgentFilters filter={filter} set={(next) => this.set({ filter: next })} isFiltered={isFiltered} clear={() => this.clear()} />
-                </div>
-                {q ? <p class="query">As <code>q</code>: <code>{q}</code> <button type="button" class="plain" onClick={() => void copy(q)}>Copy</button></p> : null}
-                {selected > 0
-                    ? <div class="selection" role="region" aria-label="Actions for selected agents">
-                        <b>{plural(selected, "agent")} selected</b>
-                        <Actions target={this.target()} removed={() => this.setState({ selection: { ids: new Set() } })} />
-                        <button type="button" class="plain" onClick={() => this.setState({ selection: { ids: new Set() } })}>Clear selection</button>
-                    </div>
-                    : null}
+                {this.header(Boolean(q || search))}
+                <SearchBox text={text} filter={filter} choices={choices} hasAllLabels={hasAllLabels} change={(...next) => this.type(...next)} pressed={(event) => this.key(event)} />
+                <div class="list-bar">{this.bar()}</div>
                 <AgentTable
+                    key={String(this.props.visit)}
                     q={q}
                     search={search}
                     sort={sort}
                     columns={columns}
                     selection={selection}
-                    select={(next) => this.setState({ selection: next })}
+                    top={this.top}
+                    empty={<EmptyList search={search} hasFilter={Boolean(q)} clear={() => this.type("", {})} />}
+                    select={(next) => this.set({ selection: next })}
                     sortBy={(next) => this.set({ sort: next })}
                     counted={(next, first) => this.counted(next, first)}
+                    scrolled={(top) => {
+                        this.top = top;
+                        this.storeSoon();
+                    }}
                 />
+                {isRegistering ? <RegistrationDialog close={() => this.set({ isRegistering: false })} /> : null}
             </div>
         );
     }
-}
 
-function filterOf(query: Record<string, string>): AgentFilter {
-    const { status, group, node, version, os, files, q } = query;
-    const pairs = Object.entries({ status, group, node, version, os, files, q }).filter(([, item]) => item);
-    return Object.fromEntries(pairs) as AgentFilter;
-}
+    private header(isFiltered: boolean): JSX.Element {
+        const { columns, total, exported } = this.state;
+        const shown = columns.map((column) => column.id);
+        const found = total === null ? "" : `${count(total)}${isFiltered ? " found" : ""}`;
+        return (
+            <PageHeader title="Agents" detail={<span role="status">{exported === null ? found : `Exporting ${count(exported)}…`}</span>}>
+                <ViewMenu current={{ query: this.query(), columns: shown }} open={(view) => this.openView(view)} />
+                <ColumnMenu shown={shown} set={(ids) => this.setColumns(ids)} />
+                <Menu title="More">
+                    <button type="button" class="plain item" disabled={exported !== null || !total} onClick={() => void this.exportAll()}>Export CSV</button>
+                    {can("agent:create") ? <button type="button" class="plain item" onClick={() => this.set({ isRegistering: true })}>Register by hand</button> : null}
+                </Menu>
+                {can("agent:create") ? <a class="button primary" href={link(["add-agent"])}>Add agent</a> : null}
+            </PageHeader>
+        );
+    }
 
-function columnsOf(ids: string[]): Column[] {
-    return COLUMNS.filter((column) => !column.isOptional || ids.includes(column.id));
-}
-
-function ColumnMenu(props: { columns: Column[]; set: (columns: Column[]) => void }): JSX.Element {
-    const shown = props.columns.map((column) => column.id);
-    const toggle = (id: string) => {
-        const next = shown.includes(id) ? shown.filter((other) => other !== id) : [...shown, id];
-        keepColumns(next);
-        props.set(columnsOf(next));
-    };
-    return (
-        <details class="menu">
-            <summary>Columns</summary>
-            <div>
-                {COLUMNS.filter((column) => column.isOptional).map((column) => (
-                    <label key={column.id}>
-                        <input type="checkbox" checked={shown.includes(column.id)} onChange={() => toggle(column.id)} /> {column.title}
-                    </label>
-                ))}
+    /** The actions take the place of the hints, so that no row moves under the mouse. */
+    private bar(): JSX.Element {
+        const { search, filter, choices, selection, total } = this.state;
+        const selected = selection.ids ? selection.ids.size : total ?? 0;
+        const type = (text: string, next: AgentFilter) => {
+            this.type(text, next);
+            document.getElementById("search")?.focus();
+        };
+        if (selected === 0) {
+            return <FilterHints search={search} filter={filter} choices={choices} take={(chip) => type("", withChips(filter, [chip]))} begin={(key) => type(`${search} ${key}:`.trimStart(), filter)} />;
+        }
+        return (
+            <div class="selection" role="region" aria-label="Actions for selected agents">
+                <b>{plural(selected, "agent")} selected</b>
+                <Actions target={this.target()} removed={() => this.set({ selection: NONE })} />
+                <button type="button" class="plain" onClick={() => this.set({ selection: NONE })}>Clear selection</button>
             </div>
-        </details>
-    );
-}
-
-export function download(blob: Blob, name: string): void {
-    const address = URL.createObjectURL(blob);
-    const anchor = document.createElement("a");
-    anchor.href = address;
-    anchor.download = name;
-    anchor.click();
-    setTimeout(() => URL.revokeObjectURL(address), 60_000);
-}
-
-async function copy(text: string): Promise<void> {
-    try {
-        await navigator.clipboard.writeText(text);
-        notify("Copied.");
-    } catch (error) {
-        notifyFailure(`The browser did not copy the text: ${reason(error)}`);
+        );
     }
 }

@@ -2,7 +2,8 @@
 
 import { Component, h } from "preact";
 import type { Agent } from "../api/lists";
-import { Column, isSameRow } from "../lib/columns";
+import { matchesFirst, splitAtMatches } from "../lib/agents/matches";
+import { Column, isSameRow, labelsOf } from "../lib/columns";
 import { link } from "../lib/route";
 import { Badge, Time } from "./parts";
 
@@ -11,11 +12,14 @@ interface Props {
     /** `undefined` until it was read. */
     agent: Agent | undefined;
     columns: Column[];
+    /** Text whose matches are marked. */
+    search: string;
     isSelected: boolean;
     /** Whether all agents are selected, so that no single one can be. */
     isFixed: boolean;
     isActive: boolean;
-    toggle: (id: string) => void;
+    /** `isRange`: whether the user holds Shift. */
+    toggle: (index: number, isRange: boolean) => void;
     /** Changes when relative times on the page have to change. */
     tick: number;
 }
@@ -28,33 +32,41 @@ export class AgentRow extends Component<Props, {}> {
     }
 
     render(): JSX.Element {
-        const { index, agent, columns, isSelected, isFixed, isActive, toggle } = this.props;
+        const { index, agent, columns, search, isSelected, isFixed, isActive, toggle } = this.props;
         const place = { "aria-rowindex": index + 2 };
         if (!agent) return <tr class="waiting" {...place}><td colSpan={columns.length + 1}>…</td></tr>;
         const state = [isSelected ? "selected" : "", isActive ? "active-row" : ""].join(" ");
         return (
             <tr class={state} {...place}>
                 <td class="check">
-                    <input type="checkbox" aria-label={`Select ${agent.name}`} checked={isSelected} disabled={isFixed} onChange={() => toggle(agent.id)} />
+                    <input type="checkbox" aria-label={`Select ${agent.name}`} checked={isSelected} disabled={isFixed} onClick={(event: MouseEvent) => toggle(index, event.shiftKey)} />
                 </td>
-                {columns.map((column) => <td key={column.id} class={`c-${column.id}`}>{cell(column, agent)}</td>)}
+                {columns.map((column) => <td key={column.id} class={`c-${column.id}`}>{cell(column, agent, column.searched ? search : "")}</td>)}
             </tr>
         );
     }
 }
 
-function cell(column: Column, agent: Agent): JSX.Element {
+function cell(column: Column, agent: Agent, search: string): JSX.Element {
     const text = column.text(agent);
     switch (column.id) {
         case "name":
-            return <a href={link(["agents", agent.id])} title={text}>{text}</a>;
+            return <a href={link(["agents", agent.id])} title={text}>{marked(text, search)}</a>;
         case "status":
         case "files":
             return <Badge state={text} />;
         case "seen":
         case "added":
             return <Time at={text} />;
+        case "group":
+            return <span title={text}>{marked(matchesFirst(agent.group ?? [], search).join(" "), search)}</span>;
+        case "labels":
+            return <span title={text}>{text ? matchesFirst(labelsOf(agent), search).map((label) => <span class="label">{marked(label, search)}</span>) : "–"}</span>;
         default:
-            return <span title={text}>{text || "–"}</span>;
+            return <span title={text}>{marked(text, search)}</span>;
     }
+}
+
+function marked(text: string, search: string): (JSX.Element | string)[] {
+    return text ? splitAtMatches(text, search).map((part, index) => (index % 2 === 1 ? <mark>{part}</mark> : part)) : ["–"];
 }

@@ -9,10 +9,11 @@ import { follow } from "../api/watch";
 import { Column, searchOf, selectOf } from "../lib/columns";
 import { refreshDelay } from "../lib/pace";
 import { link } from "../lib/route";
-import { PAGE_ROWS, Rows } from "../lib/rows";
+import { Rows } from "../lib/rows";
 import { count } from "../lib/time";
 import { AgentRow } from "./agent_row";
 import { Failure } from "./live";
+import { notifyFailure } from "./notices";
 import { checked } from "./parts";
 
 const ROW_HEIGHT = 34;
@@ -20,8 +21,9 @@ const ROW_HEIGHT = 34;
 /** Time after which relative times change. */
 const TICK = 10_000;
 
-/** Smallest width for names, in em. */
-const NAME_WIDTH = 12;
+/** Smallest width for names, and width of the check boxes, in pixels. */
+const NAME_WIDTH = 140;
+const CHECK_WIDTH = 36;
 
 /** Time without typing after which the result of a search is read again, from the leader. */
 const SETTLED = 1_000;
@@ -46,6 +48,11 @@ interface Props {
     sort: string;
     columns: Column[];
     selection: Selection;
+    /** Scroll position at which the list begins. */
+    top: number;
+    /** Stands in place of a list without agents. */
+    empty: JSX.Element;
+    scrolled: (top: number) => void;
     select: (selection: Selection) => void;
     sortBy: (sort: string) => void;
     /** Gets the number of agents that match, and the first of them. */
@@ -60,12 +67,16 @@ interface State {
 }
 
 export class AgentTable extends Component<Props, State> {
-    state: State = { top: 0, height: 600, active: -1, problem: null };
+    state: State = { top: this.props.top, height: 600, active: -1, problem: null };
     private rows = this.source(this.props);
     /** Rows for changed properties. The old ones stay on the page until these arrive. */
     private next: Rows<Agent> | null = null;
     /** Whether `next` has other agents, or another order. Then the list begins at the top. */
     private isOther = false;
+    /** Search of the rows on the page. */
+    private search = this.props.search;
+    /** Row that the user selected last. A range begins there. */
+    private anchor: agents.Position | null = null;
     private isPrepared = false;
     private box: HTMLElement | undefined;
     private end: () => void = () => undefined;
@@ -73,7 +84,7 @@ export class AgentTable extends Component<Props, State> {
     private later: number | undefined;
     private lastRefresh = Date.now();
     private readonly resized = () => this.measure();
-    private readonly toggled = (id: string) => this.toggle(id);
+    private readonly toggled = (index: number, isRange: boolean) => void this.toggle(index, isRange);
 
     /** `isTyped`: whether the user types the search. Then the node answers without asking the leader, which is faster. */
     private source({ q, search, sort, columns }: Props, isTyped = false): Rows<Agent> {
@@ -96,7 +107,10 @@ export class AgentTable extends Component<Props, State> {
             this.rows.end();
             this.rows = rows;
             this.next = null;
+            this.search = this.props.search;
             if (this.isOther) {
+                this.anchor = null;
+                this.props.scrolled(0);
                 if (this.box) this.box.scrollTop = 0;
                 this.setState({ top: 0, active: -1 });
             }
@@ -111,8 +125,10 @@ export class AgentTable extends Component<Props, State> {
     }
 
     componentDidMount(): void {
-        this.measure();
-        this.rows.show(0, PAGE_ROWS);
+        const { box, props: { top } } = this;
+        this.setState({ height: box?.clientHeight ?? this.state.height }, () => box?.scrollTo(0, top));
+        const { from, to } = this.visible(top);
+        this.rows.show(from, to);
         window.addEventListener("resize", this.resized);
         this.end = follow(["agent", "session"], () => this.scheduleRefresh());
     }
@@ -161,7 +177,7 @@ export class AgentTable extends Component<Props, State> {
     }
 
     private visible(top: number): { from: number; to: number } {
-        const total = this.rows.total ?? PAGE_ROWS;
+        const total = this.rows.total ?? Infinity;
         const first = Math.min(total, Math.floor(top / ROW_HEIGHT));
         const from = Math.max(0, first - MARGIN);
         return { from, to: Math.max(from + 1, Math.min(total, first + Math.ceil(this.state.height / ROW_HEIGHT) + MARGIN)) };
@@ -172,6 +188,7 @@ export class AgentTable extends Component<Props, State> {
         const { from, to } = this.visible(top);
         this.rows.show(from, to);
         this.setState({ top });
+        this.props.scrolled(top);
     }
 
     private key(event: KeyboardEvent): void {
@@ -182,11 +199,13 @@ export class AgentTable extends Component<Props, State> {
         if (event.target !== this.box) return;
         if (event.key in steps) {
             event.preventDefault();
-            this.activate(Math.max(0, Math.min(total - 1, this.state.active + (steps[event.key] ?? 0))));
+            const [from, to] = [this.state.active, Math.max(0, Math.min(total - 1, this.state.active + (steps[event.key] ?? 0)))];
+            this.activate(to);
+            if (event.shiftKey && event.key.startsWith("Arrow")) this.mark([from, to].flatMap((index) => this.rows.at(index)?.id ?? []), true);
         } else if (event.key === "Enter" && agent) location.hash = link(["agents", agent.id]);
         else if (event.key === " " && agent) {
             event.preventDefault();
-            this.toggle(agent.id);
+            this.toggled(this.state.active, event.shiftKey);
         }
     }
 
@@ -199,10 +218,27 @@ export class AgentTable extends Component<Props, State> {
         else if (bottom > box.scrollTop + box.clientHeight) box.scrollTop = bottom - box.clientHeight;
     }
 
-    private toggle(id: string): void {
+    /** Selects or deselects a row. With `isRange`, the rows from the previous one to it get the same state. */
+    private async toggle(index: number, isRange: boolean): Promise<void> {
+        const { rows, anchor, props: { q, search, sort, columns, selection } } = this;
+        const id = rows.at(index)?.id;
+        if (!id || !selection.ids) return;
+        const isSelected = !selection.ids.has(id);
+        this.anchor = { index, id };
+        this.mark([id], isSelected);
+        if (!isRange || !anchor || this.next) return;
+        try {
+            const ids = await agents.idsBetween({ q, search: searchOf(search, columns) }, sort, [anchor, this.anchor], (row) => rows.at(row)?.id);
+            if (rows === this.rows && !this.next && this.box) this.mark(ids, isSelected);
+        } catch (error) {
+            notifyFailure(error);
+        }
+    }
+
+    private mark(changed: string[], isSelected: boolean): void {
         if (this.props.selection.ids === null) return;
         const ids = new Set(this.props.selection.ids);
-        if (!ids.delete(id)) ids.add(id);
+        changed.forEach((id) => (isSelected ? ids.add(id) : ids.delete(id)));
         this.props.select({ ids });
     }
 
@@ -213,9 +249,7 @@ export class AgentTable extends Component<Props, State> {
         return (
             <div class="agent-list" aria-busy={isBusy ? "true" : "false"}>
                 <div>{problem ? <Failure problem={problem} hasData={total !== null} retry={() => this.scheduleRefresh()} /> : null}</div>
-                {problem && total === null ? null : total === 0
-                    ? <p class="empty" role="status">No agent matches. Remove a filter, or add the column that has the text.</p>
-                    : this.table(total)}
+                {problem && total === null ? null : total === 0 ? this.props.empty : this.table(total)}
             </div>
         );
     }
@@ -226,7 +260,7 @@ export class AgentTable extends Component<Props, State> {
         const { from, to } = this.visible(this.state.top);
         const rows = Array.from({ length: to - from }, (_, index) => this.row(from + index));
         const isAll = selection.ids === null;
-        const width = columns.reduce((sum, column) => sum + (column.width ?? NAME_WIDTH), 3);
+        const width = columns.reduce((sum, column) => sum + (column.width ?? NAME_WIDTH), CHECK_WIDTH);
         return (
             <div
                 class="agents"
@@ -235,9 +269,9 @@ export class AgentTable extends Component<Props, State> {
                 onKeyDown={(event: KeyboardEvent) => this.key(event)}
                 tabIndex={0}
                 role="region"
-                aria-label="Agents. Use the arrow keys to move, Enter to open, Space to select."
+                aria-label="Agents. Use the arrow keys to move, Enter to open, Space to select, Shift for a range."
             >
-                <table style={{ minWidth: `${width}em` }} aria-rowcount={(total ?? 0) + 1}>
+                <table style={{ minWidth: `${width}px` }} aria-rowcount={(total ?? 0) + 1}>
                     <thead>
                         <tr aria-rowindex={1}>
                             <th class="check" scope="col">
@@ -269,7 +303,7 @@ export class AgentTable extends Component<Props, State> {
         const order = sort === field ? "ascending" : sort === `-${field}` ? "descending" : "none";
         const next = order === "ascending" ? `-${field}` : order === "descending" ? "" : field;
         return (
-            <th key={column.id} scope="col" aria-sort={order} class={`c-${column.id}`} style={{ width: column.width ? `${column.width}em` : "auto" }}>
+            <th key={column.id} scope="col" aria-sort={order} class={`c-${column.id}`} style={{ width: column.width ? `${column.width}px` : "auto" }}>
                 <button type="button" class="plain" onClick={() => this.props.sortBy(next)}>
                     {column.title}<span aria-hidden="true">{order === "ascending" ? " ▲" : order === "descending" ? " ▼" : ""}</span>
                 </button>
@@ -286,6 +320,7 @@ export class AgentTable extends Component<Props, State> {
                 index={index}
                 agent={agent}
                 columns={this.props.columns}
+                search={this.search}
                 isSelected={agent !== undefined && (ids === null || ids.has(agent.id))}
                 isFixed={ids === null}
                 isActive={index === this.state.active}

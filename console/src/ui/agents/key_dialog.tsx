@@ -1,0 +1,78 @@
+/** Dialogs that show the key of an agent: after its registration by hand, or on request. */
+
+import { Component, h } from "preact";
+import { change } from "../../api/client";
+import { type Problem, problemFrom } from "../../api/problem";
+import type { AgentKey } from "../../api/schema";
+import { link } from "../../lib/route";
+import { Dialog } from "../dialog";
+import { CopyBlock } from "../kit/copy_block";
+import { Failure } from "../live";
+import { Field, value } from "../parts";
+
+/** The key is Base64, so it needs no quotes in a shell. */
+export function KeyDialog(props: { name: string; agent: AgentKey; close: () => void; isNew?: boolean }): JSX.Element {
+    const { name, agent, close, isNew } = props;
+    return (
+        <Dialog title={isNew ? `${name} is registered as agent ${agent.id}` : `Key of ${name}`} close={close}>
+            <div class="agent-form">
+                <p>A machine with this key can act as the agent. Keep it secret.</p>
+                <CopyBlock text={agent.key} label="key" />
+                <p>Import it on the agent's host, then restart the agent. On Windows, the program is manage_agents.exe.</p>
+                <CopyBlock text={`sudo /var/ossec/bin/manage_agents -i ${agent.key}`} label="command" />
+                <footer>
+                    {isNew ? <a class="button" href={link(["agents", agent.id])}>Open the agent</a> : null}
+                    <button type="button" class="primary" onClick={close}>Done</button>
+                </footer>
+            </div>
+        </Dialog>
+    );
+}
+
+interface State {
+    name: string;
+    address: string;
+    isBusy: boolean;
+    problem: Problem | null;
+    agent: AgentKey | null;
+}
+
+export class RegistrationDialog extends Component<{ close: () => void }, State> {
+    state: State = { name: "", address: "", isBusy: false, problem: null, agent: null };
+
+    private async send(event: Event): Promise<void> {
+        event.preventDefault();
+        const { name, address } = this.state;
+        this.setState({ isBusy: true, problem: null });
+        try {
+            const { data } = await change("POST /agents", { json: { name: name.trim(), ip: address.trim() || undefined } });
+            this.setState({ agent: data });
+        } catch (error) {
+            this.setState({ isBusy: false, problem: problemFrom(error) });
+        }
+    }
+
+    render(): JSX.Element {
+        const { close } = this.props;
+        const { name, address, isBusy, problem, agent } = this.state;
+        if (agent) return <KeyDialog name={name.trim()} agent={agent} close={close} isNew />;
+        return (
+            <Dialog title="Register an agent by hand" close={close}>
+                <form class="agent-form" onSubmit={(event) => void this.send(event)}>
+                    <p>For a machine that cannot enroll by itself. You get a key, and import it there.</p>
+                    <Field label="Name">
+                        <input autofocus maxLength={128} value={name} onInput={(event) => this.setState({ name: value(event) })} />
+                    </Field>
+                    <Field label="May connect from" hint="An address, or a network such as 10.0.0.0/24. It cannot be changed later.">
+                        <input placeholder="any" value={address} onInput={(event) => this.setState({ address: value(event) })} />
+                    </Field>
+                    {problem ? <Failure problem={problem} /> : null}
+                    <footer>
+                        <button type="button" onClick={close}>Cancel</button>
+                        <button type="submit" class="primary" disabled={isBusy || !name.trim()}>Register agent</button>
+                    </footer>
+                </form>
+            </Dialog>
+        );
+    }
+}

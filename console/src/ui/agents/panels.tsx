@@ -1,0 +1,125 @@
+/** Parts of the page of an agent. */
+
+import { h } from "preact";
+import type { Agent } from "../../api/lists";
+import { can } from "../../api/permissions";
+import type { AgentDelivery, AgentHistory, AgentTransition } from "../../api/schema";
+import { filesInWords } from "../../lib/agents/files";
+import { labelsOf } from "../../lib/columns";
+import { link } from "../../lib/route";
+import { duration } from "../../lib/time";
+import { endInWords, isServedByAnyNode, reasonInWords } from "../../lib/words";
+import { Actions } from "../actions";
+import { Badge, Panel, Table, Time } from "../parts";
+import { askOnlyGroup } from "./questions";
+
+export interface Props {
+    agent: Agent;
+    /** Empty for agent 000. */
+    facts: Partial<AgentHistory>;
+}
+
+export function FactsPanel({ agent, facts }: Props): JSX.Element {
+    const rows: [string, string | JSX.Element | undefined][] = [
+        ["Id", agent.id],
+        ["Name in its key", facts.own_name],
+        ["Owner", <Owner agent={agent} />],
+        ["Last seen", <Time at={agent.lastKeepAlive} />],
+        ["Address", agent.status === "never_connected" || agent.ip === "any" ? "unknown" : agent.ip],
+        ["May connect from", agent.registerIP === "any" ? "any address" : agent.registerIP],
+        ["System", [agent.os?.name, agent.os?.version, agent.os?.arch].filter(Boolean).join(" ") || "unknown"],
+        ["Version", agent.version ?? "unknown"],
+        ["Registered", <Time at={agent.dateAdd} />],
+    ];
+    return (
+        <Panel title="Now">
+            <dl class="facts">{rows.flatMap(([name, fact]) => (fact ? [<dt>{name}</dt>, <dd>{fact}</dd>] : []))}</dl>
+        </Panel>
+    );
+}
+
+function Owner({ agent }: { agent: Agent }): JSX.Element {
+    if (isServedByAnyNode(agent)) return <span>none: any node serves this agent</span>;
+    if (agent.node_name === "unknown") return <span>none yet</span>;
+    return <a href={link(["agents"], { node: agent.node_name })}>{agent.node_name ?? ""}</a>;
+}
+
+export function GroupsPanel({ agent, facts }: Props): JSX.Element {
+    const groups = agent.group ?? [];
+    const target = { ids: [agent.id], q: "", search: null, label: agent.name };
+    return (
+        <Panel title="Groups" action={<Actions target={target} only={groups.length > 0 ? ["add", "leave"] : ["add"]} />}>
+            <ol class="agent-groups">
+                {groups.map((group) => (
+                    <li key={group}>
+                        <a href={link(["groups", group])}>{group}</a>
+                        {groups.length > 1 && can("agent:modify_group")
+                            ? <button type="button" class="plain" aria-label={`Keep only ${group}`} onClick={() => askOnlyGroup(agent, group)}>Keep only this</button>
+                            : null}
+                    </li>
+                ))}
+            </ol>
+            {groups.length === 0 ? <p class="quiet">No group. The agent joins default when it connects.</p> : null}
+            {groups.length > 1 ? <p class="quiet">If groups have different settings, the last group wins.</p> : null}
+            <p>Group files: <Badge state={agent.group_config_status ?? "unknown"} /> {filesInWords(agent, facts)}</p>
+        </Panel>
+    );
+}
+
+export function LabelsPanel({ agent }: { agent: Agent }): JSX.Element {
+    const labels = labelsOf(agent);
+    const advice = isServedByAnyNode(agent)
+        ? "Agents of Wazuh 5.x have no labels."
+        : "No visible labels. Set them in <labels>, in the agent.conf of a group or in the agent's ossec.conf.";
+    return (
+        <Panel title="Labels">
+            {labels.length > 0
+                ? <ul class="tags">{labels.map((label) => <li key={label}><a href={link(["agents"], { label })}>{label}</a></li>)}</ul>
+                : <p class="quiet">{advice}</p>}
+        </Panel>
+    );
+}
+
+export function Timeline({ agent, facts }: Props): JSX.Element {
+    const entries = [...(facts.history ?? [])].reverse();
+    if (entries.length === 0) return <p class="quiet">No connection so far.</p>;
+    const place = ({ node, status }: AgentTransition) =>
+        node ? `on ${node}` : isServedByAnyNode(agent) && status !== "disconnected" ? "on any node" : "without a node";
+    return (
+        <ol class="timeline">
+            {entries.map((entry, index) => {
+                const end = index === 0 ? Date.now() : Date.parse(entries[index - 1]?.at ?? "");
+                const status = entry.shown_status ?? entry.status;
+                const why = entry.shown_status ? ": no keepalive yet" : entry.reason ? `: ${endInWords(entry.reason)}` : "";
+                return (
+                    <li key={`${entry.index}-${entry.epoch}`} class={status}>
+                        <Badge state={status} />
+                        {" "}{place(entry)}
+                        {" "}<span class="quiet">for {duration(end - Date.parse(entry.at))}, since <Time at={entry.at} />{why}</span>
+                    </li>
+                );
+            })}
+            {facts.complete ? null : <li class="quiet">The cluster stores the latest eight changes.</li>}
+        </ol>
+    );
+}
+
+export function Deliveries({ deliveries }: { deliveries: AgentDelivery[] }): JSX.Element {
+    return (
+        <Table
+            label="Deliveries"
+            head={["Command", "State", "Evidence", "Attempts", "Since", "Ordered by"]}
+            empty="No stored command reached this agent."
+            rows={deliveries.map((delivery) => (
+                <tr key={String(delivery.command)}>
+                    <td><a href={link(["commands", String(delivery.command)])}>{delivery.kind.replace(/_/g, " ")} {delivery.command}</a></td>
+                    <td><Badge state={delivery.stage} /></td>
+                    <td class="wrap">{reasonInWords(delivery.reason)}{delivery.answer ? `: ${delivery.answer}` : ""}</td>
+                    <td>{delivery.attempts}</td>
+                    <td><Time at={delivery.since} /></td>
+                    <td>{delivery.issuer ?? "–"}</td>
+                </tr>
+            ))}
+        />
+    );
+}

@@ -1,0 +1,56 @@
+import { deepEqual, equal } from "node:assert/strict";
+import { test } from "node:test";
+import { type Choice, isCondition, matching, parseTyped, withChips, withoutChip } from "../src/lib/agents/chips";
+import { filesInWords, overdueInWords } from "../src/lib/agents/files";
+import { matchesFirst, splitAtMatches } from "../src/lib/agents/matches";
+import { parseViews } from "../src/lib/agents/views";
+
+test("complete filters become chips, and the rest is the search", () => {
+    const { chips, ...others } = parseTyped('Status:Never-Connected web label:"site=New York" files: not_synced group:d');
+    deepEqual(withChips({}, chips), { status: "never_connected", label: "site=New York", files: "not synced" });
+    deepEqual(others, { draft: { key: "group", value: "d" }, search: "web", rest: "web group:d" });
+    deepEqual(parseTyped("group:web "), { chips: [{ key: "group", value: "web" }], draft: null, search: "", rest: "" });
+});
+
+test("a condition and an open quote reach to the end", () => {
+    deepEqual(parseTyped("q:os.name=Debian GNU group:a").draft, { key: "q", value: "os.name=Debian GNU group:a" });
+    deepEqual(parseTyped('label:"site=New ').draft, { key: "label", value: "site=New" });
+    deepEqual(["version<4.12", "web-01"].map(isCondition), [true, false]);
+});
+
+test("other texts with colons are searched", () => {
+    for (const text of ["fd00::5", "macos:14", "Debian GNU "]) deepEqual(parseTyped(text), { chips: [], draft: null, search: text.trim(), rest: text });
+});
+
+test("a chip is added once, and removed alone", () => {
+    const filter = withChips({ status: "active" }, [{ key: "status", value: "pending" }, { key: "status", value: "active" }]);
+    deepEqual(filter, { status: "active,pending" });
+    deepEqual(withoutChip(filter, { key: "status", value: "active" }), { status: "pending" });
+});
+
+test("an equal value is the first suggestion", () => {
+    const choices: Choice[] = ["old-web", "web-eu", "Web", "db", "webs"].map((value) => ({ key: "group", value }));
+    deepEqual(matching(choices, "web", { group: "webs" }).map(({ value }) => value), ["Web", "web-eu", "old-web"]);
+});
+
+test("matches are literal, and ignore only ASCII case", () => {
+    deepEqual(splitAtMatches("İWeb.web", "WEB"), ["İ", "Web", ".", "web", ""]);
+    deepEqual([splitAtMatches("Éa", "é"), splitAtMatches("abc", "."), splitAtMatches("abc", "")], [["Éa"], ["abc"], ["abc"]]);
+    deepEqual(matchesFirst(["a=1", "env=Prod"], "prod"), ["env=Prod", "a=1"]);
+});
+
+test("damaged views are left out", () => {
+    const view = { name: "web", query: { group: "web" } };
+    deepEqual(parseViews(JSON.stringify([null, { name: "a" }, { name: "b", query: { q: 1 } }, view])), [view]);
+    deepEqual(["{", "{}", null].map(parseViews), [[], [], []]);
+});
+
+test("overdue files are not promised for the next keepalive", () => {
+    const agent = { id: "001", name: "web", status: "active", group_config_status: "not synced" };
+    const facts = (overdue: boolean) => ({ outstanding_files: { since: "2027-01-15T08:00:00Z", overdue } });
+    equal(filesInWords(agent, facts(false)), "The node sends them after the next keepalive.");
+    equal(filesInWords(agent, facts(true)), "The agent does not accept them.");
+    equal(filesInWords(agent, { refused_files: { part: "localfile", sum: "0" } }), "The agent has them, but refused them.");
+    equal(overdueInWords(facts(false)), "");
+    equal(overdueInWords(facts(true), Date.parse("2027-01-15T10:00:00Z")).split(",")[0], "It has not accepted its group files for 2 h");
+});
