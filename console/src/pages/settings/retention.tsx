@@ -70,10 +70,10 @@ export class RetentionPage extends Component<object, State> {
                 <td class="wrap">{policyInWords(policy)}</td>
                 <td>{policy.max_percent} %</td>
                 <td>{policy.due + policy.due_within_7_days > 0 ? <button type="button" class="plain" onClick={() => this.setState({ listed: group })}>{due}</button> : "none"}</td>
-                <td class="right one-line">
+                <td class="right">
                     {can("agent:delete")
                         ? <span class="actions">
-                            {policy.paused_since ? <button type="button" class="primary" onClick={() => this.resume(policy)}>Review and continue</button> : null}
+                            {policy.paused_since ? <button type="button" class="primary" onClick={() => this.resume(policy)}>Review</button> : null}
                             <RetentionForm policy={policy} existing={all} done={this.reload} />
                             <button type="button" class="danger" onClick={() => this.remove(policy, all)}>Remove</button>
                         </span>

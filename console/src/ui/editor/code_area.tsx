@@ -37,6 +37,8 @@ export class CodeArea extends Component<Props, { top: number; left: number }> {
     };
 
     componentDidMount(): void {
+        // Preact removes an attribute whose value is false.
+        if (this.area) Object.assign(this.area, { spellcheck: false, autocapitalize: "off" });
         this.follow();
     }
 
@@ -80,7 +82,6 @@ export class CodeArea extends Component<Props, { top: number; left: number }> {
                         ref={this.hold}
                         aria-label={label}
                         aria-describedby="findings"
-                        {...{ spellcheck: false, autocapitalize: "off" }}
                         wrap="off"
                         readOnly={!edit}
                         value={text}
