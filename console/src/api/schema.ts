@@ -10,6 +10,7 @@ export interface Agent {
     group_config_status?: string;
     id?: string;
     ip?: string;
+    labels?: Record<string, string>;
     lastKeepAlive?: string;
     manager?: string;
     mergedSum?: string;
@@ -31,6 +32,7 @@ export interface AgentCombination {
     group_config_status?: string;
     id?: string;
     ip?: string;
+    labels?: Record<string, string>;
     lastKeepAlive?: string;
     manager?: string;
     mergedSum?: string;
@@ -78,6 +80,7 @@ export interface AgentEvent {
     id?: string;
     ip?: string;
     key_conflict?: KeyConflict;
+    labels?: Record<string, string>;
     lastKeepAlive?: string;
     manager?: string;
     mergedSum?: string;
@@ -99,6 +102,7 @@ export interface AgentHistory {
     key_conflict?: KeyConflict;
     may_enroll_until?: string;
     own_name?: string;
+    record?: Agent;
     refused_files?: RefusedFiles;
 }
 
@@ -150,6 +154,7 @@ export interface AgentTransition {
     index: number;
     node: string | null;
     reason?: string;
+    shown_status?: string;
     status: string;
 }
 
@@ -491,6 +496,18 @@ export interface KeyConflict {
     last_refused_at: string;
     refused_peer: string;
     since: string;
+}
+
+export interface LabelCount {
+    agents: number;
+    key: string;
+    value: string;
+}
+
+export interface LabelCounts {
+    index: number;
+    labels: LabelCount[];
+    total: number;
 }
 
 export interface LocalConfiguration {
@@ -1121,6 +1138,7 @@ export interface Responses {
     "PUT /syscollector/{rest}": never;
     "GET /tasks/status": { data: { affected_items: Task[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
     "POST /v1/agent-conf/check": ConfigurationFindings;
+    "GET /v1/agents/labels": LabelCounts;
     "PUT /v1/agents/reenrollment": { data: { affected_items: string[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
     "GET /v1/agents/retention": RetentionPolicies;
     "DELETE /v1/agents/retention/{group_id}": Confirmation;
@@ -1152,6 +1170,7 @@ export interface Responses {
     "POST /v1/commands/{command_id}/{steering}": Confirmation;
     "GET /v1/export/client-keys": never;
     "GET /v1/group-changes": GroupChanges;
+    "GET /v1/group-changes/{change}/previous/{group_id}/{path}": never;
     "POST /v1/group-changes/{change}/undo": Confirmation;
     "DELETE /v1/groups/{group_id}/files/{path}": Confirmation;
     "PUT /v1/groups/{group_id}/files/{path}": Confirmation;
