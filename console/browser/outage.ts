@@ -1,6 +1,6 @@
 /** The cluster loses its majority and gets it back, while one operator is logged in and another one is not. */
 
-import { checkLook } from "./look";
+import { checkLook, loaded } from "./look";
 import { Page } from "./page";
 import { visit } from "./pages";
 import { journey, request, variable } from "./runner";
@@ -36,7 +36,7 @@ async function moveLeadership(page: Page): Promise<void> {
 async function readOutage(page: Page, home: string): Promise<void> {
     await page.sees(OUTAGE, RECOVERY);
     await page.sees("Start one of node-2, node-3.");
-    await showsNodes(page, "no majority,no response,no response");
+    await showsNodes(page, "responds,no response,no response");
     await page.sees("Get the majority back");
     await lacks(page, new RegExp(`certificate|less than 1 s|${new URL(home).host} (does|is) not`));
 }
@@ -64,6 +64,9 @@ journey(async (page, chromium) => {
     await page.evaluate("document.body.replaceChildren()");
     await page.send("Page.reload");
     await readOutage(page, home);
+    await page.click("link", "Overview");
+    await loaded(page);
+    await lacks(page, /less than 1 s|cannot be read/);
     await page.click("link", "Agents");
     await page.until("the stale agents", `document.querySelectorAll("tbody a").length >= 5`);
     await page.sees("The data is stale");

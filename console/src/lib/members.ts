@@ -11,7 +11,7 @@ export interface Member extends ClusterMember {
 const LOST_AFTER = 5_000;
 
 export function memberState(member: Member, hasLeader: boolean): string {
-    if (!hasLeader) return member.responds ? "no majority" : "no response";
+    if (!hasLeader) return member.responds ? "responds" : "no response";
     if (isLost(member)) return "lost";
     if (member.restarting) return "restarting";
     if (member.leader) return "leader";

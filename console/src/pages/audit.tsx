@@ -91,7 +91,7 @@ export class AuditPage extends Component<Props, State> {
                             <button key={name} type="button" aria-pressed={(query.time ?? "") === name ? "true" : "false"} onClick={() => this.set("time", name)}>{label}</button>
                         ))}
                     </div>
-                    {input("object", "Action, object or address, such as restart, agent 001 or group web")}
+                    {input("object", "Action, object or address")}
                     {input("user", "User")}
                     <button type="button" aria-pressed={query.object === "restart" ? "true" : "false"} onClick={() => this.set("object", query.object === "restart" ? "" : "restart")}>Restarts</button>
                 </div>

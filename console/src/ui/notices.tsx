@@ -1,8 +1,10 @@
 /** Short messages about what happened, with an action that takes it back if there is one. */
 
+import cross from "bootstrap-icons/x-lg.svg";
 import { Component, h } from "preact";
 import { reason } from "../api/problem";
 import { Observable } from "../lib/emitter";
+import { Icon } from "./kit/icon";
 
 interface Notice {
     id: number;
@@ -64,7 +66,7 @@ export class Notices extends Component<{}, { list: Notice[] }> {
                     <div key={String(notice.id)} class={notice.isBad ? "notice bad" : "notice"}>
                         <span>{notice.text}</span>
                         {notice.undo ? <button type="button" onClick={() => void takeBack(notice)}>Undo</button> : null}
-                        <button type="button" class="plain" aria-label="Close message" onClick={() => remove(notice.id)}>✕</button>
+                        <button type="button" class="plain" aria-label="Close message" onClick={() => remove(notice.id)}><Icon svg={cross} /></button>
                     </div>
                 ))}
             </div>

@@ -32,7 +32,7 @@ const TONES: Record<string, Tone> = {
     restarting: "busy",
     held: "idle",
     draining: "warn",
-    "no majority": "warn",
+    responds: "good",
     "no response": "bad",
     paused: "warn",
     "not synced": "warn",

@@ -53,7 +53,7 @@ export function restart(name?: string): void {
     const risk = spare(votes(health.value.members)) > 0 ? "The API stays available." : "No other voter can step in, so changes are impossible while a voter restarts.";
     ask({
         title: name ? `Restart ${name}?` : "Restart all nodes?",
-        body: `${name ? "Its agents" : "The nodes restart one after the other, and stop if one does not return. The agents of each node"} move to the others first. ${risk}`,
+        body: `${name ? "Its agents" : "The nodes restart one after the other. If one does not return, no further one restarts. The agents of each node"} move to the others first. ${risk}`,
         action: name ? `Restart ${name}` : "Restart nodes",
         run: async () => {
             const { data } = await change("PUT /cluster/restart", { query: { nodes_list: name }, isSentOnce: true });

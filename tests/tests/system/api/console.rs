@@ -46,7 +46,7 @@ mod slow {
         async fn console_workflow_survives_the_failure_of_its_node() {
             journey::require_tools().await;
             let _lock = MachineLock::exclusive().await;
-            let mut cluster = journey::cluster(Settings::new()).await;
+            let mut cluster = journey::cluster(Settings::new().with_https_agents()).await;
             let identities = enroll(&cluster, "web", MEMBERS).await;
             let ids: Vec<String> = identities.iter().map(|identity| identity.id.clone()).collect();
             let _fleet = Fleet::launch(fleet_config(&cluster, QUICK), identities);
@@ -89,6 +89,17 @@ mod slow {
             let identities = enroll(&cluster, "web", MEMBERS).await;
             let _fleet = Fleet::launch(fleet_config(&cluster, QUICK), identities);
             journey::run(&mut cluster, "tour.ts", &[]).await;
+        }
+
+        #[tokio::test(flavor = "multi_thread")]
+        async fn palette_and_cluster_operations_work() {
+            journey::require_tools().await;
+            let _lock = MachineLock::exclusive().await;
+            let mut cluster = journey::cluster(Settings::new()).await;
+            enroll(&cluster, "web", MEMBERS).await;
+            let new = cluster.join();
+            let variables = [("NEW_PEER", cluster.node(new).layout().peers.to_string())];
+            journey::run(&mut cluster, "operations.ts", &variables).await;
         }
     }
 }
