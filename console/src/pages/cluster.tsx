@@ -91,6 +91,7 @@ function card(member: Member, cluster: Cluster): JSX.Element {
         ["Version", `${member.version ?? "–"}${member.outdated ? " (holds back the feature level)" : ""}`],
         ["Started", <Time key="started" at={member.started_at} />],
         ["Peer address", member.peer_address],
+        ["Details", member.name ? <a key="details" href={link(["managers", name])}>Log and manager</a> : "–"],
     ];
     return (
         <li key={String(member.node_id)} class="panel">

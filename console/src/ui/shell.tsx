@@ -93,7 +93,7 @@ export class Shell extends Component<{}, State> {
 
 function content(page: Page, address: Parameters<Page["render"]>[0]): JSX.Element | JSX.Element[] {
     if (!isAllowed(page)) {
-        const text = `It needs the permission ${page.permission}. An administrator can add it to one of your roles.`;
+        const text = `It needs the permission ${[page.permission].flat().join(" or ")}. An administrator can add it to one of your roles.`;
         return <EmptyState icon={lock} title={`Your roles do not allow the page ${page.title}`} text={text} />;
     }
     if (page.section !== "settings") return page.render(address);

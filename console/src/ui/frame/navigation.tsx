@@ -36,7 +36,7 @@ export class Navigation extends Following<Props, { isOpen: boolean }> {
         const { user, openPalette } = this.props;
         const { isOpen } = this.state;
         const { tone, nodes, consequence } = summary(health.value);
-        const settings = pagesIn("settings").length > 0 ? [{ path: "settings", title: "Settings", icon: gear }] : [];
+        const settings = { path: "settings", title: "Settings", icon: gear };
         return (
             <div class={isOpen ? "sidebar open" : "sidebar"}>
                 <Logo />
@@ -51,9 +51,9 @@ export class Navigation extends Following<Props, { isOpen: boolean }> {
                 </button>
                 <nav id="pages" aria-label="Pages">
                     <ul aria-label="Fleet">{pagesIn("fleet").map((page) => this.entry(page))}</ul>
-                    <ul aria-label="System">{[...pagesIn("system"), ...settings].map((page) => this.entry(page))}</ul>
+                    <ul aria-label="System">{[...pagesIn("system"), settings].map((page) => this.entry(page))}</ul>
                     <div class="account">
-                        <a href={link(["settings"])} title={user} onClick={this.close}><Icon svg={person} /><span>{user}</span></a>
+                        <a href={link(["settings", "account"])} title={user} onClick={this.close}><Icon svg={person} /><span>{user}</span></a>
                         <button type="button" class="plain" aria-label="Log out" title="Log out" onClick={logOut}><Icon svg={exit} /></button>
                     </div>
                 </nav>

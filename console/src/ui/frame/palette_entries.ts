@@ -1,6 +1,7 @@
 /** What the palette offers. */
 
 import repeat from "bootstrap-icons/arrow-repeat.svg";
+import bookmark from "bootstrap-icons/bookmark.svg";
 import exit from "bootstrap-icons/box-arrow-right.svg";
 import boxes from "bootstrap-icons/collection.svg";
 import display from "bootstrap-icons/pc-display.svg";
@@ -8,6 +9,7 @@ import { page, type Target } from "../../api/agents";
 import { logOut } from "../../api/client";
 import { readList } from "../../api/lists";
 import { can } from "../../api/permissions";
+import { BUILT_IN_VIEWS, savedViews } from "../../lib/agents/views";
 import { equals } from "../../lib/query";
 import { link } from "../../lib/route";
 import { plural } from "../../lib/time";
@@ -15,7 +17,7 @@ import { isAllowed, PAGES } from "../../pages/table";
 import { OPERATIONS } from "../cluster/operations";
 
 export interface Entry {
-    kind: "Page" | "Action" | "Agent" | "Group";
+    kind: "Page" | "View" | "Action" | "Agent" | "Group";
     title: string;
     icon: string;
     detail?: string;
@@ -26,13 +28,15 @@ export interface Entry {
 /** Agents, and groups, in the list. */
 const SHOWN = 5;
 
-/** Returns the pages and actions that the user may use. */
+/** Returns the pages, views and actions that the user may use. */
 export function fixedEntries(): Entry[] {
     const pages = PAGES.filter((page) => isAllowed(page) && !page.path.includes("*"));
     // A page may also have a former address.
     const distinct = pages.filter((page) => page.section || !pages.some((other) => other.section && other.title === page.title));
+    const views = can("agent:read") ? [...BUILT_IN_VIEWS, ...savedViews()] : [];
     return [
         ...distinct.map(({ title, icon, path, section }): Entry => ({ kind: "Page", title, icon, detail: section === "settings" ? "Settings" : "", effect: `#/${path}` })),
+        ...views.map(({ name, query }): Entry => ({ kind: "View", title: name, icon: bookmark, detail: "Agents", effect: link(["agents"], query) })),
         ...OPERATIONS.filter(({ permission }) => can(permission)).map(({ title, icon, start }): Entry => ({ kind: "Action", title, icon, effect: start })),
         { kind: "Action", title: "Log out", icon: exit, effect: logOut },
     ];
