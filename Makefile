@@ -7,9 +7,9 @@ SHELL := bash
 help: ## Lists the commands.
 	@sed -n 's/^\([a-z-]*\):.*## /  make \1\t/p' $(MAKEFILE_LIST) | expand -t 19
 
-run: build ## Builds muster and runs a cluster of three nodes on this machine, until Ctrl-C. ARGS are passed to `muster dev`.
+run: build ## Builds muster and runs a cluster of three nodes and 100 simulated agents on this machine, until Ctrl-C. ARGS are passed to `muster dev`.
 	@exec "$$(tools/with-rocksdb cargo metadata --locked --no-deps --format-version 1 | \
-		sed 's/.*"target_directory":"\([^"]*\)".*/\1/')/debug/muster" dev $(ARGS)
+		sed 's/.*"target_directory":"\([^"]*\)".*/\1/')/debug/muster" dev --agents 100 $(ARGS)
 
 # With `--workspace --examples`, the dependencies have the features that they have in tests. So `make test` reuses this build.
 build: ## Builds the program in the development profile.

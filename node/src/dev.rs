@@ -1,6 +1,7 @@
 //! `muster dev`: a local cluster of three nodes, with one process per node.
 
 mod child;
+mod fleet;
 mod layout;
 mod readiness;
 mod secrets;
@@ -8,8 +9,10 @@ mod text;
 mod user_sections;
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use clap::Args;
+use muster_simulator::{DemoFleet, Fleet};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
 
@@ -18,6 +21,9 @@ use crate::failure::{Exit, Failure};
 use crate::serve::port_check;
 use child::{Ended, Node};
 use layout::{LAST_BASE_PORT, Layout};
+
+/// Time for the shutdown messages of the simulated agents.
+const AGENTS_STOP_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Arguments of `muster dev`.
 #[derive(Debug, Args)]
@@ -32,6 +38,11 @@ pub(crate) struct DevArgs {
     /// Restart a node when its process ends.
     #[arg(long)]
     pub(crate) restart: bool,
+    /// Also run this number of simulated agents, at most 100000, with several systems, versions, groups and labels. They
+    /// keep their ids at the next start.
+    #[arg(long, value_name = "N", default_value_t = 0, overrides_with = "agents")]
+    #[arg(value_parser = clap::value_parser!(u32).range(..=100_000))]
+    pub(crate) agents: u32,
 }
 
 /// Runs `muster dev`. Returns after all nodes have stopped.
@@ -49,6 +60,8 @@ pub(crate) async fn run(args: &DevArgs) -> Result<(), Failure> {
         Failure::new(exit, error)
     })?;
     configs.iter().try_for_each(port_check::check).map_err(|failure| text::taken(failure, &layout))?;
+    let demo = fleet::of(&layout, args.agents as usize);
+    demo.reserve_files().map_err(failed)?;
     let program = program()?;
     let (ends, mut ended) = mpsc::unbounded_channel();
     let mut nodes = Vec::new();
@@ -56,15 +69,15 @@ pub(crate) async fn run(args: &DevArgs) -> Result<(), Failure> {
         nodes.push(Node::start(&program, node, ends.clone()).map_err(failed)?);
     }
     text::started(&nodes);
-    let mut starting = std::pin::pin!(readiness::all(&layout));
-    let mut is_ready = false;
+    let mut starting = Box::pin(start_agents(&demo, &layout));
+    let (mut is_ready, mut agents) = (false, None);
     loop {
         tokio::select! {
             _ = interrupt.recv() => break,
             _ = terminate.recv() => break,
-            () = &mut starting, if !is_ready => {
-                is_ready = true;
-                text::ready(&layout);
+            started = &mut starting, if !is_ready => {
+                (is_ready, agents) = (true, started);
+                text::ready(&layout, agents.as_ref().map_or(0, |fleet| fleet.agents().len()));
             }
             Some(end) = ended.recv() => {
                 text::died(&end, &program, &layout);
@@ -76,6 +89,10 @@ pub(crate) async fn run(args: &DevArgs) -> Result<(), Failure> {
             }
         }
     }
+    drop(starting);
+    if let Some(agents) = agents {
+        agents.stop(AGENTS_STOP_TIMEOUT).await;
+    }
     eprintln!("stopping the nodes one after the other");
     for node in nodes.into_iter().rev() {
         node.stop().await;
@@ -83,6 +100,16 @@ pub(crate) async fn run(args: &DevArgs) -> Result<(), Failure> {
     text::left(&layout);
     eprintln!("stopped; run `muster dev` again to continue with the same data");
     Ok(())
+}
+
+/// Waits until the cluster is ready, and starts the simulated agents. If they cannot start, the cluster runs without them.
+async fn start_agents(demo: &DemoFleet, layout: &Layout) -> Option<Fleet> {
+    readiness::all(layout).await;
+    if demo.agents == 0 {
+        return None;
+    }
+    eprintln!("starting {} simulated agents", demo.agents);
+    fleet::start(demo, layout).await.inspect_err(|error| eprintln!("no simulated agents run: {error:#}")).ok()
 }
 
 /// Restarts a node whose process has ended, at most one node per second.
@@ -93,7 +120,7 @@ async fn restart(
     layout: &Layout,
     ends: &mpsc::UnboundedSender<Ended>,
 ) -> Result<(), Failure> {
-    tokio::time::sleep(std::time::Duration::from_secs(1)).await;
+    tokio::time::sleep(Duration::from_secs(1)).await;
     let place = layout.node(end.number);
     let node = Node::start(program, place, ends.clone()).map_err(|error| Failure::new(Exit::Other, error))?;
     eprintln!("node {} restarted, pid {}", end.number, node.pid());

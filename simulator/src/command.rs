@@ -3,7 +3,7 @@
 pub(crate) mod args;
 mod help;
 mod identities;
-mod limits;
+pub(crate) mod limits;
 mod progress;
 
 use std::future::Future;

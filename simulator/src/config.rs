@@ -26,8 +26,11 @@ pub struct AgentConfig {
     pub timings: AgentTimings,
     /// Version of the agent.
     pub release: Release,
-    /// Operating system that the agent reports: `NAME|PLATFORM: VERSION (CODENAME)`.
+    /// Operating system that the agent reports: `NAME|PLATFORM: VERSION (CODENAME)`. The platforms `windows` and
+    /// `darwin` have their own kernels, and all others are Linux.
     pub system: Cow<'static, str>,
+    /// Keys and values of the labels. Agents of version 5.0 or later have none.
+    pub labels: Vec<(String, String)>,
     /// Whether the agent reports its version at startup and in keepalives, as real agents do.
     pub reports_version: bool,
     /// Whether `ar.conf` exists from the start. Without it, restarts by active response have no effect. Group files can
@@ -112,6 +115,7 @@ impl AgentConfig {
             timings: AgentTimings::real(),
             release: Release::LATEST,
             system: "Debian GNU/Linux|debian: 12 (bookworm)".into(),
+            labels: Vec::new(),
             reports_version: true,
             has_ar_conf: false,
             events: None,
@@ -126,6 +130,13 @@ impl AgentConfig {
             Some(nodes) if self.release.uses_https() => nodes.servers(),
             _ => &self.servers,
         }
+    }
+
+    /// Returns the name, the platform and the version of the operating system.
+    pub(crate) fn system_parts(&self) -> (&str, &str, &str) {
+        let (name, rest) = self.system.split_once('|').unwrap_or((&self.system, ""));
+        let (platform, version) = rest.split_once(": ").unwrap_or((rest, ""));
+        (name, platform, version)
     }
 
     /// Returns the version that the agent reports, if any.

@@ -138,6 +138,11 @@ impl Layout {
         self.dir.join("server.pem")
     }
 
+    /// Returns the path of the file with the keys of the simulated agents.
+    pub(super) fn agent_keys(&self) -> PathBuf {
+        self.dir.join("agents.keys")
+    }
+
     /// Returns the layouts of all nodes.
     pub(super) fn nodes(&self) -> impl Iterator<Item = NodeLayout> {
         (1..=NODES).map(|number| self.node(number))

@@ -23,9 +23,9 @@ pub(super) fn started(nodes: &[Node]) {
     eprintln!("starting: {}", pids.join(", "));
 }
 
-/// Reports that the cluster is ready.
-pub(super) fn ready(layout: &Layout) {
-    println!("{}", greeting(layout));
+/// Reports that the cluster is ready, with this number of simulated agents.
+pub(super) fn ready(layout: &Layout, agents: usize) {
+    println!("{}", greeting(layout, agents));
 }
 
 /// Reports that a node has ended unexpectedly.
@@ -55,7 +55,7 @@ fn last_line(log: &Path) -> Option<String> {
     tail.lines().rfind(|line| !line.is_empty()).map(str::to_owned)
 }
 
-fn greeting(layout: &Layout) -> String {
+fn greeting(layout: &Layout, agents: usize) -> String {
     let nodes: Vec<_> = layout.nodes().collect();
     let mut text = String::from(
         "\nThe cluster is ready.\n\n  node  API                      agents           enrollment       agents 5.x\n",
@@ -73,6 +73,12 @@ fn greeting(layout: &Layout) -> String {
     } else {
         format!(" --nodes {} --enroll {}", join(|node| node.channel), join(|node| node.enrollment))
     };
+    let add_agents = if agents == 0 {
+        format!("simulate --agents 100{servers} &")
+    } else {
+        text += &format!("\n  simulated agents: {agents}; they connect now, and stop with the cluster");
+        "cluster status".to_owned()
+    };
     let password = layout.password();
     let certificate = layout.server_certificate();
     let logs = layout.dir().join("node-*/muster.log");
@@ -81,7 +87,7 @@ fn greeting(layout: &Layout) -> String {
          user wazuh, password in {password}, certificate {certificate}, logs {logs}\n\
          \nTry, in another terminal:\n\
          \n  {program} login {first} {second} {last} --ca {certificate} --password-file {password}\n  \
-         {program} simulate --agents 100{servers} &\n  \
+         {program} {add_agents}\n  \
          {program} agents list\n  \
          {program} agents restart --all\n\
          \nOr use the API:\n\
@@ -116,7 +122,7 @@ mod tests {
 
     #[test]
     fn greeting_shows_addresses_password_and_examples() {
-        let text = greeting(&Layout::new(".muster".into(), None));
+        let text = greeting(&Layout::new(".muster".into(), None), 0);
         for piece in [
             "https://127.0.0.1:55020",
             "web console https://127.0.0.1:55000/ ",
@@ -133,7 +139,7 @@ mod tests {
 
     #[test]
     fn simulate_example_names_non_default_ports() {
-        let text = greeting(&Layout::new(".muster".into(), Some(20000)));
+        let text = greeting(&Layout::new(".muster".into(), Some(20000)), 0);
         let servers = "--nodes 127.0.0.1:20004,127.0.0.1:20014,127.0.0.1:20024 --enroll 127.0.0.1:20005,";
         assert!(text.contains(servers), "{text}");
     }

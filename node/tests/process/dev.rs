@@ -4,6 +4,8 @@ use std::net::TcpListener;
 use std::path::Path;
 use std::process::{Child, Stdio};
 
+use serde_json::Value;
+
 use crate::program::{Ports, Running, muster, only_line, read, run, signal, wait_for};
 
 /// Running development cluster. It is stopped when this value is dropped.
@@ -15,10 +17,16 @@ struct Dev {
 impl Dev {
     /// Starts the cluster, optionally with these ports.
     fn start(directory: &Path, base_port: Option<u16>) -> Self {
+        Self::with_agents(directory, base_port, 0)
+    }
+
+    /// Starts the cluster with simulated agents.
+    fn with_agents(directory: &Path, base_port: Option<u16>, agents: usize) -> Self {
         let file = |name: &str| std::fs::File::create(directory.join(name)).expect("a file");
         let child = muster()
             .arg("dev")
             .args(base_port.map(|port| format!("--base-port={port}")))
+            .arg(format!("--agents={agents}"))
             .arg("--dir")
             .arg(directory.join("dev"))
             .stdin(Stdio::null())
@@ -44,6 +52,24 @@ impl Dev {
             .next()
             .and_then(|pid| pid.parse().ok())
             .expect("a pid")
+    }
+
+    /// Runs a command of the client with `-o json`.
+    fn json(&self, base_port: u16, command: &str) -> Value {
+        let file = |name: &str| self.directory.join("dev").join(name).display().to_string();
+        let (api, ca, password) = (format!("127.0.0.1:{base_port}"), file("server.pem"), file("password"));
+        let options = ["-o", "json", "--api", &api, "--ca", &ca, "--password-file", &password];
+        let output = run(&command.split(' ').chain(options).collect::<Vec<_>>());
+        serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{command}: {output:?}"))
+    }
+
+    /// Waits until exactly this number of agents is registered and active, and returns them.
+    fn active_agents(&self, base_port: u16, count: usize) -> Vec<Value> {
+        self.wait_for_output(&format!("simulated agents: {count};"));
+        wait_for("active agents", || {
+            let agents: Vec<Value> = serde_json::from_value(self.json(base_port, "agents list")).expect("a list");
+            (agents.len() == count && agents.iter().all(|agent| agent["status"] == "active")).then_some(agents)
+        })
     }
 
     fn stop(mut self) {
@@ -111,4 +137,34 @@ fn port_in_use_exits_69_before_any_node_starts() {
     assert!(line.contains(&format!("channel.listen = 127.0.0.1:{}", base_port + 14)), "{line}");
     assert!(line.contains("for example: muster dev --base-port 20000"), "{line}");
     assert!((1..=3).all(|node| !dir.join(format!("node-{node}/data")).exists()), "a node was started");
+}
+
+#[test]
+fn mixed_fleet_is_active_and_keeps_its_ids() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let ports = Ports::take();
+    let base_port = ports.port(0);
+    let dev = Dev::with_agents(directory.path(), Some(base_port), 13);
+    let first = dev.active_agents(base_port, 13);
+    for (field, value) in [
+        ("/os/platform", "windows"),
+        ("/os/platform", "darwin"),
+        ("/os/platform", "rhel"),
+        ("/version", "Wazuh v4.12.0"),
+        ("/version", "Wazuh v5.0.0"),
+        ("/group/0", "database"),
+        ("/name", "web-fra-01"),
+    ] {
+        assert!(
+            first.iter().any(|agent| agent.pointer(field).is_some_and(|found| found == value)),
+            "{value}: {first:?}"
+        );
+    }
+    dev.stop();
+
+    let again = Dev::with_agents(directory.path(), None, 14);
+    let second = again.active_agents(base_port, 14);
+    let identity = |agent: &Value| (agent["id"].clone(), agent["name"].clone());
+    assert!(first.iter().map(identity).eq(second.iter().take(13).map(identity)), "{second:?}");
+    again.stop();
 }

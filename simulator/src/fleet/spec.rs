@@ -148,8 +148,7 @@ impl FleetSpec {
         if !self.sources.is_empty() {
             return Some(self.sources[index % self.sources.len()]);
         }
-        let last = u8::try_from(index / AGENTS_PER_ADDRESS).ok()?.checked_add(1)?;
-        (last > 1 && self.is_on_loopback()).then(|| Ipv4Addr::new(127, 0, 0, last).into())
+        loopback_source(index).filter(|_| self.is_on_loopback())
     }
 
     /// Returns whether all servers have loopback addresses.
@@ -177,6 +176,12 @@ impl FleetSpec {
         let ports: usize = self.releases.iter().map(per_agent).sum();
         agents * ports.div_ceil(self.releases.len())
     }
+}
+
+/// Returns the source address of an agent on loopback. The first ten thousand agents let the system select it.
+pub(crate) fn loopback_source(index: usize) -> Option<IpAddr> {
+    let last = u8::try_from(index / AGENTS_PER_ADDRESS).ok()?.checked_add(1)?;
+    (last > 1).then(|| Ipv4Addr::new(127, 0, 0, last).into())
 }
 
 #[cfg(test)]

@@ -75,9 +75,7 @@ impl HttpsBehaviour {
 
     /// Returns the description of the machine.
     pub(super) fn host(&self) -> Value {
-        let system = &*self.config.system; // `NAME|PLATFORM: VERSION (CODENAME)`
-        let (name, rest) = system.split_once('|').unwrap_or((system, ""));
-        let (platform, version) = rest.split_once(": ").unwrap_or((rest, ""));
+        let (name, platform, version) = self.config.system_parts();
         let mut host = json!({
             "hostname": self.identity.name.as_str(),
             "architecture": "x86_64",

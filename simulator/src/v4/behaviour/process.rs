@@ -89,7 +89,7 @@ impl Process {
     }
 }
 
-/// Returns the keepalive of a Linux host with this name. The oldest agents append `noise`.
+/// Returns the keepalive of a host with this name. The oldest agents append `noise`.
 pub(super) fn keepalive_body(
     name: &str,
     config: &AgentConfig,
@@ -98,15 +98,13 @@ pub(super) fn keepalive_body(
     noise: u32,
 ) -> Vec<u8> {
     let (address, version, merged_sum) = (address.map(wire_address), config.reported_version(), files.report());
+    let labels: Vec<String> = config.labels.iter().map(|(key, value)| format!("\"{key}\":{value}")).collect();
+    let labels: Vec<&str> = labels.iter().map(String::as_str).collect();
     let text = KeepaliveText {
-        uname: format!(
-            "Linux |{name} |6.1.0-18-amd64 |#1 SMP PREEMPT_DYNAMIC Debian 6.1.76-1 |x86_64 [{}]",
-            config.system
-        )
-        .into(),
+        uname: uname(name, config).into(),
         version: version.as_deref(),
         config_sum: files.config_sum(),
-        labels: &[],
+        labels: &labels,
         merged_sum: merged_sum.as_deref(),
         agent_ip: address.as_deref(),
     };
@@ -115,6 +113,16 @@ pub(super) fn keepalive_body(
         body.extend_from_slice(noise.to_string().as_bytes());
     }
     body
+}
+
+/// Returns the description of the host in a keepalive.
+fn uname(host: &str, config: &AgentConfig) -> String {
+    let system = &config.system;
+    match config.system_parts() {
+        (name, "windows", version) => format!("{name} [Ver: {version}] |{host} |x86_64"),
+        (_, "darwin", _) => format!("Darwin |{host} |24.3.0 |Darwin Kernel Version 24.3.0 |arm64 [{system}]"),
+        _ => format!("Linux |{host} |6.1.0-18-amd64 |#1 SMP PREEMPT_DYNAMIC Debian 6.1.76-1 |x86_64 [{system}]"),
+    }
 }
 
 fn local_time(since_epoch: Duration) -> String {

@@ -67,7 +67,10 @@ impl Responder<'_> {
             ("agent", b"getconfig buffer") => {
                 ok(json!({ "buffer": { "disabled": "no", "queue_size": 5_000, "events_per_second": 500 } }))
             }
-            ("agent", b"getconfig labels") => ok(json!({ "labels": [] })),
+            ("agent", b"getconfig labels") => {
+                let labels = self.config.labels.iter().map(|(key, value)| json!({ "value": value, "key": key }));
+                ok(json!({ "labels": labels.collect::<Vec<Value>>() }))
+            }
             ("agent", b"getconfig internal") => ok(self.internal()),
             ("com", _) if self.process.is_reloading(self.now, self.config.timings.com_away()) => {
                 b"err Connection refused".to_vec()

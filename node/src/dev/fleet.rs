@@ -1,0 +1,108 @@
+//! The simulated agents of a development cluster. They run in the process of `muster dev`.
+
+use std::collections::{HashMap, HashSet};
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::time::Instant;
+
+use anyhow::Context;
+use muster_api::client::{Client, Frontend};
+use muster_api::import::ExportClientKeys;
+use muster_api::wazuh::groups::{CreateGroup, ListGroups, NewGroup};
+use muster_cli::input::text_file;
+use muster_cli::private_files::write_private;
+use muster_simulator::{DemoFleet, Fleet};
+use muster_wazuh::v4::ClientKeyLine;
+
+use super::layout::{Layout, NodeLayout};
+
+/// Login of the user `wazuh`, with the password in this file.
+struct Login(PathBuf);
+
+impl Frontend for Login {
+    fn user(&self) -> &str {
+        "wazuh"
+    }
+
+    fn password(&mut self) -> anyhow::Result<String> {
+        let text = text_file::read(&self.0).with_context(|| format!("cannot read {}", self.0.display()))?;
+        Ok(text.trim().to_owned())
+    }
+}
+
+/// Returns the fleet with this number of agents for the cluster.
+pub(super) fn of(layout: &Layout, agents: usize) -> DemoFleet {
+    let all = |address: fn(&NodeLayout) -> SocketAddr| layout.nodes().map(|node| address(&node).to_string()).collect();
+    DemoFleet {
+        agents,
+        channels: all(|node| node.channel),
+        enrollment: all(|node| node.enrollment),
+        https: all(|node| node.https_agents),
+    }
+}
+
+/// Starts the agents of a cluster that is ready. Those that are not registered enroll first.
+///
+/// # Errors
+/// Fails if the login or an enrollment fails, or if the keys cannot be saved.
+pub(super) async fn start(fleet: &DemoFleet, layout: &Layout) -> anyhow::Result<Fleet> {
+    let mut client = log_in(layout).await?;
+    let registered = client.text(ExportClientKeys::request()).await?;
+    let path = layout.agent_keys();
+    // The file is missing at the first start.
+    let known = known_identities(&registered, &text_file::read(&path).unwrap_or_default());
+    create_groups(&mut client).await?;
+    let identities = fleet.enroll(&known).await?;
+    let lines: String = identities.iter().map(|identity| format!("{identity}\n")).collect();
+    write_private(&path, lines.as_bytes()).with_context(|| format!("cannot write {}", path.display()))?;
+    Ok(fleet.launch(identities))
+}
+
+async fn log_in(layout: &Layout) -> anyhow::Result<Client<Login>> {
+    let (certificate, password) = (layout.server_certificate(), layout.password());
+    let nodes = layout.nodes().map(|node| format!("https://{}", node.api)).collect();
+    let source = certificate.display().to_string();
+    let pem = text_file::read(&certificate).with_context(|| format!("cannot read {source}"))?;
+    let mut client = Client::new(nodes, &pem, source, Login(password.clone()))?;
+    let logged_in = client.log_in(Instant::now()).await;
+    logged_in.with_context(|| format!("cannot log in as wazuh with the password in {}", password.display()))?;
+    Ok(client)
+}
+
+async fn create_groups(client: &mut Client<Login>) -> anyhow::Result<()> {
+    let request = ListGroups::request().with_parameter("groups_list", DemoFleet::GROUPS.join(","));
+    let existing = client.send(request).await?.data.affected_items;
+    for name in DemoFleet::GROUPS {
+        if !existing.iter().any(|group| group.name.as_deref() == Some(name)) {
+            client.send_once(CreateGroup::request(&NewGroup { group_id: name.to_owned() })).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Returns the registered identities by name. Both texts have the format of `client.keys`.
+///
+/// A renamed agent has its own name only in `saved`. An agent of an interrupted start is only in `registered`.
+fn known_identities(registered: &str, saved: &str) -> HashMap<String, ClientKeyLine> {
+    let parse = |text: &str| text.lines().filter_map(|line| line.parse().ok()).collect::<Vec<ClientKeyLine>>();
+    let (registered, mut saved) = (parse(registered), parse(saved));
+    let keys: HashMap<&str, &ClientKeyLine> = registered.iter().map(|line| (line.id.as_str(), line)).collect();
+    saved.retain(|line| keys.get(line.id.as_str()).is_some_and(|registered| registered.key == line.key));
+    let saved_ids: HashSet<&str> = saved.iter().map(|line| line.id.as_str()).collect();
+    let others = registered.iter().filter(|line| !saved_ids.contains(line.id.as_str()));
+    others.chain(&saved).map(|line| (line.name.to_string(), line.clone())).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn renamed_agents_are_known_and_removed_ones_are_not() {
+        let registered = "001 renamed any k1\n003 unsaved any k3\n004 other any k9\n";
+        let saved = "001 web any k1\n002 removed any k2\n004 replaced any k4\n";
+        let mut known: Vec<String> = known_identities(registered, saved).values().map(ToString::to_string).collect();
+        known.sort();
+        assert_eq!(known, ["001 web any k1", "003 unsaved any k3", "004 other any k9"]);
+    }
+}
