@@ -10,7 +10,8 @@ use serde::{Deserialize, Deserializer, Serialize};
 
 use crate::{ApiTimestamp, Confirmation, Failure};
 pub use delivery::{
-    AgentDeliveries, AgentDelivery, CommandDeliveries, CommandDelivery, Delivery, DeliveryReason, Fallback, Stage,
+    AgentDeliveries, AgentDelivery, CommandDeliveries, CommandDelivery, CommandProgress, Delivery, DeliveryReason,
+    Fallback, ReasonCount, Stage,
 };
 pub use new_command::{FailureThreshold, NewCommand, NewCommandKind, Offline, PackageType, Targets, UpgradeTo};
 
@@ -21,6 +22,10 @@ operations! {
     CreateCommand: POST "/v1/commands" with NewCommand -> CreateCommandResult;
     /// Returns a command and its delivery to each agent.
     GetCommand(command_id): GET "/v1/commands/{command_id}" -> CommandDeliveries;
+    /// Returns the stages of all deliveries of a command in a compact form, in the order in which they started.
+    GetCommandProgress(command_id): GET "/v1/commands/{command_id}/progress" -> CommandProgress;
+    /// Repeats a command with its rollout plan for the agents for which it failed, or returns the dry run of this.
+    RetryCommand(command_id): POST "/v1/commands/{command_id}/retry" -> CreateCommandResult;
     /// Pauses, resumes or cancels a command.
     ControlCommand(command_id, steering): POST "/v1/commands/{command_id}/{steering}" -> Confirmation;
 }
@@ -69,6 +74,9 @@ pub struct Command {
     pub stopped_by: Option<StopCause>,
     /// Whether all deliveries have ended.
     pub finished: bool,
+    /// Result of the command, after all deliveries have ended.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub outcome: Option<CommandOutcome>,
     /// Rollout plan.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rollout: Option<Rollout>,
@@ -117,6 +125,20 @@ keywords! {
         Stopped = "stopped",
         /// All deliveries have ended.
         Finished = "finished",
+    }
+}
+
+keywords! {
+    /// Result of a command whose deliveries have ended.
+    CommandOutcome {
+        /// No delivery failed.
+        Succeeded = "succeeded",
+        /// Some deliveries failed, and others succeeded.
+        PartlyFailed = "partly_failed",
+        /// Deliveries failed, and none succeeded.
+        Failed = "failed",
+        /// No delivery failed, but the command was stopped, or all its agents were removed.
+        Cancelled = "cancelled",
     }
 }
 

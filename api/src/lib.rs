@@ -13,6 +13,7 @@ mod keyword;
 #[macro_use]
 mod operation;
 
+pub mod add_command;
 pub mod agents;
 pub mod audit;
 pub mod client;
@@ -46,6 +47,7 @@ pub use timestamp::ApiTimestamp;
 /// Returns the declarations of all operations.
 pub fn declarations() -> impl Iterator<Item = &'static Declaration> {
     let own = [
+        add_command::OPERATIONS,
         agents::OPERATIONS,
         audit::OPERATIONS,
         cluster::OPERATIONS,

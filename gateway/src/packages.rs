@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use muster_control::{AgentInfo, Upgrade};
+use reqwest::{Method, Response, StatusCode};
 use sha1::{Digest as _, Sha1};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -124,6 +125,26 @@ impl Packages {
         self.search(upgrade, info).map_or_else(|reason| Some(Err(reason)), |found| found.borrow().clone())
     }
 
+    /// Checks that a release has a package at one of these paths, without loading it.
+    ///
+    /// # Errors
+    /// The reason why there is no package at the first path, as text for the operator.
+    pub async fn check(&self, paths: &[String]) -> Result<(), String> {
+        let mut missing = None;
+        for path in paths {
+            if self.sources.has_file(path).await? {
+                return Ok(());
+            }
+        }
+        for path in paths {
+            match self.sources.check_repository(path).await {
+                Ok(()) => return Ok(()),
+                Err(why) => missing = missing.or(Some(why)),
+            }
+        }
+        Err(missing.unwrap_or_default())
+    }
+
     /// Returns the search for a package. Starts one if there is none.
     fn search(&self, upgrade: &Upgrade, info: &AgentInfo) -> Result<watch::Receiver<Option<Found>>, String> {
         let (paths, is_release) = match upgrade {
@@ -205,12 +226,33 @@ impl Sources {
         Err(missing.unwrap_or_default())
     }
 
-    /// Reads a package from the directory, by its path in a repository or by its file name. Returns `None` if it does
-    /// not exist.
+    /// Returns the files of the directory that can be a package: its path in a repository, and its file name.
+    fn files(&self, path: &str) -> Result<Vec<PathBuf>, String> {
+        let Some(directory) = &self.directory else { return Ok(Vec::new()) };
+        [path, path.rsplit('/').next().unwrap_or(path)].iter().map(|name| inside(directory, Path::new(name))).collect()
+    }
+
+    async fn has_file(&self, path: &str) -> Result<bool, String> {
+        for file in self.files(path)? {
+            if tokio::fs::try_exists(&file).await.map_err(|error| format!("{}: {error}", file.display()))? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Asks the repository for the head of a package. A repository that does not support this may have the package.
+    async fn check_repository(&self, path: &str) -> Result<(), String> {
+        let response = self.request(Method::HEAD, path, true).await?;
+        if [StatusCode::METHOD_NOT_ALLOWED, StatusCode::NOT_IMPLEMENTED].contains(&response.status()) {
+            return Ok(());
+        }
+        response.error_for_status().map(drop).map_err(|error| repository_error(path, error))
+    }
+
+    /// Reads a package from the directory. Returns `None` if it does not exist.
     async fn read(&self, path: &str) -> Result<Option<Bytes>, String> {
-        let Some(directory) = &self.directory else { return Ok(None) };
-        for candidate in [Path::new(path), Path::new(path.rsplit('/').next().unwrap_or(path))] {
-            let candidate = inside(directory, candidate)?;
+        for candidate in self.files(path)? {
             match tokio::fs::read(&candidate).await {
                 Ok(content) if content.len() > MAX_PACKAGE_BYTES => return Err(too_large()),
                 Ok(content) => return Ok(Some(content.into())),
@@ -221,17 +263,21 @@ impl Sources {
         Ok(None)
     }
 
-    async fn fetch(&self, path: &str, is_release: bool) -> Result<Bytes, String> {
+    /// Sends a request for a package to the repository. It has only releases.
+    async fn request(&self, method: Method, path: &str, is_release: bool) -> Result<Response, String> {
         let Some(repository) = self.repository.as_ref().filter(|_| is_release) else {
             return Err(format!("package {path} not found in upgrades.directory of the agent's node"));
         };
         let url = format!("{}/{path}", repository.trim_end_matches('/'));
-        let failed = |error: reqwest::Error| format!("{path} of upgrades.repository: {}", error.without_url());
+        let failed = |error| repository_error(path, error);
         let client =
             reqwest::Client::builder().connect_timeout(IDLE_TIMEOUT).read_timeout(IDLE_TIMEOUT).timeout(FETCH_TIMEOUT);
-        let client = client.build().map_err(failed)?;
-        let response = client.get(&url).send().await.and_then(reqwest::Response::error_for_status);
-        let mut response = response.map_err(failed)?;
+        client.build().map_err(failed)?.request(method, &url).send().await.map_err(failed)
+    }
+
+    async fn fetch(&self, path: &str, is_release: bool) -> Result<Bytes, String> {
+        let failed = |error| repository_error(path, error);
+        let mut response = self.request(Method::GET, path, is_release).await?.error_for_status().map_err(failed)?;
         let mut content = BytesMut::new();
         while let Some(part) = response.chunk().await.map_err(failed)? {
             content.extend_from_slice(&part);
@@ -242,6 +288,10 @@ impl Sources {
         tracing::info!(path, bytes = content.len(), "package fetched");
         Ok(content.freeze())
     }
+}
+
+fn repository_error(path: &str, error: reqwest::Error) -> String {
+    format!("{path} of upgrades.repository: {}", error.without_url())
 }
 
 fn too_large() -> String {
@@ -292,6 +342,16 @@ mod tests {
         std::fs::create_dir_all(&candidate).unwrap();
         std::fs::write(candidate.join(name), "in its place").unwrap();
         assert_eq!(&get().await.unwrap().content[..], b"in its place");
+    }
+
+    #[tokio::test]
+    async fn check_finds_a_package_at_any_of_its_paths() {
+        let directory = tempfile::tempdir().unwrap();
+        let (packages, paths) = (packages(directory.path()), ["linux/a.wpk".to_owned(), "linux/b.wpk".to_owned()]);
+        assert!(packages.check(&paths).await.unwrap_err().starts_with("package linux/a.wpk not found"));
+        std::fs::write(directory.path().join("b.wpk"), "b").unwrap();
+        assert_eq!(packages.check(&paths).await, Ok(()));
+        assert!(packages.check(&["../b.wpk".to_owned()]).await.is_err());
     }
 
     #[tokio::test]

@@ -22,7 +22,7 @@ use crate::config::ApiConfig;
 use crate::routes::cluster::rolling_restart;
 use crate::routes::cluster::rolling_restart::RollingRestart;
 use crate::routes::proxy::NodeRequestHandler;
-use crate::routes::router;
+use crate::routes::{AgentPorts, PackageHandler, router};
 use crate::server::connection_limit::{ConnectionLimiter, Deadline};
 use crate::server::parse_errors::ParseErrorAcceptor;
 use crate::tls::TlsIdentity;
@@ -40,7 +40,7 @@ pub struct Api {
     stopping: CancellationToken,
     audit: Arc<AuditReporter>,
     /// Requests from other nodes that this node handles.
-    node_rpcs: [NodeRpc; 3],
+    node_rpcs: [NodeRpc; 5],
 }
 
 struct Running {
@@ -103,6 +103,11 @@ impl Api {
             serve(replica.node_rpc().with_topic(NodeRpcTopic::Log), Arc::new(config.log.clone())),
             serve(rolling_restart::node_rpc(replica), Arc::new(restarts)),
             serve(replica.node_rpc().with_topic(NodeRpcTopic::Api), Arc::new(NodeRequestHandler::new(app.clone()))),
+            serve(replica.node_rpc().with_topic(NodeRpcTopic::AgentPorts), Arc::new(AgentPorts::of(&config.manager))),
+            serve(
+                replica.node_rpc().with_topic(NodeRpcTopic::Packages),
+                Arc::new(PackageHandler(config.packages.clone())),
+            ),
         ];
         Ok(Self { servers, stopping: app.stopping.clone(), audit: Arc::clone(&app.audit), node_rpcs })
     }

@@ -7,6 +7,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use muster_control::{AgentVersion, EnrollmentTokenId, EnrollmentTokenSecret, NodeName};
 use muster_net::Balancer;
 use tokio_util::sync::CancellationToken;
@@ -15,7 +16,7 @@ use crate::node_origin::NodeOrigin;
 use crate::process_log::ProcessLog;
 use crate::upstream::UpstreamConfig;
 
-pub use manager_settings::{ManagerSettings, SecretText};
+pub use manager_settings::{EnrollmentCertificate, ManagerSettings, SecretText};
 
 /// Settings of the API of one node. If Wazuh has the same setting, muster uses the same default.
 #[derive(Clone, Debug)]
@@ -81,6 +82,14 @@ pub struct ApiConfig {
     pub restart_handler: Arc<dyn RestartHandler>,
     /// Writes enrollment tokens. Default: none, so this node creates no tokens.
     pub enrollment_lines: Option<Arc<dyn EnrollmentLineWriter>>,
+    /// Checks upgrade packages. Default: none, so upgrades through this node are not checked before they start.
+    pub packages: Option<Arc<dyn PackageCheck>>,
+}
+
+/// Checks whether this node has upgrade packages.
+pub trait PackageCheck: Debug + Send + Sync {
+    /// Returns the reason why none of these paths of a release has a package, or `None` if one has.
+    fn missing<'a>(&'a self, paths: &'a [String]) -> BoxFuture<'a, Option<String>>;
 }
 
 /// Writes enrollment tokens as the lines that operators give to the installers of agents.
@@ -140,6 +149,7 @@ impl ApiConfig {
             log: ProcessLog::default(),
             restart_handler: Arc::new(CancellationToken::new()),
             enrollment_lines: None,
+            packages: None,
         }
     }
 }

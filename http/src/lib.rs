@@ -53,7 +53,9 @@ pub use api::Api;
 pub use app::StartError;
 pub use auth::password::{HashError, hash_password};
 pub use auth::token::{SigningKeyError, generate_signing_key};
-pub use config::{ApiConfig, EnrollmentLineWriter, ManagerSettings, RestartHandler, SecretText};
+pub use config::{
+    ApiConfig, EnrollmentCertificate, EnrollmentLineWriter, ManagerSettings, PackageCheck, RestartHandler, SecretText,
+};
 pub use metrics::sample_metrics;
 pub use node_origin::{NodeOrigin, NotAnOrigin};
 pub use process_log::{LogLevel, LogLine, ProcessLog};

@@ -1,6 +1,7 @@
 //! The route table. Each resource has a folder in `routes/`. An operation there states its parameters, its permission
 //! and its response.
 
+mod add_command;
 mod agents;
 pub(crate) mod cluster;
 mod commands;
@@ -29,6 +30,8 @@ use muster_api::wazuh;
 use crate::app::App;
 use crate::routes::openapi::registry::Routes;
 use crate::server::middleware;
+pub(crate) use add_command::AgentPorts;
+pub(crate) use commands::packages::PackageHandler;
 
 /// Returns the router with all operations. Unknown paths and methods are reported before the token is checked.
 pub(crate) fn router(app: Arc<App>) -> Router {
@@ -168,7 +171,10 @@ fn own_operations() -> Routes {
         .add(api::commands::ListCommands, commands::status::commands)
         .add(api::commands::CreateCommand, commands::rollout::create)
         .add(api::commands::GetCommand, commands::status::command)
+        .add(api::commands::GetCommandProgress, commands::progress::progress)
+        .add(api::commands::RetryCommand, commands::rollout::retry::retry)
         .add(api::commands::ControlCommand, commands::rollout::control)
+        .add(api::add_command::GetAddCommand, add_command::add_command)
         .add(api::agents::ApproveReenrollment, agents::reenrollment::approve)
         .add(api::agents::ListRetentionPolicies, agents::retention::list)
         .add(api::agents::GetRetentionPolicy, agents::retention::show)

@@ -79,6 +79,10 @@ pub enum NodeRpcTopic {
     Api = 3,
     /// Times of keepalives that are not in the log.
     Keepalives = 4,
+    /// Ports and certificate with which the node serves new agents.
+    AgentPorts = 10,
+    /// Upgrade packages that the node lacks.
+    Packages = 11,
 }
 
 /// Handler for requests of other nodes.

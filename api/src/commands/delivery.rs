@@ -26,9 +26,40 @@ pub struct CommandDelivery {
     /// State of the delivery.
     #[serde(flatten)]
     pub delivery: Delivery,
+    /// Name of the agent. It is missing if the agent was removed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub name: Option<String>,
     /// End of the time for evidence, if the command was sent and the delivery has not ended.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub prove_by: Option<ApiTimestamp>,
+}
+
+/// The stages of all deliveries of a command, with about 7 bytes for each.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct CommandProgress {
+    /// The command.
+    pub command: Command,
+    /// Ids of the agents as numbers, in the order in which their deliveries started. The others follow by id.
+    pub agents: Vec<u32>,
+    /// One letter for each of these agents: `a` for the first stage in `legend`, `b` for the second, and so on.
+    pub stages: String,
+    /// The stages that the letters mean.
+    pub legend: Vec<Stage>,
+    /// Number of deliveries by stage and reason. The reason of a confirmed delivery is its evidence.
+    pub reasons: Vec<ReasonCount>,
+    /// Log index of the state that was read.
+    pub index: u64,
+}
+
+/// Number of deliveries with the same stage and reason.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct ReasonCount {
+    /// Stage of the deliveries.
+    pub stage: Stage,
+    /// Reason for the stage.
+    pub reason: DeliveryReason,
+    /// Number of deliveries.
+    pub agents: usize,
 }
 
 /// What stored commands did to an agent.

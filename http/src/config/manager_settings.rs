@@ -4,7 +4,8 @@ use std::fmt;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
-use muster_control::Force;
+use muster_control::{AgentListener, Force, ShortText, Timestamp};
+use serde::{Deserialize, Serialize};
 
 use crate::process_log::LogLevel;
 
@@ -27,6 +28,10 @@ pub struct ManagerSettings {
     pub enrollment: SocketAddr,
     /// Password for enrollment. `None`: agents need none.
     pub enrollment_password: Option<SecretText>,
+    /// Certificate for enrollment. `None`: agents cannot check it, because its authority is unknown.
+    pub enrollment_certificate: Option<EnrollmentCertificate>,
+    /// Whether agents need a certificate of their own to enroll.
+    pub needs_agent_certificate: bool,
     /// Whether an agent that names no address is registered with its source address.
     pub use_source_ip: bool,
     /// Whether the certificate of an agent must match its address.
@@ -56,6 +61,8 @@ impl Default for ManagerSettings {
             disconnection_time: Duration::from_secs(900),
             enrollment: everywhere(1515),
             enrollment_password: None,
+            enrollment_certificate: None,
+            needs_agent_certificate: false,
             use_source_ip: false,
             verify_host: false,
             force: Force::enrollment_default(),
@@ -64,6 +71,23 @@ impl Default for ManagerSettings {
             log_level: LogLevel::Info,
             logs_json: false,
         }
+    }
+}
+
+/// What an agent needs to check the certificate of the enrollment port.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct EnrollmentCertificate {
+    /// Self-signed certificate at the end of the chain, in PEM format.
+    pub root: String,
+    /// Host names and IP addresses that the certificate names.
+    pub hosts: Vec<String>,
+}
+
+impl EnrollmentCertificate {
+    /// Returns whether the certificate is valid for a host name or an IP address.
+    pub(crate) fn names(&self, address: &str) -> bool {
+        let hosts = self.hosts.iter().map(|host| ShortText::truncated(host)).collect();
+        AgentListener { hosts, expires_at: Timestamp::from_secs(0), fault: None }.names(address)
     }
 }
 

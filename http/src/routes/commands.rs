@@ -4,6 +4,8 @@
 pub(crate) mod active_response;
 pub(crate) mod agent_deliveries;
 mod migration;
+pub(crate) mod packages;
+pub(crate) mod progress;
 pub(crate) mod representation;
 pub(crate) mod rollout;
 pub(crate) mod status;

@@ -1,5 +1,6 @@
 //! Agents: registration, lists, counts and what they report.
 
+mod add_command;
 mod enrollment_tokens;
 mod import;
 mod inventory;

@@ -2,6 +2,8 @@
 
 mod active_response;
 mod migration;
+mod packages;
 mod restart;
+mod retries;
 mod rollouts;
 mod upgrades;

@@ -203,6 +203,7 @@ fn api(raw: &RawConfig, node_name: NodeName) -> Result<ApiConfig, ConfigError> {
         log: ProcessLog::default(),                          // replaced when the log starts
         restart_handler: Arc::new(CancellationToken::new()), // replaced when the node starts
         enrollment_lines: None,                              // read from files at startup
+        packages: None,                                      // set when the gateway starts
     })
 }
 

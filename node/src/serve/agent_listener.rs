@@ -57,7 +57,7 @@ pub(super) fn facts(tls: &TlsIdentity, prefix: &str) -> AgentListener {
 }
 
 /// Returns the host names and IP addresses that a certificate names.
-fn hosts(certificate: &[u8]) -> Vec<ShortText> {
+pub(super) fn hosts(certificate: &[u8]) -> Vec<ShortText> {
     let Ok((_, certificate)) = parse_x509_certificate(certificate) else { return Vec::new() };
     let Ok(Some(names)) = certificate.subject_alternative_name() else { return Vec::new() };
     let host = |name: &GeneralName<'_>| match name {

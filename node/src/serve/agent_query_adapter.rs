@@ -1,8 +1,13 @@
 //! Connects the HTTP API with the gateway, so that the two crates do not depend on each other.
 
+use std::fmt;
+use std::pin::Pin;
+use std::sync::Arc;
+
 use muster_control::{AgentId, ShortText};
+use muster_gateway::packages::Packages;
 use muster_gateway::v4::{Relay, RelayError};
-use muster_http::{AgentQueryClient, AgentQueryError, AgentReplyFuture, ComponentQuery};
+use muster_http::{AgentQueryClient, AgentQueryError, AgentReplyFuture, ComponentQuery, PackageCheck};
 use muster_wazuh::v4::AgentQuery;
 use tokio::time::Instant;
 
@@ -18,6 +23,21 @@ impl AgentQueryClient for AgentQueryAdapter {
             let query = if is_next_page { query.next_page() } else { query };
             self.0.query(agent, &query, deadline).await.map_err(query_error)
         })
+    }
+}
+
+/// Lets the HTTP API check the upgrade packages of the gateway.
+pub(super) struct PackageAdapter(pub(super) Arc<Packages>);
+
+impl PackageCheck for PackageAdapter {
+    fn missing<'a>(&'a self, paths: &'a [String]) -> Pin<Box<dyn Future<Output = Option<String>> + Send + 'a>> {
+        Box::pin(async move { self.0.check(paths).await.err() })
+    }
+}
+
+impl fmt::Debug for PackageAdapter {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("PackageAdapter").finish_non_exhaustive()
     }
 }
 

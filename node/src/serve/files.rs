@@ -5,7 +5,7 @@ use std::sync::Arc;
 use anyhow::Context;
 use muster_cli::private_files::create_dir;
 use muster_gateway::v4::GatewayConfig;
-use muster_http::{TlsIdentity, UpstreamConfig};
+use muster_http::{EnrollmentCertificate, TlsIdentity, UpstreamConfig};
 use muster_notify::{NotifyConfig, ReceiverConfig};
 use muster_raft::{PeerTls, ReplicaConfig};
 use rustls::{ClientConfig, ServerConfig};
@@ -24,6 +24,7 @@ use crate::failure::{Exit, Failure};
 pub(super) struct Files {
     pub(super) agents: GatewayConfig,
     pub(super) enrollment_tls: Arc<ServerConfig>,
+    pub(super) enrollment_certificate: Option<EnrollmentCertificate>,
     pub(super) https_agents: Option<HttpsAgents>,
     pub(super) api_tls: TlsIdentity,
     pub(super) upstream: Option<UpstreamConfig>,
@@ -66,6 +67,7 @@ impl Files {
         Ok(Self {
             agents,
             enrollment_tls: enrollment::tls(&enrollment, agent_ca.map(|authorities| authorities.verifier))?,
+            enrollment_certificate: enrollment::certificate(&enrollment.certificate, &replica.tls.ca_pem),
             https_agents,
             api_tls: TlsIdentity { certificate_pem: api.certificate, key_pem: api.key },
             upstream,

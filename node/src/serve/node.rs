@@ -13,7 +13,7 @@ use prometheus_client::registry::Registry;
 use tokio::time::{Instant, timeout_at};
 use tokio_util::sync::CancellationToken;
 
-use super::agent_query_adapter::AgentQueryAdapter;
+use super::agent_query_adapter::{AgentQueryAdapter, PackageAdapter};
 use super::files::Files;
 use super::https_agents::HttpsAgents;
 use super::kept_socket::KeptSocket;
@@ -72,6 +72,7 @@ impl Node {
         let Files {
             mut agents,
             enrollment_tls,
+            enrollment_certificate,
             https_agents,
             api_tls,
             upstream,
@@ -80,7 +81,7 @@ impl Node {
             notify,
             replica,
         } = Files::read(config)?;
-        let manager = manager::settings::of(config, &agents);
+        let manager = manager::settings::of(config, &agents, enrollment_certificate);
         let enrollment_lines = https_agents.as_ref().map(HttpsAgents::enrollment_lines).transpose()?.flatten();
         let api = ApiConfig { upstream, manager, log, restart_handler, enrollment_lines, ..config.api.clone() };
         let replica = match Replica::start_until(replica, stop.clone()).await {
@@ -100,6 +101,7 @@ impl Node {
             let gateway = Gateway::start(agents, replica.clone(), &mut registry, enrollment_tls)?;
             let (packages, events) = (gateway.packages(), gateway.event_forwarder());
             lease.report_events(events.received());
+            let api = ApiConfig { packages: Some(Arc::new(PackageAdapter(packages.clone()))), ..api };
             let agent_queries = Arc::new(AgentQueryAdapter(Relay::new(replica.clone())));
             let rest = async {
                 let https_gateway = match https_agents {

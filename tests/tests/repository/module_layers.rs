@@ -26,7 +26,7 @@ const ROUTES: [&[&str]; 7] = [
     &["console", "notifications", "overview", "problems", "watch", "proxy", "probes"],
     &["openapi"],
     &["groups"],
-    &["cluster", "commands", "import"],
+    &["add_command", "cluster", "commands", "import"],
     &["read_scopes"],
     &["agents", "security"],
 ];

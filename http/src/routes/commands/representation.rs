@@ -1,7 +1,7 @@
 //! Converts commands and deliveries to the types of the API.
 
 use muster_api::ApiTimestamp;
-use muster_api::commands::{self as api, CommandSelector, CommandState, DeliveryReason, Fallback};
+use muster_api::commands::{self as api, CommandOutcome, CommandSelector, CommandState, DeliveryReason, Fallback};
 use muster_control::{
     AgentId, Command, CommandHead, Control, Delivery, FailureThreshold, GroupName, NodeName, Offline, Reason, Resource,
     RolloutPlan, RolloutState, Scope, Selector, Stage, StopCause, Upgrade,
@@ -61,12 +61,37 @@ impl<'a> ReadableCommand<'a> {
             state,
             stopped_by,
             finished,
+            outcome: finished.then(|| self.outcome()),
             rollout: head.rollout.as_ref().map(|state| rollout(&state.plan)),
             in_flight: has_plan.then(|| self.count(Stage::is_in_flight)),
             failures: has_plan.then(|| self.count(Stage::is_failure)),
             deliveries: self.count(|_| true),
             stages: Stage::ALL.iter().map(|stage| (stage.as_str().into(), self.counts[stage.index()])).collect(),
         }
+    }
+
+    /// Returns the result of a command whose deliveries have ended.
+    fn outcome(&self) -> CommandOutcome {
+        let has_success = self.count(|stage| matches!(stage, Stage::Confirmed | Stage::Written)) > 0;
+        let is_stopped = matches!(self.command.head.state, RolloutState::Stopped(_));
+        if self.count(Stage::is_failure) > 0 {
+            if has_success { CommandOutcome::PartlyFailed } else { CommandOutcome::Failed }
+        } else if self.count(|stage| stage == Stage::Cancelled) > 0 && (is_stopped || !has_success) {
+            CommandOutcome::Cancelled
+        } else {
+            CommandOutcome::Succeeded
+        }
+    }
+
+    /// Returns the deliveries that the caller may read, sorted by agent.
+    pub(in crate::routes) fn deliveries(
+        &self,
+        control: &'a Control,
+    ) -> impl Iterator<Item = (AgentId, &'a Delivery)> + use<'a> {
+        let (command, scopes) = (self.command, self.scopes);
+        let reads_all = scopes.agents.has_all_agents();
+        let all = command.deliveries.iter().map(|(agent, delivery)| -> (AgentId, &'a Delivery) { (*agent, delivery) });
+        all.filter(move |(agent, _)| reads_all || is_readable(control, &scopes.agents, *agent))
     }
 
     /// Returns the number of deliveries in the selected stages.
@@ -152,7 +177,7 @@ pub(in crate::routes) fn delivery_state(agent: AgentId, delivery: &Delivery) -> 
     }
 }
 
-fn delivery_reason(reason: &Reason) -> DeliveryReason {
+pub(super) fn delivery_reason(reason: &Reason) -> DeliveryReason {
     match reason {
         Reason::Started => DeliveryReason::Started,
         Reason::ShutdownThenStartup => DeliveryReason::ShutdownThenStartup,

@@ -2,13 +2,16 @@
 
 mod dry_run;
 mod request;
+pub(crate) mod retry;
 
 use std::sync::Arc;
 
 use axum::extract::State;
 use muster_api::Confirmation;
 use muster_api::commands::{CommandIssued, CreateCommandResult, NewCommand};
-use muster_control::{Action, Agent, AgentId, Change, CommandId, ControlRollout, Outcome, RolloutAction, Selector};
+use muster_control::{
+    Action, Agent, AgentId, Change, CommandId, ControlRollout, Outcome, RollOut, RolloutAction, Selector,
+};
 use muster_raft::{Proposed, View};
 use serde_json::Value;
 
@@ -25,7 +28,7 @@ use crate::response::problem::Problem;
 use crate::routes::agents;
 use crate::routes::agents::filter::Filter;
 use crate::routes::agents::selection::possible;
-use crate::routes::commands::migration;
+use crate::routes::commands::{migration, packages};
 use request::{TargetSpec, to_change};
 
 pub(in crate::routes) struct CreateParams {
@@ -60,10 +63,23 @@ pub(in crate::routes) async fn create(
         TargetSpec::Listed(list) => Selector::Agents(possible(&app, &writer, list, action, &mut failures).await?),
         TargetSpec::Query(filter, _) => Selector::Among(matching_agents(&app, &writer, action, *filter).await?),
     };
-    let checked = migration::check(&app, &writer, &roll_out.issue, roll_out.plan.offline).await?;
+    start(&app, &writer, &request, roll_out, failures, dry_run).await
+}
+
+/// Checks an upgrade, and issues the command or returns its dry run. `request` identifies it for an idempotency key.
+async fn start(
+    app: &App,
+    writer: &WriteContext,
+    request: &[u8],
+    mut roll_out: RollOut,
+    mut failures: FailedItems,
+    dry_run: bool,
+) -> Result<ApiResponse<CreateCommandResult>, Problem> {
+    let checked = migration::check(app, writer, &roll_out.issue, roll_out.plan.offline).await?;
     let obstacles = checked.map(|checked| checked.narrow(&mut roll_out.issue.selector, &mut failures).into());
+    packages::check(app, writer, &mut roll_out, &mut failures).await?;
     if dry_run {
-        let caller = writer.read(&app).await?;
+        let caller = writer.read(app).await?;
         let permissions = caller.permissions().clone();
         let agents = caller.view.control.agents().len();
         let result = move |view: &View| {
@@ -72,7 +88,7 @@ pub(in crate::routes) async fn create(
         };
         return app.scan(caller.view, agents, result).await;
     }
-    let Proposed { index, outcome } = app.propose_for(&writer, &request, Change::RollOut(roll_out)).await?;
+    let Proposed { index, outcome } = app.propose_for(writer, request, Change::RollOut(roll_out)).await?;
     let (command, targets, refused) = match outcome {
         Outcome::Issued(issued) => (issued.command, issued.targets.len(), issued.refused),
         Outcome::IssuedUnderKey(issued) => (issued.command, issued.targets as usize, issued.refused),

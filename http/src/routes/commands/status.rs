@@ -1,5 +1,6 @@
 //! `GET /v1/commands`, `GET /v1/commands/{id}`
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use axum::extract::State;
@@ -8,11 +9,11 @@ use muster_api::commands::{CommandDeliveries, CommandDelivery, Commands};
 use muster_control::{AgentId, Command, CommandId, CommandKind, Control, Stage};
 use muster_raft::View;
 
-use super::representation::{ReadableCommand, delivery_state, is_readable};
+use super::representation::{ReadableCommand, delivery_state};
 use crate::app::App;
 use crate::extract::read_context::ReadContext;
 use crate::list::{Overflow, Page};
-use crate::request::params::{FromQuery, Params, PathParams};
+use crate::request::params::{AgentList, FromQuery, Params, PathParams};
 use crate::request::query::Query;
 use crate::response::api_response::ApiResponse;
 use crate::response::problem::Problem;
@@ -63,13 +64,14 @@ pub(in crate::routes) async fn commands(
 
 pub(in crate::routes) struct CommandParams {
     stages: Option<Vec<Stage>>,
+    agents: Option<AgentList>,
     page: Page,
 }
 
 impl FromQuery for CommandParams {
     fn take(query: &mut Query) -> Result<Self, Problem> {
         let stages = query.words("stage", &Stage::ALL.map(|stage| (stage.as_str(), stage)))?;
-        Ok(Self { stages, page: Page::take(query, Overflow::Empty)? })
+        Ok(Self { stages, agents: AgentList::take(query, "agents_list")?, page: Page::take(query, Overflow::Empty)? })
     }
 }
 
@@ -86,7 +88,7 @@ pub(in crate::routes) async fn command(
     caller: ReadContext,
     State(app): State<Arc<App>>,
     PathParams(id): PathParams<CommandId>,
-    Params(CommandParams { stages, page }): Params<CommandParams>,
+    Params(CommandParams { stages, agents, page }): Params<CommandParams>,
 ) -> Result<ApiResponse<CommandDeliveries>, Problem> {
     let scopes = ReadScopes::of(caller.permissions());
     let unknown = |index| Problem::unknown_command().at(index);
@@ -96,15 +98,17 @@ pub(in crate::routes) async fn command(
         let Some(command) = view.control.command(id) else { return Err(Problem::internal(&"missing command")) };
         let Some(head) = ReadableCommand::of(command, &view.control, &scopes) else { return Err(unknown(view.index)) };
         let is_selected = |stage: Stage| stages.as_ref().is_none_or(|stages| stages.contains(&stage));
-        let total = head.count(is_selected);
-        let scope = &scopes.agents;
-        let reads_all = scope.has_all_agents();
-        let found = command.deliveries.iter().filter(|(agent, delivery)| {
-            is_selected(delivery.stage) && (reads_all || is_readable(&view.control, scope, **agent))
-        });
-        let deliveries = page.of(found).map(|(agent, delivery)| CommandDelivery {
-            delivery: delivery_state(*agent, delivery),
-            prove_by: prove_by(&view.control, id, *agent),
+        let listed: Option<BTreeSet<AgentId>> = agents.as_ref().map(|list| list.ids.iter().copied().collect());
+        let found = || {
+            head.deliveries(&view.control).filter(|(agent, delivery)| {
+                is_selected(delivery.stage) && listed.as_ref().is_none_or(|listed| listed.contains(agent))
+            })
+        };
+        let total = if listed.is_some() { found().count() } else { head.count(is_selected) };
+        let deliveries = page.of(found()).map(|(agent, delivery)| CommandDelivery {
+            delivery: delivery_state(agent, delivery),
+            name: view.control.agents().get(agent).map(|agent| agent.name.to_string()),
+            prove_by: prove_by(&view.control, id, agent),
         });
         let (command, deliveries) = (head.to_api(), deliveries.collect());
         ApiResponse::new(view.index, &CommandDeliveries { command, deliveries, total, index: view.index.get() })

@@ -102,7 +102,8 @@ mod tests {
         let page = BundleFile::page("https://node-1:55000");
         let text = String::from_utf8(page.plain.to_vec()).unwrap();
         assert!(text.contains("content=\"https://node-1:55000\"") && !text.contains('{'), "{text}");
-        let names: Vec<_> = text.split("\"/console/").skip(1).filter_map(|rest| rest.split(['"', '?']).next()).collect();
+        let names: Vec<_> =
+            text.split("\"/console/").skip(1).filter_map(|rest| rest.split(['"', '?']).next()).collect();
         let files: Vec<_> = names.iter().map(|name| BundleFile::find(name).expect("a file")).collect();
         assert_eq!(files.len(), 3, "{names:?}");
         let size: usize = files.iter().map(|file| file.compressed.len()).sum();

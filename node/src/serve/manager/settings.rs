@@ -3,13 +3,17 @@
 use std::path::Path;
 
 use muster_gateway::v4::GatewayConfig;
-use muster_http::{LogLevel, ManagerSettings, SecretText};
+use muster_http::{EnrollmentCertificate, LogLevel, ManagerSettings, SecretText};
 use tracing_subscriber::filter::LevelFilter;
 
 use crate::config::{Config, LogFormat};
 
 /// Returns the settings of this node. `agents` has the enrollment password, which can come from a file.
-pub(crate) fn of(config: &Config, agents: &GatewayConfig) -> ManagerSettings {
+pub(crate) fn of(
+    config: &Config,
+    agents: &GatewayConfig,
+    certificate: Option<EnrollmentCertificate>,
+) -> ManagerSettings {
     let GatewayConfig { enrollment, channel, .. } = agents;
     let password = enrollment.password.as_ref().map(|password| SecretText::from(password.reveal()));
     ManagerSettings {
@@ -21,6 +25,8 @@ pub(crate) fn of(config: &Config, agents: &GatewayConfig) -> ManagerSettings {
         disconnection_time: agents.sessions.disconnection_time,
         enrollment: enrollment.listen,
         enrollment_password: password,
+        enrollment_certificate: certificate,
+        needs_agent_certificate: config.enrollment.agent_ca.is_some(),
         use_source_ip: enrollment.use_source_ip,
         verify_host: enrollment.verify_host,
         force: enrollment.force.clone(),

@@ -16,7 +16,7 @@ use crate::routes::agents::filter::Filter;
 use crate::routes::commands::upgrades::RequestedRelease;
 
 /// Default time between the start of a command and its deadline: one hour.
-const SEND_WITHIN: Millis = Millis::from_secs(3_600);
+pub(super) const SEND_WITHIN: Millis = Millis::from_secs(3_600);
 
 /// The same for an upgrade to Wazuh 5.x: one day. It is usually for all agents, and a node sends few packages at a time.
 const MIGRATE_WITHIN: Millis = Millis::from_secs(86_400);

@@ -1,0 +1,148 @@
+//! `GET /v1/agents/add-command`: the command that makes a machine an agent of this cluster.
+//!
+//! The deployment variables of Wazuh's packages can set neither a port for each server nor the retries. So the command
+//! installs the plain package, enrolls once with `agent-auth`, and writes the settings of `deploy/agent-ossec.conf`.
+
+mod powershell;
+mod servers;
+mod setup;
+mod shell;
+
+use std::sync::Arc;
+
+use axum::extract::State;
+use muster_api::add_command::{AddCommand, PasswordSource};
+use muster_control::{Action, AgentName, AgentVersion, GroupName, Resource};
+
+use crate::app::App;
+use crate::extract::read_context::ReadContext;
+use crate::request::format;
+use crate::request::params::{FromQuery, Params, Segment};
+use crate::request::query::{Query, required};
+use crate::response::api_response::ApiResponse;
+use crate::response::problem::Problem;
+use servers::Address;
+pub(crate) use servers::AgentPorts;
+use setup::{Password, Setup};
+use shell::Unix;
+
+/// Version to install if the manager reports no version of Wazuh 4.x.
+const WAZUH_4: AgentVersion = AgentVersion::new(4, 14, 7);
+
+/// Largest number of groups of an agent.
+const MAX_GROUPS: usize = 128;
+
+/// Largest number of addresses in a request.
+const MAX_ADDRESSES: usize = 32;
+
+/// Family of operating systems.
+#[derive(Clone, Copy)]
+enum System {
+    Unix(Unix),
+    Windows,
+}
+
+const SYSTEMS: [(&str, System); 4] = [
+    ("debian", System::Unix(Unix::Debian)),
+    ("rhel", System::Unix(Unix::Rhel)),
+    ("macos", System::Unix(Unix::MacOs)),
+    ("windows", System::Windows),
+];
+
+pub(super) struct AddParams {
+    system: System,
+    groups: Vec<GroupName>,
+    name: Option<AgentName>,
+    /// Addresses that replace those of the nodes.
+    addresses: Vec<Address>,
+    include_password: bool,
+}
+
+impl FromQuery for AddParams {
+    fn take(query: &mut Query) -> Result<Self, Problem> {
+        let system = required("system", query.word("system", &SYSTEMS)?)?;
+        let groups = query.list("groups", format::GROUP_NAME)?.unwrap_or_default();
+        let name = query.text("name", format::ANY)?;
+        let addresses = query.list("addresses", format::ANY)?.unwrap_or_default();
+        let include_password = query.flag("include_password")?;
+        if groups.len() > MAX_GROUPS || addresses.len() > MAX_ADDRESSES {
+            return Err(Problem::schema(format!("expected at most {MAX_GROUPS} groups and {MAX_ADDRESSES} addresses")));
+        }
+        Ok(Self {
+            system,
+            groups: groups.iter().map(|group| <GroupName as Segment>::parse(group)).collect::<Result<_, _>>()?,
+            name: name.as_deref().map(agent_name).transpose()?,
+            addresses: addresses.iter().map(|address| Address::parse(address)).collect::<Result<_, _>>()?,
+            include_password,
+        })
+    }
+}
+
+/// Parses a name with which an agent can enroll.
+fn agent_name(text: &str) -> Result<AgentName, Problem> {
+    let name = text.trim().parse().ok().filter(|name: &AgentName| name.is_plain() && name.as_str().len() > 1);
+    name.ok_or_else(|| Problem::schema("name must have 2 to 128 letters, digits and - _ ., and no dot at its start"))
+}
+
+/// Returns the command. It contains the enrollment password only on request, for callers that may read it in the settings
+/// of this node. Such a request gets an audit record.
+pub(super) async fn add_command(
+    caller: ReadContext,
+    State(app): State<Arc<App>>,
+    Params(params): Params<AddParams>,
+) -> Result<ApiResponse<AddCommand>, Problem> {
+    caller.authorize(Action::AgentCreate, Resource::Nothing)?;
+    for group in &params.groups {
+        if caller.authorize(Action::GroupRead, Resource::Group(group)).is_ok() {
+            caller.require_group(group)?;
+        }
+    }
+    let config = app.config();
+    let sees_secrets = caller.authorize(Action::ClusterUpdateConfig, Resource::Node(&config.node_name));
+    let may_include_password = sees_secrets.is_ok();
+    let (password, source) = match &config.manager.enrollment_password {
+        None => (Password::NotNeeded, PasswordSource::NotNeeded),
+        Some(_) if !params.include_password => (Password::Prompt, PasswordSource::Prompt),
+        Some(password) => {
+            let allowed = sees_secrets.and_then(|()| caller.require_linearizable());
+            app.audited(caller.report("read_enrollment_password", config.node_name.as_str()), allowed).await?;
+            // A terminal would interpret them when the command is pasted.
+            if password.reveal().contains(char::is_control) {
+                return Err(Problem::conflict("the enrollment password has control characters: do not include it"));
+            }
+            (Password::Included(password.reveal()), PasswordSource::Included)
+        }
+    };
+    let (servers, mut warnings) = servers::find(&app, &caller.view.control, &params.addresses).await;
+    if servers.is_empty() {
+        return Err(Problem::unavailable("no node has reported its address yet"));
+    }
+    let needs_certificate = config.manager.needs_agent_certificate;
+    if needs_certificate {
+        let text = "Agents need a certificate to enroll. The first run of the command names the files that it expects.";
+        warnings.push(text.to_owned());
+    }
+    let version = Some(config.manager_version).filter(|version| version.major == 4).unwrap_or(WAZUH_4);
+    let groups: Vec<&str> = params.groups.iter().map(GroupName::as_str).collect();
+    let setup = Setup {
+        version: version.to_string().trim_start_matches('v').to_owned(),
+        name: params.name.as_ref().map(AgentName::as_str),
+        groups: groups.join(","),
+        password,
+        needs_certificate,
+        servers: &servers,
+    };
+    let command = match params.system {
+        System::Unix(unix) => shell::command(&setup, unix),
+        System::Windows => powershell::command(&setup),
+    };
+    let response = AddCommand {
+        command,
+        version: version.to_string(),
+        servers: servers.iter().map(servers::Server::to_api).collect(),
+        password: source,
+        may_include_password,
+        warnings,
+    };
+    ApiResponse::new(caller.view.index, &response)
+}

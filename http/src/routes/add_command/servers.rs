@@ -1,0 +1,183 @@
+//! Servers of a new agent. The state has the address of each node. Its ports and its certificate come from the node.
+
+use std::net::IpAddr;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::future::{BoxFuture, join_all};
+use muster_api::add_command::AgentServer;
+use muster_control::{Control, Node};
+use muster_net::host::{host, host_and_port};
+use muster_raft::{NodeRpcHandler, NodeRpcTopic};
+use serde::{Deserialize, Serialize};
+use tokio::time::Instant;
+
+use crate::app::App;
+use crate::config::{EnrollmentCertificate, ManagerSettings};
+use crate::request::query::shown;
+use crate::response::problem::Problem;
+
+/// Timeout for the reply of a node.
+const TIMEOUT: Duration = Duration::from_secs(2);
+
+/// How a node serves agents of Wazuh 4.x. It is the reply to each request of its topic.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct AgentPorts {
+    channel: u16,
+    tcp: bool,
+    enrollment: u16,
+    certificate: Option<EnrollmentCertificate>,
+}
+
+impl AgentPorts {
+    pub(crate) fn of(settings: &ManagerSettings) -> Self {
+        let (channel, enrollment) = (settings.channel.port(), settings.enrollment.port());
+        Self { channel, tcp: settings.tcp, enrollment, certificate: settings.enrollment_certificate.clone() }
+    }
+
+    /// Returns the root certificate with which an agent can check this node at an address.
+    fn root_for(&self, address: &str) -> Option<&str> {
+        let certificate = self.certificate.as_ref().filter(|certificate| certificate.names(address));
+        certificate.map(|certificate| certificate.root.trim())
+    }
+
+    fn server(&self, address: &str, authority: Option<String>) -> Server {
+        let protocol = if self.tcp { "tcp" } else { "udp" };
+        Server {
+            address: address.to_owned(),
+            port: self.channel,
+            protocol,
+            enrollment_port: self.enrollment,
+            authority,
+        }
+    }
+}
+
+impl NodeRpcHandler for AgentPorts {
+    fn reply(&self, _: Bytes, _: Instant) -> BoxFuture<'static, Bytes> {
+        Box::pin(std::future::ready(Bytes::from(serde_json::to_vec(self).expect("all keys are strings"))))
+    }
+}
+
+/// Address that the caller names, such as that of a balancer.
+pub(super) struct Address {
+    host: String,
+    /// Port of the secure channel. Enrollment has the next one.
+    port: Option<u16>,
+}
+
+impl Address {
+    /// Parses `HOST` or `HOST:PORT`.
+    pub(super) fn parse(text: &str) -> Result<Self, Problem> {
+        let with_port = || {
+            host_and_port(text).ok()?;
+            let (name, port) = text.rsplit_once(':')?;
+            Some(Self { host: host(name).ok()?, port: Some(port.parse().ok().filter(|port| *port < u16::MAX)?) })
+        };
+        let address = host(text).ok().map(|host| Self { host, port: None }).or_else(with_port);
+        address.ok_or_else(|| Problem::schema(format!("address '{}' must be HOST or HOST:PORT", shown(text))))
+    }
+}
+
+/// One server of an agent.
+pub(super) struct Server {
+    /// A valid host name or IP address. It has no character that XML or a shell interprets.
+    pub(super) address: String,
+    pub(super) port: u16,
+    pub(super) protocol: &'static str,
+    pub(super) enrollment_port: u16,
+    /// Certificates that the agent trusts when it enrolls here, in PEM format. `None`: it cannot check the server.
+    pub(super) authority: Option<String>,
+}
+
+impl Server {
+    pub(super) fn to_api(&self) -> AgentServer {
+        AgentServer {
+            address: self.address.clone(),
+            port: self.port,
+            protocol: self.protocol.to_owned(),
+            enrollment_port: self.enrollment_port,
+            verified: self.authority.is_some(),
+        }
+    }
+}
+
+/// Returns one server for each of `addresses`, or without them for each node, and warnings for the operator.
+pub(super) async fn find(app: &App, control: &Control, addresses: &[Address]) -> (Vec<Server>, Vec<String>) {
+    let nodes: Vec<&Node> = control.nodes().collect();
+    let asked: Vec<_> = nodes.iter().map(|node| ask(app, node)).collect();
+    let replies = join_all(asked).await;
+    let own = AgentPorts::of(&app.config().manager);
+    let (mut servers, mut warnings) = (Vec::new(), Vec::new());
+    for Address { host, port } in addresses {
+        // The address can lead to any node.
+        let mut roots: Vec<&str> = replies.iter().flatten().filter_map(|ports| ports.root_for(host)).collect();
+        roots.sort_unstable();
+        roots.dedup();
+        let ports =
+            port.map_or_else(|| own.clone(), |port| AgentPorts { channel: port, enrollment: port + 1, ..own.clone() });
+        servers.push(ports.server(host, (!roots.is_empty()).then(|| roots.join("\n"))));
+    }
+    for (node, reply) in nodes.iter().zip(&replies).filter(|_| addresses.is_empty()) {
+        let Ok(address) = host(node.address.as_str()) else { continue };
+        if reply.is_none() {
+            warnings.push(format!(
+                "Node {} at {address} did not report its ports, so the command assumes {} and {}.",
+                node.id, own.channel, own.enrollment
+            ));
+        }
+        let authority = reply.as_ref().and_then(|ports| ports.root_for(&address)).map(str::to_owned);
+        servers.push(reply.as_ref().unwrap_or(&own).server(&address, authority));
+    }
+    // Of servers with the same address and port, one that the agent can check stays.
+    servers.sort_by_key(|server| (server.address.clone(), server.port, server.authority.is_none()));
+    servers.dedup_by_key(|server| (server.address.clone(), server.port));
+    warnings.extend(general_warnings(&servers).map(str::to_owned));
+    (servers, warnings)
+}
+
+fn general_warnings(servers: &[Server]) -> impl Iterator<Item = &'static str> {
+    let is_loopback = |server: &Server| {
+        server.address == "localhost" || server.address.parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
+    };
+    let warnings = [
+        (
+            servers.iter().all(is_loopback),
+            "The addresses are on loopback, so the agent must run on the machine of the nodes.",
+        ),
+        (
+            servers.iter().all(|server| server.authority.is_none()),
+            "The agent cannot check the node at which it enrolls. For this, enrollment.certificate must name the address \
+             and contain its root certificate.",
+        ),
+    ];
+    warnings.into_iter().filter_map(|(applies, text)| applies.then_some(text))
+}
+
+/// Returns the ports of a node, or `None` if it does not reply.
+async fn ask(app: &App, node: &Node) -> Option<AgentPorts> {
+    if node.name == app.config().node_name {
+        return Some(AgentPorts::of(&app.config().manager));
+    }
+    node.lease_until?;
+    let deadline = Instant::now() + TIMEOUT;
+    let _turn = app.remote_turn(deadline).await?;
+    let node_rpc = app.replica().node_rpc().with_topic(NodeRpcTopic::AgentPorts);
+    serde_json::from_slice(&node_rpc.request(node.id, Bytes::new(), deadline).await.ok()?).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_address_is_a_host_with_an_optional_port() {
+        let parse = |text: &str| Address::parse(text).ok().map(|address| (address.host, address.port));
+        assert_eq!(parse("lb.example.com"), Some(("lb.example.com".to_owned(), None)));
+        assert_eq!(parse("2001:db8::1"), Some(("2001:db8::1".to_owned(), None)));
+        assert_eq!(parse("[2001:db8::1]:1524"), Some(("2001:db8::1".to_owned(), Some(1524))));
+        for wrong in ["a b", "a'b", "<a>", "$(id)", "-a", "a:0", "a:65535", "https://a"] {
+            assert_eq!(parse(wrong), None, "{wrong}");
+        }
+    }
+}
