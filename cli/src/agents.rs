@@ -1,5 +1,6 @@
 //! `muster agents`: shows and manages agents.
 
+mod add_command;
 mod change;
 mod explanation;
 mod label;
@@ -11,6 +12,7 @@ mod registration;
 mod retention;
 mod rollout;
 mod selection;
+mod share;
 mod show;
 mod tokens;
 mod watch;
@@ -25,6 +27,8 @@ pub enum AgentsCommand {
     List(list::ListArgs),
     /// Shows an agent, and explains its status in one sentence.
     Show(show::ShowArgs),
+    /// Prints a command that installs a Wazuh agent on a machine, enrolls it, and connects it to all nodes.
+    AddCommand(add_command::AddCommandArgs),
     /// Restarts agents, and shows the progress. Ctrl-C ends only the display.
     Restart(rollout::RolloutArgs),
     /// Lets agents connect again, and shows the progress. Ctrl-C ends only the display.
@@ -62,6 +66,7 @@ pub async fn run(command: &AgentsCommand) -> anyhow::Result<()> {
     match command {
         AgentsCommand::List(args) => list::run(args).await,
         AgentsCommand::Show(args) => show::run(args).await,
+        AgentsCommand::AddCommand(args) => add_command::run(args).await,
         AgentsCommand::Restart(args) => rollout::run(NewCommandKind::Restart, args).await,
         AgentsCommand::Reconnect(args) => rollout::run(NewCommandKind::Reconnect, args).await,
         AgentsCommand::Upgrade(args) => rollout::upgrade(args).await,

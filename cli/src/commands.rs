@@ -1,54 +1,41 @@
 //! `muster commands`: commands to agents and their progress.
 
-use std::time::{Duration, Instant};
+mod progress;
+pub(crate) mod report;
+mod retry;
 
-use anyhow::{bail, ensure};
 use clap::{Args, Subcommand};
 use muster_api::commands::{
     self as api, Command, CommandDeliveries, CommandDelivery, ControlCommand, GetCommand, ListCommands,
 };
-use muster_api::{Received, Request, received_field};
+use muster_api::{Request, received_field};
 use muster_control::Stage;
-use serde::Serialize;
 
-use crate::client::{Client, ClusterArgs};
+use crate::client::ClusterArgs;
 use crate::output::{Column, Format, OutputArgs, aligned, cell, print, print_list, structured, table};
-use crate::terminal::ProgressLine;
+use progress::{FAILED, failed_deliveries, follow, open_deliveries, state, summary};
+use report::Report;
 
-/// Interval between two requests for the progress.
-const POLL_INTERVAL: Duration = Duration::from_millis(500);
-
-/// Largest number of agents in one table.
-const SHOWN: usize = 20;
-
-/// Largest number of agents that the progress line names.
-const NAMED: usize = 3;
-
-/// Time without progress after which the progress line names the agents that the command waits for.
-const STALLED_AFTER: Duration = Duration::from_secs(5);
-
-const COLUMNS: [Column<Command>; 7] = [
+const COLUMNS: [Column<Command>; 8] = [
     ("ID", |command| cell(&command.id)),
     ("KIND", |command| cell(&command.kind)),
-    ("STATE", |command| cell(&command.state)),
+    ("STATE", |command| cell(state(command))),
     ("AGENTS", |command| cell(&command.deliveries)),
     ("CONFIRMED", |command| cell(&command.stages.get(&api::Stage::Confirmed))),
+    ("FAILED", |command| {
+        let failures = Stage::ALL.into_iter().filter(|stage| stage.is_failure());
+        cell(&failures.map(|stage| command.count(&stage.as_str().into())).sum::<u32>())
+    }),
     ("USER", |command| cell(&command.issuer)),
     ("SINCE", |command| cell(&command.issued_at)),
 ];
 
-const OPEN: [Column<CommandDelivery>; 4] = [
+const OPEN: [Column<CommandDelivery>; 5] = [
     ("AGENT", |row| cell(&row.delivery.agent)),
+    ("NAME", |row| cell(&row.name)),
     ("STAGE", |row| cell(&row.delivery.stage)),
     ("SINCE", |row| cell(&row.delivery.since)),
     ("UNTIL", |row| cell(&row.prove_by)),
-];
-
-const FAILED: [Column<CommandDelivery>; 4] = [
-    ("AGENT", |row| cell(&row.delivery.agent)),
-    ("STAGE", |row| cell(&row.delivery.stage)),
-    ("REASON", |row| cell(&row.delivery.reason)),
-    ("ANSWER", |row| cell(&row.delivery.answer)),
 ];
 
 /// Stages that an agent can have, except those that need no explanation.
@@ -62,7 +49,7 @@ const STAGES: [(Stage, &str); 7] = [
     (Stage::Written, "the command was sent, and agents do not report its result"),
 ];
 
-/// Shows, pauses, resumes and cancels commands to agents.
+/// Shows, pauses, resumes, cancels and retries commands to agents.
 #[derive(Debug, Subcommand)]
 pub enum CommandsCommand {
     /// Lists commands, newest first.
@@ -76,6 +63,8 @@ pub enum CommandsCommand {
     Resume(ControlArgs),
     /// Cancels a command. Agents that have received it still execute it.
     Cancel(ControlArgs),
+    /// Repeats a command with the same plan for the agents for which it failed, and shows the progress.
+    Retry(retry::RetryArgs),
 }
 
 /// Arguments of `muster commands list`.
@@ -100,7 +89,7 @@ pub struct ShowArgs {
     #[arg(value_name = "COMMAND")]
     command: u64,
     /// Show the progress until the command has ended. Ctrl-C ends only the display.
-    #[arg(short, long, conflicts_with = "format")]
+    #[arg(short, long)]
     follow: bool,
     #[command(flatten)]
     output: OutputArgs,
@@ -114,6 +103,8 @@ pub struct ControlArgs {
     /// Number of the command.
     #[arg(value_name = "COMMAND")]
     command: u64,
+    #[command(flatten)]
+    output: OutputArgs,
     #[command(flatten)]
     cluster: ClusterArgs,
 }
@@ -129,6 +120,7 @@ pub async fn run(command: &CommandsCommand) -> anyhow::Result<()> {
         CommandsCommand::Pause(args) => control(args, "pause").await,
         CommandsCommand::Resume(args) => control(args, "resume").await,
         CommandsCommand::Cancel(args) => control(args, "cancel").await,
+        CommandsCommand::Retry(args) => retry::run(args).await,
     }
 }
 
@@ -142,44 +134,42 @@ async fn list(args: &ListArgs) -> anyhow::Result<()> {
 
 async fn show(args: &ShowArgs) -> anyhow::Result<()> {
     let mut client = args.cluster.log_in().await?;
-    if args.follow {
-        return follow(&mut client, args.command).await;
-    }
-    let failed = client.send(failed_deliveries(args.command).keep_json()).await?;
-    let command = &failed.value.command;
+    let followed = if args.follow { follow(&mut client, args.command).await } else { Ok(()) };
     let text = match args.output.format {
+        Format::Table if args.follow => String::new(),
         Format::Table => {
-            let open = open_deliveries(&mut client, args.command).await?;
+            let failed = client.send(failed_deliveries(args.command, progress::SHOWN)).await?;
+            let (command, open) = (&failed.command, open_deliveries(&mut client, args.command).await?);
             let head = table([command], &COLUMNS);
             let stages = explained(|stage| command.count(&stage.as_str().into()) > 0);
             let open = section("Waits for", &open.deliveries, open.total, &OPEN);
-            let failed = section("Failed or cancelled", &failed.value.deliveries, failed.value.total, &FAILED);
+            let failed = section("Failed or cancelled", &failed.deliveries, failed.total, &FAILED);
             format!("{head}\n{}\n{stages}{open}{failed}", summary(command))
         }
-        Format::Name => format!("{}\n", command.id),
-        format => structured(&ShowOutput::new(failed), format)?,
+        Format::Name => format!("{}\n", client.send(head(args.command)).await?.command.id),
+        format => structured(&Report::read(&mut client, args.command).await?, format)?,
+    };
+    print(&text)?;
+    followed
+}
+
+async fn control(args: &ControlArgs, verb: &str) -> anyhow::Result<()> {
+    let mut client = args.cluster.log_in().await?;
+    let response = client.send_once(ControlCommand::request(args.command, verb)).await?;
+    let text = match args.output.format {
+        Format::Table => format!("{}\n", cell(&response.message)),
+        Format::Name => format!("{}\n", args.command),
+        format => {
+            let response = client.send(head(args.command).keep_json()).await?;
+            structured(&received_field!(response, command), format)?
+        }
     };
     Ok(print(&text)?)
 }
 
-async fn control(args: &ControlArgs, verb: &str) -> anyhow::Result<()> {
-    let response = args.cluster.log_in().await?.send_once(ControlCommand::request(args.command, verb)).await?;
-    Ok(print(&format!("{}\n", cell(&response.message)))?)
-}
-
-/// Output of `muster commands show` in JSON and YAML.
-#[derive(Serialize)]
-struct ShowOutput {
-    command: Received<Command>,
-    deliveries: Received<Vec<CommandDelivery>>,
-    total: usize,
-}
-
-impl ShowOutput {
-    fn new(response: Received<CommandDeliveries>) -> Self {
-        let (total, command) = (response.value.total, received_field!(response.clone(), command));
-        Self { command, deliveries: received_field!(response, deliveries), total }
-    }
+/// Returns the request for a command with as few deliveries as possible.
+fn head(command: u64) -> Request<CommandDeliveries> {
+    GetCommand::request(command).with_parameter("limit", 1)
 }
 
 /// Returns a table of the first of `total` deliveries, with a title. It is empty if there are none.
@@ -192,83 +182,6 @@ fn section(title: &str, deliveries: &[CommandDelivery], total: usize, columns: &
     format!("\n{title}:\n{}{more}", table(deliveries, columns))
 }
 
-/// Returns the first of `total` agents, and until when the command waits for those that have received it.
-fn waits_for(open: &[CommandDelivery], total: usize) -> String {
-    let agents: Vec<String> = open.iter().take(NAMED).map(|open| cell(&open.delivery.agent)).collect();
-    if agents.is_empty() {
-        return String::new();
-    }
-    let others = total.saturating_sub(agents.len());
-    let others = if others > 0 { format!(" and {others} more") } else { String::new() };
-    let sent = open.iter().filter(|open| open.delivery.stage != api::Stage::Queued);
-    let until = sent.filter_map(|sent| sent.prove_by).map(|time| time.to_string()).max().unwrap_or_default();
-    // The time limit is some minutes, so the date is not necessary.
-    let until = until.get(11..19).map(|time| format!(" until {time} UTC")).unwrap_or_default();
-    format!("; waits for {}{others}{until}", agents.join(", "))
-}
-
-/// Returns the request for a command, with the deliveries that failed or were cancelled.
-fn failed_deliveries(command: u64) -> Request<CommandDeliveries> {
-    deliveries(command, |stage| stage.is_failure() || stage == Stage::Cancelled)
-}
-
-/// Reads a command, with the deliveries that it waits for. Each has its time limit.
-async fn open_deliveries(client: &mut Client, command: u64) -> anyhow::Result<CommandDeliveries> {
-    let mut open = client.send(deliveries(command, Stage::is_in_flight)).await?;
-    for queued in open.deliveries.iter_mut().filter(|open| open.delivery.stage == api::Stage::Queued) {
-        queued.prove_by = Some(open.command.send_before);
-    }
-    Ok(open)
-}
-
-fn deliveries(command: u64, is_selected: fn(Stage) -> bool) -> Request<CommandDeliveries> {
-    let stages: Vec<&str> = Stage::ALL.into_iter().filter(|stage| is_selected(*stage)).map(Stage::as_str).collect();
-    GetCommand::request(command).with_compact_parameter("stage", stages.join(",")).with_parameter("limit", SHOWN)
-}
-
-/// Shows the progress of a command until it has ended.
-///
-/// # Errors
-/// Fails if the cluster is unreachable, if the command failed for an agent, or if the user ends the display.
-pub(crate) async fn follow(client: &mut Client, command: u64) -> anyhow::Result<()> {
-    let mut line = ProgressLine::new();
-    tokio::select! {
-        ended = show_until_end(client, command, &mut line) => ended,
-        _ = tokio::signal::ctrl_c() => {
-            line.interrupt();
-            bail!("the command continues; to see its progress again: muster commands show {command} --follow")
-        }
-    }
-}
-
-async fn show_until_end(client: &mut Client, command: u64, line: &mut ProgressLine) -> anyhow::Result<()> {
-    let (mut last, mut changed_at) = (String::new(), Instant::now());
-    loop {
-        client.keep_login().await?;
-        let CommandDeliveries { command: head, deliveries, total, .. } =
-            client.send(failed_deliveries(command)).await?;
-        let text = summary(&head);
-        if text != last {
-            (last, changed_at) = (text.clone(), Instant::now());
-        }
-        if !head.finished && changed_at.elapsed() >= STALLED_AFTER {
-            let open = open_deliveries(client, command).await?;
-            line.show(&(text + &waits_for(&open.deliveries, open.total)));
-        } else {
-            line.show(&text);
-        }
-        if head.finished {
-            line.end();
-            if total > 0 {
-                eprint!("{}", table(&deliveries, &FAILED));
-            }
-            ensure!(total == 0, "command {command} did not succeed for {total} of {} agents", head.deliveries);
-            return Ok(());
-        }
-        tokio::time::sleep(POLL_INTERVAL).await;
-    }
-}
-
 /// Returns a line for each of these stages that needs an explanation.
 fn explained(is_selected: impl Fn(Stage) -> bool) -> String {
     let stages = STAGES.into_iter().filter(|(stage, _)| is_selected(*stage));
@@ -277,48 +190,19 @@ fn explained(is_selected: impl Fn(Stage) -> bool) -> String {
     aligned(&rows)
 }
 
-/// Returns the state and the number of agents in each stage, in alphabetical order.
-fn summary(command: &Command) -> String {
-    let mut stages: Vec<_> = command.stages.iter().filter(|(_, count)| **count > 0).collect();
-    stages.sort_by_key(|(stage, _)| stage.as_str());
-    let stages: Vec<String> = stages.iter().map(|(stage, count)| format!("{count} {stage}")).collect();
-    format!("{}: {}", command.state, if stages.is_empty() { "no agents".to_owned() } else { stages.join(", ") })
-}
-
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
     use super::*;
 
-    const AT: &str = "2027-01-15T08:00:00.000Z";
-
     #[test]
-    fn the_progress_names_only_stages_with_agents() {
-        let stages = json!({ "sent": 2, "confirmed": 3, "failed": 0 });
-        let command = json!({
-            "id": 17, "kind": "restart", "selector": {}, "issued_at": AT, "send_before": AT, "revision": 17,
-            "state": "running", "finished": false, "deliveries": 5, "stages": stages,
+    fn a_section_has_names_and_counts_the_rest() {
+        let at = "2027-01-15T08:02:00.000Z";
+        let sent = serde_json::json!({
+            "agent": "003", "name": "web-01", "stage": "sent", "prove_by": at, "attempts": 1, "since": at, "revision": 1,
         });
-        assert_eq!(summary(&serde_json::from_value(command).unwrap()), "running: 3 confirmed, 2 sent");
-    }
-
-    #[test]
-    fn progress_names_open_deliveries_and_their_deadline() {
-        let delivery = |agent: &str, stage: &str, until: &str| -> CommandDelivery {
-            let delivery =
-                json!({ "agent": agent, "stage": stage, "prove_by": until, "attempts": 1, "since": AT, "revision": 1 });
-            serde_json::from_value(delivery).unwrap()
-        };
-        let sent = delivery("003", "sent", "2027-01-15T08:02:00.000Z");
-        let queued = delivery("004", "queued", "2027-01-15T09:00:00.000Z");
-        assert_eq!(waits_for(&[], 0) + &section("Waits for", &[], 0, &OPEN), "");
-        let both = [sent, queued.clone()];
-        assert_eq!(waits_for(&both, 5), "; waits for 003, 004 and 3 more until 08:02:00 UTC");
-        let table = section("Waits for", &both, 5, &OPEN);
-        assert!(table.contains("003") && table.contains("2027-01-15T08:02:00.000Z"), "{table}");
-        assert!(table.ends_with("and 3 more\n"), "{table}");
-        assert_eq!(waits_for(&[queued], 1), "; waits for 004");
+        let table = section("Waits for", &[serde_json::from_value(sent).unwrap()], 4, &OPEN);
+        assert!(table.contains("003    web-01  sent") && table.ends_with("and 3 more\n"), "{table}");
+        assert_eq!(section("Waits for", &[], 0, &OPEN), "");
     }
 
     #[test]

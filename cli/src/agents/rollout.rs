@@ -1,20 +1,24 @@
 //! `muster agents restart`, `reconnect` and `upgrade`: commands that go out in steps.
 
+use std::collections::BTreeSet;
+
 use anyhow::{Context, ensure};
 use clap::Args;
-use muster_api::Failure;
 use muster_api::commands::{
     CommandDryRun, CommandIssued, CreateCommand, CreateCommandResult, FailureThreshold, NewCommand, NewCommandKind,
     Obstacle, Offline, Targets, UpgradeTo,
 };
+use muster_api::{Failure, Received};
+use muster_control::AgentId;
+use serde::Serialize;
 
 use super::listing::{Listing, Target};
-use super::migration;
 use super::selection::TargetArgs;
+use super::{migration, share};
 use crate::client::{ClusterArgs, UNEXPECTED_RESPONSE, items};
-use crate::commands::follow;
+use crate::commands::report::{conclude, refusals};
 use crate::output;
-use crate::output::print;
+use crate::output::{Format, OutputArgs, print, structured};
 use crate::terminal::confirm;
 
 /// Arguments of `muster agents restart` and `reconnect`.
@@ -22,6 +26,9 @@ use crate::terminal::confirm;
 pub struct RolloutArgs {
     #[command(flatten)]
     targets: TargetArgs,
+    /// Take only this percentage of the selected agents that are active, evenly spread over their ids.
+    #[arg(long, value_name = "PERCENT", value_parser = share::percentage)]
+    percent: Option<f64>,
     /// Number of agents that come first. If one of them fails, the command stops.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     canary: Option<u32>,
@@ -37,6 +44,8 @@ pub struct RolloutArgs {
     /// Print the number of the command, and do not wait for its end.
     #[arg(long)]
     no_wait: bool,
+    #[command(flatten)]
+    output: OutputArgs,
     #[command(flatten)]
     cluster: ClusterArgs,
 }
@@ -81,6 +90,21 @@ struct Recipients {
     obstacles: Vec<Obstacle>,
 }
 
+/// Output of a dry run in JSON and YAML.
+#[derive(Serialize)]
+struct DryRunOutput<'a> {
+    #[serde(flatten)]
+    dry_run: &'a Received<CreateCommandResult>,
+    agents: Vec<Reached<'a>>,
+}
+
+/// Agent that a command would reach.
+#[derive(Serialize)]
+struct Reached<'a> {
+    id: String,
+    name: &'a str,
+}
+
 pub(super) async fn upgrade(args: &UpgradeArgs) -> anyhow::Result<()> {
     let upgrade = UpgradeTo { version: args.version.clone(), force: args.force, package_type: None };
     start(NewCommandKind::Upgrade, &args.rollout, Some(upgrade), DefaultLimits::default()).await
@@ -100,32 +124,45 @@ pub(super) async fn start(
     args.targets.check()?;
     let mut client = args.cluster.log_in().await?;
     let agents = args.targets.read(&mut client).await?;
+    let agents = share::of(&mut client, agents, args.percent.unwrap_or(100.0)).await?;
     let request = CreateCommand::request(&NewCommand { upgrade, ..args.command(kind, &agents, limits) });
-    let preview = Recipients::from(client.send(request.clone().with_parameter("dry_run", true)).await?);
-    let kind = verb(kind);
+    let dry_run = client.send(request.clone().with_parameter("dry_run", true).keep_json()).await?;
+    let preview = Recipients::from(dry_run.value.clone());
+    let (kind, format) = (verb(kind), args.output.format);
     let effect = preview.effect(kind);
     let (obstacles, listing) = (migration::counts(&preview.obstacles), preview.listing(&agents));
-    if args.targets.dry_run {
-        return Ok(print(&format!("would {effect}\n{obstacles}{}", listing.whole()))?);
+    if args.targets.dry_run && format == Format::Table {
+        print(&format!("would {effect}\n{obstacles}{}", listing.whole()))?;
+    } else {
+        eprint!("{obstacles}{}", listing.short());
     }
-    eprint!("{obstacles}{}", listing.short());
-    if preview.targets == 0 {
-        ensure!(preview.is_up_to_date(), "no agent can {kind} now: {}", preview.refusals().join("; "));
-        eprintln!("up to date already: {}", output::agents(preview.total_failed_items));
+    if args.targets.dry_run || preview.targets == 0 {
+        let reached = preview.reached(&agents);
+        match format {
+            Format::Table => {}
+            Format::Name => print(&reached.iter().map(|agent| format!("{}\n", agent.id)).collect::<String>())?,
+            format => print(&structured(&DryRunOutput { dry_run: &dry_run, agents: reached }, format)?)?,
+        }
+        // A dry run fails if the command would fail.
+        ensure!(
+            preview.targets > 0 || preview.is_up_to_date(),
+            "no agent can {kind} now: {}",
+            preview.refusals().join("; ")
+        );
+        if !args.targets.dry_run {
+            eprintln!("up to date already: {}", output::agents(preview.total_failed_items));
+        }
         return Ok(());
     }
     if preview.targets > 1 && !args.targets.yes {
         confirm(&effect)?;
     }
-    let recipients = Recipients::from(client.send_once(request).await?);
+    let issued = client.send_once(request.keep_json()).await?;
+    let recipients = Recipients::from(issued.value.clone());
     let command = recipients.command.context(UNEXPECTED_RESPONSE)?;
     eprintln!("command {command}: {}", recipients.effect(kind));
     eprint!("{}", recipients.listing(&agents).without_reasons_of(&listing).short_skipped());
-    if args.no_wait {
-        print(&format!("{command}\n"))?;
-    } else {
-        follow(&mut client, command).await?;
-    }
+    conclude(&mut client, command, &issued, !args.no_wait, format).await?;
     let reasons = recipients.refusals();
     ensure!(reasons.is_empty(), "command {command} left out agents: {}", reasons.join("; "));
     Ok(())
@@ -177,13 +214,16 @@ impl Recipients {
         listing
     }
 
+    /// Returns the selected agents that the command does not skip.
+    fn reached<'a>(&self, selected: &'a [Target]) -> Vec<Reached<'a>> {
+        let skipped: BTreeSet<AgentId> = self.failed_items.iter().flat_map(items::agents).collect();
+        let reached = selected.iter().filter(|agent| !skipped.contains(&agent.id));
+        reached.map(|agent| Reached { id: agent.id.to_string(), name: &agent.name }).collect()
+    }
+
     /// Returns one line for each reason why agents cannot receive the command, except that they need no upgrade.
     fn refusals(&self) -> Vec<String> {
-        self.failed_items
-            .iter()
-            .filter(|failure| failure.error.code != items::UP_TO_DATE)
-            .map(items::describe)
-            .collect()
+        refusals(&self.failed_items)
     }
 
     /// Returns whether all agents need no upgrade.

@@ -51,7 +51,7 @@ fn describe(event: &WatchEvent) -> Option<(String, String)> {
             Removed(command) => removed(facts!(" "; "command " command.id)),
             Changed(command) => (
                 facts!(" "; "command " command.id, "" command.kind),
-                facts!(", "; "" command.state, "agents " command.deliveries, "failures " command.failures),
+                facts!(", "; "" command.state, "outcome " command.outcome, "agents " command.deliveries, "failures " command.failures),
             ),
         },
         WatchEvent::Group(Removed(group)) => removed(facts!(" "; "group " group.name)),

@@ -1,0 +1,72 @@
+//! `muster agents add-command`: prints the command that makes a machine an agent.
+
+use clap::{Args, ValueEnum};
+use muster_api::add_command::{GetAddCommand, PasswordSource};
+
+use super::selection::word;
+use crate::client::ClusterArgs;
+use crate::output::{Format, OutputArgs, cell, print, structured};
+
+/// Arguments of `muster agents add-command`.
+#[derive(Debug, Args)]
+pub struct AddCommandArgs {
+    /// Operating system of the machine.
+    #[arg(long, value_enum, default_value = "debian", ignore_case = true)]
+    system: System,
+    /// Groups of the agent, comma separated. Default: the group default.
+    #[arg(long, value_name = "GROUP", value_delimiter = ',', value_parser = word)]
+    group: Vec<String>,
+    /// Name of the agent. Default: the host name of the machine.
+    #[arg(long, value_name = "NAME")]
+    name: Option<String>,
+    /// Addresses at which the machine reaches the cluster, comma separated, for example that of a balancer. With a port,
+    /// enrollment uses the next one. Default: the addresses of all nodes.
+    #[arg(long, value_name = "HOST[:PORT]", value_delimiter = ',')]
+    address: Vec<String>,
+    /// Put the enrollment password into the command, which otherwise asks for it. Needs cluster:update_config.
+    #[arg(long)]
+    include_password: bool,
+    #[command(flatten)]
+    output: OutputArgs,
+    #[command(flatten)]
+    cluster: ClusterArgs,
+}
+
+/// Family of operating systems.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+enum System {
+    /// Debian and Ubuntu.
+    #[value(aliases = ["ubuntu", "deb"])]
+    Debian,
+    /// Red Hat Enterprise Linux, Rocky, AlmaLinux, Amazon Linux and others with RPM.
+    #[value(aliases = ["redhat", "rpm"])]
+    Rhel,
+    /// Windows, with PowerShell.
+    Windows,
+    /// macOS.
+    Macos,
+}
+
+pub(super) async fn run(args: &AddCommandArgs) -> anyhow::Result<()> {
+    let list = |values: &[String]| (!values.is_empty()).then(|| values.join(","));
+    let request = GetAddCommand::request()
+        .with_optional_parameter("system", args.system.to_possible_value().map(|value| value.get_name().to_owned()))
+        .with_optional_parameter("groups", list(&args.group))
+        .with_optional_parameter("name", args.name.as_ref())
+        .with_optional_parameter("addresses", list(&args.address))
+        .with_optional_parameter("include_password", args.include_password.then_some(true));
+    let response = args.cluster.log_in().await?.send(request.keep_json()).await?;
+    if matches!(args.output.format, Format::Json | Format::Yaml) {
+        return Ok(print(&structured(&response, args.output.format)?)?);
+    }
+    let added = response.value;
+    let shell = if args.system == System::Windows { "PowerShell, as administrator" } else { "a shell" };
+    eprintln!("Run this on the new machine, in {shell}. `muster agents watch` shows when the agent connects.");
+    match added.password {
+        PasswordSource::Prompt => eprintln!("The command asks for the enrollment password."),
+        PasswordSource::Included => eprintln!("The command contains the enrollment password."),
+        PasswordSource::NotNeeded | PasswordSource::Other(_) => {}
+    }
+    added.warnings.iter().for_each(|warning| eprintln!("warning: {}", cell(warning)));
+    Ok(print(&added.command)?)
+}

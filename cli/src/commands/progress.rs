@@ -1,0 +1,186 @@
+//! Follows a command until it has ended.
+
+use std::time::{Duration, Instant};
+
+use anyhow::{bail, ensure};
+use muster_api::Request;
+use muster_api::commands::{
+    self as api, Command, CommandDeliveries, CommandDelivery, CommandOutcome, GetCommand, StopCause,
+};
+use muster_control::Stage;
+
+use crate::client::Client;
+use crate::output::{Column, cell, table};
+use crate::terminal::ProgressLine;
+
+/// Interval between two requests for the progress.
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+/// Largest number of agents in one table.
+pub(super) const SHOWN: u32 = 20;
+
+/// Largest number of agents that the progress line names.
+const NAMED: usize = 3;
+
+/// Time without progress after which the progress line names the agents that the command waits for.
+const STALLED_AFTER: Duration = Duration::from_secs(5);
+
+pub(super) const FAILED: [Column<CommandDelivery>; 5] = [
+    ("AGENT", |row| cell(&row.delivery.agent)),
+    ("NAME", |row| cell(&row.name)),
+    ("STAGE", |row| cell(&row.delivery.stage)),
+    ("REASON", |row| cell(&row.delivery.reason)),
+    ("ANSWER", |row| cell(&row.delivery.answer)),
+];
+
+/// Returns the first of `total` agents, and until when the command waits for those that have received it.
+fn waits_for(open: &[CommandDelivery], total: usize) -> String {
+    let agents: Vec<String> =
+        open.iter().take(NAMED).map(|open| cell(open.name.as_ref().unwrap_or(&open.delivery.agent))).collect();
+    if agents.is_empty() {
+        return String::new();
+    }
+    let others = total.saturating_sub(agents.len());
+    let others = if others > 0 { format!(" and {others} more") } else { String::new() };
+    let sent = open.iter().filter(|open| open.delivery.stage != api::Stage::Queued);
+    let until = sent.filter_map(|sent| sent.prove_by).map(|time| time.to_string()).max().unwrap_or_default();
+    // The time limit is some minutes, so the date is not necessary.
+    let until = until.get(11..19).map(|time| format!(" until {time} UTC")).unwrap_or_default();
+    format!("; waits for {}{others}{until}", agents.join(", "))
+}
+
+/// Returns the request for a command, with at most `limit` deliveries that failed or were cancelled.
+pub(super) fn failed_deliveries(command: u64, limit: u32) -> Request<CommandDeliveries> {
+    deliveries(command, limit, |stage| stage.is_failure() || stage == Stage::Cancelled)
+}
+
+/// Reads a command, with the deliveries that it waits for. Each has its time limit.
+pub(super) async fn open_deliveries(client: &mut Client, command: u64) -> anyhow::Result<CommandDeliveries> {
+    let mut open = client.send(deliveries(command, SHOWN, Stage::is_in_flight)).await?;
+    for queued in open.deliveries.iter_mut().filter(|open| open.delivery.stage == api::Stage::Queued) {
+        queued.prove_by = Some(open.command.send_before);
+    }
+    Ok(open)
+}
+
+fn deliveries(command: u64, limit: u32, is_selected: fn(Stage) -> bool) -> Request<CommandDeliveries> {
+    let stages: Vec<&str> = Stage::ALL.into_iter().filter(|stage| is_selected(*stage)).map(Stage::as_str).collect();
+    GetCommand::request(command).with_compact_parameter("stage", stages.join(",")).with_parameter("limit", limit)
+}
+
+/// Shows the progress of a command until it has ended.
+///
+/// # Errors
+/// Fails if the cluster is unreachable, if the command failed for an agent, or if the user ends the display.
+pub(super) async fn follow(client: &mut Client, command: u64) -> anyhow::Result<()> {
+    let mut line = ProgressLine::new();
+    tokio::select! {
+        ended = show_until_end(client, command, &mut line) => ended,
+        _ = tokio::signal::ctrl_c() => {
+            line.interrupt();
+            bail!("the command continues; to see its progress again: muster commands show {command} --follow")
+        }
+    }
+}
+
+async fn show_until_end(client: &mut Client, command: u64, line: &mut ProgressLine) -> anyhow::Result<()> {
+    let (mut last, mut changed_at) = (String::new(), Instant::now());
+    loop {
+        client.keep_login().await?;
+        let CommandDeliveries { command: head, deliveries, total, .. } =
+            client.send(failed_deliveries(command, SHOWN)).await?;
+        let text = summary(&head);
+        if text != last {
+            (last, changed_at) = (text.clone(), Instant::now());
+        }
+        if !head.finished && changed_at.elapsed() >= STALLED_AFTER {
+            let open = open_deliveries(client, command).await?;
+            line.show(&(text + &waits_for(&open.deliveries, open.total)));
+        } else {
+            line.show(&text);
+        }
+        if head.finished {
+            line.end();
+            if total > 0 {
+                eprint!("{}", table(&deliveries, &FAILED));
+                if head.failures.is_some_and(|failures| failures > 0) {
+                    let cancelled = if head.stopped_by.is_some() { " --cancelled" } else { "" };
+                    eprintln!("to repeat it for these agents: muster commands retry {command}{cancelled}");
+                }
+            }
+            ensure!(total == 0, "command {command} did not succeed for {total} of {} agents", head.deliveries);
+            return Ok(());
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// Returns the state of a command. Only a command without failures is `finished`.
+pub(super) fn state(command: &Command) -> &str {
+    match command.outcome {
+        Some(CommandOutcome::Failed) => "failed",
+        Some(CommandOutcome::PartlyFailed) => "partly failed",
+        Some(CommandOutcome::Cancelled) => "cancelled",
+        _ => command.state.as_str(),
+    }
+}
+
+/// Returns the state and the number of agents in each stage, in alphabetical order.
+pub(super) fn summary(command: &Command) -> String {
+    let mut stages: Vec<_> = command.stages.iter().filter(|(_, count)| **count > 0).collect();
+    stages.sort_by_key(|(stage, _)| stage.as_str());
+    let stages: Vec<String> = stages.iter().map(|(stage, count)| format!("{count} {stage}")).collect();
+    let stages = if stages.is_empty() { "no agents".to_owned() } else { stages.join(", ") };
+    let cause = match command.stopped_by {
+        Some(StopCause::CanaryFailed) => "; a canary stopped the command",
+        Some(StopCause::TooManyFailures) => "; the failure threshold stopped the command",
+        _ => "",
+    };
+    format!("{}: {stages}{cause}", state(command))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    const AT: &str = "2027-01-15T08:00:00.000Z";
+
+    #[test]
+    fn the_progress_names_only_stages_with_agents() {
+        let stages = json!({ "sent": 2, "confirmed": 3, "failed": 0 });
+        let command = json!({
+            "id": 17, "kind": "restart", "selector": {}, "issued_at": AT, "send_before": AT, "revision": 17,
+            "state": "running", "finished": false, "deliveries": 5, "stages": stages,
+        });
+        assert_eq!(summary(&serde_json::from_value(command).unwrap()), "running: 3 confirmed, 2 sent");
+    }
+
+    #[test]
+    fn a_command_with_failures_is_not_called_finished() {
+        let command = json!({
+            "id": 17, "kind": "restart", "selector": {}, "issued_at": AT, "send_before": AT, "revision": 17,
+            "state": "finished", "finished": true, "outcome": "partly_failed", "deliveries": 5,
+            "stages": { "confirmed": 3, "unproven": 2 },
+        });
+        assert_eq!(summary(&serde_json::from_value(command).unwrap()), "partly failed: 3 confirmed, 2 unproven");
+    }
+
+    #[test]
+    fn progress_names_open_deliveries_and_their_deadline() {
+        let delivery = |agent: &str, stage: &str, until: &str| -> CommandDelivery {
+            let delivery =
+                json!({ "agent": agent, "stage": stage, "prove_by": until, "attempts": 1, "since": AT, "revision": 1 });
+            serde_json::from_value(delivery).unwrap()
+        };
+        let sent = delivery("003", "sent", "2027-01-15T08:02:00.000Z");
+        let queued = delivery("004", "queued", "2027-01-15T09:00:00.000Z");
+        assert_eq!(waits_for(&[], 0), "");
+        let both = [sent, queued.clone()];
+        assert_eq!(waits_for(&both, 5), "; waits for 003, 004 and 3 more until 08:02:00 UTC");
+        let named = CommandDelivery { name: Some("web-01".to_owned()), ..queued.clone() };
+        assert_eq!(waits_for(&[named], 1), "; waits for web-01");
+        assert_eq!(waits_for(&[queued], 1), "; waits for 004");
+    }
+}

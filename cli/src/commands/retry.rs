@@ -1,0 +1,70 @@
+//! `muster commands retry`: repeats a command for the agents for which it failed.
+
+use anyhow::{bail, ensure};
+use clap::Args;
+use muster_api::commands::{CreateCommandResult, Offline, RetryCommand};
+
+use super::report::{conclude, refusals};
+use crate::client::{ClusterArgs, UNEXPECTED_RESPONSE, items};
+use crate::output::{Format, OutputArgs, agents, print, structured};
+use crate::terminal::confirm;
+
+/// Arguments of `muster commands retry`.
+#[derive(Debug, Args)]
+pub struct RetryArgs {
+    /// Number of the command.
+    #[arg(value_name = "COMMAND")]
+    command: u64,
+    /// Also reach the agents that got no turn, because the command was stopped.
+    #[arg(long)]
+    cancelled: bool,
+    /// Also reach agents that are not connected, when they connect in time.
+    #[arg(long)]
+    wait_for_offline: bool,
+    /// Only count the agents that would be affected, and list those that would be skipped.
+    #[arg(long)]
+    dry_run: bool,
+    /// Do not ask for a confirmation.
+    #[arg(short = 'y', long)]
+    yes: bool,
+    /// Print the number of the new command, and do not wait for its end.
+    #[arg(long)]
+    no_wait: bool,
+    #[command(flatten)]
+    output: OutputArgs,
+    #[command(flatten)]
+    cluster: ClusterArgs,
+}
+
+pub(super) async fn run(args: &RetryArgs) -> anyhow::Result<()> {
+    let (mut client, format) = (args.cluster.log_in().await?, args.output.format);
+    let request = RetryCommand::request(args.command)
+        .with_parameter("cancelled", args.cancelled)
+        .with_optional_parameter("offline", args.wait_for_offline.then_some(Offline::Wait));
+    let dry_run = client.send(request.clone().with_parameter("dry_run", true).keep_json()).await?;
+    let CreateCommandResult::DryRun(preview) = &dry_run.value else { bail!(UNEXPECTED_RESPONSE) };
+    let effect = |targets| format!("repeat command {} for {}", args.command, agents(targets));
+    if args.dry_run || preview.targets == 0 {
+        match format {
+            Format::Json | Format::Yaml => print(&structured(&dry_run, format)?)?,
+            Format::Table if args.dry_run => print(&format!("would {}\n", effect(preview.targets)))?,
+            Format::Table | Format::Name => {}
+        }
+    }
+    preview.failed_items.iter().for_each(|failure| eprintln!("skipped {}", items::describe(failure)));
+    let is_done = refusals(&preview.failed_items).is_empty();
+    ensure!(preview.targets > 0 || is_done, "no agent can receive the command now");
+    if args.dry_run || preview.targets == 0 {
+        return Ok(());
+    }
+    if preview.targets > 1 && !args.yes {
+        confirm(&effect(preview.targets))?;
+    }
+    let response = client.send_once(request.keep_json()).await?;
+    let CreateCommandResult::Issued(issued) = &response.value else { bail!(UNEXPECTED_RESPONSE) };
+    eprintln!("command {}: {}", issued.command, effect(issued.targets));
+    conclude(&mut client, issued.command, &response, !args.no_wait, format).await?;
+    let reasons = refusals(&issued.failed_items);
+    ensure!(reasons.is_empty(), "command {} left out agents: {}", issued.command, reasons.join("; "));
+    Ok(())
+}
