@@ -11,11 +11,13 @@ import display from "bootstrap-icons/pc-display.svg";
 import people from "bootstrap-icons/people.svg";
 import person from "bootstrap-icons/person.svg";
 import plug from "bootstrap-icons/plug.svg";
+import plus from "bootstrap-icons/plus-circle.svg";
 import send from "bootstrap-icons/send.svg";
 import shield from "bootstrap-icons/shield-lock.svg";
 import speedometer from "bootstrap-icons/speedometer2.svg";
 import { h } from "preact";
 import { can } from "../api/permissions";
+import { AddAgentPage } from "./add_agent";
 import { AgentPage } from "./agent";
 import { AgentsPage } from "./agents";
 import { AuditPage } from "./audit";
@@ -58,6 +60,7 @@ export const PAGES: Page[] = [
     { path: "", title: "Overview", icon: speedometer, section: "fleet", render: ({ query }) => <OverviewPage range={query.range} /> },
     { path: "agents", title: "Agents", icon: display, section: "fleet", permission: "agent:read", render: ({ query, visit }) => <AgentsPage query={query} visit={visit} /> },
     { path: "agents/*", title: "Agent", icon: display, render: ({ name }) => <AgentPage id={name} /> },
+    { path: "add-agent", title: "Add agent", icon: plus, permission: "agent:create", render: () => <AddAgentPage /> },
     { path: "groups", title: "Groups", icon: boxes, section: "fleet", permission: "group:read", render: () => <GroupsPage /> },
     { path: "groups/*", title: "Group", icon: boxes, render: ({ name, query }) => <GroupPage name={name} path={query.file} /> },
     { path: "commands", title: "Commands", icon: send, section: "fleet", render: () => <CommandsPage /> },

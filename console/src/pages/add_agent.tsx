@@ -1,0 +1,130 @@
+/** Makes a machine an agent: the user describes it, copies one command, and sees it arrive. */
+
+import { Component, h } from "preact";
+import { get } from "../api/client";
+import { type Group, readList } from "../api/lists";
+import { can } from "../api/permissions";
+import type { AddCommand } from "../api/schema";
+import { link } from "../lib/route";
+import { Arrivals } from "../ui/add_agent/arrivals";
+import { CopyBlock } from "../ui/kit/copy_block";
+import { PageHeader } from "../ui/kit/page_header";
+import { Live } from "../ui/live";
+import { checked, Field, Panel, value } from "../ui/parts";
+
+const SYSTEMS = [["debian", "Debian, Ubuntu"], ["rhel", "RHEL, Amazon Linux"], ["windows", "Windows"], ["macos", "macOS"]];
+
+/** Time without typing after which the command is read. */
+const TYPING = 300;
+
+/** Largest page of a list. */
+const ALL = 100_000;
+
+interface State {
+    system: string;
+    groups: string[];
+    name: string;
+    addresses: string;
+    includesPassword: boolean;
+}
+
+export class AddAgentPage extends Component<{}, State> {
+    state: State = { system: "debian", groups: [], name: "", addresses: "", includesPassword: false };
+    private readonly timers = new Map<string, number>();
+
+    componentWillUnmount(): void {
+        this.timers.forEach((timer) => window.clearTimeout(timer));
+    }
+
+    /** Returns a field whose text enters the state when the user pauses or leaves it. */
+    private field(key: "name" | "addresses", label: string, hint: string): JSX.Element {
+        const commit = (event: Event, delay: number) => {
+            const text = value(event);
+            window.clearTimeout(this.timers.get(key));
+            this.timers.set(key, window.setTimeout(() => this.setState({ ...this.state, [key]: text }), delay));
+        };
+        return (
+            <Field label={label} hint={hint}>
+                <input name={key} autocomplete="off" onInput={(event) => commit(event, TYPING)} onChange={(event) => commit(event, 0)} />
+            </Field>
+        );
+    }
+
+    render(): JSX.Element {
+        const { system, groups, name, addresses, includesPassword } = this.state;
+        const query = {
+            system,
+            groups: groups.join(","),
+            name: name.trim(),
+            addresses: addresses.split(/[\s,]+/).filter(Boolean).join(","),
+            include_password: includesPassword || undefined,
+        };
+        const readGroups = async (signal: AbortSignal) => (await readList("GET /groups", { query: { select: "name", limit: ALL }, signal })).items;
+        return (
+            <div class="add-agent">
+                <PageHeader title="Add agent" parent={{ title: "Agents", href: link(["agents"]) }} about="One command installs the Wazuh agent, enrolls it, and lets it fail over between all nodes.">
+                    <a class="button" href={link(["agents"], { register: "1" })}>Register by hand</a>
+                </PageHeader>
+                <Panel title="1. Describe the machine">
+                    <fieldset class="options">
+                        <legend>System</legend>
+                        {SYSTEMS.map(([key, title]) => (
+                            <label key={key}><input type="radio" name="system" checked={key === system} onChange={() => this.setState({ system: key })} />{title}</label>
+                        ))}
+                    </fieldset>
+                    <div>{can("group:read") ? <Live id="groups" kinds={[]} load={readGroups} render={(known: Group[]) => this.groups(known)} /> : null}</div>
+                    <div class="fields">
+                        {this.field("name", "Name", "Empty: the host name, so that one command serves many machines")}
+                        {this.field("addresses", "Addresses", "Behind a balancer or NAT: HOST or HOST:PORT. Empty: all nodes")}
+                    </div>
+                </Panel>
+                <Panel title={`2. Run this ${system === "windows" ? "in PowerShell, as administrator" : "in a shell on the machine"}`}>
+                    <Live
+                        id={JSON.stringify(query)}
+                        kinds={[]}
+                        load={(signal) => get("GET /v1/agents/add-command", { query, signal })}
+                        render={(added: AddCommand) => this.command(added)}
+                    />
+                </Panel>
+                {can("agent:read") ? <Panel title="3. Watch it arrive"><Arrivals /></Panel> : null}
+            </div>
+        );
+    }
+
+    private groups(known: Group[]): JSX.Element {
+        const { groups } = this.state;
+        const set = (name: string, isOn: boolean) => this.setState({ groups: isOn ? [...groups, name] : groups.filter((group) => group !== name) });
+        return (
+            <fieldset class="options">
+                <legend>Groups <span class="quiet">(none: default)</span></legend>
+                {known.map(({ name }) => (
+                    <label key={name}><input type="checkbox" checked={groups.includes(name)} onChange={(event) => set(name, checked(event))} />{name}</label>
+                ))}
+            </fieldset>
+        );
+    }
+
+    private command(added: AddCommand): JSX.Element {
+        const servers = added.servers.map(({ address, port }) => `${address.includes(":") ? `[${address}]` : address}:${port}`);
+        return (
+            <div>
+                <p>It installs Wazuh {added.version} unless the machine has an agent, and sets the servers {servers.join(", ")}.</p>
+                <div>{added.warnings.map((warning) => <p key={warning} class="why">{warning}</p>)}</div>
+                <div>{this.password(added)}</div>
+                <CopyBlock text={added.command} label="command" />
+                <p class="quiet">Agents of Wazuh 5.x use an enrollment token instead.</p>
+            </div>
+        );
+    }
+
+    private password({ password, may_include_password: mayInclude }: AddCommand): JSX.Element | null {
+        if (password === "not_needed") return null;
+        if (!mayInclude) return <p>The command asks for the enrollment password. An administrator of the cluster has it.</p>;
+        return (
+            <label class="check-line">
+                <input type="checkbox" checked={this.state.includesPassword} onChange={(event) => this.setState({ includesPassword: checked(event) })} />
+                {" "}Include the enrollment password, so that the command does not ask for it. It then stays in the history of the shell.
+            </label>
+        );
+    }
+}
