@@ -67,7 +67,7 @@ async function restartGroup(page: Page, group: string, members: number): Promise
     await page.click("button", `Restart ${members} agents`);
     await page.sees(`restart group ${group}`);
     await page.sees("1 canary agent first");
-    await page.until("all restarts", `document.querySelector("h1 + .badge")?.innerText === "finished"`, 60_000);
+    await page.until("all restarts", `document.querySelector(".head .badge")?.innerText === "finished"`, 60_000);
     await page.sees(`confirmed ${members}`);
 }
 

@@ -4,7 +4,7 @@ import { EventParser } from "../src/lib/events";
 import { rangeOf } from "../src/lib/days";
 import { memberState } from "../src/lib/members";
 import { ago, bytes, count } from "../src/lib/time";
-import { countedPart, describeGroupChange, isServedByAnyNode, warningsInWords, whyNotActive } from "../src/lib/words";
+import { describeGroupChange, isServedByAnyNode, warningsInWords, whyNotActive } from "../src/lib/words";
 
 const NOW = Date.parse("2026-01-02T12:00:00Z");
 const AGENT = { id: "001", name: "web-01", status: "disconnected", node_name: "node-2", disconnection_time: "2026-01-02T11:57:00Z" };
@@ -44,11 +44,6 @@ test("a change of groups is a sentence", () => {
     equal(describeGroupChange({ ...change, agents: 1, joined: ["web"] }), "1 agent added to web");
     equal(describeGroupChange({ ...change, agents: 1200, joined: ["web"], left: ["db"] }), "1,200 agents moved from db to web");
     equal(describeGroupChange({ ...change, agents: 2, left: ["db"] }), "2 agents removed from db");
-});
-
-test("partial counts are marked as partial", () => {
-    equal(countedPart(10_000, 12_345), "These numbers count only the first 10,000 of 12,345 agents.");
-    equal(countedPart(10_000, 10_000), "");
 });
 
 test("times, sizes and numbers are short", () => {

@@ -64,16 +64,41 @@ export const NO_AGENTS: DryRun = {
     targets: 0, connected: 0, nodes: [], groups: [], versions: [], total_failed_items: 0, failed_items: [],
 };
 
-export async function dryRun(body: Body, signal: AbortSignal): Promise<DryRun> {
-    const result = await change("POST /v1/commands", { json: body, query: { dry_run: true }, signal, isDryRun: true });
+type Result = CommandIssued | CommandForetold;
+
+function asDryRun(result: Result): DryRun {
     if ("command" in result) throw new Error("The node started the command instead of a dry run.");
     return result;
 }
 
-export async function issue(body: Body): Promise<CommandIssued> {
-    const result = await change("POST /v1/commands", { json: body });
+function asIssued(result: Result): CommandIssued {
     if ("command" in result) return result;
     throw new Error("The node returned no command.");
+}
+
+export async function dryRun(body: Body, signal: AbortSignal): Promise<DryRun> {
+    return asDryRun(await change("POST /v1/commands", { json: body, query: { dry_run: true }, signal, isDryRun: true }));
+}
+
+export async function issue(body: Body): Promise<CommandIssued> {
+    return asIssued(await change("POST /v1/commands", { json: body }));
+}
+
+/** Which agents of an earlier command get it again. */
+export interface Retry {
+    command: number;
+    /** Also those whose deliveries were cancelled. */
+    cancelled: boolean;
+    offline: "wait" | "fail";
+}
+
+export async function retryDryRun({ command, ...query }: Retry, signal: AbortSignal): Promise<DryRun> {
+    const options = { path: { command_id: command }, query: { ...query, dry_run: true }, signal, isDryRun: true };
+    return asDryRun(await change("POST /v1/commands/{command_id}/retry", options));
+}
+
+export async function retry({ command, ...query }: Retry): Promise<CommandIssued> {
+    return asIssued(await change("POST /v1/commands/{command_id}/retry", { path: { command_id: command }, query }));
 }
 
 export function steer(command: number, action: "pause" | "resume" | "cancel"): Promise<unknown> {

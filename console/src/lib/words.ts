@@ -5,7 +5,7 @@ import type { AgentHistory, Command, GroupChange } from "../api/schema";
 
 /** Problems of an agent that need an operator. */
 export type AgentWarnings = Pick<AgentHistory, "key_conflict" | "refused_files">;
-import { ago, count, plural } from "./time";
+import { ago, plural } from "./time";
 
 /**
  * Returns whether any node serves an agent. From Wazuh 5.0 on, agents keep no connection and send each request to any node, so
@@ -120,15 +120,11 @@ const REASONS: Record<string, string> = {
     package_on_its_way: "the agent gets the package",
     upgraded: "the agent runs the new version",
     came_to_nothing: "the upgrade failed",
+    not_received: "the agent did not receive it",
 };
 
 export function reasonInWords(reason: string | undefined): string {
     return reason ? REASONS[reason] ?? reason.replace(/_/g, " ") : "";
-}
-
-/** Returns which agents a list of numbers counts, if it does not count all of them. */
-export function countedPart(counted: number, total: number): string {
-    return counted < total ? `These numbers count only the first ${count(counted)} of ${plural(total, "agent")}.` : "";
 }
 
 /** Returns what a command does to which agents, such as `restart group web`. */

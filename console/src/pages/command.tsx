@@ -1,60 +1,68 @@
-/** One command with its progress, and the agents that it did not reach by cause. */
+/** One command: its failures, its proofs, a cell for each agent, and the evidence of each. */
 
 import { Component, h } from "preact";
 import { get } from "../api/client";
 import { steer } from "../api/commands";
-import { Names } from "../api/names";
 import { can } from "../api/permissions";
-import type { Command, CommandDeliveries } from "../api/schema";
+import type { Command, CommandDeliveries, CommandProgress, Delivery } from "../api/schema";
+import { FAILED, progressOf, type Wave, wavesOf } from "../lib/progress";
 import { link } from "../lib/route";
 import { count, plural } from "../lib/time";
-import { countedPart, describe, reasonInWords } from "../lib/words";
+import { describe, reasonInWords } from "../lib/words";
+import { ask } from "../ui/kit/confirmation";
+import { PageHeader } from "../ui/kit/page_header";
 import { Live } from "../ui/live";
 import { notify, notifyFailure } from "../ui/notices";
 import { Badge, Panel, Table, Time, value } from "../ui/parts";
+import { EvidenceDialog, evidenceOf } from "../ui/rollout/evidence_dialog";
+import { Causes, Proofs } from "../ui/rollout/reasons";
+import { RetryDialog } from "../ui/rollout/retry_dialog";
+import { CommandBadge } from "../ui/rollout/state_badge";
+import { Waves } from "../ui/rollout/waves";
 import { Progress } from "./commands";
 
-/** A part of the deliveries, and the number of all that match. */
-type Part = Pick<CommandDeliveries, "deliveries" | "total">;
-
-interface Data extends CommandDeliveries {
-    failures: Part;
+interface Data extends Pick<CommandProgress, "command" | "reasons"> {
+    waves: Wave[];
+    /** The first failed deliveries. */
+    failures: Delivery[];
+    /** The first deliveries of the table. */
+    rows: Delivery[];
 }
 
-const SHOWN = 200;
+interface State {
+    stage: string;
+    /** Agent whose evidence is open. */
+    agent: string | null;
+    isRetrying: boolean;
+}
+
+const SHOWN = 100;
 
 /** Field that identifies the command in its events. */
 const ID_FIELD: keyof CommandDeliveries["command"] = "id";
 
-/** Failed deliveries that are read to count their causes. The page reads them again while the command makes progress. */
-const FAILURES = 10_000;
-
-export class CommandPage extends Component<{ id: string }, { stage: string }> {
-    state = { stage: "" };
-    private readonly names = new Names();
+export class CommandPage extends Component<{ id: string }, State> {
+    state: State = { stage: "", agent: null, isRetrying: false };
 
     private async load(signal: AbortSignal): Promise<Data> {
         const path = { command_id: this.props.id };
-        const page = await get("GET /v1/commands/{command_id}", { path, query: { stage: this.state.stage, limit: SHOWN }, signal });
-        await this.names.read(page.deliveries.map((delivery) => delivery.agent), signal);
-        const { stages } = page.command;
-        const hasFailures = ["failed", "unproven", "expired", "cancelled"].some((stage) => (stages[stage] ?? 0) > 0);
-        if (!hasFailures) return { ...page, failures: { deliveries: [], total: 0 } };
-        const query = { stage: "failed,unproven,expired,cancelled", limit: FAILURES };
-        const failures = await get("GET /v1/commands/{command_id}", { path, query, signal });
-        await this.names.read(failures.deliveries.map((delivery) => delivery.agent), signal);
-        return { ...page, failures };
+        const progress = await get("GET /v1/commands/{command_id}/progress", { path, signal });
+        const { command, reasons } = progress;
+        const read = async (stages: string[]) => {
+            if (!stages.some((stage) => command.stages[stage] > 0)) return [];
+            return (await get("GET /v1/commands/{command_id}", { path, query: { stage: stages.join(","), limit: SHOWN }, signal })).deliveries;
+        };
+        const { stage } = this.state;
+        const others = stage ? [stage] : Object.keys(command.stages).filter((name) => !FAILED.includes(name));
+        const [failures, rest] = await Promise.all([read(FAILED), read(others)]);
+        // A delivery can fail between the two requests.
+        const rows = stage ? rest : [...failures, ...rest.filter(({ agent }) => !failures.some((failure) => failure.agent === agent))];
+        return { command, reasons, waves: wavesOf(progress, command.rollout), failures, rows: rows.slice(0, SHOWN) };
     }
 
     private async steer(action: "pause" | "resume" | "cancel"): Promise<void> {
-        if (action === "cancel" && !window.confirm(`Cancel command ${this.props.id}? Agents that already got it still execute it.`)) return;
-        try {
-            await steer(Number(this.props.id), action);
-            const words = { pause: "paused", resume: "resumed", cancel: "cancelled" };
-            notify(`Command ${this.props.id} ${words[action]}.`);
-        } catch (error) {
-            notifyFailure(error);
-        }
+        await steer(Number(this.props.id), action);
+        notify(`Command ${this.props.id} ${{ pause: "paused", resume: "resumed", cancel: "cancelled" }[action]}.`);
     }
 
     render(): JSX.Element {
@@ -70,93 +78,97 @@ export class CommandPage extends Component<{ id: string }, { stage: string }> {
         );
     }
 
-    private shown({ command, deliveries, total, failures }: Data): JSX.Element {
-        const button = (action: "pause" | "resume" | "cancel", name: string) => (
-            <button key={action} type="button" class={action === "cancel" ? "danger" : ""} onClick={() => void this.steer(action)}>{name}</button>
-        );
-        const isOpen = command.rollout && !command.finished && can(`agent:${command.kind}`);
+    private actions(command: Command): JSX.Element[] {
+        if (command.kind === "active_response" || !can(`agent:${command.kind}`)) return [];
+        const { failed, cancelled } = progressOf(command);
+        const button = (name: string, click: () => void, kind = "") => <button key={name} type="button" class={kind} onClick={click}>{name}</button>;
+        const cancel = () => ask({
+            title: `Cancel command ${command.id}?`,
+            body: "No further agent gets it. Agents that already got it still execute it.",
+            action: "Cancel command",
+            isDangerous: true,
+            run: () => this.steer("cancel"),
+        });
+        const isOpen = command.rollout && !command.finished;
+        return [
+            isOpen && command.state === "running" && button("Pause", () => void this.steer("pause").catch(notifyFailure)),
+            isOpen && command.state === "paused" && button("Resume", () => void this.steer("resume").catch(notifyFailure)),
+            isOpen && command.state !== "stopped" && button("Cancel", cancel, "danger"),
+            (failed > 0 || (cancelled > 0 && command.state === "stopped"))
+                && button(failed > 0 ? "Retry failed" : "Retry cancelled", () => this.setState({ isRetrying: true }), "primary"),
+        ].filter((action): action is JSX.Element => Boolean(action));
+    }
+
+    private shown({ command, reasons, waves, failures, rows }: Data): JSX.Element {
+        const { agent, isRetrying } = this.state;
+        const select = (chosen: string) => this.setState({ agent: chosen });
+        const close = () => this.setState({ agent: null, isRetrying: false });
+        const plan = planOf(command);
         return (
             <div>
-                <header class="head">
-                    <h1>{describe(command)}</h1>
-                    <Badge state={command.state} />
-                    {isOpen && command.state === "running" ? button("pause", "Pause") : null}
-                    {isOpen && command.state === "paused" ? button("resume", "Resume") : null}
-                    {isOpen ? button("cancel", "Cancel") : null}
-                </header>
-                {command.stopped_by ? <p class="why" role="status">Stopped: {reasonInWords(command.stopped_by)}.</p> : null}
-                <Panel title="Progress">
+                <PageHeader title={describe(command)} detail={<CommandBadge command={command} />} parent={{ title: "Commands", href: link(["commands"]) }}>
+                    {this.actions(command)}
+                </PageHeader>
+                <p class="quiet ordered">
+                    Command {command.id}, ordered by {command.issuer ?? "an unknown user"} <Time at={command.issued_at} />{plan ? `; ${plan}` : ""}.
+                </p>
+                <div>{command.stopped_by ? <p class="why" role="status">Stopped: {reasonInWords(command.stopped_by)}.</p> : null}</div>
+                <div class="columns">
+                    <Causes reasons={reasons} examples={failures} select={select} />
+                    <Proofs command={command} reasons={reasons} />
+                </div>
+                <Panel title="Progress" action={<span class="quiet">Each cell is an agent. Click it for its evidence.</span>}>
                     <Progress command={command} />
-                    <p class="quiet">
-                        Command {command.id}, ordered by {command.issuer ?? "an unknown user"} <Time at={command.issued_at} />{planned(command)}.
-                    </p>
+                    <Waves waves={waves} select={select} />
                 </Panel>
-                {failures.total > 0 ? <Causes failures={failures} names={this.names} /> : null}
-                <Panel title="Agents">
-                    <select aria-label="State of the deliveries" value={this.state.stage} onChange={(event) => this.setState({ stage: value(event) })}>
-                        <option value="">All states</option>
-                        {Object.entries(command.stages).filter(([, number]) => number > 0).map(([stage, number]) => (
-                            <option key={stage} value={stage}>{stage} ({count(number)})</option>
-                        ))}
-                    </select>
-                    <Table
-                        label="Agents of this command"
-                        head={["Agent", "State", "Evidence", "Attempts", "Since"]}
-                        empty="No agent is in this state."
-                        rows={deliveries.map((delivery) => (
-                            <tr key={delivery.agent}>
-                                <td class="wrap"><a href={link(["agents", delivery.agent])}>{this.names.of(delivery.agent)}</a></td>
-                                <td><Badge state={delivery.stage} /></td>
-                                <td class="wrap">{reasonInWords(delivery.reason)}{delivery.answer ? `: ${delivery.answer}` : ""}</td>
-                                <td>{delivery.attempts}</td>
-                                <td><Time at={delivery.since} /></td>
-                            </tr>
-                        ))}
-                    />
-                    {total > deliveries.length ? <p class="quiet">{plural(total - deliveries.length, "more agent")}. Choose a state to see fewer.</p> : null}
-                </Panel>
+                {this.table(command, rows, select)}
+                <div>
+                    {agent ? <EvidenceDialog command={command.id} agent={agent} close={close} /> : null}
+                    {isRetrying ? <RetryDialog command={command} plan={plan} close={close} /> : null}
+                </div>
             </div>
         );
     }
+
+    private table(command: Command, rows: Delivery[], select: (agent: string) => void): JSX.Element {
+        const { stage } = this.state;
+        const more = (stage ? command.stages[stage] ?? 0 : command.deliveries) - rows.length;
+        const filter = (
+            <select aria-label="State of the deliveries" value={stage} onChange={(event) => this.setState({ stage: value(event) })}>
+                <option value="">All, failures first</option>
+                {Object.entries(command.stages).filter(([name, number]) => number > 0 || name === stage).map(([name, number]) => (
+                    <option key={name} value={name}>{name} ({count(number)})</option>
+                ))}
+            </select>
+        );
+        const row = (delivery: Delivery) => {
+            const name = delivery.name ?? delivery.agent;
+            return (
+                <tr key={delivery.agent}>
+                    <td class="wrap"><a href={link(["agents", delivery.agent])}>{name}</a></td>
+                    <td><Badge state={delivery.stage} tone={FAILED.includes(delivery.stage) ? "bad" : undefined} /></td>
+                    <td class="wrap">{evidenceOf(delivery)}</td>
+                    <td><Time at={delivery.since} /></td>
+                    <td><button type="button" class="plain" aria-label={`Details of ${name}`} onClick={() => select(delivery.agent)}>Details</button></td>
+                </tr>
+            );
+        };
+        return (
+            <Panel title="Agents" action={filter}>
+                <Table label="Agents of this command" head={["Agent", "State", "Evidence", "Since", ""]} empty="No agent is in this state." rows={rows.map(row)} />
+                {rows.length === SHOWN && more > 0 ? <p class="quiet">{plural(more, "more agent")}. Choose a state, or click a cell.</p> : null}
+            </Panel>
+        );
+    }
 }
 
-function planned({ rollout }: Command): string {
+/** Returns the rollout plan in words. */
+function planOf({ rollout }: Command): string {
     if (!rollout) return "";
-    const parts = [
+    return [
         rollout.canary ? `${plural(rollout.canary, "canary agent")} first` : "",
         rollout.max_in_flight ? `at most ${count(rollout.max_in_flight)} at the same time` : "",
-        rollout.stop_after_failures ? `stops after ${rollout.stop_after_failures} failures` : "",
+        rollout.stop_after_failures ? `stops after ${rollout.stop_after_failures} ${rollout.stop_after_failures === 1 ? "failure" : "failures"}` : "",
         rollout.offline === "wait" ? "waits for agents that are not connected" : "",
-    ].filter(Boolean);
-    return parts.length > 0 ? `; ${parts.join(", ")}` : "";
-}
-
-function Causes(props: { failures: Part; names: Names }): JSX.Element {
-    const { names } = props;
-    const { deliveries, total } = props.failures;
-    const causes = new Map<string, string[]>();
-    for (const { reason, answer, agent, stage } of deliveries) {
-        const cause = [reasonInWords(reason) || stage, answer].filter(Boolean).join(": ");
-        const agents = causes.get(cause);
-        if (agents) agents.push(agent);
-        else causes.set(cause, [agent]);
-    }
-    const sorted = [...causes].sort(([, a], [, b]) => b.length - a.length);
-    const part = countedPart(deliveries.length, total);
-    return (
-        <Panel title="Not reached, by cause">
-            <ul class="causes">
-                {sorted.map(([cause, agents]) => (
-                    <li key={cause}>
-                        <b>{count(agents.length)}</b> {cause}
-                        <span class="quiet"> (
-                            {agents.slice(0, 5).map((agent, index) => <span key={agent}>{index > 0 ? ", " : ""}<a href={link(["agents", agent])}>{names.of(agent)}</a></span>)}
-                            {agents.length > 5 ? ", …" : ""})
-                        </span>
-                    </li>
-                ))}
-            </ul>
-            {part ? <p class="quiet">{part}</p> : null}
-        </Panel>
-    );
+    ].filter(Boolean).join(", ");
 }

@@ -1,5 +1,6 @@
 /** Restarts, reconnects, upgrades and active responses, the newest first. */
 
+import send from "bootstrap-icons/send.svg";
 import { Component, h } from "preact";
 import { get } from "../api/client";
 import type { Command } from "../api/schema";
@@ -8,8 +9,11 @@ import { link } from "../lib/route";
 import { count, plural } from "../lib/time";
 import { describe } from "../lib/words";
 import { Actions } from "../ui/actions";
+import { EmptyState } from "../ui/kit/empty_state";
+import { PageHeader } from "../ui/kit/page_header";
 import { Live } from "../ui/live";
-import { Badge, Shares, Table, Time, value } from "../ui/parts";
+import { Shares, Table, Time, value } from "../ui/parts";
+import { CommandBadge } from "../ui/rollout/state_badge";
 
 const SHOWN = 100;
 
@@ -23,10 +27,9 @@ export class CommandsPage extends Component<{}, { kind: string; finished: string
         const all = { ids: null, q: "", search: null, label: "all agents" };
         return (
             <div>
-                <header class="head">
-                    <h1>Commands</h1>
+                <PageHeader title="Commands" about="Restarts, upgrades and active responses, with the evidence of each agent.">
                     <Actions target={all} only={["restart", "upgrade"]} />
-                </header>
+                </PageHeader>
                 <div class="filters">
                     <select aria-label="Kind" value={kind} onChange={(event) => this.setState({ kind: value(event) })}>
                         <option value="">Kind: any</option>
@@ -35,7 +38,7 @@ export class CommandsPage extends Component<{}, { kind: string; finished: string
                     <select aria-label="State" value={finished} onChange={(event) => this.setState({ finished: value(event) })}>
                         <option value="">State: any</option>
                         <option value="false">in progress</option>
-                        <option value="true">finished</option>
+                        <option value="true">ended</option>
                     </select>
                     <select aria-label="Origin" value={triggered} onChange={(event) => this.setState({ triggered: value(event) })}>
                         <option value="false">Ordered by users</option>
@@ -51,7 +54,7 @@ export class CommandsPage extends Component<{}, { kind: string; finished: string
                             <Table
                                 label="Commands"
                                 head={["Command", "State", "Progress", "Ordered by", "When"]}
-                                empty="No commands. Select agents or a group to restart or upgrade them."
+                                empty={kind || finished || triggered === "true" ? "No command matches these filters." : noCommands()}
                                 rows={data.commands.map(row)}
                             />
                             {data.total > SHOWN ? <p class="quiet">{plural(data.total - SHOWN, "older command")}.</p> : null}
@@ -63,12 +66,20 @@ export class CommandsPage extends Component<{}, { kind: string; finished: string
     }
 }
 
+function noCommands(): JSX.Element {
+    return (
+        <EmptyState icon={send} title="No commands yet" text="Restart or upgrade agents in waves, and see which of them have proven it.">
+            <a class="button" href={link(["agents"])}>Select agents</a>
+        </EmptyState>
+    );
+}
+
 function row(command: Command): JSX.Element {
     const { done, failed } = progressOf(command);
     return (
         <tr key={String(command.id)}>
             <td class="wrap"><a href={link(["commands", String(command.id)])}>{describe(command)}</a></td>
-            <td><Badge state={command.state} /></td>
+            <td><CommandBadge command={command} /></td>
             <td>{count(done)} of {count(command.deliveries)}{failed > 0 ? <span class="bad-text">, {count(failed)} failed</span> : null}</td>
             <td>{command.issuer ?? "–"}</td>
             <td><Time at={command.issued_at} /></td>

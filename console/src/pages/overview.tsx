@@ -17,6 +17,7 @@ import { Live } from "../ui/live";
 import { HistoryPanel } from "../ui/overview/history";
 import { ProblemList } from "../ui/overview/problems";
 import { Badge, Panel, Shares, Table, Time } from "../ui/parts";
+import { CommandBadge } from "../ui/rollout/state_badge";
 import { Cluster, diskSpace, readCluster } from "./cluster";
 import { Progress } from "./commands";
 
@@ -127,7 +128,7 @@ function commands(list: Command[]): JSX.Element {
         <ul class="list">
             {list.map((command) => (
                 <li key={String(command.id)}>
-                    <a href={link(["commands", String(command.id)])}>{describe(command)}</a> <Badge state={command.state} />{" "}
+                    <a href={link(["commands", String(command.id)])}>{describe(command)}</a> <CommandBadge command={command} />{" "}
                     <span class="quiet"><Time at={command.issued_at} /></span>
                     <Progress command={command} />
                 </li>

@@ -8,6 +8,7 @@
 //!     --nocapture console::
 //! ```
 
+mod first_agent;
 mod journey;
 
 use std::time::Duration;

@@ -1,0 +1,88 @@
+/** Repeats a command for the agents for which it failed. The dry run is always visible before it can start. */
+
+import { Component, h } from "preact";
+import { type DryRun, type Retry, retry, retryDryRun } from "../../api/commands";
+import { type Problem, problemFrom } from "../../api/problem";
+import type { Command } from "../../api/schema";
+import { progressOf } from "../../lib/progress";
+import { link } from "../../lib/route";
+import { count, plural } from "../../lib/time";
+import { Dialog } from "../dialog";
+import { Failure, Live } from "../live";
+import { checked } from "../parts";
+
+interface Props {
+    command: Command;
+    /** The plan in words. */
+    plan: string;
+    close: () => void;
+}
+
+interface State {
+    choice: Retry;
+    problem: Problem | null;
+    isSending: boolean;
+}
+
+export class RetryDialog extends Component<Props, State> {
+    state: State = {
+        choice: {
+            command: this.props.command.id,
+            cancelled: progressOf(this.props.command).failed === 0,
+            offline: this.props.command.rollout?.offline ?? "fail",
+        },
+        problem: null,
+        isSending: false,
+    };
+
+    private async send(): Promise<void> {
+        this.setState({ isSending: true });
+        try {
+            const { command } = await retry(this.state.choice);
+            this.props.close();
+            location.hash = link(["commands", String(command)]);
+        } catch (error) {
+            this.setState({ isSending: false, problem: problemFrom(error) });
+        }
+    }
+
+    render(): JSX.Element {
+        const { command, plan, close } = this.props;
+        const { choice, problem } = this.state;
+        const { cancelled } = progressOf(command);
+        const option = (isOn: boolean, change: (isOn: boolean) => Partial<Retry>, label: string) => (
+            <label class="check-line">
+                <input type="checkbox" checked={isOn} onChange={(event) => this.setState({ choice: { ...choice, ...change(checked(event)) } })} /> {label}
+            </label>
+        );
+        return (
+            <Dialog title={`Retry command ${command.id}`} close={close}>
+                <div>
+                    <p>A new command goes to the agents for which this one failed{plan ? `, with the same plan: ${plan}` : ""}.</p>
+                    {cancelled > 0 ? option(choice.cancelled, (isOn) => ({ cancelled: isOn }), `Also reach the ${plural(cancelled, "agent")} that got no turn`) : null}
+                    {option(choice.offline === "wait", (isOn) => ({ offline: isOn ? "wait" : "fail" }), "Wait for agents that are not connected")}
+                    {problem ? <Failure problem={problem} /> : null}
+                    {/* With the key, the dry run of an earlier choice cannot start the command. */}
+                    <Live key={JSON.stringify(choice)} id="" kinds={[]} every={5_000} load={(signal) => retryDryRun(choice, signal)} render={(result: DryRun) => this.preview(result)} />
+                </div>
+            </Dialog>
+        );
+    }
+
+    private preview({ targets, connected, failed_items: skipped }: DryRun): JSX.Element {
+        return (
+            <div>
+                <div class="preview" role="status">
+                    <p><b>Dry run:</b> reaches {plural(targets, "agent")}, {count(connected)} of them connected now.</p>
+                    {skipped.map(({ id, error }) => <p key={error.message} class="agent-names"><b>Skips {plural(id.length, "agent")}.</b> {error.message}</p>)}
+                </div>
+                <footer>
+                    <button type="button" onClick={this.props.close}>Cancel</button>
+                    <button type="button" class="primary" disabled={targets === 0 || this.state.isSending} onClick={() => void this.send()}>
+                        Retry {plural(targets, "agent")}
+                    </button>
+                </footer>
+            </div>
+        );
+    }
+}

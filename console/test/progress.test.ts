@@ -1,0 +1,39 @@
+import { deepEqual, equal } from "node:assert/strict";
+import { test } from "node:test";
+import { stateOf, wavesOf } from "../src/lib/progress";
+import { sample } from "../src/lib/sample";
+
+/** Agents 1, 2, ... whose deliveries are confirmed (`a`) or failed (`b`). */
+function progress(stages: string): Parameters<typeof wavesOf>[0] {
+    return { agents: [...stages].map((_, index) => index + 1), stages, legend: ["confirmed", "failed"] };
+}
+
+function rows(...parameters: Parameters<typeof wavesOf>): string[] {
+    return wavesOf(...parameters).map(({ title, cells }) => `${title}: ${cells.map((cell) => cell.agent).join(" ")}`);
+}
+
+test("only a command without failures is finished", () => {
+    equal(stateOf({ state: "finished", outcome: "succeeded" }), "finished");
+    equal(stateOf({ state: "finished", outcome: "partly_failed" }), "partly_failed");
+    equal(stateOf({ state: "stopped", outcome: "failed" }), "failed");
+    equal(stateOf({ state: "paused" }), "paused");
+});
+
+test("waves follow the plan, and begin with their failures", () => {
+    deepEqual(rows(progress("aaabaa"), { canary: 1, max_in_flight: 3 }), ["Canaries: 1", "Wave 1: 4 2 3", "Wave 2: 5 6"]);
+    deepEqual(rows(progress("aaa"), { canary: 1, max_in_flight: null }), ["Canaries: 1", "Others: 2 3"]);
+    deepEqual(rows(progress("a"), { canary: 5, max_in_flight: null }), ["Canaries: 1"]);
+    deepEqual(rows(progress("ab")), ["All agents: 2 1"]);
+    deepEqual(rows(progress("")), []);
+});
+
+test("many small waves share ten rows", () => {
+    const waves = wavesOf(progress("a".repeat(50_000)), { canary: 0, max_in_flight: 1 });
+    deepEqual(waves.map((wave) => wave.cells.length), Array(10).fill(5_000));
+    equal(waves[1].title, "Waves 5001–10000");
+});
+
+test("a percentage takes the same agents as in cli/src/agents/share.rs", () => {
+    const items = [0, 1, 2, 3, 4, 5, 6, 7, 8, 9];
+    deepEqual([sample(items, 25), sample(items, 0.1), sample(items, 99)], [[0, 3, 6], [0], items]);
+});
