@@ -1,7 +1,7 @@
-//! Explains the status of an agent in one sentence.
+//! Explains the status of an agent in one sentence, and its problems with the next steps.
 
 use muster_api::ApiTimestamp;
-use muster_api::agents::AgentTransition;
+use muster_api::agents::{AgentHistory, AgentTransition};
 use muster_api::wazuh::agents::Agent;
 
 /// Returns one sentence with the status and its reason. `last_change` is the newest entry of the agent's history.
@@ -57,6 +57,36 @@ pub(super) fn explain(agent: &Agent, last_change: Option<&AgentTransition>) -> S
     }
 }
 
+/// Returns a paragraph for each problem of an agent, and for group files that are on their way.
+pub(super) fn warnings(facts: &AgentHistory) -> Vec<String> {
+    let conflict = facts.warnings.key_conflict.as_ref().map(|conflict| {
+        format!(
+            "Another machine, at {}, used its key, and was last refused at {}. It is usually a clone: stop its agent, empty \
+             its client.keys, and start it.",
+            conflict.refused_peer,
+            short_time(conflict.last_refused_at)
+        )
+    });
+    let refused = facts.warnings.refused_files.as_ref().map(|files| {
+        format!(
+            "It refused its group files because of \"{}\", and uses its former settings. Correct this part in the \
+             agent.conf of one of its groups.",
+            files.part
+        )
+    });
+    let outstanding = facts.outstanding_files.map(|files| {
+        if !files.overdue {
+            return "Its new group files are on their way.".to_owned();
+        }
+        format!(
+            "It has not accepted its group files since {}, and uses its former settings. The cluster keeps offering them. \
+             On its host, check the free disk space and that the agent may write to etc/shared. Its ossec.log has the cause.",
+            short_time(files.since)
+        )
+    });
+    [conflict, refused, outstanding].into_iter().flatten().collect()
+}
+
 /// Shortens a timestamp of the API such as `2026-12-23T20:14:05+00:00`.
 fn short_time(time: ApiTimestamp) -> String {
     let time = time.to_string();
@@ -69,6 +99,22 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn files_that_are_not_accepted_have_a_next_step() {
+        let text = |field: &str, fact| {
+            let mut facts = json!({ "agent": "001", "history": [], "complete": true, "index": 1 });
+            facts[field] = fact;
+            warnings(&serde_json::from_value(facts).unwrap()).concat()
+        };
+        let outstanding =
+            |overdue| text("outstanding_files", json!({ "since": "2026-12-23T20:00:00Z", "overdue": overdue }));
+        assert_eq!(outstanding(false), "Its new group files are on their way.");
+        assert!(outstanding(true).starts_with("It has not accepted its group files since 2026-12-23 20:00:00 UTC"));
+        let refused = text("refused_files", json!({ "part": "localfile", "sum": "0" }));
+        assert!(refused.contains("because of \"localfile\""), "{refused}");
+        assert_eq!(text("own_name", json!("web")), "");
+    }
 
     #[test]
     fn every_status_has_a_reason() {

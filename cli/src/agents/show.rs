@@ -6,7 +6,7 @@ use muster_api::received_field;
 use muster_api::wazuh::agents::Agent;
 use serde_json::json;
 
-use super::explanation::explain;
+use super::explanation::{explain, warnings};
 use super::label;
 use super::reference::AgentReference;
 use super::selection::read_one;
@@ -58,22 +58,30 @@ pub(super) async fn run(args: &ShowArgs) -> anyhow::Result<()> {
         Some(agent) => record.map(|_| agent),
         None => listed,
     };
-    let history = received_field!(response, history);
+    let facts = &response.value;
     let text = match args.output.format {
-        Format::Table => description(&agent.value, &history.value),
+        Format::Table => description(&agent.value, &facts.history, &warnings(facts)),
         Format::Name => format!("{id}\n"),
-        format => structured(&json!({ "agent": agent, "history": history }), format)?,
+        format => {
+            let mut all = serde_json::to_value(&response)?;
+            all["agent"] = json!(agent);
+            if let Some(fields) = all.as_object_mut() {
+                fields.remove("record");
+            }
+            structured(&all, format)?
+        }
     };
     Ok(print(&text)?)
 }
 
-/// Returns the explanation of the status, the properties and the history, newest first.
-fn description(agent: &Agent, history: &[AgentTransition]) -> String {
+/// Returns the explanation of the status, the warnings, the properties and the history, newest first.
+fn description(agent: &Agent, history: &[AgentTransition], warnings: &[String]) -> String {
+    let warnings: String = warnings.iter().map(|warning| cell(warning) + "\n\n").collect();
     let explanation = cell(&explain(agent, history.last()));
     let properties: String = PROPERTIES.iter().map(|(name, cell)| format!("{name:<13}{}\n", cell(agent))).collect();
     let changes =
         if history.is_empty() { String::new() } else { format!("\n{}", table(history.iter().rev(), &HISTORY)) };
-    format!("{explanation}\n\n{properties}{changes}")
+    format!("{explanation}\n\n{warnings}{properties}{changes}")
 }
 
 #[cfg(test)]
@@ -89,8 +97,9 @@ mod tests {
             { "index": 2, "epoch": 1, "at": "2027-01-15T09:00:00Z", "status": "disconnected", "reason": "shutdown" },
         ]);
         let history: Vec<AgentTransition> = serde_json::from_value(history).unwrap();
-        let text = description(&serde_json::from_value(agent).unwrap(), &history);
+        let text = description(&serde_json::from_value(agent).unwrap(), &history, &["Check it.".to_owned()]);
         assert!(text.starts_with("web-07 is disconnected since"), "{text}");
+        assert!(text.contains(".\n\nCheck it.\n\nid "), "{text}");
         assert!(text.contains("\ngroups       web\n"), "{text}");
         let changes = "\
 SINCE                 STATUS        NODE  REASON
@@ -105,7 +114,8 @@ SINCE                 STATUS        NODE  REASON
         let agent = json!({ "name": "web-07", "status": "pending", "node_name": "n", "labels": { "env": "prod" } });
         let at = "2027-01-15T08:00:00Z";
         let change = json!({ "index": 1, "epoch": 1, "at": at, "status": "active", "shown_status": "pending" });
-        let text = description(&serde_json::from_value(agent).unwrap(), &[serde_json::from_value(change).unwrap()]);
+        let text =
+            description(&serde_json::from_value(agent).unwrap(), &[serde_json::from_value(change).unwrap()], &[]);
         assert!(text.ends_with("pending  -     no keepalive yet\n") && !text.contains("active"), "{text}");
         assert!(text.contains("\nlabels       env=prod\n"), "{text}");
     }
