@@ -11,6 +11,7 @@ mod reference;
 mod registration;
 mod retention;
 mod rollout;
+mod runtime;
 mod selection;
 mod share;
 mod show;
@@ -44,6 +45,18 @@ pub enum AgentsCommand {
     Remove(change::RemoveArgs),
     /// Adds agents to a group, removes them from a group, or moves them.
     Assign(change::AssignArgs),
+    /// Runs an active response on agents. They do not report its result.
+    Respond(change::RespondArgs),
+    /// Asks a connected agent for a section of the configuration that it uses.
+    Config(runtime::ConfigArgs),
+    /// Asks a connected agent for its statistics.
+    Stats(runtime::StatsArgs),
+    /// Lists what stored commands did to an agent, newest first.
+    Deliveries(runtime::DeliveriesArgs),
+    /// Registers an agent without an enrollment, and prints its key.
+    Register(registration::RegisterArgs),
+    /// Prints the key of an agent, for manage_agents -i.
+    Key(registration::KeyArgs),
     /// Renames an agent.
     Rename(registration::RenameArgs),
     /// Permits reinstalled agents to enroll again and to keep their ids, groups and histories.
@@ -73,6 +86,12 @@ pub async fn run(command: &AgentsCommand) -> anyhow::Result<()> {
         AgentsCommand::Migrate(args) => migration::run(args).await,
         AgentsCommand::Remove(args) => change::remove(args).await,
         AgentsCommand::Assign(args) => change::assign(args).await,
+        AgentsCommand::Respond(args) => change::respond(args).await,
+        AgentsCommand::Config(args) => runtime::config(args).await,
+        AgentsCommand::Stats(args) => runtime::stats(args).await,
+        AgentsCommand::Deliveries(args) => runtime::deliveries(args).await,
+        AgentsCommand::Register(args) => registration::register(args).await,
+        AgentsCommand::Key(args) => registration::key(args).await,
         AgentsCommand::Rename(args) => registration::rename(args).await,
         AgentsCommand::Approve(args) => registration::approve(args).await,
         AgentsCommand::Retention(command) => retention::run(command).await,

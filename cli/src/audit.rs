@@ -19,7 +19,7 @@ use reqwest::StatusCode;
 
 use crate::client::{Client, ClusterArgs, MAX_LIMIT, UNEXPECTED_RESPONSE};
 use crate::failure::Failure;
-use crate::output::{Column, OutputArgs, cell, print_list};
+use crate::output::{Column, ListOutput, cell};
 
 const COLUMNS: [Column<AuditRecord>; 8] = [
     ("AT", |record| cell(&record.at)),
@@ -68,7 +68,7 @@ pub struct AuditArgs {
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=i64::from(MAX_LIMIT)))]
     limit: Option<u32>,
     #[command(flatten)]
-    output: OutputArgs,
+    output: ListOutput,
     #[command(flatten)]
     cluster: ClusterArgs,
 }
@@ -141,7 +141,7 @@ async fn list(args: &AuditArgs) -> anyhow::Result<()> {
         }
         records => records?,
     };
-    print_list(&records, args.output.format, &COLUMNS, |record| cell(&record.index))
+    args.output.print(records, &COLUMNS, |record| cell(&record.index))
 }
 
 async fn read(

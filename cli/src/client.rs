@@ -1,20 +1,24 @@
 //! Connects the client of the API to the command line: options, the saved login, passwords and notices.
 
 mod cluster_args;
+mod context;
 pub(crate) mod items;
+pub(crate) mod names;
 mod outage_notice;
 mod saved_login;
 mod session;
 mod trusted_ca;
 
 use std::path::PathBuf;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use muster_api::Request;
 use serde::de::DeserializeOwned;
+use tokio::task::JoinSet;
 
-pub use cluster_args::ClusterArgs;
 pub(crate) use cluster_args::api_url;
+pub use cluster_args::{ClusterArgs, CommonArgs};
+pub(crate) use context::ContextName;
 pub(crate) use saved_login::SavedLogin;
 pub(crate) use trusted_ca::TrustedCa;
 
@@ -26,6 +30,9 @@ pub(crate) const MAX_LIMIT: u32 = 100_000;
 
 /// Error for a response that belongs to another variant of the request.
 pub(crate) const UNEXPECTED_RESPONSE: &str = "unexpected response, check that the node runs the same version of muster";
+
+/// Time that one node has for the response to [`read_quickly`].
+const QUICK_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Client of a command.
 pub(crate) type Client = muster_api::client::Client<Session>;
@@ -56,6 +63,39 @@ impl ClusterArgs {
         let access = self.access().ok().filter(|access| access.saved.is_some())?;
         new_client(access).ok()?.read_stale(request).await
     }
+
+    /// Sends a request to all nodes of the login at once. Returns the responses from their own states.
+    ///
+    /// # Errors
+    /// Fails without a login.
+    pub(crate) async fn read_from_each<T>(&self, token: &str, request: Request<T>) -> anyhow::Result<Vec<T>>
+    where
+        T: Clone + DeserializeOwned + Send + 'static,
+    {
+        let mut requests = JoinSet::new();
+        for node in self.access()?.nodes {
+            let access = Access { nodes: vec![node], saved: None, ..self.access()? };
+            let (client, request) = (new_client(access)?.with_token(token.to_owned()), request.clone());
+            requests.spawn(async move { client.read_stale(request).await });
+        }
+        Ok(requests.join_all().await.into_iter().flatten().collect())
+    }
+}
+
+/// Returns the first response of a node, from its own state. Uses the token of a stored login, and never asks or logs in.
+pub(crate) async fn read_quickly<T: Clone + DeserializeOwned>(
+    context: Option<&ContextName>,
+    request: Request<T>,
+) -> Option<T> {
+    let saved = SavedLogin::load(&ContextName::selected(context).ok()?.0).ok()??;
+    for node in &saved.nodes {
+        let access = Access::new(vec![node.clone()], TrustedCa::of_login(&saved), None, None);
+        let client = new_client(access).ok()?.with_token(saved.token.clone());
+        if let Ok(Some(response)) = tokio::time::timeout(QUICK_TIMEOUT, client.read_stale(request.clone())).await {
+            return Some(response);
+        }
+    }
+    None
 }
 
 /// Logs in with a password, for `muster login`.
@@ -74,10 +114,10 @@ pub(crate) async fn first_login(
 }
 
 /// Returns the login of a client, for `muster login`. `ca` contains the trusted certificates.
-pub(crate) fn into_login(mut client: Client, ca: String) -> SavedLogin {
+pub(crate) fn into_login(mut client: Client, context: ContextName, ca: String) -> SavedLogin {
     let credentials = &client.frontend().credentials;
     let (user, password_file) = (credentials.user.clone(), credentials.password_file.clone());
-    SavedLogin { nodes: client.nodes().to_vec(), user, ca, password_file, token: client.token().to_owned() }
+    SavedLogin { context, nodes: client.nodes().to_vec(), user, ca, password_file, token: client.token().to_owned() }
 }
 
 /// Ends a login in the cluster.

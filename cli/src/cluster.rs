@@ -1,6 +1,8 @@
 //! `muster cluster`: shows and changes the members of a running cluster.
 
 mod args;
+mod comparison;
+mod host;
 mod member;
 mod members;
 mod node_view;
@@ -21,11 +23,10 @@ use muster_control::FeatureLevel;
 
 pub use args::ClusterCommand;
 
-use crate::client::{Client, ClusterArgs};
+use crate::client::{Client, ClusterArgs, names};
 use crate::failure::{Exit, Failure};
-use crate::output::print;
 use crate::terminal::confirm_at_terminal;
-use args::ReplaceArgs;
+use args::{RemoveArgs, ReplaceArgs};
 use node_view::REMEDY;
 use node_wait::NodeWait;
 
@@ -37,36 +38,57 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// # Errors
 /// Fails if the cluster is unreachable or refuses the request.
 pub async fn run(command: &ClusterCommand) -> Result<(), Failure> {
-    if let Some((yes, effect)) = confirmation(command) {
-        confirm_at_terminal(yes, &effect).map_err(|error| Failure::new(Exit::Other, error))?;
-    }
-    let members = match command {
-        ClusterCommand::Status(args) => status(&args.cluster).await,
-        ClusterCommand::Add(args) => add(&args.cluster, args.node, &args.peer_address, args.wait.timeout).await,
-        ClusterCommand::Promote(args) => promote(&args.cluster, args.node, args.wait.timeout).await,
-        ClusterCommand::Replace(args) => replace(args).await,
-        ClusterCommand::Drain(args) => drain(&args.cluster, args.node, args.undo, args.wait.timeout).await,
-        ClusterCommand::Wait(args) => wait::wait(&args.cluster, args.timeout).await,
-        ClusterCommand::Restart(args) => wait::restart(&args.wait.cluster, args.wait.timeout).await,
-        ClusterCommand::Rebalance(args) => rebalance::rebalance(&args.cluster, args.dry_run).await,
-        ClusterCommand::Remove(args) => remove(&args.cluster, args.node).await,
-        ClusterCommand::TransferLeader(args) => transfer_leader(&args.cluster, args.to).await,
-        ClusterCommand::ReplaceSigningKey(args) => replace_signing_key(&args.cluster).await,
-    };
-    let shown = members.and_then(|members| Ok(print(&members::table(&members))?));
-    shown.map_err(|error| Failure::new(Exit::Other, error))
+    execute(command).await.map_err(|error| Failure::new(Exit::Other, error))
 }
 
-/// Returns the effect that a user at a terminal has to confirm, and whether `--yes` does so. `None` if the command needs no
-/// confirmation.
-fn confirmation(command: &ClusterCommand) -> Option<(bool, String)> {
-    let removal = |node| format!("remove node {node}, which can never join again");
-    match command {
-        ClusterCommand::Remove(args) => Some((args.yes, removal(args.node))),
-        ClusterCommand::Replace(args) => Some((args.yes, removal(args.old))),
-        ClusterCommand::Restart(args) => Some((args.yes, "restart all nodes, one after the other".to_owned())),
-        _ => None,
-    }
+async fn execute(command: &ClusterCommand) -> anyhow::Result<()> {
+    let (common, members) = match command {
+        ClusterCommand::Logs(args) => return host::logs(args).await,
+        ClusterCommand::Daemons(args) => return host::daemons(args).await,
+        ClusterCommand::CheckConfig(args) => return host::check_config(args).await,
+        ClusterCommand::ShowConfig(args) => return host::show_config(args).await,
+        ClusterCommand::PutConfig(args) => return host::put_config(args).await,
+        ClusterCommand::Compare(args) => return comparison::compare(args).await,
+        ClusterCommand::Status(common) => (common, status(&common.cluster).await?),
+        ClusterCommand::Add(args) => {
+            (&args.common, add(&args.common.cluster, args.node, &args.peer_address, args.wait.timeout).await?)
+        }
+        ClusterCommand::Promote(args) => {
+            (&args.common, promote(&args.common.cluster, &args.node, args.wait.timeout).await?)
+        }
+        ClusterCommand::Replace(args) => (&args.common, replace(args).await?),
+        ClusterCommand::Drain(args) => {
+            (&args.common, drain(&args.common.cluster, &args.node, args.undo, args.wait.timeout).await?)
+        }
+        ClusterCommand::Wait(args) => (&args.common, wait::wait(&args.common.cluster, args.timeout).await?),
+        ClusterCommand::Restart(args) => (&args.wait.common, wait::restart(args).await?),
+        ClusterCommand::Rebalance(args) => {
+            (&args.common, rebalance::rebalance(&args.common.cluster, args.dry_run).await?)
+        }
+        ClusterCommand::Remove(args) => (&args.common, remove(args).await?),
+        ClusterCommand::TransferLeader(args) => {
+            (&args.common, transfer_leader(&args.common.cluster, args.to.as_deref()).await?)
+        }
+        ClusterCommand::ReplaceSigningKey(common) => (common, replace_signing_key(&common.cluster).await?),
+    };
+    common.output.print(&members, &members::table(&members))
+}
+
+/// Asks a user at a terminal before the removal of a node, and returns its id.
+///
+/// An id need not belong to a member: the removal then blocks it, or repeats an earlier removal.
+fn confirm_removal(members: &Members, node: &str, yes: bool) -> anyhow::Result<u64> {
+    let (id, name) = match names::member(&members.members, node) {
+        Ok(member) => (member.node_id, names::id_and_name(member)),
+        Err(unknown) => (node.parse().map_err(|_| unknown)?, node.to_owned()),
+    };
+    confirm_at_terminal(yes, &format!("remove node {name}, which can never join again"))?;
+    Ok(id)
+}
+
+/// Returns the id of the member with this id or name.
+async fn member_id(client: &mut Client, node: &str) -> anyhow::Result<u64> {
+    Ok(names::member(&read_members(client).await?.members, node)?.node_id)
 }
 
 async fn read_members(client: &mut Client) -> anyhow::Result<Members> {
@@ -113,17 +135,20 @@ async fn add(cluster: &ClusterArgs, node: u64, peer_address: &str, timeout: Dura
     caught_up(&mut client, node, timeout).await
 }
 
-async fn promote(cluster: &ClusterArgs, node: u64, timeout: Duration) -> anyhow::Result<Members> {
+async fn promote(cluster: &ClusterArgs, node: &str, timeout: Duration) -> anyhow::Result<Members> {
     let mut client = cluster.log_in().await?;
+    let node = member_id(&mut client, node).await?;
     let seen = caught_up(&mut client, node, timeout).await?;
     client.send(PromoteMember::request(node).with_parameter("set_at", seen.set_at)).await
 }
 
 async fn replace(args: &ReplaceArgs) -> anyhow::Result<Members> {
     let ReplaceArgs { old, new, peer_address, .. } = args;
-    let mut client = args.cluster.log_in().await?;
+    let mut client = args.common.cluster.log_in().await?;
+    let before = read_members(&mut client).await?;
+    let old = confirm_removal(&before, old, args.yes)?;
     let exchange = PromoteMember::request(new).with_parameter("instead_of", old);
-    if members::find(&read_members(&mut client).await?, *old).is_none() {
+    if members::find(&before, old).is_none() {
         // The first attempt may have removed the old node, and its response was lost. Then the new node is a member,
         // and the leader confirms the change.
         return client.send(exchange).await;
@@ -134,8 +159,9 @@ async fn replace(args: &ReplaceArgs) -> anyhow::Result<Members> {
     client.send(exchange.with_parameter("set_at", seen.set_at)).await
 }
 
-async fn drain(cluster: &ClusterArgs, node: u64, undo: bool, timeout: Duration) -> anyhow::Result<Members> {
+async fn drain(cluster: &ClusterArgs, node: &str, undo: bool, timeout: Duration) -> anyhow::Result<Members> {
     let mut client = cluster.log_in().await?;
+    let node = member_id(&mut client, node).await?;
     client.execute(if undo { EndDraining::request(node) } else { DrainNode::request(node) }).await?;
     let mut wait = NodeWait::new(node, timeout);
     loop {
@@ -147,9 +173,10 @@ async fn drain(cluster: &ClusterArgs, node: u64, undo: bool, timeout: Duration) 
     }
 }
 
-async fn remove(cluster: &ClusterArgs, node: u64) -> anyhow::Result<Members> {
-    let mut client = cluster.log_in().await?;
+async fn remove(args: &RemoveArgs) -> anyhow::Result<Members> {
+    let mut client = args.common.cluster.log_in().await?;
     let seen = read_members(&mut client).await?;
+    let node = confirm_removal(&seen, &args.node, args.yes)?;
     let left = client.send(RemoveMember::request(node).with_parameter("set_at", seen.set_at)).await?;
     if members::find(&seen, node).is_none() {
         eprintln!("node {node} is not a member; its id is blocked, so no node can join with it");
@@ -157,9 +184,10 @@ async fn remove(cluster: &ClusterArgs, node: u64) -> anyhow::Result<Members> {
     Ok(left)
 }
 
-async fn transfer_leader(cluster: &ClusterArgs, to: Option<u64>) -> anyhow::Result<Members> {
+async fn transfer_leader(cluster: &ClusterArgs, to: Option<&str>) -> anyhow::Result<Members> {
     let mut client = cluster.log_in().await?;
-    let from = read_members(&mut client).await?.leader;
+    let Members { leader: from, members, .. } = read_members(&mut client).await?;
+    let to = to.map(|node| names::member(&members, node)).transpose()?.map(|member| member.node_id);
     client.send(TransferLeadership::request().with_parameter("from", from).with_optional_parameter("to", to)).await
 }
 
@@ -185,25 +213,5 @@ async fn caught_up(client: &mut Client, node: u64, timeout: Duration) -> anyhow:
             return Ok(members);
         }
         wait.next_poll(member, member::progress(member)).await?;
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use clap::{Command, FromArgMatches, Subcommand};
-
-    use super::*;
-
-    #[test]
-    fn a_restart_of_all_nodes_needs_a_confirmation_at_a_terminal() {
-        let confirmation = |line: &[&str]| {
-            let command = ClusterCommand::augment_subcommands(Command::new("cluster").no_binary_name(true));
-            let matches = command.try_get_matches_from(line).unwrap();
-            confirmation(&ClusterCommand::from_arg_matches(&matches).unwrap())
-        };
-        let effect = "restart all nodes, one after the other".to_owned();
-        assert_eq!(confirmation(&["restart"]), Some((false, effect.clone())));
-        assert_eq!(confirmation(&["restart", "--yes", "--timeout", "1h"]), Some((true, effect)));
-        assert_eq!(confirmation(&["wait"]), None);
     }
 }

@@ -12,7 +12,7 @@ use muster_api::{Request, received_field};
 use muster_control::Stage;
 
 use crate::client::ClusterArgs;
-use crate::output::{Column, Format, OutputArgs, aligned, cell, print, print_list, structured, table};
+use crate::output::{Column, Format, ListOutput, OutputArgs, aligned, cell, print, structured, table};
 use progress::{FAILED, failed_deliveries, follow, open_deliveries, state, summary};
 use report::Report;
 
@@ -77,7 +77,7 @@ pub struct ListArgs {
     #[arg(long, value_name = "N", default_value_t = 50, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     limit: u32,
     #[command(flatten)]
-    output: OutputArgs,
+    output: ListOutput,
     #[command(flatten)]
     cluster: ClusterArgs,
 }
@@ -129,7 +129,7 @@ async fn list(args: &ListArgs) -> anyhow::Result<()> {
     let request = request.with_optional_parameter("finished", args.running.then_some(false));
     let response = args.cluster.log_in().await?.send(request.keep_json()).await?;
     let commands = received_field!(response, commands).into_items();
-    print_list(&commands, args.output.format, &COLUMNS, |command| cell(&command.id))
+    args.output.print(commands, &COLUMNS, |command| cell(&command.id))
 }
 
 async fn show(args: &ShowArgs) -> anyhow::Result<()> {

@@ -82,12 +82,13 @@ pub async fn run(args: &EventsArgs) -> anyhow::Result<()> {
     follow(&mut client, &kinds.join(","), |event| Ok(write(&text(event, args.output.format)?)?)).await
 }
 
-fn text(event: &Event, format: Format) -> anyhow::Result<String> {
+/// Returns an event in a format. JSON has one line for each event.
+pub(crate) fn text(event: &Event, format: Format) -> anyhow::Result<String> {
     let object = event.to_json();
     Ok(match format {
         // The stream contains no time.
         Format::Table => line(event, OffsetDateTime::now_utc()),
-        Format::Json => format!("{object}\n"), // one line for each event
+        Format::Json => format!("{object}\n"),
         Format::Yaml => format!("---\n{}", structured(&object, Format::Yaml)?),
         Format::Name => format!("{}\n", event.kind),
     })

@@ -9,9 +9,11 @@ use anyhow::{Context, anyhow, bail};
 use clap::{ArgGroup, Args};
 use muster_api::import::ExportClientKeys;
 use muster_wazuh::v4::KeyFile;
+use serde_json::json;
 
 use crate::client::ClusterArgs;
 use crate::failure::{Exit, Failure};
+use crate::output::ResultOutput;
 use crate::private_files::write_private;
 
 /// Arguments of `muster export`.
@@ -24,6 +26,8 @@ pub struct ExportArgs {
     /// New directory that gets a directory with the files of each group, like etc/shared of a manager. It must not exist.
     #[arg(long, value_name = "DIRECTORY", group = "content")]
     groups: Option<PathBuf>,
+    #[command(flatten)]
+    output: ResultOutput,
     #[command(flatten)]
     cluster: ClusterArgs,
 }
@@ -41,19 +45,22 @@ async fn export(args: &ExportArgs) -> anyhow::Result<()> {
         path.as_deref().map_or(Ok(()), |path| check_new(path, content))?;
     }
     let mut client = args.cluster.log_in().await?;
+    let mut result = json!({});
     if let Some(path) = &args.client_keys {
         let text = client.text(ExportClientKeys::request()).await?;
         // Parses the file first, because a manager must be able to read it.
         let wrong = |errors: Vec<_>| anyhow!("the cluster returned an invalid client.keys: {}", errors[0]);
         let file = KeyFile::parse(text.as_bytes()).map_err(wrong)?;
         write_private(path, file.to_string().as_bytes()).with_context(|| format!("cannot write {}", path.display()))?;
-        println!("{}: {} agents", path.display(), file.agents.len());
+        args.output.note(&format!("{}: {} agents\n", path.display(), file.agents.len()))?;
+        result["client_keys"] = json!({ "path": path.to_string_lossy(), "agents": file.agents.len() });
     }
     if let Some(path) = &args.groups {
         let (groups, files) = groups::export(&mut client, path).await?;
-        println!("{}: {groups} groups with {files} files", path.display());
+        args.output.note(&format!("{}: {groups} groups with {files} files\n", path.display()))?;
+        result["groups"] = json!({ "path": path.to_string_lossy(), "groups": groups, "files": files });
     }
-    Ok(())
+    args.output.print(&result, "")
 }
 
 fn check_new(path: &Path, content: &str) -> anyhow::Result<()> {

@@ -1,17 +1,21 @@
 //! `muster groups`: groups of agents and their files.
 
+mod files;
 mod manage;
+mod undo;
 
-use std::io::Read;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
+use muster_api::groups::ConfigurationFinding;
 use muster_wazuh::agent_conf::{AgentConf, Cause, MAX_SIZE, ReadError, Severity, from_upload};
+use serde_json::json;
 
 use crate::failure::{Exit, Failure};
+use crate::input::limited_file;
 use crate::input::text_file::to_utf8;
-use crate::output::print;
-use manage::{ConfigureArgs, CreateArgs, ListArgs, RemoveArgs, ShowArgs};
+use crate::output::ResultOutput;
+use manage::{ConfigureArgs, CreateArgs, ListArgs, RemoveArgs};
 
 /// Finding for a file of white space, comments or other text, as a failed export leaves it.
 const NO_BLOCK: &str = "the file is empty or has no <agent_config>";
@@ -22,13 +26,23 @@ pub enum GroupsCommand {
     /// Lists groups with their number of agents.
     List(ListArgs),
     /// Lists the files of a group, or prints one of them.
-    Show(ShowArgs),
+    Show(files::ShowArgs),
     /// Creates groups.
     Create(CreateArgs),
     /// Removes groups. Their agents stay in their other groups.
     Remove(RemoveArgs),
     /// Replaces the agent.conf of a group. Refuses an empty file, and one that agents would reject.
     Configure(ConfigureArgs),
+    /// Adds or replaces another file of a group than agent.conf.
+    PutFile(files::PutArgs),
+    /// Removes a file of a group. This cannot be undone.
+    RemoveFile(files::RemoveArgs),
+    /// Lists the last change of each group file and of the groups of each agent, newest first.
+    Changes(undo::ChangesArgs),
+    /// Undoes a change of group files, or of the groups of agents. Shows the difference, and asks first.
+    ///
+    /// The cluster stores one earlier version. An undo is a change too, so a second one brings the newer version back.
+    Undo(undo::UndoArgs),
     /// Checks an agent.conf as agents read it, without a cluster.
     ///
     /// Prints each mistake with its line, the option and the effect on agents. The exit code is 65 if some agents would
@@ -42,6 +56,8 @@ pub struct CheckArgs {
     /// File to check. `-` reads standard input.
     #[arg(value_name = "FILE")]
     file: PathBuf,
+    #[command(flatten)]
+    output: ResultOutput,
 }
 
 /// Runs `muster groups`.
@@ -52,7 +68,11 @@ pub async fn run(command: &GroupsCommand) -> Result<(), Failure> {
     let result = match command {
         GroupsCommand::Check(args) => return check(args),
         GroupsCommand::List(args) => manage::list(args).await,
-        GroupsCommand::Show(args) => manage::show(args).await,
+        GroupsCommand::Show(args) => files::show(args).await,
+        GroupsCommand::PutFile(args) => files::put(args).await,
+        GroupsCommand::RemoveFile(args) => files::remove(args).await,
+        GroupsCommand::Changes(args) => undo::changes(args).await,
+        GroupsCommand::Undo(args) => undo::undo(args).await,
         GroupsCommand::Create(args) => manage::create(args).await,
         GroupsCommand::Remove(args) => manage::remove(args).await,
         GroupsCommand::Configure(args) => manage::configure(args).await,
@@ -62,22 +82,41 @@ pub async fn run(command: &GroupsCommand) -> Result<(), Failure> {
 
 fn check(args: &CheckArgs) -> Result<(), Failure> {
     let name = args.file.display();
-    let bytes = read(&args.file)
+    let bytes = limited_file::read(&args.file, MAX_SIZE)
         .map_err(|error| Failure::new(Exit::Usage, anyhow::Error::new(error).context(format!("cannot read {name}"))))?;
-    let rejected = |cause: &dyn std::fmt::Display| Failure::message(Exit::Data, format_args!("{name}: {cause}"));
-    let text = text_for_agents(bytes).map_err(|error| rejected(&error))?;
-    let conf = AgentConf::parse(&text).map_err(|error| rejected(&error))?;
-    let findings = conf.check();
-    let report = |line: &str| print(&format!("{name}: {line}\n")).map_err(|error| Failure::new(Exit::Other, error));
-    findings.report(Severity::Ignored, usize::MAX).iter().try_for_each(|line| report(line))?;
-    match findings.worst() {
-        Some(severity) if severity > Severity::RejectedByWazuh5 => Err(rejected(&severity)),
-        Some(Severity::RejectedByWazuh5) => report("agents of Wazuh 4.x accept this file"),
-        _ if !conf.has_elements() => {
-            report(&format!("{NO_BLOCK}: agents accept it, but `groups configure` refuses it"))
+    let checked =
+        text_for_agents(bytes).and_then(|text| AgentConf::parse(&text).map(|conf| (conf.check(), conf.has_elements())));
+    let (lines, findings, verdict) = match checked {
+        Err(error) => {
+            let finding = finding(error.line, "", &error.cause.to_string(), Severity::Rejected);
+            (Vec::new(), vec![finding], Err(error.to_string()))
         }
-        _ => report("agents accept this file"),
+        Ok((found, has_elements)) => {
+            let findings = found.list().iter().map(|one| finding(one.line, &one.option, &one.message, one.severity));
+            (found.report(Severity::Ignored, usize::MAX), findings.collect(), verdict(found.worst(), has_elements))
+        }
+    };
+    let text: String = lines.iter().chain(verdict.as_ref().ok()).map(|line| format!("{name}: {line}\n")).collect();
+    let result = json!({ "accepted": verdict.is_ok(), "findings": findings });
+    args.output.print(&result, &text).map_err(|error| Failure::new(Exit::Other, error))?;
+    verdict.map(drop).map_err(|cause| Failure::message(Exit::Data, format_args!("{name}: {cause}")))
+}
+
+/// Returns which agents accept a file, or why they reject it.
+fn verdict(worst: Option<Severity>, has_elements: bool) -> Result<String, String> {
+    match worst {
+        Some(severity) if severity > Severity::RejectedByWazuh5 => Err(severity.to_string()),
+        Some(Severity::RejectedByWazuh5) => Ok("agents of Wazuh 4.x accept this file".to_owned()),
+        _ if !has_elements => Ok(format!("{NO_BLOCK}: agents accept it, but `groups configure` refuses it")),
+        _ => Ok("agents accept this file".to_owned()),
     }
+}
+
+/// Returns a finding with the fields of the API.
+fn finding(line: usize, option: &str, message: &str, severity: Severity) -> ConfigurationFinding {
+    let option = Some(option.to_owned()).filter(|option| !option.is_empty());
+    let (message, effect) = (message.to_owned(), severity.to_string());
+    ConfigurationFinding { line, option, message, effect, is_fatal: severity >= Severity::Rejected }
 }
 
 /// Returns the text that agents get for an agent.conf, as `PUT /groups/{id}/configuration` does. For example, it has `&`
@@ -90,13 +129,4 @@ fn text_for_agents(file: Vec<u8>) -> Result<Vec<u8>, ReadError> {
     let file = to_utf8(file);
     let upload = std::str::from_utf8(&file).ok().map(from_upload).transpose()?;
     Ok(upload.map_or(file, |upload| upload.text.into_bytes()))
-}
-
-/// Reads at most one byte more than the limit, so that a larger file is detected.
-fn read(path: &Path) -> std::io::Result<Vec<u8>> {
-    let source: Box<dyn Read> =
-        if path == Path::new("-") { Box::new(std::io::stdin()) } else { Box::new(std::fs::File::open(path)?) };
-    let mut bytes = Vec::new();
-    source.take(MAX_SIZE as u64 + 1).read_to_end(&mut bytes)?;
-    Ok(bytes)
 }

@@ -31,12 +31,13 @@ use anyhow::Context;
 use muster_api::client::{NoMajority, is_unavailable};
 use muster_api::import::{ImportCommitResult, ImportSecurity, SecurityImport};
 use muster_control::AgentId;
+use serde_json::json;
 
 pub use args::ImportArgs;
 
 use crate::client::Client;
 use crate::failure::{Exit, Failure};
-use crate::output::print;
+use crate::output::ResultOutput;
 use crate::ruleset::plan::RulesetPlan;
 use crate::ruleset::status;
 use agent_upload::Store;
@@ -75,18 +76,18 @@ pub async fn run(args: &ImportArgs) -> Result<(), Failure> {
     }
     if found.conflicts() > 0 && !args.skip_conflicts {
         transfer.discard().await;
-        found.show().map_err(failed)?;
+        found.show(args.output, false).map_err(failed)?;
         return Err(Failure::message(Exit::Data, stopped(found.conflicts(), "nothing was written")));
     }
     if !args.dry_run {
         let is_applied = apply(&mut transfer, args, plan.as_ref(), &mut found).await.map_err(failed)?;
         if !is_applied {
-            found.show().map_err(failed)?;
+            found.show(args.output, false).map_err(failed)?;
             let why = "nothing was written, because the cluster has changed or refuses a file";
             return Err(Failure::message(Exit::Data, stopped(found.conflicts(), why)));
         }
     }
-    found.show().map_err(failed)?;
+    found.show(args.output, !args.dry_run).map_err(failed)?;
     if found.ruleset.is_some() && !args.dry_run {
         show_hosts(&mut client, args).await;
     }
@@ -97,7 +98,7 @@ pub async fn run(args: &ImportArgs) -> Result<(), Failure> {
 async fn show_hosts(client: &mut Client, args: &ImportArgs) {
     // With imported passwords, the login of this command may have ended.
     let hosts = if args.reserved_passwords { None } else { status::wait_for_hosts(client).await.ok() };
-    if hosts.is_none_or(|hosts| print(&status::hosts_table(&hosts, &[])).is_err()) {
+    if hosts.is_none_or(|hosts| args.output.note(&status::hosts_table(&hosts, &[])).is_err()) {
         eprintln!("`muster ruleset status` shows whether the hosts have loaded the ruleset");
     }
 }
@@ -137,12 +138,19 @@ impl Found<'_> {
         is_applied
     }
 
-    fn show(&self) -> anyhow::Result<()> {
+    fn show(&self, output: ResultOutput, is_written: bool) -> anyhow::Result<()> {
         let files = self.files.as_ref().map(ToString::to_string).unwrap_or_default();
         let rbac = self.rbac.as_ref().map(ToString::to_string).unwrap_or_default();
         let agents = self.agents.as_ref().map(ToString::to_string).unwrap_or_default();
         let ruleset = self.ruleset.as_ref().map(ToString::to_string).unwrap_or_default();
-        Ok(print(&format!("{agents}{files}{rbac}{ruleset}"))?)
+        let value = json!({
+            "written": is_written,
+            "agents": self.agents.as_ref().map(Report::to_json),
+            "group_files": self.files.as_ref().map(FilesReport::to_json),
+            "permissions": self.rbac.as_ref().map(RbacReport::to_json),
+            "ruleset": self.ruleset.as_ref().map(RulesetReport::to_json),
+        });
+        output.print(&value, &format!("{agents}{files}{rbac}{ruleset}"))
     }
 
     /// Returns the agents with conflicts.

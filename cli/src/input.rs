@@ -2,10 +2,12 @@
 
 pub mod duration;
 pub mod exposed_file;
+pub(crate) mod limited_file;
 pub mod local_path;
 pub mod password_file;
 pub mod pem;
 mod secret;
+pub(crate) mod suggestion;
 pub mod text_file;
 mod usage_error;
 

@@ -13,6 +13,7 @@ pub mod audit;
 mod client;
 pub mod cluster;
 pub mod commands;
+pub mod completion;
 pub mod events;
 pub mod export;
 mod failure;
@@ -31,5 +32,5 @@ pub mod snapshot;
 pub mod terminal;
 pub mod users;
 
-pub use client::ClusterArgs;
+pub use client::{ClusterArgs, CommonArgs};
 pub use failure::{Exit, Failure};

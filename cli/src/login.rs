@@ -1,11 +1,17 @@
-//! `muster login` and `muster logout`.
+//! `muster login` and `muster logout`, and the commands that show and select logins.
+
+pub mod contexts;
+pub mod whoami;
 
 use clap::Args;
 use muster_api::cluster::GetCluster;
+use muster_api::wazuh::login::LogOut;
 use reqwest::Url;
+use serde_json::json;
 
-use crate::client::{ClusterArgs, SavedLogin, TrustedCa, api_url, end_login, first_login, into_login};
+use crate::client::{ClusterArgs, ContextName, SavedLogin, TrustedCa, api_url, end_login, first_login, into_login};
 use crate::input::UsageError;
+use crate::output::ResultOutput;
 
 /// Arguments of `muster login`.
 #[derive(Debug, Args)]
@@ -15,7 +21,22 @@ pub struct LoginArgs {
     #[arg(value_name = "URL", value_parser = api_url, conflicts_with = "api")]
     nodes: Vec<String>,
     #[command(flatten)]
+    output: ResultOutput,
+    #[command(flatten)]
     cluster: ClusterArgs,
+}
+
+/// Arguments of `muster logout`.
+#[derive(Debug, Args)]
+pub struct LogoutArgs {
+    /// End all logins of the user, also those in the console and on other machines.
+    #[arg(long)]
+    all: bool,
+    /// Name of the stored login. Default: the one that other commands use.
+    #[arg(long, value_name = "CONTEXT")]
+    context: Option<ContextName>,
+    #[command(flatten)]
+    output: ResultOutput,
 }
 
 /// Logs in and stores the login.
@@ -23,12 +44,19 @@ pub struct LoginArgs {
 /// # Errors
 /// Fails if no node is reachable, its certificate is not trusted, or the password is wrong.
 pub async fn log_in(args: &LoginArgs) -> anyhow::Result<()> {
-    let last = SavedLogin::load().unwrap_or_default(); // a damaged file is replaced
+    let (context, _) = ContextName::selected(args.cluster.context.as_ref())?;
+    let last = SavedLogin::load(&context).unwrap_or_default(); // a damaged file is replaced
     let last_nodes = || last.as_ref().map(|last| last.nodes.clone());
     let given = Some(args.nodes.clone()).filter(|nodes| !nodes.is_empty());
     let given = given.or_else(|| args.cluster.api.clone().map(|api| vec![api]));
     let nodes = given.or_else(last_nodes);
     let nodes = nodes.ok_or_else(|| UsageError("name a node: muster login URL --ca FILE".to_owned()))?;
+    // Questions name the context, so its name must not pass to another cluster by mistake.
+    let is_other_cluster = last.as_ref().is_some_and(|last| !nodes.iter().any(|node| last.has_node(node)));
+    if is_other_cluster && !context.is_default() && args.cluster.context.is_none() {
+        let next_step = format!("set --context to a new name, or to {context} to replace its login");
+        return Err(UsageError(format!("the context {context} has other nodes: {next_step}")).into());
+    }
     let ca = match (&args.cluster.ca, &last) {
         (Some(file), _) => TrustedCa::read(file)?,
         (None, Some(last)) => TrustedCa::of_login(last),
@@ -42,26 +70,43 @@ pub async fn log_in(args: &LoginArgs) -> anyhow::Result<()> {
     let members = client.send(GetCluster::request()).await.map(|cluster| cluster.members).unwrap_or_default();
     let hosts: Vec<String> = members.into_iter().filter_map(|member| Some(member.registered?.address)).collect();
     client.add_nodes(other_nodes(&nodes[0], &hosts));
-    let login = into_login(client, ca_pem);
+    let login = into_login(client, context.clone(), ca_pem);
     login.save()?;
     eprintln!("logged in as {}; nodes: {}", login.user, login.nodes.join(", "));
-    Ok(())
+    let current = ContextName::selected(None).ok().map(|(current, _)| current).filter(ContextName::has_login);
+    match current {
+        Some(current) if current != context => {
+            eprintln!("commands still use the context {current}; to change this: muster contexts use {context}");
+        }
+        Some(_) => {}
+        None => context.make_current()?,
+    }
+    args.output.print(&json!({ "context": context, "user": login.user, "nodes": login.nodes }), "")
 }
 
 /// Ends the stored login in the cluster, and deletes it. If the cluster cannot end it, prints a warning.
 ///
 /// # Errors
-/// Fails if the file cannot be deleted.
-pub async fn log_out() -> anyhow::Result<()> {
-    let saved = SavedLogin::load().unwrap_or_default(); // a damaged file has no token
-    let existed = SavedLogin::delete()?;
-    if let Some(saved) = saved
+/// Fails if the file cannot be deleted, or if the cluster does not end all logins for `--all`.
+pub async fn log_out(args: &LogoutArgs) -> anyhow::Result<()> {
+    let (context, _) = ContextName::selected(args.context.as_ref())?;
+    if args.context.is_some() && !context.has_login() {
+        return Err(context.not_logged_in().into());
+    }
+    if args.all {
+        let cluster = ClusterArgs { context: Some(context.clone()), ..ClusterArgs::default() };
+        cluster.log_in().await?.execute(LogOut::request()).await?;
+    }
+    let saved = SavedLogin::load(&context).unwrap_or_default(); // a damaged file has no token
+    let existed = SavedLogin::delete(&context)?;
+    if let Some(saved) = saved.filter(|_| !args.all)
         && let Err(error) = end_login(saved).await
     {
         eprintln!("muster: warning: the cluster did not end the login, so a copy of its token still works: {error:#}");
     }
-    eprintln!("{}", if existed { "logged out" } else { "not logged in" });
-    Ok(())
+    let place = if context.is_default() { String::new() } else { format!("context {context}: ") };
+    eprintln!("{place}{}", if existed { "logged out" } else { "not logged in" });
+    args.output.print(&json!({ "context": context, "logged_out": existed }), "")
 }
 
 /// Returns the URLs of the hosts, with the port of `node`.

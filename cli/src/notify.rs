@@ -5,7 +5,7 @@ use muster_api::notifications::{ListNotifications, Notification, NotificationRec
 use muster_api::received_field;
 
 use crate::client::ClusterArgs;
-use crate::output::{Column, OutputArgs, cell, print_list};
+use crate::output::{Column, ListOutput, cell};
 
 const COLUMNS: [Column<Notification>; 4] = [
     ("AT", |notification| cell(&notification.at)),
@@ -21,7 +21,7 @@ pub struct ListArgs {
     #[arg(long, value_name = "N", default_value_t = 20, value_parser = clap::value_parser!(u32).range(1..=500))]
     limit: u32,
     #[command(flatten)]
-    output: OutputArgs,
+    output: ListOutput,
     #[command(flatten)]
     cluster: ClusterArgs,
 }
@@ -35,7 +35,7 @@ pub async fn list(args: &ListArgs) -> anyhow::Result<()> {
     let response = client.send(ListNotifications::request().with_parameter("limit", args.limit).keep_json()).await?;
     let failures = response.value.failures.clone();
     let notifications = received_field!(response, notifications).into_items();
-    print_list(&notifications, args.output.format, &COLUMNS, |notification| cell(&notification.id))?;
+    args.output.print(notifications, &COLUMNS, |notification| cell(&notification.id))?;
     for ReceiverFailure { receiver, since, error } in failures {
         eprintln!("muster: warning: {receiver} accepts no notifications since {since}: {error}");
     }

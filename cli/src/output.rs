@@ -1,12 +1,20 @@
 //! Output of commands: tables for people, JSON and YAML for programs.
 
+mod layout;
+mod list;
+mod result;
+
 use std::io;
 use std::io::{IsTerminal, Write};
 
 use clap::{Args, ValueEnum};
-use muster_api::Received;
 use serde::Serialize;
 use serde_json::Value;
+
+pub use layout::{aligned, fit_tables_to_terminal};
+pub(crate) use list::ListOutput;
+pub use result::ResultOutput;
+pub(crate) use result::print_content;
 
 /// Format of the output.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
@@ -33,25 +41,6 @@ pub struct OutputArgs {
 /// Column of a table: its header, and the function that returns the [`cell`] of an item.
 pub(crate) type Column<T> = (&'static str, fn(&T) -> String);
 
-/// Prints a list of objects. `name` returns the cell that identifies an object. JSON and YAML show what the node sent.
-///
-/// # Errors
-/// Fails if standard output cannot be written.
-pub(crate) fn print_list<T>(
-    items: &[Received<T>],
-    format: Format,
-    columns: &[Column<T>],
-    name: fn(&T) -> String,
-) -> anyhow::Result<()> {
-    let values = items.iter().map(|item| &item.value);
-    let text = match format {
-        Format::Table => table(values, columns),
-        Format::Name => values.map(|item| name(item) + "\n").collect(),
-        Format::Json | Format::Yaml => structured(&items, format)?,
-    };
-    Ok(print(&text)?)
-}
-
 /// Returns a value as JSON or YAML.
 ///
 /// # Errors
@@ -73,20 +62,6 @@ pub(crate) fn table<'a, T: 'a>(items: impl IntoIterator<Item = &'a T>, columns: 
     let row = |item: &T| columns.iter().map(|(_, cell)| cell(item)).collect();
     let rows: Vec<Vec<String>> = std::iter::once(header).chain(items.into_iter().map(row)).collect();
     aligned(&rows)
-}
-
-/// Returns one line for each row. All rows have the same number of cells, and columns the width of their longest cell.
-pub fn aligned<R: AsRef<[String]>>(rows: &[R]) -> String {
-    let mut widths: Vec<usize> = Vec::new();
-    for row in rows {
-        widths.resize(row.as_ref().len(), 0);
-        widths.iter_mut().zip(row.as_ref()).for_each(|(width, cell)| *width = cell.chars().count().max(*width));
-    }
-    let line = |row: &R| {
-        let cells = row.as_ref().iter().zip(&widths).map(|(cell, width)| format!("{cell:width$}"));
-        cells.collect::<Vec<String>>().join("  ").trim_end().to_owned() + "\n"
-    };
-    rows.iter().map(line).collect()
 }
 
 /// Returns a value as one line of text. Control characters are replaced: agents report some of the texts, and these could
@@ -147,7 +122,7 @@ pub fn print(text: &str) -> io::Result<()> {
 ///
 /// # Errors
 /// Fails if standard output cannot be written.
-pub(crate) fn print_file(content: &[u8]) -> io::Result<()> {
+fn print_file(content: &[u8]) -> io::Result<()> {
     if io::stdout().is_terminal() {
         print(&String::from_utf8_lossy(content))
     } else {

@@ -8,7 +8,7 @@ use muster_api::{ApiTimestamp, received_field};
 
 use crate::client::{ClusterArgs, MAX_LIMIT};
 use crate::input::duration::UNITS;
-use crate::output::{Column, OutputArgs, cell, print_list};
+use crate::output::{Column, ListOutput, cell};
 
 const COLUMNS: [Column<ClusterProblem>; 4] = [
     ("SEVERITY", |problem| cell(&problem.severity)),
@@ -21,7 +21,7 @@ const COLUMNS: [Column<ClusterProblem>; 4] = [
 #[derive(Debug, Args)]
 pub struct ProblemsArgs {
     #[command(flatten)]
-    output: OutputArgs,
+    output: ListOutput,
     #[command(flatten)]
     cluster: ClusterArgs,
 }
@@ -34,7 +34,7 @@ pub async fn run(args: &ProblemsArgs) -> anyhow::Result<()> {
     let mut client = args.cluster.log_in().await?;
     let response = client.send(ListProblems::request().with_parameter("limit", MAX_LIMIT).keep_json()).await?;
     let problems = received_field!(response, problems).into_items();
-    print_list(&problems, args.output.format, &COLUMNS, |problem| cell(&problem.kind))
+    args.output.print(problems, &COLUMNS, |problem| cell(&problem.kind))
 }
 
 /// Returns the time since `since` in its largest unit, such as `3h`.

@@ -1,13 +1,17 @@
 //! `muster ruleset`: the rules, decoders and lists of the cluster.
 
+mod file;
 pub(crate) mod folder;
 pub(crate) mod plan;
 mod pull;
 mod push;
 pub(crate) mod status;
 
+use anyhow::ensure;
 use clap::Subcommand;
+use muster_api::wazuh::cluster::ReloadNodes;
 
+use crate::client::{CommonArgs, items};
 use crate::failure::Failure;
 
 /// Commands for the ruleset.
@@ -22,6 +26,14 @@ pub enum RulesetCommand {
     Pull(pull::PullArgs),
     /// Lists the files, and whether each host has loaded them.
     Status(status::StatusArgs),
+    /// Prints one file.
+    Show(file::ShowArgs),
+    /// Adds or replaces one file on all hosts. One host tries it first, as for push.
+    Put(file::PutArgs),
+    /// Removes one file from all hosts. One host tries this first, as for push.
+    Remove(file::RemoveArgs),
+    /// Lets the analysis daemons of all hosts load their ruleset again.
+    Reload(CommonArgs),
 }
 
 /// Runs a command.
@@ -30,5 +42,18 @@ pub async fn run(command: &RulesetCommand) -> Result<(), Failure> {
         RulesetCommand::Push(args) => push::run(args).await,
         RulesetCommand::Pull(args) => pull::run(args).await.map_err(Failure::of_request),
         RulesetCommand::Status(args) => status::run(args).await.map_err(Failure::of_request),
+        RulesetCommand::Show(args) => file::show(args).await.map_err(Failure::of_request),
+        RulesetCommand::Put(args) => file::put(args).await,
+        RulesetCommand::Remove(args) => file::remove(args).await,
+        RulesetCommand::Reload(args) => reload(args).await.map_err(Failure::of_request),
     }
+}
+
+async fn reload(args: &CommonArgs) -> anyhow::Result<()> {
+    let result = args.cluster.log_in().await?.send(ReloadNodes::request()).await?.data;
+    let reloaded = result.affected_items.iter().map(|node| format!("{}: {}\n", node.name, node.msg));
+    let failed = result.failed_items.iter().map(|failure| items::describe(failure) + "\n");
+    args.output.print(&result, &reloaded.chain(failed).collect::<String>())?;
+    ensure!(result.failed_items.is_empty(), "the reload failed for {} of the nodes", result.total_failed_items);
+    Ok(())
 }

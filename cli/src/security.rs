@@ -1,16 +1,34 @@
-//! `muster security`: security settings of a running cluster.
+//! `muster security`: security settings of a running cluster. The modules have the commands for permissions.
 
-use clap::{Args, Subcommand, ValueEnum};
+pub(crate) mod directory;
+pub(crate) mod links;
+pub mod mappings;
+pub(crate) mod objects;
+pub mod policies;
+pub mod roles;
+
+use std::time::Duration;
+
+use clap::{ArgGroup, Args, Subcommand, ValueEnum};
 use muster_api::security::{GetSecuritySettings, NewConfig, SetSecuritySettings};
+use muster_api::wazuh::login::RevokeAllTokens;
+use muster_api::wazuh::security::{
+    self as wazuh, ChangeSecurityConfiguration, GetSecurityConfiguration, RbacMode, ResetSecurityConfiguration,
+};
+use muster_api::{Confirmation, Request};
+use serde_json::json;
 
-use crate::client::ClusterArgs;
+use crate::client::CommonArgs;
 use crate::failure::{Exit, Failure};
+use crate::input::duration;
+use crate::output::cell;
+use crate::terminal::confirm_unless;
 
 /// Shows and changes the security settings of a running cluster.
 #[derive(Debug, Subcommand)]
 pub enum SecurityCommand {
     /// Shows the settings.
-    Status(StatusArgs),
+    Status(CommonArgs),
     /// Turns strict permissions on or off.
     ///
     /// On: the permission agent:export is required to read the key of an agent; agent:read is not enough. Users can
@@ -21,13 +39,44 @@ pub enum SecurityCommand {
     /// agents. Users who may change other users can set the password of an administrator, and can then log in as this
     /// administrator. Only an administrator can turn strict permissions off.
     StrictPermissions(StrictPermissionsArgs),
+    /// Changes the lifetime of tokens, or what applies where no policy matches.
+    Configure(ConfigureArgs),
+    /// Resets the lifetime of tokens to that in the configuration of the nodes, and the RBAC mode to white.
+    Reset(ConfirmedArgs),
+    /// Revokes the tokens of all users. Everybody has to log in again.
+    RevokeTokens(ConfirmedArgs),
 }
 
-/// Arguments of `muster security status`.
+/// Arguments of a command that asks for a confirmation.
 #[derive(Debug, Args)]
-pub struct StatusArgs {
+pub struct ConfirmedArgs {
+    /// Do not ask for a confirmation.
+    #[arg(short = 'y', long)]
+    yes: bool,
     #[command(flatten)]
-    cluster: ClusterArgs,
+    common: CommonArgs,
+}
+
+/// Arguments of `muster security configure`.
+#[derive(Debug, Args)]
+#[command(group = ArgGroup::new("setting").required(true).multiple(true))]
+pub struct ConfigureArgs {
+    /// Time for which a token is valid, at least 30s.
+    #[arg(long, value_name = "TIME", value_parser = duration::parse, group = "setting")]
+    token_lifetime: Option<Duration>,
+    /// What applies where no policy matches.
+    #[arg(long, value_name = "MODE", value_enum, group = "setting")]
+    rbac_mode: Option<Mode>,
+    #[command(flatten)]
+    confirmed: ConfirmedArgs,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+enum Mode {
+    /// The action is denied.
+    White,
+    /// The action is allowed.
+    Black,
 }
 
 /// Arguments of `muster security strict-permissions`.
@@ -37,11 +86,11 @@ pub struct StrictPermissionsArgs {
     #[arg(value_enum)]
     state: Switch,
     #[command(flatten)]
-    cluster: ClusterArgs,
+    common: CommonArgs,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-enum Switch {
+pub(crate) enum Switch {
     On,
     Off,
 }
@@ -51,20 +100,55 @@ enum Switch {
 /// # Errors
 /// Fails if the cluster is unreachable or refuses the request.
 pub async fn run(command: &SecurityCommand) -> Result<(), Failure> {
-    let setting = match command {
-        SecurityCommand::Status(args) => status(&args.cluster).await,
-        SecurityCommand::StrictPermissions(args) => set(&args.cluster, args.state == Switch::On).await,
+    let result = match command {
+        SecurityCommand::Status(args) => status(args).await,
+        SecurityCommand::StrictPermissions(args) => set(&args.common, args.state == Switch::On).await,
+        SecurityCommand::Configure(args) => configure(args).await,
+        SecurityCommand::Reset(args) => {
+            change(args, "reset the lifetime of tokens and the RBAC mode", ResetSecurityConfiguration::request()).await
+        }
+        SecurityCommand::RevokeTokens(args) => change(args, "log out all users", RevokeAllTokens::request()).await,
     };
-    let strict_permissions = setting.map_err(|error| Failure::new(Exit::Other, error))?;
-    println!("strict permissions: {}", if strict_permissions { "on" } else { "off" });
-    Ok(())
+    result.map_err(|error| Failure::new(Exit::Other, error))
 }
 
-async fn status(cluster: &ClusterArgs) -> anyhow::Result<bool> {
-    Ok(cluster.log_in().await?.send(GetSecuritySettings::request()).await?.strict_permissions)
+fn strict_line(is_strict: bool) -> String {
+    format!("strict permissions: {}\n", if is_strict { "on" } else { "off" })
 }
 
-async fn set(cluster: &ClusterArgs, strict_permissions: bool) -> anyhow::Result<bool> {
-    cluster.log_in().await?.execute(SetSecuritySettings::request(&NewConfig { strict_permissions })).await?;
-    Ok(strict_permissions)
+async fn status(args: &CommonArgs) -> anyhow::Result<()> {
+    let mut client = args.cluster.log_in().await?;
+    let is_strict = client.send(GetSecuritySettings::request()).await?.strict_permissions;
+    let config = client.send(GetSecurityConfiguration::request()).await?.data;
+    let (seconds, mode) = (config.auth_token_exp_timeout, cell(&config.rbac_mode));
+    let text = format!("{}token lifetime: {seconds}s\nRBAC mode: {mode}\n", strict_line(is_strict));
+    args.output
+        .print(&json!({ "strict_permissions": is_strict, "auth_token_exp_timeout": seconds, "rbac_mode": mode }), &text)
+}
+
+async fn set(args: &CommonArgs, strict_permissions: bool) -> anyhow::Result<()> {
+    let config = NewConfig { strict_permissions };
+    args.cluster.log_in().await?.execute(SetSecuritySettings::request(&config)).await?;
+    args.output.print(&config, &strict_line(strict_permissions))
+}
+
+async fn configure(args: &ConfigureArgs) -> anyhow::Result<()> {
+    let auth_token_exp_timeout = args.token_lifetime.map(|lifetime| lifetime.as_secs());
+    let mode = args.rbac_mode.map(|mode| match mode {
+        Mode::White => (RbacMode::White, "deny all actions that no policy allows".to_owned()),
+        Mode::Black => (RbacMode::Black, "allow all users all actions that no policy denies".to_owned()),
+    });
+    let (rbac_mode, mode_effect) = mode.unzip();
+    let lifetime_effect = auth_token_exp_timeout.map(|seconds| format!("set the lifetime of tokens to {seconds}s"));
+    let effects: Vec<String> = mode_effect.into_iter().chain(lifetime_effect).collect();
+    let request = ChangeSecurityConfiguration::request(&wazuh::NewConfig { auth_token_exp_timeout, rbac_mode });
+    change(&args.confirmed, &effects.join(", and "), request).await
+}
+
+/// Asks, and sends a change. It may end the login of this command.
+async fn change(args: &ConfirmedArgs, effect: &str, request: Request<Confirmation>) -> anyhow::Result<()> {
+    let mut client = args.common.cluster.log_in().await?;
+    confirm_unless(args.yes, effect)?;
+    let done = client.send(request).await?;
+    args.common.output.print(&done, &format!("{}\n", done.message))
 }

@@ -4,6 +4,7 @@ mod progress_line;
 
 use std::io;
 use std::io::IsTerminal;
+use std::sync::OnceLock;
 
 use anyhow::ensure;
 
@@ -12,6 +13,18 @@ pub(crate) use progress_line::ProgressLine;
 use crate::input::Secret;
 use crate::input::UsageError;
 use crate::output::escaped;
+
+/// Cluster that this process changes, if the user has logins at several.
+static CLUSTER: OnceLock<String> = OnceLock::new();
+
+/// Names the cluster in all later questions, for example as `context prod`.
+pub(crate) fn name_cluster(name: String) {
+    CLUSTER.get_or_init(|| name);
+}
+
+fn with_cluster(effect: &str) -> String {
+    CLUSTER.get().map_or_else(|| effect.to_owned(), |cluster| format!("{cluster}: {effect}"))
+}
 
 /// Asks for a password. The terminal does not show what the user types. Returns `None` without a terminal, or if the user
 /// types nothing.
@@ -31,6 +44,7 @@ pub(crate) fn prompt_password(prompt: &str) -> io::Result<Option<Secret>> {
 /// # Errors
 /// Fails if the answer is not `y` or `yes`, or if there is no terminal for the question.
 pub fn confirm(effect: &str) -> anyhow::Result<()> {
+    let effect = with_cluster(effect);
     if !io::stdin().is_terminal() {
         return Err(UsageError(format!("{effect}: set --yes, because there is no terminal for a confirmation")).into());
     }
@@ -47,7 +61,7 @@ pub fn confirm(effect: &str) -> anyhow::Result<()> {
 /// The same as for [`confirm`].
 pub(crate) fn confirm_unless(yes: bool, effect: &str) -> anyhow::Result<()> {
     if yes {
-        eprintln!("{effect}");
+        eprintln!("{}", with_cluster(effect));
         return Ok(());
     }
     confirm(effect)

@@ -5,13 +5,17 @@ use std::path::PathBuf;
 use anyhow::{Context, ensure};
 use clap::{Args, Subcommand};
 use muster_api::wazuh::security::{
-    ChangeUser, ChangedUser, CreateUser, LinkRoles, ListRoles, ListUsers, NewUser, RemoveUsers, Role, User,
+    ChangeUser, ChangedUser, CreateUser, LinkRoles, ListUsers, NewUser, RemoveUsers, SetRunAs, UnlinkRoles, User,
 };
 
-use crate::client::{Client, ClusterArgs, MAX_LIMIT, items};
+use crate::client::{CommonArgs, items};
 use crate::input::Secret;
 use crate::input::password_file;
-use crate::output::{Column, Format, OutputArgs, cell, print, print_list};
+use crate::output::{Column, cell};
+use crate::security::Switch;
+use crate::security::directory::{Directory, find, read_all};
+use crate::security::links::Links;
+use crate::security::objects::{self, ListArgs, RemoveArgs, read_list, report};
 use crate::terminal;
 
 /// User with the names of its roles.
@@ -20,8 +24,12 @@ struct Row {
     roles: Vec<String>,
 }
 
-const COLUMNS: [Column<Row>; 3] =
-    [("ID", |row| cell(&row.user.id)), ("NAME", |row| cell(&row.user.username)), ("ROLES", |row| cell(&row.roles))];
+const COLUMNS: [Column<Row>; 4] = [
+    ("ID", |row| cell(&row.user.id)),
+    ("NAME", |row| cell(&row.user.username)),
+    ("ROLES", |row| cell(&row.roles)),
+    ("RUN AS", |row| cell(&row.user.allow_run_as.filter(|is_allowed| *is_allowed).map(|_| "on"))),
+];
 
 /// Shows and changes the users of the API.
 #[derive(Debug, Subcommand)]
@@ -32,17 +40,12 @@ pub enum UsersCommand {
     Create(CreateArgs),
     /// Changes the password of a user. The user has to log in again.
     SetPassword(SetPasswordArgs),
+    /// Replaces the roles of a user. The user has to log in again.
+    SetRoles(SetRolesArgs),
+    /// Allows or forbids a user to log in with an authorization context, as the Wazuh dashboard does.
+    RunAs(RunAsArgs),
     /// Removes users.
     Remove(RemoveArgs),
-}
-
-/// Arguments of `muster users list`.
-#[derive(Debug, Args)]
-pub struct ListArgs {
-    #[command(flatten)]
-    output: OutputArgs,
-    #[command(flatten)]
-    cluster: ClusterArgs,
 }
 
 /// Arguments of `muster users create`.
@@ -57,7 +60,7 @@ pub struct CreateArgs {
     #[command(flatten)]
     password: NewPasswordArgs,
     #[command(flatten)]
-    cluster: ClusterArgs,
+    common: CommonArgs,
 }
 
 /// Arguments of `muster users set-password`.
@@ -69,20 +72,36 @@ pub struct SetPasswordArgs {
     #[command(flatten)]
     password: NewPasswordArgs,
     #[command(flatten)]
-    cluster: ClusterArgs,
+    common: CommonArgs,
 }
 
-/// Arguments of `muster users remove`.
+/// Arguments of `muster users set-roles`.
 #[derive(Debug, Args)]
-pub struct RemoveArgs {
-    /// Names of the users.
-    #[arg(value_name = "NAME", required = true)]
-    names: Vec<String>,
-    /// Do not ask for a confirmation.
-    #[arg(short = 'y', long)]
-    yes: bool,
+pub struct SetRolesArgs {
+    /// Name of the user.
+    #[arg(value_name = "NAME")]
+    name: String,
+    /// Names of all its roles, in their order.
+    #[arg(value_name = "ROLE", value_delimiter = ',', required_unless_present = "none")]
+    roles: Vec<String>,
+    /// Remove all roles from the user.
+    #[arg(long, conflicts_with = "roles")]
+    none: bool,
     #[command(flatten)]
-    cluster: ClusterArgs,
+    common: CommonArgs,
+}
+
+/// Arguments of `muster users run-as`.
+#[derive(Debug, Args)]
+pub struct RunAsArgs {
+    /// Name of the user.
+    #[arg(value_name = "NAME")]
+    name: String,
+    /// New value of the setting.
+    #[arg(value_enum)]
+    state: Switch,
+    #[command(flatten)]
+    common: CommonArgs,
 }
 
 /// Source of a new password.
@@ -115,96 +134,60 @@ pub async fn run(command: &UsersCommand) -> anyhow::Result<()> {
         UsersCommand::List(args) => list(args).await,
         UsersCommand::Create(args) => create(args).await,
         UsersCommand::SetPassword(args) => set_password(args).await,
-        UsersCommand::Remove(args) => remove(args).await,
+        UsersCommand::SetRoles(args) => set_roles(args).await,
+        UsersCommand::RunAs(args) => run_as(args).await,
+        UsersCommand::Remove(args) => {
+            let mut client = args.common.cluster.log_in().await?;
+            let users = Directory::users(&mut client).await?;
+            let request = |ids: String| RemoveUsers::request().with_parameter("user_ids", ids);
+            args.remove(&mut client, &users, ["user", "users"], request).await
+        }
     }
 }
 
-async fn read_roles(client: &mut Client) -> anyhow::Result<Vec<Role>> {
-    items::affected(client.send(ListRoles::request().with_parameter("limit", MAX_LIMIT)).await?)
-}
-
-/// Returns the ids of the users with these names.
-async fn user_ids(client: &mut Client, names: &[String]) -> anyhow::Result<Vec<String>> {
-    let users = items::affected(client.send(ListUsers::request().with_parameter("limit", MAX_LIMIT)).await?)?;
-    ids(users.into_iter().filter_map(|user| user.username.zip(user.id)), names)
-}
-
-/// Returns the ids of the roles with these names.
-fn role_ids(roles: Vec<Role>, names: &[String]) -> anyhow::Result<Vec<String>> {
-    ids(roles.into_iter().filter_map(|role| role.name.zip(role.id)), names)
-}
-
-/// Returns the ids for these names. `objects` are pairs of a name and an id.
-///
-/// # Errors
-/// Fails if there is no object with a name.
-fn ids(objects: impl Iterator<Item = (String, u64)>, names: &[String]) -> anyhow::Result<Vec<String>> {
-    let (known, ids): (Vec<String>, Vec<u64>) = objects.unzip();
-    let id = |name: &String| {
-        let found = known.iter().position(|known| known == name);
-        found.map(|at| ids[at].to_string()).with_context(|| format!("unknown: {name}; known: {}", known.join(", ")))
-    };
-    names.iter().map(id).collect()
+fn roles_of(user: u64) -> Links<User> {
+    Links { link: LinkRoles::request(user), unlink: UnlinkRoles::request(user), parameter: "role_ids" }
 }
 
 async fn list(args: &ListArgs) -> anyhow::Result<()> {
     let mut client = args.cluster.log_in().await?;
-    let request = ListUsers::request().with_parameter("limit", MAX_LIMIT);
-    let users = items::affected_with_json(client.send(request.keep_json()).await?)?;
-    let roles = if args.output.format == Format::Table { read_roles(&mut client).await? } else { Vec::new() };
-    let row = |user| Row { roles: role_names(&user, &roles), user };
-    let rows: Vec<_> = users.into_iter().map(|user| user.map(row)).collect();
-    print_list(&rows, args.output.format, &COLUMNS, |row| cell(&row.user.username))
-}
-
-/// Returns the names of the user's roles, or the id of a role that is not listed.
-fn role_names(user: &User, roles: &[Role]) -> Vec<String> {
-    let name = |id: u64| roles.iter().find(|role| role.id == Some(id))?.name.clone();
-    user.roles.iter().flatten().map(|id| name(*id).unwrap_or_else(|| id.to_string())).collect()
+    let users = read_list(&mut client, ListUsers::request()).await?;
+    let roles = Directory::roles(&mut client).await?;
+    let row = |user: User| Row { roles: roles.names(user.roles.as_deref()), user };
+    args.output.print(users.into_iter().map(|user| user.map(row)).collect(), &COLUMNS, |row| cell(&row.user.username))
 }
 
 async fn create(args: &CreateArgs) -> anyhow::Result<()> {
-    let mut client = args.cluster.log_in().await?;
-    let roles = role_ids(read_roles(&mut client).await?, &args.role)?;
+    let mut client = args.common.cluster.log_in().await?;
+    let roles = Directory::roles(&mut client).await?.ids(&args.role)?;
     let password = args.password.read(&args.name)?;
     let user = NewUser { username: args.name.clone(), password: password.reveal().to_owned() };
-    items::affected(client.send_once(CreateUser::request(&user)).await?)?;
-    if !roles.is_empty() {
-        let id = user_ids(&mut client, std::slice::from_ref(&args.name)).await?.concat();
-        items::affected(client.send_once(LinkRoles::request(id).with_parameter("role_ids", roles.join(","))).await?)?;
-    }
-    Ok(print(&format!("created: {}\n", args.name))?)
+    let id = objects::create(&mut client, CreateUser::request(&user), |user| user.id).await?;
+    roles_of(id).replace(&mut client, &[], &roles).await.context("the user was created")?;
+    report(&args.common, "created", id, &args.name)
 }
 
 async fn set_password(args: &SetPasswordArgs) -> anyhow::Result<()> {
-    let mut client = args.cluster.log_in().await?;
-    let id = user_ids(&mut client, std::slice::from_ref(&args.name)).await?.concat();
+    let mut client = args.common.cluster.log_in().await?;
+    let id = Directory::users(&mut client).await?.id(&args.name)?;
     let change = ChangedUser { password: Some(args.password.read(&args.name)?.reveal().to_owned()) };
     items::affected(client.send_once(ChangeUser::request(id, &change)).await?)?;
-    Ok(print(&format!("changed: {}\n", args.name))?)
+    report(&args.common, "changed", id, &args.name)
 }
 
-async fn remove(args: &RemoveArgs) -> anyhow::Result<()> {
-    let mut client = args.cluster.log_in().await?;
-    let users = user_ids(&mut client, &args.names).await?;
-    let names = args.names.join(", ");
-    terminal::confirm_unless(args.yes, &format!("remove the user{} {names}", if users.len() == 1 { "" } else { "s" }))?;
-    items::affected(client.send_once(RemoveUsers::request().with_parameter("user_ids", users.join(","))).await?)?;
-    Ok(print(&format!("removed: {names}\n"))?)
+async fn set_roles(args: &SetRolesArgs) -> anyhow::Result<()> {
+    let mut client = args.common.cluster.log_in().await?;
+    let users = read_all(&mut client, ListUsers::request()).await?;
+    let (id, user) = find("user", users, |user| user.username.clone().zip(user.id), &args.name)?;
+    let wanted = if args.none { Vec::new() } else { Directory::roles(&mut client).await?.ids(&args.roles)? };
+    roles_of(id).replace(&mut client, &user.roles.unwrap_or_default(), &wanted).await?;
+    report(&args.common, "changed", id, &args.name)
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn names_are_converted_to_ids_and_back() {
-        let role = |id, name: &str| Role { id: Some(id), name: Some(name.to_owned()), ..Role::default() };
-        let roles = vec![role(1, "administrator"), role(2, "readonly")];
-        assert_eq!(role_ids(roles.clone(), &["readonly".to_owned()]).unwrap(), ["2"]);
-        let error = role_ids(roles.clone(), &["reader".to_owned()]).unwrap_err().to_string();
-        assert_eq!(error, "unknown: reader; known: administrator, readonly");
-        let user = User { roles: Some(vec![2, 7]), ..User::default() };
-        assert_eq!(role_names(&user, &roles), ["readonly", "7"]);
-    }
+async fn run_as(args: &RunAsArgs) -> anyhow::Result<()> {
+    let mut client = args.common.cluster.log_in().await?;
+    let id = Directory::users(&mut client).await?.id(&args.name)?;
+    let request = SetRunAs::request(id).with_parameter("allow_run_as", args.state == Switch::On);
+    items::affected(client.send_once(request).await?)?;
+    report(&args.common, "changed", id, &args.name)
 }

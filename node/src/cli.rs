@@ -1,6 +1,7 @@
 //! Definition of the command line. The doc comments are the `--help` texts.
 
 use clap::{CommandFactory, Parser, Subcommand};
+use muster_cli::CommonArgs;
 use muster_cli::agents::AgentsCommand;
 use muster_cli::audit::AuditArgs;
 use muster_cli::cluster::ClusterCommand;
@@ -10,10 +11,14 @@ use muster_cli::export::ExportArgs;
 use muster_cli::groups::GroupsCommand;
 use muster_cli::history::HistoryArgs;
 use muster_cli::import::ImportArgs;
-use muster_cli::login::LoginArgs;
+use muster_cli::login::contexts::ContextsCommand;
+use muster_cli::login::{LoginArgs, LogoutArgs};
 use muster_cli::problems::ProblemsArgs;
 use muster_cli::ruleset::RulesetCommand;
 use muster_cli::security::SecurityCommand;
+use muster_cli::security::mappings::MappingsCommand;
+use muster_cli::security::policies::PoliciesCommand;
+use muster_cli::security::roles::RolesCommand;
 use muster_cli::users::UsersCommand;
 use muster_simulator::SimulateArgs;
 
@@ -61,6 +66,9 @@ pub(crate) struct Cli {
     /// Command to run.
     #[command(subcommand)]
     pub(crate) command: Command,
+    /// Do not fit tables to the width of the terminal.
+    #[arg(long, global = true, display_order = 900)]
+    pub(crate) wide: bool,
 }
 
 /// Commands of the program.
@@ -100,9 +108,20 @@ pub(crate) enum Command {
     /// The file muster/login.toml in the configuration directory of the user (XDG_CONFIG_HOME, or ~/.config) contains the
     /// addresses of the nodes, the certificate and a token, but no password. Each command renews the token, for up to 12
     /// hours after the login. If the token has expired, commands read --password-file again, or ask for the password.
+    ///
+    /// For several clusters, give each login a name with --context: see `muster contexts --help`.
     Login(LoginArgs),
     /// Ends the login of `muster login` on all nodes, and deletes its file. Other logins of the user stay valid.
-    Logout,
+    Logout(LogoutArgs),
+    /// Shows the user, its roles, and the cluster that commands use.
+    Whoami(CommonArgs),
+    /// Lists the logins at several clusters, and selects one.
+    ///
+    /// `muster login URL --ca FILE --context NAME` creates a context, and `muster logout --context NAME` removes it. A
+    /// command uses the first of these: --context, the environment variable MUSTER_CONTEXT, the context of `muster
+    /// contexts use`, and the context default. With --ca, it uses none.
+    #[command(subcommand)]
+    Contexts(ContextsCommand),
     /// Lists, explains, restarts, upgrades and removes agents.
     #[command(subcommand)]
     Agents(Box<AgentsCommand>),
@@ -121,6 +140,15 @@ pub(crate) enum Command {
     /// Shows and changes the users of the API.
     #[command(subcommand)]
     Users(UsersCommand),
+    /// Shows and changes roles, which give policies to users.
+    #[command(subcommand)]
+    Roles(RolesCommand),
+    /// Shows and changes policies, which allow or deny actions.
+    #[command(subcommand)]
+    Policies(PoliciesCommand),
+    /// Shows and changes the rules that give roles to a run_as login.
+    #[command(subcommand)]
+    RoleMappings(MappingsCommand),
     /// Shows who changed what and who logged in, newest first. Checks the audit log, and sets how long it stays.
     Audit(Box<AuditArgs>),
     /// Shows changes of the cluster as they happen, until Ctrl-C.
@@ -153,7 +181,7 @@ pub(crate) enum Command {
     /// manager, and start the manager. client.keys contains ids, names, addresses and keys. Agents report all other data
     /// again after they connect. See docs/operations/migration.md for all steps.
     Export(ExportArgs),
-    /// Prints the completion for a shell.
+    /// Prints the completion for a shell. Bash, zsh and fish also complete the names of agents, groups and nodes.
     Completion(CompletionArgs),
     /// Writes man pages.
     ManPages(ManPagesArgs),

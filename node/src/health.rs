@@ -10,7 +10,9 @@ use muster_api::Operation;
 use muster_api::client::error_detail;
 use muster_api::probes::{CheckReadiness, GetMetrics};
 use muster_cli::input::duration;
+use muster_cli::output::ResultOutput;
 use reqwest::{Client, Response};
+use serde_json::json;
 
 use crate::config::Config;
 use crate::failure::{Exit, Failure};
@@ -39,6 +41,8 @@ pub(crate) struct HealthArgs {
     /// earlier if the node is not ready for 15 seconds.
     #[arg(long, value_parser = duration::parse, value_name = "TIME")]
     pub(crate) await_agents: Option<Duration>,
+    #[command(flatten)]
+    output: ResultOutput,
 }
 
 /// Runs `muster health`.
@@ -55,7 +59,10 @@ pub(crate) async fn run(args: &HealthArgs) -> Result<(), Failure> {
         None => node.check_ready().await,
         Some(within) => node.await_agents(within).await,
     };
-    result.map_err(|reason| Failure::new(Exit::Other, reason))
+    let result = result.map_err(|reason| Failure::new(Exit::Other, reason));
+    let value = json!({ "ready": result.is_ok(), "reason": result.as_ref().err().map(ToString::to_string) });
+    args.output.print(&value, "").map_err(|error| Failure::new(Exit::Other, error))?;
+    result
 }
 
 /// Returns the metrics of the node on this machine, and the reason if it is not ready.

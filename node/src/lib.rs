@@ -24,6 +24,7 @@ mod password_generator;
 mod run;
 mod serve;
 mod snapshot;
+mod usage;
 
 pub use certs::{Authority, CertError, Pair};
 pub use cli::command_line;

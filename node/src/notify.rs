@@ -5,7 +5,9 @@ use std::time::SystemTime;
 
 use clap::{Args, Subcommand};
 use muster_cli::notify::{ListArgs, list};
+use muster_cli::output::ResultOutput;
 use muster_control::{Millis, Timestamp};
+use serde_json::json;
 
 use crate::config::Config;
 use crate::failure::{Exit, Failure};
@@ -28,6 +30,8 @@ pub(crate) struct TestArgs {
     /// Configuration file of the node.
     #[arg(long, value_name = "FILE", default_value = "/etc/muster/muster.toml")]
     config: PathBuf,
+    #[command(flatten)]
+    output: ResultOutput,
 }
 
 /// Runs `muster notify`.
@@ -50,16 +54,19 @@ async fn test(args: &TestArgs) -> Result<(), Failure> {
     }
     let since_epoch = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
     let now = Timestamp::default().plus(Millis::from(since_epoch));
-    let mut refused = 0;
+    let failed = |error| Failure::new(Exit::Other, error);
+    let (mut results, mut refused) = (Vec::new(), 0);
     for receiver in &receivers {
-        match muster_notify::send_test(&config.cluster_id, receiver, now).await {
-            Ok(response) => println!("{}: accepted: {response}", receiver.name),
-            Err(error) => {
-                println!("{}: failed: {error}", receiver.name);
-                refused += 1;
-            }
-        }
+        let (is_accepted, detail) = match muster_notify::send_test(&config.cluster_id, receiver, now).await {
+            Ok(response) => (true, response.to_string()),
+            Err(error) => (false, error.to_string()),
+        };
+        let state = if is_accepted { "accepted" } else { "failed" };
+        args.output.note(&format!("{}: {state}: {detail}\n", receiver.name)).map_err(failed)?;
+        results.push(json!({ "receiver": receiver.name.to_string(), "accepted": is_accepted, "detail": detail }));
+        refused += usize::from(!is_accepted);
     }
+    args.output.print(&results, "").map_err(failed)?;
     if refused == 0 {
         return Ok(());
     }

@@ -2,24 +2,27 @@
 
 use std::process::ExitCode;
 
-use clap::error::ErrorKind;
 use clap::{CommandFactory, FromArgMatches};
 use muster_cli::input::local_path::expand_arguments;
+use muster_cli::output::fit_tables_to_terminal;
 use muster_cli::{
     agents, audit, cluster, commands, events, export, groups, import, login, problems, ruleset, security, users,
 };
 
 use crate::cli::{Cli, Command};
 use crate::failure::{Exit, Failure};
-use crate::{certs, completion, dev, health, manager, notify, serve, snapshot};
+use crate::{certs, completion, dev, health, manager, notify, serve, snapshot, usage};
 
 /// Runs the program.
 pub fn main() -> ExitCode {
     let matches = expand_arguments(Cli::command()).try_get_matches();
     let cli = match matches.and_then(|matches| Cli::from_arg_matches(&matches)) {
         Ok(cli) => cli,
-        Err(error) => return usage(&error),
+        Err(error) => return usage::report(&error, &Cli::command()),
     };
+    if !cli.wide {
+        fit_tables_to_terminal();
+    }
     match run(cli.command) {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => {
@@ -59,7 +62,12 @@ fn run(command: Command) -> Result<(), Failure> {
             Command::Ruleset(command) => ruleset::run(&command).await.map_err(Failure::from),
             Command::Notify(command) => notify::run(&command).await,
             Command::Login(args) => login::log_in(&args).await.map_err(Failure::of_request),
-            Command::Logout => login::log_out().await.map_err(Failure::of_request),
+            Command::Logout(args) => login::log_out(&args).await.map_err(Failure::of_request),
+            Command::Whoami(args) => login::whoami::run(&args).await.map_err(Failure::of_request),
+            Command::Contexts(command) => login::contexts::run(&command).map_err(Failure::of_request),
+            Command::Roles(command) => security::roles::run(&command).await.map_err(Failure::of_request),
+            Command::Policies(command) => security::policies::run(&command).await.map_err(Failure::of_request),
+            Command::RoleMappings(command) => security::mappings::run(&command).await.map_err(Failure::of_request),
             Command::Agents(command) => agents::run(&command).await.map_err(Failure::of_request),
             Command::Commands(command) => commands::run(&command).await.map_err(Failure::of_request),
             Command::Users(command) => users::run(&command).await.map_err(Failure::of_request),
@@ -67,7 +75,7 @@ fn run(command: Command) -> Result<(), Failure> {
             Command::Events(args) => events::run(&args).await.map_err(Failure::of_request),
             Command::Problems(args) => problems::run(&args).await.map_err(Failure::of_request),
             Command::History(args) => muster_cli::history::run(&args).await.map_err(Failure::of_request),
-            Command::Completion(args) => completion::complete(&args, Cli::command()).map_err(Failure::of_request),
+            Command::Completion(args) => completion::complete(&args, Cli::command()).await.map_err(Failure::of_request),
             Command::ManPages(args) => completion::write_man_pages(&args, Cli::command()).map_err(Failure::of_request),
             Command::Certs(_) => Ok(()),
         }
@@ -75,29 +83,6 @@ fn run(command: Command) -> Result<(), Failure> {
     // A thread may still block, for example in a read of standard input. It must not delay the exit.
     runtime.shutdown_background();
     result
-}
-
-/// Prints help to standard output, in colour on a terminal. Prints an error as one line to standard error, and returns
-/// exit code 64.
-fn usage(error: &clap::Error) -> ExitCode {
-    match error.kind() {
-        ErrorKind::DisplayHelp | ErrorKind::DisplayVersion => {
-            let _ = error.print(); // the reader may have closed the pipe
-            ExitCode::SUCCESS
-        }
-        ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {
-            let _ = error.print();
-            ExitCode::from(Exit::Usage as u8)
-        }
-        _ => {
-            // clap adds usage and hints in further paragraphs. The first paragraph contains the error.
-            let text = error.to_string();
-            let first: Vec<&str> = text.lines().take_while(|line| !line.is_empty()).map(str::trim).collect();
-            let message = first.join(" ");
-            eprintln!("muster: {}; see muster --help", message.trim_start_matches("error: "));
-            ExitCode::from(Exit::Usage as u8)
-        }
-    }
 }
 
 #[cfg(test)]

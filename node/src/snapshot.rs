@@ -10,9 +10,12 @@ use std::sync::Arc;
 
 use anyhow::{Context, bail};
 use clap::{Args, Subcommand};
+use muster_api::ApiTimestamp;
 use muster_cli::ClusterArgs;
+use muster_cli::output::ResultOutput;
 use muster_cli::snapshot::download;
 use muster_raft::SavedState;
+use serde_json::json;
 
 use crate::config::Config;
 use crate::failure::{Exit, Failure};
@@ -43,6 +46,8 @@ pub(crate) struct SaveArgs {
     /// New file. An existing file is not overwritten.
     file: PathBuf,
     #[command(flatten)]
+    output: ResultOutput,
+    #[command(flatten)]
     cluster: ClusterArgs,
 }
 
@@ -51,6 +56,8 @@ pub(crate) struct SaveArgs {
 pub(crate) struct InspectArgs {
     /// Snapshot file, or - for standard input.
     file: PathBuf,
+    #[command(flatten)]
+    output: ResultOutput,
 }
 
 /// Arguments of `muster snapshot restore`.
@@ -66,6 +73,8 @@ pub(crate) struct RestoreArgs {
     /// directory.
     #[arg(long)]
     new_passwords: bool,
+    #[command(flatten)]
+    output: ResultOutput,
 }
 
 /// Arguments of `muster snapshot salvage`.
@@ -76,6 +85,8 @@ pub(crate) struct SalvageArgs {
     /// Configuration file of the stopped node.
     #[arg(long, value_name = "FILE")]
     config: PathBuf,
+    #[command(flatten)]
+    output: ResultOutput,
 }
 
 /// Runs `muster snapshot`.
@@ -85,7 +96,9 @@ pub(crate) struct SalvageArgs {
 pub(crate) async fn run(command: &SnapshotCommand) -> Result<(), Failure> {
     match command {
         SnapshotCommand::Save(args) => save(args).await.map_err(|error| Failure::new(Exit::Other, error)),
-        SnapshotCommand::Inspect(args) => read(&args.file).map(|saved| println!("{}", description(&saved))),
+        SnapshotCommand::Inspect(args) => {
+            describe(&read(&args.file)?, args.output).map_err(|error| Failure::new(Exit::Other, error))
+        }
         SnapshotCommand::Restore(args) => restore(args).await,
         SnapshotCommand::Salvage(args) => salvage(args).await,
     }
@@ -94,22 +107,25 @@ pub(crate) async fn run(command: &SnapshotCommand) -> Result<(), Failure> {
 async fn save(args: &SaveArgs) -> anyhow::Result<()> {
     let mut file = Unfinished::create(&args.file)?;
     download(&args.cluster, &mut file.into, &file.path).await?;
-    file.keep(&args.file)
+    describe(&file.keep(&args.file)?, args.output)
 }
 
 async fn salvage(args: &SalvageArgs) -> Result<(), Failure> {
     let config = Config::load(&args.config)?;
     let other = |error| Failure::new(Exit::Other, error);
     if args.file == Path::new(STREAM) {
+        if !args.output.is_text() {
+            return Err(Failure::message(Exit::Usage, "standard output gets the snapshot: name a file, or remove -o"));
+        }
         let saved = SavedState::salvage(&config.node.replica_dir()).await?;
         saved.write(BufWriter::new(io::stdout())).map_err(|error| other(error.into()))?;
-        eprintln!("{}", description(&saved));
+        eprintln!("{}", description(&saved, &hex::encode(saved.view.state_hash())));
         return Ok(());
     }
     let mut file = Unfinished::create(&args.file).map_err(other)?;
     let saved = SavedState::salvage(&config.node.replica_dir()).await?;
     let written = saved.write(&mut file.into).with_context(|| format!("cannot write {}", file.path.display()));
-    written.and_then(|()| file.keep(&args.file)).map_err(other)
+    written.and_then(|()| describe(&file.keep(&args.file)?, args.output)).map_err(other)
 }
 
 async fn restore(args: &RestoreArgs) -> Result<(), Failure> {
@@ -127,19 +143,22 @@ async fn restore(args: &RestoreArgs) -> Result<(), Failure> {
     }
     let signing_key = muster_http::generate_signing_key().map_err(|error| Failure::new(Exit::Other, error))?;
     muster_raft::restore(&saved, &config.node.replica_dir(), &config.cluster_id, signing_key)?;
-    if args.new_passwords && NewPasswords::settle(&saved.view.control, &config.node.data_dir)? {
-        println!("the users wazuh and wazuh-wui have new passwords");
-    }
+    let has_new_passwords = args.new_passwords && NewPasswords::settle(&saved.view.control, &config.node.data_dir)?;
+    let passwords = if has_new_passwords { "the users wazuh and wazuh-wui have new passwords\n" } else { "" };
     let others: Vec<String> = (config.peers.members.iter().map(|member| member.node_id))
         .filter(|node| *node != config.node.id)
         .map(|node| node.to_string())
         .collect();
-    println!("{}: new cluster {} with {} agents", config.node.data_dir.display(), config.cluster_id, agents(&saved));
-    match &others[..] {
-        [] => println!("start this node"),
-        _ => println!("start this node, and start the nodes {} with empty data directories", others.join(" and ")),
-    }
-    Ok(())
+    let next_step = match &others[..] {
+        [] => "start this node".to_owned(),
+        _ => format!("start this node, and start the nodes {} with empty data directories", others.join(" and ")),
+    };
+    let (directory, cluster, agents) =
+        (config.node.data_dir.to_string_lossy(), config.cluster_id.to_string(), agents(&saved));
+    let text = format!("{passwords}{directory}: new cluster {cluster} with {agents} agents\n{next_step}\n");
+    let value =
+        json!({ "data_dir": directory, "cluster": cluster, "agents": agents, "new_passwords": has_new_passwords });
+    args.output.print(&value, &text).map_err(|error| Failure::new(Exit::Other, error))
 }
 
 fn agents(saved: &SavedState) -> usize {
@@ -168,10 +187,20 @@ fn read(path: &Path) -> Result<SavedState, Failure> {
     })
 }
 
+/// Prints a summary of a snapshot.
+fn describe(saved: &SavedState, output: ResultOutput) -> anyhow::Result<()> {
+    let (control, hash) = (&saved.view.control, hex::encode(saved.view.state_hash()));
+    let value = json!({
+        "cluster": saved.cluster.to_string(), "index": saved.view.index.get(), "clock": ApiTimestamp::millis(control.clock()),
+        "agents": agents(saved), "groups": control.groups().count(), "users": control.users().count(),
+        "version": saved.version.to_string(), "sha256": hash,
+    });
+    output.print(&value, &(description(saved, &hash) + "\n"))
+}
+
 /// Returns a summary of a snapshot in several lines. Equal states have equal hashes, also in copies.
-fn description(saved: &SavedState) -> String {
+fn description(saved: &SavedState, hash: &str) -> String {
     let control = &saved.view.control;
-    let hash = hex::encode(saved.view.state_hash());
     format!(
         "cluster {}, index {}, as of {}\n{} agents, {} groups, {} users\nwritten by muster {}\nsha256 of the state {hash}",
         saved.cluster,
@@ -218,8 +247,8 @@ impl Unfinished {
         Ok(Self { into: BufWriter::new(file), path, is_kept: false })
     }
 
-    /// Verifies the written snapshot, renames the file, and prints a summary.
-    fn keep(mut self, path: &Path) -> anyhow::Result<()> {
+    /// Verifies the written snapshot, renames the file, and returns its content.
+    fn keep(mut self, path: &Path) -> anyhow::Result<SavedState> {
         self.into.flush().and_then(|()| self.into.get_ref().sync_all())?;
         let saved = SavedState::read(BufReader::with_capacity(1 << 20, File::open(&self.path)?));
         let saved = saved.context("the received snapshot is incomplete; run the command again")?;
@@ -227,8 +256,7 @@ impl Unfinished {
         self.is_kept = true;
         let directory = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
         File::open(directory)?.sync_all()?;
-        println!("{}", description(&saved));
-        Ok(())
+        Ok(saved)
     }
 }
 

@@ -1,17 +1,19 @@
-//! `muster agents remove` and `assign`: changes of the registration of agents.
+//! `muster agents remove`, `assign` and `respond`: one request for many agents.
 
 use anyhow::ensure;
 use clap::Args;
 use muster_api::wazuh::agents::RemoveAgents;
+use muster_api::wazuh::commands::RunActiveResponse;
 use muster_api::wazuh::membership::{AssignAgents, UnassignAgents};
 use muster_api::{Items, Request};
+use serde_json::json;
 
 use super::listing::{Listing, Target};
 use super::selection::{TargetArgs, word};
-use crate::client::{Client, ClusterArgs, items};
+use crate::client::{Client, CommonArgs, items, names};
 use crate::input::UsageError;
 use crate::output;
-use crate::output::print;
+use crate::output::ResultOutput;
 use crate::terminal::confirm_unless;
 
 /// Number of agents per request. Their ids must fit into a URL.
@@ -23,7 +25,7 @@ pub struct RemoveArgs {
     #[command(flatten)]
     targets: TargetArgs,
     #[command(flatten)]
-    cluster: ClusterArgs,
+    common: CommonArgs,
 }
 
 /// Arguments of `muster agents assign`.
@@ -37,19 +39,39 @@ pub struct AssignArgs {
     /// Group from which the agents are removed. With --to, the agents move.
     #[arg(long, value_name = "GROUP", value_parser = word)]
     from: Option<String>,
+    /// Remove the agents from all other groups than that of --to.
+    #[arg(long, requires = "to", conflicts_with = "from")]
+    only: bool,
     #[command(flatten)]
-    cluster: ClusterArgs,
+    common: CommonArgs,
 }
 
+/// Arguments of `muster agents respond`.
+#[derive(Debug, Args)]
+pub struct RespondArgs {
+    #[command(flatten)]
+    targets: TargetArgs,
+    /// Name of an active response, or ! and the name of a program on the agents.
+    #[arg(long, value_name = "NAME")]
+    command: String,
+    /// Argument of the program. The option can be repeated.
+    #[arg(long = "argument", value_name = "TEXT", allow_hyphen_values = true)]
+    arguments: Vec<String>,
+    #[command(flatten)]
+    common: CommonArgs,
+}
+
+/// Request for a batch of agents, and the words for its result, such as `removed`.
+pub(super) type Step = (Request<Items<String>>, String);
+
 pub(super) async fn remove(args: &RemoveArgs) -> anyhow::Result<()> {
+    let mut client = log_in(&args.targets, &args.common).await?;
+    let output = args.common.output;
     // A removal cannot be undone, so also that of one agent needs a confirmation.
-    let Some((mut client, agents)) =
-        prepare(&args.targets, &args.cluster, |agents| format!("remove {agents}"), 1).await?
-    else {
-        return Ok(());
-    };
+    let prepared = prepare(&mut client, &args.targets, output, |agents| format!("remove {agents}"), 1).await?;
+    let Some(agents) = prepared else { return Ok(()) };
     let request = RemoveAgents::request().with_parameter("status", "all").with_parameter("older_than", "0s");
-    change(&mut client, request, &agents, "removed").await
+    change(&mut client, &[(request, "removed".to_owned())], &agents, output).await
 }
 
 pub(super) async fn assign(args: &AssignArgs) -> anyhow::Result<()> {
@@ -58,19 +80,34 @@ pub(super) async fn assign(args: &AssignArgs) -> anyhow::Result<()> {
     }
     let from = args.from.as_ref().map(|group| format!(" from {group}")).unwrap_or_default();
     let effect = |agents: &str| match &args.to {
+        Some(group) if args.only => format!("assign {agents} to {group}, and take them from all other groups"),
         Some(group) => format!("assign {agents}{from} to {group}"),
         None => format!("take {agents}{from}"),
     };
-    let Some((mut client, agents)) = prepare(&args.targets, &args.cluster, effect, 2).await? else { return Ok(()) };
-    if let Some(group) = &args.to {
-        let done = format!("added to {group}");
-        change(&mut client, AssignAgents::request().with_parameter("group_id", group), &agents, &done).await?;
-    }
-    if let Some(group) = &args.from {
-        let done = format!("removed from {group}");
-        change(&mut client, UnassignAgents::request().with_parameter("group_id", group), &agents, &done).await?;
-    }
-    Ok(())
+    let mut client = log_in(&args.targets, &args.common).await?;
+    names::check_groups(&mut client, &args.to.iter().chain(&args.from).cloned().collect::<Vec<_>>()).await?;
+    let Some(agents) = prepare(&mut client, &args.targets, args.common.output, effect, 2).await? else { return Ok(()) };
+    let assign = AssignAgents::request().with_optional_parameter("force_single_group", args.only.then_some(true));
+    let join = |group: &String| (assign.clone().with_parameter("group_id", group), format!("added to {group}"));
+    let leave =
+        |group: &String| (UnassignAgents::request().with_parameter("group_id", group), format!("removed from {group}"));
+    let steps: Vec<Step> = args.to.iter().map(join).chain(args.from.iter().map(leave)).collect();
+    change(&mut client, &steps, &agents, args.common.output).await
+}
+
+pub(super) async fn respond(args: &RespondArgs) -> anyhow::Result<()> {
+    let mut client = log_in(&args.targets, &args.common).await?;
+    let effect = |agents: &str| format!("run {} on {agents}", args.command);
+    let Some(agents) = prepare(&mut client, &args.targets, args.common.output, effect, 1).await? else { return Ok(()) };
+    let request =
+        RunActiveResponse::request().with_json(&json!({ "command": args.command, "arguments": args.arguments }));
+    change(&mut client, &[(request, format!("{} is on its way", args.command))], &agents, args.common.output).await
+}
+
+/// Checks that the user has selected agents, and logs in.
+pub(super) async fn log_in(targets: &TargetArgs, common: &CommonArgs) -> anyhow::Result<Client> {
+    targets.check()?;
+    common.cluster.log_in().await
 }
 
 /// Reads and names the agents, and prompts for a confirmation if there are at least `confirm_from`. Returns `None` after
@@ -78,40 +115,66 @@ pub(super) async fn assign(args: &AssignArgs) -> anyhow::Result<()> {
 ///
 /// `effect` describes the operation for a number of agents such as `3 agents`.
 pub(super) async fn prepare(
+    client: &mut Client,
     targets: &TargetArgs,
-    cluster: &ClusterArgs,
+    output: ResultOutput,
     effect: impl Fn(&str) -> String,
     confirm_from: usize,
-) -> anyhow::Result<Option<(Client, Vec<Target>)>> {
-    targets.check()?;
-    let mut client = cluster.log_in().await?;
-    let agents = targets.read(&mut client).await?;
+) -> anyhow::Result<Option<Vec<Target>>> {
+    let agents = targets.read(client).await?;
     let effect = effect(&output::agents(agents.len()));
     let listing = Listing::new(&agents);
     if targets.dry_run {
-        print(&format!("would {effect}\n{}", listing.whole()))?;
+        print_result(output, &listing, true, &format!("would {effect}\n{}", listing.whole()))?;
         return Ok(None);
     }
     eprint!("{}", listing.short());
     if agents.len() >= confirm_from {
         confirm_unless(targets.yes, &effect)?;
     }
-    Ok(Some((client, agents)))
+    Ok(Some(agents))
 }
 
-/// Sends the agents in batches, and prints the result.
+fn print_result(output: ResultOutput, listing: &Listing<'_>, is_dry_run: bool, text: &str) -> anyhow::Result<()> {
+    let mut result = listing.to_json();
+    result["dry_run"] = json!(is_dry_run);
+    output.print(&result, text)
+}
+
+/// Makes one step after the other, and prints the result.
+///
+/// # Errors
+/// Fails if a step fails for an agent, or if the cluster refuses a batch. The later steps are left out.
+pub(super) async fn change(
+    client: &mut Client,
+    steps: &[Step],
+    agents: &[Target],
+    output: ResultOutput,
+) -> anyhow::Result<()> {
+    let (mut listing, mut failed) = (Listing::new(agents), 0);
+    for step in steps {
+        (listing, failed) = send(client, step, agents, output).await?;
+        if failed > 0 {
+            break;
+        }
+    }
+    print_result(output, &listing, false, "")?;
+    ensure!(failed == 0, "the change failed for {failed} agents");
+    Ok(())
+}
+
+/// Sends the agents in batches. Returns the skipped agents, and the number of those for which the step failed.
 ///
 /// An agent that already is in the group to which it is added is no failure. Otherwise it could not leave the other group.
 ///
 /// # Errors
-/// Fails if the change fails for an agent, or if the cluster refuses a batch. Then the error contains the number of agents
-/// that were changed before.
-pub(super) async fn change(
+/// Fails if the cluster refuses a batch. Then the error contains the number of agents that were changed before.
+async fn send<'a>(
     client: &mut Client,
-    request: Request<Items<String>>,
-    agents: &[Target],
-    done: &str,
-) -> anyhow::Result<()> {
+    (request, done): &Step,
+    agents: &'a [Target],
+    output: ResultOutput,
+) -> anyhow::Result<(Listing<'a>, usize)> {
     let (mut succeeded, mut unchanged) = (0, 0);
     let mut listing = Listing::new(agents);
     for batch in agents.chunks(BATCH) {
@@ -127,8 +190,6 @@ pub(super) async fn change(
         listing.skip_failed(&response.data.failed_items);
     }
     eprint!("{}", listing.short_skipped());
-    print(&format!("{done}: {succeeded} of {} agents\n", agents.len()))?;
-    let failed = agents.len().saturating_sub(succeeded + unchanged);
-    ensure!(failed == 0, "the change failed for {failed} agents");
-    Ok(())
+    output.note(&format!("{done}: {succeeded} of {} agents\n", agents.len()))?;
+    Ok((listing, agents.len().saturating_sub(succeeded + unchanged)))
 }

@@ -6,7 +6,7 @@ use muster_api::wazuh::agents::Agent;
 use super::label;
 use super::selection::SelectionArgs;
 use crate::client::ClusterArgs;
-use crate::output::{Column, OutputArgs, cell, print_list};
+use crate::output::{Column, ListOutput, cell};
 
 const COLUMNS: [Column<Agent>; 9] = [
     ("ID", |agent| cell(&agent.id)),
@@ -29,19 +29,15 @@ pub struct ListArgs {
     #[arg(long)]
     show_labels: bool,
     #[command(flatten)]
-    output: OutputArgs,
+    output: ListOutput,
     #[command(flatten)]
     cluster: ClusterArgs,
 }
 
 pub(super) async fn run(args: &ListArgs) -> anyhow::Result<()> {
     let mut client = args.cluster.log_in().await?;
-    let agents = args.selection.read_fields(&mut client, args.show_labels.then_some("all")).await?;
+    let selection = args.selection.resolved(&mut client).await?;
+    let agents = selection.read_fields(&mut client, args.show_labels.then_some("all")).await?;
     let columns = &COLUMNS[..COLUMNS.len() - usize::from(!args.show_labels)];
-    print_list(&agents, args.output.format, columns, |agent| cell(&agent.id))?;
-    let unknown = args.selection.unknown_groups(&mut client, &agents).await;
-    if !unknown.is_empty() {
-        eprintln!("muster: warning: no such group: {}", unknown.join(", "));
-    }
-    Ok(())
+    args.output.print(agents, columns, |agent| cell(&agent.id))
 }

@@ -8,6 +8,7 @@ use anyhow::Context;
 use muster_api::Failure;
 use muster_api::wazuh::agents::Agent;
 use muster_control::AgentId;
+use serde_json::{Value, json};
 
 use crate::client::items;
 use crate::output::aligned;
@@ -70,6 +71,18 @@ impl<'a> Listing<'a> {
     pub(super) fn without_reasons_of(mut self, shown: &Self) -> Self {
         self.reasons.retain(|agent, _| !shown.reasons.contains_key(agent));
         self
+    }
+
+    /// Returns the agents that the operation reaches, and the skipped ones with their reasons, for `-o json`.
+    pub(super) fn to_json(&self) -> Value {
+        let (mut agents, mut skipped) = (Vec::new(), Vec::new());
+        for Target { id, name } in self.selected {
+            match self.reasons.get(id) {
+                Some(reason) => skipped.push(json!({ "id": id.to_string(), "name": name, "reason": reason })),
+                None => agents.push(json!({ "id": id.to_string(), "name": name })),
+            }
+        }
+        json!({ "agents": agents, "skipped": skipped })
     }
 
     /// Returns all agents, for a dry run.

@@ -49,6 +49,11 @@ impl fmt::Display for AgentReference {
 }
 
 impl AgentReference {
+    /// Returns the name, unless the argument can also be an id.
+    pub(super) fn only_name(&self) -> Option<&str> {
+        self.name.as_deref().filter(|_| self.id.is_none())
+    }
+
     /// Returns conditions of the query language. Each agent that the argument can mean meets one of them.
     pub(super) fn clauses(&self) -> impl Iterator<Item = String> {
         let name = self.name.as_deref().map(|name| match name {

@@ -1,13 +1,38 @@
-//! `muster agents rename` and `approve`: changes of a registration that keep id, groups and history.
+//! `muster agents register`, `key`, `rename` and `approve`: the registration of single agents.
 
+use anyhow::Context;
 use clap::Args;
 use muster_api::agents::{ApproveReenrollment, NewName, RenameAgent};
+use muster_api::wazuh::agents::{GetAgentKey, RegisterAgent};
+use serde_json::json;
 
-use super::change::{change, prepare};
+use super::change::{change, log_in, prepare};
 use super::reference::AgentReference;
 use super::selection::{TargetArgs, read_one};
-use crate::client::ClusterArgs;
-use crate::output::print;
+use crate::client::{CommonArgs, UNEXPECTED_RESPONSE, items};
+
+/// Arguments of `muster agents register`.
+#[derive(Debug, Args)]
+pub struct RegisterArgs {
+    /// Name of the new agent.
+    #[arg(value_name = "NAME")]
+    name: String,
+    /// Address or network from which the agent may connect.
+    #[arg(long, value_name = "ADDRESS", default_value = "any")]
+    address: String,
+    #[command(flatten)]
+    common: CommonArgs,
+}
+
+/// Arguments of `muster agents key`.
+#[derive(Debug, Args)]
+pub struct KeyArgs {
+    /// Id or name of the agent. If digits are both, write id:1001 or name:1001.
+    #[arg(value_name = "AGENT")]
+    agent: AgentReference,
+    #[command(flatten)]
+    common: CommonArgs,
+}
 
 /// Arguments of `muster agents rename`.
 #[derive(Debug, Args)]
@@ -19,7 +44,7 @@ pub struct RenameArgs {
     #[arg(value_name = "NAME")]
     name: String,
     #[command(flatten)]
-    cluster: ClusterArgs,
+    common: CommonArgs,
 }
 
 /// Arguments of `muster agents approve`.
@@ -35,21 +60,37 @@ pub struct ApproveArgs {
     #[arg(long, value_name = "ADDRESS")]
     address: Option<String>,
     #[command(flatten)]
-    cluster: ClusterArgs,
+    common: CommonArgs,
+}
+
+pub(super) async fn register(args: &RegisterArgs) -> anyhow::Result<()> {
+    let request = RegisterAgent::request().with_json(&json!({ "name": args.name, "ip": args.address }));
+    let agent = args.common.cluster.log_in().await?.send_once(request).await?.data;
+    eprintln!("registered {} with the id {}; import this key on the agent with manage_agents -i", args.name, agent.id);
+    args.common.output.print(&agent, &format!("{}\n", agent.key))
+}
+
+pub(super) async fn key(args: &KeyArgs) -> anyhow::Result<()> {
+    let mut client = args.common.cluster.log_in().await?;
+    let (id, _) = read_one(&mut client, &args.agent).await?;
+    let agent = items::affected(client.send(GetAgentKey::request(id)).await?)?.pop().context(UNEXPECTED_RESPONSE)?;
+    args.common.output.print(&agent, &format!("{}\n", agent.key))
 }
 
 pub(super) async fn rename(args: &RenameArgs) -> anyhow::Result<()> {
-    let mut client = args.cluster.log_in().await?;
+    let mut client = args.common.cluster.log_in().await?;
     let (id, _) = read_one(&mut client, &args.agent).await?;
     client.send_once(RenameAgent::request(id, &NewName { name: args.name.clone() })).await?;
-    Ok(print(&format!("renamed: {id} is now {}\n", args.name))?)
+    let text = format!("renamed: {id} is now {}\n", args.name);
+    args.common.output.print(&json!({ "id": id.to_string(), "name": args.name }), &text)
 }
 
 pub(super) async fn approve(args: &ApproveArgs) -> anyhow::Result<()> {
+    let mut client = log_in(&args.targets, &args.common).await?;
     let effect = |agents: &str| format!("approve {agents}");
-    let Some((mut client, agents)) = prepare(&args.targets, &args.cluster, effect, 2).await? else { return Ok(()) };
+    let Some(agents) = prepare(&mut client, &args.targets, args.common.output, effect, 2).await? else { return Ok(()) };
     let request = ApproveReenrollment::request().with_parameter("valid_for", &args.valid_for);
     let request = request.with_optional_parameter("address", args.address.as_ref());
     let done = format!("may enroll again for {}", args.valid_for);
-    change(&mut client, request, &agents, &done).await
+    change(&mut client, &[(request, done)], &agents, args.common.output).await
 }

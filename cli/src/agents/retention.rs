@@ -7,12 +7,13 @@ use muster_api::agents::{
     RetentionPolicy, RetentionPreview, SetRetentionPolicy, SetRetentionResult,
 };
 use muster_api::{Confirmation, Request, received_field};
+use serde_json::{Value, json};
 
 use super::listing::{Listing, Target};
 use super::selection::word;
-use crate::client::{ClusterArgs, MAX_LIMIT, UNEXPECTED_RESPONSE};
+use crate::client::{Client, ClusterArgs, MAX_LIMIT, UNEXPECTED_RESPONSE, names};
 use crate::input::duration;
-use crate::output::{Column, Format, OutputArgs, agents, cell, print, print_list, structured, table};
+use crate::output::{Column, Format, ListOutput, OutputArgs, ResultOutput, agents, cell, print, structured, table};
 use crate::terminal::confirm;
 
 const COLUMNS: [Column<RetentionPolicy>; 7] = [
@@ -54,7 +55,7 @@ pub enum RetentionCommand {
 #[derive(Debug, Args)]
 pub struct ListArgs {
     #[command(flatten)]
-    output: OutputArgs,
+    output: ListOutput,
     #[command(flatten)]
     cluster: ClusterArgs,
 }
@@ -93,6 +94,8 @@ pub struct SetArgs {
     #[arg(short = 'y', long)]
     yes: bool,
     #[command(flatten)]
+    output: ResultOutput,
+    #[command(flatten)]
     cluster: ClusterArgs,
 }
 
@@ -102,6 +105,8 @@ pub struct PolicyArgs {
     /// Group of the policy, or all.
     #[arg(value_name = "GROUP", value_parser = policy)]
     group: String,
+    #[command(flatten)]
+    output: ResultOutput,
     #[command(flatten)]
     cluster: ClusterArgs,
 }
@@ -138,11 +143,11 @@ async fn list(args: &ListArgs) -> anyhow::Result<()> {
     if let Some(general) = policies.iter_mut().find(|policy| policy.value.group.is_none()) {
         general.value.group = Some("all".to_owned());
     }
-    print_list(&policies, args.output.format, &COLUMNS, |policy| cell(&policy.group))
+    args.output.print(policies, &COLUMNS, |policy| cell(&policy.group))
 }
 
 async fn show(args: &ShowArgs) -> anyhow::Result<()> {
-    let mut client = args.cluster.log_in().await?;
+    let mut client = log_in(&args.cluster, &args.group).await?;
     let request = GetRetentionPolicy::request(&args.group).with_parameter("limit", MAX_LIMIT);
     let response = client.send(request.keep_json()).await?;
     let preview = &response.value;
@@ -155,7 +160,7 @@ async fn show(args: &ShowArgs) -> anyhow::Result<()> {
 }
 
 async fn set(args: &SetArgs) -> anyhow::Result<()> {
-    let mut client = args.cluster.log_in().await?;
+    let mut client = log_in(&args.cluster, &args.group).await?;
     let policy = NewPolicy {
         disconnected_for: args.disconnected.clone(),
         never_connected_for: args.never_connected.clone(),
@@ -167,7 +172,7 @@ async fn set(args: &SetArgs) -> anyhow::Result<()> {
     let effect = format!("remove {}", due_agents(&preview.policy));
     if args.dry_run {
         let due = if preview.agents.is_empty() { String::new() } else { table(&preview.agents, &AGENTS) };
-        return Ok(print(&format!("would {effect}\n{due}"))?);
+        return args.output.print(&result(&preview, true), &format!("would {effect}\n{due}"));
     }
     let due = preview.agents.iter().map(|agent| Target::new(&agent.id, &agent.name));
     eprint!("{}", Listing::new(&due.collect::<Result<Vec<_>, _>>()?).short());
@@ -175,12 +180,26 @@ async fn set(args: &SetArgs) -> anyhow::Result<()> {
         confirm(&effect)?;
     }
     let SetRetentionResult::Set(done) = client.send_once(request).await? else { bail!(UNEXPECTED_RESPONSE) };
-    Ok(print(&format!("{}\n{}", done.message, summary(&preview, &args.group)))?)
+    args.output.print(&result(&preview, false), &format!("{}\n{}", done.message, summary(&preview, &args.group)))
 }
 
 async fn change(args: &PolicyArgs, request: Request<Confirmation>) -> anyhow::Result<()> {
-    let done = args.cluster.log_in().await?.send_once(request).await?;
-    Ok(print(&format!("{}\n", done.message))?)
+    let done = log_in(&args.cluster, &args.group).await?.send_once(request).await?;
+    args.output.print(&done, &format!("{}\n", done.message))
+}
+
+/// Logs in, and checks that the group of a policy exists.
+async fn log_in(cluster: &ClusterArgs, group: &str) -> anyhow::Result<Client> {
+    let mut client = cluster.log_in().await?;
+    if group != "all" {
+        names::check_groups(&mut client, &[group.to_owned()]).await?;
+    }
+    Ok(client)
+}
+
+/// Returns the result of `set` for `-o json`.
+fn result(preview: &RetentionPreview, is_dry_run: bool) -> Value {
+    json!({ "dry_run": is_dry_run, "policy": preview.policy, "agents": preview.agents })
 }
 
 /// Returns how many agents the policy for `group` removes, and what it waits for, in one line each.
@@ -203,8 +222,6 @@ fn due_agents(policy: &RetentionPolicy) -> String {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
     use super::*;
 
     #[test]

@@ -2,22 +2,20 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use anyhow::{Context, ensure};
+use anyhow::{Context, anyhow, ensure};
 use clap::{Args, ValueEnum};
 use muster_api::Received;
 use muster_api::client::Refusal;
 use muster_api::wazuh::agents::{Agent, ListAgents};
-use muster_api::wazuh::groups::ListGroups;
 use muster_control::AgentId;
 use reqwest::StatusCode;
 
 use super::label;
 use super::listing::{Target, first_of};
 use super::reference::{AgentReference, resolve};
-use crate::client::{Client, items};
-use crate::input::UsageError;
+use crate::client::{Client, MAX_LIMIT, items, names};
 use crate::input::text_file::trim_word;
-use crate::output::cell;
+use crate::input::{UsageError, suggestion};
 
 /// Number of agents per request.
 const PAGE: usize = 10_000;
@@ -36,7 +34,7 @@ pub(super) struct SelectionArgs {
     /// Members of a group. Several groups, comma separated: members of any of them.
     #[arg(long, value_name = "GROUP", value_delimiter = ',', value_parser = word)]
     group: Vec<String>,
-    /// Agents of a node. Several nodes, comma separated: agents of any of them.
+    /// Agents of a node, by its name or id. Several nodes, comma separated: agents of any of them.
     #[arg(long, value_name = "NODE", value_delimiter = ',', value_parser = word)]
     node: Vec<String>,
     /// Agents with a connection status.
@@ -121,7 +119,16 @@ impl SelectionArgs {
     /// # Errors
     /// Fails if the cluster refuses the query, or if an agent that the user named is ambiguous or not selected.
     pub(super) async fn read(&self, client: &mut Client) -> anyhow::Result<Vec<Received<Agent>>> {
-        self.read_fields(client, None).await
+        self.resolved(client).await?.read_fields(client, None).await
+    }
+
+    /// Returns the selection with the names of its nodes.
+    ///
+    /// # Errors
+    /// Fails if a group or a node is unknown. A typo must not look like an empty list.
+    pub(super) async fn resolved(&self, client: &mut Client) -> anyhow::Result<Self> {
+        names::check_groups(client, &self.group).await?;
+        Ok(Self { node: names::node_names(client, &self.node).await?, ..self.clone() })
     }
 
     /// Reads some fields of the selected agents, like [`SelectionArgs::read`]. They include `id`, `name` and `group`.
@@ -180,20 +187,6 @@ impl SelectionArgs {
         Ok(())
     }
 
-    /// Returns the groups that the user named and that do not exist. `found` are the selected agents. Users who may not read
-    /// groups get no names.
-    pub(super) async fn unknown_groups(&self, client: &mut Client, found: &[Received<Agent>]) -> Vec<String> {
-        let groups = found.iter().filter_map(|agent| agent.value.group.as_ref());
-        let used: BTreeSet<&str> = groups.flatten().map(String::as_str).collect();
-        let unused: Vec<&str> = self.group.iter().map(String::as_str).filter(|group| !used.contains(group)).collect();
-        if unused.is_empty() {
-            return Vec::new();
-        }
-        let response = client.send(ListGroups::request().with_parameter("groups_list", unused.join(","))).await;
-        let failures = response.map(|response| response.data.failed_items).unwrap_or_default();
-        items::failed_with(&failures, items::UNKNOWN_GROUP).map(cell).collect()
-    }
-
     /// Returns whether an agent is in a group that the user named. Queries ignore case, but `web` and `Web` are two groups.
     fn is_in_group(&self, agent: &Agent) -> bool {
         self.group.is_empty() || agent.group.iter().flatten().any(|group| self.group.contains(group))
@@ -223,9 +216,22 @@ async fn read_named(
         read_all(client, any(some.iter().flat_map(AgentReference::clauses)).as_slice(), fields, &mut found).await?;
     }
     let candidates: Vec<Target> = found.values().map(|agent| Target::of(&agent.value)).collect::<Result<_, _>>()?;
-    let ids: Vec<AgentId> = resolve(references, &candidates)?.iter().map(|agent| agent.id).collect();
+    let ids: Vec<AgentId> = match resolve(references, &candidates) {
+        Ok(agents) => agents.iter().map(|agent| agent.id).collect(),
+        Err(error) => return Err(anyhow!("{error}{}", hint(client, references, &candidates).await)),
+    };
     let named = ids.iter().filter_map(|id| found.remove_entry(id)).collect();
     Ok((ids, named))
+}
+
+/// Suggests an agent for the first name that no agent has. The text is empty if there is none, or if the request fails.
+async fn hint(client: &mut Client, references: &[AgentReference], found: &[Target]) -> String {
+    let known: BTreeSet<String> = found.iter().map(|agent| agent.name.to_ascii_lowercase()).collect();
+    let mut typed = references.iter().filter_map(AgentReference::only_name);
+    let Some(typed) = typed.find(|name| !known.contains(&name.to_ascii_lowercase())) else { return String::new() };
+    let request = ListAgents::request().with_parameter("select", "name").with_parameter("limit", MAX_LIMIT);
+    let agents = client.send(request).await.map(|response| response.data.affected_items).unwrap_or_default();
+    suggestion::hint(typed, &agents.into_iter().filter_map(|agent| agent.name).collect::<Vec<_>>())
 }
 
 /// Returns the condition that one of the clauses holds. `None` if there is no clause.
@@ -271,9 +277,10 @@ impl TargetArgs {
     /// # Errors
     /// Fails if the user has selected nothing, or if no agent matches.
     pub(super) async fn read(&self, client: &mut Client) -> anyhow::Result<Vec<Target>> {
-        client.set_selection(&self.selection.conditions().join(";"));
+        let selection = self.selection.resolved(client).await?;
+        client.set_selection(&selection.conditions().join(";"));
         // Whole records of 50,000 agents are 30 MB.
-        let agents = self.selection.read_fields(client, Some("id,name,group")).await?;
+        let agents = selection.read_fields(client, Some("id,name,group")).await?;
         ensure!(!agents.is_empty(), "no agent matches");
         agents.iter().map(|agent| Target::of(&agent.value)).collect()
     }

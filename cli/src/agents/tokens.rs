@@ -2,12 +2,12 @@
 
 use clap::{Args, Subcommand};
 use muster_api::wazuh::enrollment_tokens::{
-    CreateEnrollmentToken, EnrollmentToken, ListEnrollmentTokens, NewEnrollmentToken, NewToken, RevokeEnrollmentToken,
+    CreateEnrollmentToken, EnrollmentToken, ListEnrollmentTokens, NewToken, RevokeEnrollmentToken,
 };
 use muster_control::EnrollmentTokenId;
 
 use crate::client::{ClusterArgs, items};
-use crate::output::{Column, OutputArgs, cell, print, print_list};
+use crate::output::{Column, ListOutput, ResultOutput, cell};
 
 const COLUMNS: [Column<EnrollmentToken>; 7] = [
     ("ID", |token| cell(&token.id)),
@@ -45,6 +45,8 @@ pub struct CreateArgs {
     #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u32).range(1..))]
     max_uses: Option<u32>,
     #[command(flatten)]
+    output: ResultOutput,
+    #[command(flatten)]
     cluster: ClusterArgs,
 }
 
@@ -52,7 +54,7 @@ pub struct CreateArgs {
 #[derive(Debug, Args)]
 pub struct ListArgs {
     #[command(flatten)]
-    output: OutputArgs,
+    output: ListOutput,
     #[command(flatten)]
     cluster: ClusterArgs,
 }
@@ -63,6 +65,8 @@ pub struct RevokeArgs {
     /// Id of the token.
     #[arg(value_name = "ID")]
     id: EnrollmentTokenId,
+    #[command(flatten)]
+    output: ResultOutput,
     #[command(flatten)]
     cluster: ClusterArgs,
 }
@@ -83,19 +87,19 @@ async fn create(args: &CreateArgs) -> anyhow::Result<()> {
     let mut client = args.cluster.log_in().await?;
     let body =
         NewToken { address: args.address.clone(), valid_for: Some(args.valid_for.clone()), max_uses: args.max_uses };
-    let NewEnrollmentToken { id, token } = client.send_once(CreateEnrollmentToken::request(&body)).await?.data;
-    eprintln!("created the token {id}, valid for {}", args.valid_for);
-    Ok(print(&format!("{token}\n"))?)
+    let created = client.send_once(CreateEnrollmentToken::request(&body)).await?.data;
+    eprintln!("created the token {}, valid for {}", created.id, args.valid_for);
+    args.output.print(&created, &format!("{}\n", created.token))
 }
 
 async fn list(args: &ListArgs) -> anyhow::Result<()> {
     let mut client = args.cluster.log_in().await?;
     let tokens = items::affected_with_json(client.send(ListEnrollmentTokens::request().keep_json()).await?)?;
-    print_list(&tokens, args.output.format, &COLUMNS, |token| cell(&token.id))
+    args.output.print(tokens, &COLUMNS, |token| cell(&token.id))
 }
 
 async fn revoke(args: &RevokeArgs) -> anyhow::Result<()> {
     let mut client = args.cluster.log_in().await?;
     let response = client.send_once(RevokeEnrollmentToken::request(args.id)).await?;
-    Ok(print(&format!("{}\n", response.message))?)
+    args.output.print(&response, &format!("{}\n", response.message))
 }

@@ -7,14 +7,16 @@ use muster_api::watch::{SessionEvent, SessionRemoved, Update, WatchEvent};
 
 use super::selection::SelectionArgs;
 use crate::client::ClusterArgs;
-use crate::events::follow;
-use crate::output::{cell, write};
+use crate::events::{follow, text};
+use crate::output::{Format, OutputArgs, cell, write};
 
 /// Arguments of `muster agents watch`.
 #[derive(Debug, Args)]
 pub struct WatchArgs {
     #[command(flatten)]
     selection: SelectionArgs,
+    #[command(flatten)]
+    output: OutputArgs,
     #[command(flatten)]
     cluster: ClusterArgs,
 }
@@ -28,7 +30,13 @@ pub(super) async fn run(args: &WatchArgs) -> anyhow::Result<()> {
     let is_all = args.selection.is_empty();
     follow(&mut client, "session", |event| {
         let Some(WatchEvent::Session(session)) = &event.typed else { return Ok(()) };
-        Ok(line(session, &names, is_all).map_or(Ok(()), |line| write(&line))?)
+        let Some(line) = line(session, &names, is_all) else { return Ok(()) };
+        let (Update::Changed(SessionEvent { agent, .. }) | Update::Removed(SessionRemoved { agent, .. })) = session;
+        Ok(write(&match args.output.format {
+            Format::Table => line,
+            Format::Name => cell(agent) + "\n",
+            format => text(event, format)?,
+        })?)
     })
     .await
 }

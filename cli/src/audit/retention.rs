@@ -3,10 +3,11 @@
 use clap::{Args, value_parser};
 use muster_api::audit::{GetAuditRetention, NewAuditRetention, SetAuditRetention};
 use muster_control::AuditRetention;
+use serde_json::json;
 
 use crate::client::ClusterArgs;
 use crate::input::UsageError;
-use crate::output::print;
+use crate::output::ResultOutput;
 
 /// Arguments of `muster audit retention`.
 #[derive(Debug, Args)]
@@ -20,6 +21,8 @@ pub(super) struct RetentionArgs {
     /// Confirms a lower value. It removes records.
     #[arg(short = 'y', long)]
     yes: bool,
+    #[command(flatten)]
+    output: ResultOutput,
     #[command(flatten)]
     cluster: ClusterArgs,
 }
@@ -44,5 +47,9 @@ pub(super) async fn run(args: &RetentionArgs) -> anyhow::Result<()> {
         client.execute(SetAuditRetention::request(&NewAuditRetention { days, size_mib })).await?;
     }
     let (used, early) = (old.used_bytes.div_ceil(1 << 20), old.removed_early);
-    Ok(print(&format!("days: {days}\nsize: {size_mib} MiB\nused: {used} MiB\nrecords removed early: {early}\n"))?)
+    let value = json!({ "days": days, "size_mib": size_mib, "used_bytes": old.used_bytes, "removed_early": early });
+    args.output.print(
+        &value,
+        &format!("days: {days}\nsize: {size_mib} MiB\nused: {used} MiB\nrecords removed early: {early}\n"),
+    )
 }

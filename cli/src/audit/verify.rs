@@ -5,12 +5,13 @@ use std::path::PathBuf;
 
 use clap::Args;
 use muster_api::audit::GetAuditChain;
+use serde_json::{Value, json};
 
 use super::chain_check::{Anchor, ChainCheck, Intact, NotIntact};
 use super::stream_file;
 use crate::client::ClusterArgs;
 use crate::failure::{Exit, Failure};
-use crate::output::print;
+use crate::output::ResultOutput;
 
 /// Arguments of `muster audit verify`.
 #[derive(Debug, Args)]
@@ -25,6 +26,8 @@ pub(super) struct VerifyArgs {
     /// computed again.
     #[arg(long, value_name = "NUMBER:HASH")]
     anchor: Vec<Anchor>,
+    #[command(flatten)]
+    output: ResultOutput,
     #[command(flatten)]
     cluster: ClusterArgs,
 }
@@ -48,9 +51,14 @@ pub(super) async fn run(args: &VerifyArgs) -> Result<(), Failure> {
     } else {
         read_files(&args.files, args.from).map_err(|error| Failure::new(Exit::Other, error))?
     };
+    let show =
+        |value: Value, text: &str| args.output.print(&value, text).map_err(|error| Failure::new(Exit::Other, error));
     match check.finish(&anchors) {
-        Ok(intact) => print(&summary(&intact, other_lines)).map_err(|error| Failure::new(Exit::Other, error)),
-        Err(broken @ NotIntact::Broken { .. }) => Err(Failure::new(Exit::Data, broken)),
+        Ok(intact) => show(to_json(&intact, other_lines), &summary(&intact, other_lines)),
+        Err(broken @ NotIntact::Broken { .. }) => {
+            show(json!({ "intact": false, "fault": broken.to_string() }), "")?;
+            Err(Failure::new(Exit::Data, broken))
+        }
         Err(other) => Err(Failure::new(Exit::Other, other)),
     }
 }
@@ -84,6 +92,14 @@ fn read_files(files: &[PathBuf], from: Option<u64>) -> anyhow::Result<(ChainChec
     let mut check = ChainCheck::new(from);
     let others = files.iter().map(|file| stream_file::read(file, &mut check)).sum::<anyhow::Result<u64>>()?;
     Ok((check, others))
+}
+
+fn to_json(intact: &Intact, other_lines: u64) -> Value {
+    let Intact { records, first, last, removed, repeated, unchained } = intact;
+    json!({
+        "intact": true, "records": records, "first": first, "last": last.sequence, "anchor": last.to_string(),
+        "removed": removed, "repeated": repeated, "unchained": unchained, "other_lines": other_lines,
+    })
 }
 
 fn summary(intact: &Intact, other_lines: u64) -> String {

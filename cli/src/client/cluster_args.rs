@@ -8,11 +8,12 @@ use clap::Args;
 use muster_net::host::host;
 use reqwest::Url;
 
-use super::{SavedLogin, TrustedCa};
+use super::{ContextName, SavedLogin, TrustedCa};
 use crate::input::Secret;
 use crate::input::UsageError;
 use crate::input::exposed_file::warn_if_exposed;
 use crate::input::{password_file, text_file};
+use crate::output::ResultOutput;
 use crate::terminal;
 
 /// Default port of the API.
@@ -28,6 +29,10 @@ const FIRST_USER: &str = "wazuh";
 #[derive(Clone, Debug, Default, Args)]
 #[command(next_help_heading = "Cluster")]
 pub struct ClusterArgs {
+    /// Name of the stored login, if you use several clusters. Default: the environment variable MUSTER_CONTEXT, or the
+    /// context of `muster contexts use`.
+    #[arg(long, value_name = "CONTEXT")]
+    pub(crate) context: Option<ContextName>,
     /// URL of the API of any node of the cluster. NODE alone means https://NODE:55000. Default: the nodes of `muster
     /// login`, or https://127.0.0.1:55000 with --ca. Other nodes than those of the login need a password.
     #[arg(long, value_name = "URL", value_parser = api_url)]
@@ -45,6 +50,15 @@ pub struct ClusterArgs {
     /// MUSTER_PASSWORD, or a question at the terminal.
     #[arg(long, value_name = "FILE")]
     pub(crate) password_file: Option<PathBuf>,
+}
+
+/// Options of a command that uses a cluster and prints one result.
+#[derive(Clone, Debug, Args)]
+pub struct CommonArgs {
+    #[command(flatten)]
+    pub(crate) output: ResultOutput,
+    #[command(flatten)]
+    pub(crate) cluster: ClusterArgs,
 }
 
 /// What a client needs to use a cluster.
@@ -72,6 +86,9 @@ impl ClusterArgs {
     /// Fails if a file is unreadable, or without both `--ca` and `muster login`.
     pub(super) fn access(&self) -> anyhow::Result<Access> {
         if let Some(file) = &self.ca {
+            if self.context.is_some() {
+                return Err(UsageError("--ca ignores all stored logins: remove it, or --context".to_owned()).into());
+            }
             return Ok(Access {
                 nodes: vec![self.api.clone().unwrap_or_else(|| LOCAL_API.to_owned())],
                 ca: TrustedCa::read(file)?,
@@ -79,10 +96,13 @@ impl ClusterArgs {
                 saved: None,
             });
         }
-        let saved = SavedLogin::load()?;
-        saved.map(|saved| self.after_login(saved)).ok_or_else(|| {
-            UsageError("not logged in: run `muster login URL --ca FILE` once, or set --ca".to_owned()).into()
-        })
+        let (context, _) = ContextName::selected(self.context.as_ref())?;
+        let access = self.after_login(SavedLogin::load(&context)?.ok_or_else(|| context.not_logged_in())?);
+        if !ContextName::all().iter().all(ContextName::is_default) {
+            let other_node = access.credentials.other_node.clone();
+            terminal::name_cluster(other_node.unwrap_or_else(|| format!("context {context}")));
+        }
+        Ok(access)
     }
 
     /// Returns the access after `muster login`. Options replace parts of it for this command.
@@ -232,6 +252,7 @@ mod tests {
 
     fn login() -> SavedLogin {
         SavedLogin {
+            context: ContextName::default(),
             nodes: vec!["https://node1:55000".to_owned(), "https://node2:55000".to_owned()],
             user: "ops".to_owned(),
             ca: "certificate".to_owned(),

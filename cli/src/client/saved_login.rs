@@ -7,12 +7,16 @@ use anyhow::Context;
 use reqwest::Url;
 use serde::{Deserialize, Serialize};
 
+use super::ContextName;
 use crate::input::text_file;
 use crate::private_files::{create_dir, write_private};
 
 /// Addresses of a cluster and the identity of the user, in a file that only the user can read.
 #[derive(Clone, Deserialize, Serialize)]
 pub(crate) struct SavedLogin {
+    /// Name of the login. It selects the file.
+    #[serde(skip)]
+    pub(crate) context: ContextName,
     /// URLs of nodes.
     pub(crate) nodes: Vec<String>,
     /// Name of the API user.
@@ -26,27 +30,16 @@ pub(crate) struct SavedLogin {
 }
 
 impl SavedLogin {
-    /// Returns the path of the file: `muster/login.toml` in the configuration directory of the user.
-    ///
-    /// # Errors
-    /// Fails if the home directory is unknown.
-    pub(crate) fn path() -> anyhow::Result<PathBuf> {
-        let absolute = |path: &PathBuf| path.is_absolute();
-        let directory = std::env::var_os("XDG_CONFIG_HOME").map(PathBuf::from).filter(absolute);
-        let home = || std::env::home_dir().filter(absolute).map(|home| home.join(".config"));
-        Ok(directory.or_else(home).context("the home directory is unknown, set HOME")?.join("muster/login.toml"))
-    }
-
     /// Reads the file. Returns `None` if the user has not logged in.
     ///
     /// # Errors
     /// Fails if the file is unreadable or damaged.
-    pub(crate) fn load() -> anyhow::Result<Option<Self>> {
-        let path = Self::path()?;
+    pub(crate) fn load(context: &ContextName) -> anyhow::Result<Option<Self>> {
+        let path = context.path()?;
         match text_file::read(&path) {
             // The cause could show a part of the token.
             Ok(text) => match toml::from_str::<Self>(&text).ok().filter(|login| !login.nodes.is_empty()) {
-                Some(login) => Ok(Some(login)),
+                Some(login) => Ok(Some(Self { context: context.clone(), ..login })),
                 None => anyhow::bail!("{} is damaged, run `muster login` again", path.display()),
             },
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
@@ -59,7 +52,7 @@ impl SavedLogin {
     /// # Errors
     /// Fails if the directory is not writable.
     pub(crate) fn save(&self) -> anyhow::Result<()> {
-        let path = Self::path()?;
+        let path = self.context.path()?;
         let text = toml::to_string(self)?;
         let directory = path.parent().context("the path has a directory")?;
         let own = path.with_extension(format!("{}.toml", std::process::id()));
@@ -75,7 +68,7 @@ impl SavedLogin {
     /// # Errors
     /// Fails if the file is damaged or cannot be written.
     pub(crate) fn save_token(&self) -> anyhow::Result<()> {
-        match Self::load()? {
+        match Self::load(&self.context)? {
             Some(stored) if self.is_same(&stored) => Self { token: self.token.clone(), ..stored }.save(),
             _ => Ok(()),
         }
@@ -96,8 +89,8 @@ impl SavedLogin {
     ///
     /// # Errors
     /// Fails if the file cannot be deleted.
-    pub(crate) fn delete() -> anyhow::Result<bool> {
-        let path = Self::path()?;
+    pub(crate) fn delete(context: &ContextName) -> anyhow::Result<bool> {
+        let path = context.path()?;
         match fs::remove_file(&path) {
             Ok(()) => Ok(true),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(false),
@@ -113,6 +106,7 @@ mod tests {
     #[test]
     fn logins_are_equal_if_user_and_cluster_match() {
         let login = |node: &str, user: &str| SavedLogin {
+            context: ContextName::default(),
             nodes: vec![node.to_owned()],
             user: user.to_owned(),
             ca: "certificate".to_owned(),

@@ -5,14 +5,15 @@ use std::time::Duration;
 use clap::{Args, Subcommand};
 use muster_net::host::host_and_port;
 
-use crate::client::ClusterArgs;
+use super::host::{DaemonsArgs, LogsArgs, PutConfigArgs, ShowConfigArgs};
+use crate::client::CommonArgs;
 use crate::input::duration;
 
 /// Shows, adds, replaces and removes the nodes of a running cluster.
 #[derive(Debug, Subcommand)]
 pub enum ClusterCommand {
     /// Shows all nodes: role, number of missing log entries, number of agents, version.
-    Status(StatusArgs),
+    Status(CommonArgs),
     /// Adds a node that was started with cluster.join = true, and waits until it has caught up. The node has no vote
     /// yet.
     Add(AddArgs),
@@ -42,14 +43,26 @@ pub enum ClusterCommand {
     TransferLeader(TransferArgs),
     /// Replaces the key that signs the tokens of the API, for example after a disk or an old backup was stolen. All
     /// tokens become invalid, so all users have to log in again.
-    ReplaceSigningKey(ReplaceSigningKeyArgs),
+    ReplaceSigningKey(CommonArgs),
+    /// Lists the last lines of the log of a node, newest first.
+    Logs(LogsArgs),
+    /// Shows which daemons of the manager run on the host of a node.
+    Daemons(DaemonsArgs),
+    /// Checks the configuration of all nodes and their managers.
+    CheckConfig(CommonArgs),
+    /// Prints ossec.conf of the manager of a node.
+    ShowConfig(ShowConfigArgs),
+    /// Replaces ossec.conf of the manager of a node. The node needs an upstream manager.
+    PutConfig(PutConfigArgs),
+    /// Checks that the nodes of `muster login` have the same state.
+    Compare(CommonArgs),
 }
 
-/// Arguments of `muster cluster status`.
-#[derive(Debug, Args)]
-pub struct StatusArgs {
-    #[command(flatten)]
-    pub(super) cluster: ClusterArgs,
+/// Parses the id or the name of a node.
+pub(super) fn node(text: &str) -> Result<String, String> {
+    let is_word = text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte));
+    let is_node = is_word && !text.trim_matches('0').is_empty();
+    if is_node { Ok(text.to_owned()) } else { Err("expected an id from 1, or a name".to_owned()) }
 }
 
 /// Timeout of the commands that wait for one node.
@@ -72,27 +85,27 @@ pub struct AddArgs {
     #[command(flatten)]
     pub(super) wait: NodeWaitArgs,
     #[command(flatten)]
-    pub(super) cluster: ClusterArgs,
+    pub(super) common: CommonArgs,
 }
 
 /// Arguments of `muster cluster promote`.
 #[derive(Debug, Args)]
 pub struct PromoteArgs {
-    /// Id of the node.
-    #[arg(long, value_name = "ID")]
-    pub(super) node: u64,
+    /// Id or name of the node.
+    #[arg(long, value_name = "NODE", value_parser = node)]
+    pub(super) node: String,
     #[command(flatten)]
     pub(super) wait: NodeWaitArgs,
     #[command(flatten)]
-    pub(super) cluster: ClusterArgs,
+    pub(super) common: CommonArgs,
 }
 
 /// Arguments of `muster cluster replace`.
 #[derive(Debug, Args)]
 pub struct ReplaceArgs {
-    /// Id of the node to remove.
-    #[arg(long, value_name = "ID")]
-    pub(super) old: u64,
+    /// Id or name of the node to remove.
+    #[arg(long, value_name = "NODE", value_parser = node)]
+    pub(super) old: String,
     /// Id of the new node. It must never have been used in this cluster.
     #[arg(long, value_name = "ID", value_parser = clap::value_parser!(u64).range(1..))]
     pub(super) new: u64,
@@ -105,22 +118,22 @@ pub struct ReplaceArgs {
     #[command(flatten)]
     pub(super) wait: NodeWaitArgs,
     #[command(flatten)]
-    pub(super) cluster: ClusterArgs,
+    pub(super) common: CommonArgs,
 }
 
 /// Arguments of `muster cluster drain`.
 #[derive(Debug, Args)]
 pub struct DrainArgs {
-    /// Id of the node.
-    #[arg(long, value_name = "ID")]
-    pub(super) node: u64,
+    /// Id or name of the node.
+    #[arg(long, value_name = "NODE", value_parser = node)]
+    pub(super) node: String,
     /// Let the node accept agents again.
     #[arg(long)]
     pub(super) undo: bool,
     #[command(flatten)]
     pub(super) wait: NodeWaitArgs,
     #[command(flatten)]
-    pub(super) cluster: ClusterArgs,
+    pub(super) common: CommonArgs,
 }
 
 /// Arguments of `muster cluster wait`.
@@ -130,12 +143,15 @@ pub struct WaitArgs {
     #[arg(long, value_parser = duration::parse, default_value = "30m", value_name = "TIME")]
     pub(super) timeout: Duration,
     #[command(flatten)]
-    pub(super) cluster: ClusterArgs,
+    pub(super) common: CommonArgs,
 }
 
 /// Arguments of `muster cluster restart`.
 #[derive(Debug, Args)]
 pub struct RestartArgs {
+    /// Id or name of the only node to restart.
+    #[arg(long, value_name = "NODE", value_parser = node)]
+    pub(super) node: Option<String>,
     /// Do not ask for a confirmation at a terminal.
     #[arg(short = 'y', long)]
     pub(super) yes: bool,
@@ -150,35 +166,28 @@ pub struct RebalanceArgs {
     #[arg(long)]
     pub(super) dry_run: bool,
     #[command(flatten)]
-    pub(super) cluster: ClusterArgs,
+    pub(super) common: CommonArgs,
 }
 
 /// Arguments of `muster cluster remove`.
 #[derive(Debug, Args)]
 pub struct RemoveArgs {
-    /// Id of the node to remove, or id to block.
-    #[arg(long, value_name = "ID", value_parser = clap::value_parser!(u64).range(1..))]
-    pub(super) node: u64,
+    /// Id or name of the node to remove, or id to block.
+    #[arg(long, value_name = "NODE", value_parser = node)]
+    pub(super) node: String,
     /// Do not ask for a confirmation at a terminal.
     #[arg(short = 'y', long)]
     pub(super) yes: bool,
     #[command(flatten)]
-    pub(super) cluster: ClusterArgs,
+    pub(super) common: CommonArgs,
 }
 
 /// Arguments of `muster cluster transfer-leader`.
 #[derive(Debug, Args)]
 pub struct TransferArgs {
-    /// Id of the new leader. Default: the voter with the most log entries.
-    #[arg(long, value_name = "ID")]
-    pub(super) to: Option<u64>,
+    /// Id or name of the new leader. Default: the voter with the most log entries.
+    #[arg(long, value_name = "NODE", value_parser = node)]
+    pub(super) to: Option<String>,
     #[command(flatten)]
-    pub(super) cluster: ClusterArgs,
-}
-
-/// Arguments of `muster cluster replace-signing-key`.
-#[derive(Debug, Args)]
-pub struct ReplaceSigningKeyArgs {
-    #[command(flatten)]
-    pub(super) cluster: ClusterArgs,
+    pub(super) common: CommonArgs,
 }

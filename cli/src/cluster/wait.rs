@@ -2,12 +2,14 @@
 
 use std::time::{Duration, Instant};
 
-use anyhow::{bail, ensure};
+use anyhow::{Context, bail, ensure};
 use muster_api::cluster::Members;
 use muster_api::wazuh::cluster::RestartNodes;
 
+use super::args::RestartArgs;
 use super::{POLL_INTERVAL, check_level, member, members, read_members};
-use crate::client::{Client, ClusterArgs, items};
+use crate::client::{Client, ClusterArgs, items, names};
+use crate::terminal::confirm_at_terminal;
 
 /// Time for which nothing may be missing. The cluster notices within this time that a killed process has ended.
 const STABLE_TIME: Duration = Duration::from_secs(3);
@@ -21,27 +23,39 @@ pub(super) async fn wait(cluster: &ClusterArgs, timeout: Duration) -> anyhow::Re
     let deadline = Instant::now() + timeout;
     // The node of the client may be the one that restarts.
     let mut client = cluster.log_in_until(deadline).await?;
-    until_complete(&mut client, deadline, None).await
+    until_complete(&mut client, deadline, None, None).await
 }
 
-/// Restarts all nodes that run, and waits like [`wait`]. It does not wait for nodes that were stopped before.
+/// Restarts one node or all that run, and waits like [`wait`]. It does not wait for nodes that were stopped before.
 ///
 /// # Errors
 /// Fails as well if a node was not restarted.
-pub(super) async fn restart(cluster: &ClusterArgs, timeout: Duration) -> anyhow::Result<Members> {
-    let deadline = Instant::now() + timeout;
-    let mut client = cluster.log_in().await?;
+pub(super) async fn restart(args: &RestartArgs) -> anyhow::Result<Members> {
+    let mut client = args.wait.common.cluster.log_in().await?;
     let before = read_members(&mut client).await?;
     check_level(&before)?;
-    let restarts = client.send(RestartNodes::request()).await?.data;
+    let only = args.node.as_deref().map(|node| names::member(&before.members, node)).transpose()?;
+    let effect = only.map(|member| format!("restart node {}", names::id_and_name(member)));
+    confirm_at_terminal(args.yes, effect.as_deref().unwrap_or("restart all nodes, one after the other"))?;
+    let deadline = Instant::now() + args.wait.timeout;
+    let name =
+        only.map(|member| member.registered.as_ref().map(|node| &node.name).context("the node has not started yet"));
+    let restarts =
+        client.send(RestartNodes::request().with_optional_parameter("nodes_list", name.transpose()?)).await?.data;
     restarts.failed_items.iter().for_each(|failure| eprintln!("{}", items::describe(failure)));
     ensure!(!restarts.affected_items.is_empty(), "no node restarts");
     eprintln!("the nodes restart, also after Ctrl-C; `muster cluster wait` shows the progress again");
-    until_complete(&mut client, deadline, Some(&before)).await
+    until_complete(&mut client, deadline, Some(&before), only.map(|member| member.node_id)).await
 }
 
-/// Waits until nothing is missing, and prints the progress. `before` are the members before a restart of all nodes.
-async fn until_complete(client: &mut Client, deadline: Instant, before: Option<&Members>) -> anyhow::Result<Members> {
+/// Waits until nothing is missing, and prints the progress. `before` are the members before a restart, and `only`
+/// is its node, unless all restart.
+async fn until_complete(
+    client: &mut Client,
+    deadline: Instant,
+    before: Option<&Members>,
+    only: Option<u64>,
+) -> anyhow::Result<Members> {
     let mut stopped = before.map(members::stopped);
     let mut shown = String::new();
     let mut fleet: usize = 0;
@@ -53,7 +67,9 @@ async fn until_complete(client: &mut Client, deadline: Instant, before: Option<&
         let missing = members::missing(&members, stopped);
         // The leader cancels the other restarts if a restart fails. Then the others stay as they are.
         if let Some(before) = before.filter(|_| !members.members.iter().any(member::is_restarting)) {
-            let left = members::with_same_process(&members, before).join(", ");
+            let mut left = members::with_same_process(&members, before);
+            left.retain(|node| only.is_none_or(|only| *node == only.to_string()));
+            let left = left.join(", ");
             let cause = missing.as_ref().map(|missing| format!("{missing}; ")).unwrap_or_default();
             ensure!(left.is_empty(), "not restarted: node {left}; {cause}the log of the leader has the reason");
         }

@@ -5,15 +5,15 @@ use std::path::PathBuf;
 use anyhow::{Context, ensure};
 use clap::Args;
 use muster_api::groups::PutGroupFile;
-use muster_api::wazuh::groups::{
-    CreateGroup, GetGroupFile, Group, GroupFile, ListGroupFiles, ListGroups, NewGroup, RemoveGroups,
-};
-use muster_wazuh::agent_conf::AgentConf;
+use muster_api::wazuh::groups::{CreateGroup, Group, ListGroups, NewGroup, RemoveGroups};
+use muster_wazuh::agent_conf::{AgentConf, MAX_SIZE};
+use serde_json::json;
 
-use super::{NO_BLOCK, read, text_for_agents};
-use crate::client::{Client, ClusterArgs, MAX_LIMIT, items};
+use super::{NO_BLOCK, text_for_agents};
+use crate::client::{Client, ClusterArgs, MAX_LIMIT, items, names};
+use crate::input::limited_file;
 use crate::input::text_file::trim_word;
-use crate::output::{Column, OutputArgs, agents, cell, print, print_file, print_list};
+use crate::output::{Column, ListOutput, ResultOutput, agents, cell};
 use crate::terminal::confirm_unless;
 
 const GROUPS: [Column<Group>; 3] = [
@@ -21,28 +21,12 @@ const GROUPS: [Column<Group>; 3] = [
     ("AGENTS", |group| cell(&group.count)),
     ("AGENT.CONF", |group| cell(&group.config_sum)),
 ];
-const FILES: [Column<GroupFile>; 2] = [("FILE", |file| cell(&file.filename)), ("HASH", |file| cell(&file.hash))];
 
 /// Arguments of `muster groups list`.
 #[derive(Debug, Args)]
 pub struct ListArgs {
     #[command(flatten)]
-    output: OutputArgs,
-    #[command(flatten)]
-    cluster: ClusterArgs,
-}
-
-/// Arguments of `muster groups show`.
-#[derive(Debug, Args)]
-pub struct ShowArgs {
-    /// Name of the group.
-    #[arg(value_name = "GROUP", value_parser = group)]
-    group: String,
-    /// File to print, for example agent.conf. Default: list the files.
-    #[arg(value_name = "FILE")]
-    file: Option<String>,
-    #[command(flatten)]
-    output: OutputArgs,
+    output: ListOutput,
     #[command(flatten)]
     cluster: ClusterArgs,
 }
@@ -53,6 +37,8 @@ pub struct CreateArgs {
     /// Names of the groups.
     #[arg(value_name = "GROUP", required = true, value_parser = group)]
     groups: Vec<String>,
+    #[command(flatten)]
+    output: ResultOutput,
     #[command(flatten)]
     cluster: ClusterArgs,
 }
@@ -66,6 +52,8 @@ pub struct RemoveArgs {
     /// Do not ask for a confirmation.
     #[arg(short = 'y', long)]
     yes: bool,
+    #[command(flatten)]
+    output: ResultOutput,
     #[command(flatten)]
     cluster: ClusterArgs,
 }
@@ -83,11 +71,13 @@ pub struct ConfigureArgs {
     #[arg(short = 'y', long)]
     yes: bool,
     #[command(flatten)]
+    output: ResultOutput,
+    #[command(flatten)]
     cluster: ClusterArgs,
 }
 
 /// Parses the name of a group. `all` would select every group.
-fn group(text: &str) -> Result<String, String> {
+pub(super) fn group(text: &str) -> Result<String, String> {
     let text = trim_word(text);
     let is_name = text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte));
     let is_group = is_name && !["", ".", "..", "all"].contains(&text);
@@ -97,18 +87,7 @@ fn group(text: &str) -> Result<String, String> {
 pub(super) async fn list(args: &ListArgs) -> anyhow::Result<()> {
     let mut client = args.cluster.log_in().await?;
     let response = client.send(ListGroups::request().with_parameter("limit", MAX_LIMIT).keep_json()).await?;
-    print_list(&items::affected_with_json(response)?, args.output.format, &GROUPS, |group| cell(&group.name))
-}
-
-pub(super) async fn show(args: &ShowArgs) -> anyhow::Result<()> {
-    let mut client = args.cluster.log_in().await?;
-    if let Some(file) = &args.file {
-        let content = client.bytes(GetGroupFile::request(&args.group, file).with_parameter("raw", true)).await?;
-        return Ok(print_file(&content)?);
-    }
-    let request = ListGroupFiles::request(&args.group).with_parameter("limit", MAX_LIMIT);
-    let files = items::affected_with_json(client.send(request.keep_json()).await?)?;
-    print_list(&files, args.output.format, &FILES, |file| cell(&file.filename))
+    args.output.print(items::affected_with_json(response)?, &GROUPS, |group| cell(&group.name))
 }
 
 pub(super) async fn create(args: &CreateArgs) -> anyhow::Result<()> {
@@ -116,22 +95,23 @@ pub(super) async fn create(args: &CreateArgs) -> anyhow::Result<()> {
     for group in &args.groups {
         let created = client.send_once(CreateGroup::request(&NewGroup { group_id: group.clone() })).await;
         created.with_context(|| format!("cannot create {group}"))?;
-        print(&format!("created: {group}\n"))?;
+        args.output.note(&format!("created: {group}\n"))?;
     }
-    Ok(())
+    args.output.print(&json!({ "created": args.groups }), "")
 }
 
 pub(super) async fn remove(args: &RemoveArgs) -> anyhow::Result<()> {
     let mut client = args.cluster.log_in().await?;
     let groups = args.groups.join(",");
-    let count = count_agents(&mut client, &groups).await?;
+    let count = count_agents(&mut client, &args.groups).await?;
     confirm_unless(args.yes, &format!("remove {groups} with {}", agents(count)))?;
     items::affected(client.send_once(RemoveGroups::request().with_parameter("groups_list", &groups)).await?)?;
-    Ok(print(&format!("removed: {groups}\n"))?)
+    args.output.print(&json!({ "removed": args.groups }), &format!("removed: {groups}\n"))
 }
 
 pub(super) async fn configure(args: &ConfigureArgs) -> anyhow::Result<()> {
-    let file = read(&args.file).with_context(|| format!("cannot read {}", args.file.display()))?;
+    let file =
+        limited_file::read(&args.file, MAX_SIZE).with_context(|| format!("cannot read {}", args.file.display()))?;
     let text = text_for_agents(file).with_context(|| format!("{} is not valid", args.file.display()))?;
     // The cluster reports the errors of a file that cannot be parsed.
     ensure!(
@@ -140,21 +120,24 @@ pub(super) async fn configure(args: &ConfigureArgs) -> anyhow::Result<()> {
         args.file.display(),
     );
     let mut client = args.cluster.log_in().await?;
-    let count = count_agents(&mut client, &args.group).await?;
+    let count = count_agents(&mut client, std::slice::from_ref(&args.group)).await?;
     if count > 1 {
         confirm_unless(args.yes, &format!("configure {} with {}", args.group, agents(count)))?;
     }
     let request = PutGroupFile::request(&args.group, "agent.conf").with_header("muster-configuration-check", "enforce");
     client.execute(request.with_body("application/octet-stream", text)).await?;
-    Ok(print(&format!("configured: {}\n", args.group))?)
+    let result = json!({ "group": args.group, "path": "agent.conf", "agents": count });
+    args.output.print(&result, &format!("configured: {}\n", args.group))
 }
 
 /// Returns the number of agents in groups.
 ///
 /// # Errors
 /// Fails if a group does not exist.
-async fn count_agents(client: &mut Client, groups: &str) -> anyhow::Result<usize> {
-    let request = ListGroups::request().with_parameter("groups_list", groups).with_parameter("limit", MAX_LIMIT);
+pub(super) async fn count_agents(client: &mut Client, groups: &[String]) -> anyhow::Result<usize> {
+    names::check_groups(client, groups).await?;
+    let request =
+        ListGroups::request().with_parameter("groups_list", groups.join(",")).with_parameter("limit", MAX_LIMIT);
     Ok(items::affected(client.send(request).await?)?.iter().filter_map(|group| group.count).sum())
 }
 

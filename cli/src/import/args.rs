@@ -6,6 +6,7 @@ use clap::{ArgGroup, Args};
 use muster_control::FileKind;
 
 use crate::client::ClusterArgs;
+use crate::output::ResultOutput;
 
 /// Arguments of `muster import`.
 #[derive(Debug, Args)]
@@ -56,6 +57,8 @@ pub struct ImportArgs {
     /// use the id for another agent.
     #[arg(long)]
     pub(super) skip_conflicts: bool,
+    #[command(flatten)]
+    pub(super) output: ResultOutput,
     #[command(flatten)]
     pub(super) cluster: ClusterArgs,
 }

@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use serde_json::{Value, json};
+
 use super::group_files::{GroupDirectories, SharedFile};
 
 /// Result for all group files.
@@ -22,6 +24,17 @@ impl<'a> FilesReport<'a> {
     /// Creates an empty report.
     pub(super) fn new(found: &'a GroupDirectories) -> Self {
         Self { found, new: Vec::new(), first_part: 0, unchanged: 0, conflicts: Vec::new(), written: false }
+    }
+
+    /// Returns the report for `-o json`.
+    pub(super) fn to_json(&self) -> Value {
+        let conflicts = self.conflicts.iter().map(|(file, reason)| {
+            json!({ "group": file.group.to_string(), "path": file.path.to_string(), "reason": reason })
+        });
+        json!({
+            "total": self.found.files.len(), "new": self.new.len(), "unchanged": self.unchanged,
+            "conflicts": conflicts.collect::<Vec<_>>(), "left_out": self.found.left_out, "notes": self.found.warnings,
+        })
     }
 
     /// Moves a new file to the conflicts.

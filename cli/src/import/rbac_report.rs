@@ -3,6 +3,7 @@
 use std::fmt;
 
 use muster_api::import::{ObjectConflict, SecurityImport, SecurityImportResult};
+use serde_json::{Value, json};
 
 use super::rbac_plan::RbacImportPlan;
 
@@ -36,6 +37,13 @@ impl RbacReport {
                 self.conflicts.push(conflict);
             }
         }
+    }
+
+    /// Returns the report for `-o json`.
+    pub(super) fn to_json(&self) -> Value {
+        let own = self.plan.conflicts.iter().map(|reason| json!({ "reason": reason }));
+        let conflicts: Vec<Value> = own.chain(self.conflicts.iter().map(|conflict| json!(conflict))).collect();
+        json!({ "new": self.added, "unchanged": self.unchanged, "conflicts": conflicts, "notes": self.plan.remarks })
     }
 
     /// Returns the number of conflicts.

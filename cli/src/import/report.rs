@@ -5,6 +5,7 @@ use std::fmt;
 
 use muster_api::import::{AgentImportResult, ImportConflict};
 use muster_control::AgentId;
+use serde_json::{Value, json};
 
 use super::plan::ImportPlan;
 
@@ -47,6 +48,15 @@ impl<'a> Report<'a> {
     /// Returns the number of agents that conflict with the cluster.
     pub(super) fn conflicts(&self) -> usize {
         self.conflicts.len()
+    }
+
+    /// Returns the report for `-o json`.
+    pub(super) fn to_json(&self) -> Value {
+        let conflicts = self.conflicts.iter().map(|(id, reason)| json!({ "id": id, "reason": reason }));
+        json!({
+            "total": self.plan.agents.len(), "new": self.registered, "unchanged": self.unchanged,
+            "conflicts": conflicts.collect::<Vec<_>>(), "left_out": self.plan.left_out, "notes": self.plan.notes,
+        })
     }
 
     /// Adds conflicts, and returns how many of them are new.

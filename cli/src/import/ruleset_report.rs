@@ -3,6 +3,7 @@
 use std::fmt;
 
 use muster_api::ruleset::{EditAction, RulesetEdits};
+use serde_json::{Value, json};
 
 use crate::ruleset::plan::{Parts, RulesetPlan};
 
@@ -15,6 +16,17 @@ pub(super) struct RulesetReport<'a> {
 impl RulesetReport<'_> {
     pub(super) fn conflicts(&self) -> usize {
         self.plan.changed.len()
+    }
+
+    /// Returns the report for `-o json`.
+    pub(super) fn to_json(&self) -> Value {
+        let RulesetPlan { local, new, changed, unchanged, .. } = &self.plan;
+        let conflicts: Vec<Value> = changed.iter().map(|path| json!({ "path": path.as_str() })).collect();
+        let left_out: Vec<String> = local.left_out.iter().map(|(path, why)| format!("{path}: {why}")).collect();
+        json!({
+            "total": local.files.len(), "new": new.len(), "unchanged": unchanged,
+            "conflicts": conflicts, "left_out": left_out,
+        })
     }
 
     /// Returns the edits that add the new files and take over the folders.

@@ -7,10 +7,11 @@ use anyhow::{Context as _, ensure};
 use clap::Args;
 use muster_api::ruleset::GetRulesetFile;
 use muster_control::{RulesetFile, RulesetPath};
+use serde_json::json;
 
 use super::status;
 use crate::client::ClusterArgs;
-use crate::output::print;
+use crate::output::ResultOutput;
 
 /// Arguments of `muster ruleset pull`.
 #[derive(Debug, Args)]
@@ -20,6 +21,8 @@ pub struct PullArgs {
     /// Replace files of the directory that have another content. Without it, such a file stops the command.
     #[arg(long)]
     overwrite: bool,
+    #[command(flatten)]
+    output: ResultOutput,
     #[command(flatten)]
     cluster: ClusterArgs,
 }
@@ -51,5 +54,7 @@ pub(super) async fn run(args: &PullArgs) -> anyhow::Result<()> {
         let written = fs::create_dir_all(folder).and_then(|()| fs::write(target, content));
         written.with_context(|| format!("cannot write {}", target.display()))?;
     }
-    Ok(print(&format!("files: {} written, {} unchanged\n", downloads.len(), files.len() - downloads.len()))?)
+    let (written, unchanged) = (downloads.len(), files.len() - downloads.len());
+    let text = format!("files: {written} written, {unchanged} unchanged\n");
+    args.output.print(&json!({ "written": written, "unchanged": unchanged }), &text)
 }

@@ -7,6 +7,8 @@ use clap::Args;
 use muster_api::ruleset::{
     ChangeState, CreateRulesetChange, EditAction, GetRulesetChange, RulesetChangeInfo, RulesetEdits, StageRulesetEdits,
 };
+use muster_control::RulesetPath;
+use serde_json::{Value, json};
 use tokio::time::sleep;
 
 use super::folder::LocalRuleset;
@@ -15,7 +17,7 @@ use super::status;
 use super::status::{POLL_INTERVAL, printable};
 use crate::client::{Client, ClusterArgs};
 use crate::failure::{Exit, Failure};
-use crate::output::print;
+use crate::output::ResultOutput;
 
 /// Arguments of `muster ruleset push`.
 #[derive(Debug, Args)]
@@ -29,6 +31,8 @@ pub struct PushArgs {
     #[arg(long)]
     dry_run: bool,
     #[command(flatten)]
+    output: ResultOutput,
+    #[command(flatten)]
     cluster: ClusterArgs,
 }
 
@@ -38,33 +42,53 @@ pub struct PushArgs {
 /// Fails if the directory is unreadable, the cluster is unreachable, or the change is refused.
 pub(super) async fn run(args: &PushArgs) -> Result<(), Failure> {
     let local = LocalRuleset::read(&args.directory).map_err(|error| Failure::new(Exit::Data, error))?;
-    let Some(refused) = push(args, &local).await.map_err(Failure::of_request)? else { return Ok(()) };
-    let (reason, details) = (refused.reason.unwrap_or_default(), refused.messages.iter().map(|text| printable(text)));
-    let details: String = details.map(|text| format!("\n  {text}")).collect();
-    Err(match refused.host {
-        Some(host) => Failure::message(Exit::Data, format!("nothing was changed: {host}: {reason}{details}")),
-        None => Failure::message(Exit::Port, format!("nothing was changed: {reason}{details}")),
-    })
-}
-
-/// Shows the differences and sends them. Returns the change if it was refused.
-async fn push(args: &PushArgs, local: &LocalRuleset) -> anyhow::Result<Option<RulesetChangeInfo>> {
-    let mut client = args.cluster.log_in().await?;
-    let plan = RulesetPlan::new(local, &status::read(&mut client).await?);
-    print(&differences(&plan, args.delete))?;
+    let mut client = args.cluster.log_in().await.map_err(Failure::of_request)?;
+    let plan = RulesetPlan::new(&local, &status::read(&mut client).await.map_err(Failure::of_request)?);
+    args.output.note(&differences(&plan, args.delete)).map_err(Failure::of_request)?;
+    let paths = |paths: &[&RulesetPath]| paths.iter().map(|path| path.as_str().to_owned()).collect::<Vec<_>>();
+    let deleted: Vec<&RulesetPath> = plan.extra.iter().filter(|_| args.delete).collect();
+    let result = json!({
+        "dry_run": args.dry_run, "new": paths(&plan.new), "changed": paths(&plan.changed), "deleted": paths(&deleted),
+        "unchanged": plan.unchanged,
+    });
     let parts = edits(&plan, args.delete);
     if args.dry_run || parts.is_empty() {
-        return Ok(None);
+        return args.output.print(&result, "").map_err(Failure::of_request);
     }
-    let change = send(&mut client, &parts).await?;
+    apply(&mut client, &parts, result, args.output).await
+}
+
+/// Sends edits as one change, and prints what the hosts report. JSON has the fields of `result`, `change` and `hosts`.
+///
+/// # Errors
+/// Fails if the cluster is unreachable, or the change is refused.
+pub(super) async fn apply(
+    client: &mut Client,
+    parts: &[RulesetEdits],
+    mut result: Value,
+    output: ResultOutput,
+) -> Result<(), Failure> {
+    let change = send(client, parts).await.map_err(Failure::of_request)?;
+    result["change"] = json!(change);
     if change.state == ChangeState::Refused {
-        return Ok(Some(change));
+        output.print(&result, "").map_err(Failure::of_request)?;
+        return Err(refusal(change));
     }
     let warnings: String = change.messages.iter().map(|text| format!("warning: {}\n", printable(text))).collect();
     let host = change.host.map(|host| format!(" by {host}")).unwrap_or_default();
-    print(&format!("{warnings}change {} was accepted{host}\n", change.change))?;
-    print(&status::hosts_table(&status::wait_for_hosts(&mut client).await?, &change.messages))?;
-    Ok(None)
+    output.note(&format!("{warnings}change {} was accepted{host}\n", change.change)).map_err(Failure::of_request)?;
+    let hosts = status::wait_for_hosts(client).await.map_err(Failure::of_request)?;
+    result["hosts"] = json!(hosts);
+    output.print(&result, &status::hosts_table(&hosts, &change.messages)).map_err(Failure::of_request)
+}
+
+fn refusal(refused: RulesetChangeInfo) -> Failure {
+    let (reason, details) = (refused.reason.unwrap_or_default(), refused.messages.iter().map(|text| printable(text)));
+    let details: String = details.map(|text| format!("\n  {text}")).collect();
+    match refused.host {
+        Some(host) => Failure::message(Exit::Data, format!("nothing was changed: {host}: {reason}{details}")),
+        None => Failure::message(Exit::Port, format!("nothing was changed: {reason}{details}")),
+    }
 }
 
 fn differences(plan: &RulesetPlan<'_>, deletes: bool) -> String {

@@ -4,8 +4,10 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 use muster_cli::input::exposed_file::warn_if_exposed;
+use muster_cli::output::ResultOutput;
 use muster_control::NodeId;
 use muster_net::host::certificate_host;
+use serde_json::json;
 
 use super::{Authority, CertError, keep_self_signed};
 use crate::failure::{Exit, Failure};
@@ -30,6 +32,8 @@ pub(crate) struct ServerArgs {
     /// Directory for the new files.
     #[arg(long, value_name = "DIRECTORY", default_value = ".")]
     dir: PathBuf,
+    #[command(flatten)]
+    output: ResultOutput,
 }
 
 /// Arguments of `muster certs authority`.
@@ -41,6 +45,8 @@ pub(crate) struct AuthorityArgs {
     /// Directory for the new files.
     #[arg(long, value_name = "DIRECTORY", default_value = ".")]
     dir: PathBuf,
+    #[command(flatten)]
+    output: ResultOutput,
 }
 
 /// Arguments of `muster certs node`.
@@ -58,6 +64,8 @@ pub(crate) struct NodeArgs {
     /// Directory with the files of the authority. The new files are written there too.
     #[arg(long, value_name = "DIRECTORY", default_value = ".")]
     dir: PathBuf,
+    #[command(flatten)]
+    output: ResultOutput,
 }
 
 /// Runs `muster certs`.
@@ -66,11 +74,11 @@ pub(crate) struct NodeArgs {
 /// Fails if a file cannot be read or written.
 pub(crate) fn run(command: &CertsCommand) -> Result<(), Failure> {
     let failed = |error: CertError| Failure::new(Exit::Other, error);
-    match command {
+    let (output, certificate) = match command {
         CertsCommand::Authority(args) => {
             Authority::keep(&args.dir, args.cluster.clone()).map_err(failed)?;
             warn_if_exposed(&args.dir.join("ca.key"));
-            println!("{}", args.dir.join("ca.pem").display());
+            (args.output, args.dir.join("ca.pem"))
         }
         CertsCommand::Node(args) => {
             let authority = Authority::keep(&args.dir, args.cluster.clone()).map_err(failed)?;
@@ -78,7 +86,7 @@ pub(crate) fn run(command: &CertsCommand) -> Result<(), Failure> {
             let name = format!("node-{}", args.node);
             let pair = authority.issue(NodeId::new(args.node), &args.hosts).map_err(failed)?;
             pair.save(&args.dir, &name).map_err(failed)?;
-            println!("{}", args.dir.join(name).with_extension("pem").display());
+            (args.output, args.dir.join(name).with_extension("pem"))
         }
         CertsCommand::Server(args) => {
             let pair = keep_self_signed(&args.dir, "server", &args.hosts).map_err(failed)?;
@@ -92,8 +100,10 @@ pub(crate) fn run(command: &CertsCommand) -> Result<(), Failure> {
                     missing.join(", "),
                 );
             }
-            println!("{}", path.display());
+            (args.output, path)
         }
-    }
-    Ok(())
+    };
+    let key = certificate.with_extension("key");
+    let files = json!({ "certificate": certificate.to_string_lossy(), "key": key.to_string_lossy() });
+    output.print(&files, &format!("{}\n", certificate.display())).map_err(|error| Failure::new(Exit::Other, error))
 }

@@ -4,9 +4,10 @@ use std::path::Path;
 
 use anyhow::bail;
 use clap::Args;
-use muster_cli::output::print;
+use muster_cli::output::ResultOutput;
 use muster_cli::terminal::confirm;
 use muster_manager::setup::{Account, OssecConf, Plan, Record};
+use serde_json::json;
 
 use super::config_file::ConfigFile;
 use super::host::{Host, HostArgs};
@@ -31,6 +32,8 @@ pub(crate) struct SetupArgs {
     /// With --undo: also restore a file in which lines of the setup were edited. The edited file is kept beside it.
     #[arg(long, requires = "undo")]
     force: bool,
+    #[command(flatten)]
+    output: ResultOutput,
 }
 
 /// Runs the command.
@@ -46,7 +49,12 @@ fn set_up(args: &SetupArgs, mut host: Host) -> anyhow::Result<()> {
     let Setup { plan, account, has_unit } = planning::plan(&mut host)?;
     let record = Record::read(&host.home)?;
     if plan.is_empty() {
-        return Ok(print(&format!("{}This host is set up. Nothing was changed.\n", preview::text(&plan)))?);
+        return finish(
+            args,
+            &plan,
+            false,
+            &format!("{}This host is set up. Nothing was changed.\n", preview::text(&plan)),
+        );
     }
     if !is_confirmed(args, &plan)? {
         return Ok(());
@@ -58,10 +66,15 @@ fn set_up(args: &SetupArgs, mut host: Host) -> anyhow::Result<()> {
     } else {
         format!("start muster as the user {}", Account::user_name(account.user))
     };
-    Ok(print(&format!(
-        "Done. Copies of the files are in {copies}.\n\
+    finish(
+        args,
+        &plan,
+        true,
+        &format!(
+            "Done. Copies of the files are in {copies}.\n\
          Next: stop the manager if it runs, {start}, start the manager, and run `muster manager check`.\n"
-    ))?)
+        ),
+    )
 }
 
 fn undo(args: &SetupArgs, host: &Host) -> anyhow::Result<()> {
@@ -77,7 +90,10 @@ fn undo(args: &SetupArgs, host: &Host) -> anyhow::Result<()> {
     let plan = record.plan_undo(args.force, is_valid)?;
     if is_confirmed(args, &plan)? {
         record.undo(&plan)?;
-        print(
+        finish(
+            args,
+            &plan,
+            true,
             "Done. Next: stop muster if it runs, and restart the manager. docs/operations/migration.md has the way back.\n",
         )?;
     }
@@ -86,11 +102,18 @@ fn undo(args: &SetupArgs, host: &Host) -> anyhow::Result<()> {
 
 /// Shows the plan and asks. Returns `false` for a dry run.
 fn is_confirmed(args: &SetupArgs, plan: &Plan) -> anyhow::Result<bool> {
-    print(&preview::text(plan))?;
+    args.output.note(&preview::text(plan))?;
     if args.dry_run {
-        print("This was a dry run. Nothing was changed.\n")?;
+        finish(args, plan, false, "This was a dry run. Nothing was changed.\n")?;
     } else if !args.yes {
         confirm("make these changes")?;
     }
     Ok(!args.dry_run)
+}
+
+/// Prints the result. JSON names only the paths, because the files can contain secrets.
+fn finish(args: &SetupArgs, plan: &Plan, is_written: bool, text: &str) -> anyhow::Result<()> {
+    let files: Vec<_> = plan.files.iter().map(|change| change.path.to_string_lossy()).collect();
+    let access: Vec<_> = plan.access.iter().map(|change| change.path.to_string_lossy()).collect();
+    args.output.print(&json!({ "written": is_written, "files": files, "access": access, "notes": plan.notes }), text)
 }

@@ -32,15 +32,15 @@ fn query_error_refers_to_the_typed_text() {
 }
 
 #[test]
-fn a_list_names_the_groups_that_do_not_exist() {
+fn an_unknown_group_is_refused_with_the_known_ones() {
     let api = MockApi::start(|request| {
         let unknown = json!([{ "error": { "code": 1710, "message": "The group does not exist" }, "id": ["nosuch"] }]);
         let (items, failed) = match request {
-            _ if request.starts_with("GET /groups?groups_list=empty%2Cnosuch") => {
+            _ if request.starts_with("GET /groups?groups_list=web%2Cempty%2Cnosuch") => {
                 (json!([{ "name": "empty" }]), unknown)
             }
-            _ if request.starts_with("GET /agents?") => {
-                (json!([{ "id": "001", "name": "web-01", "group": ["web"] }]), json!([]))
+            _ if request.starts_with("GET /groups?limit") => {
+                (json!([{ "name": "empty" }, { "name": "web" }]), json!([]))
             }
             _ => return (404, json!({ "detail": request }).to_string()),
         };
@@ -48,6 +48,6 @@ fn a_list_names_the_groups_that_do_not_exist() {
     });
     let output = api.run("agents list --group web,empty,nosuch -o name");
     let messages = String::from_utf8(output.stderr).expect("UTF-8");
-    assert_eq!((output.status.code(), &*output.stdout), (Some(0), &b"001\n"[..]), "{messages}");
-    assert_eq!(messages, "muster: warning: no such group: nosuch\n");
+    assert_eq!((output.status.code(), &*output.stdout), (Some(1), &b""[..]), "{messages}");
+    assert_eq!(messages, "muster: no such group: nosuch; known: empty, web\n");
 }

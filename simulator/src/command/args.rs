@@ -23,6 +23,10 @@ use crate::release::Release;
 #[derive(Clone, Debug, Args)]
 #[command(after_long_help = help())]
 pub struct SimulateArgs {
+    /// Format of the summary at the end.
+    #[arg(short = 'o', long, value_name = "FORMAT", value_parser = ["json"], default_value = "json")]
+    pub output: String,
+
     /// Secure channel of each node, comma separated. The agents are distributed evenly. Default: the nodes of
     /// `muster dev`.
     #[arg(long, value_delimiter = ',', value_name = "HOST:PORT", value_parser = host_and_port)]

@@ -49,7 +49,10 @@ fn value_name(argument: &Arg) -> String {
 
 /// Returns the words of a command with its positional arguments, such as `agents list [AGENT]...`.
 fn usage(words: &[String], command: &Command) -> String {
-    let positionals = command.get_positionals().map(|argument| argument.to_string().replace(['<', '>'], ""));
+    let positionals = command
+        .get_positionals()
+        .filter(|argument| !argument.is_hide_set())
+        .map(|argument| argument.to_string().replace(['<', '>'], ""));
     words.iter().cloned().chain(positionals).collect::<Vec<_>>().join(" ")
 }
 

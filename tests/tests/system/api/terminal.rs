@@ -21,7 +21,7 @@ const OVERWRITE: &str = "\r\x1b[K";
 fn muster(home: &Path, line: &str) -> Command {
     let mut command = Command::new(PROGRAM);
     command.args(line.split(' ')).env("XDG_CONFIG_HOME", home).env("TERM", "xterm");
-    for name in ["MUSTER_PASSWORD", "NO_COLOR", "CLICOLOR", "CLICOLOR_FORCE", "CI"] {
+    for name in ["MUSTER_PASSWORD", "MUSTER_CONTEXT", "NO_COLOR", "CLICOLOR", "CLICOLOR_FORCE", "CI"] {
         command.env_remove(name);
     }
     command
@@ -128,6 +128,43 @@ async fn a_group_file_cannot_control_the_terminal() {
     assert_eq!(code, Some(0), "{output}");
     let (_, output) = run("groups show default agent.conf").await;
     assert_eq!(output, "<agent_config>\r\n\t<!-- \\u001b[2J\\u009b\\u202e -->\r\n</agent_config>\r\n");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_table_fits_the_terminal_and_a_pipe_gets_all() {
+    let _lock = MachineLock::shared().await;
+    let home = tempfile::tempdir().expect("the directory is accessible");
+    let cluster = Cluster::start(PROGRAM, Settings::new().single()).await;
+    log_in(&cluster, home.path()).await;
+    let run = async |line: &str| PseudoTerminal::start(COLUMNS, &muster(home.path(), line)).ended().await.1;
+    let name = "web".repeat(40);
+    run(&format!("agents register {name}")).await;
+    let fitted = run("agents list").await;
+    assert!(fitted.lines().all(|line| line.chars().count() <= usize::from(COLUMNS)), "{fitted}");
+    assert!(fitted.contains("webweb") && fitted.contains("--wide shows"), "{fitted}");
+    assert!(run("agents list --wide").await.contains(&name));
+    let piped = muster(home.path(), "agents list").output().expect("the program runs");
+    assert!(String::from_utf8_lossy(&piped.stdout).contains(&name), "{piped:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restart_or_removal_of_nodes_asks_at_a_terminal() {
+    let _lock = MachineLock::shared().await;
+    let home = tempfile::tempdir().expect("the directory is accessible");
+    let cluster = Cluster::start(PROGRAM, Settings::new().single()).await;
+    cluster.at_newest_level().await;
+    log_in(&cluster, home.path()).await;
+    for (line, question) in [
+        ("cluster restart", "restart all nodes, one after the other? [y/N] "),
+        ("cluster restart --node 1", "restart node 1 ("),
+        ("cluster remove --node 1", "), which can never join again? [y/N] "),
+    ] {
+        let mut terminal = PseudoTerminal::start(COLUMNS, &muster(home.path(), line));
+        terminal.shows(question).await;
+        terminal.type_keys("n\n");
+        let (code, output) = terminal.ended().await;
+        assert_eq!((code, output.contains("nothing was changed")), (Some(1), true), "{output}");
+    }
 }
 
 #[tokio::test]

@@ -1,0 +1,92 @@
+//! `muster agents config`, `stats` and `deliveries`: what one agent runs, and which commands it got.
+
+use clap::Args;
+use muster_api::agents::ListAgentDeliveries;
+use muster_api::commands::AgentDelivery;
+use muster_api::received_field;
+use muster_api::wazuh::agent_queries::{GetAgentConfiguration, GetAgentStatistics};
+use serde::Serialize;
+
+use super::reference::AgentReference;
+use super::selection::read_one;
+use crate::client::{ClusterArgs, CommonArgs, MAX_LIMIT, items};
+use crate::output::{Column, Format, ListOutput, ResultOutput, cell, structured};
+
+/// Components of an agent that report their configuration.
+const COMPONENTS: [&str; 5] = ["agent", "com", "logcollector", "syscheck", "wmodules"];
+
+const DELIVERIES: [Column<AgentDelivery>; 6] = [
+    ("COMMAND", |row| cell(&row.command)),
+    ("KIND", |row| cell(&row.kind)),
+    ("STAGE", |row| cell(&row.delivery.stage)),
+    ("SINCE", |row| cell(&row.delivery.since)),
+    ("USER", |row| cell(&row.issuer)),
+    ("REASON", |row| cell(&row.delivery.reason)),
+];
+
+/// Arguments of `muster agents config`.
+#[derive(Debug, Args)]
+pub struct ConfigArgs {
+    /// Id or name of the agent. If digits are both, write id:1001 or name:1001.
+    #[arg(value_name = "AGENT")]
+    agent: AgentReference,
+    /// Part of the agent.
+    #[arg(value_name = "COMPONENT", value_parser = COMPONENTS)]
+    component: String,
+    /// Section of its configuration, for example client of agent, localfile of logcollector, or syscheck of syscheck.
+    #[arg(value_name = "SECTION")]
+    section: String,
+    #[command(flatten)]
+    common: CommonArgs,
+}
+
+/// Arguments of `muster agents stats`.
+#[derive(Debug, Args)]
+pub struct StatsArgs {
+    /// Id or name of the agent. If digits are both, write id:1001 or name:1001.
+    #[arg(value_name = "AGENT")]
+    agent: AgentReference,
+    /// Part of the agent.
+    #[arg(value_name = "COMPONENT", value_parser = ["agent", "logcollector"], default_value = "agent")]
+    component: String,
+    #[command(flatten)]
+    common: CommonArgs,
+}
+
+/// Arguments of `muster agents deliveries`.
+#[derive(Debug, Args)]
+pub struct DeliveriesArgs {
+    /// Id or name of the agent. If digits are both, write id:1001 or name:1001.
+    #[arg(value_name = "AGENT")]
+    agent: AgentReference,
+    #[command(flatten)]
+    output: ListOutput,
+    #[command(flatten)]
+    cluster: ClusterArgs,
+}
+
+pub(super) async fn config(args: &ConfigArgs) -> anyhow::Result<()> {
+    let mut client = args.common.cluster.log_in().await?;
+    let (id, _) = read_one(&mut client, &args.agent).await?;
+    let request = GetAgentConfiguration::request(id, &args.component, &args.section);
+    show(args.common.output, &client.send(request).await?.data)
+}
+
+pub(super) async fn stats(args: &StatsArgs) -> anyhow::Result<()> {
+    let mut client = args.common.cluster.log_in().await?;
+    let (id, _) = read_one(&mut client, &args.agent).await?;
+    let statistics = items::affected(client.send(GetAgentStatistics::request(id, &args.component)).await?)?.pop();
+    show(args.common.output, &statistics)
+}
+
+pub(super) async fn deliveries(args: &DeliveriesArgs) -> anyhow::Result<()> {
+    let mut client = args.cluster.log_in().await?;
+    let (id, _) = read_one(&mut client, &args.agent).await?;
+    let response = client.send(ListAgentDeliveries::request(id).with_parameter("limit", MAX_LIMIT).keep_json()).await?;
+    args.output.print(received_field!(response, deliveries).into_items(), &DELIVERIES, |row| cell(&row.command))
+}
+
+/// Prints a reply of an agent. It has no fixed fields, so people get YAML.
+fn show(output: ResultOutput, reply: &impl Serialize) -> anyhow::Result<()> {
+    output.print(reply, &structured(reply, Format::Yaml)?)
+}

@@ -1,0 +1,131 @@
+//! Commands of `muster cluster` for the host of a node: its log, its daemons, and the configuration of its manager.
+
+use std::path::PathBuf;
+
+use anyhow::{Context, ensure};
+use clap::Args;
+use muster_api::wazuh::cluster::{
+    GetNodeConfiguration, GetNodeStatus, ListNodeLogs, SetNodeConfiguration, ValidateNodes,
+};
+use muster_api::wazuh::manager::LogLine;
+use serde_json::json;
+
+use super::args::node;
+use crate::client::{Client, ClusterArgs, CommonArgs, items, names};
+use crate::input::limited_file;
+use crate::output::{Column, ListOutput, OutputArgs, aligned, cell, print_content};
+use crate::terminal::confirm_unless;
+
+/// Largest ossec.conf, in bytes.
+const MAX_CONFIG: usize = 10 << 20;
+
+const LINES: [Column<LogLine>; 4] = [
+    ("AT", |line| cell(&line.timestamp)),
+    ("LEVEL", |line| cell(&line.level)),
+    ("TAG", |line| cell(&line.tag)),
+    ("MESSAGE", |line| cell(&line.description)),
+];
+
+/// Arguments of `muster cluster logs`.
+#[derive(Debug, Args)]
+pub struct LogsArgs {
+    /// Id or name of the node.
+    #[arg(long, value_name = "NODE", value_parser = node)]
+    node: String,
+    /// Only lines of this level.
+    #[arg(long, value_parser = ["error", "warning", "info", "debug"])]
+    level: Option<String>,
+    /// Largest number of lines.
+    #[arg(long, value_name = "N", default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=500))]
+    limit: u32,
+    #[command(flatten)]
+    output: ListOutput,
+    #[command(flatten)]
+    cluster: ClusterArgs,
+}
+
+/// Arguments of `muster cluster daemons`.
+#[derive(Debug, Args)]
+pub struct DaemonsArgs {
+    /// Id or name of the node.
+    #[arg(long, value_name = "NODE", value_parser = node)]
+    node: String,
+    #[command(flatten)]
+    common: CommonArgs,
+}
+
+/// Arguments of `muster cluster show-config`.
+#[derive(Debug, Args)]
+pub struct ShowConfigArgs {
+    /// Id or name of the node.
+    #[arg(long, value_name = "NODE", value_parser = node)]
+    node: String,
+    #[command(flatten)]
+    output: OutputArgs,
+    #[command(flatten)]
+    cluster: ClusterArgs,
+}
+
+/// Arguments of `muster cluster put-config`.
+#[derive(Debug, Args)]
+pub struct PutConfigArgs {
+    /// Id or name of the node.
+    #[arg(long, value_name = "NODE", value_parser = node)]
+    node: String,
+    /// New ossec.conf. `-` reads standard input.
+    #[arg(value_name = "FILE")]
+    file: PathBuf,
+    /// Do not ask for a confirmation.
+    #[arg(short = 'y', long)]
+    yes: bool,
+    #[command(flatten)]
+    common: CommonArgs,
+}
+
+async fn name(client: &mut Client, node: &str) -> anyhow::Result<String> {
+    Ok(names::node_names(client, &[node.to_owned()]).await?.concat())
+}
+
+pub(super) async fn logs(args: &LogsArgs) -> anyhow::Result<()> {
+    let mut client = args.cluster.log_in().await?;
+    let request = ListNodeLogs::request(name(&mut client, &args.node).await?).with_parameter("limit", args.limit);
+    let request = request.with_optional_parameter("level", args.level.as_ref()).keep_json();
+    args.output.print(items::affected_with_json(client.send(request).await?)?, &LINES, |line| cell(&line.description))
+}
+
+pub(super) async fn daemons(args: &DaemonsArgs) -> anyhow::Result<()> {
+    let mut client = args.common.cluster.log_in().await?;
+    let request = GetNodeStatus::request(name(&mut client, &args.node).await?);
+    let daemons = items::affected(client.send(request).await?)?.pop().map(|daemons| daemons.0).unwrap_or_default();
+    let rows = daemons.iter().map(|(name, state)| [cell(name), cell(state)]);
+    let rows: Vec<_> = std::iter::once(["DAEMON", "STATE"].map(str::to_owned)).chain(rows).collect();
+    args.common.output.print(&daemons, &aligned(&rows))
+}
+
+pub(super) async fn show_config(args: &ShowConfigArgs) -> anyhow::Result<()> {
+    let mut client = args.cluster.log_in().await?;
+    let request = GetNodeConfiguration::request(name(&mut client, &args.node).await?).with_parameter("raw", true);
+    print_content(args.output.format, "ossec.conf", &client.bytes(request).await?)
+}
+
+pub(super) async fn put_config(args: &PutConfigArgs) -> anyhow::Result<()> {
+    let file = args.file.display();
+    let content = limited_file::read(&args.file, MAX_CONFIG).with_context(|| format!("cannot read {file}"))?;
+    ensure!((1..=MAX_CONFIG).contains(&content.len()), "{file} is empty, or larger than {} MiB", MAX_CONFIG >> 20);
+    let mut client = args.common.cluster.log_in().await?;
+    let node = name(&mut client, &args.node).await?;
+    confirm_unless(args.yes, &format!("replace ossec.conf of the manager of {node}"))?;
+    let request = SetNodeConfiguration::request(&node).with_body("application/octet-stream", content);
+    items::affected(client.send(request).await?)?;
+    let text = format!("written: ossec.conf of {node}; its manager reads it at the next start\n");
+    args.common.output.print(&json!({ "node": node, "path": "ossec.conf" }), &text)
+}
+
+pub(super) async fn check_config(args: &CommonArgs) -> anyhow::Result<()> {
+    let checked = args.cluster.log_in().await?.send(ValidateNodes::request()).await?.data;
+    let valid = checked.affected_items.iter().map(|node| format!("{}: {}\n", node.name, node.status));
+    let failed = checked.failed_items.iter().map(|failure| items::describe(failure) + "\n");
+    args.output.print(&checked, &valid.chain(failed).collect::<String>())?;
+    ensure!(checked.failed_items.is_empty(), "the check failed for {} of the nodes", checked.total_failed_items);
+    Ok(())
+}

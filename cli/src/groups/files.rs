@@ -1,0 +1,128 @@
+//! `muster groups show`, `put-file` and `remove-file`: the files of a group.
+
+use std::path::PathBuf;
+
+use anyhow::{Context, bail, ensure};
+use clap::Args;
+use muster_api::Received;
+use muster_api::client::is_unavailable;
+use muster_api::groups::{PutGroupFile, RemoveGroupFile};
+use muster_api::wazuh::groups::{GetGroupFile, GroupFile, ListGroupFiles};
+use muster_control::{FilePath, GroupFiles};
+use serde_json::json;
+
+use super::manage::{count_agents, group};
+use crate::client::{Client, ClusterArgs, CommonArgs, MAX_LIMIT, items, names};
+use crate::input::{UsageError, limited_file, suggestion};
+use crate::output::{Column, ListOutput, agents, cell, print_content};
+use crate::terminal::confirm_unless;
+
+/// Largest file that a cluster accepts, in bytes.
+const MAX_FILE: usize = GroupFiles::FILE_BYTES_LIMIT;
+
+const FILES: [Column<GroupFile>; 2] = [("FILE", |file| cell(&file.filename)), ("HASH", |file| cell(&file.hash))];
+
+/// Arguments of `muster groups show`.
+#[derive(Debug, Args)]
+pub struct ShowArgs {
+    /// Name of the group.
+    #[arg(value_name = "GROUP", value_parser = group)]
+    group: String,
+    /// File to print, for example agent.conf. Default: list the files.
+    #[arg(value_name = "FILE")]
+    file: Option<String>,
+    #[command(flatten)]
+    output: ListOutput,
+    #[command(flatten)]
+    cluster: ClusterArgs,
+}
+
+/// Arguments of `muster groups put-file`.
+#[derive(Debug, Args)]
+pub struct PutArgs {
+    /// Name of the group.
+    #[arg(value_name = "GROUP", value_parser = group)]
+    group: String,
+    /// Path in the group, for example policies/web.yml.
+    #[arg(value_name = "PATH")]
+    path: FilePath,
+    /// File with the content. `-` reads standard input.
+    #[arg(value_name = "FILE")]
+    file: PathBuf,
+    /// Do not ask for a confirmation if the group has several agents.
+    #[arg(short = 'y', long)]
+    yes: bool,
+    #[command(flatten)]
+    common: CommonArgs,
+}
+
+/// Arguments of `muster groups remove-file`.
+#[derive(Debug, Args)]
+pub struct RemoveArgs {
+    /// Name of the group.
+    #[arg(value_name = "GROUP", value_parser = group)]
+    group: String,
+    /// Path in the group.
+    #[arg(value_name = "PATH")]
+    path: String,
+    /// Do not ask for a confirmation.
+    #[arg(short = 'y', long)]
+    yes: bool,
+    #[command(flatten)]
+    common: CommonArgs,
+}
+
+pub(super) async fn show(args: &ShowArgs) -> anyhow::Result<()> {
+    let mut client = args.cluster.log_in().await?;
+    names::check_groups(&mut client, std::slice::from_ref(&args.group)).await?;
+    let Some(file) = &args.file else {
+        return args.output.print(list(&mut client, &args.group).await?, &FILES, |file| cell(&file.filename));
+    };
+    match client.bytes(GetGroupFile::request(&args.group, file).with_parameter("raw", true)).await {
+        Ok(content) => print_content(args.output.format(), file, &content),
+        Err(error) if is_unavailable(&error) => Err(error),
+        Err(error) => check_file(&mut client, &args.group, file).await.and(Err(error)),
+    }
+}
+
+pub(super) async fn put(args: &PutArgs) -> anyhow::Result<()> {
+    let PutArgs { group, path, file, .. } = args;
+    if path.is_agent_conf() {
+        return Err(UsageError("`muster groups configure` checks and writes agent.conf".to_owned()).into());
+    }
+    let content = limited_file::read(file, MAX_FILE).with_context(|| format!("cannot read {}", file.display()))?;
+    ensure!(content.len() <= MAX_FILE, "{} is larger than {} MiB", file.display(), MAX_FILE >> 20);
+    let mut client = args.common.cluster.log_in().await?;
+    let count = count_agents(&mut client, std::slice::from_ref(group)).await?;
+    if count > 1 {
+        confirm_unless(args.yes, &format!("write {path} of {group} with {}", agents(count)))?;
+    }
+    client.execute(PutGroupFile::request(group, path).with_body("application/octet-stream", content)).await?;
+    let result = json!({ "group": group, "path": path.to_string(), "agents": count });
+    args.common.output.print(&result, &format!("written: {group}/{path}\n"))
+}
+
+pub(super) async fn remove(args: &RemoveArgs) -> anyhow::Result<()> {
+    let RemoveArgs { group, path, .. } = args;
+    let mut client = args.common.cluster.log_in().await?;
+    let count = count_agents(&mut client, std::slice::from_ref(group)).await?;
+    check_file(&mut client, group, path).await?;
+    confirm_unless(args.yes, &format!("remove {path} of {group} with {}", agents(count)))?;
+    client.send_once(RemoveGroupFile::request(group, path)).await?;
+    let result = json!({ "group": group, "path": path, "agents": count });
+    args.common.output.print(&result, &format!("removed: {group}/{path}\n"))
+}
+
+async fn list(client: &mut Client, group: &str) -> anyhow::Result<Vec<Received<GroupFile>>> {
+    let request = ListGroupFiles::request(group).with_parameter("limit", MAX_LIMIT);
+    items::affected_with_json(client.send(request.keep_json()).await?)
+}
+
+/// Checks that a group has a file.
+async fn check_file(client: &mut Client, group: &str, path: &str) -> anyhow::Result<()> {
+    let known: Vec<String> = list(client, group).await?.into_iter().filter_map(|file| file.value.filename).collect();
+    if !known.iter().any(|known| known == path) {
+        bail!(suggestion::unknown(&format!("file in {group}"), path, &known));
+    }
+    Ok(())
+}

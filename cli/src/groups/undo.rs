@@ -1,0 +1,150 @@
+//! `muster groups changes` and `undo`: the last changes of group files and memberships.
+
+use std::time::Duration;
+
+use anyhow::{Context, ensure};
+use clap::{ArgGroup, Args};
+use muster_api::groups::{GetPreviousGroupFile, GroupChange, ListGroupChanges, UndoGroupChange};
+use muster_api::wazuh::groups::GetGroupFile;
+use muster_api::{Received, received_field};
+use serde_json::json;
+use similar::TextDiff;
+
+use super::manage::{count_agents, group};
+use crate::client::{Client, ClusterArgs, CommonArgs, MAX_LIMIT, UNEXPECTED_RESPONSE, names};
+use crate::output::{Column, ListOutput, agents, cell};
+use crate::terminal::confirm_unless;
+
+/// Time after which a difference is shown with more lines than necessary.
+const DIFF_TIMEOUT: Duration = Duration::from_secs(1);
+
+const COLUMNS: [Column<GroupChange>; 5] = [
+    ("CHANGE", |change| cell(&change.index)),
+    ("AT", |change| cell(&change.at)),
+    ("USER", |change| cell(&change.user)),
+    ("UNDO", |change| cell(if change.undoable { "yes" } else { "no" })),
+    ("WHAT", |change| cell(&description(change))),
+];
+
+/// Arguments of `muster groups changes`.
+#[derive(Debug, Args)]
+pub struct ChangesArgs {
+    /// Only changes of this group.
+    #[arg(value_name = "GROUP", value_parser = group)]
+    group: Option<String>,
+    #[command(flatten)]
+    output: ListOutput,
+    #[command(flatten)]
+    cluster: ClusterArgs,
+}
+
+/// Arguments of `muster groups undo`.
+#[derive(Debug, Args)]
+#[command(group = ArgGroup::new("which").required(true).multiple(true))]
+pub struct UndoArgs {
+    /// Group whose newest change is undone.
+    #[arg(value_name = "GROUP", value_parser = group, group = "which")]
+    group: Option<String>,
+    /// Number of the change, from `muster groups changes`. Scripts should set it.
+    #[arg(long, value_name = "NUMBER", group = "which")]
+    change: Option<u64>,
+    /// Only show the difference.
+    #[arg(long)]
+    dry_run: bool,
+    /// Do not ask for a confirmation.
+    #[arg(short = 'y', long)]
+    yes: bool,
+    #[command(flatten)]
+    common: CommonArgs,
+}
+
+pub(super) async fn changes(args: &ChangesArgs) -> anyhow::Result<()> {
+    let changes = read(&mut args.cluster.log_in().await?, args.group.as_ref()).await?;
+    args.output.print(changes, &COLUMNS, |change| cell(&change.index))
+}
+
+pub(super) async fn undo(args: &UndoArgs) -> anyhow::Result<()> {
+    let mut client = args.common.cluster.log_in().await?;
+    let mut changes = read(&mut client, args.group.as_ref()).await?.into_iter().map(|change| change.value);
+    let change = changes.find(|change| args.change.is_none_or(|index| index == change.index));
+    let change = change.context("nothing to undo: `muster groups changes` lists the changes that are still stored")?;
+    let index = change.index;
+    ensure!(change.undoable, "change {index} cannot be undone: the earlier content of a file is not stored");
+    let (diff, count) = preview(&mut client, &change).await?;
+    let author = change.user.as_ref().map(|user| format!(" by {user}")).unwrap_or_default();
+    let shown = format!("change {index}{author} at {}: {}\n{diff}", change.at, description(&change));
+    let effect = format!("undo change {index} for {}", agents(count));
+    let mut result = json!({ "dry_run": args.dry_run, "change": change, "diff": diff, "agents": count });
+    if args.dry_run {
+        return args.common.output.print(&result, &format!("would {effect}\n{shown}"));
+    }
+    eprint!("{shown}");
+    confirm_unless(args.yes, &effect)?;
+    // The cluster leaves out what has changed again meanwhile.
+    let done = client.send_once(UndoGroupChange::request(index)).await?;
+    result["message"] = json!(done.message);
+    args.common.output.print(&result, &format!("{}\n", done.message))
+}
+
+/// Reads the changes, newest first.
+async fn read(client: &mut Client, group: Option<&String>) -> anyhow::Result<Vec<Received<GroupChange>>> {
+    names::check_groups(client, group.cloned().as_slice()).await?;
+    let request =
+        ListGroupChanges::request().with_optional_parameter("group", group).with_parameter("limit", MAX_LIMIT);
+    let response = client.send(request.keep_json()).await?;
+    Ok(received_field!(response, changes).into_items())
+}
+
+/// Returns what an undo does, and the number of agents that it reaches. An agent counts once for each changed group.
+async fn preview(client: &mut Client, change: &GroupChange) -> anyhow::Result<(String, usize)> {
+    if change.files.is_empty() {
+        let leaves = change.joined.iter().map(|group| format!("-group {group}\n"));
+        return Ok((
+            leaves.chain(change.left.iter().map(|group| format!("+group {group}\n"))).collect(),
+            change.agents,
+        ));
+    }
+    let (mut diff, mut groups) = (String::new(), Vec::new());
+    for file in &change.files {
+        let (group, path) = file.split_once('/').context(UNEXPECTED_RESPONSE)?;
+        let present = client.bytes(GetGroupFile::request(group, path).with_parameter("raw", true)).await?;
+        let earlier = client.bytes(GetPreviousGroupFile::request(change.index, group, path)).await?;
+        diff += &difference(file, &present, &earlier);
+        groups.push(group.to_owned());
+    }
+    groups.dedup();
+    Ok((diff, count_agents(client, &groups).await?))
+}
+
+/// Returns the unified difference from the present content of a file to the earlier one.
+fn difference(file: &str, present: &[u8], earlier: &[u8]) -> String {
+    let (Ok(old), Ok(new)) = (std::str::from_utf8(present), std::str::from_utf8(earlier)) else {
+        return format!("{file} is no text: {} bytes now, {} bytes after the undo\n", present.len(), earlier.len());
+    };
+    let diff = TextDiff::configure().timeout(DIFF_TIMEOUT).diff_lines(old, new);
+    diff.unified_diff().header(&format!("{file} (now)"), &format!("{file} (after the undo)")).to_string()
+}
+
+/// Returns what a change did, such as `3 agents joined web, and left db`.
+fn description(change: &GroupChange) -> String {
+    if !change.files.is_empty() {
+        return format!("replaced {}", change.files.join(", "));
+    }
+    let moves =
+        [("joined", &change.joined), ("left", &change.left)].into_iter().filter(|(_, groups)| !groups.is_empty());
+    let moves: Vec<String> = moves.map(|(verb, groups)| format!("{verb} {}", groups.join(", "))).collect();
+    let what = if moves.is_empty() { "got another order of groups".to_owned() } else { moves.join(", and ") };
+    format!("{} {what}", agents(change.agents))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn difference_leads_to_the_earlier_content() {
+        let expected = "--- web/a (now)\n+++ web/a (after the undo)\n@@ -1,2 +1,2 @@\n same\n-new\n+old\n";
+        assert_eq!(difference("web/a", b"same\nnew\n", b"same\nold\n"), expected);
+        assert_eq!(difference("web/a", b"\xff", b""), "web/a is no text: 1 bytes now, 0 bytes after the undo\n");
+    }
+}

@@ -1,0 +1,147 @@
+//! `muster role-mappings`: rules that give roles to a login with an authorization context.
+
+use anyhow::Context;
+use clap::{ArgGroup, Args, Subcommand};
+use muster_api::wazuh::security::{
+    ChangeRule, ChangedRule, CreateRule, LinkRules, ListRules, NewRule, RemoveRules, Rule, UnlinkRules,
+};
+use serde_json::{Map, Value};
+
+use super::directory::{Directory, find, read_all};
+use super::objects::{self, ListArgs, RemoveArgs, read_list, report};
+use crate::client::{Client, CommonArgs, items};
+use crate::output::{Column, cell};
+
+type Conditions = Map<String, Value>;
+
+/// Mapping with the names of its roles.
+struct Row {
+    mapping: Rule,
+    roles: Vec<String>,
+}
+
+const COLUMNS: [Column<Row>; 4] = [
+    ("ID", |row| cell(&row.mapping.id)),
+    ("NAME", |row| cell(&row.mapping.name)),
+    ("ROLES", |row| cell(&row.roles)),
+    ("RULE", |row| cell(&row.mapping.rule)),
+];
+
+/// Shows and changes role mappings.
+#[derive(Debug, Subcommand)]
+pub enum MappingsCommand {
+    /// Lists the mappings with their roles and conditions.
+    List(ListArgs),
+    /// Creates a mapping.
+    Create(CreateArgs),
+    /// Changes a mapping. What you do not name stays.
+    Change(ChangeArgs),
+    /// Removes mappings.
+    Remove(RemoveArgs),
+}
+
+/// Arguments of `muster role-mappings create`.
+#[derive(Debug, Args)]
+pub struct CreateArgs {
+    /// Name of the new mapping.
+    #[arg(value_name = "NAME")]
+    name: String,
+    /// Conditions on the authorization context, for example '{"FIND": {"user_name": "alice"}}'.
+    #[arg(long, value_name = "JSON", value_parser = conditions)]
+    rule: Conditions,
+    /// Names of the roles that it gives, comma separated.
+    #[arg(long, value_name = "ROLE", value_delimiter = ',')]
+    role: Vec<String>,
+    #[command(flatten)]
+    common: CommonArgs,
+}
+
+/// Arguments of `muster role-mappings change`.
+#[derive(Debug, Args)]
+#[command(group = ArgGroup::new("change").required(true).multiple(true))]
+pub struct ChangeArgs {
+    /// Present name of the mapping.
+    #[arg(value_name = "MAPPING")]
+    mapping: String,
+    /// New name.
+    #[arg(long, value_name = "NAME", group = "change")]
+    name: Option<String>,
+    /// New conditions on the authorization context.
+    #[arg(long, value_name = "JSON", value_parser = conditions, group = "change")]
+    rule: Option<Conditions>,
+    /// Names of all roles that it gives, comma separated.
+    #[arg(long, value_name = "ROLE", value_delimiter = ',', group = "change")]
+    role: Vec<String>,
+    /// Let it give no roles.
+    #[arg(long, conflicts_with = "role", group = "change")]
+    no_roles: bool,
+    #[command(flatten)]
+    common: CommonArgs,
+}
+
+fn conditions(text: &str) -> Result<Conditions, String> {
+    serde_json::from_str(text).map_err(|error| format!("expected a JSON object: {error}"))
+}
+
+/// Runs `muster role-mappings`.
+///
+/// # Errors
+/// Fails if the cluster is unreachable or refuses the request.
+pub async fn run(command: &MappingsCommand) -> anyhow::Result<()> {
+    match command {
+        MappingsCommand::List(args) => list(args).await,
+        MappingsCommand::Create(args) => create(args).await,
+        MappingsCommand::Change(args) => change(args).await,
+        MappingsCommand::Remove(args) => {
+            let mut client = args.common.cluster.log_in().await?;
+            let mappings = Directory::mappings(&mut client).await?;
+            let request = |ids: String| RemoveRules::request().with_parameter("rule_ids", ids);
+            args.remove(&mut client, &mappings, ["role mapping", "role mappings"], request).await
+        }
+    }
+}
+
+async fn list(args: &ListArgs) -> anyhow::Result<()> {
+    let mut client = args.cluster.log_in().await?;
+    let mappings = read_list(&mut client, ListRules::request()).await?;
+    let roles = Directory::roles(&mut client).await?;
+    let row = |mapping: Rule| Row { roles: roles.names(mapping.roles.as_deref()), mapping };
+    let rows = mappings.into_iter().map(|mapping| mapping.map(row)).collect();
+    args.output.print(rows, &COLUMNS, |row| cell(&row.mapping.name))
+}
+
+async fn create(args: &CreateArgs) -> anyhow::Result<()> {
+    let mut client = args.common.cluster.log_in().await?;
+    let roles = Directory::roles(&mut client).await?.ids(&args.role)?;
+    let request = CreateRule::request(&NewRule { name: args.name.clone(), rule: args.rule.clone() });
+    let id = objects::create(&mut client, request, |mapping| mapping.id).await?;
+    link(&mut client, id, &roles, &[]).await.context("the mapping was created, but lacks roles")?;
+    report(&args.common, "created", id, &args.name)
+}
+
+async fn change(args: &ChangeArgs) -> anyhow::Result<()> {
+    let mut client = args.common.cluster.log_in().await?;
+    let mappings = read_all(&mut client, ListRules::request()).await?;
+    let (id, old) = find("role mapping", mappings, |mapping| mapping.name.clone().zip(mapping.id), &args.mapping)?;
+    let present = old.roles.unwrap_or_default();
+    let keeps_roles = args.role.is_empty() && !args.no_roles;
+    let wanted = if keeps_roles { present.clone() } else { Directory::roles(&mut client).await?.ids(&args.role)? };
+    // In this order, the old conditions never give a new role, and the new conditions never give an old one.
+    for role in present.iter().filter(|role| !wanted.contains(role)) {
+        items::affected(client.send_once(UnlinkRules::request(role).with_parameter("rule_ids", id)).await?)?;
+    }
+    if args.name.is_some() || args.rule.is_some() {
+        let request = ChangeRule::request(id, &ChangedRule { name: args.name.clone(), rule: args.rule.clone() });
+        items::affected(client.send_once(request).await?)?;
+    }
+    link(&mut client, id, &wanted, &present).await?;
+    report(&args.common, "changed", id, args.name.as_ref().unwrap_or(&args.mapping))
+}
+
+/// Adds the wanted roles that a mapping lacks.
+async fn link(client: &mut Client, mapping: u64, wanted: &[u64], present: &[u64]) -> anyhow::Result<()> {
+    for role in wanted.iter().filter(|role| !present.contains(role)) {
+        items::affected(client.send_once(LinkRules::request(role).with_parameter("rule_ids", mapping)).await?)?;
+    }
+    Ok(())
+}

@@ -1,0 +1,73 @@
+//! What the commands for users, roles, policies and role mappings have in common.
+
+use anyhow::Context;
+use clap::Args;
+use muster_api::{Items, Received, Request};
+use serde::de::DeserializeOwned;
+use serde_json::json;
+
+use super::directory::{Directory, joined};
+use crate::client::{Client, ClusterArgs, CommonArgs, MAX_LIMIT, UNEXPECTED_RESPONSE, items};
+use crate::output::ListOutput;
+use crate::terminal::confirm_unless;
+
+/// Arguments of a command that lists objects.
+#[derive(Debug, Args)]
+pub struct ListArgs {
+    #[command(flatten)]
+    pub(crate) output: ListOutput,
+    #[command(flatten)]
+    pub(crate) cluster: ClusterArgs,
+}
+
+/// Arguments of a command that removes objects.
+#[derive(Debug, Args)]
+pub struct RemoveArgs {
+    /// Names of the objects to remove.
+    #[arg(value_name = "NAME", required = true)]
+    names: Vec<String>,
+    /// Do not ask for a confirmation.
+    #[arg(short = 'y', long)]
+    yes: bool,
+    #[command(flatten)]
+    pub(crate) common: CommonArgs,
+}
+
+impl RemoveArgs {
+    /// Asks, and removes the objects. `kind` has their name in the singular and in the plural, and `request` creates the
+    /// request for their ids.
+    pub(crate) async fn remove<T: DeserializeOwned>(
+        &self,
+        client: &mut Client,
+        directory: &Directory,
+        kind: [&str; 2],
+        request: impl FnOnce(String) -> Request<Items<T>>,
+    ) -> anyhow::Result<()> {
+        let (ids, names) = (directory.ids(&self.names)?, self.names.join(", "));
+        confirm_unless(self.yes, &format!("remove the {} {names}", kind[usize::from(ids.len() > 1)]))?;
+        items::affected(client.send_once(request(joined(&ids))).await?)?;
+        self.common.output.print(&json!({ "removed": self.names }), &format!("removed: {names}\n"))
+    }
+}
+
+/// Reads a whole list, each object with its JSON.
+pub(crate) async fn read_list<T: DeserializeOwned>(
+    client: &mut Client,
+    request: Request<Items<T>>,
+) -> anyhow::Result<Vec<Received<T>>> {
+    items::affected_with_json(client.send(request.with_parameter("limit", MAX_LIMIT).keep_json()).await?)
+}
+
+/// Prints that an object was `created` or `changed`.
+pub(crate) fn report(common: &CommonArgs, verb: &str, id: u64, name: &str) -> anyhow::Result<()> {
+    common.output.print(&json!({ "id": id, "name": name }), &format!("{verb}: {name}\n"))
+}
+
+/// Sends a request that creates an object, and returns its id.
+pub(crate) async fn create<T: DeserializeOwned>(
+    client: &mut Client,
+    request: Request<Items<T>>,
+    id: fn(&T) -> Option<u64>,
+) -> anyhow::Result<u64> {
+    items::affected(client.send_once(request).await?)?.first().and_then(id).context(UNEXPECTED_RESPONSE)
+}
