@@ -163,7 +163,7 @@ export class CommandPage extends Component<{ id: string }, State> {
 }
 
 /** Returns the rollout plan in words. */
-function planOf({ rollout }: Command): string {
+export function planOf({ rollout }: Command): string {
     if (!rollout) return "";
     return [
         rollout.canary ? `${plural(rollout.canary, "canary agent")} first` : "",

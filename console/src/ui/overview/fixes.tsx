@@ -1,14 +1,16 @@
 /** The button of a problem. It performs the fix if one operation does it. Otherwise it opens the place, or shows the steps. */
 
 import { Component, h } from "preact";
-import { change } from "../../api/client";
+import { change, get } from "../../api/client";
 import { can } from "../../api/permissions";
-import type { ClusterProblem } from "../../api/schema";
+import type { ClusterProblem, Command } from "../../api/schema";
 import { link } from "../../lib/route";
+import { planOf } from "../../pages/command";
 import { Dialog } from "../dialog";
 import { ask } from "../kit/confirmation";
 import { CopyBlock } from "../kit/copy_block";
-import { notify } from "../notices";
+import { notify, notifyFailure } from "../notices";
+import { RetryDialog } from "../rollout/retry_dialog";
 
 /** What to do on a host, with the text to copy. */
 type Step = [text: string, command: string];
@@ -46,7 +48,7 @@ export function Fix(props: { problem: ClusterProblem }): JSX.Element {
         case "rejected_file":
             return open("Edit agent.conf", ["groups", group ?? ""]);
         case "stopped_command":
-            return open("Open the failures", ["commands", String(command)]);
+            return command && ["agent:restart", "agent:reconnect", "agent:upgrade"].some(can) ? <Retry id={command} /> : open("Open the command", ["commands", String(command)]);
         case "paused_retention":
             return can("agent:delete") ? <button type="button" onClick={() => confirmRetention(group)}>Confirm the policy</button> : open("Open the agents", ["agents"], { group });
         case "outstanding_files":
@@ -68,6 +70,22 @@ function confirmRetention(group: string | undefined): void {
             notify("The retention policy continues.");
         },
     });
+}
+
+/** Opens the dialog of the command's page, which shows a dry run first. */
+class Retry extends Component<{ id: number }, { command: Command | null }> {
+    state: { command: Command | null } = { command: null };
+
+    render(): JSX.Element {
+        const { command } = this.state;
+        const read = () => get("GET /v1/commands/{command_id}", { path: { command_id: this.props.id }, query: { limit: 1 } });
+        return (
+            <div>
+                <button type="button" onClick={() => read().then((command) => this.setState({ command }), notifyFailure)}>Retry failed</button>
+                {command ? <RetryDialog command={command} plan={planOf(command)} close={() => this.setState({ command: null })} /> : null}
+            </div>
+        );
+    }
 }
 
 class Steps extends Component<{ action: string; title: string; steps: Step[] }, { isOpen: boolean }> {

@@ -3,6 +3,7 @@
 import { h } from "preact";
 import { get } from "../../api/client";
 import type { ClusterProblem, Problems } from "../../api/schema";
+import { link } from "../../lib/route";
 import { count, duration, local, plural } from "../../lib/time";
 import { Live } from "../live";
 import { Badge, Panel } from "../parts";
@@ -28,12 +29,21 @@ function list({ problems, total }: Problems): JSX.Element {
     );
 }
 
+/** Returns the page of the object that has the problem. */
+function target({ agent, group, command, node, interface: name }: ClusterProblem): string | undefined {
+    if (agent) return link(["agents", agent]);
+    if (group) return link(["groups", group]);
+    if (command) return link(["commands", String(command)]);
+    if (node) return name ? link(["managers", node]) : link(["cluster"]);
+    return undefined;
+}
+
 function row(problem: ClusterProblem): JSX.Element {
     const { kind, node, group, command, agent, severity, since, detail } = problem;
     return (
         <li key={[kind, node, problem.interface, group, command, agent, kind === "expiring_certificate" && detail].join()}>
             <Badge state={severity ?? "problem"} tone={severity === "critical" ? "bad" : "warn"} />
-            <p>{detail}</p>
+            <p>{target(problem) ? <a href={target(problem)}>{detail}</a> : detail}</p>
             <span class="quiet">{since ? <time dateTime={since} title={`Since ${local(since)}`}>for {duration(Math.max(1000, Date.now() - Date.parse(since)))}</time> : null}</span>
             <Fix problem={problem} />
         </li>
