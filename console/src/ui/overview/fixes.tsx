@@ -81,7 +81,7 @@ class Retry extends Component<{ id: number }, { command: Command | null }> {
         const read = () => get("GET /v1/commands/{command_id}", { path: { command_id: this.props.id }, query: { limit: 1 } });
         return (
             <div>
-                <button type="button" onClick={() => read().then((command) => this.setState({ command }), notifyFailure)}>Retry failed</button>
+                <button type="button" onClick={() => read().then(({ command }) => this.setState({ command }), notifyFailure)}>Retry failed</button>
                 {command ? <RetryDialog command={command} plan={planOf(command)} close={() => this.setState({ command: null })} /> : null}
             </div>
         );
