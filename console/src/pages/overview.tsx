@@ -88,8 +88,9 @@ function figures({ agent_status: status, agent_version: versions, waiting }: Age
             </div>
             <Shares shares={shares} label="Agents by status" />
             <p class="quiet">
+                {largest.length > 0 ? "Versions: " : ""}
                 {largest.map(({ version, count: number }, index) => (
-                    <span key={version}>{index > 0 ? ", " : ""}<a href={link(["agents"], { version })}>{version.replace(/^Wazuh /, "")}</a> {count(number)}</span>
+                    <span key={version}>{index > 0 ? ", " : ""}<a href={link(["agents"], { version })}>{version.replace(/^Wazuh /, "")}</a> ({count(number)})</span>
                 ))}
             </p>
         </Panel>
@@ -143,6 +144,7 @@ async function readChanges(signal: AbortSignal): Promise<AuditRecord[]> {
 }
 
 function changes(list: AuditRecord[]): JSX.Element {
+    if (list.length === 0) return <p class="quiet">No recent changes.</p>;
     return (
         <ul class="list">
             {list.map((record) => (

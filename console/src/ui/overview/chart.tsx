@@ -118,9 +118,8 @@ function options(intervals: Interval[]): ChartOptions<"line"> {
             y: {
                 min: 0,
                 suggestedMax: 1,
-                grace: "5%",
                 grid: { color: variable("line"), drawBorder: false, drawTicks: false },
-                ticks: { ...ticks, maxTicksLimit: 4, precision: 0, padding: 6, callback: (value) => COMPACT.format(Number(value)) },
+                ticks: { ...ticks, maxTicksLimit: 4, autoSkip: false, precision: 0, padding: 6, callback: (value) => COMPACT.format(Number(value)) },
                 afterFit: (axis) => {
                     axis.width = MARGINS.left;
                 },

@@ -4,7 +4,7 @@ import { Component, h } from "preact";
 import { get } from "../../api/client";
 import type { FleetHistory } from "../../api/schema";
 import { link } from "../../lib/route";
-import { count, local, plural } from "../../lib/time";
+import { count, local } from "../../lib/time";
 import { Tabs } from "../kit/tabs";
 import { Live } from "../live";
 import { Panel, Table } from "../parts";
@@ -21,8 +21,8 @@ const AGENTS: Line[] = [
 ];
 const EVENTS: Line[] = [{ label: "Per second", colour: "chart-2", isFilled: true, value: (counts, seconds) => counts.events / seconds }];
 const RESTARTS: Line[] = [
-    { label: "Failed", colour: "bad", isFilled: true, value: (counts) => counts.failed_restarts || null },
     { label: "Proven", colour: "chart-4", isFilled: true, value: (counts) => counts.restarts },
+    { label: "Failed", colour: "bad", isFilled: true, value: (counts) => counts.failed_restarts },
 ];
 
 interface Shown {
@@ -81,7 +81,7 @@ function charts(list: Interval[], { marks }: FleetHistory): JSX.Element {
     return (
         <div>
             {row("Active agents", count(stored[stored.length - 1].active), `lowest ${count(lowest)}`, AGENTS)}
-            {row("Events per second", amount(rate), `peak ${amount(peak)}, ${plural(sum(list, "events"), "event")}`, EVENTS)}
+            {row("Events per second", amount(rate), `peak ${amount(peak)}, total ${count(sum(list, "events"))}`, EVENTS)}
             {row("Proven restarts", count(sum(list, "restarts")), `${count(sum(list, "failed_restarts"))} failed`, RESTARTS)}
             <MarkList marks={marks} />
             <Numbers intervals={list} />
