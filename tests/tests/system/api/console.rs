@@ -83,6 +83,23 @@ mod slow {
         }
 
         #[tokio::test(flavor = "multi_thread")]
+        async fn console_finds_selects_and_maintains_agents() {
+            journey::require_tools().await;
+            let _lock = MachineLock::exclusive().await;
+            let mut cluster = journey::cluster(Settings::new()).await;
+            let identities = enroll(&cluster, "web", MEMBERS).await;
+            let mut config = (*fleet_config(&cluster, QUICK)).clone();
+            config.labels = vec![("env".to_owned(), "prod".to_owned())];
+            let _fleet = Fleet::launch(config.into(), identities);
+            until("all members have reported their labels", DEADLINE, async || {
+                let response = cluster.api(0).get("/v1/agents/labels").await.map_err(|error| format!("{error:?}"))?;
+                if response.body["labels"][0]["agents"] == MEMBERS { Ok(()) } else { Err(format!("{response:?}")) }
+            })
+            .await;
+            journey::run(&mut cluster, "agents.ts", &[]).await;
+        }
+
+        #[tokio::test(flavor = "multi_thread")]
         async fn all_pages_are_readable_and_fit_a_phone() {
             journey::require_tools().await;
             let _lock = MachineLock::exclusive().await;
