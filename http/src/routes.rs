@@ -7,7 +7,7 @@ pub(crate) mod cluster;
 mod commands;
 mod console;
 pub(crate) mod groups;
-pub(crate) mod history;
+mod history;
 mod import;
 mod notifications;
 pub(crate) mod openapi;
