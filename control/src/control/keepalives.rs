@@ -48,19 +48,24 @@ impl Control {
         if known < earliest && is_withheld(agent) { earliest } else { known }
     }
 
-    /// Returns the agents with withheld keepalives whose last one is at least `age` old, in order of the ids. The proposer
-    /// of a removal names them, because the log takes them for alive until they are overdue.
-    ///
-    /// `here` is the node whose times this state carries. An agent is left out if that node may have missed its keepalives.
+    /// Returns the agents for which [`Control::is_idle`] holds, in order of the ids. The proposer of a removal names them,
+    /// because the log takes them for alive until they are overdue.
     pub fn idle_agents(&self, here: NodeId, age: Millis, now: Timestamp) -> impl Iterator<Item = &Agent> {
+        self.agents.iter().map(|agent| &**agent).filter(move |agent| self.is_idle(agent, here, age, now))
+    }
+
+    /// Returns whether the keepalives of an agent are withheld, and the last one is at least `age` old.
+    ///
+    /// `here` is the node whose times this state carries. The result is `false` if that node may have missed keepalives.
+    pub fn is_idle(&self, agent: &Agent, here: NodeId, age: Millis, now: Timestamp) -> bool {
+        let latest = self.latest_keepalive(agent);
+        if !is_withheld(agent) || latest.is_none_or(|at| now.since(at) < age) {
+            return false;
+        }
         let leased_at = self.node(here).filter(|node| node.lease_until.is_some()).map(|node| node.lease_changed_at);
         let has_copied = leased_at.is_some_and(|at| now.since(at.unwrap_or_default()) >= COPIED_AFTER);
-        self.agents.iter().map(|agent| &**agent).filter(move |agent| {
-            let is_own = agent.session.as_ref().is_some_and(|session| session.node == here);
-            let latest = self.latest_keepalive(agent);
-            let is_known = (is_own || has_copied) && latest == self.presumed_keepalive(agent);
-            is_withheld(agent) && is_known && latest.is_some_and(|at| now.since(at) >= age)
-        })
+        let is_own = agent.session.as_ref().is_some_and(|session| session.node == here);
+        (is_own || has_copied) && latest == self.presumed_keepalive(agent)
     }
 
     /// Returns the latest time at which the agent may have sent a keepalive, as far as the log shows. Decisions against an

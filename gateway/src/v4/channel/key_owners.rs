@@ -18,7 +18,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use muster_control::{Agent, AgentId, MessageCounter, Millis, NodeId, Timestamp};
+use muster_control::{Agent, AgentId, Control, MessageCounter, Millis, NodeId, Timestamp};
 use muster_wazuh::v4::SequenceNumber;
 use tokio::time::Instant;
 
@@ -194,10 +194,11 @@ fn has_other_numbers(newest: u64, highest: u64, sequence: SequenceNumber) -> boo
 
 /// Returns whether a machine on another node keeps a contested key against a startup of another machine.
 ///
-/// The decision depends only on the log and its clock, so all nodes agree. It needs a conflict that a node has reported,
+/// The decision depends on the log and the shared keepalives. It needs a conflict that a node has reported,
 /// or several moves between nodes that a single machine does not cause. The owner keeps the key until it is silent for
-/// `overtake_time`. Zero means always. While its keepalives are withheld, it does not count as silent.
+/// `overtake_time`. Zero means always. It does not count as silent if this node may have missed its keepalives.
 pub(super) fn is_kept_elsewhere(
+    control: &Control,
     agent: &Agent,
     here: NodeId,
     (peer, sequence): (IpAddr, SequenceNumber),
@@ -206,8 +207,10 @@ pub(super) fn is_kept_elsewhere(
 ) -> bool {
     let Some(session) = agent.session.as_ref().filter(|session| session.node != here) else { return false };
     let last_seen_at = agent.last_keepalive.unwrap_or_default().max(session.opened_at);
-    if !overtake_time.is_zero() && session.withholds.is_none() && now.since(last_seen_at) >= Millis::from(overtake_time)
-    {
+    let age = Millis::from(overtake_time);
+    let is_silent =
+        now.since(last_seen_at) >= age && (session.withholds.is_none() || control.is_idle(agent, here, age, now));
+    if is_silent && !overtake_time.is_zero() {
         return false;
     }
     let highest = agent.counter.map_or(0, MessageCounter::get);

@@ -1,6 +1,6 @@
 use muster_control::{
-    AgentId, Change, ChangeId, Control, EnrollAgent, Entry, FeatureLevel, Generation, LogIndex, OpenSession,
-    OpenSessions, RecordLiveness, RefusedStartup, RenewLease, ShortText, StatusCode,
+    AgentId, Change, ChangeId, Control, EnrollAgent, Entry, FeatureLevel, Generation, KeepaliveTimes, LivenessUpdate,
+    LogIndex, OpenSession, OpenSessions, RecordLiveness, RefusedStartup, RenewLease, ShortText, StatusCode,
 };
 use muster_wazuh::v4::Numbering;
 
@@ -265,7 +265,7 @@ impl Cluster {
         let (agent, startup) =
             (self.control.agents().get(AGENT).unwrap(), (address.parse().unwrap(), sequence(counter)));
         let now = self.control.clock().plus(after.into());
-        is_kept_elsewhere(agent, NodeId::new(node), startup, Duration::from_secs(60), now)
+        is_kept_elsewhere(&self.control, agent, NodeId::new(node), startup, Duration::from_secs(60), now)
     }
 }
 
@@ -300,4 +300,21 @@ fn counters_reveal_a_key_conflict_across_nodes() {
         cluster.apply(Change::RecordLiveness(RecordLiveness { updates: Vec::new(), refused }));
         assert!(cluster.is_refused(3, "10.0.0.1", second + 1, Duration::ZERO), "every node knows the conflict");
     }
+}
+
+#[test]
+fn owner_with_withheld_keepalives_loses_the_key_after_the_overtake_time() {
+    let mut cluster = Cluster::new();
+    for (node, counter) in [(1, 500), (2, 20), (1, 501)] {
+        cluster.open(node, "10.0.0.1", Some(counter));
+    }
+    cluster.apply(Change::RaiseLevel(FeatureLevel::V0_3));
+    let (epoch, keepalive_at) = (cluster.control.agents().get(AGENT).unwrap().epoch, Some(cluster.control.clock()));
+    let updates = vec![LivenessUpdate { agent: AGENT, epoch, keepalive_at, info: None, withholds: Some(true) }];
+    cluster.apply(Change::RecordLiveness(RecordLiveness { updates, refused: None }));
+    let mut times = KeepaliveTimes::default();
+    times.extend([(AGENT, Timestamp::from_secs(30))]);
+    cluster.control = cluster.control.with_keepalive_times(times);
+    let is_refused = |secs: u64| cluster.is_refused(2, "10.0.0.1", 21, Duration::from_secs(secs));
+    assert_eq!([80, 100].map(is_refused), [true, false]);
 }
