@@ -2,6 +2,15 @@
 
 export type Actions = Record<string, { description: string; example: { actions: string[]; effect: string; resources: string[] }; related_endpoints: string[]; resources: string[] }>;
 
+export interface AddCommand {
+    command: string;
+    may_include_password: boolean;
+    password: "not_needed" | "prompt" | "included";
+    servers: AgentServer[];
+    version: string;
+    warnings: string[];
+}
+
 export interface Agent {
     configSum?: string;
     dateAdd?: string;
@@ -101,6 +110,7 @@ export interface AgentHistory {
     index: number;
     key_conflict?: KeyConflict;
     may_enroll_until?: string;
+    outstanding_files?: OutstandingFiles;
     own_name?: string;
     record?: Agent;
     refused_files?: RefusedFiles;
@@ -130,6 +140,14 @@ export interface AgentOverview {
 export interface AgentRemoved {
     id: string;
     removed: boolean;
+}
+
+export interface AgentServer {
+    address: string;
+    enrollment_port: number;
+    port: number;
+    protocol: string;
+    verified: boolean;
 }
 
 export interface AgentStatusSummary {
@@ -277,11 +295,14 @@ export interface ClusterNode {
 export interface ClusterProblem {
     agent?: string;
     command?: number;
+    count?: number;
     detail: string;
     group?: string;
     interface?: string;
-    kind: "lost_node" | "restored_node" | "expiring_certificate" | "rejected_file" | "stopped_command" | "refused_files" | "key_conflict" | "flapping_agent" | "paused_retention" | "manager_interface";
+    kind: "lost_node" | "restored_node" | "expiring_certificate" | "rejected_file" | "stopped_command" | "refused_files" | "key_conflict" | "flapping_agent" | "paused_retention" | "manager_interface" | "outstanding_files" | "open_enrollment";
     node?: string;
+    severity: "critical" | "warning" | null;
+    since: string | null;
 }
 
 export interface ClusterStatus {
@@ -299,6 +320,7 @@ export interface Command {
     issued_at: string;
     issuer: string | null;
     kind: "restart" | "reconnect" | "active_response" | "upgrade";
+    outcome?: "succeeded" | "partly_failed" | "failed" | "cancelled";
     package?: string;
     revision: number;
     rollout?: Rollout;
@@ -337,6 +359,15 @@ export interface CommandIssued {
     obstacles?: Obstacle[];
     targets: number;
     total_failed_items: number;
+}
+
+export interface CommandProgress {
+    agents: number[];
+    command: Command;
+    index: number;
+    legend: ("queued" | "sent" | "acknowledged" | "confirmed" | "failed" | "unproven" | "expired" | "cancelled" | "written" | "held")[];
+    reasons: ReasonCount[];
+    stages: string;
 }
 
 export interface CommandRemoved {
@@ -387,6 +418,7 @@ export interface Delivery {
     epoch?: number;
     fell_back?: Fallback;
     form?: string;
+    name?: string;
     prove_by?: string;
     reason?: "started" | "shutdown_then_startup" | "new_process" | "reconnected" | "refused" | "unwritten" | "no_evidence" | "not_sent_in_time" | "agent_removed" | "no_answer_expected" | "not_connected" | "too_many_failures" | "canary_failed" | "cancelled" | "package_on_its_way" | "upgraded" | "came_to_nothing" | "not_received";
     revision: number;
@@ -441,6 +473,14 @@ export interface Fallback {
     reason: "started" | "shutdown_then_startup" | "new_process" | "reconnected" | "refused" | "unwritten" | "no_evidence" | "not_sent_in_time" | "agent_removed" | "no_answer_expected" | "not_connected" | "too_many_failures" | "canary_failed" | "cancelled" | "package_on_its_way" | "upgraded" | "came_to_nothing" | "not_received";
 }
 
+export interface FleetHistory {
+    buckets: HistoryBucket[];
+    index: number;
+    marks: HistoryMark[];
+    now: string;
+    step_seconds: number;
+}
+
 export interface Group {
     configSum?: string;
     count?: number;
@@ -478,6 +518,29 @@ export interface GroupFile {
 export interface GroupRemoved {
     name: string;
     removed: boolean;
+}
+
+export interface HistoryBucket {
+    at: string;
+    counts: HistoryCounts | null;
+}
+
+export interface HistoryCounts {
+    active: number;
+    events: number;
+    failed_restarts: number;
+    min_active: number;
+    registered: number;
+    restarts: number;
+}
+
+export interface HistoryMark {
+    at: string;
+    command?: number;
+    detail: string;
+    kind: "rollout" | "failover" | "node_stop" | "outage";
+    node?: string;
+    until?: string;
 }
 
 export interface ImportCommit {
@@ -660,6 +723,11 @@ export interface Obstacle {
     reason: string;
 }
 
+export interface OutstandingFiles {
+    overdue: boolean;
+    since: string;
+}
+
 export interface OwnSecurityConfiguration {
     index: number;
     strict_permissions: boolean;
@@ -694,6 +762,12 @@ export interface Problems {
     index: number;
     problems: ClusterProblem[];
     total: number;
+}
+
+export interface ReasonCount {
+    agents: number;
+    reason: "started" | "shutdown_then_startup" | "new_process" | "reconnected" | "refused" | "unwritten" | "no_evidence" | "not_sent_in_time" | "agent_removed" | "no_answer_expected" | "not_connected" | "too_many_failures" | "canary_failed" | "cancelled" | "package_on_its_way" | "upgraded" | "came_to_nothing" | "not_received";
+    stage: "queued" | "sent" | "acknowledged" | "confirmed" | "failed" | "unproven" | "expired" | "cancelled" | "written" | "held";
 }
 
 export interface ReceiverFailure {
@@ -1138,6 +1212,7 @@ export interface Responses {
     "PUT /syscollector/{rest}": never;
     "GET /tasks/status": { data: { affected_items: Task[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
     "POST /v1/agent-conf/check": ConfigurationFindings;
+    "GET /v1/agents/add-command": AddCommand;
     "GET /v1/agents/labels": LabelCounts;
     "PUT /v1/agents/reenrollment": { data: { affected_items: string[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
     "GET /v1/agents/retention": RetentionPolicies;
@@ -1167,6 +1242,8 @@ export interface Responses {
     "GET /v1/commands": Commands;
     "POST /v1/commands": CommandIssued | CommandForetold;
     "GET /v1/commands/{command_id}": CommandDeliveries;
+    "GET /v1/commands/{command_id}/progress": CommandProgress;
+    "POST /v1/commands/{command_id}/retry": CommandIssued | CommandForetold;
     "POST /v1/commands/{command_id}/{steering}": Confirmation;
     "GET /v1/export/client-keys": never;
     "GET /v1/group-changes": GroupChanges;
@@ -1174,6 +1251,7 @@ export interface Responses {
     "POST /v1/group-changes/{change}/undo": Confirmation;
     "DELETE /v1/groups/{group_id}/files/{path}": Confirmation;
     "PUT /v1/groups/{group_id}/files/{path}": Confirmation;
+    "GET /v1/history": FleetHistory;
     "POST /v1/import/agents": AgentImport;
     "POST /v1/import/security": SecurityImport;
     "DELETE /v1/imports/{import}": Confirmation;
