@@ -18,7 +18,7 @@ import { HistoryPanel } from "../ui/overview/history";
 import { ProblemList } from "../ui/overview/problems";
 import { Badge, Panel, Shares, Table, Time } from "../ui/parts";
 import { CommandBadge } from "../ui/rollout/state_badge";
-import { Cluster, diskSpace, readCluster } from "./cluster";
+import { type Cluster, diskSpace, readCluster } from "./cluster";
 import { Progress } from "./commands";
 
 interface Agents extends AgentOverview {

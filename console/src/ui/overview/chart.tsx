@@ -29,7 +29,7 @@ function variable(name: string): string {
     return getComputedStyle(document.documentElement).getPropertyValue(`--${name}`).trim();
 }
 
-export class HistoryChart extends Component<Props, {}> {
+export class HistoryChart extends Component<Props, object> {
     private chart: Chart<"line"> | undefined;
     private canvas: HTMLCanvasElement | undefined;
 
