@@ -49,12 +49,14 @@ pub(crate) async fn node_names(client: &mut Client, nodes: &[String]) -> anyhow:
     Ok(names)
 }
 
-/// Returns the member with this id or name. Digits that are both mean the id.
+/// Returns the member with this id or name. Digits always mean an id: otherwise a repeated removal would remove the node
+/// that has them as its name.
 ///
 /// # Errors
 /// Fails if there is none.
 pub(crate) fn member<'a>(members: &'a [ClusterMember], typed: &str) -> anyhow::Result<&'a ClusterMember> {
-    with_id(members, typed).or_else(|| with_name(members, typed)).ok_or_else(|| unknown_node(members, typed))
+    let found = if typed.parse::<u64>().is_ok() { with_id(members, typed) } else { with_name(members, typed) };
+    found.ok_or_else(|| unknown_node(members, typed))
 }
 
 /// Returns the id of a member with its name, such as `2 (node-2)`.
@@ -109,10 +111,11 @@ mod tests {
             json!({ "node_id": id, "peer_address": "a:1", "voter": true, "leader": false, "name": name,
                     "address": "a", "version": "0.2.0", "generation": 1, "started_at": "2026-01-01T00:00:00Z" })
         };
-        let members: Vec<ClusterMember> = serde_json::from_value(json!([node(1, "2"), node(2, "berlin")])).unwrap();
+        let members: Vec<ClusterMember> = serde_json::from_value(json!([node(1, "3"), node(2, "berlin")])).unwrap();
         let id = |typed| member(&members, typed).map(|member| member.node_id).map_err(|error| error.to_string());
         assert_eq!([id("1"), id("2"), id("Berlin")], [Ok(1), Ok(2), Ok(2)]);
-        let expected = "node berlni is not a member of the cluster (did you mean berlin?); members: 1 (2), 2 (berlin)";
+        assert!(id("3").is_err(), "digits are no name");
+        let expected = "node berlni is not a member of the cluster (did you mean berlin?); members: 1 (3), 2 (berlin)";
         assert_eq!(id("berlni").unwrap_err(), expected);
     }
 }

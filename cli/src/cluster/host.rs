@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use anyhow::{Context, ensure};
 use clap::Args;
+use muster_api::cluster::GetCluster;
 use muster_api::wazuh::cluster::{
     GetNodeConfiguration, GetNodeStatus, ListNodeLogs, SetNodeConfiguration, ValidateNodes,
 };
@@ -82,8 +83,15 @@ pub struct PutConfigArgs {
     common: CommonArgs,
 }
 
+/// Returns the name of the node that the other commands of `muster cluster` select with this word.
 async fn name(client: &mut Client, node: &str) -> anyhow::Result<String> {
-    Ok(names::node_names(client, &[node.to_owned()]).await?.concat())
+    let cluster = names::unless_refused(client.send(GetCluster::request()).await)?;
+    let members = cluster.map(|cluster| cluster.members).unwrap_or_default();
+    if members.is_empty() {
+        return Ok(node.to_owned()); // the user may read no node
+    }
+    let member = names::member(&members, node)?;
+    Ok(member.registered.as_ref().context("the node has not started yet")?.name.clone())
 }
 
 pub(super) async fn logs(args: &LogsArgs) -> anyhow::Result<()> {
