@@ -73,13 +73,12 @@ pub async fn log_in(args: &LoginArgs) -> anyhow::Result<()> {
     let login = into_login(client, context.clone(), ca_pem);
     login.save()?;
     eprintln!("logged in as {}; nodes: {}", login.user, login.nodes.join(", "));
-    let current = ContextName::selected(None).ok().map(|(current, _)| current).filter(ContextName::has_login);
-    match current {
-        Some(current) if current != context => {
-            eprintln!("commands still use the context {current}; to change this: muster contexts use {context}");
-        }
-        Some(_) => {}
-        None => context.make_current()?,
+    // Only the single login of a user selects itself. Otherwise commands in other terminals would change their cluster.
+    let is_selected = ContextName::selected(None).is_ok_and(|(current, _)| current == context);
+    if !is_selected && ContextName::all().len() > 1 {
+        eprintln!("commands do not use this context yet; to change this: muster contexts use {context}");
+    } else if !is_selected {
+        context.make_current()?;
     }
     args.output.print(&json!({ "context": context, "user": login.user, "nodes": login.nodes }), "")
 }

@@ -48,4 +48,6 @@ fn option_variable_and_stored_choice_select_the_cluster() {
     user.output("logout --all");
     assert!(user.error("groups list", 64).contains("no such context: test; known: default"));
     assert!(is_first("default", ""));
+    user.output(&format!("{login} --context third"));
+    assert!(user.error("groups list", 64).contains("no such context: test; known: default, third"));
 }
