@@ -22,12 +22,12 @@ const COLUMNS: [Column<Command>; 8] = [
     ("STATE", |command| cell(state(command))),
     ("AGENTS", |command| cell(&command.deliveries)),
     ("CONFIRMED", |command| cell(&command.stages.get(&api::Stage::Confirmed))),
+    ("USER", |command| cell(&command.issuer)),
+    ("SINCE", |command| cell(&command.issued_at)),
     ("FAILED", |command| {
         let failures = Stage::ALL.into_iter().filter(|stage| stage.is_failure());
         cell(&failures.map(|stage| command.count(&stage.as_str().into())).sum::<u32>())
     }),
-    ("USER", |command| cell(&command.issuer)),
-    ("SINCE", |command| cell(&command.issued_at)),
 ];
 
 const OPEN: [Column<CommandDelivery>; 5] = [

@@ -8,7 +8,7 @@ use muster_api::wazuh::security::{
     ChangeUser, ChangedUser, CreateUser, LinkRoles, ListUsers, NewUser, RemoveUsers, SetRunAs, UnlinkRoles, User,
 };
 
-use crate::client::{CommonArgs, items};
+use crate::client::{CommonArgs, items, names};
 use crate::input::Secret;
 use crate::input::password_file;
 use crate::output::{Column, cell};
@@ -152,7 +152,7 @@ fn roles_of(user: u64) -> Links<User> {
 async fn list(args: &ListArgs) -> anyhow::Result<()> {
     let mut client = args.cluster.log_in().await?;
     let users = read_list(&mut client, ListUsers::request()).await?;
-    let roles = Directory::roles(&mut client).await?;
+    let roles = names::unless_refused(Directory::roles(&mut client).await)?.unwrap_or_default();
     let row = |user: User| Row { roles: roles.names(user.roles.as_deref()), user };
     args.output.print(users.into_iter().map(|user| user.map(row)).collect(), &COLUMNS, |row| cell(&row.user.username))
 }

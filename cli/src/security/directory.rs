@@ -9,7 +9,7 @@ use crate::client::{Client, MAX_LIMIT, items};
 use crate::input::suggestion;
 
 /// The objects of one kind that the user may read.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Directory {
     kind: &'static str,
     objects: Vec<(String, u64)>,
