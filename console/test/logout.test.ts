@@ -11,7 +11,8 @@ function mockBrowser(): string[] {
         BroadcastChannel: class {
             postMessage() {}
         },
-        async fetch(url: string, { method, headers }: RequestInit) {
+        async fetch(url: string, { method, headers, signal }: RequestInit) {
+            if (signal?.aborted) throw new Error("aborted");
             requests.push(`${method} ${new URL(url, "https://node").pathname} ${new Headers(headers).get("Authorization")}`);
             return new Response("{}");
         },
@@ -20,8 +21,9 @@ function mockBrowser(): string[] {
     return requests;
 }
 
+const requests = mockBrowser();
+
 test("logout revokes the token in the cluster", async () => {
-    const requests = mockBrowser();
     // These modules use the browser while they load.
     const { begin, session } = await import("../src/api/session");
     const { logOut } = await import("../src/api/client");
@@ -30,4 +32,14 @@ test("logout revokes the token in the cluster", async () => {
     logOut();
     equal(session.value, null);
     deepEqual(requests, [`DELETE /v1/token Bearer ${token}`]);
+});
+
+test("a cancelled task neither waits nor sends requests", async () => {
+    const { get, sleep } = await import("../src/api/client");
+    const aborter = new AbortController();
+    aborter.abort();
+    const { signal } = aborter;
+    const ends = await Promise.allSettled([get("GET /v1/cluster/members", { signal }), sleep(1, signal)]);
+    deepEqual(ends.map(({ status }) => status), ["rejected", "rejected"]);
+    deepEqual(requests.filter((request) => request.startsWith("GET")), []);
 });

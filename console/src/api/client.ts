@@ -178,6 +178,7 @@ async function send<T>(node: string, operation: Operation, options: Options, tim
     const aborter = new AbortController();
     const stop = () => aborter.abort();
     let timer = setTimeout(stop, timeout);
+    if (options.signal?.aborted) stop();
     options.signal?.addEventListener("abort", stop);
     // Without a leader, only stale reads get a response. A change may still succeed after an election.
     const needsLeader = !options.stale && operation !== "GET /readyz";
@@ -206,11 +207,14 @@ async function send<T>(node: string, operation: Operation, options: Options, tim
 
 export function sleep(milliseconds: number, signal?: AbortSignal): Promise<void> {
     return new Promise((resolve, reject) => {
-        const timer = setTimeout(resolve, milliseconds);
-        signal?.addEventListener("abort", () => {
+        const finish = () => {
             clearTimeout(timer);
-            reject(new DOMException("aborted", "AbortError"));
-        });
+            signal?.removeEventListener("abort", finish);
+            if (signal?.aborted) reject(new DOMException("aborted", "AbortError"));
+            else resolve();
+        };
+        const timer = setTimeout(finish, signal?.aborted ? 0 : milliseconds);
+        signal?.addEventListener("abort", finish);
     });
 }
 
