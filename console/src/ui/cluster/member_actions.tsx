@@ -1,14 +1,23 @@
 /** What an operator can do with one node. Each action asks first, and names its consequences. */
 
 import { h } from "preact";
-import { change } from "../../api/client";
+import { change, get } from "../../api/client";
 import { can } from "../../api/permissions";
+import { Problem } from "../../api/problem";
 import { afterRemoval, survives, votes } from "../../lib/health";
 import { isLost, type Member, memberName } from "../../lib/members";
 import { plural } from "../../lib/time";
 import { ask, type Question } from "../kit/confirmation";
 import { notify } from "../notices";
 import { restart } from "./operations";
+
+/** Returns the query with which a change applies only to the members for which the dialog has named the consequences. */
+async function onlyFor(shown: Member[]): Promise<{ set_at: number }> {
+    const { members, set_at } = await get("GET /v1/cluster/members");
+    const seats = (list: Member[]) => list.map(({ node_id, voter }) => `${node_id} ${voter}`).sort().join();
+    if (seats(members) !== seats(shown)) throw new Problem("Nothing was changed, because the members have changed meanwhile. Cancel to see how.", 409);
+    return { set_at };
+}
 
 export function MemberActions(props: { member: Member; members: Member[] }): JSX.Element {
     const { member, members } = props;
@@ -36,7 +45,7 @@ export function MemberActions(props: { member: Member; members: Member[] }): JSX
                 ? button("Make voter", {
                     title: `Make ${name} a voter?`,
                     body: `With ${withVote.all} voters, the cluster ${survives(withVote)}.`,
-                    run: () => change("PUT /v1/cluster/members/{node_id}/vote", { path }),
+                    run: async () => change("PUT /v1/cluster/members/{node_id}/vote", { path, query: await onlyFor(members) }),
                 }, `${name} becomes a voter.`)
                 : null}
             {member.draining_since
@@ -67,7 +76,7 @@ export function MemberActions(props: { member: Member; members: Member[] }): JSX
                     ),
                     typed: name,
                     isDangerous: true,
-                    run: () => change("DELETE /v1/cluster/members/{node_id}", { path }),
+                    run: async () => change("DELETE /v1/cluster/members/{node_id}", { path, query: await onlyFor(members) }),
                 }, `${name} was removed.`)}
         </div>
     );
