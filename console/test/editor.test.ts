@@ -2,7 +2,7 @@ import { deepEqual, equal } from "node:assert/strict";
 import { test } from "node:test";
 import { base64, decode, EDITOR_LIMIT, encode, isSame } from "../src/lib/editor/content";
 import { diff, merge } from "../src/lib/editor/diff";
-import { Drafts, remainingDraft } from "../src/lib/editor/drafts";
+import { Drafts, laterDraft, remainingDraft } from "../src/lib/editor/drafts";
 import { highlight, lineStarts } from "../src/lib/editor/highlight";
 import { changedFiles, undoOfMemberships } from "../src/lib/undo";
 
@@ -90,6 +90,12 @@ test("a draft survives a reload until it is removed", () => {
     reloaded.set("file", null);
     equal(reloaded.has("file"), false);
     deepEqual([remainingDraft(draft, "new"), remainingDraft(draft, "changed")], [null, draft]);
+});
+
+test("a save keeps what the user typed meanwhile", () => {
+    const sent = { base: "old", text: "new" };
+    deepEqual(laterDraft({ base: "old", text: "newer" }, sent, "new"), { base: "new", text: "newer" });
+    deepEqual([laterDraft(sent, sent, "new"), laterDraft(sent, sent, "uploaded"), laterDraft(null, sent, "new")], [null, null, null]);
 });
 
 test("a draft without space stays in memory, and is at risk", () => {

@@ -46,6 +46,11 @@ export class Drafts {
     }
 }
 
+/** Returns what the user typed while the draft `sent` was saved. The file now has the text `saved`. */
+export function laterDraft(draft: Draft | null, sent: Draft | null, saved: string): Draft | null {
+    return draft && draft.text !== sent?.text ? remainingDraft({ base: saved, text: draft.text }, saved) : null;
+}
+
 /** Returns the draft that remains when the file has this text. It is `null` if the draft would change nothing. */
 export function remainingDraft(draft: Draft | null, saved: string): Draft | null {
     return draft && draft.text !== saved ? draft : null;

@@ -5,7 +5,7 @@ import { type EditableFile, type StoredFile, stored } from "../../api/editable_f
 import { Problem, problemFrom, reason } from "../../api/problem";
 import type { ConfigurationFinding } from "../../api/schema";
 import { decode, EDITOR_LIMIT, encode, isSame } from "../../lib/editor/content";
-import { type Draft, remainingDraft } from "../../lib/editor/drafts";
+import { type Draft, laterDraft, remainingDraft } from "../../lib/editor/drafts";
 import { bytes } from "../../lib/time";
 import { ask } from "../kit/confirmation";
 import { notify, notifyFailure } from "../notices";
@@ -40,6 +40,7 @@ export class FileEditor extends Component<Props, State> {
     private timer: number | undefined;
     private aborter = new AbortController();
     private area: CodeArea | undefined;
+    private isOpen = true;
     private readonly store = () => drafts.set(this.storageKey, this.state.draft);
 
     componentWillMount(): void {
@@ -52,6 +53,7 @@ export class FileEditor extends Component<Props, State> {
     }
 
     componentWillUnmount(): void {
+        this.isOpen = false;
         window.removeEventListener("pagehide", this.store);
         window.clearTimeout(this.timer);
         this.aborter.abort();
@@ -110,17 +112,20 @@ export class FileEditor extends Component<Props, State> {
 
     /** `reviewed` is the version with which the user has compared the content. */
     private async save(reviewed: StoredFile, content: Uint8Array): Promise<void> {
-        const { file } = this.props;
+        const [{ file }, { draft: sent }] = [this.props, this.state];
         const current = await file.read();
         if (!isSame(current, reviewed.exists ? reviewed.bytes : null)) {
-            this.follow(stored(current));
+            if (this.isOpen) this.follow(stored(current));
             throw new Problem("Nothing was saved, because the file has changed meanwhile. Cancel to see how.", 409);
         }
         try {
             const { message, warnings } = await file.write(content, current === null);
-            this.setDraft(null, stored(content));
+            // A trial of rules can take minutes. The user may close the dialog and continue, also in a new editor.
+            const saved = stored(content);
+            const later = laterDraft(this.isOpen ? this.state.draft : drafts.get(this.storageKey), sent, saved.text ?? "");
+            drafts.set(this.storageKey, later);
+            if (this.isOpen) this.setDraft(later, saved);
             this.setState({ findings: warnings.map(remark) });
-            drafts.set(this.storageKey, null);
             notify(message);
         } catch (error) {
             // The messages stay beside the text, where the user corrects it.
