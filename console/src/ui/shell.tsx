@@ -79,12 +79,13 @@ export class Shell extends Component<{}, State> {
                 <div class="content">
                     {isExpired ? <div /> : <Banner />}
                     <main id="main" tabIndex={-1}>
-                        <div key={route.path.join("/")}>{found ? content(found.page, { name: found.name, query: route.query, visit }) : missing()}</div>
+                        {/* A login in another tab can change the user. Drafts and dialogs must not pass to the new one. */}
+                        <div key={`${user} ${route.path.join("/")}`}>{found ? content(found.page, { name: found.name, query: route.query, visit }) : missing()}</div>
                     </main>
                 </div>
                 <Notices />
                 <div>{hasPalette ? <Palette close={() => this.setState({ hasPalette: false })} /> : null}</div>
-                <div><ConfirmationHost /></div>
+                <div><ConfirmationHost key={user} /></div>
                 {isExpired ? <Dialog title="Your login has ended. Log in to continue."><Banner /><LoginForm user={user} /></Dialog> : null}
             </div>
         );

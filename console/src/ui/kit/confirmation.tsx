@@ -5,6 +5,7 @@ import { type Problem, problemFrom } from "../../api/problem";
 import { Observable } from "../../lib/emitter";
 import { Dialog } from "../dialog";
 import { Failure } from "../live";
+import { notifyFailure } from "../notices";
 import { Field, value } from "../parts";
 
 export interface Question {
@@ -64,6 +65,8 @@ class Confirmation extends Component<{ question: Question }, State> {
             await question.run();
             if (asked.value === question) asked.set(null);
         } catch (error) {
+            // Closing the dialog does not stop the action.
+            if (asked.value !== question) notifyFailure(error);
             this.setState({ isBusy: false, problem: problemFrom(error) });
         }
     }

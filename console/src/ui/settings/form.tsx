@@ -4,7 +4,7 @@ import { Component, h } from "preact";
 import { type Problem, problemFrom } from "../../api/problem";
 import { Dialog } from "../dialog";
 import { Failure } from "../live";
-import { notify } from "../notices";
+import { notify, notifyFailure } from "../notices";
 import { Field, value } from "../parts";
 
 /** The values of an open form. */
@@ -53,6 +53,8 @@ export class FormButton<T> extends Component<Props<T>, State<T>> {
             if (result) notify(result);
             this.close();
         } catch (error) {
+            // Closing the dialog does not stop the action.
+            if (!this.state.values) notifyFailure(error);
             this.setState({ isBusy: false, problem: problemFrom(error) });
         }
     }
