@@ -112,7 +112,7 @@ async function run(page: Page, chromium: Chromium): Promise<void> {
     await page.evaluate("window.isFormerPage = true");
     const agents = await timed(async () => {
         await page.send("Page.reload");
-        await page.until("the agents", `!window.isFormerPage && document.querySelector(".big")?.innerText.endsWith("agents")`);
+        await page.until("the agents", `!window.isFormerPage && document.querySelector(".figures a")?.innerText.endsWith("agents")`);
     });
     report("agents on the first page", agents, "ms");
     await findAgent(page, variable("AGENT"));
