@@ -254,6 +254,9 @@ pub struct CommandDryRun {
     pub total_failed_items: usize,
     /// These agents, grouped by cause.
     pub failed_items: Vec<Failure>,
+    /// Targets for which the command may fail, grouped by cause. For example, their node has no package yet.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub warnings: Option<Vec<Failure>>,
     /// Agents that cannot move, for an upgrade to Wazuh 5.x.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub obstacles: Option<Vec<Obstacle>>,

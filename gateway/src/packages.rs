@@ -89,6 +89,21 @@ pub struct Package {
     pub sha1: String,
 }
 
+/// Result of a check that found no package.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct Missing {
+    /// Text for the operator.
+    pub reason: String,
+    /// Whether each source has said that the package does not exist. After another error, it may exist.
+    pub is_certain: bool,
+}
+
+impl Missing {
+    fn uncertain(reason: String) -> Self {
+        Self { reason, is_certain: false }
+    }
+}
+
 impl Package {
     fn new(name: &str, content: Bytes) -> Self {
         let sha1 = hex::encode(Sha1::digest(&content));
@@ -128,21 +143,21 @@ impl Packages {
     /// Checks that a release has a package at one of these paths, without loading it.
     ///
     /// # Errors
-    /// The reason why there is no package at the first path, as text for the operator.
-    pub async fn check(&self, paths: &[String]) -> Result<(), String> {
-        let mut missing = None;
+    /// The first error of a source, or else the reason why there is no package at the first path.
+    pub async fn check(&self, paths: &[String]) -> Result<(), Missing> {
         for path in paths {
-            if self.sources.has_file(path).await? {
+            if self.sources.has_file(path).await.map_err(Missing::uncertain)? {
                 return Ok(());
             }
         }
+        let mut reasons = Vec::new();
         for path in paths {
             match self.sources.check_repository(path).await {
                 Ok(()) => return Ok(()),
-                Err(why) => missing = missing.or(Some(why)),
+                Err(missing) => reasons.push(missing),
             }
         }
-        Err(missing.unwrap_or_default())
+        Err(reasons.into_iter().min_by_key(|missing| missing.is_certain).unwrap_or_default())
     }
 
     /// Returns the search for a package. Starts one if there is none.
@@ -242,12 +257,16 @@ impl Sources {
     }
 
     /// Asks the repository for the head of a package. A repository that does not support this may have the package.
-    async fn check_repository(&self, path: &str) -> Result<(), String> {
-        let response = self.request(Method::HEAD, path, true).await?;
-        if [StatusCode::METHOD_NOT_ALLOWED, StatusCode::NOT_IMPLEMENTED].contains(&response.status()) {
+    async fn check_repository(&self, path: &str) -> Result<(), Missing> {
+        let response = self.request(Method::HEAD, path, true).await;
+        let response = response.map_err(|reason| Missing { reason, is_certain: self.repository.is_none() })?;
+        let status = response.status();
+        if [StatusCode::METHOD_NOT_ALLOWED, StatusCode::NOT_IMPLEMENTED].contains(&status) {
             return Ok(());
         }
-        response.error_for_status().map(drop).map_err(|error| repository_error(path, error))
+        let is_certain = [StatusCode::NOT_FOUND, StatusCode::GONE].contains(&status);
+        let missing = |error| Missing { reason: repository_error(path, error), is_certain };
+        response.error_for_status().map(drop).map_err(missing)
     }
 
     /// Reads a package from the directory. Returns `None` if it does not exist.
@@ -308,6 +327,7 @@ fn inside(directory: &Path, path: &Path) -> Result<PathBuf, String> {
 #[cfg(test)]
 mod tests {
     use muster_control::{OperatingSystem, PackageFile, Release, Shared, ShortText};
+    use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 
     use super::*;
 
@@ -348,10 +368,33 @@ mod tests {
     async fn check_finds_a_package_at_any_of_its_paths() {
         let directory = tempfile::tempdir().unwrap();
         let (packages, paths) = (packages(directory.path()), ["linux/a.wpk".to_owned(), "linux/b.wpk".to_owned()]);
-        assert!(packages.check(&paths).await.unwrap_err().starts_with("package linux/a.wpk not found"));
+        let missing = packages.check(&paths).await.unwrap_err();
+        assert!(missing.is_certain && missing.reason.starts_with("package linux/a.wpk not found"), "{missing:?}");
         std::fs::write(directory.path().join("b.wpk"), "b").unwrap();
         assert_eq!(packages.check(&paths).await, Ok(()));
         assert!(packages.check(&["../b.wpk".to_owned()]).await.is_err());
+    }
+
+    #[tokio::test]
+    async fn error_of_the_repository_does_not_prove_that_a_package_is_missing() {
+        let _ = tokio_rustls::rustls::crypto::ring::default_provider().install_default();
+        for (status, is_certain) in [(404, true), (403, false), (503, false)] {
+            let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+            let repository = Some(format!("http://{}", listener.local_addr().unwrap()));
+            let packages = Packages::new(UpgradeConfig { repository, ..UpgradeConfig::default() });
+            let server = tokio::spawn(async move {
+                let mut stream = BufReader::new(listener.accept().await.unwrap().0);
+                let mut head = String::new();
+                while !head.ends_with("\r\n\r\n") {
+                    assert_ne!(stream.read_line(&mut head).await.unwrap(), 0);
+                }
+                stream.write_all(format!("HTTP/1.1 {status} No\r\n\r\n").as_bytes()).await.unwrap();
+            });
+            let missing = packages.check(&["a.wpk".to_owned()]).await.unwrap_err();
+            assert_eq!(missing.is_certain, is_certain, "{missing:?}");
+            assert!(missing.reason.contains(&status.to_string()), "{missing:?}");
+            server.await.unwrap();
+        }
     }
 
     #[tokio::test]

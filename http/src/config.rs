@@ -89,7 +89,16 @@ pub struct ApiConfig {
 /// Checks whether this node has upgrade packages.
 pub trait PackageCheck: Debug + Send + Sync {
     /// Returns the reason why none of these paths of a release has a package, or `None` if one has.
-    fn missing<'a>(&'a self, paths: &'a [String]) -> BoxFuture<'a, Option<String>>;
+    fn missing<'a>(&'a self, paths: &'a [String]) -> BoxFuture<'a, Option<MissingPackage>>;
+}
+
+/// Reason why a node has found no package.
+#[derive(Debug, serde::Serialize, serde::Deserialize)]
+pub struct MissingPackage {
+    /// Text for the operator.
+    pub reason: String,
+    /// Whether the package is known not to exist. It may exist if, for example, the repository is down.
+    pub is_certain: bool,
 }
 
 /// Writes enrollment tokens as the lines that operators give to the installers of agents.

@@ -54,7 +54,8 @@ pub use app::StartError;
 pub use auth::password::{HashError, hash_password};
 pub use auth::token::{SigningKeyError, generate_signing_key};
 pub use config::{
-    ApiConfig, EnrollmentCertificate, EnrollmentLineWriter, ManagerSettings, PackageCheck, RestartHandler, SecretText,
+    ApiConfig, EnrollmentCertificate, EnrollmentLineWriter, ManagerSettings, MissingPackage, PackageCheck,
+    RestartHandler, SecretText,
 };
 pub use metrics::sample_metrics;
 pub use node_origin::{NodeOrigin, NotAnOrigin};

@@ -16,7 +16,7 @@ use super::listing::{Listing, Target};
 use super::selection::TargetArgs;
 use super::{migration, share};
 use crate::client::{ClusterArgs, UNEXPECTED_RESPONSE, items};
-use crate::commands::report::{conclude, refusals};
+use crate::commands::report::{conclude, refusals, warn};
 use crate::output;
 use crate::output::{Format, OutputArgs, print, structured};
 use crate::terminal::confirm;
@@ -136,6 +136,7 @@ pub(super) async fn start(
     } else {
         eprint!("{obstacles}{}", listing.short());
     }
+    warn(&dry_run.value);
     if args.targets.dry_run || preview.targets == 0 {
         let reached = preview.reached(&agents);
         match format {

@@ -59,6 +59,14 @@ pub(crate) async fn conclude(
     followed
 }
 
+/// Prints the agents for which a command may fail, if this is the response to a dry run.
+pub(crate) fn warn(response: &CreateCommandResult) {
+    let CreateCommandResult::DryRun(dry_run) = response else { return };
+    for warning in dry_run.warnings.iter().flatten() {
+        eprintln!("warning: the command may fail for {}", items::describe(warning));
+    }
+}
+
 /// Returns one line for each reason why agents cannot receive a command, except that they need no upgrade.
 pub(crate) fn refusals(failures: &[Failure]) -> Vec<String> {
     failures.iter().filter(|failure| failure.error.code != items::UP_TO_DATE).map(items::describe).collect()

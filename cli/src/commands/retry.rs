@@ -4,7 +4,7 @@ use anyhow::{bail, ensure};
 use clap::Args;
 use muster_api::commands::{CreateCommandResult, Offline, RetryCommand};
 
-use super::report::{conclude, refusals};
+use super::report::{conclude, refusals, warn};
 use crate::client::{ClusterArgs, UNEXPECTED_RESPONSE, items};
 use crate::output::{Format, OutputArgs, agents, print, structured};
 use crate::terminal::confirm;
@@ -52,6 +52,7 @@ pub(super) async fn run(args: &RetryArgs) -> anyhow::Result<()> {
         }
     }
     preview.failed_items.iter().for_each(|failure| eprintln!("skipped {}", items::describe(failure)));
+    warn(&dry_run.value);
     let is_done = refusals(&preview.failed_items).is_empty();
     ensure!(preview.targets > 0 || is_done, "no agent can receive the command now");
     if args.dry_run || preview.targets == 0 {

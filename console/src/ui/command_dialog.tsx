@@ -13,6 +13,7 @@ import { AgentNames } from "./agent_names";
 import { Dialog } from "./dialog";
 import { Failure } from "./live";
 import { checked, Field, value } from "./parts";
+import { Warnings } from "./rollout/warnings";
 
 interface Props {
     kind: Kind;
@@ -161,6 +162,7 @@ function Preview(props: { result: DryRun | null; selected: Agent[] }): JSX.Eleme
             </dl>
             <AgentNames label="Agents" agents={reached} />
             {skipped.map(({ reason, agents }) => <AgentNames key={reason} label={`Skips ${plural(agents.length, "agent")}. ${reason}`} agents={agents} />)}
+            <Warnings result={result} />
         </div>
     );
 }

@@ -5,9 +5,9 @@ use std::pin::Pin;
 use std::sync::Arc;
 
 use muster_control::{AgentId, ShortText};
-use muster_gateway::packages::Packages;
+use muster_gateway::packages::{Missing, Packages};
 use muster_gateway::v4::{Relay, RelayError};
-use muster_http::{AgentQueryClient, AgentQueryError, AgentReplyFuture, ComponentQuery, PackageCheck};
+use muster_http::{AgentQueryClient, AgentQueryError, AgentReplyFuture, ComponentQuery, MissingPackage, PackageCheck};
 use muster_wazuh::v4::AgentQuery;
 use tokio::time::Instant;
 
@@ -30,8 +30,11 @@ impl AgentQueryClient for AgentQueryAdapter {
 pub(super) struct PackageAdapter(pub(super) Arc<Packages>);
 
 impl PackageCheck for PackageAdapter {
-    fn missing<'a>(&'a self, paths: &'a [String]) -> Pin<Box<dyn Future<Output = Option<String>> + Send + 'a>> {
-        Box::pin(async move { self.0.check(paths).await.err() })
+    fn missing<'a>(&'a self, paths: &'a [String]) -> Pin<Box<dyn Future<Output = Option<MissingPackage>> + Send + 'a>> {
+        Box::pin(async move {
+            let Missing { reason, is_certain } = self.0.check(paths).await.err()?;
+            Some(MissingPackage { reason, is_certain })
+        })
     }
 }
 

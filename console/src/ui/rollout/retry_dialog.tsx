@@ -10,6 +10,7 @@ import { count, plural } from "../../lib/time";
 import { Dialog } from "../dialog";
 import { Failure, Live } from "../live";
 import { checked } from "../parts";
+import { Warnings } from "./warnings";
 
 interface Props {
     command: Command;
@@ -69,12 +70,14 @@ export class RetryDialog extends Component<Props, State> {
         );
     }
 
-    private preview({ targets, connected, failed_items: skipped }: DryRun): JSX.Element {
+    private preview(result: DryRun): JSX.Element {
+        const { targets, connected, failed_items: skipped } = result;
         return (
             <div>
                 <div class="preview" role="status">
                     <p><b>Dry run:</b> reaches {plural(targets, "agent")}, {count(connected)} of them connected now.</p>
                     {skipped.map(({ id, error }) => <p key={error.message} class="agent-names"><b>Skips {plural(id.length, "agent")}.</b> {error.message}</p>)}
+                    <Warnings result={result} />
                 </div>
                 <footer>
                     <button type="button" onClick={this.props.close}>Cancel</button>

@@ -1,7 +1,8 @@
 //! Preflight of an upgrade: finds the agents whose nodes have no package for them.
 //!
-//! The state does not contain the packages, so each node is asked. If a node does not reply in time, its agents stay in
-//! the command.
+//! The state does not contain the packages, so each node is asked. An agent is left out only if its upgrade cannot
+//! work: it would get the command at once, from a node that is known to lack the package. Otherwise the package may be
+//! there in time, and the dry run only warns. If a node does not reply in time, its agents stay in the command.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -14,7 +15,7 @@ use muster_raft::{NodeRpcHandler, NodeRpcTopic, View};
 use tokio::time::Instant;
 
 use crate::app::App;
-use crate::config::PackageCheck;
+use crate::config::{MissingPackage, PackageCheck};
 use crate::extract::write_context::WriteContext;
 use crate::response::envelope::FailedItems;
 use crate::response::error_code::ErrorCode;
@@ -29,7 +30,7 @@ const MAX_PACKAGES: usize = 64;
 /// Paths at which one package may be.
 type Paths = Vec<String>;
 
-/// Agents that need the same package, each with its owner.
+/// Agents that need the same package, each with its owner if it is connected.
 type Agents = Vec<(AgentId, Option<NodeId>)>;
 
 /// Replies to a list of [`Paths`] with the reason why each package is missing, or `null`.
@@ -47,12 +48,13 @@ impl NodeRpcHandler for PackageHandler {
                 }
             }
             let reasons = join_all(checks).await;
-            Bytes::from(serde_json::to_vec(&reasons).expect("a list of texts"))
+            Bytes::from(serde_json::to_vec(&reasons).expect("a list of texts and flags"))
         })
     }
 }
 
-/// Removes the agents without a package from an upgrade to a release, and adds them to `failures`.
+/// Removes the agents without a package from an upgrade to a release, and adds them to `failures`. Returns the
+/// agents that stay in the command, although they may get no package.
 ///
 /// # Errors
 /// If the state cannot be read.
@@ -61,8 +63,9 @@ pub(super) async fn check(
     writer: &WriteContext,
     roll_out: &mut RollOut,
     failures: &mut FailedItems,
-) -> Result<(), Problem> {
-    let Some(Upgrade::Release(release)) = roll_out.issue.upgrade.as_deref().cloned() else { return Ok(()) };
+) -> Result<FailedItems, Problem> {
+    let mut warnings = FailedItems::default();
+    let Some(Upgrade::Release(release)) = roll_out.issue.upgrade.as_deref().cloned() else { return Ok(warnings) };
     let caller = writer.read(app).await?;
     let (planned, permissions) = (roll_out.clone(), caller.permissions().clone());
     let group = move |view: &View| {
@@ -78,17 +81,23 @@ pub(super) async fn check(
     let asked: Vec<_> = nodes.iter().map(|node| ask(app, node.id, request.clone())).collect();
     let replies = join_all(asked).await;
 
-    let (readable, mut left_out) = (caller.scope(Action::ClusterRead), BTreeSet::new());
+    let plan = &roll_out.plan;
+    let is_immediate = plan.not_before.is_none() && plan.canaries == 0 && plan.max_in_flight.is_none();
+    let readable = caller.scope(Action::ClusterRead);
+    let (mut left_out, mut warned) = (BTreeSet::new(), BTreeSet::new());
     for (node, reasons) in nodes.into_iter().zip(replies) {
-        for ((_, agents), reason) in needs.iter().zip(reasons) {
-            let Some(mut reason) = reason else { continue };
+        for ((_, agents), missing) in needs.iter().zip(reasons) {
+            let Some(MissingPackage { mut reason, is_certain }) = missing else { continue };
             if readable.allows(Resource::Node(&node.name)) {
                 reason = format!("node {}: {reason}", node.name);
             }
             // An agent without an owner can come to any node.
-            for (agent, owner) in agents {
-                if owner.is_none_or(|owner| owner == node.id) && left_out.insert(*agent) {
+            for (agent, owner) in agents.iter().filter(|(_, owner)| owner.is_none_or(|owner| owner == node.id)) {
+                if is_certain && is_immediate && owner.is_some() {
+                    left_out.insert(*agent);
                     failures.add_because(ErrorCode::NoPackage, &reason, agent);
+                } else if warned.insert(*agent) {
+                    warnings.add_because(ErrorCode::NoPackage, &reason, agent);
                 }
             }
         }
@@ -101,14 +110,15 @@ pub(super) async fn check(
             *selector = Selector::Among(targets.difference(&left_out).copied().collect());
         }
     }
-    Ok(())
+    Ok(warnings)
 }
 
 /// Returns the agents of each package, the most needed package first.
 fn by_package(control: &Control, release: &Release, targets: &[AgentId]) -> Vec<(Paths, Agents)> {
     let mut needs: BTreeMap<Paths, Agents> = BTreeMap::new();
     for agent in targets.iter().filter_map(|id| control.agents().get(*id)) {
-        needs.entry(release.paths_for(&agent.info.os)).or_default().push((agent.id, agent.session_node()));
+        let owner = agent.session_node().filter(|_| agent.is_connected());
+        needs.entry(release.paths_for(&agent.info.os)).or_default().push((agent.id, owner));
     }
     let mut needs = Vec::from_iter(needs);
     needs.sort_by_key(|(_, agents)| std::cmp::Reverse(agents.len()));
@@ -116,7 +126,7 @@ fn by_package(control: &Control, release: &Release, targets: &[AgentId]) -> Vec<
 }
 
 /// Returns the reply of a node to the request. It is empty if the node does not reply.
-async fn ask(app: &App, node: NodeId, request: Bytes) -> Vec<Option<String>> {
+async fn ask(app: &App, node: NodeId, request: Bytes) -> Vec<Option<MissingPackage>> {
     let deadline = Instant::now() + TIMEOUT;
     let Some(_turn) = app.remote_turn(deadline).await else { return Vec::new() };
     let reply = app.replica().node_rpc().with_topic(NodeRpcTopic::Packages).request(node, request, deadline).await;

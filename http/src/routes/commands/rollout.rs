@@ -77,13 +77,13 @@ async fn start(
 ) -> Result<ApiResponse<CreateCommandResult>, Problem> {
     let checked = migration::check(app, writer, &roll_out.issue, roll_out.plan.offline).await?;
     let obstacles = checked.map(|checked| checked.narrow(&mut roll_out.issue.selector, &mut failures).into());
-    packages::check(app, writer, &mut roll_out, &mut failures).await?;
+    let warnings = packages::check(app, writer, &mut roll_out, &mut failures).await?;
     if dry_run {
         let caller = writer.read(app).await?;
         let permissions = caller.permissions().clone();
         let agents = caller.view.control.agents().len();
         let result = move |view: &View| {
-            let result = dry_run::result(view, &roll_out, &permissions, failures, obstacles)?;
+            let result = dry_run::result(view, &roll_out, &permissions, failures, &warnings, obstacles)?;
             ApiResponse::new(view.index, &CreateCommandResult::DryRun(result))
         };
         return app.scan(caller.view, agents, result).await;

@@ -3,18 +3,20 @@
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
-use muster_http::{ApiConfig, PackageCheck};
+use muster_http::{ApiConfig, MissingPackage, PackageCheck};
 use serde_json::json;
 
 use crate::support::server::{Server, config};
 
-/// The packages of a node that has only this release.
+/// The packages of a node that has only this release. Its repository fails for v4.11.0.
 #[derive(Debug)]
 struct Only(&'static str);
 
 impl PackageCheck for Only {
-    fn missing<'a>(&'a self, paths: &'a [String]) -> BoxFuture<'a, Option<String>> {
-        Box::pin(async move { (!paths[0].contains(self.0)).then(|| format!("{} not found", paths[0])) })
+    fn missing<'a>(&'a self, paths: &'a [String]) -> BoxFuture<'a, Option<MissingPackage>> {
+        let missing =
+            MissingPackage { reason: format!("{} not found", paths[0]), is_certain: !paths[0].contains("v4.11.0") };
+        Box::pin(async move { (!paths[0].contains(self.0)).then_some(missing) })
     }
 }
 
@@ -38,4 +40,22 @@ async fn upgrade_leaves_out_agents_whose_node_has_no_package() {
         assert_eq!((&failed["error"]["code"], &failed["error"]["message"]), (&json!(1819), &json!(message)));
     }
     server.stop().await;
+}
+
+#[tokio::test]
+async fn upgrade_that_may_work_is_queued_and_its_dry_run_warns() {
+    let later = json!("2099-01-01T00:00:00Z");
+    for (version, field, value) in
+        [("v4.11.0", "offline", json!("fail")), ("v4.12.0", "canary", json!(1)), ("v4.12.0", "not_before", later)]
+    {
+        let server = Server::start_with(ApiConfig { packages: Some(Arc::new(Only("v4.14.7"))), ..config() }).await;
+        server.active("here", 1, "Wazuh v4.9.0").await;
+        let mut upgrade = json!({"kind": "upgrade", "selector": {"all": true}, "upgrade": {"version": version}});
+        upgrade[field] = value;
+        let dry = server.send_json("POST /v1/commands?dry_run=true", upgrade.clone()).await.json();
+        assert_eq!((&dry["targets"], &dry["warnings"][0]["id"]), (&json!(1), &json!(["001"])), "{dry}");
+        let issued = server.send_json("POST /v1/commands", upgrade).await.json();
+        assert_eq!((&issued["targets"], &issued["total_failed_items"]), (&json!(1), &json!(0)), "{issued}");
+        server.stop().await;
+    }
 }

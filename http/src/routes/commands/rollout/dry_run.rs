@@ -18,6 +18,7 @@ pub(super) fn result(
     roll_out: &RollOut,
     permissions: &Permissions,
     failed: FailedItems,
+    warnings: &FailedItems,
     obstacles: Option<Vec<Obstacle>>,
 ) -> Result<CommandDryRun, Problem> {
     let preview = view.control.preview_targets(roll_out, permissions);
@@ -40,6 +41,7 @@ pub(super) fn result(
         systems: count_by(&agents, |agent| vec![system(agent)]),
         total_failed_items: failed_items.len(),
         failed_items: failed_items.to_vec(),
+        warnings: Some(warnings.to_vec()).filter(|warnings| !warnings.is_empty()),
         obstacles,
         index: view.index.get(),
     })
