@@ -19,7 +19,7 @@ use report::Report;
 const COLUMNS: [Column<Command>; 8] = [
     ("ID", |command| cell(&command.id)),
     ("KIND", |command| cell(&command.kind)),
-    ("STATE", |command| cell(state(command))),
+    ("STATE", |command| cell(state(command)).replace(' ', "_")),
     ("AGENTS", |command| cell(&command.deliveries)),
     ("CONFIRMED", |command| cell(&command.stages.get(&api::Stage::Confirmed))),
     ("USER", |command| cell(&command.issuer)),
@@ -32,10 +32,10 @@ const COLUMNS: [Column<Command>; 8] = [
 
 const OPEN: [Column<CommandDelivery>; 5] = [
     ("AGENT", |row| cell(&row.delivery.agent)),
-    ("NAME", |row| cell(&row.name)),
     ("STAGE", |row| cell(&row.delivery.stage)),
     ("SINCE", |row| cell(&row.delivery.since)),
     ("UNTIL", |row| cell(&row.prove_by)),
+    ("NAME", |row| cell(&row.name)),
 ];
 
 /// Stages that an agent can have, except those that need no explanation.
@@ -201,7 +201,7 @@ mod tests {
             "agent": "003", "name": "web-01", "stage": "sent", "prove_by": at, "attempts": 1, "since": at, "revision": 1,
         });
         let table = section("Waits for", &[serde_json::from_value(sent).unwrap()], 4, &OPEN);
-        assert!(table.contains("003    web-01  sent") && table.ends_with("and 3 more\n"), "{table}");
+        assert!(table.contains("003    sent") && table.ends_with("web-01\nand 3 more\n"), "{table}");
         assert_eq!(section("Waits for", &[], 0, &OPEN), "");
     }
 

@@ -1,5 +1,6 @@
 //! `muster problems`: what an operator should look at.
 
+use std::io::{IsTerminal, stdout};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use clap::Args;
@@ -11,11 +12,17 @@ use crate::input::duration::UNITS;
 use crate::output::{Column, ListOutput, cell};
 
 const COLUMNS: [Column<ClusterProblem>; 4] = [
-    ("SEVERITY", |problem| cell(&problem.severity)),
-    ("AGE", |problem| cell(&problem.since.map(age))),
     ("KIND", |problem| cell(&problem.kind)),
     ("PROBLEM", |problem| cell(&problem.detail)),
+    ("SEVERITY", |problem| cell(&problem.severity)),
+    ("AGE", |problem| cell(&problem.since.map(age))),
 ];
+
+/// Returns the columns. A terminal has the sentence last, where it is never cut. Scripts rely on the first two positions.
+fn columns(is_terminal: bool) -> [Column<ClusterProblem>; 4] {
+    let [kind, problem, severity, age] = COLUMNS;
+    if is_terminal { [severity, age, kind, problem] } else { COLUMNS }
+}
 
 /// Arguments of `muster problems`.
 #[derive(Debug, Args)]
@@ -34,7 +41,7 @@ pub async fn run(args: &ProblemsArgs) -> anyhow::Result<()> {
     let mut client = args.cluster.log_in().await?;
     let response = client.send(ListProblems::request().with_parameter("limit", MAX_LIMIT).keep_json()).await?;
     let problems = received_field!(response, problems).into_items();
-    args.output.print(problems, &COLUMNS, |problem| cell(&problem.kind))
+    args.output.print(problems, &columns(stdout().is_terminal()), |problem| cell(&problem.kind))
 }
 
 /// Returns the time since `since` in its largest unit, such as `3h`.
@@ -67,6 +74,7 @@ SEVERITY  AGE  KIND            PROBLEM
 critical  3h   lost_node       Node node-2 does not run.
 -         -    flapping_agent  Agent web connects again and again.
 ";
-        assert_eq!(table(&problems, &COLUMNS), expected);
+        assert_eq!(table(&problems, &columns(true)), expected);
+        assert!(table(&problems, &columns(false)).contains("\nlost_node       Node node-2 does not run.  "));
     }
 }

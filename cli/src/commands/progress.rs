@@ -27,10 +27,10 @@ const STALLED_AFTER: Duration = Duration::from_secs(5);
 
 pub(super) const FAILED: [Column<CommandDelivery>; 5] = [
     ("AGENT", |row| cell(&row.delivery.agent)),
-    ("NAME", |row| cell(&row.name)),
     ("STAGE", |row| cell(&row.delivery.stage)),
     ("REASON", |row| cell(&row.delivery.reason)),
     ("ANSWER", |row| cell(&row.delivery.answer)),
+    ("NAME", |row| cell(&row.name)),
 ];
 
 /// Returns the first of `total` agents, and until when the command waits for those that have received it.
