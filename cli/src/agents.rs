@@ -36,6 +36,8 @@ pub enum AgentsCommand {
     Reconnect(rollout::RolloutArgs),
     /// Upgrades agents, and shows the progress. Ctrl-C ends only the display.
     Upgrade(rollout::UpgradeArgs),
+    /// Upgrades agents with a custom package. `muster commands list` shows the progress.
+    UpgradeCustom(change::CustomUpgradeArgs),
     /// Moves agents from 4.x to Wazuh 5.x, and shows the progress. Ctrl-C ends only the display.
     ///
     /// Agents that cannot move stay as they are. `--dry-run` lists them with the reasons. Without `--canary`, 5 agents
@@ -83,6 +85,7 @@ pub async fn run(command: &AgentsCommand) -> anyhow::Result<()> {
         AgentsCommand::Restart(args) => rollout::run(NewCommandKind::Restart, args).await,
         AgentsCommand::Reconnect(args) => rollout::run(NewCommandKind::Reconnect, args).await,
         AgentsCommand::Upgrade(args) => rollout::upgrade(args).await,
+        AgentsCommand::UpgradeCustom(args) => change::upgrade_custom(args).await,
         AgentsCommand::Migrate(args) => migration::run(args).await,
         AgentsCommand::Remove(args) => change::remove(args).await,
         AgentsCommand::Assign(args) => change::assign(args).await,

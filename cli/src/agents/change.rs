@@ -1,11 +1,13 @@
-//! `muster agents remove`, `assign` and `respond`: one request for many agents.
+//! `muster agents remove`, `assign`, `respond` and `upgrade-custom`: one request for many agents.
 
 use anyhow::ensure;
 use clap::Args;
 use muster_api::wazuh::agents::RemoveAgents;
 use muster_api::wazuh::commands::RunActiveResponse;
 use muster_api::wazuh::membership::{AssignAgents, UnassignAgents};
+use muster_api::wazuh::upgrades::UpgradeAgentsWithPackage;
 use muster_api::{Items, Request};
+use serde::de::DeserializeOwned;
 use serde_json::json;
 
 use super::listing::{Listing, Target};
@@ -61,8 +63,32 @@ pub struct RespondArgs {
     common: CommonArgs,
 }
 
+/// Arguments of `muster agents upgrade-custom`.
+#[derive(Debug, Args)]
+pub struct CustomUpgradeArgs {
+    #[command(flatten)]
+    targets: TargetArgs,
+    /// Name of a .wpk file in upgrades.directory of each node. The command uploads nothing.
+    #[arg(long, value_name = "NAME", value_parser = package_name)]
+    package: String,
+    /// Script in the package that installs it. Default: upgrade.sh, or upgrade.bat on Windows.
+    #[arg(long, value_name = "NAME")]
+    installer: Option<String>,
+    #[command(flatten)]
+    common: CommonArgs,
+}
+
+/// Refuses a path: the nodes would ignore its directory, and could send another file with the same name.
+fn package_name(text: &str) -> Result<String, &'static str> {
+    if text.contains('/') {
+        Err("expected the name of a file in upgrades.directory, not a path")
+    } else {
+        Ok(text.to_owned())
+    }
+}
+
 /// Request for a batch of agents, and the words for its result, such as `removed`.
-pub(super) type Step = (Request<Items<String>>, String);
+pub(super) type Step<T = String> = (Request<Items<T>>, String);
 
 pub(super) async fn remove(args: &RemoveArgs) -> anyhow::Result<()> {
     let mut client = log_in(&args.targets, &args.common).await?;
@@ -102,6 +128,15 @@ pub(super) async fn respond(args: &RespondArgs) -> anyhow::Result<()> {
     let request =
         RunActiveResponse::request().with_json(&json!({ "command": args.command, "arguments": args.arguments }));
     change(&mut client, &[(request, format!("{} is on its way", args.command))], &agents, args.common.output).await
+}
+
+pub(super) async fn upgrade_custom(args: &CustomUpgradeArgs) -> anyhow::Result<()> {
+    let mut client = log_in(&args.targets, &args.common).await?;
+    let effect = |agents: &str| format!("install {} on {agents}, without canary agents", args.package);
+    let Some(agents) = prepare(&mut client, &args.targets, args.common.output, effect, 1).await? else { return Ok(()) };
+    let request = UpgradeAgentsWithPackage::request().with_parameter("file_path", format!("/{}", args.package));
+    let request = request.with_optional_parameter("installer", args.installer.as_ref());
+    change(&mut client, &[(request, "upgrade queued".to_owned())], &agents, args.common.output).await
 }
 
 /// Checks that the user has selected agents, and logs in.
@@ -145,9 +180,9 @@ fn print_result(output: ResultOutput, listing: &Listing<'_>, is_dry_run: bool, t
 ///
 /// # Errors
 /// Fails if a step fails for an agent, or if the cluster refuses a batch. The later steps are left out.
-pub(super) async fn change(
+pub(super) async fn change<T: Clone + DeserializeOwned>(
     client: &mut Client,
-    steps: &[Step],
+    steps: &[Step<T>],
     agents: &[Target],
     output: ResultOutput,
 ) -> anyhow::Result<()> {
@@ -169,9 +204,9 @@ pub(super) async fn change(
 ///
 /// # Errors
 /// Fails if the cluster refuses a batch. Then the error contains the number of agents that were changed before.
-async fn send<'a>(
+async fn send<'a, T: Clone + DeserializeOwned>(
     client: &mut Client,
-    (request, done): &Step,
+    (request, done): &Step<T>,
     agents: &'a [Target],
     output: ResultOutput,
 ) -> anyhow::Result<(Listing<'a>, usize)> {

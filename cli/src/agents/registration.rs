@@ -1,15 +1,18 @@
 //! `muster agents register`, `key`, `rename` and `approve`: the registration of single agents.
 
+use std::path::PathBuf;
+
 use anyhow::Context;
 use clap::Args;
 use muster_api::agents::{ApproveReenrollment, NewName, RenameAgent};
-use muster_api::wazuh::agents::{GetAgentKey, RegisterAgent};
+use muster_api::wazuh::agents::{GetAgentKey, InsertAgent, RegisterAgent};
 use serde_json::json;
 
 use super::change::{change, log_in, prepare};
 use super::reference::AgentReference;
 use super::selection::{TargetArgs, read_one};
 use crate::client::{CommonArgs, UNEXPECTED_RESPONSE, items};
+use crate::input::password_file;
 
 /// Arguments of `muster agents register`.
 #[derive(Debug, Args)]
@@ -20,6 +23,12 @@ pub struct RegisterArgs {
     /// Address or network from which the agent may connect.
     #[arg(long, value_name = "ADDRESS", default_value = "any")]
     address: String,
+    /// Id of the new agent, for example 042. Default: the next free id.
+    #[arg(long, value_name = "ID")]
+    id: Option<String>,
+    /// File with the key in its first line: 64 letters and digits, as in client.keys. Default: a random key.
+    #[arg(long, value_name = "FILE")]
+    key_file: Option<PathBuf>,
     #[command(flatten)]
     common: CommonArgs,
 }
@@ -64,7 +73,20 @@ pub struct ApproveArgs {
 }
 
 pub(super) async fn register(args: &RegisterArgs) -> anyhow::Result<()> {
-    let request = RegisterAgent::request().with_json(&json!({ "name": args.name, "ip": args.address }));
+    let mut body = json!({ "name": args.name, "ip": args.address });
+    if let Some(id) = &args.id {
+        body["id"] = json!(id);
+    }
+    if let Some(file) = &args.key_file {
+        let key = password_file::read(file).with_context(|| format!("cannot read {}", file.display()))?;
+        body["key"] = json!(key.reveal());
+    }
+    let request = if args.id.is_some() || args.key_file.is_some() {
+        body["force"] = json!({ "enabled": false }); // by default, this operation replaces an agent with the same name
+        InsertAgent::request().with_json(&body)
+    } else {
+        RegisterAgent::request().with_json(&body)
+    };
     let agent = args.common.cluster.log_in().await?.send_once(request).await?.data;
     eprintln!("registered {} with the id {}; import this key on the agent with manage_agents -i", args.name, agent.id);
     args.common.output.print(&agent, &format!("{}\n", agent.key))

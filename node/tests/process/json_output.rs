@@ -91,6 +91,25 @@ fn agents_and_nodes_are_named_in_any_way_and_typos_refused() {
 }
 
 #[test]
+fn agent_gets_a_chosen_id_and_key_and_a_custom_package() {
+    let single = Single::new();
+    let _node = single.start(&single.config("one", ""));
+    single.serves();
+    let user = User(&single);
+    user.log_in();
+    let _agents = start_agents(&user, 1);
+    let key = "a1".repeat(32);
+    user.write("key", &format!("{key}\n"));
+    assert_eq!(user.json("agents register printer --id 042 --key-file key")["id"], "042");
+    user.error("agents register printer --id 043", 1);
+    assert_eq!(user.json("agents key printer")["id"], "042");
+
+    assert!(user.error("agents upgrade-custom 1 --package /tmp/a.wpk --yes", 64).contains("not a path"));
+    assert_eq!(user.json("agents upgrade-custom 1 --package a.wpk --yes")["agents"][0]["id"], "001");
+    assert_eq!(user.json("commands list")[0]["kind"], "upgrade");
+}
+
+#[test]
 fn standard_output_has_only_the_document() {
     let single = Single::new();
     let config = single.config("one", "");

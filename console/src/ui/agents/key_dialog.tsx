@@ -32,20 +32,25 @@ export function KeyDialog(props: { name: string; agent: AgentKey; close: () => v
 interface State {
     name: string;
     address: string;
+    id: string;
+    secret: string;
     isBusy: boolean;
     problem: Problem | null;
     agent: AgentKey | null;
 }
 
 export class RegistrationDialog extends Component<{ close: () => void }, State> {
-    state: State = { name: "", address: "", isBusy: false, problem: null, agent: null };
+    state: State = { name: "", address: "", id: "", secret: "", isBusy: false, problem: null, agent: null };
 
     private async send(event: Event): Promise<void> {
         event.preventDefault();
-        const { name, address } = this.state;
+        const { name, address, id, secret } = this.state;
         this.setState({ isBusy: true, problem: null });
         try {
-            const { data } = await change("POST /agents", { json: { name: name.trim(), ip: address.trim() || undefined } });
+            const json = { name: name.trim(), ip: address.trim() || undefined };
+            // By default, an insertion replaces an agent with the same name or address.
+            const chosen = { id: id.trim() || undefined, key: secret.trim() || undefined, force: { enabled: false } };
+            const { data } = await (chosen.id || chosen.key ? change("POST /agents/insert", { json: { ...json, ...chosen } }) : change("POST /agents", { json }));
             this.setState({ agent: data });
         } catch (error) {
             this.setState({ isBusy: false, problem: problemFrom(error) });
@@ -54,7 +59,7 @@ export class RegistrationDialog extends Component<{ close: () => void }, State> 
 
     render(): JSX.Element {
         const { close } = this.props;
-        const { name, address, isBusy, problem, agent } = this.state;
+        const { name, address, id, secret, isBusy, problem, agent } = this.state;
         if (agent) return <KeyDialog name={name.trim()} agent={agent} close={close} isNew />;
         return (
             <Dialog title="Register an agent by hand" close={close}>
@@ -65,6 +70,12 @@ export class RegistrationDialog extends Component<{ close: () => void }, State> 
                     </Field>
                     <Field label="May connect from" hint="An address, or a network such as 10.0.0.0/24. It cannot be changed later.">
                         <input placeholder="any" value={address} onInput={(event) => this.setState({ address: value(event) })} />
+                    </Field>
+                    <Field label="Id" hint="Such as 042.">
+                        <input placeholder="the next free id" inputMode="numeric" value={id} onInput={(event) => this.setState({ id: value(event) })} />
+                    </Field>
+                    <Field label="Key" hint="64 letters and digits, as in client.keys.">
+                        <input placeholder="a random key" autocomplete="off" value={secret} onInput={(event) => this.setState({ secret: value(event) })} />
                     </Field>
                     {problem ? <Failure problem={problem} /> : null}
                     <footer>

@@ -9,7 +9,7 @@ import { link } from "../../lib/route";
 import { notifyFailure } from "../notices";
 import { KeyDialog } from "./key_dialog";
 import { Menu } from "./menu";
-import { askActiveResponse, askApproval, askRename, throwFailure } from "./questions";
+import { askActiveResponse, askApproval, askCustomUpgrade, askRename, throwFailure } from "./questions";
 
 export function mayChangeRegistration(): boolean {
     return can("agent:create") && can("agent:delete");
@@ -40,6 +40,7 @@ export class MoreActions extends Component<{ agent: Agent }, { key: AgentKey | u
                     {item("Rename", mayChangeRegistration(), () => askRename(agent))}
                     {item("Approve re-enrollment", mayChangeRegistration(), () => askApproval(agent))}
                     {item("Show key", true, () => void this.showKey())}
+                    {item("Upgrade with a custom package", can("agent:upgrade"), () => askCustomUpgrade(agent))}
                     {item("Run active response", can("active-response:command"), () => askActiveResponse(agent))}
                     {can("security:read_config") ? <a class="item" href={link(["audit"], { object: `agent ${agent.id}` })}>Audit records</a> : null}
                 </Menu>

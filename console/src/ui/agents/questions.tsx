@@ -90,6 +90,31 @@ export function askActiveResponse(agent: Agent): void {
     });
 }
 
+export function askCustomUpgrade(agent: Agent): void {
+    let [name, installer] = ["", ""];
+    ask({
+        title: `Upgrade ${agent.name} with a custom package`,
+        body: (
+            <div class="agent-form">
+                <Field label="Package" hint="Name of a .wpk file in upgrades.directory of each node.">
+                    <input autofocus required onInput={(event) => (name = value(event).trim())} />
+                </Field>
+                <Field label="Installer" hint="A script in the package. Empty: upgrade.sh, or upgrade.bat on Windows.">
+                    <input onInput={(event) => (installer = value(event).trim())} />
+                </Field>
+            </div>
+        ),
+        action: "Install the package",
+        isDangerous: true,
+        run: async () => {
+            if (name.includes("/")) throw new Problem("Type the name of a file in upgrades.directory, not a path.", 400);
+            const query = { agents_list: agent.id, file_path: `/${name}`, installer: installer || undefined };
+            throwFailure((await change("PUT /agents/upgrade_custom", { query })).data.failed_items);
+            notify(`The upgrade of ${agent.name} is queued. The page Commands shows its progress.`);
+        },
+    });
+}
+
 export function askOnlyGroup(agent: Agent, group: string): void {
     const [ids, before] = [[agent.id], agent.group ?? []];
     ask({
