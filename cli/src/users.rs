@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use anyhow::{Context, ensure};
 use clap::{Args, Subcommand};
+use muster_api::wazuh::login::GetMe;
 use muster_api::wazuh::security::{
     ChangeUser, ChangedUser, CreateUser, LinkRoles, ListUsers, NewUser, RemoveUsers, SetRunAs, UnlinkRoles, User,
 };
@@ -14,7 +15,7 @@ use crate::input::password_file;
 use crate::output::{Column, cell};
 use crate::security::Switch;
 use crate::security::directory::{Directory, find, read_all};
-use crate::security::links::Links;
+use crate::security::links::{Links, OWN_ORDER, is_reordered};
 use crate::security::objects::{self, ListArgs, RemoveArgs, read_list, report};
 use crate::terminal;
 
@@ -180,7 +181,12 @@ async fn set_roles(args: &SetRolesArgs) -> anyhow::Result<()> {
     let users = read_all(&mut client, ListUsers::request()).await?;
     let (id, user) = find("user", users, |user| user.username.clone().zip(user.id), &args.name)?;
     let wanted = if args.none { Vec::new() } else { Directory::roles(&mut client).await?.ids(&args.roles)? };
-    roles_of(id).replace(&mut client, &user.roles.unwrap_or_default(), &wanted).await?;
+    let present = user.roles.unwrap_or_default();
+    if is_reordered(&present, &wanted) {
+        let me = items::affected(client.send(GetMe::request()).await?)?;
+        ensure!(me.iter().all(|me| cell(&me.username) != args.name), OWN_ORDER);
+    }
+    roles_of(id).replace(&mut client, &present, &wanted).await?;
     report(&args.common, "changed", id, &args.name)
 }
 

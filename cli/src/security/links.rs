@@ -41,6 +41,14 @@ impl<T: Clone + DeserializeOwned> Links<T> {
     }
 }
 
+/// Refusal for users who change the order of their own links.
+pub(crate) const OWN_ORDER: &str = "a new order first removes one of your own permissions, so you may be unable to add it again; ask another administrator";
+
+/// Returns whether a link has to be removed and added again.
+pub(crate) fn is_reordered(present: &[u64], wanted: &[u64]) -> bool {
+    steps(present, wanted).iter().any(|step| matches!(step, Step::Unlink(id) if wanted.contains(id)))
+}
+
 /// Returns the steps from one list to the other. Removals come last, so a refused addition takes nothing away.
 fn steps(present: &[u64], wanted: &[u64]) -> Vec<Step> {
     let (mut list, mut steps) = (present.to_vec(), Vec::new());
@@ -86,5 +94,6 @@ mod tests {
     #[test]
     fn links_that_stay_in_order_are_never_removed() {
         assert_eq!(steps(&[1, 2, 3], &[2, 4, 3]), [Step::Link(4, 2), Step::Unlink(1)]);
+        assert!(!is_reordered(&[1, 2, 3], &[2, 4, 3]) && is_reordered(&[1, 2], &[2, 1]));
     }
 }

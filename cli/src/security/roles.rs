@@ -1,13 +1,14 @@
 //! `muster roles`: roles, which give policies to users.
 
-use anyhow::Context;
+use anyhow::{Context, ensure};
 use clap::{Args, Subcommand};
+use muster_api::wazuh::login::GetMe;
 use muster_api::wazuh::security::{
     ChangeRole, ChangedRole, CreateRole, LinkPolicies, ListRoles, NewRole, RemoveRoles, Role, UnlinkPolicies,
 };
 
 use super::directory::{Directory, find, read_all};
-use super::links::Links;
+use super::links::{Links, OWN_ORDER, is_reordered};
 use super::objects::{self, ListArgs, RemoveArgs, read_list, report};
 use crate::client::{CommonArgs, items};
 use crate::output::{Column, cell};
@@ -139,6 +140,11 @@ async fn set_policies(args: &SetPoliciesArgs) -> anyhow::Result<()> {
     let roles = read_all(&mut client, ListRoles::request()).await?;
     let (id, role) = find("role", roles, |role| role.name.clone().zip(role.id), &args.role)?;
     let wanted = if args.none { Vec::new() } else { Directory::policies(&mut client).await?.ids(&args.policies)? };
-    policies_of(id).replace(&mut client, &role.policies.unwrap_or_default(), &wanted).await?;
+    let present = role.policies.unwrap_or_default();
+    if is_reordered(&present, &wanted) {
+        let me = items::affected(client.send(GetMe::request()).await?)?;
+        ensure!(me.iter().flat_map(|me| &me.roles).all(|own| own.name.as_str() != args.role), OWN_ORDER);
+    }
+    policies_of(id).replace(&mut client, &present, &wanted).await?;
     report(&args.common, "changed", id, &args.role)
 }
