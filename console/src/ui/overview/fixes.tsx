@@ -1,15 +1,14 @@
-/** The button of a problem. It performs the fix if one operation does it. Otherwise it opens the place, or shows the steps. */
+/** The button of a problem. It opens the dialog or the page with the fix, or shows the steps. */
 
 import { Component, h } from "preact";
-import { change, get } from "../../api/client";
+import { get } from "../../api/client";
 import { can } from "../../api/permissions";
 import type { ClusterProblem, Command } from "../../api/schema";
 import { link } from "../../lib/route";
 import { planOf } from "../../pages/command";
 import { Dialog } from "../dialog";
-import { ask } from "../kit/confirmation";
 import { CopyBlock } from "../kit/copy_block";
-import { notify, notifyFailure } from "../notices";
+import { notifyFailure } from "../notices";
 import { RetryDialog } from "../rollout/retry_dialog";
 
 /** What to do on a host, with the text to copy. */
@@ -50,26 +49,13 @@ export function Fix(props: { problem: ClusterProblem }): JSX.Element {
         case "stopped_command":
             return command && ["agent:restart", "agent:reconnect", "agent:upgrade"].some(can) ? <Retry id={command} /> : open("Open the command", ["commands", String(command)]);
         case "paused_retention":
-            return can("agent:delete") ? <button type="button" onClick={() => confirmRetention(group)}>Confirm the policy</button> : open("Open the agents", ["agents"], { group });
+            return open("Review the policy", ["settings", "retention"]);
         case "outstanding_files":
         case "refused_files":
             return count > 1 ? open("Open the agents", ["agents"], { status: "active", files: "not synced" }) : openAgent();
         default:
             return agent ? openAgent() : open("Open the cluster", ["cluster"]);
     }
-}
-
-function confirmRetention(group: string | undefined): void {
-    ask({
-        title: `Confirm the retention policy for ${group ?? "all agents"}`,
-        body: "The policy then removes the agents that are due, with their keys. They must enroll again to return.",
-        action: "Remove the due agents",
-        isDangerous: true,
-        run: async () => {
-            await change("POST /v1/agents/retention/{group_id}/confirm", { path: { group_id: group ?? "all" } });
-            notify("The retention policy continues.");
-        },
-    });
 }
 
 /** Opens the dialog of the command's page, which shows a dry run first. */
