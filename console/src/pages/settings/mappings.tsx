@@ -68,11 +68,13 @@ async function save(mapping: Mapping | undefined, values: Values): Promise<strin
         await linkNew(`Mapping ${json.name}`, setMappedRoles((created as Mapping).id, [], values.roles));
         return `Mapping ${json.name} created.`;
     }
-    // A new condition may end the user's own login, so it comes last. New roles end only run_as logins.
-    await setMappedRoles(mapping.id, mapping.roles, values.roles);
+    // In this order, the old condition never gives a new role, and the new condition never gives an old one.
+    const kept = mapping.roles.filter((role) => values.roles.includes(role));
+    await setMappedRoles(mapping.id, mapping.roles, kept);
     if (json.name !== mapping.name || JSON.stringify(json.rule) !== JSON.stringify(mapping.rule)) {
         changed(await change("PUT /security/rules/{rule_id}", { path: { rule_id: mapping.id }, json }));
     }
+    await setMappedRoles(mapping.id, kept, values.roles);
     return `Mapping ${json.name} saved.`;
 }
 
