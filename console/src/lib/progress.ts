@@ -35,6 +35,8 @@ export interface Wave {
     cells: Cell[];
 }
 
+export const CANARIES = "Canaries";
+
 /** Largest number of rows after the canaries. If a rollout has more waves, a row has several. */
 const MAX_ROWS = 10;
 
@@ -48,7 +50,7 @@ export function wavesOf(
 ): Wave[] {
     const cells = agents.map((agent, index) => ({ agent, stage: legend[stages.charCodeAt(index) - "a".charCodeAt(0)] ?? "" }));
     const canaries = cells.splice(0, plan?.canary ?? 0);
-    const waves: Wave[] = canaries.length > 0 ? [{ title: "Canaries", cells: canaries }] : [];
+    const waves: Wave[] = canaries.length > 0 ? [{ title: CANARIES, cells: canaries }] : [];
     const size = plan?.max_in_flight ?? cells.length;
     const total = cells.length > 0 ? Math.ceil(cells.length / size) : 0;
     const perRow = Math.ceil(total / MAX_ROWS);

@@ -25,7 +25,7 @@ export function Causes(props: { reasons: ReasonCount[]; examples: Delivery[]; se
         const named = known.slice(0, NAMED);
         return (
             <li key={`${stage} ${reason}`}>
-                <b class="bad-text">{count(agents)}</b> {reasonInWords(reason)}
+                <b class="bad-text">{count(agents)}</b> × {reasonInWords(reason)}
                 {answers.slice(0, NAMED).map((answer) => <p key={answer}><code>{answer}</code></p>)}
                 <p class="examples">
                     {named.map(({ agent, name }) => <button key={agent} type="button" class="plain" onClick={() => props.select(agent)}>{name ?? agent}</button>)}
@@ -45,7 +45,7 @@ export function Proofs(props: { command: Command; reasons: ReasonCount[] }): JSX
         <Panel title={title}>
             <p class="big">{count(command.stages.confirmed ?? 0)} of {plural(command.deliveries, "agent")}</p>
             <ul class="causes">
-                {largestFirst(reasons, ["confirmed", "written"]).map(({ reason, agents }) => <li key={reason}><b>{count(agents)}</b> {reasonInWords(reason)}</li>)}
+                {largestFirst(reasons, ["confirmed", "written"]).map(({ reason, agents }) => <li key={reason}><b>{count(agents)}</b> × {reasonInWords(reason)}</li>)}
             </ul>
             <p class="quiet">An agent counts when it has shown the effect. Accepting the command is not enough.</p>
         </Panel>

@@ -1,7 +1,7 @@
 /** One cell for each agent of a command. The cells are on a canvas: 50,000 elements would block the page for seconds. */
 
 import { Component, h } from "preact";
-import { type Cell, DONE, FAILED, type Wave } from "../../lib/progress";
+import { CANARIES, type Cell, DONE, FAILED, type Wave } from "../../lib/progress";
 import { count } from "../../lib/time";
 import { tone } from "../parts";
 
@@ -15,8 +15,9 @@ type Select = (agent: string) => void;
 
 export function Waves(props: { waves: Wave[]; select: Select }): JSX.Element {
     const total = props.waves.reduce((sum, wave) => sum + wave.cells.length, 0);
-    const [, pitch] = PITCHES.find(([most]) => total <= most) ?? PITCHES[0];
     const row = ({ title, cells }: Wave) => {
+        // The canaries of a large rollout keep large cells.
+        const [, pitch] = PITCHES.find(([most]) => (title === CANARIES ? cells.length : total) <= most) ?? PITCHES[0];
         const among = (stages: string[]) => cells.reduce((sum, cell) => sum + Number(stages.includes(cell.stage)), 0);
         const [done, failed] = [`${count(among(DONE))} of ${count(cells.length)}`, among(FAILED)];
         return (
@@ -33,7 +34,14 @@ function idOf(cell: Cell): string {
     return String(cell.agent).padStart(3, "0");
 }
 
-class Cells extends Component<{ cells: Cell[]; pitch: number; label: string; select: Select }, {}> {
+interface Props {
+    cells: Cell[];
+    pitch: number;
+    label: string;
+    select: Select;
+}
+
+class Cells extends Component<Props, {}> {
     private canvas: HTMLCanvasElement | undefined;
     private columns = 1;
     private readonly redraw = () => this.draw();
@@ -47,8 +55,12 @@ class Cells extends Component<{ cells: Cell[]; pitch: number; label: string; sel
         this.draw();
     }
 
-    componentDidUpdate(): void {
-        this.draw();
+    /** Most waves of a running rollout do not change. */
+    componentDidUpdate(previous: Props): void {
+        const { cells, pitch } = this.props;
+        const isSame = pitch === previous.pitch && cells.length === previous.cells.length
+            && cells.every((cell, index) => cell.stage === previous.cells[index].stage);
+        if (!isSame) this.draw();
     }
 
     componentWillUnmount(): void {
