@@ -51,8 +51,8 @@ fn fitted<R: AsRef<[String]>>(rows: &[R], limit: usize) -> String {
     for row in rows {
         let mut cells = Vec::new();
         for &(column, width) in &columns {
-            let most = if column + 1 == widths.len() { usize::MAX } else { MAX_LINES };
-            let (lines, is_whole) = lines(row.as_ref().get(column).map_or("", String::as_str), width, most);
+            let is_last = column + 1 == widths.len();
+            let (lines, is_whole) = lines(row.as_ref().get(column).map_or("", String::as_str), width, is_last);
             is_cut |= !is_whole;
             cells.push((lines, width));
         }
@@ -91,12 +91,16 @@ fn visible_columns(widths: &[usize], limit: usize) -> Vec<(usize, usize)> {
     columns.into_iter().map(|(column, width)| (column, width.min(widest))).collect()
 }
 
-/// Returns at most `most` lines of this width for a cell, and whether they contain all of it.
-fn lines(cell: &str, width: usize, most: usize) -> (Vec<String>, bool) {
+/// Returns the lines of this width for a cell, and whether they contain all of it. Words in the last column are never cut.
+fn lines(cell: &str, width: usize, is_last: bool) -> (Vec<String>, bool) {
     if cell.chars().count() <= width {
         return (vec![cell.to_owned()], true);
     }
-    let most = if cell.split_whitespace().count() >= SENTENCE { most } else { 1 };
+    let most = match cell.split_whitespace().count() {
+        2.. if is_last => usize::MAX,
+        SENTENCE.. => MAX_LINES,
+        _ => 1,
+    };
     let characters: Vec<char> = cell.chars().collect();
     let (mut lines, mut rest) = (Vec::<String>::new(), &characters[..]);
     while rest.len() > width {
@@ -139,6 +143,14 @@ ID   GROUPS             STATUS
         assert_eq!(
             table(&rows, 26),
             "KIND  PROBLEM\nlost  Node 2 does not run.\n      Start it, or replace\n      it.\n"
+        );
+    }
+
+    #[test]
+    fn a_few_words_in_the_last_column_stay_whole() {
+        assert_eq!(
+            table(&[["nodes", "node-1:55000, node-2:55000"]], 22),
+            "nodes  node-1:55000,\n       node-2:55000\n"
         );
     }
 
