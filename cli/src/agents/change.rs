@@ -127,7 +127,7 @@ pub(super) async fn respond(args: &RespondArgs) -> anyhow::Result<()> {
     let Some(agents) = prepare(&mut client, &args.targets, args.common.output, effect, 1).await? else { return Ok(()) };
     let request =
         RunActiveResponse::request().with_json(&json!({ "command": args.command, "arguments": args.arguments }));
-    change(&mut client, &[(request, format!("{} is on its way", args.command))], &agents, args.common.output).await
+    change(&mut client, &[(request, "accepted".to_owned())], &agents, args.common.output).await
 }
 
 pub(super) async fn upgrade_custom(args: &CustomUpgradeArgs) -> anyhow::Result<()> {

@@ -64,7 +64,7 @@ pub(super) async fn put(args: &PutArgs) -> Result<(), Failure> {
     let mut parts = Parts::default();
     parts.write(EditAction::Replace, &args.path, &content);
     let mut client = args.common.cluster.log_in().await.map_err(Failure::of_request)?;
-    push::apply(&mut client, &parts.requests, json!({ "written": [args.path.as_str()] }), args.common.output).await
+    push::apply(&mut client, &parts.requests, json!({ "path": args.path.as_str() }), args.common.output).await
 }
 
 pub(super) async fn remove(args: &RemoveArgs) -> Result<(), Failure> {
@@ -72,7 +72,7 @@ pub(super) async fn remove(args: &RemoveArgs) -> Result<(), Failure> {
     confirm_unless(args.yes, &format!("remove {} from all hosts", args.path)).map_err(Failure::of_request)?;
     let mut parts = Parts::default();
     parts.add(EditAction::Delete, &args.path, None);
-    push::apply(&mut client, &parts.requests, json!({ "deleted": [args.path] }), args.common.output).await
+    push::apply(&mut client, &parts.requests, json!({ "path": args.path }), args.common.output).await
 }
 
 fn read(args: &PutArgs) -> anyhow::Result<Vec<u8>> {
