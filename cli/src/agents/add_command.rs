@@ -4,7 +4,7 @@ use clap::{Args, ValueEnum};
 use muster_api::add_command::{GetAddCommand, PasswordSource};
 
 use super::selection::word;
-use crate::client::ClusterArgs;
+use crate::client::{ClusterArgs, names};
 use crate::output::{Format, OutputArgs, cell, print, structured};
 
 /// Arguments of `muster agents add-command`.
@@ -55,7 +55,9 @@ pub(super) async fn run(args: &AddCommandArgs) -> anyhow::Result<()> {
         .with_optional_parameter("name", args.name.as_ref())
         .with_optional_parameter("addresses", list(&args.address))
         .with_optional_parameter("include_password", args.include_password.then_some(true));
-    let response = args.cluster.log_in().await?.send(request.keep_json()).await?;
+    let mut client = args.cluster.log_in().await?;
+    names::check_groups(&mut client, &args.group).await?;
+    let response = client.send(request.keep_json()).await?;
     if matches!(args.output.format, Format::Json | Format::Yaml) {
         return Ok(print(&structured(&response, args.output.format)?)?);
     }

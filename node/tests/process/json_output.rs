@@ -66,7 +66,13 @@ fn agents_and_nodes_are_named_in_any_way_and_typos_refused() {
         let error = user.error(&format!("{line} nod-1"), 1);
         assert!(error.ends_with("(did you mean node-1?); members: 1 (node-1)\n"), "{line}: {error}");
     }
-    for line in ["agents list --group", "agents assign 1 --to", "groups show", "agents retention show"] {
+    for line in [
+        "agents list --group",
+        "agents assign 1 --to",
+        "agents add-command --group",
+        "groups show",
+        "agents retention show",
+    ] {
         let error = user.error(&format!("{line} defualt"), 1);
         assert!(error.ends_with("(did you mean default?); known: default\n"), "{line}: {error}");
     }
