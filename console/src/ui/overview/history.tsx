@@ -14,6 +14,9 @@ import { amount, type Interval, intervals, type Line, seconds, sum } from "./ser
 
 const RANGES = new Map([["1h", "1 hour"], ["24h", "24 hours"], ["30d", "30 days"]]);
 
+/** A new cluster shows 5 minutes. */
+const FEWEST_BUCKETS = 10;
+
 const AGENTS: Line[] = [
     { label: "Active", colour: "chart-1", isFilled: true, value: (counts) => counts.active },
     { label: "Lowest", colour: "chart-3", value: (counts) => (counts.min_active < counts.active ? counts.min_active : null) },
@@ -30,14 +33,17 @@ interface Shown {
     history: FleetHistory;
 }
 
-/** Without a known `range`, it shows 24 hours, or 1 hour if the history is not longer. */
+/** Without a known `range`, it shows 24 hours, or the whole history if that is shorter than 1 hour. */
 export function HistoryPanel(props: { range: string | undefined }): JSX.Element {
     const wanted = props.range && RANGES.has(props.range) ? props.range : undefined;
     const load = async (signal: AbortSignal): Promise<Shown> => {
         const read = async (range: string) => ({ range, history: await get("GET /v1/history", { query: { range }, signal }) });
         const shown = await read(wanted ?? "24h");
         const first = shown.history.buckets.find((bucket) => bucket.counts);
-        return !wanted && first && Date.parse(shown.history.now) - Date.parse(first.at) < 3_600_000 ? read("1h") : shown;
+        if (wanted || !first || Date.parse(shown.history.now) - Date.parse(first.at) >= 3_600_000) return shown;
+        const { range, history } = await read("1h");
+        const start = Math.min(history.buckets.findIndex((bucket) => bucket.counts), history.buckets.length - FEWEST_BUCKETS);
+        return { range, history: { ...history, buckets: history.buckets.slice(Math.max(0, start)) } };
     };
     return <Live id={`history ${wanted}`} kinds={["node"]} every={10_000} load={load} render={panel} />;
 }

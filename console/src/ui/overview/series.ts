@@ -55,7 +55,7 @@ export function amount(value: number): string {
 
 /** Returns at most `limit` round times between two times, in the time zone of the browser. */
 export function roundTimes(start: number, end: number, limit: number): number[] {
-    const steps = [10 * MINUTE, 20 * MINUTE, 3 * HOUR, 6 * HOUR, 12 * HOUR, 3 * DAY, 5 * DAY];
+    const steps = [MINUTE, 2 * MINUTE, 5 * MINUTE, 10 * MINUTE, 20 * MINUTE, 3 * HOUR, 6 * HOUR, 12 * HOUR, 3 * DAY, 5 * DAY];
     const step = steps.find((step) => (end - start) / step <= limit) ?? 10 * DAY;
     const times = [];
     const time = new Date(start);
