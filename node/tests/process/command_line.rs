@@ -101,6 +101,7 @@ fn agents_are_found_restarted_assigned_and_removed() {
         dry_run.starts_with("would restart 3 agents\nID   NAME\n001  ") && dry_run.lines().count() == 5,
         "{dry_run}"
     );
+    assert_eq!(user.output("agents restart --all --percent 50 --dry-run -o name"), "001\n002\n");
     let upgrade = user.run("agents upgrade --all --yes");
     assert!(upgrade.status.success(), "{upgrade:?}");
     let skipped = String::from_utf8_lossy(&upgrade.stderr);
@@ -138,6 +139,16 @@ fn agents_are_found_restarted_assigned_and_removed() {
         (text.contains(" is disconnected since ") && text.contains("the agent announced its shutdown")).then_some(())
     });
     assert!(user.error("agents restart 1", 1).contains("no agent can restart now: 001: "));
+
+    let waiting = user.json("agents restart 1 --wait-for-offline --no-wait")["command"].clone();
+    assert_eq!(user.json(&format!("commands cancel {waiting}"))["outcome"], "cancelled");
+    assert_eq!(
+        user.json(&format!("commands show {waiting}"))["deliveries"][0]["name"],
+        user.json("agents list 1")[0]["name"]
+    );
+    assert!(user.error(&format!("commands retry {waiting}"), 1).contains("has failed for no registered agent"));
+    assert_eq!(user.json(&format!("commands retry {waiting} --cancelled --no-wait"))["targets"], 1);
+    assert!(user.output("agents add-command --group db --name new").contains(" -A 'new' -G 'db' "));
 }
 
 #[test]
