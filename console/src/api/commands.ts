@@ -2,7 +2,7 @@
 
 import { typedNumber } from "../lib/numbers";
 import { sample } from "../lib/sample";
-import { all, Target } from "./agents";
+import { all, type Target } from "./agents";
 import { change } from "./client";
 import type { Agent } from "./lists";
 import type { CommandForetold, CommandIssued, Failure } from "./schema";

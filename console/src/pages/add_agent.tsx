@@ -28,12 +28,12 @@ interface State {
     includesPassword: boolean;
 }
 
-export class AddAgentPage extends Component<{}, State> {
+export class AddAgentPage extends Component<object, State> {
     state: State = { system: "debian", groups: [], name: "", addresses: "", includesPassword: false };
     private readonly timers = new Map<string, number>();
 
     componentWillUnmount(): void {
-        this.timers.forEach((timer) => window.clearTimeout(timer));
+        for (const timer of this.timers.values()) window.clearTimeout(timer);
     }
 
     /** Returns a field whose text enters the state when the user pauses or leaves it. */

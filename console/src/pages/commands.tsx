@@ -17,7 +17,7 @@ import { CommandBadge } from "../ui/rollout/state_badge";
 
 const SHOWN = 100;
 
-export class CommandsPage extends Component<{}, { kind: string; finished: string; triggered: string }> {
+export class CommandsPage extends Component<object, { kind: string; finished: string; triggered: string }> {
     state = { kind: "", finished: "", triggered: "false" };
 
     render(): JSX.Element {

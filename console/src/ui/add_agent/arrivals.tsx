@@ -16,7 +16,7 @@ const STEPS: Record<string, string> = {
     disconnected: "It connected, and then left.",
 };
 
-export class Arrivals extends Component<{}, {}> {
+export class Arrivals extends Component<object, object> {
     /** Highest id at the first read. New agents get higher ones. */
     private lastId: string | undefined;
 

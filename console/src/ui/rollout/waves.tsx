@@ -41,7 +41,7 @@ interface Props {
     select: Select;
 }
 
-class Cells extends Component<Props, {}> {
+class Cells extends Component<Props, object> {
     private canvas: HTMLCanvasElement | undefined;
     private columns = 1;
     private readonly redraw = () => this.draw();
