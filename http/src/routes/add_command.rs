@@ -93,8 +93,9 @@ pub(super) async fn add_command(
 ) -> Result<ApiResponse<AddCommand>, Problem> {
     caller.authorize(Action::AgentCreate, Resource::Nothing)?;
     for group in &params.groups {
-        if caller.authorize(Action::GroupRead, Resource::Group(group)).is_ok() {
-            caller.require_group(group)?;
+        let is_readable = caller.authorize(Action::GroupRead, Resource::Group(group)).is_ok();
+        if is_readable && caller.view.control.group(group).is_none() {
+            return Err(Problem::schema(format!("group {group} does not exist")));
         }
     }
     let config = app.config();

@@ -113,15 +113,15 @@ async fn silent_node_and_wrong_values_are_reported() {
     let server = Server::start().await;
     let added = get(&server, "system=windows").await;
     assert!(added["warnings"][0].as_str().unwrap().starts_with("Node 2 at 127.0.0.1 did not report"), "{added}");
-    for (query, status) in [
-        ("", 400),
-        ("system=aix", 400),
-        ("system=debian&name=a%27b", 400),
-        ("system=debian&groups=a%27b", 400),
-        ("system=debian&addresses=a%27b", 400),
-        ("system=debian&groups=missing", 404),
+    for query in [
+        "",
+        "system=aix",
+        "system=debian&name=a%27b",
+        "system=debian&groups=a%27b",
+        "system=debian&addresses=a%27b",
+        "system=debian&groups=missing",
     ] {
-        assert_eq!(server.send(&format!("GET /v1/agents/add-command?{query}")).await.status, status, "{query}");
+        assert_eq!(server.send(&format!("GET /v1/agents/add-command?{query}")).await.status, 400, "{query}");
     }
     server.stop().await;
 }
