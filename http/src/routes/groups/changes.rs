@@ -7,8 +7,7 @@ use axum::extract::State;
 use muster_api::groups::{self as api, GroupChanges};
 use muster_api::{ApiTimestamp, Confirmation, Raw};
 use muster_control::{
-    Action, AuditRecord, Change, Control, FilePath, GroupName, LogIndex, Outcome, PerAgent, Refusal, Resource,
-    Timestamp,
+    Action, AuditRecord, Change, Control, FilePath, GroupName, LogIndex, Outcome, PerAgent, Resource, Timestamp,
 };
 use muster_raft::{Proposed, View};
 
@@ -134,8 +133,9 @@ pub(in crate::routes) async fn previous_file(
     let index = caller.view.index;
     let file = caller.view.control.files().get(&group, &path).filter(|file| file.revision == LogIndex::new(change));
     let previous = file.and_then(|file| file.previous.as_ref());
-    let previous = previous.ok_or_else(|| Problem::from_refusal(Refusal::NothingToUndo, index))?;
-    let content = previous.content.clone().ok_or_else(|| Problem::from_refusal(Refusal::PreviousNotStored, index))?;
+    let missing = |detail| Problem::nothing_there(detail).at(index);
+    let previous = previous.ok_or_else(|| missing("this is not the last change of the file"))?;
+    let content = previous.content.clone().ok_or_else(|| missing("the previous content of the file is not stored"))?;
     Ok(ApiResponse::files(index, "application/octet-stream", vec![content]).described_as())
 }
 

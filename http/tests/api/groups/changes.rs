@@ -63,6 +63,6 @@ async fn replaced_content_is_readable_until_the_next_change() {
     let request = format!("GET /v1/group-changes/{}/previous/db/sca/policy.yml", changes[0]["index"]);
     assert_eq!(server.send(&request).await.text, "first");
     write(&server, file, "third").await;
-    assert_eq!(server.send(&request).await.status, 409, "an undo would not restore it any more");
+    assert_eq!(server.send(&request).await.status, 404, "an undo would not restore it any more");
     server.stop().await;
 }
