@@ -23,7 +23,7 @@ const HTTP: [&[&str]; 10] = [
 /// Modules of `http/src/routes`, in the same order.
 const ROUTES: [&[&str]; 7] = [
     &["ruleset"],
-    &["console", "notifications", "overview", "problems", "watch", "proxy", "probes"],
+    &["console", "history", "notifications", "overview", "problems", "watch", "proxy", "probes"],
     &["openapi"],
     &["groups"],
     &["add_command", "cluster", "commands", "import"],

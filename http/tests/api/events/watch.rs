@@ -156,6 +156,7 @@ async fn events_match_the_lists_and_follow_log_order() {
     assert_eq!(*last(&events, "command"), shown["command"]);
     let mut delivery = last(&events, "delivery").clone();
     assert_eq!(delivery.as_object_mut().unwrap().remove("command"), Some(json!(command.get())));
+    delivery["name"] = json!("agent1"); // only the list has names
     assert_eq!(delivery, shown["deliveries"][0]);
     let session = last(&events, "session");
     assert_eq!((&session["agent"], &session["node"], &session["epoch"]), (&json!("001"), &json!("node01"), &json!(1)));

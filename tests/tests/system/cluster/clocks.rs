@@ -23,7 +23,7 @@ async fn histories(cluster: &Cluster) -> Vec<Value> {
             let response = cluster.any().get(&format!("/v1/agents/{agent:03}/history")).await;
             let response = response.map_err(|error| format!("{error:?}"))?.success();
             let history = response["history"].as_array().expect("the response contains a list").clone();
-            if history.last().is_none_or(|last| last["status"] != "active") {
+            if history.last().is_none_or(|last| last["status"] != "active" || last["shown_status"] == "pending") {
                 return Err(response.to_string());
             }
             histories.extend(history);
