@@ -350,6 +350,7 @@ export interface CommandForetold {
     targets: number;
     total_failed_items: number;
     versions: TargetCount[];
+    warnings?: Failure[];
 }
 
 export interface CommandIssued {
