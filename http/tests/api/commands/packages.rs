@@ -1,8 +1,11 @@
 //! Upgrades for which a node has no package.
 
 use std::sync::Arc;
+use std::time::UNIX_EPOCH;
 
 use futures_util::future::BoxFuture;
+use muster_api::ApiTimestamp;
+use muster_control::{Millis, Timestamp};
 use muster_http::{ApiConfig, MissingPackage, PackageCheck};
 use serde_json::json;
 
@@ -44,7 +47,8 @@ async fn upgrade_leaves_out_agents_whose_node_has_no_package() {
 
 #[tokio::test]
 async fn upgrade_that_may_work_is_queued_and_its_dry_run_warns() {
-    let later = json!("2099-01-01T00:00:00Z");
+    let now = Timestamp::from_secs(UNIX_EPOCH.elapsed().unwrap().as_secs());
+    let later = json!(ApiTimestamp::seconds(now.plus(Millis::from_secs(3_600))));
     for (version, field, value) in
         [("v4.11.0", "offline", json!("fail")), ("v4.12.0", "canary", json!(1)), ("v4.12.0", "not_before", later)]
     {
