@@ -143,7 +143,8 @@ fn general_warnings(servers: &[Server]) -> impl Iterator<Item = &'static str> {
     let warnings = [
         (
             servers.iter().all(is_loopback),
-            "The addresses are on loopback, so the agent must run on the machine of the nodes.",
+            "The addresses are on loopback, so the agent must run on the machine of the nodes. It needs a name: nodes \
+             refuse their own host name.",
         ),
         (
             servers.iter().all(|server| server.authority.is_none()),

@@ -113,6 +113,7 @@ async fn silent_node_and_wrong_values_are_reported() {
     let server = Server::start().await;
     let added = get(&server, "system=windows").await;
     assert!(added["warnings"][0].as_str().unwrap().starts_with("Node 2 at 127.0.0.1 did not report"), "{added}");
+    assert!(added["warnings"].to_string().contains("It needs a name: nodes refuse their own host name."), "{added}");
     for query in [
         "",
         "system=aix",
