@@ -68,9 +68,9 @@ export function shownValue({ key, value }: Chip): string {
 /** Returns the choices that contain a text and are not in the filter. Equal ones come first, then those that start with it. */
 export function matching(choices: Choice[], text: string, filter: AgentFilter): Choice[] {
     const part = text.toLowerCase();
-    const valueOf = (choice: Choice) => shownValue(choice).toLowerCase();
-    const rank = (choice: Choice) => (valueOf(choice) === part ? 0 : valueOf(choice).startsWith(part) ? 1 : 2);
-    const found = choices.filter((choice) => valueOf(choice).includes(part) && !valuesOf(filter, choice.key).includes(choice.value));
+    const textOf = (choice: Choice) => shownValue(choice).toLowerCase();
+    const rank = (choice: Choice) => (textOf(choice) === part ? 0 : textOf(choice).startsWith(part) ? 1 : 2);
+    const found = choices.filter((choice) => textOf(choice).includes(part) && !valuesOf(filter, choice.key).includes(choice.value));
     return found.sort((a, b) => rank(a) - rank(b));
 }
 

@@ -2,7 +2,7 @@ import { Component, h } from "preact";
 import type { Children } from "../parts";
 
 /** A button that opens a box. Escape closes it, and so does a click outside or on an element with the class `item`. */
-export class Menu extends Component<{ title: string } & Children, {}> {
+export class Menu extends Component<{ title: string } & Children, object> {
     private readonly dismiss = (event: Event) => {
         const menu = this.base as HTMLDetailsElement;
         if (!menu.open) return;

@@ -73,6 +73,7 @@ export class AgentQueries extends Component<Props, State> {
                 </div>
                 {isLoading ? <p class="quiet" role="status">Asking the agent…</p> : null}
                 {problem ? <Failure problem={problem} /> : null}
+                {/* biome-ignore lint/a11y/noNoninteractiveTabindex: keys can scroll it only if it takes the focus */}
                 {text ? <pre tabIndex={0}>{text}</pre> : null}
             </Panel>
         );

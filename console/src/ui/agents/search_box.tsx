@@ -70,8 +70,12 @@ export class SearchBox extends Component<Props, State> {
         const { text, filter, change, pressed: passOn } = this.props;
         const { draft } = parseTyped(text);
         const last = chipsOf(filter).pop();
-        if (event.key === "Backspace" && !event.repeat && text === "" && last) return change("", withoutChip(filter, last));
-        if (!draft) return passOn(event);
+        if (event.key === "Backspace" && !event.repeat && text === "" && last) change("", withoutChip(filter, last));
+        else if (draft) this.pressedInFilter(event, draft);
+        else passOn(event);
+    }
+
+    private pressedInFilter(event: KeyboardEvent, draft: Chip): void {
         const suggestions = this.suggestions(draft);
         const step = { ArrowDown: 1, ArrowUp: -1 }[event.key];
         if (step) this.setState({ active: Math.max(0, Math.min(suggestions.length - 1, this.state.active + step)) });
@@ -93,6 +97,7 @@ export class SearchBox extends Component<Props, State> {
         const chips = chipsOf(filter);
         const suggestions = draft ? this.suggestions(draft) : [];
         return (
+            // biome-ignore lint/a11y/useSemanticElements: the oldest supported browsers do not know the element `search`
             <div class="search-box" role="search">
                 <Icon svg={searchIcon} />
                 <ul class="chips" aria-label="Filters">
@@ -122,15 +127,17 @@ export class SearchBox extends Component<Props, State> {
                     onBlur={(event) => this.left(event)}
                 />
                 <button type="button" class="plain" hidden={!text && chips.length === 0} onClick={() => change("", {})}>Clear</button>
+                {/* biome-ignore lint/a11y/noStaticElementInteractions: a click must leave the focus in the field */}
                 <div class="suggestions" hidden={!draft} onMouseDown={(event) => event.preventDefault()}>
-                    <ul id="suggestions" role="listbox" aria-label="Suggestions">
+                    <div id="suggestions" role="listbox" aria-label="Suggestions">
                         {suggestions.map((choice, index) => (
-                            <li key={choice.value} id={`suggestion-${index}`} role="option" aria-selected={String(index === this.state.active)} onClick={() => this.take(choice)}>
+                            // biome-ignore lint/a11y/useKeyWithClickEvents: the field has the focus, and handles the keys
+                            <div key={choice.value} id={`suggestion-${index}`} role="option" tabIndex={-1} aria-selected={String(index === this.state.active)} onClick={() => this.take(choice)}>
                                 <ChipText chip={choice} />
                                 <span class="quiet">{choice.agents !== undefined ? count(choice.agents) : choice.key === "label" && !choice.value.includes("=") ? "any value" : ""}</span>
-                            </li>
+                            </div>
                         ))}
-                    </ul>
+                    </div>
                     <p class="quiet">{draft ? advice(draft, suggestions.length > 0) : ""}</p>
                 </div>
             </div>
