@@ -145,11 +145,7 @@ pub(super) async fn start(
             format => print(&structured(&DryRunOutput { dry_run: &dry_run, agents: reached }, format)?)?,
         }
         // A dry run fails if the command would fail.
-        ensure!(
-            preview.targets > 0 || preview.is_up_to_date(),
-            "no agent can {kind} now: {}",
-            preview.refusals().join("; ")
-        );
+        ensure!(preview.targets > 0 || preview.is_up_to_date(), "no agent can {kind} now: {}", preview.short_reason());
         if !args.targets.dry_run {
             eprintln!("up to date already: {}", output::agents(preview.total_failed_items));
         }
@@ -227,6 +223,15 @@ impl Recipients {
         refusals(&self.failed_items)
     }
 
+    /// Returns why no agent can receive the command, for the line below the table of the skipped agents.
+    fn short_reason(&self) -> String {
+        if self.total_failed_items > 1 {
+            "the table above has the reasons".to_owned()
+        } else {
+            self.refusals().join("; ")
+        }
+    }
+
     /// Returns whether all agents need no upgrade.
     fn is_up_to_date(&self) -> bool {
         self.targets == 0 && self.total_failed_items > 0 && self.refusals().is_empty()
@@ -279,6 +284,12 @@ mod tests {
         assert_eq!(recipients(0, &[(1707, 1), (1822, 2)]).refusals(), ["002: The reason"]);
         assert!(recipients(0, &[(1822, 2)]).is_up_to_date());
         assert!(!recipients(0, &[(1707, 1), (1822, 2)]).is_up_to_date() && !recipients(0, &[]).is_up_to_date());
+    }
+
+    #[test]
+    fn error_does_not_repeat_the_table() {
+        assert_eq!(recipients(0, &[(1707, 1)]).short_reason(), "002: The reason");
+        assert_eq!(recipients(0, &[(1707, 40)]).short_reason(), "the table above has the reasons");
     }
 
     #[test]
