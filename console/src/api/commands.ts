@@ -5,7 +5,7 @@ import { sample } from "../lib/sample";
 import { all, type Target } from "./agents";
 import { change } from "./client";
 import type { Agent } from "./lists";
-import type { CommandForetold, CommandIssued, Failure } from "./schema";
+import type { CommandForetold, CommandIssued } from "./schema";
 
 export type Kind = "restart" | "reconnect" | "upgrade";
 
@@ -25,7 +25,7 @@ export const DEFAULT_ROLLOUT: Omit<Rollout, "kind"> = {
     canary: "", maxInFlight: "", stopAfter: "", share: "100", waits: false, version: "",
 };
 
-export type DryRun = Omit<CommandForetold, "index" | "systems"> & { warnings?: Failure[] };
+export type DryRun = Omit<CommandForetold, "index" | "systems">;
 
 type Body = Record<string, unknown>;
 
