@@ -6,6 +6,7 @@ import { can } from "../../api/permissions";
 import type { SecurityConfiguration } from "../../api/schema";
 import { end } from "../../api/session";
 import { timeText, typedSeconds } from "../../lib/settings/inputs";
+import { replaceKey } from "../../ui/cluster/operations";
 import { ask } from "../../ui/kit/confirmation";
 import { PageHeader } from "../../ui/kit/page_header";
 import { Live } from "../../ui/live";
@@ -90,7 +91,6 @@ export class SecurityPage extends Component<object, { changes: number }> {
     }
 
     render(): JSX.Element {
-        const stay = "Passwords and enrollment tokens stay valid.";
         return (
             <div>
                 <PageHeader title="Security" about="These settings apply to all nodes." />
@@ -98,10 +98,10 @@ export class SecurityPage extends Component<object, { changes: number }> {
                 {can("security:revoke")
                     ? <Panel title="After a theft">
                         <Setting title="Tokens" text="Use this if somebody may have a token of a user.">
-                            {this.button("Revoke all tokens", stay, () => change("PUT /security/user/revoke"))}
+                            {this.button("Revoke all tokens", "Passwords and enrollment tokens stay valid.", () => change("PUT /security/user/revoke"))}
                         </Setting>
                         <Setting title="Signing key" text="Use this if somebody may have a copy of a node's data directory. With the key in it, they can create tokens for any user.">
-                            {this.button("Replace the signing key", stay, () => change("POST /v1/cluster/signing-key"))}
+                            <button type="button" onClick={replaceKey}>Replace signing key</button>
                         </Setting>
                     </Panel>
                     : null}

@@ -125,10 +125,11 @@ function exportKeys(): void {
     });
 }
 
-function replaceKey(): void {
+/** Asks, and replaces the key that signs the tokens of users. */
+export function replaceKey(): void {
     ask({
         title: "Replace the signing key?",
-        body: "All users are logged out, also you and all scripts. Passwords and agents are not affected.",
+        body: "All users are logged out, also you and all scripts. Passwords, enrollment tokens and agents are not affected.",
         action: "Replace key",
         isDangerous: true,
         run: async () => notify((await change("POST /v1/cluster/signing-key")).message),
