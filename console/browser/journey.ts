@@ -65,7 +65,7 @@ async function restartGroup(page: Page, group: string, members: number): Promise
     await page.sees(`reaches ${members} agents, ${members} of them connected now`);
     await page.sees("Agents: web");
     await page.click("button", `Restart ${members} agents`);
-    await page.sees(`restart group ${group}`);
+    await page.until("the page of the command", `document.querySelector("main h1")?.innerText.startsWith("Restart group ${group}")`);
     await page.sees("1 canary agent first");
     await page.until("all restarts", `document.querySelector(".head .badge")?.innerText === "finished"`, 60_000);
     await page.sees(`confirmed ${members}`);

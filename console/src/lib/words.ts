@@ -142,3 +142,8 @@ function selected({ selector, deliveries }: Command): string {
     if ("nodes" in selector) return `agents of ${names(selector.nodes)}`;
     return plural(deliveries, "agent");
 }
+
+/** Returns a text as the start of a heading or a sentence. */
+export function capitalized(text: string): string {
+    return text.charAt(0).toUpperCase() + text.slice(1);
+}

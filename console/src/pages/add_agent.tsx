@@ -96,7 +96,7 @@ export class AddAgentPage extends Component<object, State> {
         const set = (name: string, isOn: boolean) => this.setState({ groups: isOn ? [...groups, name] : groups.filter((group) => group !== name) });
         return (
             <fieldset class="options">
-                <legend>Groups <span class="quiet">(none: default)</span></legend>
+                <legend>Groups <span class="quiet">(without a choice: default)</span></legend>
                 {known.map(({ name }) => (
                     <label key={name}><input type="checkbox" checked={groups.includes(name)} onChange={(event) => set(name, checked(event))} />{name}</label>
                 ))}

@@ -93,7 +93,7 @@ export class AuditPage extends Component<Props, State> {
                     </div>
                     {input("object", "Action, object or address")}
                     {input("user", "User")}
-                    <button type="button" aria-pressed={query.object === "restart" ? "true" : "false"} onClick={() => this.set("object", query.object === "restart" ? "" : "restart")}>Restarts</button>
+                    <button type="button" aria-pressed={query.object === "restart" ? "true" : "false"} onClick={() => this.set("object", query.object === "restart" ? "" : "restart")}>Only restarts</button>
                 </div>
                 <Live
                     id={link([], query)}

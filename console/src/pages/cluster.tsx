@@ -60,7 +60,7 @@ export class ClusterPage extends Component<{}, { isAdding: boolean }> {
                 <ul class="nodes" aria-label="Nodes">{cluster.members.map((member) => card(member, cluster))}</ul>
                 <div>{health.value.state === "no majority" ? <Recovery health={health.value} /> : null}</div>
                 <div class="columns">{cluster.hasLeader ? [operations("Maintenance"), operations("Backup and keys")] : null}</div>
-                <p class="quiet">This page uses {host(connection.value.node)}.</p>
+                <p class="quiet">Your browser uses the node at {host(connection.value.node)}. Agents of Wazuh 5.x use any node, so no node counts them.</p>
                 {this.state.isAdding ? <NewMember members={cluster.members} close={() => this.setState({ isAdding: false })} /> : null}
             </div>
         );
@@ -91,7 +91,7 @@ function card(member: Member, cluster: Cluster): JSX.Element {
         ["Version", `${member.version ?? "–"}${member.outdated ? " (holds back the feature level)" : ""}`],
         ["Started", <Time key="started" at={member.started_at} />],
         ["Peer address", member.peer_address],
-        ["Details", member.name ? <a key="details" href={link(["managers", name])}>Log and manager</a> : "–"],
+        ["Details", member.name ? <a key="details" href={link(["managers", name])}>Configuration and log</a> : "–"],
     ];
     return (
         <li key={String(member.node_id)} class="panel">

@@ -8,7 +8,7 @@ import type { Command, CommandDeliveries, CommandProgress, Delivery } from "../a
 import { FAILED, progressOf, type Wave, wavesOf } from "../lib/progress";
 import { link } from "../lib/route";
 import { count, plural } from "../lib/time";
-import { describe, reasonInWords } from "../lib/words";
+import { capitalized, describe, reasonInWords } from "../lib/words";
 import { ask } from "../ui/kit/confirmation";
 import { PageHeader } from "../ui/kit/page_header";
 import { Live } from "../ui/live";
@@ -106,7 +106,7 @@ export class CommandPage extends Component<{ id: string }, State> {
         const plan = planOf(command);
         return (
             <div>
-                <PageHeader title={describe(command)} detail={<CommandBadge command={command} />} parent={{ title: "Commands", href: link(["commands"]) }}>
+                <PageHeader title={capitalized(describe(command))} detail={<CommandBadge command={command} />} parent={{ title: "Commands", href: link(["commands"]) }}>
                     {this.actions(command)}
                 </PageHeader>
                 <p class="quiet ordered">

@@ -38,7 +38,7 @@ export class GroupsPage extends Component<object, { search: string }> {
                     {can("group:create") ? <NewGroup /> : null}
                 </PageHeader>
                 <div class="filters">
-                    <input id="search" type="search" placeholder="Search groups   ( / )" aria-label="Search groups" value={search} onInput={(event) => this.setState({ search: value(event) })} />
+                    <input id="search" type="search" placeholder="Search groups" aria-label="Search groups" value={search} onInput={(event) => this.setState({ search: value(event) })} />
                 </div>
                 <Live
                     id={contains}

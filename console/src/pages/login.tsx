@@ -78,7 +78,7 @@ export function LoginPage(): JSX.Element {
                 <Logo />
                 <h1>Log in to your cluster</h1>
                 <LoginForm />
-                <p class="quiet">Use your account of the API.</p>
+                <p class="quiet">Use the same user and password as for the API.</p>
             </div>
         </main>
     );

@@ -84,13 +84,13 @@ function figures({ agent_status: status, agent_version: versions, waiting }: Age
                 {figure(connection.total === 1 ? "agent" : "agents", connection.total ?? 0)}
                 {figure("active", connection.active ?? 0, { status: "active" })}
                 {figure("disconnected", connection.disconnected ?? 0, { status: "disconnected" })}
-                {figure("wait for group files", waiting, { status: "active", files: "not synced" })}
+                {figure("waiting for group files", waiting, { status: "active", files: "not synced" })}
             </div>
             <Shares shares={shares} label="Agents by status" />
             <p class="quiet">
                 {largest.length > 0 ? "Versions: " : ""}
                 {largest.map(({ version, count: number }, index) => (
-                    <span key={version}>{index > 0 ? ", " : ""}<a href={link(["agents"], { version })}>{version.replace(/^Wazuh /, "")}</a> ({count(number)})</span>
+                    <span key={version}>{index > 0 ? ", " : ""}<a href={link(["agents"], { version })}>{version.replace(/^Wazuh /, "")}</a>&nbsp;({count(number)})</span>
                 ))}
             </p>
         </Panel>

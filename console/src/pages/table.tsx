@@ -50,6 +50,8 @@ export interface Page {
     icon: string;
     /** Without it, the navigation does not list the page. */
     section?: Section;
+    /** Entry of the navigation that is marked on this page. Default: the first part of the path. */
+    under?: string;
     /** Action that the roles of the user must allow. Of several, one is enough. */
     permission?: string | string[];
     /** `name` is the value of `*`. `visit` counts the addresses that the user opened. */
@@ -60,7 +62,7 @@ export const PAGES: Page[] = [
     { path: "", title: "Overview", icon: speedometer, section: "fleet", render: ({ query }) => <OverviewPage range={query.range} /> },
     { path: "agents", title: "Agents", icon: display, section: "fleet", permission: "agent:read", render: ({ query, visit }) => <AgentsPage query={query} visit={visit} /> },
     { path: "agents/*", title: "Agent", icon: display, render: ({ name }) => <AgentPage id={name} /> },
-    { path: "add-agent", title: "Add agent", icon: plus, permission: "agent:create", render: () => <AddAgentPage /> },
+    { path: "add-agent", title: "Add agent", icon: plus, under: "agents", permission: "agent:create", render: () => <AddAgentPage /> },
     { path: "groups", title: "Groups", icon: boxes, section: "fleet", permission: "group:read", render: () => <GroupsPage /> },
     { path: "groups/*", title: "Group", icon: boxes, render: ({ name, query }) => <GroupPage name={name} path={query.file} /> },
     { path: "commands", title: "Commands", icon: send, section: "fleet", render: () => <CommandsPage /> },
@@ -79,7 +81,7 @@ export const PAGES: Page[] = [
     { path: "settings/retention", title: "Retention", icon: hourglass, section: "settings", permission: "agent:read", render: () => <RetentionPage /> },
     { path: "settings/notifications", title: "Notifications", icon: bell, section: "settings", permission: "cluster:read", render: () => <NotificationsPage /> },
     { path: "settings/account", title: "Your account", icon: person, section: "settings", render: () => <AccountPage /> },
-    { path: "users", title: "Users", icon: people, permission: "security:read", render: () => <UsersPage /> },
+    { path: "users", title: "Users", icon: people, under: "settings", permission: "security:read", render: () => <UsersPage /> },
 ];
 
 /** Returns the first page that matches, and the value of its `*`. The settings begin with their first tab. */

@@ -59,7 +59,7 @@ function cell(column: Column, agent: Agent, search: string): JSX.Element {
         case "added":
             return <Time at={text} />;
         case "group":
-            return <span title={text}>{marked(matchesFirst(agent.group ?? [], search).join(" "), search)}</span>;
+            return <span title={text}>{marked(matchesFirst(agent.group ?? [], search).join(", "), search)}</span>;
         case "labels":
             return <span title={text}>{text ? matchesFirst(labelsOf(agent), search).map((label) => <span class="label">{marked(label, search)}</span>) : "–"}</span>;
         default:

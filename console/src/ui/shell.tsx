@@ -71,7 +71,7 @@ export class Shell extends Component<{}, State> {
         if (!user) return <div class="shell outside"><Banner /><LoginPage /></div>;
         const found = findPage(route.path);
         document.title = `${found?.name || found?.page.title || "Not found"} · muster`;
-        const current = found?.page.section === "settings" ? "settings" : route.path[0] ?? "";
+        const current = found?.page.section === "settings" ? "settings" : found?.page.under ?? route.path[0] ?? "";
         return (
             <div class="shell">
                 <a class="skip" href="#main" onClick={skip}>Skip to the content</a>

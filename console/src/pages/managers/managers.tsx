@@ -48,11 +48,11 @@ function nodes(data: Data): JSX.Element {
     return (
         <div>
             {data.hosts.length === 0
-                ? <EmptyState icon={plug} title="No node runs beside a manager" text="Alerts need a Wazuh manager that analyses the events. Install a node on the host of one, and run there:">
+                ? <EmptyState icon={plug} title="No node runs beside a manager" text="Alerts need a Wazuh manager that analyses the events. Install a node on the manager's host, and run there:">
                     <CopyBlock text="muster manager setup" label="command" />
                 </EmptyState>
                 : null}
-            <div class="columns">{data.members.map((member) => (member.name ? node(member.name, Boolean(member.lease_until), data) : null))}</div>
+            <div class={data.hosts.length === 0 ? "nodes" : "columns"}>{data.members.map((member) => (member.name ? node(member.name, Boolean(member.lease_until), data) : null))}</div>
         </div>
     );
 }

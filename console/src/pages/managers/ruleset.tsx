@@ -91,7 +91,7 @@ function hosts({ hosts: all, on_trial: trial }: Ruleset): JSX.Element {
     return (
         <Panel title="Hosts" action={reloads ? <button type="button" onClick={() => reload(all.length)}>Reload</button> : null}>
             {trial === null ? null : <p class="why" role="status">A host is trying a change.</p>}
-            {all.length === 0 ? <p class="quiet">You see no node that runs beside a Wazuh manager. A change needs one. <a href={link(["managers"])}>Managers</a></p> : null}
+            {all.length === 0 ? <p class="quiet">A change needs a node that runs beside a Wazuh manager, and you see none. <a href={link(["managers"])}>Set up a manager</a></p> : null}
             <ul class="list">
                 {all.map((host) => (
                     <li key={host.node}>

@@ -88,7 +88,7 @@ export class RetentionPage extends Component<object, State> {
         const empty = <EmptyState icon={hourglass} title="No agent is removed automatically" text="A policy removes agents that have been gone for a time that you choose. You see which ones before you set it." />;
         return (
             <div>
-                <PageHeader title="Retention" about="The policy for all agents applies to those without one for their groups. Of several groups, the longest time counts.">
+                <PageHeader title="Retention" about="Removes agents that stay away. The policy of a group overrides that for all agents. Of several groups, the longest time counts.">
                     {can("agent:delete") ? <RetentionForm existing={policies} done={this.reload} /> : null}
                 </PageHeader>
                 {policies.some((policy) => policy.paused_since)

@@ -88,14 +88,14 @@ export function Timeline({ agent, facts }: Props): JSX.Element {
     return (
         <ol class="timeline">
             {entries.map((entry, index) => {
-                const end = index === 0 ? Date.now() : Date.parse(entries[index - 1]?.at ?? "");
+                const next = entries[index - 1];
                 const status = entry.shown_status ?? entry.status;
                 const why = entry.shown_status ? ": no keepalive yet" : entry.reason ? `: ${endInWords(entry.reason)}` : "";
                 return (
                     <li key={`${entry.index}-${entry.epoch}`} class={status}>
                         <Badge state={status} />
                         {" "}{place(entry)}
-                        {" "}<span class="quiet">for {duration(end - Date.parse(entry.at))}, since <Time at={entry.at} />{why}</span>
+                        {" "}<span class="quiet">{next ? "" : "since "}<Time at={entry.at} />{next ? `, for ${duration(Date.parse(next.at) - Date.parse(entry.at))}` : ""}{why}</span>
                     </li>
                 );
             })}
