@@ -104,7 +104,7 @@ function Members({ group, waiting, waitingActive }: Data): JSX.Element {
         <Panel title="Agents">
             <p class="big"><a href={link(["agents"], { group: group.name })}>{plural(group.count, "agent")}</a></p>
             <Shares shares={shares} label="Agents by state of their group files" />
-            {waiting > 0 ? <p class="quiet">Connected, and without the current files: {count(waitingActive)}. The others get them when they connect.</p> : null}
+            {waiting > 0 ? <p class="quiet">Connected, and without the current files: {count(waitingActive)}.{waiting > waitingActive ? " The others get them when they connect." : ""}</p> : null}
         </Panel>
     );
 }

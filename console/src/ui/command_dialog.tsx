@@ -150,7 +150,7 @@ function Preview(props: { result: DryRun | null; selected: Agent[] }): JSX.Eleme
         const largest = [...shares].sort((a, b) => b.agents - a.agents).slice(0, 4);
         const rest = shares.length - largest.length;
         const names = largest.map((share) => `${share.name ?? "none"} ${count(share.agents)}`).join(", ");
-        return rest > 0 ? `${names} and ${rest} more` : names || "none";
+        return rest > 0 ? `${names} and ${count(rest)} more` : names || "none";
     };
     return (
         <div class="preview" role="status">

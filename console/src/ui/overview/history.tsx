@@ -87,7 +87,7 @@ function charts(list: Interval[], { marks }: FleetHistory): JSX.Element {
     return (
         <div>
             {row("Active agents", count(stored[stored.length - 1].active), `lowest ${count(lowest)}`, AGENTS)}
-            {row("Events per second", amount(rate), `peak ${amount(peak)}, total ${count(sum(list, "events"))}`, EVENTS)}
+            {row("Events per second", amount(rate), `recent average; peak ${amount(peak)}, total ${count(sum(list, "events"))}`, EVENTS)}
             {row("Proven restarts", count(sum(list, "restarts")), `${count(sum(list, "failed_restarts"))} failed`, RESTARTS)}
             <MarkList marks={marks} />
             <Numbers intervals={list} />
