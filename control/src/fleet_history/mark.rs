@@ -51,7 +51,7 @@ pub enum MarkKind {
 }
 
 impl Mark {
-    /// Largest number of marks of each kind. So many rollouts do not replace the mark of a failover.
+    /// Largest number of marks of each kind. Each kind has its own limit, so rollouts never replace a failover.
     pub const LIMIT: usize = 200;
 
     /// Returns the time at which it ended. Only an outage has a duration.

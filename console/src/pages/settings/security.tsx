@@ -27,7 +27,7 @@ const MODES = {
 };
 
 const STRICT = "Nobody can give more permissions than their own, and agent keys need the permission agent:export.";
-const NOT_STRICT = "Whoever may change users or roles can become an administrator, and whoever reads agents can read their keys.";
+const NOT_STRICT = "A user who may change users or roles can become an administrator. A user who may read agents can read their keys.";
 
 async function load(signal: AbortSignal): Promise<Data> {
     const [{ data }, own] = await Promise.all([get("GET /security/config", { signal }), get("GET /v1/security/config", { signal })]);
