@@ -1,0 +1,192 @@
+use muster_control::{
+    AgentId, AgentInfo, Change, ChangeId, CommandId, CommandKind, EnrollAgent, Entry, FILES_OVERDUE_AFTER,
+    FeatureLevel, Generation, IssueCommand, LivenessUpdate, MarkSent, Millis, NodeId, Offline, OpenSession,
+    OpenSessions, Permissions, RecordLiveness, RenewLease, RollOut, RolloutPlan, Selector, Send, ShortText,
+};
+
+use super::*;
+
+const DAY: Millis = Millis::from_secs(86_400);
+
+/// State of a cluster with its own clock.
+struct Cluster {
+    control: Control,
+    now: Timestamp,
+    index: IndexCache,
+}
+
+impl Cluster {
+    /// Returns a cluster with two connected agents.
+    fn new() -> Self {
+        let now = Timestamp::from_secs(1_700_000_000);
+        let mut cluster = Self { control: Control::default(), now, index: IndexCache::default() };
+        cluster.apply(Change::RaiseLevel(FeatureLevel::NEWEST));
+        cluster.start(1, 1);
+        for name in ["canary", "next"] {
+            cluster.apply(Change::EnrollAgent(EnrollAgent::new(name.parse().unwrap(), "00ff".parse().unwrap())));
+        }
+        [1, 2].into_iter().for_each(|agent| cluster.connect(agent, (1, 1)));
+        cluster
+    }
+
+    /// Starts a process of a node. The previous process ends.
+    fn start(&mut self, node: u64, generation: u64) {
+        self.apply(Change::RenewLease(RenewLease {
+            node: NodeId::new(node),
+            name: format!("node-{node}").parse().unwrap(),
+            generation: Generation::new(generation),
+            lease: Millis::from_secs(100_000_000),
+            address: ShortText::truncated("127.0.0.1"),
+            version: ShortText::truncated("0.1.0"),
+            system: None,
+            responses: None,
+            events: None,
+        }));
+    }
+
+    /// Connects an agent to this process of a node.
+    fn connect(&mut self, agent: u32, (node, generation): (u64, u64)) {
+        let session = OpenSession {
+            agent: AgentId::new(agent),
+            peer: ShortText::truncated("127.0.0.1:40000"),
+            version: None,
+            was_heard: true,
+            resume: None,
+            startup_at: Some(self.control.index()),
+            counter: None,
+        };
+        let (node, generation) = (NodeId::new(node), Generation::new(generation));
+        self.apply(Change::OpenSessions(OpenSessions { node, generation, sessions: vec![session] }));
+    }
+
+    /// Returns the description of the flapping agents.
+    fn flapping(&self) -> Option<String> {
+        let agents = troubled_agents(&self.control, &ReadScopes::of(&Permissions::default()), Some(&self.index));
+        flapping_agents(&self.control, &agents).map(|problem| problem.detail)
+    }
+
+    fn apply(&mut self, change: Change) {
+        let index = self.control.index().next();
+        let change_id = ChangeId::new(u128::from(index.get()).to_be_bytes());
+        self.control.apply(&Entry { index, timestamp: self.now, change_id, fingerprint: 0, change });
+    }
+
+    fn pass(&mut self, duration: Millis) {
+        self.now = self.now.plus(duration);
+        self.apply(Change::Tick);
+    }
+
+    /// Returns the stopped commands that the API lists.
+    fn stopped(&self) -> Vec<u64> {
+        let scopes = ReadScopes::of(&Permissions::default());
+        let found = stopped_commands(&self.control, &scopes);
+        found.filter_map(|problem| problem.command).collect()
+    }
+}
+
+#[test]
+fn outstanding_files_are_a_problem_after_a_while() {
+    let mut cluster = Cluster::new();
+    let report = |cluster: &mut Cluster, agent: u32, checksum: &str| {
+        let (agent, keepalive_at) = (AgentId::new(agent), Some(cluster.now));
+        let epoch = cluster.control.agents().get(agent).unwrap().epoch;
+        let info = Some(AgentInfo { merged_sum: Some(ShortText::truncated(checksum)), ..AgentInfo::default() });
+        let updates = vec![LivenessUpdate { agent, epoch, keepalive_at, info, withholds: None }];
+        cluster.apply(Change::RecordLiveness(RecordLiveness { updates, refused: None }));
+    };
+    let listed = |cluster: &Cluster| {
+        let scopes = ReadScopes::of(&Permissions::default());
+        let [scanned, indexed] = [None, Some(&cluster.index)]
+            .map(|index| outstanding_files::outstanding_files(&cluster.control, &scopes, index));
+        assert_eq!(scanned, indexed);
+        scanned.map(|problem| (problem.count, problem.since.map(|since| since.timestamp())))
+    };
+    let since = cluster.now;
+    [1, 2].into_iter().for_each(|agent| report(&mut cluster, agent, "other"));
+    cluster.pass(Millis::new(FILES_OVERDUE_AFTER.get() - 1));
+    assert_eq!(listed(&cluster), None);
+    cluster.pass(Millis::new(1));
+    assert_eq!(listed(&cluster), Some((Some(2), Some(since))));
+    let groups = &cluster.control.agents().get(AgentId::new(1)).unwrap().groups;
+    let checksum = cluster.control.bundle(groups).unwrap().checksum();
+    report(&mut cluster, 1, checksum.as_str());
+    assert_eq!(listed(&cluster), Some((Some(1), Some(since))));
+}
+
+#[test]
+fn flapping_agents_are_one_problem() {
+    let mut cluster = Cluster::new();
+    assert_eq!(cluster.flapping(), None);
+    (0..8).for_each(|_| cluster.connect(1, (1, 1)));
+    assert!(cluster.flapping().unwrap().starts_with("Agent canary connects again and again."));
+    (0..8).for_each(|_| cluster.connect(2, (1, 1)));
+    assert!(cluster.flapping().unwrap().starts_with("2 agents connect again and again: canary, next."));
+    cluster.pass(Millis::from_secs(300));
+    assert_eq!(cluster.flapping(), None);
+}
+
+#[test]
+fn a_reconnect_after_a_command_is_not_flapping() {
+    let mut cluster = Cluster::new();
+    let send_within = Millis::from_secs(60);
+    cluster.apply(Change::IssueCommand(IssueCommand::new(CommandKind::Restart, Selector::All, None, send_within)));
+    let (agent, command) = (AgentId::new(1), CommandId::new(cluster.control.index().get()));
+    let epoch = cluster.control.agents().get(agent).unwrap().epoch;
+    let send = Send { agent, epoch, command, attempt: Some(1), heard: None };
+    cluster.apply(Change::MarkSent(MarkSent { sends: vec![send] }));
+    for agent in [1, 2] {
+        (0..8).for_each(|_| cluster.connect(agent, (1, 1)));
+    }
+    assert!(cluster.flapping().unwrap().starts_with("Agent next "), "only the other agent got the command");
+    [DAY, DAY, Millis::from_secs(1)].into_iter().for_each(|duration| cluster.pass(duration));
+    (0..8).for_each(|_| cluster.connect(1, (1, 1)));
+    assert!(cluster.flapping().unwrap().starts_with("Agent canary "), "the command has ended");
+}
+
+#[test]
+fn a_reconnect_caused_by_a_node_is_not_flapping() {
+    let mut cluster = Cluster::new();
+    cluster.start(1, 2);
+    (0..7).for_each(|_| cluster.connect(1, (1, 2)));
+    assert_eq!(cluster.flapping(), None, "the agent lost its node");
+    cluster.connect(1, (1, 2));
+    assert!(cluster.flapping().is_some(), "the agent connected 8 times since");
+
+    cluster.pass(DAY);
+    cluster.start(2, 1);
+    let move_around =
+        |cluster: &mut Cluster| (0..8).for_each(|round| cluster.connect(1, (1 + round % 2, 2 - round % 2)));
+    move_around(&mut cluster);
+    assert_eq!(cluster.flapping(), None, "a node has just started");
+    cluster.pass(DAY);
+    move_around(&mut cluster);
+    assert!(cluster.flapping().is_some(), "no node moves agents");
+}
+
+#[test]
+fn a_stopped_rollout_is_listed_for_a_day_after_its_stop() {
+    let mut cluster = Cluster::new();
+    let begin = cluster.now.plus(DAY).plus(DAY);
+    let plan = RolloutPlan {
+        max_in_flight: None,
+        stop_after: None,
+        canaries: 1,
+        not_before: Some(begin),
+        deadline: begin.plus(DAY),
+        offline: Offline::Fail,
+    };
+    let order = IssueCommand::new(CommandKind::Restart, Selector::All, None, Millis::new(0));
+    cluster.apply(Change::RollOut(RollOut { issue: order, plan }));
+    let command = CommandId::new(cluster.control.index().get());
+    cluster.pass(DAY);
+    cluster.pass(DAY);
+    let agent = AgentId::new(1);
+    let epoch = cluster.control.agents().get(agent).unwrap().epoch;
+    let send = Send { agent, epoch, command, attempt: Some(1), heard: None };
+    cluster.apply(Change::MarkSent(MarkSent { sends: vec![send] }));
+    assert!(cluster.stopped().is_empty());
+    cluster.pass(Millis::from_secs(180)); // the canary proves nothing in time
+    assert_eq!(cluster.stopped(), [command.get()]);
+    cluster.pass(DAY);
+    assert!(cluster.stopped().is_empty());
+}
