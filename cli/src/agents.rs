@@ -28,6 +28,8 @@ pub enum AgentsCommand {
     List(list::ListArgs),
     /// Shows an agent, and explains its status in one sentence.
     Show(show::ShowArgs),
+    /// Lists the labels that agents report, the most frequent one first.
+    Labels(label::LabelsArgs),
     /// Prints a command that installs a Wazuh agent on a machine, enrolls it, and connects it to all nodes.
     AddCommand(add_command::AddCommandArgs),
     /// Restarts agents, and shows the progress. Ctrl-C ends only the display.
@@ -81,6 +83,7 @@ pub async fn run(command: &AgentsCommand) -> anyhow::Result<()> {
     match command {
         AgentsCommand::List(args) => list::run(args).await,
         AgentsCommand::Show(args) => show::run(args).await,
+        AgentsCommand::Labels(args) => label::list(args).await,
         AgentsCommand::AddCommand(args) => add_command::run(args).await,
         AgentsCommand::Restart(args) => rollout::run(NewCommandKind::Restart, args).await,
         AgentsCommand::Reconnect(args) => rollout::run(NewCommandKind::Reconnect, args).await,

@@ -1,5 +1,6 @@
 //! Output of commands: tables for people, JSON and YAML for programs.
 
+mod csv;
 mod layout;
 mod list;
 mod result;

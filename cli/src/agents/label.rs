@@ -1,8 +1,41 @@
-//! Labels of agents in arguments and tables.
+//! `muster agents labels`, and labels of agents in arguments and tables.
 
+use clap::Args;
+use muster_api::agents::{LabelCount, ListAgentLabels};
+use muster_api::received_field;
 use muster_api::wazuh::agents::Agent;
 
-use crate::output::cell;
+use crate::client::{ClusterArgs, MAX_LIMIT};
+use crate::output::{Column, ListOutput, cell};
+
+const COLUMNS: [Column<LabelCount>; 3] =
+    [("KEY", |label| cell(&label.key)), ("VALUE", |label| cell(&label.value)), ("AGENTS", |label| cell(&label.agents))];
+
+/// Arguments of `muster agents labels`.
+#[derive(Debug, Args)]
+pub struct LabelsArgs {
+    /// Only labels whose text KEY=VALUE contains this text. Case does not count.
+    #[arg(long, value_name = "TEXT")]
+    contains: Option<String>,
+    #[command(flatten)]
+    output: ListOutput,
+    #[command(flatten)]
+    cluster: ClusterArgs,
+}
+
+pub(super) async fn list(args: &LabelsArgs) -> anyhow::Result<()> {
+    let mut client = args.cluster.log_in().await?;
+    let request = ListAgentLabels::request()
+        .with_parameter("limit", MAX_LIMIT)
+        .with_optional_parameter("contains", args.contains.as_ref());
+    let response = client.send(request.keep_json()).await?;
+    let (total, shown) = (response.value.total, response.value.labels.len());
+    if total > shown {
+        eprintln!("muster: warning: these are the {shown} most frequent of {total} labels; --contains finds others");
+    }
+    let labels = received_field!(response, labels).into_items();
+    args.output.print(labels, &COLUMNS, |label| cell(&format!("{}={}", label.key, label.value)))
+}
 
 /// Converts `KEY` or `KEY=VALUE` to a condition in the query language of the API.
 ///

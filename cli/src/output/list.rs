@@ -2,26 +2,47 @@
 
 use std::cmp::Reverse;
 
-use clap::Args;
+use clap::{Args, ValueEnum};
 use muster_api::Received;
 
-use super::{Column, Format, OutputArgs, print, structured, table};
+use super::{Column, Format, csv, print, structured, table};
 use crate::input::{UsageError, duration, suggestion};
 
 /// Options of a command that prints a list.
 #[derive(Clone, Debug, Default, Args)]
 pub(crate) struct ListOutput {
-    #[command(flatten)]
-    output: OutputArgs,
+    /// Format of the output.
+    #[arg(short = 'o', long = "output", value_name = "FORMAT", value_enum, default_value_t)]
+    format: ListFormat,
     /// Columns by which the list is sorted, comma separated, with - for descending order. For example: status,-name.
     #[arg(long, value_name = "COLUMN", value_delimiter = ',', allow_hyphen_values = true)]
     sort: Vec<String>,
 }
 
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
+enum ListFormat {
+    /// Table for people. Its columns can change.
+    #[default]
+    Table,
+    /// JSON with the fields of the API.
+    Json,
+    /// YAML with the fields of the API.
+    Yaml,
+    /// One name per line, for agents and commands the id.
+    Name,
+    /// The columns of the table, for a spreadsheet. A text that it would calculate gets an apostrophe.
+    Csv,
+}
+
 impl ListOutput {
-    /// Returns the format.
+    /// Returns the format for an output that is no list.
     pub(crate) fn format(&self) -> Format {
-        self.output.format
+        match self.format {
+            ListFormat::Table | ListFormat::Csv => Format::Table,
+            ListFormat::Json => Format::Json,
+            ListFormat::Yaml => Format::Yaml,
+            ListFormat::Name => Format::Name,
+        }
     }
 
     /// Sorts and prints a list. `name` returns the cell that identifies an object. JSON and YAML show what the node sent.
@@ -36,10 +57,11 @@ impl ListOutput {
     ) -> anyhow::Result<()> {
         self.sort(&mut items, columns)?;
         let values = items.iter().map(|item| &item.value);
-        let text = match self.format() {
-            Format::Table => table(values, columns),
-            Format::Name => values.map(|item| name(item) + "\n").collect(),
-            format => structured(&items, format)?,
+        let text = match self.format {
+            ListFormat::Table => table(values, columns),
+            ListFormat::Csv => csv::lines(values, columns)?,
+            ListFormat::Name => values.map(|item| name(item) + "\n").collect(),
+            ListFormat::Json | ListFormat::Yaml => structured(&items, self.format())?,
         };
         Ok(print(&text)?)
     }
