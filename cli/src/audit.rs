@@ -5,6 +5,7 @@ mod retention;
 mod stream_file;
 mod verify;
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -19,7 +20,11 @@ use reqwest::StatusCode;
 
 use crate::client::{Client, ClusterArgs, MAX_LIMIT, UNEXPECTED_RESPONSE};
 use crate::failure::Failure;
+use crate::input::suggestion;
 use crate::output::{Column, ListOutput, cell};
+
+/// Number of the newest records whose actions are suggested.
+const SUGGESTED_FROM: u32 = 1_000;
 
 const COLUMNS: [Column<AuditRecord>; 8] = [
     ("AT", |record| cell(&record.at)),
@@ -141,7 +146,20 @@ async fn list(args: &AuditArgs) -> anyhow::Result<()> {
         }
         records => records?,
     };
+    if let Some(typed) = args.action.as_deref().filter(|_| records.is_empty()) {
+        let newest = client.send(ListAuditRecords::request().with_parameter("limit", SUGGESTED_FROM)).await?.records;
+        let actions = newest.iter().filter_map(|record| Some(record.parse().ok()?.details?.action)).collect();
+        unseen_actions(typed, actions).iter().for_each(|warning| eprintln!("muster: warning: {warning}"));
+    }
     args.output.print(records, &COLUMNS, |record| cell(&record.index))
+}
+
+/// Returns a warning for each typed action that is not among those of the newest records. It is no error: the action may
+/// exist, and not have happened.
+fn unseen_actions(typed: &str, actions: BTreeSet<String>) -> Vec<String> {
+    let actions = Vec::from_iter(actions);
+    let unseen = typed.split(',').filter(|action| actions.iter().all(|known| known != action));
+    unseen.map(|action| suggestion::unknown("action in the newest records", action, &actions)).collect()
 }
 
 async fn read(
@@ -200,6 +218,13 @@ mod tests {
         for text in ["", "yesterday", "2027", "2027-1-15", "2027-01-15T8"] {
             assert!(time(text).is_err(), "{text}");
         }
+    }
+
+    #[test]
+    fn misspelled_action_gets_a_suggestion() {
+        let actions = BTreeSet::from(["login", "restart"].map(str::to_owned));
+        let expected = "no such action in the newest records: restrat (did you mean restart?); known: login, restart";
+        assert_eq!(unseen_actions("login,restrat", actions), [expected]);
     }
 
     #[test]

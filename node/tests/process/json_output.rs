@@ -78,6 +78,11 @@ fn agents_and_nodes_are_named_in_any_way_and_typos_refused() {
     }
     let registered = user.json("agents register printer");
     assert_eq!(user.json("agents key printer"), registered);
+    let csv = user.output("agents list --sort -id -o csv");
+    assert!(csv.starts_with("ID,NAME,ADDRESS,STATUS,NODE,VERSION,SYSTEM,GROUPS\r\n003,printer,"), "{csv}");
+    assert_eq!(user.output("agents labels --contains absent -o csv"), "KEY,VALUE,AGENTS\r\n");
+    let warning = String::from_utf8(user.run("audit --action enrol_agent").stderr).expect("UTF-8");
+    assert!(warning.contains("(did you mean enroll_agent?)"), "{warning}");
     assert!(user.error("agents show pritner", 1).ends_with("no such agent: pritner (did you mean printer?)\n"));
 
     assert!(user.json("agents config 1 agent client")["client"].is_object());
