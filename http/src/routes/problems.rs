@@ -4,6 +4,7 @@ mod certificates;
 mod flapping;
 mod open_enrollment;
 mod outstanding_files;
+mod retried;
 
 use std::sync::Arc;
 
@@ -156,10 +157,10 @@ fn rejected_files<'a>(control: &'a Control, scopes: &'a ReadScopes) -> impl Iter
     })
 }
 
-/// Returns the commands that failures have stopped since yesterday.
+/// Returns the commands that failures have stopped since yesterday, unless a retry has succeeded.
 fn stopped_commands<'a>(control: &'a Control, scopes: &'a ReadScopes) -> impl Iterator<Item = ClusterProblem> + 'a {
     let stopped = control.commands().rev().filter(move |command| command.was_stopped_recently(control.clock()));
-    stopped.filter_map(move |command| {
+    stopped.filter(move |command| !retried::is_retried(command, control)).filter_map(move |command| {
         let head = &command.head;
         let cause = match head.state {
             RolloutState::Stopped(StopCause::Failures) => "too many agents failed",

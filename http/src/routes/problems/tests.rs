@@ -190,3 +190,32 @@ fn a_stopped_rollout_is_listed_for_a_day_after_its_stop() {
     cluster.pass(DAY);
     assert!(cluster.stopped().is_empty());
 }
+
+#[test]
+fn a_stopped_rollout_is_listed_until_its_retry_succeeds() {
+    let (mut cluster, agent) = (Cluster::new(), AgentId::new(1));
+    let send = |cluster: &mut Cluster, change: Change| {
+        cluster.apply(change);
+        let command = CommandId::new(cluster.control.index().get());
+        let epoch = cluster.control.agents().get(agent).unwrap().epoch;
+        let send = Send { agent, epoch, command, attempt: Some(1), heard: None };
+        cluster.apply(Change::MarkSent(MarkSent { sends: vec![send] }));
+        command.get()
+    };
+    let order = |selector: Selector| IssueCommand::new(CommandKind::Reconnect, selector, None, Millis::from_secs(60));
+    let plan = RolloutPlan {
+        max_in_flight: None,
+        stop_after: None,
+        canaries: 1,
+        not_before: None,
+        deadline: cluster.now.plus(DAY),
+        offline: Offline::Fail,
+    };
+    let stopped = send(&mut cluster, Change::RollOut(RollOut { issue: order(Selector::All), plan }));
+    cluster.pass(Millis::from_secs(3_600)); // the canary proves nothing in time
+    assert_eq!(cluster.stopped(), [stopped]);
+    send(&mut cluster, Change::IssueCommand(order(Selector::Agents(vec![agent]))));
+    assert_eq!(cluster.stopped(), [stopped], "the retry has not succeeded yet");
+    cluster.connect(1, (1, 1));
+    assert!(cluster.stopped().is_empty());
+}
