@@ -59,13 +59,22 @@ async fn command_installs_enrolls_and_configures_all_nodes() {
 }
 
 #[tokio::test]
-async fn second_run_replaces_the_servers_and_installs_nothing() {
+async fn second_run_changes_nothing_until_the_name_is_free() {
     let server = Server::start_with(node(1514, Some("secret"), None)).await;
     let machine = Machine::new(&[1515, 1525]);
     assert!(machine.run(&get(&server, "system=debian&include_password=true").await["command"]).status.success());
     machine.write("calls", "");
     machine.write("ossec/etc/authd.pass", "from the file\n");
-    let output = machine.run(&get(&server, "system=debian&addresses=127.0.0.1:1524").await["command"]);
+    let again = get(&server, "system=debian&addresses=127.0.0.1:1524").await;
+
+    // Nodes refuse the name of a connected agent.
+    machine.write("name_is_taken", "yes");
+    let output = machine.run(&again["command"]);
+    assert!(!output.status.success() && !machine.read("calls").contains("systemctl"), "{output:?}");
+    machine.assert_servers(&[1514]);
+
+    machine.write("name_is_taken", "");
+    let output = machine.run(&again["command"]);
     assert!(output.status.success() && !machine.read("calls").contains("curl"), "{output:?}");
     assert_eq!([machine.read("enrolled"), machine.read("ossec/etc/authd.pass")], ["from the file\n"; 2]);
     machine.assert_servers(&[1524]);

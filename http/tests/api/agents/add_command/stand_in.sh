@@ -24,6 +24,7 @@ agent-auth)
         esac
     done
     grep -qx "$port" ports
+    [ ! -s name_is_taken ]
     cat "$authority" ossec/etc/authd.pass >enrolled
     ;;
 esac
