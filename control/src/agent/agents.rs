@@ -36,6 +36,8 @@ pub struct Agents {
     bundle_stats: BundleStats,
     newest: LastRegistered,
     interner: Interner,
+    /// Agents whose groups changed in the current entry. It is empty between entries.
+    regrouped: Vec<AgentId>,
 }
 
 impl Agents {
@@ -162,6 +164,7 @@ impl Agents {
     pub(crate) fn replace(&mut self, mut other: Self) {
         self.by_id.replace(other.by_id, |agent| agent.id);
         other.by_id = std::mem::take(&mut self.by_id);
+        other.regrouped = self.take_regrouped();
         *self = other;
     }
 
@@ -194,8 +197,16 @@ impl Agents {
         change(&mut agent);
         self.interner.share(&mut agent, Some(&before));
         self.reindex(Some(&before), Some(&agent));
+        if agent.groups != before.groups {
+            self.regrouped.push(id);
+        }
         self.by_id.insert(id, Arc::new(agent));
         true
+    }
+
+    /// Returns the agents whose groups [`Agents::update`] has changed since the last call.
+    pub(crate) fn take_regrouped(&mut self) -> Vec<AgentId> {
+        std::mem::take(&mut self.regrouped)
     }
 
     pub(crate) fn remove(&mut self, id: AgentId) -> Option<Arc<Agent>> {
