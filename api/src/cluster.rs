@@ -79,6 +79,10 @@ pub struct LocalStatus {
     /// Free space of the file system with the data directory. Missing in version 0.1.0.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub free_disk_bytes: Option<u64>,
+    /// Whether the node is set up to forward events to a Wazuh manager. Otherwise it drops them. Missing before
+    /// version 0.3.0.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub forwards_events: Option<bool>,
     /// Whether the node is ready for requests.
     pub ready: bool,
     /// Reasons why it is not ready.

@@ -40,6 +40,8 @@ pub struct ManagerSettings {
     pub force: Force,
     /// Whether the events of agents go to an analysis daemon of Wazuh.
     pub has_analysis: bool,
+    /// Whether the events of Wazuh 5.x agents go to the engine of a manager.
+    pub has_engine: bool,
     /// File names of the certificate and the private key of the API.
     pub tls_files: [String; 2],
     /// Level of the process log.
@@ -67,6 +69,7 @@ impl Default for ManagerSettings {
             verify_host: false,
             force: Force::enrollment_default(),
             has_analysis: false,
+            has_engine: false,
             tls_files: ["api.pem".to_owned(), "api.key".to_owned()],
             log_level: LogLevel::Info,
             logs_json: false,

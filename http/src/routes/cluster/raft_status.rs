@@ -82,6 +82,7 @@ pub(in crate::routes) async fn cluster(
             snapshot_index: status.snapshot.get(),
             purged_index: status.purged.get(),
             free_disk_bytes: Some(status.free_disk_bytes),
+            forwards_events: Some(app.config().manager.has_analysis || app.config().manager.has_engine),
             ready: status.is_ready(),
             not_ready: status.not_ready.iter().map(ToString::to_string).collect(),
         },

@@ -26,6 +26,7 @@ async fn cluster_reports_members_leader_and_indexes() {
     let member = &cluster["members"][0];
     assert_eq!((&member["name"], &member["voter"], &member["leader"]), (&json!("node01"), &json!(true), &json!(leads)));
     assert_eq!(cluster["local"]["role"], if leads { "leader" } else { "follower" });
+    assert_eq!(cluster["local"]["forwards_events"], false);
     assert!(cluster["local"]["applied_index"].as_u64() >= cluster["index"].as_u64(), "{cluster}");
     server.stop().await;
 }

@@ -31,6 +31,7 @@ pub(crate) fn of(
         verify_host: enrollment.verify_host,
         force: enrollment.force.clone(),
         has_analysis: agents.events.socket.is_some(),
+        has_engine: config.https_agents.as_ref().is_some_and(|https| https.gateway.engine.socket.is_some()),
         tls_files: match &config.api_tls {
             Some(files) => [&files.certificate, &files.key].map(|path| file_name(path)),
             None => ManagerSettings::default().tls_files,
