@@ -45,6 +45,7 @@ async fn execute(command: &ClusterCommand) -> anyhow::Result<()> {
     let (common, members) = match command {
         ClusterCommand::Logs(args) => return host::logs(args).await,
         ClusterCommand::Daemons(args) => return host::daemons(args).await,
+        ClusterCommand::Stats(args) => return host::statistics(args).await,
         ClusterCommand::CheckConfig(args) => return host::check_config(args).await,
         ClusterCommand::ShowConfig(args) => return host::show_config(args).await,
         ClusterCommand::PutConfig(args) => return host::put_config(args).await,

@@ -48,6 +48,8 @@ pub enum ClusterCommand {
     Logs(LogsArgs),
     /// Shows which daemons of the manager run on the host of a node.
     Daemons(DaemonsArgs),
+    /// Shows what a node has received from agents since its start, or the statistics of its upstream manager.
+    Stats(DaemonsArgs),
     /// Checks the configuration of all nodes and their managers.
     CheckConfig(CommonArgs),
     /// Prints ossec.conf of the manager of a node.

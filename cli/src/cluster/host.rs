@@ -6,7 +6,7 @@ use anyhow::{Context, ensure};
 use clap::Args;
 use muster_api::cluster::GetCluster;
 use muster_api::wazuh::cluster::{
-    GetNodeConfiguration, GetNodeStatus, ListNodeLogs, SetNodeConfiguration, ValidateNodes,
+    GetNodeConfiguration, GetNodeDaemonStatistics, GetNodeStatus, ListNodeLogs, SetNodeConfiguration, ValidateNodes,
 };
 use muster_api::wazuh::manager::LogLine;
 use serde_json::json;
@@ -14,7 +14,7 @@ use serde_json::json;
 use super::args::node;
 use crate::client::{Client, ClusterArgs, CommonArgs, items, names};
 use crate::input::limited_file;
-use crate::output::{Column, ListOutput, OutputArgs, aligned, cell, print_content};
+use crate::output::{Column, Format, ListOutput, OutputArgs, aligned, cell, print_content, structured};
 use crate::terminal::confirm_unless;
 
 /// Largest ossec.conf, in bytes.
@@ -45,7 +45,7 @@ pub struct LogsArgs {
     cluster: ClusterArgs,
 }
 
-/// Arguments of `muster cluster daemons`.
+/// Arguments of `muster cluster daemons` and `muster cluster stats`.
 #[derive(Debug, Args)]
 pub struct DaemonsArgs {
     /// Id or name of the node.
@@ -108,6 +108,16 @@ pub(super) async fn daemons(args: &DaemonsArgs) -> anyhow::Result<()> {
     let rows = daemons.iter().map(|(name, state)| [cell(name), cell(state)]);
     let rows: Vec<_> = std::iter::once(["DAEMON", "STATE"].map(str::to_owned)).chain(rows).collect();
     args.common.output.print(&daemons, &aligned(&rows))
+}
+
+/// Daemons that do not run have no statistics. They are no error: a node without a manager has only those of remoted.
+pub(super) async fn statistics(args: &DaemonsArgs) -> anyhow::Result<()> {
+    let mut client = args.common.cluster.log_in().await?;
+    let request = GetNodeDaemonStatistics::request(name(&mut client, &args.node).await?);
+    let response = client.send(request).await?;
+    let daemons =
+        if response.data.affected_items.is_empty() { items::affected(response)? } else { response.data.affected_items };
+    args.common.output.print(&daemons, &structured(&daemons, Format::Yaml)?)
 }
 
 pub(super) async fn show_config(args: &ShowConfigArgs) -> anyhow::Result<()> {

@@ -133,6 +133,7 @@ fn standard_output_has_only_the_document() {
         ("cluster status", "/members/0/name", json!("node-1")),
         ("cluster check-config", "/total_failed_items", json!(0)),
         ("cluster daemons --node 1", "/wazuh-remoted", json!("running")),
+        ("cluster stats --node 1", "/0/name", json!("wazuh-remoted")),
         ("cluster show-config --node 1", "/path", json!("ossec.conf")),
         ("import --client-keys fleet.keys", "/agents/new", json!(1)),
         ("export --client-keys out.keys", "/client_keys/agents", json!(1)),

@@ -1,10 +1,10 @@
-//! Rules for all commands: each has `-o json`, and together they can change all that the console can.
+//! Rules for all commands: each has `-o json`, and together they can read and change all that the console can.
 
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::PathBuf;
 
-use clap::Command;
+use clap::{Arg, Command};
 
 use crate::workspace::{files, root, rust_files};
 
@@ -17,8 +17,12 @@ const WITHOUT_JSON: [(&str, &str); 4] = [
 ];
 
 /// Operations of the console that no command needs, with the reason.
-const WITHOUT_COMMAND: [(&str, &str); 1] =
-    [("POST /v1/agent-conf/check", "it changes nothing, and `muster groups check` does the same without a cluster")];
+const WITHOUT_COMMAND: [(&str, &str); 4] = [
+    ("POST /v1/agent-conf/check", "it changes nothing, and `muster groups check` does the same without a cluster"),
+    ("GET /v1/commands/{command_id}/progress", "it is a compact form of what `muster commands show` prints"),
+    ("GET /overview/agents", "it counts what `muster agents list` prints"),
+    ("GET /security/users/me/policies", "the console uses it to hide buttons"),
+];
 
 /// Returns the commands at and below this one that run, and have no `-o json`.
 fn without_json(command: &Command, path: &str) -> Vec<String> {
@@ -38,6 +42,20 @@ fn every_command_has_json_output() {
     assert_eq!(found, WITHOUT_JSON.map(|(command, _)| command.to_owned()).into(), "add ResultOutput or ListOutput");
 }
 
+/// Returns for each command at and below this one that prints a list, whether it has `-o csv`.
+fn lists(command: &Command) -> Vec<(String, bool)> {
+    let option = |name: &str| command.get_arguments().find(|argument| argument.get_long() == Some(name));
+    let has_csv = |output: &Arg| output.get_possible_values().iter().any(|value| value.get_name() == "csv");
+    let own = option("sort").map(|_| (command.get_name().to_owned(), option("output").is_some_and(has_csv)));
+    own.into_iter().chain(command.get_subcommands().flat_map(lists)).collect()
+}
+
+#[test]
+fn every_list_can_be_exported_as_csv() {
+    let lists = lists(&muster_node::command_line());
+    assert!(lists.len() > 10 && lists.iter().all(|(_, has_csv)| *has_csv), "add ListOutput: {lists:?}");
+}
+
 #[test]
 fn definitions_of_the_commands_are_consistent() {
     muster_node::command_line().debug_assert();
@@ -55,7 +73,7 @@ fn declared_name<'a>(declarations: &'a str, method: &str, path: &str) -> &'a str
 }
 
 #[test]
-fn each_change_of_the_console_has_a_command() {
+fn each_operation_of_the_console_has_a_command() {
     let is_source = |path: &PathBuf| {
         let name = path.file_name().unwrap().to_str().unwrap();
         (name.ends_with(".ts") || name.ends_with(".tsx")) && name != "schema.ts" && !name.contains(".test.")
@@ -68,8 +86,8 @@ fn each_change_of_the_console_has_a_command() {
         joined(["cli/src", "api/src/client"].into_iter().flat_map(|folder| rust_files(&root().join(folder))));
     let words: BTreeSet<&str> = commands.split(|sign: char| !sign.is_alphanumeric() && sign != ':').collect();
 
-    let changes = muster_api::declarations().filter(|operation| operation.method != "GET");
-    let used: Vec<_> = changes.filter(|operation| console.contains(&format!("\"{}\"", operation.name()))).collect();
+    let used: Vec<_> =
+        muster_api::declarations().filter(|operation| console.contains(&format!("\"{}\"", operation.name()))).collect();
     assert!(used.len() > 20, "the operations of the console were not found: {}", used.len());
     let mut missing = BTreeSet::new();
     for operation in used {
