@@ -1,9 +1,11 @@
-import { deepEqual, equal } from "node:assert/strict";
+import { deepEqual, equal, throws } from "node:assert/strict";
 import { test } from "node:test";
 import { type Choice, isCondition, matching, parseTyped, withChips, withoutChip } from "../src/lib/agents/chips";
+import { parseClientKeys } from "../src/lib/agents/client_keys";
 import { filesInWords, overdueInWords } from "../src/lib/agents/files";
 import { matchesFirst, splitAtMatches } from "../src/lib/agents/matches";
 import { parseViews } from "../src/lib/agents/views";
+import { columnsOf, widthsOf } from "../src/lib/columns";
 
 test("complete filters become chips, and the rest is the search", () => {
     const { chips, ...others } = parseTyped('Status:Never-Connected web label:"site=New York" files: not_synced group:d');
@@ -53,4 +55,21 @@ test("overdue files are not promised for the next keepalive", () => {
     equal(filesInWords(agent, { refused_files: { part: "localfile", sum: "0" } }), "The agent has them, but refused them.");
     equal(overdueInWords(facts(false)), "");
     equal(overdueInWords(facts(true), Date.parse("2027-01-15T10:00:00Z")).split(",")[0], "It has not accepted its group files for 2 h");
+});
+
+test("groups and labels get the width that other columns do not need", () => {
+    const columns = columnsOf(["group", "labels"]);
+    const longest = { name: 10, status: "active".length, group: 25, labels: 500 };
+    deepEqual(widthsOf(columns, longest, 800), [92, 90, 200, 418]);
+    deepEqual(widthsOf(columns, longest, 300), [92, 90, 116, 176]);
+    equal(widthsOf(columns, { ...longest, status: "never_connected".length }, 800)[1], 140);
+});
+
+test("client.keys is read as a manager reads it", () => {
+    const text = "\ufeff001 web any k1\r\n# comment\n 002 indented any k\n\n007 !gone any k\n3 #old\n003 db 10.0.0.0/8 k3 \n";
+    const agents = [{ id: "001", name: "web", address: "any", key: "k1" }, { id: "003", name: "db", address: "10.0.0.0/8", key: "k3" }];
+    deepEqual(parseClientKeys(text), { through: "007", agents, removed: ["007"] });
+    throws(() => parseClientKeys("001 web any k\n002 db secret\n"), /: Line 2: expected id, name, address and key, separated by spaces.$/);
+    throws(() => parseClientKeys("# nothing\n"), /no agents/);
+    throws(() => parseClientKeys("1 a any k\n".repeat(4_001)), /at most 4,000/);
 });

@@ -5,7 +5,7 @@ import { sample } from "../src/lib/sample";
 import { permissionToUndo, undoRemoval } from "../src/lib/undo";
 import { lineErrors } from "../src/lib/agent_conf";
 import { COLUMNS, isSameRow } from "../src/lib/columns";
-import { concerns, names, outcome } from "../src/lib/audit";
+import { concerns, names, outcome, sentence } from "../src/lib/audit";
 import { typedNumber, typedPercentage } from "../src/lib/numbers";
 import { RequestCounter, refreshDelay, retryDelay, typingDelay } from "../src/lib/pace";
 import { link, parseRoute } from "../src/lib/route";
@@ -136,6 +136,7 @@ test("typed audit records are found by their objects", () => {
     deepEqual(filters.filter((text) => !concerns(record, text)), []);
     deepEqual(["group web", "agent db", "agent 041", "node 005"].filter((text) => concerns(record, text)), []);
     deepEqual([names(record), outcome(record), outcome({ ...words, result: "unchanged" })], ["db-05", "done, 3 times", "nothing changed"]);
+    equal(sentence({ ...words, change: "assign_group", target: "001 1000 and 49984 more to web" }), "assign group 001 1000 and 49,984 more to web");
 });
 
 test("the URL of a page contains its filters", () => {

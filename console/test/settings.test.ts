@@ -7,6 +7,7 @@ import { interfacesOf } from "../src/lib/settings/interfaces";
 import { linkSteps, movedUp } from "../src/lib/settings/links";
 import { retentionBody } from "../src/lib/settings/retention";
 import { trialInWords } from "../src/lib/settings/ruleset";
+import { counters } from "../src/lib/settings/statistics";
 
 const policy = (effect: string, actions: string, resources: string): PolicyText => ({ effect, actions: actions.split(" "), resources: resources.split(" ") });
 
@@ -83,4 +84,9 @@ test("a change of the ruleset names its hosts", () => {
     const host: RulesetHostInfo = { node: "one", state: "loaded", revision: 1, messages: [] };
     match(trialInWords([]), /refuses it/);
     match(trialInWords([host, host]), /all 2 hosts/);
+});
+
+test("nested statistics become named counters", () => {
+    const metrics = { messages: { received_breakdown: { event: 3 } }, tcp_sessions: 2, name: "text", absent: null };
+    deepEqual(counters(metrics), [["messages, received, event", 3], ["tcp sessions", 2]]);
 });

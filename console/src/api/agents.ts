@@ -139,3 +139,8 @@ export function remove(ids: string[]): Promise<Result> {
 export async function restore(steps: GroupStep[]): Promise<void> {
     for (const { ids, group, isOnly } of steps) await assign(ids, group, isOnly);
 }
+
+/** Returns the number of connected agents that do not have their current group files. */
+export async function countWaiting(signal: AbortSignal): Promise<number> {
+    return (await page({ q: "status=active;group_config_status=not synced", search: null }, { offset: 0, limit: 1, select: "id", signal })).total;
+}

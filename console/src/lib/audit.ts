@@ -1,11 +1,14 @@
 /** Audit records as sentences, and the filter for objects. */
 
 import type { AuditRecord } from "../api/schema";
+import { count } from "./time";
 
 /** Returns what a user did, such as `create group web`. */
 export function sentence(record: AuditRecord): string {
     const change = record.change === "roll_out" || record.change === "issue_command" ? "" : record.change.replace(/_/g, " ");
-    return [change, record.target].filter(Boolean).join(" ");
+    // The hash of a record covers its text, so the stored number has no separators.
+    const target = record.target.replace(/ and (\d+) more\b/g, (_, number: string) => ` and ${count(Number(number))} more`);
+    return [change, target].filter(Boolean).join(" ");
 }
 
 /** Returns the result, such as `done`, `refused: unknown group` or `done, 12 times`. */

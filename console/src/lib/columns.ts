@@ -12,16 +12,18 @@ export interface Column {
     text: (agent: Agent) => string;
     /** Value of the parameter `contains_in`, if the search covers the column. */
     searched?: string;
-    /** Width in pixels. The name gets the rest. */
+    /** Usual width in pixels. The name gets the rest. */
     width?: number;
+    /** Pixels that a cell needs in addition to its text. With it, the width follows the texts: see `widthsOf`. */
+    padding?: number;
     isOptional?: boolean;
 }
 
 export const COLUMNS: Column[] = [
     { id: "name", title: "Name", fields: ["name"], searched: "name", text: (agent) => agent.name },
     { id: "id", title: "Id", fields: ["id"], searched: "id", text: (agent) => agent.id, width: 68, isOptional: true },
-    { id: "status", title: "Status", fields: ["status"], text: (agent) => agent.status, width: 142 },
-    { id: "ip", title: "Address", fields: ["ip"], searched: "ip", text: (agent) => agent.ip ?? "", width: 140, isOptional: true },
+    { id: "status", title: "Status", fields: ["status"], text: (agent) => agent.status, width: 142, padding: 32 },
+    { id: "ip", title: "Address", fields: ["ip"], searched: "ip", text: (agent) => agent.ip ?? "", width: 140, padding: 24, isOptional: true },
     {
         id: "group",
         title: "Groups",
@@ -29,9 +31,10 @@ export const COLUMNS: Column[] = [
         searched: "group",
         text: (agent) => (agent.group ?? []).join(" "),
         width: 116,
+        padding: 20,
         isOptional: true,
     },
-    { id: "labels", title: "Labels", fields: ["labels"], searched: "labels", text: (agent) => labelsOf(agent).join(", "), width: 176, isOptional: true },
+    { id: "labels", title: "Labels", fields: ["labels"], searched: "labels", text: (agent) => labelsOf(agent).join(", "), width: 176, padding: 48, isOptional: true },
     {
         id: "node",
         title: "Node",
@@ -94,6 +97,33 @@ export function labelsOf(agent: Agent): string[] {
 
 export function columnsOf(ids: string[]): Column[] {
     return COLUMNS.filter((column) => !column.isOptional || ids.includes(column.id));
+}
+
+/** Smallest width for names, and the average width of a character, in pixels. */
+const NAME_WIDTH = 140;
+const CHARACTER = 7.2;
+
+/** Columns that can have texts of any length. They share the width that the others leave. */
+const OPEN_ENDED = ["name", "group", "labels"];
+
+/** Returns the width of each column. `longest` has the length of the longest text by column, `available` the width of all. */
+export function widthsOf(columns: Column[], longest: Record<string, number>, available: number): number[] {
+    const usual = ({ width = NAME_WIDTH }: Column) => width;
+    const needed = (column: Column) => {
+        const padding = column.id === "name" ? 20 : column.padding;
+        if (padding === undefined || !longest[column.id]) return usual(column);
+        return Math.ceil(Math.max(longest[column.id], column.title.length + 2) * CHARACTER) + padding;
+    };
+    const sum = (numbers: number[]) => numbers.reduce((total, number) => total + number, 0);
+    const least = columns.map((column) => Math.min(usual(column), needed(column)));
+    const wishes = columns.map((column, index) => (OPEN_ENDED.includes(column.id) ? needed(column) - least[index] : 0));
+    // The smallest wish comes first, and gets at most an equal share of what is left.
+    const order = [...wishes.keys()].filter((index) => wishes[index] > 0).sort((a, b) => wishes[a] - wishes[b]);
+    const widths = [...least];
+    order.forEach((index, position) => {
+        widths[index] += Math.min(wishes[index], Math.max(0, Math.floor((available - sum(widths)) / (order.length - position))));
+    });
+    return widths;
 }
 
 /** Returns the columns that the user chose in this browser. By default, a fleet with labels shows them. */

@@ -44,6 +44,7 @@ export function AgentPage(props: { id: string }): JSX.Element {
             kinds={["agent", "session", "delivery"]}
             about={`"${id}"`}
             every={REFRESH}
+            header={<PageHeader title={`Agent ${id}`} parent={{ title: "Agents", href: link(["agents"]) }} />}
             load={(signal) => load(id, signal)}
             render={(data: Data) => <Shown {...data} />}
         />

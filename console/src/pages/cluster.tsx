@@ -3,14 +3,15 @@
 import plus from "bootstrap-icons/plus-lg.svg";
 import { Component, h } from "preact";
 import { get } from "../api/client";
-import { freeDiskSpace } from "../api/disks";
 import { checkHealth } from "../api/health";
+import { readList } from "../api/lists";
+import { localStatuses } from "../api/local_status";
 import { connection, health, host } from "../api/nodes";
 import { can } from "../api/permissions";
 import { summary } from "../lib/health";
 import { isLost, type Member, memberName, memberState } from "../lib/members";
 import { link } from "../lib/route";
-import { bytes, count, duration } from "../lib/time";
+import { bytes, count, duration, plural } from "../lib/time";
 import { MemberActions } from "../ui/cluster/member_actions";
 import { NewMember } from "../ui/cluster/new_member";
 import { type Operation, OPERATIONS } from "../ui/cluster/operations";
@@ -26,12 +27,13 @@ export interface Cluster {
     hasLeader: boolean;
     changing: boolean;
     /** Free bytes by the id of the node. */
-    disks: Map<number, number>;
+    disks: Map<number, number | undefined>;
 }
 
 /** Reads the members with a check of the health, so that a page and the navigation agree. */
 export async function readCluster(signal: AbortSignal): Promise<Cluster> {
-    const [disks] = await Promise.all([freeDiskSpace(), checkHealth()]);
+    const [statuses] = await Promise.all([localStatuses(), checkHealth()]);
+    const disks = new Map(statuses.map((status) => [status.node_id, status.free_disk_bytes]));
     const { state } = health.value;
     const hasLeader = state === "ready" || state === "unknown";
     // If the check has no members, this request gets them, or the reason.
@@ -58,9 +60,10 @@ export class ClusterPage extends Component<{}, { isAdding: boolean }> {
                 </PageHeader>
                 <div>{advice(cluster)}</div>
                 <ul class="nodes" aria-label="Nodes">{cluster.members.map((member) => card(member, cluster))}</ul>
+                <div>{can("agent:read") ? <Live id="polling" kinds={["session"]} load={countPolling} render={polling} /> : null}</div>
                 <div>{health.value.state === "no majority" ? <Recovery health={health.value} /> : null}</div>
                 <div class="columns">{cluster.hasLeader ? [operations("Maintenance"), operations("Backup and keys")] : null}</div>
-                <p class="quiet">Your browser uses the node at {host(connection.value.node)}. Agents of Wazuh 5.x use any node, so no node counts them.</p>
+                <p class="quiet">Your browser uses the node at {host(connection.value.node)}.</p>
                 {this.state.isAdding ? <NewMember members={cluster.members} close={() => this.setState({ isAdding: false })} /> : null}
             </div>
         );
@@ -69,6 +72,19 @@ export class ClusterPage extends Component<{}, { isAdding: boolean }> {
     render(): JSX.Element {
         return <Live id="cluster" kinds={["node"]} every={4_000} load={readCluster} render={(cluster: Cluster) => this.content(cluster)} />;
     }
+}
+
+/** Agents of Wazuh 5.x keep no connection, so no node owns them. */
+const POLLING = "version~v5.";
+
+async function countPolling(signal: AbortSignal): Promise<number> {
+    return (await readList("GET /agents", { query: { q: `id!=000;status=active;${POLLING}`, select: "id", limit: 1 }, signal })).total;
+}
+
+function polling(agents: number): JSX.Element | null {
+    if (agents === 0) return null;
+    const list = <a href={link(["agents"], { status: "active", q: POLLING })}>{plural(agents, "active agent")} of Wazuh 5.x</a>;
+    return <p class="preview">Not in these numbers: {list}. Such agents use any node.</p>;
 }
 
 function advice({ members, hasLeader, changing }: Cluster): JSX.Element | null {
@@ -91,7 +107,7 @@ function card(member: Member, cluster: Cluster): JSX.Element {
         ["Version", `${member.version ?? "–"}${member.outdated ? " (holds back the feature level)" : ""}`],
         ["Started", <Time key="started" at={member.started_at} />],
         ["Peer address", member.peer_address],
-        ["Details", member.name ? <a key="details" href={link(["managers", name])}>Configuration and log</a> : "–"],
+        ["Details", member.name ? <a key="details" href={link(["managers", name])}>Statistics and log</a> : "–"],
     ];
     return (
         <li key={String(member.node_id)} class="panel">

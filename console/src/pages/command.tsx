@@ -72,6 +72,7 @@ export class CommandPage extends Component<{ id: string }, State> {
                 id={`${id} ${this.state.stage}`}
                 kinds={["command"]}
                 about={`"${ID_FIELD}":${id},`}
+                header={<PageHeader title={`Command ${id}`} parent={{ title: "Commands", href: link(["commands"]) }} />}
                 load={(signal) => this.load(signal)}
                 render={(data: Data) => this.shown(data)}
             />

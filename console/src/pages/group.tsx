@@ -84,7 +84,8 @@ export function GroupPage({ name, path = AGENT_CONF }: { name: string; path?: st
             </div>
         </div>
     );
-    return <Live id={name} kinds={["group", "agent"]} load={(signal) => load(name, signal)} render={render} />;
+    const header = <PageHeader title={`Group ${name}`} parent={{ title: "Groups", href: link(["groups"]) }} />;
+    return <Live id={name} kinds={["group", "agent"]} header={header} load={(signal) => load(name, signal)} render={render} />;
 }
 
 function Members({ group, waiting, waitingActive }: Data): JSX.Element {

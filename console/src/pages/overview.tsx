@@ -2,9 +2,9 @@
 
 import display from "bootstrap-icons/pc-display.svg";
 import { h } from "preact";
+import { countWaiting } from "../api/agents";
 import { get } from "../api/client";
 import { can } from "../api/permissions";
-import { readList } from "../api/lists";
 import type { AgentOverview, AuditRecord, ClusterMember, Command } from "../api/schema";
 import { sentence } from "../lib/audit";
 import { memberState } from "../lib/members";
@@ -53,12 +53,8 @@ export function OverviewPage(props: { range: string | undefined }): JSX.Element 
 }
 
 async function readAgents(signal: AbortSignal): Promise<Agents> {
-    const query = { q: "id!=000;status=active;group_config_status=not synced", select: "id", limit: 1 };
-    const [overview, waiting] = await Promise.all([
-        get("GET /overview/agents", { signal }),
-        readList("GET /agents", { query, signal }),
-    ]);
-    return { ...overview.data, waiting: waiting.total };
+    const [overview, waiting] = await Promise.all([get("GET /overview/agents", { signal }), countWaiting(signal)]);
+    return { ...overview.data, waiting };
 }
 
 function noAgents(): JSX.Element {

@@ -26,6 +26,7 @@ import { CommandPage } from "./command";
 import { CommandsPage } from "./commands";
 import { GroupPage } from "./group";
 import { GroupsPage } from "./groups";
+import { ImportPage } from "./import";
 import { ManagerPage } from "./managers/manager";
 import { ManagersPage } from "./managers/managers";
 import { RulesetPage } from "./managers/ruleset";
@@ -63,6 +64,7 @@ export const PAGES: Page[] = [
     { path: "agents", title: "Agents", icon: display, section: "fleet", permission: "agent:read", render: ({ query, visit }) => <AgentsPage query={query} visit={visit} /> },
     { path: "agents/*", title: "Agent", icon: display, render: ({ name }) => <AgentPage id={name} /> },
     { path: "add-agent", title: "Add agent", icon: plus, under: "agents", permission: "agent:create", render: () => <AddAgentPage /> },
+    { path: "import", title: "Import agents", icon: plus, under: "agents", permission: "agent:import", render: () => <ImportPage /> },
     { path: "groups", title: "Groups", icon: boxes, section: "fleet", permission: "group:read", render: () => <GroupsPage /> },
     { path: "groups/*", title: "Group", icon: boxes, render: ({ name, query }) => <GroupPage name={name} path={query.file} /> },
     { path: "commands", title: "Commands", icon: send, section: "fleet", render: () => <CommandsPage /> },
@@ -81,12 +83,13 @@ export const PAGES: Page[] = [
     { path: "settings/retention", title: "Retention", icon: hourglass, section: "settings", permission: "agent:read", render: () => <RetentionPage /> },
     { path: "settings/notifications", title: "Notifications", icon: bell, section: "settings", permission: "cluster:read", render: () => <NotificationsPage /> },
     { path: "settings/account", title: "Your account", icon: person, section: "settings", render: () => <AccountPage /> },
-    { path: "users", title: "Users", icon: people, under: "settings", permission: "security:read", render: () => <UsersPage /> },
 ];
 
 /** Returns the first page that matches, and the value of its `*`. The settings begin with their first tab. */
 export function findPage(path: string[]): { page: Page; name: string } | undefined {
     if (path.join("/") === "settings") return pagesIn("settings").map((page) => ({ page, name: "" }))[0];
+    // The address of version 0.2.0.
+    if (path.join("/") === "users") return findPage(["settings", "users"]);
     for (const page of PAGES) {
         const parts = page.path.split("/").filter(Boolean);
         const matches = parts.length === path.length && parts.every((part, index) => part === "*" || part === path[index]);

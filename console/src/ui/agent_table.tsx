@@ -6,7 +6,7 @@ import { requests } from "../api/client";
 import { Problem, problemFrom } from "../api/problem";
 import type { Agent } from "../api/lists";
 import { follow } from "../api/watch";
-import { Column, searchOf, selectOf } from "../lib/columns";
+import { Column, searchOf, selectOf, widthsOf } from "../lib/columns";
 import { refreshDelay } from "../lib/pace";
 import { link } from "../lib/route";
 import { Rows } from "../lib/rows";
@@ -21,9 +21,11 @@ const ROW_HEIGHT = 34;
 /** Time after which relative times change. */
 const TICK = 10_000;
 
-/** Smallest width for names, and width of the check boxes, in pixels. */
-const NAME_WIDTH = 140;
+/** Width of the check boxes, in pixels. */
 const CHECK_WIDTH = 36;
+
+/** Room for a scroll bar that appears after the list was measured, in pixels. */
+const SCROLL_BAR = 16;
 
 /** Time without typing after which the result of a search is read again, from the leader. */
 const SETTLED = 1_000;
@@ -62,12 +64,13 @@ interface Props {
 interface State {
     top: number;
     height: number;
+    width: number;
     active: number;
     problem: Problem | null;
 }
 
 export class AgentTable extends Component<Props, State> {
-    state: State = { top: this.props.top, height: 600, active: -1, problem: null };
+    state: State = { top: this.props.top, height: 600, width: 0, active: -1, problem: null };
     private rows = this.source(this.props);
     /** Rows for changed properties. The old ones stay on the page until these arrive. */
     private next: Rows<Agent> | null = null;
@@ -78,6 +81,8 @@ export class AgentTable extends Component<Props, State> {
     /** Row that the user selected last. A range begins there. */
     private anchor: agents.Position | null = null;
     private isPrepared = false;
+    /** Length of the longest text that each column has shown. It only grows, so that the columns do not jump. */
+    private readonly longest: Record<string, number> = {};
     private box: HTMLElement | undefined;
     private end: () => void = () => undefined;
     private timer: number | undefined;
@@ -126,7 +131,7 @@ export class AgentTable extends Component<Props, State> {
 
     componentDidMount(): void {
         const { box, props: { top } } = this;
-        this.setState({ height: box?.clientHeight ?? this.state.height }, () => box?.scrollTo(0, top));
+        this.setState({ height: box?.clientHeight ?? this.state.height, width: box?.clientWidth ?? 0 }, () => box?.scrollTo(0, top));
         const { from, to } = this.visible(top);
         this.rows.show(from, to);
         window.addEventListener("resize", this.resized);
@@ -173,7 +178,7 @@ export class AgentTable extends Component<Props, State> {
     }
 
     private measure(): void {
-        if (this.box) this.setState({ height: this.box.clientHeight });
+        if (this.box) this.setState({ height: this.box.clientHeight, width: this.box.clientWidth });
     }
 
     private visible(top: number): { from: number; to: number } {
@@ -260,7 +265,8 @@ export class AgentTable extends Component<Props, State> {
         const { from, to } = this.visible(this.state.top);
         const rows = Array.from({ length: to - from }, (_, index) => this.row(from + index));
         const isAll = selection.ids === null;
-        const width = columns.reduce((sum, column) => sum + (column.width ?? NAME_WIDTH), CHECK_WIDTH);
+        const widths = this.widths(from, to);
+        const width = widths.reduce((sum, one) => sum + one, CHECK_WIDTH);
         return (
             <div
                 class="agents"
@@ -283,7 +289,7 @@ export class AgentTable extends Component<Props, State> {
                                     onChange={(event) => this.props.select({ ids: checked(event) ? null : new Set() })}
                                 />
                             </th>
-                            {columns.map((column) => this.heading(column))}
+                            {columns.map((column, index) => this.heading(column, widths[index]))}
                         </tr>
                     </thead>
                     <tbody>
@@ -297,13 +303,22 @@ export class AgentTable extends Component<Props, State> {
         );
     }
 
-    private heading(column: Column): JSX.Element {
+    private widths(from: number, to: number): number[] {
+        const { columns } = this.props;
+        for (let index = from; index < to; index += 1) {
+            const agent = this.rows.at(index);
+            if (agent) for (const { id, text } of columns) this.longest[id] = Math.max(this.longest[id] ?? 0, text(agent).length);
+        }
+        return widthsOf(columns, this.longest, this.state.width - CHECK_WIDTH - SCROLL_BAR);
+    }
+
+    private heading(column: Column, width: number): JSX.Element {
         const field = column.fields[0] ?? "id";
         const { sort } = this.props;
         const order = sort === field ? "ascending" : sort === `-${field}` ? "descending" : "none";
         const next = order === "ascending" ? `-${field}` : order === "descending" ? "" : field;
         return (
-            <th key={column.id} scope="col" aria-sort={order} class={`c-${column.id}`} style={{ width: column.width ? `${column.width}px` : "auto" }}>
+            <th key={column.id} scope="col" aria-sort={order} class={`c-${column.id}`} style={{ width: column.width ? `${width}px` : "auto" }}>
                 <button type="button" class="plain" onClick={() => this.props.sortBy(next)}>
                     {column.title}<span aria-hidden="true">{order === "ascending" ? " ▲" : order === "descending" ? " ▼" : ""}</span>
                 </button>

@@ -18,6 +18,8 @@ interface Props<T> {
     render: (data: T) => JSX.Element | null;
     /** Also reads the data again after this time in milliseconds, for values without events. */
     every?: number;
+    /** Stands above a failure in place of the data. A page whose heading is part of the data needs it. */
+    header?: JSX.Element;
 }
 
 interface State<T> {
@@ -118,7 +120,7 @@ export class Live<T> extends Component<Props<T>, State<T>> {
         const { data, shown, problem, isLoading } = this.state;
         const retry = () => void this.load();
         if (data === null || (problem && shown !== this.props.id)) {
-            return problem ? <Failure problem={problem} retry={retry} /> : <p class="quiet loading" role="status">Loading…</p>;
+            return problem ? <div>{this.props.header ?? null}<Failure problem={problem} retry={retry} /></div> : <p class="quiet loading" role="status">Loading…</p>;
         }
         return (
             <div class="live" aria-busy={isLoading ? "true" : "false"}>

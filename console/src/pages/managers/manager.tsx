@@ -1,4 +1,4 @@
-/** The log and the configuration of one node. With an upstream manager, the configuration is its `ossec.conf`. */
+/** The statistics, the log and the configuration of one node. With an upstream manager, the configuration is its `ossec.conf`. */
 
 import { Component, h } from "preact";
 import { change, get, getBytes } from "../../api/client";
@@ -12,6 +12,7 @@ import { PageHeader } from "../../ui/kit/page_header";
 import { Live } from "../../ui/live";
 import { Badge, Panel, Time, type Tone, value } from "../../ui/parts";
 import { Listing } from "../../ui/settings/listing";
+import { Daemons } from "./daemons";
 
 /** The log has no events, so it is read again after this time. */
 const REFRESH = 10_000;
@@ -56,6 +57,7 @@ export class ManagerPage extends Component<{ node: string }, { level: string }> 
         return (
             <div>
                 <PageHeader title={node} parent={{ title: "Managers", href: link(["managers"]) }} />
+                <Daemons node={node} />
                 <Live id={node} kinds={[]} load={(signal) => file.read(signal).then(stored)} render={(saved: StoredFile) => editor(file, saved)} />
                 <Panel title={`Log of the node, newest ${LINES} lines`} action={levels}>
                     <Live id={level} kinds={[]} every={REFRESH} load={readLog} render={log} />

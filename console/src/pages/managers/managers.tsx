@@ -67,7 +67,7 @@ function node(name: string, isRunning: boolean, { hosts, problems }: Data): JSX.
         <Panel key={name} title={name} action={badge}>
             <ul class="list">{interfaces.map((one) => row(one, host))}</ul>
             {faults > 0 ? <p>On its host, <code>muster manager check</code> names the fix.</p> : null}
-            <p><a href={link(["managers", name])}>Configuration and log</a></p>
+            <p><a href={link(["managers", name])}>Statistics, configuration and log</a></p>
         </Panel>
     );
 }

@@ -8,7 +8,7 @@ import { notifyFailure } from "../notices";
 /** Largest upload in bytes: the default of `api.max_body`. */
 const UPLOAD_LIMIT = 10 * 1024 * 1024;
 
-function choose(use: (content: Uint8Array) => void): void {
+export function chooseFile(use: (content: Uint8Array) => void): void {
     const input = document.createElement("input");
     input.type = "file";
     input.onchange = () => {
@@ -31,7 +31,7 @@ export function Transfer({ path, content, upload }: Props): JSX.Element {
     return (
         <span class="actions">
             <button type="button" onClick={() => download(new Blob([content()]), path.slice(path.lastIndexOf("/") + 1))}>Download</button>
-            {upload ? <button type="button" onClick={() => choose(upload)}>Upload</button> : null}
+            {upload ? <button type="button" onClick={() => chooseFile(upload)}>Upload</button> : null}
         </span>
     );
 }

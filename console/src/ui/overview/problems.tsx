@@ -1,7 +1,9 @@
 /** What needs attention: one row for each problem. */
 
 import { h } from "preact";
+import { countWaiting } from "../../api/agents";
 import { get } from "../../api/client";
+import { localStatuses } from "../../api/local_status";
 import type { ClusterProblem, Problems } from "../../api/schema";
 import { link } from "../../lib/route";
 import { count, duration, local, plural } from "../../lib/time";
@@ -12,13 +14,42 @@ import { Fix } from "./fixes";
 /** Number of rows before the others are unfolded. */
 const SHOWN = 5;
 
+interface Data extends Problems {
+    /** Connected agents without their current group files. They become a problem only if they wait for long. */
+    waiting: number;
+    /** Nodes that forward no events. This can be intended, so it is no problem of the cluster. */
+    dropping: string[];
+}
+
+async function load(signal: AbortSignal): Promise<Data> {
+    const [problems, waiting, nodes] = await Promise.all([
+        get("GET /v1/problems", { query: { limit: 100 }, signal }),
+        countWaiting(signal).catch(() => 0),
+        localStatuses(),
+    ]);
+    return { ...problems, waiting, dropping: nodes.filter((node) => node.forwards_events === false).map((node) => node.name).sort() };
+}
+
 export function ProblemList(): JSX.Element {
-    const load = (signal: AbortSignal) => get("GET /v1/problems", { query: { limit: 100 }, signal });
-    return <Live id="problems" kinds={["node", "command", "group"]} every={10_000} load={load} render={list} />;
+    return <Live id="problems" kinds={["node", "command", "group"]} every={10_000} load={load} render={attention} />;
+}
+
+function attention(data: Data): JSX.Element {
+    const { problems, waiting, dropping } = data;
+    if (problems.length + waiting + dropping.length === 0) return <p class="fine" role="status">Nothing needs attention.</p>;
+    const waits = <a href={link(["agents"], { status: "active", files: "not synced" })}>{plural(waiting, "connected agent")}</a>;
+    return (
+        <div>
+            <div>{problems.length > 0 ? list(data) : null}</div>
+            {dropping.length > 0
+                ? <p class="why" role="status">No Wazuh manager takes the events of {dropping.join(", ")}: they raise no alerts. <a href={link(["managers"])}>Set up a manager</a></p>
+                : null}
+            {waiting > 0 ? <p class="preview" role="status">The current group files have not reached {waits} yet.</p> : null}
+        </div>
+    );
 }
 
 function list({ problems, total }: Problems): JSX.Element {
-    if (problems.length === 0) return <p class="fine" role="status">Nothing needs attention.</p>;
     const rows = problems.map(row);
     return (
         <Panel title={`${plural(total, "problem")} ${total === 1 ? "needs" : "need"} attention`}>

@@ -3,13 +3,18 @@
 import { Component, h } from "preact";
 import { CANARIES, type Cell, DONE, FAILED, type Wave } from "../../lib/progress";
 import { count } from "../../lib/time";
+import { Dialog } from "../dialog";
 import { tone } from "../parts";
 
 /** Distance between two cells in pixels, by the largest number of agents for which it applies. */
 const PITCHES = [[200, 24], [1_000, 14], [5_000, 8], [20_000, 5], [Infinity, 3]];
 
-/** Smallest distance at which a cell has room for a sign. */
+/** Smallest distance at which a cell has room for a sign, and can be hit. A click on smaller cells enlarges them. */
 const WITH_SIGN = 14;
+
+/** Number of cells that are enlarged at a time, and their distance. */
+const ENLARGED = 200;
+const ENLARGED_PITCH = 28;
 
 type Select = (agent: string) => void;
 
@@ -23,7 +28,7 @@ export function Waves(props: { waves: Wave[]; select: Select }): JSX.Element {
         return (
             <li key={title}>
                 <p><b>{title}</b> <span class="quiet">{done}</span>{failed > 0 ? <span class="bad-text"> {count(failed)} failed</span> : null}</p>
-                <Cells cells={cells} pitch={pitch} label={`${title}: ${done} done, ${count(failed)} failed`} select={props.select} />
+                <Row cells={cells} pitch={pitch} title={title} label={`${title}: ${done} done, ${count(failed)} failed`} select={props.select} />
             </li>
         );
     };
@@ -38,7 +43,46 @@ interface Props {
     cells: Cell[];
     pitch: number;
     label: string;
-    select: Select;
+    /** Gets the position of the cell that was clicked. */
+    choose: (index: number) => void;
+}
+
+type RowProps = Omit<Props, "choose"> & { title: string; select: Select };
+
+class Row extends Component<RowProps, { first: number | null }> {
+    /** `first`: position of the first enlarged cell. */
+    state: { first: number | null } = { first: null };
+
+    private enlarge(first: number): void {
+        this.setState({ first: Math.max(0, Math.min(first, this.props.cells.length - ENLARGED)) });
+    }
+
+    private enlarged(first: number): JSX.Element {
+        const { cells, title, select } = this.props;
+        const part = cells.slice(first, first + ENLARGED);
+        const range = `${count(first + 1)} to ${count(first + part.length)} of ${count(cells.length)}`;
+        return (
+            <Dialog title={`${title}: ${range}`} close={() => this.setState({ first: null })}>
+                <Cells cells={part} pitch={ENLARGED_PITCH} label={range} choose={(index) => select(idOf(part[index]))} />
+                <footer>
+                    <button type="button" disabled={first === 0} onClick={() => this.enlarge(first - ENLARGED)}>Previous</button>
+                    <button type="button" disabled={first + ENLARGED >= cells.length} onClick={() => this.enlarge(first + ENLARGED)}>Next</button>
+                </footer>
+            </Dialog>
+        );
+    }
+
+    render(): JSX.Element {
+        const [{ cells, pitch, label, select }, { first }] = [this.props, this.state];
+        const isSmall = pitch < WITH_SIGN;
+        const choose = (index: number) => (isSmall ? this.enlarge(index - ENLARGED / 2) : select(idOf(cells[index])));
+        return (
+            <div>
+                <div class={isSmall ? "small-cells" : ""}><Cells cells={cells} pitch={pitch} label={label} choose={choose} /></div>
+                {first === null ? null : this.enlarged(first)}
+            </div>
+        );
+    }
 }
 
 class Cells extends Component<Props, object> {
@@ -97,9 +141,9 @@ class Cells extends Component<Props, object> {
         });
     }
 
-    private cellAt({ offsetX, offsetY }: MouseEvent): Cell | undefined {
-        const { cells, pitch } = this.props;
-        return cells[Math.floor(offsetY / pitch) * this.columns + Math.min(this.columns - 1, Math.floor(offsetX / pitch))];
+    private indexAt({ offsetX, offsetY }: MouseEvent): number {
+        const { pitch } = this.props;
+        return Math.floor(offsetY / pitch) * this.columns + Math.min(this.columns - 1, Math.floor(offsetX / pitch));
     }
 
     render(): JSX.Element {
@@ -107,12 +151,12 @@ class Cells extends Component<Props, object> {
             this.canvas = element as HTMLCanvasElement | undefined;
         };
         const point = (event: MouseEvent) => {
-            const cell = this.cellAt(event);
+            const cell = this.props.cells[this.indexAt(event)];
             if (this.canvas) this.canvas.title = cell ? `Agent ${idOf(cell)}: ${cell.stage}` : "";
         };
         const click = (event: MouseEvent) => {
-            const cell = this.cellAt(event);
-            if (cell) this.props.select(idOf(cell));
+            const index = this.indexAt(event);
+            if (this.props.cells[index]) this.props.choose(index);
         };
         // The table below the waves opens the same evidence with the keyboard.
         return <div class="cells" role="img" aria-label={this.props.label}><canvas ref={hold} onMouseMove={point} onClick={click} /></div>;

@@ -1,0 +1,49 @@
+/** The daemons of one node, and their statistics. */
+
+import { h } from "preact";
+import { get } from "../../api/client";
+import { changed } from "../../api/lists";
+import type { Anything, NodeDaemons } from "../../api/schema";
+import { counters } from "../../lib/settings/statistics";
+import { count } from "../../lib/time";
+import { Live } from "../../ui/live";
+import { Badge, Panel, Time } from "../../ui/parts";
+
+/** Statistics have no events, so they are read again after this time. */
+const REFRESH = 10_000;
+
+export function Daemons({ node }: { node: string }): JSX.Element {
+    const path = { node_id: node };
+    const readStatus = async (signal: AbortSignal) => changed(await get("GET /cluster/{node_id}/status", { path, signal }))[0] ?? {};
+    const readStatistics = async (signal: AbortSignal) => {
+        // A daemon that does not run is a failed item.
+        const response = await get("GET /cluster/{node_id}/daemons/stats", { path, signal });
+        return response.data.affected_items.length > 0 ? response.data.affected_items : changed(response);
+    };
+    return (
+        <div class="columns">
+            <Panel title="Statistics"><Live id={node} kinds={[]} every={REFRESH} load={readStatistics} render={statistics} /></Panel>
+            <Panel title="Daemons"><Live id={node} kinds={["node"]} load={readStatus} render={status} /></Panel>
+        </div>
+    );
+}
+
+function statistics(daemons: Anything[]): JSX.Element {
+    const daemon = ({ name, uptime, metrics }: Anything) => (
+        <div key={String(name)}>
+            <p><b>{String(name)}</b> <span class="quiet">started <Time at={typeof uptime === "string" ? uptime : null} /></span></p>
+            <dl class="counters">{counters(metrics).flatMap(([label, number]) => [<dt>{label}</dt>, <dd>{Number.isInteger(number) ? count(number) : number}</dd>])}</dl>
+        </div>
+    );
+    return <div>{daemons.map(daemon)}</div>;
+}
+
+function status(daemons: NodeDaemons): JSX.Element {
+    const named = (state: string) => Object.keys(daemons).filter((name) => daemons[name] === state).map((name) => name.replace(/^wazuh-/, "")).join(", ");
+    return (
+        <div>
+            <dl>{["running", "stopped"].flatMap((state) => [<dt><Badge state={state} tone={state === "running" ? "good" : "idle"} /></dt>, <dd>{named(state) || "none"}</dd>])}</dl>
+            <p class="quiet">This is what clients of the Wazuh API see. It includes daemons that they require, also if the host does not run them. The page Managers shows real faults.</p>
+        </div>
+    );
+}
