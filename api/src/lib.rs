@@ -53,6 +53,7 @@ pub fn declarations() -> impl Iterator<Item = &'static Declaration> {
         cluster::OPERATIONS,
         commands::OPERATIONS,
         groups::OPERATIONS,
+        groups::rule::OPERATIONS,
         history::OPERATIONS,
         import::OPERATIONS,
         notifications::OPERATIONS,

@@ -2,6 +2,7 @@
 
 mod files;
 mod manage;
+mod rule;
 mod undo;
 
 use std::path::PathBuf;
@@ -37,6 +38,9 @@ pub enum GroupsCommand {
     PutFile(files::PutArgs),
     /// Removes a file of a group. This cannot be undone.
     RemoveFile(files::RemoveArgs),
+    /// Shows and changes the rules that select members of groups.
+    #[command(subcommand)]
+    Rule(rule::RuleCommand),
     /// Lists the last change of each group file and of the groups of each agent, newest first.
     Changes(undo::ChangesArgs),
     /// Undoes a change of group files, or of the groups of agents. Shows the difference, and asks first.
@@ -71,6 +75,7 @@ pub async fn run(command: &GroupsCommand) -> Result<(), Failure> {
         GroupsCommand::Show(args) => files::show(args).await,
         GroupsCommand::PutFile(args) => files::put(args).await,
         GroupsCommand::RemoveFile(args) => files::remove(args).await,
+        GroupsCommand::Rule(command) => rule::run(command).await,
         GroupsCommand::Changes(args) => undo::changes(args).await,
         GroupsCommand::Undo(args) => undo::undo(args).await,
         GroupsCommand::Create(args) => manage::create(args).await,

@@ -125,6 +125,7 @@ impl Control {
             Change::RecordPolls(record) => self.record_polls(record, context),
             Change::EnrollHttpsAgent(request) => self.enroll_https_agent(request, context),
             Change::EnrollmentToken(change) => self.change_enrollment_token(change, context),
+            Change::SetGroupRule(set) => self.set_group_rule(set, context),
             Change::Ruleset(change) => self.change_ruleset(change, context),
         }
     }

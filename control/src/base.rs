@@ -33,7 +33,9 @@ pub use ids::{
     PolicyId, RoleId, RuleId, UserId,
 };
 pub(crate) use journaled_map::JournaledMap;
-pub use refusal::{EnrollmentTokenRefusal, MigrationRefusal, QuotaRefusal, Refusal, RulesetRefusal, SecurityRefusal};
+pub use refusal::{
+    EnrollmentTokenRefusal, GroupRuleRefusal, MigrationRefusal, QuotaRefusal, Refusal, RulesetRefusal, SecurityRefusal,
+};
 pub use selector::{AgentSet, Selector};
 pub use shared::Shared;
 pub use staged_parts::CommitImport;

@@ -19,6 +19,7 @@ use crate::command::{Command, Commands, DeliveryQueue};
 use crate::enrollment::EnrollmentToken;
 use crate::fleet_history::FleetHistory;
 use crate::group::{FileContent, Group, GroupFiles};
+use crate::group_rule::GroupRules;
 use crate::import::Staging;
 use crate::log::{Event, OutcomeCache};
 use crate::notification::Notifications;
@@ -54,6 +55,7 @@ pub struct Control {
     pub(crate) free_ids: FreeIds,
     pub(crate) groups: OrdMap<GroupName, Group>,
     pub(crate) files: GroupFiles,
+    pub(crate) group_rules: GroupRules,
     /// See [`Control::ar_conf`]. It follows from the nodes.
     pub(crate) ar_conf: FileContent,
     /// Time of the last change of `ar_conf` or removal of a group: see [`Control::files_due_since`].
@@ -147,6 +149,7 @@ impl Default for Control {
             free_ids: FreeIds::default(),
             groups: OrdMap::unit(name, group),
             files: GroupFiles::default(),
+            group_rules: GroupRules::default(),
             ar_conf: FileContent::new(AR_CONF.as_bytes()),
             bundles_changed_at: None,
             commands: Commands::default(),
@@ -238,6 +241,11 @@ impl Control {
     /// Returns the group with this name.
     pub fn group(&self, name: &GroupName) -> Option<&Group> {
         self.groups.get(name)
+    }
+
+    /// Returns the rules that select members of groups.
+    pub fn group_rules(&self) -> &GroupRules {
+        &self.group_rules
     }
 
     /// Returns the stored commands, the oldest first.

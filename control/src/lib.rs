@@ -28,6 +28,7 @@ mod control;
 mod enrollment;
 mod fleet_history;
 mod group;
+mod group_rule;
 mod import;
 mod log;
 mod notification;
@@ -44,7 +45,7 @@ pub use agent::{
     AddressPattern, Agent, AgentInfo, Agents, AnnouncedStop, CommonInfo, Counters, EnrollmentState, History,
     InvalidAddress, KeyConflict, OperatingSystem, PerAgent, Polling, PreviousKey, ReenrollmentSecret,
     ReenrollmentSecrets, RefusedAgent, RefusedFiles, Session, Status, StatusCode, StoredInfo, Transition, Uname,
-    key_hash, wire_address,
+    key_hash, peer_host, wire_address,
 };
 pub use audit::{
     AttemptWindow, AuditChain, AuditChange, AuditDetails, AuditFacts, AuditHash, AuditHead, AuditKind, AuditObject,
@@ -54,10 +55,10 @@ pub use audit::{
 pub use base::{
     Action, AgentId, AgentName, AgentSet, AgentVersion, AlertText, BeforeAfter, ChangeId, ClientKey, CommandId,
     CommitImport, EnrollmentTokenId, EnrollmentTokenRefusal, Epoch, FeatureLevel, Generation, GroupName,
-    IdempotencyKey, InvalidText, LogIndex, MessageCounter, MigrationRefusal, Millis, NodeId, NodeName, NotAVersion,
-    NotAnAgentId, NotAnEnrollmentTokenId, ObjectName, PaddedAgentId, PolicyId, QuotaRefusal, Refusal,
-    RegisteredAddress, ResponseName, RoleId, RuleId, RuleText, RulesetRefusal, SecurityRefusal, Selector, Shared,
-    ShortText, Timestamp, UserId, UserName,
+    GroupRuleRefusal, IdempotencyKey, InvalidText, LogIndex, MessageCounter, MigrationRefusal, Millis, NodeId,
+    NodeName, NotAVersion, NotAnAgentId, NotAnEnrollmentTokenId, ObjectName, PaddedAgentId, PolicyId, QuotaRefusal,
+    Refusal, RegisteredAddress, ResponseName, RoleId, RuleId, RuleText, RulesetRefusal, SecurityRefusal, Selector,
+    Shared, ShortText, Timestamp, UserId, UserName,
 };
 pub use cluster::{
     AR_CONF, DrainNode, InitializeCluster, MaintainNodes, MaintenanceStep, NewUser, Node, NodeRestart, NodeSystem,
@@ -82,6 +83,7 @@ pub use group::{
     Group, GroupFile, GroupFiles, InvalidPath, LeaveGroups, PerGroup, PreviousContent, PreviousGroups, PutGroupFile,
     RefusedGroup, RemoveGroupFile, RemoveGroups, UnassignGroup,
 };
+pub use group_rule::{AgentFact, FactComparison, GroupRule, GroupRules, RuleCondition, SetGroupRule, comparison};
 pub use import::{
     ImportAgents, ImportPart, ImportVerdict, Imported, ImportedAgent, NewAgents, Past, STAGED_AGENTS_LIMIT,
     StageImport, StagedPart,

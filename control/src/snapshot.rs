@@ -14,6 +14,7 @@ use crate::control::Control;
 use crate::enrollment::EnrollmentToken;
 use crate::fleet_history::HistoryRecord;
 use crate::group::{Group, GroupFile};
+use crate::group_rule::GroupRules;
 use crate::import::StagedPart;
 use crate::log::CachedOutcome;
 use crate::notification::NotificationRecord;
@@ -108,6 +109,9 @@ pub enum Record {
     /// A part of the fleet history.
     #[n(29)]
     History(#[n(0)] HistoryRecord),
+    /// The rules of groups. Missing if no group ever had one.
+    #[n(34)]
+    GroupRules(#[n(0)] GroupRules),
 }
 
 /// See [`Record::Head`].
@@ -251,6 +255,7 @@ impl Control {
             .chain(self.enrollment_tokens.values().cloned().map(Record::EnrollmentToken))
             .chain(self.ruleset.records().map(Record::Ruleset))
             .chain(self.fleet_history.records().map(Record::History))
+            .chain(self.group_rules.record().map(Record::GroupRules))
     }
 }
 
@@ -375,6 +380,7 @@ impl Restore {
             Record::Notification(record) => control.notifications.restore(record),
             Record::EnrollmentToken(token) => _ = control.enrollment_tokens.insert(token.id, token),
             Record::Ruleset(record) => control.restore_ruleset(record),
+            Record::GroupRules(rules) => control.restore_group_rules(rules),
             Record::History(record) => control.fleet_history.make_mut().restore(record),
         }
         Ok(())

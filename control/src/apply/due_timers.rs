@@ -29,6 +29,7 @@ impl Control {
                 Timer::Import(import) => self.staging.discard(import, &mut self.timers),
                 Timer::Return(agent) => self.disconnect_missing(agent, context),
                 Timer::Retention => self.run_retention(context),
+                Timer::GroupRules => self.continue_rule_pass(context),
                 Timer::RulesetTrial => self.expire_trial(context),
                 Timer::PollTimeout(agent) => self.end_session(agent, StatusCode::Silent, EndCause::Silent, context),
             }

@@ -1,5 +1,6 @@
 //! Reasons why a change, or a part of it, was refused.
 
+mod group_rule;
 mod quota;
 mod ruleset;
 
@@ -7,6 +8,7 @@ use minicbor::{Decode, Encode};
 
 use crate::base::{Action, AgentId};
 
+pub use group_rule::GroupRuleRefusal;
 pub use quota::QuotaRefusal;
 pub use ruleset::RulesetRefusal;
 
@@ -289,6 +291,10 @@ pub enum Refusal {
     #[n(67)]
     #[error(transparent)]
     Ruleset(#[n(0)] RulesetRefusal),
+    /// A change of the rule of a group, or of one of its automatic members, was refused.
+    #[n(74)]
+    #[error(transparent)]
+    GroupRule(#[n(0)] GroupRuleRefusal),
     /// The author has used up its share of a resource, or the cluster has too many groups.
     #[n(72)]
     #[error(transparent)]

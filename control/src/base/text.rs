@@ -180,6 +180,11 @@ impl GroupName {
     pub fn default_group() -> Self {
         Self("default".into())
     }
+
+    /// Returns whether this is the default group.
+    pub fn is_default(&self) -> bool {
+        self.as_str() == "default"
+    }
 }
 
 impl UserName {

@@ -29,6 +29,8 @@ pub(crate) enum Timer {
     PollTimeout(AgentId),
     /// The host that tries a change of the ruleset has no more time.
     RulesetTrial,
+    /// Changed rules of groups are applied to the next agents.
+    GroupRules,
 }
 
 impl Timers {

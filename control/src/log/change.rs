@@ -14,6 +14,7 @@ use crate::enrollment::{
     ApproveEnrollment, EnrollAgent, EnrollAgents, EnrollHttpsAgent, EnrollmentTokenChange, RemoveAgents, RenameAgent,
 };
 use crate::group::{AssignGroup, LeaveGroups, PutGroupFile, RemoveGroupFile, RemoveGroups, UnassignGroup};
+use crate::group_rule::SetGroupRule;
 use crate::import::{ImportAgents, StageImport};
 use crate::log::{Authored, IdempotentChange};
 use crate::notification::NotifyChange;
@@ -157,6 +158,9 @@ pub enum Change {
     /// Changes rules, decoders and lists, or records what a host made of them.
     #[n(43)]
     Ruleset(#[n(0)] RulesetChange),
+    /// Sets or removes the rule that selects members of a group.
+    #[n(56)]
+    SetGroupRule(#[n(0)] SetGroupRule),
     /// Adds audit records of requests that are not changes, or sets how long records stay.
     #[n(48)]
     Audit(#[n(0)] AuditChange),
@@ -232,6 +236,8 @@ impl Change {
             Self::RecordPolls(_) => "record_polls",
             Self::EnrollHttpsAgent(_) => "enroll_https_agent",
             Self::EnrollmentToken(_) => "enrollment_token",
+            Self::SetGroupRule(SetGroupRule { rule: Some(_), .. }) => "set_group_rule",
+            Self::SetGroupRule(SetGroupRule { rule: None, .. }) => "remove_group_rule",
             Self::Ruleset(RulesetChange::Propose(_)) => "change_ruleset",
             Self::Ruleset(RulesetChange::Judge(_)) => "judge_ruleset",
             Self::Ruleset(RulesetChange::Report(_)) => "report_ruleset",

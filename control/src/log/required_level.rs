@@ -44,6 +44,7 @@ impl Change {
                 ImportPart::NewAgents(_) => FeatureLevel::V0_3,
             },
             Self::RemoveAgents(remove) if remove.idle.is_some() => FeatureLevel::V0_3,
+            Self::SetGroupRule(_) => FeatureLevel::V0_3,
             Self::Ruleset(_) => FeatureLevel::MANAGER_HOSTS,
             Self::ReplaceSigningKey(_) | Self::BarNode(_) => FeatureLevel::SECURITY_HARDENING,
             Self::MaintainNodes(_) => FeatureLevel::FLEET_MAINTENANCE,

@@ -3,6 +3,7 @@
 mod agent;
 mod diff_replica;
 mod golden;
+mod group_rules;
 mod histories;
 mod layers;
 mod message_orders;

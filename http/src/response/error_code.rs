@@ -1,6 +1,6 @@
 //! Error codes that clients evaluate (`docs/reference/wazuh-api.md`, section 4), with their messages.
 
-use muster_control::{QuotaRefusal, Refusal, RulesetRefusal, SecurityRefusal};
+use muster_control::{GroupRuleRefusal, QuotaRefusal, Refusal, RulesetRefusal, SecurityRefusal};
 
 use crate::agent_query::AgentQueryError;
 
@@ -155,6 +155,10 @@ codes! {
     AlreadyMember = 1751, "The agent is already in this group", "Leave it out";
     /// The change would remove the agent from a group that the caller may not change.
     GroupsProtected = 1752, "The agent is in a group whose members may not be changed", "Ask for the permission on its other groups";
+    /// The default group cannot have a rule. Wazuh has no such rules and not this code.
+    RuleOfDefaultGroup = 1797, "The default group cannot have a rule", "Create another group";
+    /// The rule of the group selects the agent. Wazuh has no such rules and not this code.
+    AutomaticMember = 1798, "The agent is a member because the rule of the group selects it", "Change the rule, with PUT /v1/groups/{group_id}/rule";
     /// A retention policy protects the members of the group. Wazuh has no such policies and not this code.
     GroupRetained = 1799, "Without the retention policy of the group, its agents would be removed earlier", "Remove the policy first, with DELETE /v1/agents/retention/{group_id}";
     /// A line of a list has no key.
@@ -319,6 +323,9 @@ impl From<Refusal> for ErrorCode {
             Refusal::TooOldForCommand => Self::AgentTooOld,
             Refusal::NotOlder => Self::NotOlder,
             Refusal::NoPackage => Self::NoPackage,
+            Refusal::GroupRule(GroupRuleRefusal::DefaultGroup) => Self::RuleOfDefaultGroup,
+            Refusal::GroupRule(GroupRuleRefusal::Full) => Self::TooManyObjects,
+            Refusal::GroupRule(GroupRuleRefusal::AutomaticMember) => Self::AutomaticMember,
             Refusal::Ruleset(refusal) => refusal.into(),
             Refusal::Migration(_) => Self::CannotMigrate,
             // Refusals of changes that only nodes propose.

@@ -7,6 +7,7 @@ pub(crate) mod configuration_check;
 pub(crate) mod file_upload;
 pub(crate) mod files;
 pub(crate) mod membership;
+pub(crate) mod rule;
 
 use std::sync::Arc;
 

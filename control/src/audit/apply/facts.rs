@@ -116,6 +116,7 @@ impl Transition<'_> {
                 };
                 orders(before) == orders(after)
             }
+            (Change::SetGroupRule(set), _) => before.group_rules.get(&set.group) == set.rule.as_ref(),
             (Change::Retention(_), _) => before.retention == after.retention,
             (Change::EnrollmentToken(EnrollmentTokenChange::Revoke(id)), _) => {
                 before.enrollment_tokens.get(id) == after.enrollment_tokens.get(id)

@@ -28,6 +28,10 @@ pub(in crate::audit) fn described(change: &Change, names: Names<'_>) -> (&'stati
         Change::AssignGroup(assign) => format!("{} to {}", agents(&assign.agents), assign.group),
         Change::UnassignGroup(unassign) => format!("{} from {}", agents(&unassign.agents), unassign.group),
         Change::LeaveGroups(leave) => format!("{} from {}", leave.agent, some_or_all(leave.groups.as_deref())),
+        Change::SetGroupRule(set) => match &set.rule {
+            Some(rule) => format!("{}: {}", set.group, rule.text()),
+            None => set.group.to_string(),
+        },
         Change::PutGroupFile(put) => format!("{}/{}", put.group, put.path),
         Change::RemoveGroupFile(remove) => format!("{}/{}", remove.group, remove.path),
         Change::IssueCommand(issue) => command_text(issue, &issue.selector),

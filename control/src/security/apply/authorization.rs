@@ -84,6 +84,7 @@ fn authorize_change(permissions: &Permissions, change: &Change) -> Result<(), Re
         | Change::RenameAgent(_)
         | Change::ApproveEnrollment(_)
         | Change::Retention(_)
+        | Change::SetGroupRule(_)
         | Change::UndoGroupChange(_)
         | Change::Security(_) => Ok(()),
         Change::Tick

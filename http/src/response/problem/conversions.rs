@@ -67,6 +67,7 @@ impl Problem {
             }
             Refusal::Quota(_) => ProblemKind::Refused,
             Refusal::Ruleset(RulesetRefusal::Busy | RulesetRefusal::NoHost) => ProblemKind::NotApplied,
+            Refusal::GroupRule(_) => ProblemKind::Refused,
             Refusal::Ruleset(_) => ProblemKind::Refused,
             Refusal::InvalidToken => return Self::invalid_token().at(index),
             Refusal::UnknownCommand => return Self::unknown_command().at(index),
