@@ -110,6 +110,16 @@ mod slow {
         }
 
         #[tokio::test(flavor = "multi_thread")]
+        async fn console_stages_rolls_back_and_restores_a_change() {
+            journey::require_tools().await;
+            let _lock = MachineLock::exclusive().await;
+            let mut cluster = journey::cluster(Settings::new()).await;
+            let identities = enroll(&cluster, "web", MEMBERS).await;
+            let _fleet = Fleet::launch(fleet_config(&cluster, QUICK), identities);
+            journey::run(&mut cluster, "staging.ts", &[("MEMBERS", MEMBERS.to_string())]).await;
+        }
+
+        #[tokio::test(flavor = "multi_thread")]
         async fn palette_and_cluster_operations_work() {
             journey::require_tools().await;
             let _lock = MachineLock::exclusive().await;
