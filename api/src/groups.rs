@@ -1,5 +1,8 @@
 //! Operations for the files of groups, and for changes of groups that can be undone.
 
+pub mod rule;
+pub mod windows;
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

@@ -54,6 +54,7 @@ pub fn declarations() -> impl Iterator<Item = &'static Declaration> {
         commands::OPERATIONS,
         groups::OPERATIONS,
         groups::rule::OPERATIONS,
+        groups::windows::OPERATIONS,
         history::OPERATIONS,
         import::OPERATIONS,
         notifications::OPERATIONS,

@@ -4,6 +4,7 @@ mod files;
 mod manage;
 mod rule;
 mod undo;
+pub(crate) mod windows;
 
 use std::path::PathBuf;
 
@@ -41,6 +42,9 @@ pub enum GroupsCommand {
     /// Shows and changes the rules that select members of groups.
     #[command(subcommand)]
     Rule(rule::RuleCommand),
+    /// Shows and changes the maintenance windows of groups: the times at which rollouts reach their agents.
+    #[command(subcommand)]
+    Windows(windows::WindowsCommand),
     /// Lists the last change of each group file and of the groups of each agent, newest first.
     Changes(undo::ChangesArgs),
     /// Undoes a change of group files, or of the groups of agents. Shows the difference, and asks first.
@@ -76,6 +80,7 @@ pub async fn run(command: &GroupsCommand) -> Result<(), Failure> {
         GroupsCommand::PutFile(args) => files::put(args).await,
         GroupsCommand::RemoveFile(args) => files::remove(args).await,
         GroupsCommand::Rule(command) => rule::run(command).await,
+        GroupsCommand::Windows(command) => windows::run(command).await,
         GroupsCommand::Changes(args) => undo::changes(args).await,
         GroupsCommand::Undo(args) => undo::undo(args).await,
         GroupsCommand::Create(args) => manage::create(args).await,

@@ -80,8 +80,15 @@ impl Bench {
         let list = Selector::Agents((200_001..=200_000 + COMMANDED).map(AgentId::new).collect());
         let deadline = self.now.plus(Millis::from_secs(3_600));
         let (stop_after, offline) = (Some(FailureThreshold::Percent(10)), Offline::Wait);
-        let plan =
-            RolloutPlan { max_in_flight: Some(50), stop_after, canaries: 10, not_before: None, deadline, offline };
+        let plan = RolloutPlan {
+            max_in_flight: Some(50),
+            stop_after,
+            canaries: 10,
+            not_before: None,
+            deadline,
+            offline,
+            windows: None,
+        };
         let issue = IssueCommand::new(CommandKind::Reconnect, list, None, Millis::new(0));
         let issued = self.timed("rollout to 50,000 agents in one entry", Change::RollOut(RollOut { issue, plan }));
         let Outcome::Issued(issued) = issued else { panic!("the command was refused") };

@@ -126,6 +126,7 @@ impl Control {
             Change::EnrollHttpsAgent(request) => self.enroll_https_agent(request, context),
             Change::EnrollmentToken(change) => self.change_enrollment_token(change, context),
             Change::SetGroupRule(set) => self.set_group_rule(set, context),
+            Change::MaintenanceWindows(change) => self.change_windows(change, context),
             Change::Ruleset(change) => self.change_ruleset(change, context),
         }
     }

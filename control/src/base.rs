@@ -35,6 +35,7 @@ pub use ids::{
 pub(crate) use journaled_map::JournaledMap;
 pub use refusal::{
     EnrollmentTokenRefusal, GroupRuleRefusal, MigrationRefusal, QuotaRefusal, Refusal, RulesetRefusal, SecurityRefusal,
+    WindowRefusal,
 };
 pub use selector::{AgentSet, Selector};
 pub use shared::Shared;

@@ -22,6 +22,7 @@ use crate::group::{FileContent, Group, GroupFiles};
 use crate::group_rule::GroupRules;
 use crate::import::Staging;
 use crate::log::{Event, OutcomeCache};
+use crate::maintenance_window::MaintenanceWindows;
 use crate::notification::Notifications;
 use crate::retention::Retention;
 use crate::ruleset::Ruleset;
@@ -56,6 +57,7 @@ pub struct Control {
     pub(crate) groups: OrdMap<GroupName, Group>,
     pub(crate) files: GroupFiles,
     pub(crate) group_rules: GroupRules,
+    pub(crate) windows: MaintenanceWindows,
     /// See [`Control::ar_conf`]. It follows from the nodes.
     pub(crate) ar_conf: FileContent,
     /// Time of the last change of `ar_conf` or removal of a group: see [`Control::files_due_since`].
@@ -150,6 +152,7 @@ impl Default for Control {
             groups: OrdMap::unit(name, group),
             files: GroupFiles::default(),
             group_rules: GroupRules::default(),
+            windows: MaintenanceWindows::default(),
             ar_conf: FileContent::new(AR_CONF.as_bytes()),
             bundles_changed_at: None,
             commands: Commands::default(),

@@ -31,6 +31,7 @@ mod group;
 mod group_rule;
 mod import;
 mod log;
+mod maintenance_window;
 mod notification;
 mod retention;
 mod ruleset;
@@ -58,7 +59,7 @@ pub use base::{
     GroupRuleRefusal, IdempotencyKey, InvalidText, LogIndex, MessageCounter, MigrationRefusal, Millis, NodeId,
     NodeName, NotAVersion, NotAnAgentId, NotAnEnrollmentTokenId, ObjectName, PaddedAgentId, PolicyId, QuotaRefusal,
     Refusal, RegisteredAddress, ResponseName, RoleId, RuleId, RuleText, RulesetRefusal, SecurityRefusal, Selector,
-    Shared, ShortText, Timestamp, UserId, UserName,
+    Shared, ShortText, Timestamp, UserId, UserName, WindowRefusal,
 };
 pub use cluster::{
     AR_CONF, DrainNode, InitializeCluster, MaintainNodes, MaintenanceStep, NewUser, Node, NodeRestart, NodeSystem,
@@ -89,6 +90,10 @@ pub use import::{
     StageImport, StagedPart,
 };
 pub use log::{Applied, Authored, CachedOutcome, Change, Dispatch, EndCause, Entry, Event, IdempotentChange, Outcome};
+pub use maintenance_window::{
+    Calendar, Cohort, GroupSchedule, InvalidWindow, MaintenanceWindows, OpenSpan, Schedule, WeeklyWindow, WindowChange,
+    WindowMode, ZoneOffsets, ZoneTransition,
+};
 pub use notification::{
     AgentListener, CertificateFact, ConditionKey, InterfaceFault, LowDiskSpace, NewNotification, NodeFacts,
     Notification, NotificationKind, NotificationReceiver, NotificationRecord, NotificationText, Notifications,

@@ -17,6 +17,7 @@ use crate::group::{Group, GroupFile};
 use crate::group_rule::GroupRules;
 use crate::import::StagedPart;
 use crate::log::CachedOutcome;
+use crate::maintenance_window::GroupSchedule;
 use crate::notification::NotificationRecord;
 use crate::retention::RetentionRecord;
 use crate::ruleset::RulesetRecord;
@@ -112,6 +113,9 @@ pub enum Record {
     /// The rules of groups. Missing if no group ever had one.
     #[n(34)]
     GroupRules(#[n(0)] GroupRules),
+    /// The maintenance windows of a group.
+    #[n(36)]
+    Windows(#[n(0)] GroupSchedule),
 }
 
 /// See [`Record::Head`].
@@ -256,6 +260,7 @@ impl Control {
             .chain(self.ruleset.records().map(Record::Ruleset))
             .chain(self.fleet_history.records().map(Record::History))
             .chain(self.group_rules.record().map(Record::GroupRules))
+            .chain(self.windows.records().map(Record::Windows))
     }
 }
 
@@ -381,6 +386,7 @@ impl Restore {
             Record::EnrollmentToken(token) => _ = control.enrollment_tokens.insert(token.id, token),
             Record::Ruleset(record) => control.restore_ruleset(record),
             Record::GroupRules(rules) => control.restore_group_rules(rules),
+            Record::Windows(record) => control.set_windows(record),
             Record::History(record) => control.fleet_history.make_mut().restore(record),
         }
         Ok(())
@@ -403,6 +409,7 @@ impl Restore {
         control.agents.finish_restore();
         control.staging.restore_drafts(&control.agents);
         control.find_awaited();
+        control.find_closed_agents();
         control.update_ar_conf();
         Ok(control)
     }

@@ -321,7 +321,7 @@ impl Script {
     pub(crate) fn plan(&self) -> RolloutPlan {
         let (stop_after, not_before, offline) = (None, None, Offline::Fail);
         let deadline = self.now.plus(Millis::from_secs(3_600));
-        RolloutPlan { max_in_flight: None, stop_after, canaries: 0, not_before, deadline, offline }
+        RolloutPlan { max_in_flight: None, stop_after, canaries: 0, not_before, deadline, offline, windows: None }
     }
 
     /// Issues a restart as a rollout.

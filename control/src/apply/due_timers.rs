@@ -30,6 +30,7 @@ impl Control {
                 Timer::Return(agent) => self.disconnect_missing(agent, context),
                 Timer::Retention => self.run_retention(context),
                 Timer::GroupRules => self.continue_rule_pass(context),
+                Timer::MaintenanceWindows => self.advance_windows(context),
                 Timer::RulesetTrial => self.expire_trial(context),
                 Timer::PollTimeout(agent) => self.end_session(agent, StatusCode::Silent, EndCause::Silent, context),
             }

@@ -91,8 +91,15 @@ mod tests {
         let key = IdempotencyKey::of("deploy-7");
         let deadline = script.control.clock().plus(Millis::from_secs(60));
         let offline = Offline::Fail;
-        let plan =
-            RolloutPlan { max_in_flight: None, stop_after: None, canaries: 0, not_before: None, deadline, offline };
+        let plan = RolloutPlan {
+            max_in_flight: None,
+            stop_after: None,
+            canaries: 0,
+            not_before: None,
+            deadline,
+            offline,
+            windows: None,
+        };
         let issue = IssueCommand::new(CommandKind::Restart, Selector::All, None, Millis::from_secs(60));
         let roll_out = Change::RollOut(RollOut { issue, plan });
         let first = issued(script.apply_by("wazuh", roll_out.clone().with_idempotency_key(key, 7)));

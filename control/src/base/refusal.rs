@@ -3,6 +3,7 @@
 mod group_rule;
 mod quota;
 mod ruleset;
+mod window;
 
 use minicbor::{Decode, Encode};
 
@@ -11,6 +12,7 @@ use crate::base::{Action, AgentId};
 pub use group_rule::GroupRuleRefusal;
 pub use quota::QuotaRefusal;
 pub use ruleset::RulesetRefusal;
+pub use window::WindowRefusal;
 
 /// Reason for a refusal. Every replica computes the same one.
 ///
@@ -291,14 +293,18 @@ pub enum Refusal {
     #[n(67)]
     #[error(transparent)]
     Ruleset(#[n(0)] RulesetRefusal),
-    /// A change of the rule of a group, or of one of its automatic members, was refused.
-    #[n(74)]
-    #[error(transparent)]
-    GroupRule(#[n(0)] GroupRuleRefusal),
     /// The author has used up its share of a resource, or the cluster has too many groups.
     #[n(72)]
     #[error(transparent)]
     Quota(#[n(0)] QuotaRefusal),
+    /// A change of the rule of a group, or of one of its automatic members, was refused.
+    #[n(74)]
+    #[error(transparent)]
+    GroupRule(#[n(0)] GroupRuleRefusal),
+    /// Refusal about maintenance windows.
+    #[n(75)]
+    #[error(transparent)]
+    Window(#[n(0)] WindowRefusal),
 }
 
 /// Reason why an agent cannot be upgraded from 4.x to Wazuh 5.x.

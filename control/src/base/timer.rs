@@ -31,6 +31,8 @@ pub(crate) enum Timer {
     RulesetTrial,
     /// Changed rules of groups are applied to the next agents.
     GroupRules,
+    /// The maintenance windows of a group open or close.
+    MaintenanceWindows,
 }
 
 impl Timers {

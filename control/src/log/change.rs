@@ -17,6 +17,7 @@ use crate::group::{AssignGroup, LeaveGroups, PutGroupFile, RemoveGroupFile, Remo
 use crate::group_rule::SetGroupRule;
 use crate::import::{ImportAgents, StageImport};
 use crate::log::{Authored, IdempotentChange};
+use crate::maintenance_window::WindowChange;
 use crate::notification::NotifyChange;
 use crate::retention::RetentionChange;
 use crate::ruleset::RulesetChange;
@@ -158,15 +159,18 @@ pub enum Change {
     /// Changes rules, decoders and lists, or records what a host made of them.
     #[n(43)]
     Ruleset(#[n(0)] RulesetChange),
-    /// Sets or removes the rule that selects members of a group.
-    #[n(56)]
-    SetGroupRule(#[n(0)] SetGroupRule),
     /// Adds audit records of requests that are not changes, or sets how long records stay.
     #[n(48)]
     Audit(#[n(0)] AuditChange),
     /// Ends one login of a user, with all its tokens.
     #[n(50)]
     EndLogin(#[n(0)] EndLogin),
+    /// Sets or removes the rule that selects members of a group.
+    #[n(56)]
+    SetGroupRule(#[n(0)] SetGroupRule),
+    /// Changes the times at which rollouts may reach the members of a group.
+    #[n(58)]
+    MaintenanceWindows(#[n(0)] WindowChange),
 }
 
 impl Change {
@@ -238,6 +242,7 @@ impl Change {
             Self::EnrollmentToken(_) => "enrollment_token",
             Self::SetGroupRule(SetGroupRule { rule: Some(_), .. }) => "set_group_rule",
             Self::SetGroupRule(SetGroupRule { rule: None, .. }) => "remove_group_rule",
+            Self::MaintenanceWindows(_) => "maintenance_windows",
             Self::Ruleset(RulesetChange::Propose(_)) => "change_ruleset",
             Self::Ruleset(RulesetChange::Judge(_)) => "judge_ruleset",
             Self::Ruleset(RulesetChange::Report(_)) => "report_ruleset",

@@ -1,7 +1,7 @@
 //! The feature level that each change requires. `base/feature_level.rs` explains how to add a level.
 
 use crate::base::FeatureLevel;
-use crate::command::{Evidence, RollOut};
+use crate::command::{Evidence, RollOut, RolloutAction};
 use crate::import::ImportPart;
 use crate::log::Change;
 use crate::notification::NotifyChange;
@@ -27,6 +27,8 @@ impl Change {
             // the members instead.
             Self::RaiseLevel(level) => *level,
             Self::Security(SecurityChange::SetStrictPermissions(_)) => FeatureLevel::SECURITY_HARDENING,
+            Self::RollOut(roll_out) if roll_out.plan.windows.is_some() => FeatureLevel::V0_3,
+            Self::ControlRollout(control) if control.action == RolloutAction::OverrideWindows => FeatureLevel::V0_3,
             Self::IssueCommand(issue) | Self::RollOut(RollOut { issue, .. }) if issue.triggered.is_some() => {
                 FeatureLevel::WAZUH_COMPATIBILITY
             }
@@ -44,7 +46,7 @@ impl Change {
                 ImportPart::NewAgents(_) => FeatureLevel::V0_3,
             },
             Self::RemoveAgents(remove) if remove.idle.is_some() => FeatureLevel::V0_3,
-            Self::SetGroupRule(_) => FeatureLevel::V0_3,
+            Self::SetGroupRule(_) | Self::MaintenanceWindows(_) => FeatureLevel::V0_3,
             Self::Ruleset(_) => FeatureLevel::MANAGER_HOSTS,
             Self::ReplaceSigningKey(_) | Self::BarNode(_) => FeatureLevel::SECURITY_HARDENING,
             Self::MaintainNodes(_) => FeatureLevel::FLEET_MAINTENANCE,

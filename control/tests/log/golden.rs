@@ -137,6 +137,7 @@ fn rollout() -> [Change; 2] {
         not_before: Some(Timestamp::from_millis(1_700_000_000_000)),
         deadline: Timestamp::from_millis(1_700_003_600_000),
         offline: Offline::Wait,
+        windows: None,
     };
     let issue = IssueCommand::new(CommandKind::Restart, groups, issuer, Millis::from_secs(120));
     let request = ControlRollout { command: CommandId::new(41), action: RolloutAction::Resume };

@@ -14,3 +14,4 @@ mod rollout_invariants;
 mod rollouts;
 mod ruleset;
 mod support;
+mod windows;

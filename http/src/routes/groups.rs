@@ -8,6 +8,7 @@ pub(crate) mod file_upload;
 pub(crate) mod files;
 pub(crate) mod membership;
 pub(crate) mod rule;
+pub(crate) mod windows;
 
 use std::sync::Arc;
 

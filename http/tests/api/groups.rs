@@ -4,3 +4,4 @@ mod agent_conf;
 mod changes;
 mod files;
 mod membership;
+mod windows;

@@ -202,6 +202,7 @@ fn failed_rollout_is_a_condition_unlike_a_cancelled_one() {
         not_before: None,
         deadline: cluster.now.plus(Millis::from_secs(HOUR)),
         offline: Offline::Fail,
+        windows: None,
     };
     let roll_out = |cluster: &mut TestCluster, selector| {
         let order = IssueCommand::new(CommandKind::Restart, selector, None, Millis::new(0));

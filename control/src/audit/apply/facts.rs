@@ -5,7 +5,7 @@ mod objects;
 
 use crate::agent::RefusedAgent;
 use crate::audit::apply::names::Names;
-use crate::audit::apply::words::command_text;
+use crate::audit::apply::words::{command_text, with_override_note};
 use crate::audit::{AuditChange, AuditKind, AuditReport, AuditResult, AuditSelector, RequestOrigin, SelectorKind};
 use crate::base::{AgentId, AgentSet, FeatureLevel, GroupName, Refusal, Selector, ShortText, UserName};
 use crate::cluster::{MaintainNodes, MaintenanceStep};
@@ -13,6 +13,7 @@ use crate::command::{IssueCommand, RolloutAction};
 use crate::control::Control;
 use crate::enrollment::EnrollmentTokenChange;
 use crate::log::{Change, Outcome};
+use crate::maintenance_window::WindowChange;
 use crate::retention::RetentionChange;
 use crate::security::SecurityChange;
 
@@ -58,7 +59,7 @@ impl AuditReport {
                 [group] => Selector::Group(group.clone()),
                 _ => Selector::Groups(groups.clone()),
             };
-            report.target = ShortText::truncated(&command_text(issue, &selector));
+            report.target = ShortText::truncated(&with_override_note(change, command_text(issue, &selector)));
         }
         let selector = selector(change);
         let is_partial = transition.list_objects(&groups, selector == Some(SelectorKind::List), &mut report.facts);
@@ -117,6 +118,9 @@ impl Transition<'_> {
                 orders(before) == orders(after)
             }
             (Change::SetGroupRule(set), _) => before.group_rules.get(&set.group) == set.rule.as_ref(),
+            (Change::MaintenanceWindows(change), _) => {
+                change.group().is_some_and(|group| before.windows.get(group) == after.windows.get(group))
+            }
             (Change::Retention(_), _) => before.retention == after.retention,
             (Change::EnrollmentToken(EnrollmentTokenChange::Revoke(id)), _) => {
                 before.enrollment_tokens.get(id) == after.enrollment_tokens.get(id)
@@ -172,6 +176,7 @@ fn action(change: &Change) -> Option<&'static str> {
             RolloutAction::Pause => "pause_command",
             RolloutAction::Resume => "resume_command",
             RolloutAction::Cancel => "cancel_command",
+            RolloutAction::OverrideWindows => "override_windows",
         },
         Change::EndLogin(_) => "logout",
         Change::DrainNode(drain) if !drain.drains => "undrain_node",
@@ -180,6 +185,8 @@ fn action(change: &Change) -> Option<&'static str> {
         Change::Retention(RetentionChange::Set(_)) => "set_retention",
         Change::Retention(RetentionChange::Remove(_)) => "remove_retention",
         Change::Retention(RetentionChange::Confirm(_)) => "confirm_retention",
+        Change::MaintenanceWindows(WindowChange::Set(_)) => "set_maintenance_windows",
+        Change::MaintenanceWindows(WindowChange::Remove(_)) => "remove_maintenance_windows",
         Change::EnrollmentToken(EnrollmentTokenChange::Revoke(_)) => "revoke_enrollment_token",
         Change::EnrollmentToken(_) => "create_enrollment_token",
         _ => return None,

@@ -5,10 +5,11 @@ use std::fmt::Display;
 use super::ruleset;
 use crate::audit::apply::names::Names;
 use crate::audit::{AuditChange, AuditKind, AuditReport};
-use crate::base::{AgentId, AgentSet, PolicyId, Refusal, RoleId, RuleId, Selector, UserId, UserName};
+use crate::base::{AgentId, AgentSet, PolicyId, Refusal, RoleId, RuleId, Selector, ShortText, UserId, UserName};
 use crate::cluster::{DrainNode, MaintainNodes, MaintenanceStep, ReplaceSigningKey, ReplacementCause};
 use crate::command::{IssueCommand, RolloutAction, Upgrade};
 use crate::log::Change;
+use crate::maintenance_window::WindowMode;
 use crate::ruleset::RulesetChange;
 use crate::security::{ObjectId, SecurityChange};
 
@@ -41,6 +42,7 @@ pub(in crate::audit) fn described(change: &Change, names: Names<'_>) -> (&'stati
                 RolloutAction::Pause => "pause",
                 RolloutAction::Resume => "resume",
                 RolloutAction::Cancel => "cancel",
+                RolloutAction::OverrideWindows => "override-windows",
             };
             format!("{word} {}", control.command)
         }
@@ -51,6 +53,7 @@ pub(in crate::audit) fn described(change: &Change, names: Names<'_>) -> (&'stati
         Change::RenameAgent(rename) => format!("{} to {}", rename.agent, rename.name),
         Change::ApproveEnrollment(approve) => agents(&approve.agents),
         Change::Retention(change) => change.to_string(),
+        Change::MaintenanceWindows(change) => change.to_string(),
         Change::EnrollmentToken(change) => change.to_string(),
         Change::MaintainNodes(MaintainNodes { step: MaintenanceStep::Rebalance, .. }) => "rebalance".to_owned(),
         Change::MaintainNodes(MaintainNodes { nodes, .. }) => format!("restart: node {}", listed(nodes)),
@@ -85,7 +88,21 @@ pub(in crate::audit) fn described(change: &Change, names: Names<'_>) -> (&'stati
         | Change::Ruleset(RulesetChange::Judge(_) | RulesetChange::Report(_))
         | Change::EnrollHttpsAgent(_) => String::new(),
     };
-    (change.name(), target)
+    (change.name(), with_override_note(change, target))
+}
+
+/// Adds a note to the target of a change that ignores maintenance windows. A long target is cut, so that the note stays.
+pub(super) fn with_override_note(change: &Change, mut target: String) -> String {
+    const NOTE: &str = " (overrides maintenance windows)";
+    let overrides = match change {
+        Change::RollOut(roll_out) => roll_out.plan.windows == Some(WindowMode::Override),
+        _ => false,
+    };
+    if overrides {
+        target.truncate(target.floor_char_boundary(ShortText::LIMIT - NOTE.len()));
+        target.push_str(NOTE);
+    }
+    target
 }
 
 fn security(change: &SecurityChange, names: Names<'_>) -> (&'static str, String) {

@@ -6,6 +6,7 @@ use crate::cluster::{MaintainNodes, MaintenanceStep, ReplacementCause};
 use crate::control::{ApplyContext, Control};
 use crate::import::ImportPart;
 use crate::log::{Authored, Change};
+use crate::maintenance_window::WindowChange;
 use crate::ruleset::RulesetChange;
 use crate::security::{Permissions, Resource};
 
@@ -85,6 +86,7 @@ fn authorize_change(permissions: &Permissions, change: &Change) -> Result<(), Re
         | Change::ApproveEnrollment(_)
         | Change::Retention(_)
         | Change::SetGroupRule(_)
+        | Change::MaintenanceWindows(WindowChange::Set(_) | WindowChange::Remove(_))
         | Change::UndoGroupChange(_)
         | Change::Security(_) => Ok(()),
         Change::Tick
@@ -102,6 +104,7 @@ fn authorize_change(permissions: &Permissions, change: &Change) -> Result<(), Re
         | Change::Audit(AuditChange::Report(_))
         | Change::RecordPolls(_)
         | Change::EnrollHttpsAgent(_)
+        | Change::MaintenanceWindows(WindowChange::RefreshZone(_))
         | Change::Ruleset(RulesetChange::Judge(_) | RulesetChange::Report(_))
         | Change::Authored(_) => Err(Refusal::NotForUsers),
     }

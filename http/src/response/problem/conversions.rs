@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use muster_control::{EnrollmentTokenRefusal, LogIndex, QuotaRefusal, Refusal, RulesetRefusal, SecurityRefusal};
+use muster_control::{
+    EnrollmentTokenRefusal, LogIndex, QuotaRefusal, Refusal, RulesetRefusal, SecurityRefusal, WindowRefusal,
+};
 use muster_raft::{MembersError, NotApplied, ProposeError, ReadError};
 
 use super::{Problem, ProblemKind};
@@ -82,7 +84,10 @@ impl Problem {
             Refusal::LastNode | Refusal::ImportIncomplete | Refusal::NothingToUndo | Refusal::PreviousNotStored => {
                 return Self::conflict(refusal.to_string()).at(index);
             }
-            Refusal::NoTimeToSend => return Self::schema(refusal.to_string()).at(index),
+            Refusal::Window(WindowRefusal::NoWindows) => {
+                return Self::nothing_there("the group has no maintenance windows").at(index);
+            }
+            Refusal::NoTimeToSend | Refusal::Window(_) => return Self::schema(refusal.to_string()).at(index),
             Refusal::IdsExhausted
             | Refusal::StaleEpoch
             | Refusal::NoLease

@@ -125,6 +125,7 @@ impl Transition<'_> {
         match self.change {
             Change::CreateGroup(name) => facts.add([name], group),
             Change::SetGroupRule(set) => facts.add([&set.group], group),
+            Change::MaintenanceWindows(change) => facts.add(change.group(), group),
             Change::AssignGroup(assign) => facts.add([&assign.group], group),
             Change::UnassignGroup(unassign) => facts.add([&unassign.group], group),
             Change::LeaveGroups(leave) => facts.add_one(names.agent(leave.agent)),
