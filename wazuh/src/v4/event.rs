@@ -2,15 +2,13 @@
 
 use muster_control::AgentId;
 
+use crate::refused_files;
+
 /// Longest datagram that the analysis daemon accepts, in bytes.
 const MAX_DATAGRAM: usize = 65_535;
 
 /// Start of the message of a new agent process. Its location differs between versions (section 4.2).
 const STARTED: &[u8] = b"ossec: Agent started: '";
-
-/// Start of the message of an agent that refuses the configuration in its group files (section 4.8). The name of the
-/// refused part follows.
-const REFUSED_FILES: &[u8] = b"wazuh: Invalid remote configuration: '";
 
 /// One event: `Q:location:message`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -60,10 +58,10 @@ impl<'a> Event<'a> {
         self.own_message().is_some_and(|message| message.starts_with(STARTED))
     }
 
-    /// Returns the part of the configuration that the agent refused, if it reports that with this event.
+    /// Returns the part of its group files that the agent refused, if it reports that with this event: see
+    /// [`refused_files::part`].
     pub fn refused_files(&self) -> Option<&'a [u8]> {
-        let part = self.own_message()?.strip_prefix(REFUSED_FILES)?;
-        part.split(|byte| *byte == b'\'').next()
+        refused_files::part(self.own_message()?)
     }
 
     /// Returns the message of an event that may come from the agent itself. The location of others is the path of a log

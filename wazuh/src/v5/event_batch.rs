@@ -11,6 +11,7 @@ use time::format_description::well_known::Rfc3339;
 use super::json_text;
 use super::json_text::Object;
 use super::request_error::RequestError;
+use crate::refused_files;
 
 /// Location of the events that an agent reports about itself.
 const OWN_LOCATION: &[u8] = b"wazuh-agent";
@@ -155,6 +156,12 @@ impl<'a> Event<'a> {
     pub fn process_started_at(&self) -> Option<Timestamp> {
         let at = OffsetDateTime::parse(&self.agent_start()?, &Rfc3339).ok()?;
         u64::try_from(at.unix_timestamp_nanos() / 1_000_000).ok().map(Timestamp::from_millis)
+    }
+
+    /// Returns the part of its group files that the agent refused, if it reports that with this event: see
+    /// [`refused_files::part`].
+    pub fn refused_files(&self) -> Option<&[u8]> {
+        if self.queue == b'1' && *self.location == *OWN_LOCATION { refused_files::part(&self.message) } else { None }
     }
 
     /// Returns the result of an upgrade, if the agent reports one with this event. An error is the reason of the
