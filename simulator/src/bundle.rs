@@ -2,12 +2,20 @@
 //! section 4.8).
 
 use md5::{Digest, Md5};
+use muster_wazuh::agent_conf::{self, Severity};
 
 /// Size limit for the stored part of a file. Only relevant files are stored.
 const MAX_KEPT: usize = 64 * 1024;
 
 /// Size limit for the line before a file.
 const MAX_LINE: usize = 4_096;
+
+/// Text that makes simulated agents reject an `agent.conf` that is otherwise valid, if it is in the first 64 KiB. Real
+/// agents have such reasons too, for example an option that their system does not support.
+pub const REJECT_MARK: &str = "<!-- simulated agents reject this -->";
+
+/// Parts of a configuration that an agent checks. If it cannot read the file at all, it names the first one.
+const PARTS: [&str; 7] = ["syscheck", "rootcheck", "localfile", "client", "client_buffer", "wodle", "labels"];
 
 /// Result of a complete bundle.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -16,8 +24,10 @@ pub(crate) struct Bundle {
     pub(crate) files: usize,
     /// Content of `ar.conf`, if the bundle contains it.
     pub(crate) ar_conf: Option<String>,
-    /// MD5 checksum of `agent.conf`, if the bundle contains a valid one.
+    /// MD5 checksum of `agent.conf`, if the bundle contains one.
     pub(crate) config_sum: Option<String>,
+    /// Part of the configuration that the agent rejects. A missing `agent.conf` is rejected too.
+    pub(crate) rejected: Option<&'static str>,
 }
 
 /// Parser for a bundle that arrives in pieces.
@@ -95,11 +105,11 @@ impl BundleReader {
         if self.section != Section::Announcement || !self.line.is_empty() {
             return None;
         }
-        let config = self.agent_conf.filter(|conf| is_plausible(&conf.text));
         Some(Bundle {
             files: self.files,
             ar_conf: self.ar_conf.map(|bytes| String::from_utf8_lossy(&bytes).into_owned()),
-            config_sum: config.map(|conf| hex::encode(conf.checksum.finalize())),
+            rejected: self.agent_conf.as_ref().map_or(Some(PARTS[0]), |conf| rejected_part(&conf.text)),
+            config_sum: self.agent_conf.map(|conf| hex::encode(conf.checksum.finalize())),
         })
     }
 
@@ -138,12 +148,19 @@ impl BundleReader {
     }
 }
 
-/// Returns whether a text may be a valid `agent.conf`: it has as many closing as opening tags. Real agents check more.
-/// A text that exceeds the size limit is accepted.
-fn is_plausible(text: &[u8]) -> bool {
-    let text = String::from_utf8_lossy(text);
-    let (opened, closed) = (text.matches("<agent_config").count(), text.matches("</agent_config>").count());
-    text.len() >= MAX_KEPT || (opened > 0 && opened == closed)
+/// Returns the part of an `agent.conf` that an agent rejects. Of a text that exceeds the size limit, only the mark counts.
+fn rejected_part(text: &[u8]) -> Option<&'static str> {
+    if String::from_utf8_lossy(text).contains(REJECT_MARK) {
+        return Some("localfile");
+    }
+    if text.len() >= MAX_KEPT {
+        return None;
+    }
+    let Ok(conf) = agent_conf::AgentConf::parse(text) else { return Some(PARTS[0]) };
+    let findings = conf.check();
+    let finding = findings.list().iter().find(|finding| finding.severity >= Severity::Rejected)?;
+    let section = finding.option.split(|letter: char| !letter.is_ascii_alphabetic() && letter != '_').next();
+    Some(PARTS.into_iter().find(|part| Some(*part) == section).unwrap_or(PARTS[0]))
 }
 
 #[cfg(test)]
@@ -178,8 +195,20 @@ mod tests {
     }
 
     #[test]
-    fn agent_conf_with_unbalanced_tags_is_invalid() {
-        let bundle = read("#web\n!15 agent.conf\n<agent_config>\n", 100).unwrap();
-        assert_eq!((bundle.files, bundle.config_sum), (1, None));
+    fn invalid_or_marked_configuration_is_rejected() {
+        let marked = format!("<agent_config>{REJECT_MARK}</agent_config>");
+        let typo =
+            "<agent_config><localfile><log_format>x</log_format><location>/a</location></localfile></agent_config>";
+        for (conf, part) in [
+            (CONF, None),
+            ("<agent_config/>", None),
+            ("<agent_config>\n", Some("syscheck")),
+            (typo, Some("localfile")),
+            (marked.as_str(), Some("localfile")),
+        ] {
+            let bundle = read(&format!("#web\n!{} agent.conf\n{conf}", conf.len()), 100).unwrap();
+            assert_eq!((bundle.rejected, bundle.config_sum.is_some()), (part, true), "{conf}");
+        }
+        assert_eq!(read("#web\n!1 a\nb", 100).unwrap().rejected, Some("syscheck"));
     }
 }

@@ -36,6 +36,7 @@ mod v4;
 mod v5;
 
 pub use agent::{Agent, Member};
+pub use bundle::REJECT_MARK;
 pub use command::args::SimulateArgs;
 pub use command::run;
 pub use config::{AgentConfig, AgentTimings, EventLoad, ReceivedResponse, Transport};
@@ -47,5 +48,5 @@ pub use fleet::mover::Mover;
 pub use https::HttpsNodes;
 pub use operator_action::OperatorAction;
 pub use release::Release;
-pub use stats::{AgentStats, Count};
+pub use stats::{AgentStats, Count, ReceivedFiles};
 pub use v4::behaviour::{Behaviour, Effect, Input};

@@ -2,8 +2,15 @@
 
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
+use md5::{Digest, Md5};
 use tokio::sync::watch;
+
+use crate::bundle::Bundle;
+
+/// Number of transfers of group files that an agent remembers.
+const MAX_RECEIVED_FILES: usize = 32;
 
 macro_rules! counts {
     ($($(#[$doc:meta])* $name:ident => $text:literal,)*) => {
@@ -104,6 +111,8 @@ counts! {
     PushesTaken => "pushes_taken",
     /// Group files that were incomplete, had a wrong checksum, or could not be stored.
     PushesRefused => "pushes_refused",
+    /// Stored group files whose configuration the agent rejected.
+    FilesRejected => "files_rejected",
     /// Executed active response commands, without restarts.
     Responses => "responses",
     /// Active response commands that were unknown or disabled.
@@ -139,8 +148,26 @@ pub struct AgentStats {
     server: AtomicUsize,
     restart_numbers: Mutex<Vec<String>>,
     accepted_restarts: Mutex<Vec<String>>,
+    received_files: Mutex<Vec<ReceivedFiles>>,
     changed: watch::Sender<()>,
     fleet: Option<Arc<AgentStats>>,
+}
+
+/// Group files that an agent has stored.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ReceivedFiles {
+    /// Time of arrival, since the Unix epoch.
+    pub at: Duration,
+    /// Whether the agent rejected their configuration.
+    pub is_rejected: bool,
+    config_sum: Option<String>,
+}
+
+impl ReceivedFiles {
+    /// Returns whether their `agent.conf` has this text.
+    pub fn has_config(&self, text: &str) -> bool {
+        self.config_sum.as_ref().is_some_and(|checksum| *checksum == hex::encode(Md5::digest(text)))
+    }
 }
 
 /// Copy of all counters of an agent.
@@ -184,6 +211,7 @@ impl AgentStats {
             server: AtomicUsize::new(NO_SERVER),
             restart_numbers: Mutex::default(),
             accepted_restarts: Mutex::default(),
+            received_files: Mutex::default(),
             changed: watch::Sender::new(()),
             fleet,
         })
@@ -230,6 +258,11 @@ impl AgentStats {
         self.accepted_restarts.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
+    /// Returns the last 32 group files that the agent has stored, in order.
+    pub fn received_files(&self) -> Vec<ReceivedFiles> {
+        self.received_files.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
     /// Returns a copy of all counters.
     pub(crate) fn seen(&self) -> StatsSnapshot {
         let mut counts = [0; Count::ALL.len()];
@@ -265,6 +298,21 @@ impl AgentStats {
         self.server.store(server, Ordering::Release);
         self.add(Count::Accepted);
         Session(Arc::clone(self))
+    }
+
+    /// Counts group files that the agent has stored at this time.
+    pub(crate) fn files_stored(&self, bundle: &Bundle, at: Duration) {
+        let is_rejected = bundle.rejected.is_some();
+        let mut received = self.received_files.lock().unwrap_or_else(PoisonError::into_inner);
+        if received.len() >= MAX_RECEIVED_FILES {
+            received.remove(0);
+        }
+        received.push(ReceivedFiles { at, is_rejected, config_sum: bundle.config_sum.clone() });
+        drop(received);
+        if is_rejected {
+            self.add(Count::FilesRejected);
+        }
+        self.add(Count::PushesTaken);
     }
 
     pub(crate) fn restart_requested(&self, number: &str) {

@@ -105,7 +105,9 @@ impl HttpsBehaviour {
         let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
         let hash = text(&content["agent"]["config_hash"]);
         if hash.is_empty() || self.files.as_ref() == Some(&hash) {
-            self.configured();
+            if hash.is_empty() || !self.process.has_rejected_files {
+                self.configured();
+            }
         } else if self.process.files.is_none() {
             let token = text(&content["agent"]["config_token"]);
             self.stats.add(Count::Pushes);

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use muster_wazuh::refused_files;
 use muster_wazuh::v5::config_hash;
 use serde_json::json;
 
@@ -37,7 +38,8 @@ impl HttpsBehaviour {
         self.post(work, "/download", message.to_string().into_bytes(), TIMEOUT);
     }
 
-    /// Handles the response to a request for group files. The agent reloads to use them.
+    /// Handles the response to a request for group files. The agent reloads to use them. If it rejects them, it keeps
+    /// them and reports that with its next events.
     pub(super) fn on_files_response(&mut self, outcome: Outcome, body: &[u8]) {
         let Some((files, attempts)) = self.process.files.take() else { return };
         if outcome != Outcome::Done {
@@ -48,14 +50,17 @@ impl HttpsBehaviour {
         }
         let mut reader = BundleReader::default();
         reader.feed(body);
-        let is_usable = reader.finish().is_some_and(|bundle| bundle.config_sum.is_some());
-        if !is_usable || config_hash([body]) != files.hash || self.faults.rejects_files {
-            return self.stats.add(Count::PushesRefused);
-        }
-        self.stats.add(Count::PushesTaken);
+        let bundle = reader.finish().filter(|_| config_hash([body]) == files.hash && !self.faults.rejects_files);
+        let Some(bundle) = bundle else { return self.stats.add(Count::PushesRefused) };
+        self.stats.files_stored(&bundle, self.now);
         self.files = Some(files.hash);
-        self.configured();
-        self.reload();
+        self.process.has_rejected_files = bundle.rejected.is_some();
+        if let Some(part) = bundle.rejected {
+            self.process.events.push(&refused_files::payload(part), self.now, self.config.timings.notify);
+        } else {
+            self.configured();
+            self.reload();
+        }
     }
 
     /// Handles the response to a request for a package. `sha1` is the checksum of the package.

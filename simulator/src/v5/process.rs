@@ -76,6 +76,8 @@ pub(super) struct Process {
     pub(super) is_barred: bool,
     /// Whether the agent has its group files. Before that, it collects no events and accepts no tasks.
     pub(super) is_configured: bool,
+    /// Whether the process has rejected the group files that it has. They do not count for `is_configured`.
+    pub(super) has_rejected_files: bool,
     /// End of the last reload. During a reload, the agent accepts no tasks.
     pub(super) reload_ends: Duration,
     /// Group files that are missing.

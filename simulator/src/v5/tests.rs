@@ -180,11 +180,15 @@ fn tasks_wait_until_the_group_files_are_valid() {
     let node = Node { files: INVALID_FILES, tasks: vec![task("a restart", Action::Restart)], ..Node::default() };
     let mut harness = Harness::new(node);
     harness.pass(60);
-    assert!(harness.count(Count::PushesRefused) > 2 && harness.count(Count::Keepalives) > 2);
+    assert!(harness.count(Count::Keepalives) > 2);
+    assert_eq!((harness.times("/download"), harness.times("Invalid remote configuration: 'syscheck'")), (1, 1));
     assert_eq!(harness.count(Count::RestartsReceived), 0);
     harness.node.files = FILES;
     harness.pass(60);
-    assert_eq!((harness.count(Count::PushesTaken), harness.count(Count::RestartsReceived)), (1, 1));
+    assert_eq!((harness.count(Count::PushesTaken), harness.count(Count::RestartsReceived)), (2, 1));
+    let received = harness.stats.received_files();
+    assert!(received[0].is_rejected && received[0].has_config("<agent_config>\n"), "{received:?}");
+    assert!(!received[1].is_rejected && received[1].at > received[0].at, "{received:?}");
 }
 
 #[test]

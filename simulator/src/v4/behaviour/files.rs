@@ -2,7 +2,7 @@
 
 use md5::{Digest, Md5};
 
-use crate::bundle::BundleReader;
+use crate::bundle::{Bundle, BundleReader};
 
 /// MD5 checksum of zero bytes. Agents report it while a file is being transferred.
 const EMPTY: &str = "d41d8cd98f00b204e9800998ecf8427e";
@@ -28,16 +28,14 @@ struct Transfer {
 }
 
 /// Result of a transfer.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Taken {
     /// No transfer was active.
     Nothing,
     /// The checksum was wrong, or the file could not be stored. The file is deleted.
     Refused,
-    /// The files are stored, but there is no valid `agent.conf`.
-    Unusable,
-    /// The files are stored, and the agent must load them.
-    New,
+    /// The files are stored, also if the agent rejects their configuration.
+    Stored(Bundle),
 }
 
 impl SharedFiles {
@@ -82,9 +80,9 @@ impl SharedFiles {
         };
         self.checksum = Some(checksum);
         self.cached = None;
-        self.ar_conf = bundle.ar_conf.unwrap_or_default();
-        self.config_sum = bundle.config_sum;
-        if self.config_sum.is_some() { Taken::New } else { Taken::Unusable }
+        self.ar_conf = bundle.ar_conf.clone().unwrap_or_default();
+        self.config_sum.clone_from(&bundle.config_sum);
+        Taken::Stored(bundle)
     }
 
     /// Cancels the transfer because of another message. Returns whether one was active.
@@ -132,7 +130,7 @@ mod tests {
     fn file_with_the_right_checksum_is_stored_and_reported() {
         let mut files = SharedFiles::new(false);
         assert_eq!((files.report(), files.names_command("restart-wazuh0")), (None, false));
-        assert_eq!(take(&mut files, BUNDLE, &checksum(BUNDLE)), Taken::New);
+        assert!(matches!(take(&mut files, BUNDLE, &checksum(BUNDLE)), Taken::Stored(Bundle { rejected: None, .. })));
         assert_eq!(files.report(), Some(checksum(BUNDLE)));
         assert!(files.names_command("restart-wazuh0") && !files.names_command("restart-ossec0"));
         assert!(files.config_sum().is_some());
@@ -161,7 +159,7 @@ mod tests {
     fn bundle_without_agent_conf_replaces_the_previous_one() {
         let mut files = SharedFiles::new(true);
         let bundle = b"#web\n!1 a\nb";
-        assert_eq!(take(&mut files, bundle, &checksum(bundle)), Taken::Unusable);
+        assert!(matches!(take(&mut files, bundle, &checksum(bundle)), Taken::Stored(Bundle { rejected: Some(_), .. })));
         assert_eq!(files.report(), Some(checksum(bundle)));
         assert!(!files.names_command("restart-wazuh0"));
     }

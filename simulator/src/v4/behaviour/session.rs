@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use muster_wazuh::refused_files;
 use muster_wazuh::v4::{Event, FromAgent, RequestNumber, ToAgent};
 use rand::Rng;
 
@@ -18,10 +19,6 @@ use crate::config::{ReceivedResponse, Transport};
 use crate::faults::RestartFault;
 use crate::release::Release;
 use crate::stats::Count;
-
-/// Event of an agent that cannot load its group files.
-const INVALID_FILES: &[u8] =
-    b"1:wazuh-agent:wazuh: Invalid remote configuration received: agent.conf is not there or can not be read";
 
 /// Messages for database synchronization. Agents forward them to other daemons, so the simulation ignores them.
 const SYNCHRONISATION: [&[u8]; 4] = [b"#!-syscheck ", b"#!-fim_", b"#!-syscollector_", b"#!-sca-dump "];
@@ -134,18 +131,15 @@ impl Behaviour {
         match self.files.close(!self.faults.rejects_files) {
             Taken::Nothing => {}
             Taken::Refused => self.stats.add(Count::PushesRefused),
-            Taken::Unusable => {
-                self.stats.add(Count::PushesTaken);
-                self.process.sent_message();
-                self.send_message(&FromAgent::decode(INVALID_FILES));
-            }
-            Taken::New => {
-                self.stats.add(Count::PushesTaken);
-                let timings = &self.config.timings;
-                if self.config.release.reloads_for_files() {
+            Taken::Stored(bundle) => {
+                self.stats.files_stored(&bundle, self.now);
+                if let Some(part) = bundle.rejected {
+                    self.process.sent_message();
+                    self.send_message(&FromAgent::decode(&refused_files::payload(part)));
+                } else if self.config.release.reloads_for_files() {
                     self.reload();
                 } else {
-                    self.restarts.push(Cause::Files, self.now + timings.reaction);
+                    self.restarts.push(Cause::Files, self.now + self.config.timings.reaction);
                 }
             }
         }

@@ -6,7 +6,7 @@ use md5::{Digest, Md5};
 use muster_wazuh::v4::{Keepalive, RequestNumber, ToAgent};
 
 use super::virtual_servers::{AgentAction, Harness, config};
-use crate::{Count, InjectedFaults};
+use crate::{Count, InjectedFaults, REJECT_MARK};
 
 const BUNDLE: &str =
     "#web\n!31 ar.conf\nrestart-wazuh0 - restart-wazuh\n!30 agent.conf\n<agent_config></agent_config>\n";
@@ -128,6 +128,20 @@ fn files_without_a_configuration_are_stored_and_reported_as_invalid() {
         harness.sent_texts().iter().any(|text| text.starts_with("1:wazuh-agent:wazuh: Invalid remote configuration"))
     );
     assert_eq!((harness.count(Count::PushesTaken), harness.count(Count::Reloads)), (1, 0));
+}
+
+#[test]
+fn rejected_files_are_reported_and_cause_no_reload_or_restart() {
+    let conf = format!("<agent_config>{REJECT_MARK}</agent_config>");
+    let bundle = format!("#web\n!{} agent.conf\n{conf}", conf.len());
+    for version in ["4.12", "4.14"] {
+        let mut harness = begun(version);
+        push(&mut harness, &bundle);
+        assert_eq!(harness.sent_texts(), ["1:wazuh-agent:wazuh: Invalid remote configuration: 'localfile'. "]);
+        assert_eq!(reports(&mut harness, 20)[0], checksum(&bundle), "{version}");
+        let counts = [Count::FilesRejected, Count::Reloads, Count::SelfRestarts].map(|count| harness.count(count));
+        assert_eq!(counts, [1, 0, 0], "{version}");
+    }
 }
 
 #[test]
