@@ -174,6 +174,7 @@ fn a_stopped_rollout_is_listed_for_a_day_after_its_stop() {
         not_before: Some(begin),
         deadline: begin.plus(DAY),
         offline: Offline::Fail,
+        windows: None,
     };
     let order = IssueCommand::new(CommandKind::Restart, Selector::All, None, Millis::new(0));
     cluster.apply(Change::RollOut(RollOut { issue: order, plan }));
@@ -210,6 +211,7 @@ fn a_stopped_rollout_is_listed_until_its_retry_succeeds() {
         not_before: None,
         deadline: cluster.now.plus(DAY),
         offline: Offline::Fail,
+        windows: None,
     };
     let stopped = send(&mut cluster, Change::RollOut(RollOut { issue: order(Selector::All), plan }));
     cluster.pass(Millis::from_secs(3_600)); // the canary proves nothing in time
