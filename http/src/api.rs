@@ -21,6 +21,7 @@ use crate::auth::signing_key::replace_exposed;
 use crate::config::ApiConfig;
 use crate::routes::cluster::rolling_restart;
 use crate::routes::cluster::rolling_restart::RollingRestart;
+use crate::routes::groups::windows::refresh::refresh_zones;
 use crate::routes::proxy::NodeRequestHandler;
 use crate::routes::{AgentPorts, PackageHandler, router};
 use crate::server::connection_limit::{ConnectionLimiter, Deadline};
@@ -90,6 +91,7 @@ impl Api {
         }
         let replica = app.replica();
         tokio::spawn(app.stopping.clone().run_until_cancelled_owned(replace_exposed(replica.clone())));
+        tokio::spawn(app.stopping.clone().run_until_cancelled_owned(refresh_zones(replica.clone())));
         let restarts = RollingRestart::new(replica.clone(), Arc::clone(&config.restart_handler));
         tokio::spawn(app.stopping.clone().run_until_cancelled_owned(restarts.clone().run()));
         tokio::spawn(app.stopping.clone().run_until_cancelled_owned(Arc::clone(&app.agent_index).run(replica.clone())));
