@@ -1,0 +1,204 @@
+//! `muster groups windows`: the times at which rollouts may reach the agents of a group.
+
+use clap::{Args, Subcommand};
+use muster_api::groups::windows::{
+    GroupWindows, ListMaintenanceWindows, NewWindows, RemoveMaintenanceWindows, SetMaintenanceWindows, WaitingAgents,
+    WindowWait,
+};
+use muster_api::received_field;
+use muster_control::WeeklyWindow;
+
+use crate::client::{ClusterArgs, names};
+use crate::input::UsageError;
+use crate::output::{Column, ListOutput, ResultOutput, agents, cell};
+
+const COLUMNS: [Column<GroupWindows>; 6] = [
+    ("GROUP", |group| cell(&group.group)),
+    ("TIME ZONE", |group| cell(&group.time_zone)),
+    ("NOW", |group| if group.open { "open" } else { "closed" }.to_owned()),
+    ("OPENS", |group| cell(&group.opens_at)),
+    ("CLOSES", |group| cell(&group.closes_at)),
+    ("WINDOWS", |group| cell(&group.windows.join("; "))),
+];
+
+/// Shows and changes the maintenance windows of groups.
+#[derive(Debug, Subcommand)]
+pub enum WindowsCommand {
+    /// Lists the groups that have windows, and when they open and close.
+    List(ListArgs),
+    /// Sets or replaces the windows of a group.
+    ///
+    /// Rollouts reach an agent only while all its groups that have windows are open, unless --override-windows is given.
+    /// Windows follow the wall clock of their time zone, also in summer time.
+    Set(SetArgs),
+    /// Removes the windows of a group. Rollouts that wait for them continue at once.
+    Remove(RemoveArgs),
+}
+
+/// Arguments of `muster groups windows list`.
+#[derive(Debug, Args)]
+pub struct ListArgs {
+    /// Only this group.
+    #[arg(value_name = "GROUP")]
+    group: Option<String>,
+    #[command(flatten)]
+    output: ListOutput,
+    #[command(flatten)]
+    cluster: ClusterArgs,
+}
+
+/// Arguments of `muster groups windows set`.
+#[derive(Debug, Args)]
+pub struct SetArgs {
+    /// Name of the group.
+    #[arg(value_name = "GROUP")]
+    group: String,
+    /// Days and times, for example 'Mon-Fri 22:00-02:00' or 'Sat,Sun 00:00-24:00'. The days are those of the start.
+    #[arg(value_name = "WINDOW", required = true)]
+    windows: Vec<String>,
+    /// Time zone of the windows, for example Europe/Berlin or UTC.
+    #[arg(long, alias = "timezone", value_name = "ZONE")]
+    time_zone: String,
+    #[command(flatten)]
+    output: ResultOutput,
+    #[command(flatten)]
+    cluster: ClusterArgs,
+}
+
+/// Arguments of `muster groups windows remove`.
+#[derive(Debug, Args)]
+pub struct RemoveArgs {
+    /// Name of the group.
+    #[arg(value_name = "GROUP")]
+    group: String,
+    #[command(flatten)]
+    output: ResultOutput,
+    #[command(flatten)]
+    cluster: ClusterArgs,
+}
+
+/// Runs `muster groups windows`.
+///
+/// # Errors
+/// Fails if a window is invalid, or if the cluster is unreachable or refuses the request.
+pub(super) async fn run(command: &WindowsCommand) -> anyhow::Result<()> {
+    match command {
+        WindowsCommand::List(args) => list(args).await,
+        WindowsCommand::Set(args) => set(args).await,
+        WindowsCommand::Remove(args) => remove(args).await,
+    }
+}
+
+async fn list(args: &ListArgs) -> anyhow::Result<()> {
+    let mut client = args.cluster.log_in().await?;
+    if let Some(group) = &args.group {
+        names::check_groups(&mut client, std::slice::from_ref(group)).await?;
+    }
+    let response = client.send(ListMaintenanceWindows::request().keep_json()).await?;
+    let mut groups = received_field!(response, groups).into_items();
+    groups.retain(|group| args.group.as_ref().is_none_or(|name| *name == group.value.group));
+    groups.iter().for_each(|group| warn_of_conflicts(&group.value));
+    args.output.print(groups, &COLUMNS, |group| cell(&group.group))
+}
+
+async fn set(args: &SetArgs) -> anyhow::Result<()> {
+    let body = NewWindows { time_zone: args.time_zone.clone(), windows: windows(&args.windows)? };
+    let mut client = args.cluster.log_in().await?;
+    names::check_groups(&mut client, std::slice::from_ref(&args.group)).await?;
+    let done = client.send_once(SetMaintenanceWindows::request(&args.group, &body)).await?;
+    args.output.print(&done, &format!("{}\n", done.message))?;
+    // The windows are set, so a failure of this request must not fail the command.
+    if let Ok(all) = client.send(ListMaintenanceWindows::request()).await {
+        all.groups.iter().filter(|group| group.group == args.group).for_each(warn_of_conflicts);
+    }
+    Ok(())
+}
+
+async fn remove(args: &RemoveArgs) -> anyhow::Result<()> {
+    let mut client = args.cluster.log_in().await?;
+    names::check_groups(&mut client, std::slice::from_ref(&args.group)).await?;
+    let done = client.send_once(RemoveMaintenanceWindows::request(&args.group)).await?;
+    args.output.print(&done, &format!("{}\n", done.message))
+}
+
+/// Parses the arguments as windows. Words belong together up to the end of their times: without quotes,
+/// `Mon-Fri 22:00-02:00` must not become five whole days and a daily window.
+fn windows(arguments: &[String]) -> Result<Vec<String>, UsageError> {
+    let has_time = |text: &String| text.contains(|letter: char| letter.is_ascii_digit());
+    let is_whole = |text: &String| text.trim().contains(' ');
+    let together = arguments.chunk_by(|word, next| !has_time(word) && !is_whole(word) && !is_whole(next));
+    let parsed = together.map(|words| {
+        let text = words.join(" ");
+        let window = text.parse::<WeeklyWindow>().map_err(|error| UsageError(format!("window '{text}': {error}")));
+        window.map(|window| window.to_string())
+    });
+    parsed.collect()
+}
+
+fn warn_of_conflicts(group: &GroupWindows) {
+    if group.conflicting_agents > 0 {
+        eprintln!(
+            "warning: for {} of {}, the windows of another group are never open at the same time; rollouts for them \
+             need --override-windows",
+            agents(group.conflicting_agents),
+            cell(&group.group)
+        );
+    }
+}
+
+/// Returns lines that say which agents of a rollout wait for their windows, and until when.
+pub(crate) fn wait_lines(wait: &WindowWait) -> Vec<String> {
+    let head = format!("waiting for maintenance windows: {}; the deadline is {}", agents(wait.agents), wait.deadline);
+    let listed: usize = wait.sets.iter().map(|set| set.agents).sum();
+    let rest = (wait.agents > listed).then(|| format!("  and {} more", wait.agents - listed));
+    std::iter::once(head).chain(wait.sets.iter().map(wait_line)).chain(rest).collect()
+}
+
+fn wait_line(set: &WaitingAgents) -> String {
+    let groups = if set.groups.is_empty() { "other groups".to_owned() } else { cell(&set.groups.join(" and ")) };
+    let until = match set.opens_at {
+        Some(at) => format!("until {at}"),
+        None => "no opening before the deadline; change the windows, or override them".to_owned(),
+    };
+    let more = if set.agents > set.first_agents.len() { " ..." } else { "" };
+    format!("  {} in {groups} ({}{more}): {until}", agents(set.agents), cell(&set.first_agents.join(" ")))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn parsed(arguments: &[&str]) -> Result<Vec<String>, String> {
+        windows(&arguments.iter().map(ToString::to_string).collect::<Vec<_>>()).map_err(|error| error.to_string())
+    }
+
+    #[test]
+    fn windows_need_no_quotes() {
+        for arguments in [
+            &["Mon-Fri 22:00-02:00", "sat,sun"][..],
+            &["Mon-Fri", "22:00-02:00", "sat,sun"],
+            &["mon", "to", "fri", "22-2", "Sat", "Sun", "0-24"],
+        ] {
+            assert_eq!(parsed(arguments).unwrap(), ["Mon-Fri 22:00-02:00", "Sat,Sun 00:00-24:00"], "{arguments:?}");
+        }
+        assert_eq!(parsed(&["Sun", "Mon 1-2"]).unwrap(), ["Sun 00:00-24:00", "Mon 01:00-02:00"]);
+        assert!(parsed(&["Mon", "22:00"]).unwrap_err().starts_with("window 'Mon 22:00': "));
+    }
+
+    #[test]
+    fn lines_say_who_waits_and_until_when() {
+        let wait = json!({ "agents": 9, "deadline": "2027-03-28T03:00:00Z", "sets": [
+            { "groups": ["db", "web"], "agents": 1, "first_agents": ["007"], "opens_at": null },
+            { "groups": [], "agents": 3, "first_agents": ["001", "002"], "opens_at": "2027-03-28T02:00:00Z" },
+        ]});
+        let expected = [
+            "waiting for maintenance windows: 9 agents; the deadline is 2027-03-28T03:00:00Z",
+            "  1 agent in db and web (007): no opening before the deadline; change the windows, or override them",
+            "  3 agents in other groups (001 002 ...): until 2027-03-28T02:00:00Z",
+            "  and 5 more",
+        ];
+        assert_eq!(wait_lines(&serde_json::from_value(wait).unwrap()), expected);
+    }
+}
