@@ -18,7 +18,7 @@ struct Progress {
     state: RolloutState,
     released: u32,
     failures: u32,
-    /// Whether the rollout has waited for an agent whose node was lost.
+    /// Whether the rollout has waited for an agent whose node was lost, or may have waited for windows.
     has_waited: bool,
 }
 
@@ -32,6 +32,7 @@ impl RolloutChecker {
             invariant_failures_and_canaries_stop_a_rollout(control, command);
             let is_lost = |agent| control.agents().get(agent).is_some_and(|agent| has_lost_its_node(agent));
             let has_waited = before.is_some_and(|before| before.has_waited)
+                || !control.maintenance_windows().is_empty()
                 || command.deliveries.iter().any(|(id, delivery)| delivery.stage == Stage::Held && is_lost(*id));
             invariant_releasable_deliveries_are_released(control, command, has_waited);
             invariant_offline_agents_use_no_slot(control, command);
@@ -113,7 +114,9 @@ fn invariant_releasable_deliveries_are_released(control: &Control, command: &Com
             let waits_for_all = rollout.plan.offline == Offline::Wait;
             let is_away = |agent: &Agent| !agent.is_connected();
             let is_awaited = |agent: &Agent| is_away(agent) && (waits_for_all || has_lost_its_node(agent));
-            let is_awaited = control.agents().get(*agent).is_some_and(|agent| is_awaited(agent));
+            let is_closed =
+                |agent: &Agent| control.maintenance_windows().hold_back(rollout.plan.windows, &agent.groups);
+            let is_awaited = control.agents().get(*agent).is_some_and(|agent| is_awaited(agent) || is_closed(agent));
             assert!(is_awaited, "agent {agent} was skipped");
         }
     } else if rollout.plan.offline == Offline::Fail

@@ -14,7 +14,7 @@ const AGENTS: u32 = 12;
 
 /// One step. Its numbers are mapped to objects that exist when the step is executed.
 #[derive(Clone, Debug)]
-enum Step {
+pub(crate) enum Step {
     RollOut { to: Option<Vec<u32>>, plan: Bounds },
     Restart(u32),
     ControlRollout { pick: usize, action: RolloutAction },
@@ -50,6 +50,7 @@ impl Bounds {
             not_before: not_before.map(after),
             deadline: after(deadline),
             offline,
+            windows: None,
         }
     }
 }
@@ -80,7 +81,7 @@ pub(crate) fn rollout_action() -> impl Strategy<Value = RolloutAction> {
     prop_oneof![3 => Just(RolloutAction::Pause), 4 => Just(RolloutAction::Resume), 1 => Just(RolloutAction::Cancel)]
 }
 
-fn step() -> impl Strategy<Value = Step> {
+pub(crate) fn step() -> impl Strategy<Value = Step> {
     let agent = || 1..=AGENTS;
     let to = proptest::option::of(proptest::collection::vec(1..=AGENTS + 1, 1..8));
     let evidence = prop_oneof![
@@ -102,7 +103,7 @@ fn step() -> impl Strategy<Value = Step> {
     ]
 }
 
-fn start(mut log: Log) -> Log {
+pub(crate) fn start(mut log: Log) -> Log {
     log.renew(1);
     for number in 1..=AGENTS {
         let name = format!("agent-{number}").parse().expect("a valid agent name");
@@ -114,7 +115,7 @@ fn start(mut log: Log) -> Log {
     log
 }
 
-fn take(log: &mut Log, step: &Step) {
+pub(crate) fn take(log: &mut Log, step: &Step) {
     match step.clone() {
         Step::RollOut { to, plan } => {
             let ids = |picks: Vec<u32>| picks.into_iter().map(AgentId::new).collect();
