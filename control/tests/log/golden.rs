@@ -18,6 +18,7 @@ mod polling;
 mod ruleset;
 mod security;
 mod sessions;
+mod windows;
 
 use muster_control::{
     ActiveResponse, AgentId, AgentInfo, AgentSet, AssignGroup, Author, Change, CloseCause, CloseSession, CloseSessions,
@@ -442,6 +443,7 @@ fn changes_written_by_earlier_versions_keep_their_meaning() {
     assert_meaning(sessions::GOLDEN, sessions::changes());
     assert_meaning(maintenance::GOLDEN, maintenance::changes());
     assert_meaning(node_maintenance::GOLDEN, node_maintenance::changes());
+    assert_meaning(windows::GOLDEN, windows::changes());
 }
 
 fn assert_meaning(golden: &str, changes: Vec<Change>) {
