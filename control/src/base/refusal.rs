@@ -1,17 +1,23 @@
 //! Reasons why a change, or a part of it, was refused.
 
+mod enrollment_token;
 mod group_rule;
+mod migration;
 mod quota;
 mod ruleset;
+mod security;
 mod window;
 
 use minicbor::{Decode, Encode};
 
 use crate::base::{Action, AgentId};
 
+pub use enrollment_token::EnrollmentTokenRefusal;
 pub use group_rule::GroupRuleRefusal;
+pub use migration::MigrationRefusal;
 pub use quota::QuotaRefusal;
 pub use ruleset::RulesetRefusal;
+pub use security::SecurityRefusal;
 pub use window::WindowRefusal;
 
 /// Reason for a refusal. Every replica computes the same one.
@@ -305,144 +311,6 @@ pub enum Refusal {
     #[n(75)]
     #[error(transparent)]
     Window(#[n(0)] WindowRefusal),
-}
-
-/// Reason why an agent cannot be upgraded from 4.x to Wazuh 5.x.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode, thiserror::Error)]
-#[cbor(index_only)]
-pub enum MigrationRefusal {
-    /// Agents with this version cannot install the package.
-    #[n(0)]
-    #[error("the version of the agent is below 4.14.0: upgrade it to 4.14 first")]
-    Version,
-    /// Agents of Wazuh 5.x cannot use the key.
-    #[n(1)]
-    #[error("the key of the agent does not have 64 lower-case hex digits: enroll the agent again")]
-    Key,
-    /// The agent uses another address than the registered one.
-    #[n(2)]
-    #[error("the agent does not connect from its registered address: register it with 'any'")]
-    Address,
-}
-
-/// Reason for a refusal about an enrollment token.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode, thiserror::Error)]
-#[cbor(index_only)]
-pub enum EnrollmentTokenRefusal {
-    /// No token has this id.
-    #[n(0)]
-    #[error("no enrollment token has this id")]
-    Unknown,
-    /// The token has expired.
-    #[n(1)]
-    #[error("the enrollment token has expired")]
-    Expired,
-    /// The token was revoked.
-    #[n(2)]
-    #[error("the enrollment token was revoked")]
-    Revoked,
-    /// As many agents as allowed have enrolled with the token.
-    #[n(3)]
-    #[error("the enrollment token is used up")]
-    UsedUp,
-    /// The number of tokens has reached its limit.
-    #[n(4)]
-    #[error("there are 1000 enrollment tokens: wait until some of them have been over for a week")]
-    TooMany,
-}
-
-/// Reason for a refusal about users, roles, policies or rules.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode, thiserror::Error)]
-#[cbor(index_only)]
-pub enum SecurityRefusal {
-    /// No role has this id.
-    #[n(0)]
-    #[error("unknown role")]
-    UnknownRole,
-    /// No policy has this id.
-    #[n(1)]
-    #[error("unknown policy")]
-    UnknownPolicy,
-    /// No rule has this id.
-    #[n(2)]
-    #[error("unknown rule")]
-    UnknownRule,
-    /// Another role has this name.
-    #[n(3)]
-    #[error("another role has this name")]
-    RoleExists,
-    /// Another policy has this name or this body.
-    #[n(4)]
-    #[error("another policy has this name or says the same")]
-    PolicyExists,
-    /// Another rule has this name or this body.
-    #[n(5)]
-    #[error("another rule has this name or demands the same")]
-    RuleExists,
-    /// The object is reserved: every cluster has it, and it cannot be changed or removed.
-    #[n(6)]
-    #[error("reserved: neither changed nor removed")]
-    Reserved,
-    /// The first users of a cluster cannot be removed.
-    #[n(7)]
-    #[error("the first users of a cluster are not removed")]
-    ReservedUser,
-    /// A user cannot remove itself.
-    #[n(8)]
-    #[error("nobody removes its own account")]
-    OwnAccount,
-    /// Only the first users can change each other's passwords.
-    #[n(9)]
-    #[error("the passwords of the first users are changed by one of them only")]
-    ReservedPassword,
-    /// The user has the role.
-    #[n(10)]
-    #[error("the user has this role")]
-    HasRole,
-    /// The user does not have the role.
-    #[n(11)]
-    #[error("the user does not have this role")]
-    LacksRole,
-    /// The role has the policy.
-    #[n(12)]
-    #[error("the role has this policy")]
-    HasPolicy,
-    /// The role does not have the policy.
-    #[n(13)]
-    #[error("the role does not have this policy")]
-    LacksPolicy,
-    /// The rule already grants the role.
-    #[n(14)]
-    #[error("the rule gives this role")]
-    HasRule,
-    /// The rule does not grant the role.
-    #[n(15)]
-    #[error("the rule does not give this role")]
-    LacksRule,
-    /// The number of these objects has reached its limit.
-    #[n(16)]
-    #[error("there are too many of them")]
-    TooMany,
-    /// The password of the user has changed since.
-    #[n(17)]
-    #[error("the password changed meanwhile")]
-    PasswordChanged,
-    /// Another object has this id, or an object with this id was removed.
-    #[n(18)]
-    #[error("the id is that of another one, or of one that was removed")]
-    IdTaken,
-    /// An object with this id and name exists, but has another content.
-    #[n(19)]
-    #[error("it is there already, and is not the same")]
-    Differs,
-    /// The object has a link to an object that cannot be imported.
-    #[n(20)]
-    #[error("it is linked to something that is not taken over")]
-    DanglingLink,
-    /// The author would gain permissions, or change an object that has permissions which the author lacks.
-    #[n(22)]
-    #[error("it has permissions that the caller does not have, or would get them")]
-    MorePermissions,
 }
 
 #[cfg(test)]
