@@ -5,6 +5,7 @@
 
 mod audit;
 mod extended_names;
+mod group_rules;
 mod https_enrollment;
 mod keepalives;
 mod logins;
@@ -430,6 +431,7 @@ fn changes_written_by_earlier_versions_keep_their_meaning() {
     assert_meaning(GOLDEN, changes());
     assert_meaning(audit::GOLDEN, audit::changes());
     assert_meaning(extended_names::GOLDEN, extended_names::changes());
+    assert_meaning(group_rules::GOLDEN, group_rules::changes());
     assert_meaning(https_enrollment::GOLDEN, https_enrollment::changes());
     assert_meaning(keepalives::GOLDEN, keepalives::changes());
     assert_meaning(logins::GOLDEN, logins::changes());

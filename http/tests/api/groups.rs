@@ -4,4 +4,5 @@ mod agent_conf;
 mod changes;
 mod files;
 mod membership;
+mod rules;
 mod windows;

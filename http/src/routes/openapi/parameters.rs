@@ -128,7 +128,7 @@ const PARAMETERS: &[(&str, &str)] = &[
     ("result", "Return only audit records with one of these results."),
     ("role_id", "Id of a role."),
     ("role_ids", "Ids of roles. `all` selects all roles, if the operation accepts it."),
-    ("rule", "Rule for the members of a group, in the language of `q`. Default: the group has no rule."),
+    ("rule", "New rule of the group, a query like `q`. Without it, the preview is that of the removal of the rule."),
     ("rule_id", "Id of a rule."),
     ("rule_ids", "Ids of rules. `all` selects all rules, if the operation accepts it."),
     ("search", "Return only items with this text in any field. With a leading `-`: only items without it."),
