@@ -23,7 +23,7 @@ use self::classes::Classes;
 pub(crate) use self::classes::Facet;
 pub(crate) use self::mask::Mask;
 use self::texts::Texts;
-pub(crate) use self::texts::{OwnText, address, host};
+pub(crate) use self::texts::OwnText;
 pub(crate) use self::troubled::{FLAPPING_WITHIN, may_be_troubled};
 
 /// Number of consecutive ids in a block. A change of a text moves at most the bytes of one block.

@@ -1,10 +1,8 @@
 //! Parameters that all lists support: page, order, selected fields and search.
 
-pub(crate) mod address;
 mod contains;
 pub(crate) mod json_objects;
 pub(crate) mod page;
-mod pattern;
 pub(crate) mod query_language;
 pub(crate) mod search;
 pub(crate) mod select;

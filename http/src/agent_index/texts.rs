@@ -15,7 +15,7 @@ pub(crate) enum OwnText {
     Name,
     /// The id with at least three digits.
     Id,
-    /// See [`address`].
+    /// See [`Agent::ip`].
     Address,
     /// The registered address and the host name, unless they repeat the address and the name.
     Others,
@@ -30,9 +30,9 @@ impl OwnText {
         match self {
             Self::Name => bytes.extend_from_slice(agent.name.as_str().as_bytes()),
             Self::Id => write!(bytes, "{}", agent.id).expect("writing into memory cannot fail"),
-            Self::Address => bytes.extend_from_slice(address(agent).as_bytes()),
+            Self::Address => bytes.extend_from_slice(agent.ip().as_bytes()),
             Self::Others => {
-                if agent.address.as_str() != address(agent) {
+                if agent.address.as_str() != agent.ip() {
                     bytes.extend_from_slice(agent.address.as_str().as_bytes());
                 }
                 if let Some([_, host, _]) = agent.info.uname().map(Uname::parts)
@@ -115,32 +115,4 @@ impl Column {
 
 fn offset(bytes: usize) -> u32 {
     u32::try_from(bytes).expect("a block has few and short texts")
-}
-
-/// Returns the IP address of the agent: the one that it reported, else that of its connection, else the registered one.
-pub(crate) fn address(agent: &Agent) -> &str {
-    if let Some(address) = &agent.info.address {
-        return address.as_str();
-    }
-    match &agent.session {
-        Some(session) => host(session.peer.as_str()),
-        None => agent.address.as_str(),
-    }
-}
-
-/// Returns the host of `address:port` or `[address]:port`.
-pub(crate) fn host(peer: &str) -> &str {
-    let host = peer.rsplit_once(':').map_or(peer, |(host, _)| host);
-    host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_host_of_a_peer_is_without_port_and_brackets() {
-        assert_eq!(host("10.0.0.5:40112"), "10.0.0.5");
-        assert_eq!(host("[2001:db8::1]:40112"), "2001:db8::1");
-    }
 }

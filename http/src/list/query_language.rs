@@ -5,16 +5,15 @@
 //! [`FieldSource`], so the object does not have to be serialized.
 
 mod database_dialect;
-mod expression;
 mod memory_dialect;
 mod parser;
 mod time;
-mod version;
 
 pub(crate) use database_dialect::{Database, FieldType};
 pub(crate) use memory_dialect::Memory;
 
 use muster_control::Timestamp;
+use muster_control::comparison::Operator;
 
 use crate::request::query::Query;
 use crate::response::error_code::ErrorCode;
@@ -36,40 +35,6 @@ pub(crate) enum FieldValue<'a> {
     At(Timestamp),
     /// A text.
     Text(&'a str),
-}
-
-/// Operator of a clause.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Operator {
-    Equal,
-    NotEqual,
-    Less,
-    Greater,
-    Like,
-}
-
-impl Operator {
-    fn named(text: &str) -> Option<Self> {
-        match text {
-            "=" => Some(Self::Equal),
-            "!=" => Some(Self::NotEqual),
-            "<" => Some(Self::Less),
-            ">" => Some(Self::Greater),
-            "~" => Some(Self::Like),
-            _ => None,
-        }
-    }
-
-    /// Returns whether the operator accepts this order of a value, relative to the value of the clause. For numbers and
-    /// timestamps, `~` means equal.
-    fn accepts(self, order: std::cmp::Ordering) -> bool {
-        match self {
-            Self::Equal | Self::Like => order.is_eq(),
-            Self::NotEqual => order.is_ne(),
-            Self::Less => order.is_lt(),
-            Self::Greater => order.is_gt(),
-        }
-    }
 }
 
 /// Comparison as it is written in the query.

@@ -1,6 +1,7 @@
 //! Search in lists (`docs/reference/wazuh-api.md`, section 1.7).
 
-use super::pattern::Pattern;
+use muster_control::comparison::Pattern;
+
 use crate::request::format;
 use crate::request::query::Query;
 use crate::response::problem::Problem;

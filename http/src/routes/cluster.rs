@@ -147,7 +147,7 @@ fn host(node: &Node) -> &str {
     let address = node.address.as_str();
     match address.parse::<std::net::IpAddr>() {
         Ok(_) => address,
-        Err(_) => crate::agent_index::host(address),
+        Err(_) => muster_control::peer_host(address),
     }
 }
 

@@ -2,14 +2,11 @@
 
 use std::cmp::Ordering;
 
+use muster_control::comparison::{Operator, Pattern, TextCheck, TextKind, Tree, Whole};
 use muster_control::{Millis, Timestamp};
 
-use super::expression::Tree;
 use super::time::{FORMATS, Time, parse_timestamp};
-use super::version::Version;
-use super::{Clause, FieldSource, FieldValue, Operator, parser};
-use crate::list::address::{Address, begins_with};
-use crate::list::pattern::{Pattern, Whole};
+use super::{Clause, FieldSource, FieldValue, parser};
 use crate::request::query::Query;
 use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
@@ -53,26 +50,8 @@ struct Test<F> {
 enum Check {
     /// The field has no value.
     IsNull,
-    /// The text is equal.
-    Is(Whole),
-    /// The text is not equal.
-    IsNot(Whole),
-    /// The text is less or greater.
-    Order(Operator, Whole),
-    /// The text is equal, or it is another spelling of this version.
-    IsVersion(Whole, Version),
-    /// Neither is true.
-    IsNotVersion(Whole, Version),
-    /// The text contains a version that is less or greater.
-    VersionOrder(Operator, Version),
-    /// The text contains this one.
-    Contains(Pattern),
-    /// The text is a spelling of this address.
-    IsAddress(Address),
-    /// The text is something else.
-    IsNotAddress(Address),
-    /// The text contains this part of an IPv6 address, or another spelling of it begins with the part or is the address.
-    ContainsAddress(Pattern, String, Option<Address>),
+    /// Comparison of a text.
+    Text(TextCheck),
     /// Comparison of a number.
     Number(Operator, f64),
     /// Comparison of a number with a text that is not a number. All numbers are less.
@@ -195,40 +174,16 @@ impl Check {
         } else {
             (Whole::new(value), Pattern::new(value))
         };
-        if kind == FieldType::Version
-            && let Some(version) = Version::parse(value)
-            && operator != Operator::Like
-        {
-            return Ok(match operator {
-                Operator::Equal | Operator::Like => Self::IsVersion(whole, version),
-                Operator::NotEqual => Self::IsNotVersion(whole, version),
-                Operator::Less | Operator::Greater => Self::VersionOrder(operator, version),
-            });
-        }
-        if kind == FieldType::Address {
-            match (operator, Address::parse(value)) {
-                (Operator::Equal, Some(address)) => return Ok(Self::IsAddress(address)),
-                (Operator::NotEqual, Some(address)) => return Ok(Self::IsNotAddress(address)),
-                (Operator::Like, address) if value.contains(':') => {
-                    // After `~`, a percent sign is a wildcard and does not begin a zone.
-                    let address = address.filter(|_| !pattern.has_wildcards());
-                    return Ok(Self::ContainsAddress(pattern, value.to_owned(), address));
-                }
-                _ => {}
-            }
-        }
+        let text = |kind| Self::Text(TextCheck::new(kind, operator, value, clause.is_quoted));
         if kind == FieldType::Seconds
             && let Some(secs) = parse_timestamp(value)
         {
             return Ok(Self::At(operator, secs));
         }
         Ok(match (kind, operator) {
-            (FieldType::Text | FieldType::Version | FieldType::Address, _) => match operator {
-                Operator::Equal => Self::Is(whole),
-                Operator::NotEqual => Self::IsNot(whole),
-                Operator::Less | Operator::Greater => Self::Order(operator, whole),
-                Operator::Like => Self::Contains(pattern),
-            },
+            (FieldType::Text, _) => text(TextKind::Plain),
+            (FieldType::Version, _) => text(TextKind::Version),
+            (FieldType::Address, _) => text(TextKind::Address),
             (FieldType::Number | FieldType::Seconds, Operator::Like) => Self::Digits(pattern),
             (FieldType::Number | FieldType::Seconds, _) => {
                 match value.trim_matches(' ').parse::<f64>().ok().filter(|number| number.is_finite()) {
@@ -258,24 +213,7 @@ impl Check {
     /// Returns whether a value matches.
     fn accepts(&self, fact: FieldValue<'_>, now: Timestamp) -> bool {
         match (self, fact) {
-            (Self::Is(whole), FieldValue::Text(text)) => whole.is(text),
-            (Self::IsNot(whole), FieldValue::Text(text)) => !whole.is(text),
-            (Self::Order(operator, whole), FieldValue::Text(text)) => operator.accepts(whole.order(text)),
-            (Self::IsVersion(whole, version), FieldValue::Text(text)) => {
-                whole.is(text) || Version::parse(text) == Some(*version)
-            }
-            (Self::IsNotVersion(whole, version), FieldValue::Text(text)) => {
-                !whole.is(text) && Version::parse(text) != Some(*version)
-            }
-            (Self::VersionOrder(operator, version), FieldValue::Text(text)) => {
-                Version::find(text).is_some_and(|reported| operator.accepts(reported.cmp(version)))
-            }
-            (Self::Contains(pattern), FieldValue::Text(text)) => pattern.is_in(text),
-            (Self::IsAddress(address), FieldValue::Text(text)) => address.is(text),
-            (Self::IsNotAddress(address), FieldValue::Text(text)) => !address.is(text),
-            (Self::ContainsAddress(pattern, start, whole), FieldValue::Text(text)) => {
-                pattern.is_in(text) || begins_with(text, start) || whole.as_ref().is_some_and(|whole| whole.is(text))
-            }
+            (Self::Text(check), FieldValue::Text(text)) => check.accepts(text),
             (Self::Number(operator, number), FieldValue::Number(value)) => is_number(*operator, value, *number),
             (Self::Number(operator, number), FieldValue::At(at)) => is_number(*operator, at.as_secs(), *number),
             (Self::NoNumber(operator), FieldValue::Number(_) | FieldValue::At(_)) => operator.accepts(Ordering::Less),

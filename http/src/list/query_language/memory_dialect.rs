@@ -2,10 +2,10 @@
 
 use std::cmp::Ordering;
 
-use super::expression::Tree;
+use muster_control::comparison::{Operator, Tree, Version};
+
 use super::time::parse_timestamp;
-use super::version::Version;
-use super::{Clause, FieldSource, FieldValue, Operator, parser};
+use super::{Clause, FieldSource, FieldValue, parser};
 use crate::request::query::Query;
 use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;

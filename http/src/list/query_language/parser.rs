@@ -1,6 +1,7 @@
 //! Parser for both dialects. It converts a query to a tree of clauses.
 
-use super::expression::Tree;
+use muster_control::comparison::Tree;
+
 use super::{Clause, refused};
 use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;

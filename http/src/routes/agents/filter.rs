@@ -1,11 +1,11 @@
 //! Filters for agents (`docs/reference/wazuh-api.md`, sections 2.2 and 2.4).
 
+use muster_control::comparison::Address;
 use muster_control::{AgentVersion, Millis, Status, Timestamp};
 
 use super::column_search::ColumnSearch;
 use super::field::Field;
 use super::row::{Row, Value};
-use crate::list::address::Address;
 use crate::list::query_language::Database;
 use crate::openapi::schema::like;
 use crate::request::format;

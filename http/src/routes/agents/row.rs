@@ -12,7 +12,6 @@ use serde::ser::{Serialize, SerializeMap, Serializer};
 
 use super::field::{Field, Fields};
 use super::labels::Labels;
-use crate::agent_index::address;
 use crate::list::query_language::{FieldSource, FieldValue};
 
 /// Placeholder for missing values in counts.
@@ -256,7 +255,7 @@ fn agent_value<'a>(agent: &'a Agent, control: &'a Control, field: Field) -> Valu
     match field {
         Field::Id => Value::Id(agent.id),
         Field::Name => Value::Text(agent.name.as_str()),
-        Field::Ip => Value::Text(address(agent)),
+        Field::Ip => Value::Text(agent.ip()),
         Field::RegisterIp => Value::Text(agent.address.as_str()),
         Field::Status => Value::Text(agent.shown_status().as_str()),
         Field::StatusCode => Value::Number(agent.status_code.number()),

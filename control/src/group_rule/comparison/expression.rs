@@ -2,7 +2,7 @@
 
 /// Expression tree of conditions `C`.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) enum Tree<C> {
+pub enum Tree<C> {
     /// One condition.
     One(C),
     /// All conditions must hold. There are at least two.
@@ -13,17 +13,17 @@ pub(super) enum Tree<C> {
 
 impl<C> Tree<C> {
     /// Combines expressions with AND. Returns `None` if there are none.
-    pub(super) fn all(mut parts: Vec<Self>) -> Option<Self> {
+    pub fn all(mut parts: Vec<Self>) -> Option<Self> {
         if parts.len() < 2 { parts.pop() } else { Some(Self::All(parts)) }
     }
 
     /// Combines expressions with OR. Returns `None` if there are none.
-    pub(super) fn any(mut parts: Vec<Self>) -> Option<Self> {
+    pub fn any(mut parts: Vec<Self>) -> Option<Self> {
         if parts.len() < 2 { parts.pop() } else { Some(Self::Any(parts)) }
     }
 
     /// Returns the expressions that this one combines with AND, at any depth.
-    pub(super) fn into_required(self) -> Vec<Self> {
+    pub fn into_required(self) -> Vec<Self> {
         match self {
             Self::All(parts) => parts.into_iter().flat_map(Self::into_required).collect(),
             Self::One(_) | Self::Any(_) => vec![self],
@@ -31,7 +31,7 @@ impl<C> Tree<C> {
     }
 
     /// Evaluates the expression. `does` evaluates one condition.
-    pub(super) fn holds(&self, mut does: impl FnMut(&C) -> bool) -> bool {
+    pub fn holds(&self, mut does: impl FnMut(&C) -> bool) -> bool {
         self.holds_by(&mut does)
     }
 
@@ -47,7 +47,7 @@ impl<C> Tree<C> {
     ///
     /// # Errors
     /// Those of `change`.
-    pub(super) fn map<D, E>(self, change: &mut impl FnMut(C) -> Result<Option<D>, E>) -> Result<Option<Tree<D>>, E> {
+    pub fn map<D, E>(self, change: &mut impl FnMut(C) -> Result<Option<D>, E>) -> Result<Option<Tree<D>>, E> {
         let mut changed = |parts: Vec<Self>| -> Result<Vec<Tree<D>>, E> {
             let parts = parts.into_iter().map(|part| part.map(change));
             Ok(parts.collect::<Result<Vec<_>, E>>()?.into_iter().flatten().collect())
@@ -60,7 +60,7 @@ impl<C> Tree<C> {
     }
 
     /// Calls `see` for each condition, from left to right.
-    pub(super) fn each<'a>(&'a self, see: &mut impl FnMut(&'a C)) {
+    pub fn each<'a>(&'a self, see: &mut impl FnMut(&'a C)) {
         match self {
             Self::One(condition) => see(condition),
             Self::All(parts) | Self::Any(parts) => parts.iter().for_each(|part| part.each(see)),

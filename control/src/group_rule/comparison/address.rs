@@ -3,11 +3,11 @@
 
 use std::net::Ipv6Addr;
 
-use muster_control::AddressPattern;
+use crate::agent::AddressPattern;
 
 /// Address or network that matches all its spellings.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Address {
+pub struct Address {
     pattern: AddressPattern,
     /// Spelling in the state. Most texts need only a comparison with it.
     normal: String,
@@ -15,12 +15,12 @@ pub(crate) struct Address {
 
 impl Address {
     /// Parses an address or a network. Brackets around an IPv6 address and its zone, such as `%eth0`, do not count.
-    pub(crate) fn parse(text: &str) -> Option<Self> {
+    pub fn parse(text: &str) -> Option<Self> {
         pattern(text).map(|pattern| Self { pattern, normal: pattern.to_string() })
     }
 
     /// Returns whether a text is this address.
-    pub(crate) fn is(&self, text: &str) -> bool {
+    pub fn is(&self, text: &str) -> bool {
         self.normal.eq_ignore_ascii_case(text) || (text.contains([':', '/']) && pattern(text) == Some(self.pattern))
     }
 }
@@ -34,7 +34,7 @@ fn pattern(text: &str) -> Option<AddressPattern> {
 }
 
 /// Returns whether `text` is an IPv6 address or network whose short or full form begins with `start`.
-pub(crate) fn begins_with(text: &str, start: &str) -> bool {
+pub(super) fn begins_with(text: &str, start: &str) -> bool {
     let Ok(address) = text.split(['/', '%']).next().unwrap_or_default().parse::<Ipv6Addr>() else { return false };
     let begins = |notation: String| notation.get(..start.len()).is_some_and(|part| part.eq_ignore_ascii_case(start));
     begins(address.to_string()) || begins(AddressPattern::Host(address.into()).to_string())

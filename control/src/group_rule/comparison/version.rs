@@ -5,11 +5,11 @@ const NUMBERS: usize = 4;
 
 /// Numbers of a version. Missing ones are zero.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Version([u64; NUMBERS]);
+pub struct Version([u64; NUMBERS]);
 
 impl Version {
     /// Returns the numbers in a text such as `Wazuh v4.14.7` or `18.04.6 LTS`. Returns `None` if it has no digits.
-    pub(super) fn find(text: &str) -> Option<Self> {
+    pub fn find(text: &str) -> Option<Self> {
         let start = text.bytes().position(|byte| byte.is_ascii_digit())?;
         let mut numbers = text[start..].split('.').map(|part| {
             let digits = part.bytes().take_while(u8::is_ascii_digit).count();
@@ -20,7 +20,7 @@ impl Version {
 
     /// Like [`Version::find`], for a text that contains nothing else than a version. Agents and managers write it with or
     /// without `v` and the name of the product.
-    pub(super) fn parse(text: &str) -> Option<Self> {
+    pub fn parse(text: &str) -> Option<Self> {
         let text = text.trim();
         let number = text.split_at_checked(6).filter(|(product, _)| product.eq_ignore_ascii_case("wazuh "));
         let number = number.map_or(text, |(_, number)| number);

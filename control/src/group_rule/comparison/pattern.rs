@@ -4,7 +4,7 @@ use std::cmp::Ordering;
 
 /// Search text that matches anywhere in another text. `%` matches any text; `_`, `'` and `"` match any character.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Pattern {
+pub struct Pattern {
     /// Lower-case text. Repeated `%` are reduced to one. Therefore the cost depends only on the length of the searched
     /// text.
     needle: Vec<u8>,
@@ -13,14 +13,14 @@ pub(crate) struct Pattern {
 
 /// Text that matches a whole other text. `'` and `"` match any character.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Whole {
+pub struct Whole {
     text: String,
     has_wildcards: bool,
 }
 
 impl Pattern {
     /// Creates the pattern.
-    pub(crate) fn new(text: &str) -> Self {
+    pub fn new(text: &str) -> Self {
         let mut needle: Vec<u8> =
             text.bytes().map(|byte| if is_quote(byte) { b'_' } else { byte.to_ascii_lowercase() }).collect();
         needle.dedup_by(|next, before| *next == b'%' && *before == b'%');
@@ -28,28 +28,28 @@ impl Pattern {
     }
 
     /// Creates a pattern without wildcards.
-    pub(crate) fn literal(text: &str) -> Self {
+    pub fn literal(text: &str) -> Self {
         Self { needle: text.to_ascii_lowercase().into_bytes(), has_wildcards: false }
     }
 
     /// Returns whether the pattern is empty. An empty pattern matches every text.
-    pub(crate) fn is_empty(&self) -> bool {
+    pub fn is_empty(&self) -> bool {
         self.needle.is_empty()
     }
 
     /// Returns whether the pattern contains `%` or `_`.
-    pub(crate) fn has_wildcards(&self) -> bool {
+    pub fn has_wildcards(&self) -> bool {
         self.has_wildcards
     }
 
     /// Returns the texts between the wildcards, in lower case. None is empty.
-    pub(crate) fn literals(&self) -> impl Iterator<Item = &str> {
+    pub fn literals(&self) -> impl Iterator<Item = &str> {
         let parts = self.needle.split(|byte| b"%_".contains(byte)).filter(|part| !part.is_empty());
         parts.map(|part| std::str::from_utf8(part).expect("only ASCII characters were changed"))
     }
 
     /// Returns whether a text contains the pattern.
-    pub(crate) fn is_in(&self, text: &str) -> bool {
+    pub fn is_in(&self, text: &str) -> bool {
         let (needle, hay) = (self.needle.as_slice(), text.as_bytes());
         let Some(first) = needle.first() else { return true };
         if self.has_wildcards {
@@ -62,12 +62,12 @@ impl Pattern {
     }
 
     /// Returns whether the pattern can match a text that consists of digits.
-    pub(crate) fn is_numeric(&self) -> bool {
+    pub fn is_numeric(&self) -> bool {
         self.needle.iter().all(|byte| byte.is_ascii_digit() || b"%_".contains(byte))
     }
 
     /// Returns whether the digits of a number contain the pattern.
-    pub(crate) fn is_in_number(&self, number: u64) -> bool {
+    pub fn is_in_number(&self, number: u64) -> bool {
         if !self.is_numeric() {
             return false;
         }
@@ -85,24 +85,24 @@ impl Pattern {
     }
 
     /// Returns the pattern as a number, if it is one.
-    pub(crate) fn number(&self) -> Option<u64> {
+    pub fn number(&self) -> Option<u64> {
         std::str::from_utf8(&self.needle).ok()?.parse().ok()
     }
 }
 
 impl Whole {
     /// Creates the comparison.
-    pub(crate) fn new(text: &str) -> Self {
+    pub fn new(text: &str) -> Self {
         Self { text: text.to_owned(), has_wildcards: text.bytes().any(is_quote) }
     }
 
     /// Creates a comparison without wildcards.
-    pub(crate) fn literal(text: &str) -> Self {
+    pub fn literal(text: &str) -> Self {
         Self { text: text.to_owned(), has_wildcards: false }
     }
 
     /// Returns whether a text is equal.
-    pub(crate) fn is(&self, text: &str) -> bool {
+    pub fn is(&self, text: &str) -> bool {
         if !self.has_wildcards {
             return self.text.eq_ignore_ascii_case(text);
         }
@@ -113,7 +113,7 @@ impl Whole {
     }
 
     /// Returns the order of `text` relative to this text.
-    pub(crate) fn order(&self, text: &str) -> Ordering {
+    pub fn order(&self, text: &str) -> Ordering {
         let lower = |byte: u8| byte.to_ascii_lowercase();
         text.bytes().map(lower).cmp(self.text.bytes().map(lower))
     }

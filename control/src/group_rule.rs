@@ -1,0 +1,3 @@
+//! Rules of groups.
+
+pub mod comparison;
