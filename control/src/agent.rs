@@ -14,11 +14,14 @@ mod ip;
 mod key_conflict;
 mod key_hash;
 mod last_registered;
+mod membership;
 mod outcome;
 mod polling;
 mod reenrollment_secret;
 mod stored_info;
 mod uname;
+
+use std::num::NonZeroU8;
 
 use minicbor::{Decode, Encode};
 
@@ -73,7 +76,8 @@ pub struct Agent {
     /// Addresses from which the agent may connect.
     #[n(3)]
     pub address: RegisteredAddress,
-    /// Groups in order of priority. If two have the same file, the last group wins. Empty before the first connection.
+    /// Groups in order of priority. If two have the same file, the last group wins. May be empty before the first
+    /// connection. See also [`Agent::manual_groups`] and [`Agent::automatic_groups`].
     #[n(4)]
     pub groups: Shared<Vec<GroupName>>,
     /// Time of the registration.
@@ -122,7 +126,7 @@ pub struct Agent {
     /// Another name in the agent's key file, and the permission to enroll again. Most agents have neither.
     #[n(19)]
     pub enrollment: Option<Shared<EnrollmentState>>,
-    /// Groups before their last change by a user.
+    /// Manual groups before their last change by a user.
     #[n(20)]
     pub previous_groups: Option<Shared<PreviousGroups>>,
     /// Session without a connection. It is `None` if the newest session had a connection.
@@ -131,6 +135,9 @@ pub struct Agent {
     /// Secrets with which the agent can replace its key. Only agents that enrolled on port 1517 have them.
     #[n(22)]
     pub secrets: Option<Shared<ReenrollmentSecrets>>,
+    /// Number of [`Agent::automatic_groups`].
+    #[n(23)]
+    pub automatic_count: Option<NonZeroU8>,
 }
 
 /// Identity of an agent.
@@ -306,6 +313,7 @@ impl Agent {
             previous_groups: None,
             polling: None,
             secrets: None,
+            automatic_count: None,
         }
     }
 

@@ -170,8 +170,9 @@ impl Retention {
     /// Returns whether another policy could remove the agent earlier without this group.
     pub(crate) fn protects(&self, group: &GroupName, agent: &Agent) -> bool {
         let Some(own) = self.groups.get(group) else { return false };
-        // An agent without another group enters the default one.
-        let default = (agent.groups.len() == 1).then(GroupName::default_group);
+        // An agent without another manual group enters the default one.
+        let is_last = agent.manual_group_count() == 1 && agent.is_manual_member(group);
+        let default = is_last.then(GroupName::default_group);
         let others = agent.groups.iter().filter(|other| *other != group).chain(&default);
         let others: Vec<&RetentionState> = others.filter_map(|other| self.groups.get(other)).collect();
         [Status::Disconnected, Status::NeverConnected].into_iter().any(|status| {

@@ -58,7 +58,9 @@ impl Control {
             self.remove_agent(*agent, EndCause::AgentRemoved, context);
         }
         self.assign_id(id);
-        self.agents.insert(new_agent(id, enroll, context));
+        let mut agent = new_agent(id, enroll, context);
+        self.group_rules.follow(&mut agent, context.index);
+        self.agents.insert(agent);
         context.events.push(Event::AgentEnrolled { agent: id });
         Ok(Enrolled { agent: id, replaced })
     }

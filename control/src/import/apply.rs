@@ -81,7 +81,8 @@ impl Control {
         self.add_agent_confs(import.groups.iter().cloned(), context);
         for agent in new {
             self.assign_id(agent.id);
-            self.agents.insert(registered(agent.clone(), self.owner_before(agent), context));
+            let record = self.imported_record(agent.clone(), context);
+            self.agents.insert(record);
             context.events.push(Event::AgentEnrolled { agent: agent.id });
             result.done.push(agent.id);
         }
@@ -146,6 +147,14 @@ impl Control {
         for removed in &import.removed {
             self.free_ids.take(*removed);
         }
+    }
+
+    /// Returns the record of an imported agent, with its automatic groups.
+    fn imported_record(&self, import: ImportedAgent, context: &ApplyContext) -> Agent {
+        let owner = self.owner_before(&import);
+        let mut agent = registered(import, owner, context);
+        self.group_rules.follow(&mut agent, context.index);
+        agent
     }
 
     /// Returns the node of this cluster with the same name as the agent's last node.

@@ -79,6 +79,10 @@ impl Control {
         if begins_at > context.now {
             return self.check_retention_at(Some(begins_at));
         }
+        if self.group_rules.checked_agents().is_some() {
+            // An agent may be about to join a group that retains it.
+            return self.check_retention_at(Some(context.now.plus(BATCH_INTERVAL)));
+        }
         let (agents, mut remaining, mut is_complete) = (self.agents.len(), BATCH, true);
         for (group, mut due) in self.due_for_removal(context.now) {
             let group = group.as_ref();

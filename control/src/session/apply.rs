@@ -4,7 +4,7 @@ mod polling;
 
 use crate::agent::apply::refused;
 use crate::agent::{Agent, KeyConflict, Session, Status, StatusCode};
-use crate::base::{AgentId, Epoch, FeatureLevel, Generation, GroupName, NodeId, Refusal, Shared};
+use crate::base::{AgentId, Epoch, FeatureLevel, Generation, NodeId, Refusal, Shared};
 use crate::control::{ApplyContext, Control};
 use crate::log::{EndCause, Event, Outcome};
 use crate::session::{
@@ -82,9 +82,7 @@ impl Control {
             if let Some(version) = &new.version {
                 agent.info.set_version(version);
             }
-            if agent.groups.is_empty() {
-                agent.groups.make_mut().push(GroupName::default_group());
-            }
+            self.group_rules.follow_connected(agent, context.index);
             let status = if new.was_heard { Status::Active } else { Status::Pending };
             agent.transition(context.index, context.now, status, StatusCode::None);
         });
@@ -144,6 +142,9 @@ impl Control {
         let has_reasons = self.level >= FeatureLevel::FLEET_MAINTENANCE;
         self.agents.update(id, |agent| {
             agent.session = None;
+            if agent.info.address.is_none() {
+                self.group_rules.follow(agent, context.index); // it had the address of its connection
+            }
             if let Some(polling) = &mut agent.polling {
                 polling.make_mut().open_since = None;
             }
@@ -224,6 +225,9 @@ impl Control {
                 mark_kept_alive(agent, liveness.withholds.filter(|withholds| *withholds));
             }
             let has_changed = liveness.info.as_ref().is_some_and(|info| agent.info.merge(info));
+            if has_changed {
+                self.group_rules.follow(agent, context.index);
+            }
             let is_settled = agent.key_conflict.as_ref().is_some_and(|conflict| !conflict.is_current(context.now));
             if is_settled {
                 agent.key_conflict = None;

@@ -64,5 +64,6 @@ fn agent() -> Arc<Agent> {
         previous_groups: None,
         polling: None,
         secrets: None,
+        automatic_count: None,
     })
 }

@@ -9,10 +9,11 @@ use std::sync::Arc;
 use crate::agent::apply::selection::each_agent;
 use crate::agent::{AddressPattern, Agent, PreviousKey, StatusCode};
 use crate::audit::{AuditKind, AuditReport, AuditSubject, SubjectKind};
-use crate::base::{Action, AgentId, GroupName, Millis, Refusal, ShortText, Timestamp, UserName};
+use crate::base::{Action, AgentId, Millis, Refusal, ShortText, Timestamp, UserName};
 use crate::control::{ApplyContext, Control};
 use crate::enrollment::apply::has_key;
 use crate::enrollment::{ApproveEnrollment, EnrollAgent, Enrolled};
+use crate::group_rule::GroupRules;
 use crate::log::{EndCause, Event, Outcome};
 use crate::security::Resource;
 
@@ -105,7 +106,7 @@ impl Control {
             self.remove_agent(replaced, EndCause::AgentRemoved, context);
         }
         self.end_session(id, StatusCode::Silent, EndCause::AgentRemoved, context);
-        self.agents.update(id, |agent| take_new_key(agent, enroll, context));
+        self.agents.update(id, |agent| take_new_key(agent, enroll, &self.group_rules, context));
         context.events.push(Event::KeyReplaced { agent: id });
         Ok(Enrolled { agent: id, replaced: replaced.into_iter().collect() })
     }
@@ -161,8 +162,8 @@ fn is_approved(control: &Control, agent: &Agent, enroll: &EnrollAgent, now: Time
     is_valid && !is_in_use && is_first_or_repeated && is_from_approved_address(agent, enroll)
 }
 
-/// Replaces the key and the address. Groups, history and the time of the registration stay.
-fn take_new_key(agent: &mut Agent, enroll: &EnrollAgent, context: &ApplyContext) {
+/// Replaces the key and the address. Manual groups, history and the time of the registration stay.
+fn take_new_key(agent: &mut Agent, enroll: &EnrollAgent, rules: &GroupRules, context: &ApplyContext) {
     let (replaced_in, replaced_at) = (context.index, context.now);
     // If a response was lost, the agent still has the key before that one.
     let previous_key = match agent.previous_key().filter(|_| !has_key(agent, enroll)) {
@@ -177,15 +178,15 @@ fn take_new_key(agent: &mut Agent, enroll: &EnrollAgent, context: &ApplyContext)
     agent.counter = None; // a new installation counts its messages from the start
     agent.secrets = None; // it has no secret either
     agent.key_conflict = None;
-    agent.revision = context.index;
-    if agent.groups.is_empty() {
-        let groups: &mut Vec<GroupName> = agent.groups.make_mut();
-        enroll.groups.iter().for_each(|group| {
-            if !groups.contains(group) {
-                groups.push(group.clone());
+    rules.change_manual_groups(agent, context.index, |groups| {
+        if groups.is_empty() {
+            for group in &enroll.groups {
+                if !groups.contains(group) {
+                    groups.push(group.clone());
+                }
             }
-        });
-    }
+        }
+    });
 }
 
 #[cfg(test)]

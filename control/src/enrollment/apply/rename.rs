@@ -19,6 +19,7 @@ impl Control {
             agent.change_enrollment(|state| state.own_name = own_name);
             agent.revision = context.index;
         });
+        self.follow_group_rules(&[*id], context);
         Outcome::Done
     }
 

@@ -1,9 +1,9 @@
 //! Parts with [`NewAgents`]. Their entries build the records and indexes, so the commit of a million agents is short.
 
 use crate::agent::RefusedAgent;
-use crate::base::{Refusal, Shared};
+use crate::base::{Refusal, Shared, Timestamp};
 use crate::control::{ApplyContext, Control};
-use crate::import::apply::{is_same, registered};
+use crate::import::apply::is_same;
 use crate::import::{Draft, Imported, NewAgents, StagedPart};
 
 impl Control {
@@ -17,9 +17,7 @@ impl Control {
     ) -> Result<(), Refusal> {
         let mut records = Vec::with_capacity(new.count());
         for agent in new.agents() {
-            let agent = agent?;
-            let owner = self.owner_before(&agent);
-            records.push(draft.add(registered(agent, owner, context))?);
+            records.push(draft.add(self.imported_record(agent?, context))?);
         }
         part.agents = Some(Shared::new(records));
         Ok(())
@@ -64,6 +62,18 @@ impl Control {
         }
         self.agents.replace(draft.into_agents());
         Ok(())
+    }
+
+    /// Updates the automatic groups of agents whose part arrived before the last change of the rules. A pass does this,
+    /// so that the commit stays short. Only members of groups that no longer exist cannot wait for it.
+    pub(super) fn follow_rules_since(&mut self, part_at: Timestamp, context: &ApplyContext) {
+        if !self.group_rules.changed_since(part_at) {
+            return;
+        }
+        let removed = self.agents.group_lens().filter(|(group, _)| !self.groups.contains_key(*group));
+        let members: Vec<_> = removed.flat_map(|(group, _)| self.agents.in_group(group)).collect();
+        self.follow_group_rules(&members, context);
+        self.start_rule_pass(context.now);
     }
 }
 

@@ -80,6 +80,9 @@ impl Control {
         if has_agents && next.level >= FeatureLevel::FLEET_MAINTENANCE {
             next.imported_at = next.imported_at.or(Some(context.index));
         }
+        if let Some(at) = parts.values().filter(|part| part.agents.is_some()).map(|part| part.at).min() {
+            next.follow_rules_since(at, context);
+        }
         self.continue_as(next);
         self.revoke_orphaned_tokens(context.now);
         Outcome::Imported(result)

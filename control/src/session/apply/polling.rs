@@ -5,7 +5,7 @@
 
 use crate::agent::apply::refused;
 use crate::agent::{Agent, AnnouncedStop, SILENT_AFTER, Status, StatusCode};
-use crate::base::{AgentId, GroupName, Refusal, Timestamp};
+use crate::base::{AgentId, Refusal, Timestamp};
 use crate::control::{ApplyContext, Control};
 use crate::log::{EndCause, Event, Outcome};
 use crate::session::{Poll, PollKind, RecordPolls};
@@ -41,6 +41,9 @@ impl Control {
         self.agents.update(poll.agent, |agent| {
             agent.last_keepalive = Some(at);
             let has_changed = poll.info.as_ref().is_some_and(|info| agent.info.merge(info));
+            if has_changed {
+                self.group_rules.follow(agent, context.index);
+            }
             match (poll.kind, &mut agent.polling) {
                 (PollKind::Startup, Some(polling)) => polling.make_mut().started_at = Some(at),
                 (PollKind::Shutdown, Some(polling)) => polling.make_mut().stop = stop,
@@ -116,9 +119,7 @@ impl Control {
             agent.polling.get_or_insert_default().make_mut().open_since = Some(context.now);
             agent.revision = context.index;
             agent.settle_new_key();
-            if agent.groups.is_empty() {
-                agent.groups.make_mut().push(GroupName::default_group());
-            }
+            self.group_rules.follow_connected(agent, context.index);
             agent.transition(context.index, context.now, Status::Pending, StatusCode::None);
         });
         if let Some(session) = previous {

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::agent::{PerAgent, RETURN_WITHIN, key_hash};
-use crate::base::{AgentSet, FeatureLevel, ShortText};
+use crate::base::{AgentSet, FeatureLevel, GroupName, ShortText};
 use crate::enrollment::{EnrollAgents, EnrollmentOutcome, Force, RenameAgent};
 use crate::log::Change;
 use crate::session::{CloseCause, SessionOutcome};

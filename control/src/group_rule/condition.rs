@@ -1,0 +1,141 @@
+//! One condition of a rule.
+
+use minicbor::{Decode, Decoder, Encode, Encoder, decode, encode};
+
+use crate::agent::Agent;
+use crate::base::ShortText;
+use crate::group_rule::comparison::{Operator, TextCheck, TextKind};
+
+/// Property of an agent that a rule can test. None of them depends on the agent's groups or on the time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[cbor(index_only)]
+pub enum AgentFact {
+    /// Name of the agent.
+    #[n(0)]
+    Name,
+    /// See [`Agent::ip`].
+    #[n(1)]
+    Ip,
+    /// Addresses from which the agent may connect.
+    #[n(2)]
+    RegisteredAddress,
+    /// Version of the agent.
+    #[n(3)]
+    Version,
+    /// Architecture.
+    #[n(4)]
+    OsArch,
+    /// Build number of the operating system.
+    #[n(5)]
+    OsBuild,
+    /// Code name of the operating system.
+    #[n(6)]
+    OsCodename,
+    /// First number of the version of the operating system.
+    #[n(7)]
+    OsMajor,
+    /// Second number of this version.
+    #[n(8)]
+    OsMinor,
+    /// Name of the operating system.
+    #[n(9)]
+    OsName,
+    /// Platform.
+    #[n(10)]
+    OsPlatform,
+    /// Output of `uname`.
+    #[n(11)]
+    OsUname,
+    /// Version of the operating system.
+    #[n(12)]
+    OsVersion,
+}
+
+/// Comparison of a fact with a value, as it is written in a query.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct FactComparison {
+    /// The operator.
+    #[n(0)]
+    pub operator: Operator,
+    /// The value.
+    #[n(1)]
+    pub value: ShortText,
+    /// Whether the value was between backquotes. It then contains no wildcards.
+    #[n(2)]
+    pub is_quoted: bool,
+}
+
+/// Condition on one fact of an agent.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RuleCondition {
+    stored: StoredCondition,
+    /// The comparison with its parsed value. It is derived from `stored`.
+    check: Option<TextCheck>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+struct StoredCondition {
+    #[n(0)]
+    fact: AgentFact,
+    #[n(1)]
+    comparison: Option<FactComparison>,
+}
+
+impl AgentFact {
+    fn kind(self) -> TextKind {
+        match self {
+            Self::Ip | Self::RegisteredAddress => TextKind::Address,
+            Self::Version | Self::OsVersion => TextKind::Version,
+            _ => TextKind::Plain,
+        }
+    }
+
+    /// Returns the result of `test` for the agent's value, or `None` if it has none. An empty report is no value.
+    fn test(self, agent: &Agent, test: impl FnOnce(&str) -> bool) -> Option<bool> {
+        let reported = match self {
+            Self::Name => return Some(test(agent.name.as_str())),
+            Self::Ip => return Some(test(agent.ip())),
+            Self::RegisteredAddress => return Some(test(agent.address.as_str())),
+            Self::OsUname => {
+                return agent.info.uname().filter(|uname| !uname.is_empty()).map(|uname| test(&uname.to_text()));
+            }
+            Self::Version => &agent.info.version,
+            Self::OsArch => &agent.info.os.arch,
+            Self::OsBuild => &agent.info.os.build,
+            Self::OsCodename => &agent.info.os.codename,
+            Self::OsMajor => &agent.info.os.major,
+            Self::OsMinor => &agent.info.os.minor,
+            Self::OsName => &agent.info.os.name,
+            Self::OsPlatform => &agent.info.os.platform,
+            Self::OsVersion => &agent.info.os.version,
+        };
+        reported.as_ref().map(ShortText::as_str).filter(|text| !text.is_empty()).map(test)
+    }
+}
+
+impl RuleCondition {
+    /// Creates a condition. Without a comparison, it holds if the agent has no value for the fact.
+    pub fn new(fact: AgentFact, comparison: Option<FactComparison>) -> Self {
+        let check = comparison.as_ref().map(|FactComparison { operator, value, is_quoted }| {
+            TextCheck::new(fact.kind(), *operator, value.as_str(), *is_quoted)
+        });
+        Self { stored: StoredCondition { fact, comparison }, check }
+    }
+
+    pub(super) fn holds(&self, agent: &Agent) -> bool {
+        let accepts = |text: &str| self.check.as_ref().is_some_and(|check| check.accepts(text));
+        self.stored.fact.test(agent, accepts).unwrap_or(self.check.is_none())
+    }
+}
+
+impl<C> Encode<C> for RuleCondition {
+    fn encode<W: encode::Write>(&self, e: &mut Encoder<W>, ctx: &mut C) -> Result<(), encode::Error<W::Error>> {
+        self.stored.encode(e, ctx)
+    }
+}
+
+impl<'b, C> Decode<'b, C> for RuleCondition {
+    fn decode(d: &mut Decoder<'b>, ctx: &mut C) -> Result<Self, decode::Error> {
+        StoredCondition::decode(d, ctx).map(|stored| Self::new(stored.fact, stored.comparison))
+    }
+}

@@ -1,0 +1,139 @@
+//! The rules of all groups, and the automatic groups that follow from them.
+
+use std::collections::BTreeMap;
+
+use minicbor::{Decode, Encode};
+
+use crate::agent::Agent;
+use crate::base::{AgentId, GroupName, GroupRuleRefusal, LogIndex, Shared, Timestamp};
+use crate::group::GROUPS_LIMIT;
+use crate::group_rule::GroupRule;
+
+/// The rules of all groups.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+pub struct GroupRules {
+    /// Rules change rarely and are read for each agent, so the map is copied for a change.
+    #[n(0)]
+    by_group: Shared<BTreeMap<GroupName, GroupRule>>,
+    /// Time of the last change. It is `None` if no group ever had a rule.
+    #[n(1)]
+    pub(super) changed_at: Option<Timestamp>,
+    #[n(2)]
+    pub(super) pass: Option<Pass>,
+}
+
+/// Position of the pass that applies changed rules to all agents, in the order of their ids.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+pub(super) struct Pass {
+    /// The agents up to this id follow the rules.
+    #[n(0)]
+    pub(super) through: AgentId,
+    /// Number of agents that the pass has checked.
+    #[n(1)]
+    pub(super) checked: u64,
+    /// Time of the next step.
+    #[n(2)]
+    pub(super) due: Timestamp,
+}
+
+impl GroupRules {
+    /// Largest number of conditions in all rules. Each change of an agent's facts may evaluate all of them.
+    pub const CONDITIONS_LIMIT: usize = 1_000;
+
+    /// Returns the rule of a group.
+    pub fn get(&self, group: &GroupName) -> Option<&GroupRule> {
+        self.by_group.get(group)
+    }
+
+    /// Returns the rules, in the order of the names of their groups.
+    pub fn iter(&self) -> impl Iterator<Item = (&GroupName, &GroupRule)> {
+        self.by_group.iter()
+    }
+
+    /// Returns how many agents were checked since the rules changed. It is `None` if all agents follow the rules.
+    pub fn checked_agents(&self) -> Option<u64> {
+        self.pass.map(|pass| pass.checked)
+    }
+
+    /// Returns the number of conditions in all rules.
+    pub fn conditions(&self) -> usize {
+        self.by_group.values().map(GroupRule::conditions).sum()
+    }
+
+    /// Returns the rules with another rule for one group. `None` removes its rule.
+    ///
+    /// # Errors
+    /// If the group cannot have a rule, or the rules would have too many conditions.
+    pub fn with(&self, group: &GroupName, rule: Option<&GroupRule>) -> Result<Self, GroupRuleRefusal> {
+        let mut next = self.clone();
+        match rule {
+            Some(_) if group.is_default() => return Err(GroupRuleRefusal::DefaultGroup),
+            Some(rule) => _ = next.by_group.make_mut().insert(group.clone(), rule.clone()),
+            None => _ = next.by_group.make_mut().remove(group),
+        }
+        if next.conditions() > Self::CONDITIONS_LIMIT { Err(GroupRuleRefusal::Full) } else { Ok(next) }
+    }
+
+    /// Returns the automatic groups that an agent should have: those whose rules select it, except its manual groups.
+    /// If it would have too many groups, the last ones are left out.
+    pub fn groups_for<'a>(&'a self, agent: &'a Agent) -> impl Iterator<Item = &'a GroupName> {
+        let selecting = self.iter().filter(move |(_, rule)| rule.selects(agent)).map(|(group, _)| group);
+        let room = GROUPS_LIMIT.saturating_sub(agent.manual_group_count());
+        selecting.filter(move |group| !agent.is_manual_member(group)).take(room)
+    }
+
+    /// Returns the rules for a snapshot, unless no group ever had one.
+    pub(crate) fn record(&self) -> Option<Self> {
+        self.changed_at.map(|_| self.clone())
+    }
+
+    /// Returns whether the rules may have changed after an entry with this time.
+    pub(crate) fn changed_since(&self, at: Timestamp) -> bool {
+        self.changed_at >= Some(at)
+    }
+
+    /// Removes the rule of a group that is removed. It needs no pass, because all members leave with the group.
+    pub(crate) fn remove_group(&mut self, group: &GroupName, now: Timestamp) {
+        if self.by_group.contains_key(group) {
+            self.by_group.make_mut().remove(group);
+            self.changed_at = Some(now);
+        }
+    }
+
+    /// Updates the automatic groups of an agent. Every change of an [`AgentFact`](crate::AgentFact) must call it.
+    /// Returns whether they changed.
+    pub(crate) fn follow(&self, agent: &mut Agent, index: LogIndex) -> bool {
+        if self.by_group.is_empty() && agent.automatic_count.is_none() {
+            return false;
+        }
+        let groups: Vec<GroupName> = self.groups_for(agent).cloned().collect();
+        let has_changed = groups != agent.automatic_groups();
+        if has_changed {
+            agent.set_automatic_groups(groups);
+            agent.revision = index;
+        }
+        has_changed
+    }
+
+    /// Changes the manual groups of an agent. The automatic ones follow.
+    pub(crate) fn change_manual_groups(
+        &self,
+        agent: &mut Agent,
+        index: LogIndex,
+        change: impl FnOnce(&mut Vec<GroupName>),
+    ) {
+        agent.set_automatic_groups(Vec::new());
+        change(agent.groups.make_mut());
+        agent.revision = index;
+        self.follow(agent, index);
+    }
+
+    /// Updates the groups of an agent whose session opens. Without a manual group, it enters the default group.
+    pub(crate) fn follow_connected(&self, agent: &mut Agent, index: LogIndex) {
+        if agent.manual_group_count() == 0 {
+            self.change_manual_groups(agent, index, |groups| groups.push(GroupName::default_group()));
+        } else {
+            self.follow(agent, index);
+        }
+    }
+}
