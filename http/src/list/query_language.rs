@@ -5,11 +5,13 @@
 //! [`FieldSource`], so the object does not have to be serialized.
 
 mod database_dialect;
+mod group_rule;
 mod memory_dialect;
 mod parser;
 mod time;
 
 pub(crate) use database_dialect::{Database, FieldType};
+pub(crate) use group_rule::compile_rule;
 pub(crate) use memory_dialect::Memory;
 
 use muster_control::Timestamp;

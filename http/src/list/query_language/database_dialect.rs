@@ -12,7 +12,7 @@ use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
 
 /// Largest number of clauses with `~`. They cost several times as much as others.
-const MAX_LOOKED_FOR: usize = 100;
+pub(super) const MAX_LOOKED_FOR: usize = 100;
 
 /// Type of a field. It determines how values are compared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -93,14 +93,15 @@ fn last_changes<'a>(control: &'a Control, scopes: &ReadScopes) -> BTreeMap<LogIn
         }
     }
     for agent in control.agents().iter().filter(|agent| scopes.agents.allows(agent.as_resource())) {
-        let Some(previous) = agent.previous_groups.as_ref().filter(|previous| previous.groups != agent.groups) else {
+        let Some(previous) = &agent.previous_groups else { continue };
+        if agent.manual_groups().eq(previous.groups.iter()) {
             continue;
-        };
+        }
         let change = found.entry(previous.changed_by).or_default();
         change.at = previous.changed_at;
         change.agents += 1;
-        change.joined.extend(agent.groups.iter().filter(|group| !previous.groups.contains(group)));
-        change.left.extend(previous.groups.iter().filter(|group| !agent.groups.contains(group)));
+        change.joined.extend(agent.manual_groups().filter(|group| !previous.groups.contains(group)));
+        change.left.extend(previous.groups.iter().filter(|group| !agent.is_manual_member(group)));
     }
     found
 }

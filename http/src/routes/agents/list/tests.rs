@@ -1,3 +1,5 @@
+mod group_rules;
+
 use muster_control::{
     Action, AgentInfo, AgentSet, AssignGroup, Change, ChangeId, CloseCause, CloseSession, CloseSessions, Entry,
     FeatureLevel, Generation, ImportAgents, ImportedAgent, LivenessUpdate, Millis, NodeId, OpenSession, OpenSessions,

@@ -1,0 +1,203 @@
+//! `/v1/group-rules` and `/v1/groups/{group_id}/rule`: rules that select members of groups.
+
+mod preview;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use axum::extract::State;
+use muster_api::Confirmation;
+use muster_api::groups::rule::{self as api, GroupRulePreview, GroupRuleProgress, GroupRuleStatus, NewGroupRule};
+use muster_control::{Action, AgentFact, Change, Control, GroupName, GroupRule, Resource, SetGroupRule};
+use muster_raft::View;
+
+use crate::app::App;
+use crate::extract::body::{Json, NoBody};
+use crate::extract::read_context::ReadContext;
+use crate::extract::write_context::WriteContext;
+use crate::list::query_language::compile_rule;
+use crate::list::{Overflow, Page};
+use crate::request::params::{FromQuery, NoParams, Params, PathParams};
+use crate::request::query::Query;
+use crate::response::api_response::ApiResponse;
+use crate::response::problem::Problem;
+use crate::routes::agents::field::Field;
+
+/// Warning for the author of a rule.
+const WARNING: &str = "Agents choose their names and report their own facts, so any agent can make itself a member. \
+    Do not put secrets in the files of this group.";
+
+/// Compiles the rule of a group.
+///
+/// # Errors
+/// If the query is invalid or too long, or if it uses a field that rules cannot use.
+pub(crate) fn compile(text: &str) -> Result<GroupRule, Problem> {
+    compile_rule(text, |name| {
+        let fact = Field::named(name).ok_or("agents have no such field").and_then(fact_of);
+        fact.map_err(|reason| {
+            format!("a rule cannot use '{name}', because {reason}: use name, ip, registerIP, version or os.*")
+        })
+    })
+}
+
+/// Returns the fact of a field, or the reason why a rule cannot use it.
+fn fact_of(field: Field) -> Result<AgentFact, &'static str> {
+    match field {
+        Field::Name => Ok(AgentFact::Name),
+        Field::Ip => Ok(AgentFact::Ip),
+        Field::RegisterIp => Ok(AgentFact::RegisteredAddress),
+        Field::Version => Ok(AgentFact::Version),
+        Field::OsArch => Ok(AgentFact::OsArch),
+        Field::OsBuild => Ok(AgentFact::OsBuild),
+        Field::OsCodename => Ok(AgentFact::OsCodename),
+        Field::OsMajor => Ok(AgentFact::OsMajor),
+        Field::OsMinor => Ok(AgentFact::OsMinor),
+        Field::OsName => Ok(AgentFact::OsName),
+        Field::OsPlatform => Ok(AgentFact::OsPlatform),
+        Field::OsUname => Ok(AgentFact::OsUname),
+        Field::OsVersion => Ok(AgentFact::OsVersion),
+        Field::Labels => Err("files of groups set labels, so an agent could join and leave without end"),
+        Field::Group | Field::GroupConfigStatus | Field::MergedSum | Field::ConfigSum => {
+            Err("it depends on the groups of the agent")
+        }
+        Field::Status
+        | Field::StatusCode
+        | Field::LastKeepAlive
+        | Field::DisconnectionTime
+        | Field::NodeName
+        | Field::Manager => Err("it changes with the connection of the agent"),
+        Field::Id | Field::DateAdd => Err("it describes the registration and not the host"),
+    }
+}
+
+/// Returns the rules of the groups that `is_listed` accepts.
+fn with_members(control: &Control, is_listed: impl Fn(&GroupName) -> bool) -> Vec<api::GroupRule> {
+    let rules: Vec<_> = control.group_rules().iter().filter(|(group, _)| is_listed(group)).collect();
+    let mut automatic: BTreeMap<&GroupName, usize> = BTreeMap::new();
+    if !rules.is_empty() {
+        for group in control.agents().iter().flat_map(|agent| agent.automatic_groups()) {
+            *automatic.entry(group).or_default() += 1;
+        }
+    }
+    let to_api = |(group, rule): (&GroupName, &GroupRule)| {
+        let automatic_members = automatic.get(group).copied().unwrap_or(0);
+        let manual_members = control.agents().group_len(group) - automatic_members;
+        api::GroupRule { group: group.to_string(), rule: rule.text().to_owned(), automatic_members, manual_members }
+    };
+    rules.into_iter().map(to_api).collect()
+}
+
+fn progress(control: &Control) -> Option<GroupRuleProgress> {
+    let total = control.agents().len() as u64;
+    // Checked agents may have been removed since.
+    control.group_rules().checked_agents().map(|checked| GroupRuleProgress { checked: checked.min(total), total })
+}
+
+/// Lists the rules of the groups that the caller may read.
+pub(in crate::routes) async fn list(
+    caller: ReadContext,
+    State(app): State<Arc<App>>,
+    _: Params<NoParams>,
+) -> Result<ApiResponse<api::GroupRules>, Problem> {
+    let (scope, control) = (caller.scope(Action::GroupRead), &caller.view.control);
+    // The progress has the number of all agents.
+    let reads_a_group = control.groups().any(|group| scope.allows(Resource::Group(&group.name)));
+    let cost = if control.group_rules().conditions() == 0 { 0 } else { control.agents().len() };
+    let respond = move |view: &View| {
+        let rules = with_members(&view.control, |group| scope.allows(Resource::Group(group)));
+        let progress = progress(&view.control).filter(|_| reads_a_group);
+        ApiResponse::new(view.index, &api::GroupRules { rules, progress, index: view.index.get() })
+    };
+    app.scan(caller.view, cost, respond).await
+}
+
+/// Shows the rule of a group.
+pub(in crate::routes) async fn show(
+    caller: ReadContext,
+    State(app): State<Arc<App>>,
+    PathParams(group): PathParams<GroupName>,
+    _: Params<NoParams>,
+) -> Result<ApiResponse<GroupRuleStatus>, Problem> {
+    caller.authorize(Action::GroupRead, Resource::Group(&group))?;
+    caller.require_group(&group)?;
+    let control = &caller.view.control;
+    let cost = control.group_rules().get(&group).map_or(0, |_| control.agents().len());
+    let respond = move |view: &View| {
+        let (rule, progress) = (with_members(&view.control, |other| *other == group).pop(), progress(&view.control));
+        ApiResponse::new(view.index, &GroupRuleStatus { rule, progress, index: view.index.get() })
+    };
+    app.scan(caller.view, cost, respond).await
+}
+
+pub(in crate::routes) struct PreviewParams {
+    /// The new rule. Without it, the preview is that of the removal.
+    rule: Option<GroupRule>,
+    page: Page,
+}
+
+impl FromQuery for PreviewParams {
+    fn take(query: &mut Query) -> Result<Self, Problem> {
+        Ok(Self { rule: query.parsed_maybe_empty("rule", compile)?, page: Page::take(query, Overflow::Empty)? })
+    }
+}
+
+/// Shows which agents would join and leave a group.
+pub(in crate::routes) async fn preview(
+    caller: ReadContext,
+    State(app): State<Arc<App>>,
+    PathParams(group): PathParams<GroupName>,
+    Params(PreviewParams { rule, page }): Params<PreviewParams>,
+) -> Result<ApiResponse<GroupRulePreview>, Problem> {
+    authorize(&caller, &group)?;
+    // A preview of some agents would understate the effect.
+    require_all_agents(&caller, Action::AgentRead)?;
+    caller.require_group(&group)?;
+    let cost = caller.view.control.agents().len();
+    let respond = move |view: &View| ApiResponse::new(view.index, &preview::of(view, &group, rule.as_ref(), page)?);
+    app.scan(caller.view, cost, respond).await
+}
+
+/// Checks that the caller may change the rule of a group. The state machine checks this again when it applies a change.
+fn authorize(caller: &ReadContext, group: &GroupName) -> Result<(), Problem> {
+    caller.authorize(Action::GroupModifyAssignments, Resource::Group(group))?;
+    require_all_agents(caller, Action::AgentModifyGroup)
+}
+
+fn require_all_agents(caller: &ReadContext, action: Action) -> Result<(), Problem> {
+    if caller.scope(action).has_all_agents() { Ok(()) } else { Err(Problem::denied(action).at(caller.view.index)) }
+}
+
+/// Sets the rule of a group.
+pub(in crate::routes) async fn set(
+    writer: WriteContext,
+    State(app): State<Arc<App>>,
+    PathParams(group): PathParams<GroupName>,
+    _: Params<NoParams>,
+    Json(body): Json<NewGroupRule>,
+) -> Result<ApiResponse<Confirmation>, Problem> {
+    let rule = match compile(&body.rule) {
+        Ok(rule) => Some(rule),
+        Err(problem) => {
+            authorize(&writer.read(&app).await?, &group)?;
+            return Err(problem);
+        }
+    };
+    let done = format!("The rule of the group {group} is set. {WARNING}");
+    let index = app.propose_whole(&writer, Change::SetGroupRule(SetGroupRule { group, rule })).await?;
+    ApiResponse::new(index, &Confirmation::new(done))
+}
+
+/// Removes the rule of a group, if it has one.
+pub(in crate::routes) async fn remove(
+    writer: WriteContext,
+    State(app): State<Arc<App>>,
+    PathParams(group): PathParams<GroupName>,
+    _: Params<NoParams>,
+    _: NoBody,
+) -> Result<ApiResponse<Confirmation>, Problem> {
+    let done = format!("The group {group} has no rule now. Only its manual members stay.");
+    let index = app.propose_whole(&writer, Change::SetGroupRule(SetGroupRule { group, rule: None })).await?;
+    ApiResponse::new(index, &Confirmation::new(done))
+}
