@@ -1,8 +1,11 @@
-//! `muster groups check`.
+//! `muster groups check` and `muster groups rule`.
 
 use std::{fs, io};
 
-use crate::program::{muster, run};
+use serde_json::json;
+
+use crate::program::{Single, muster, run};
+use crate::user::User;
 
 #[test]
 fn a_mistake_in_agent_conf_is_reported_with_its_line_and_option() {
@@ -40,4 +43,28 @@ fn a_reader_may_close_the_pipe_before_the_end_of_a_report() {
     drop(reader);
     let output = muster().args(["groups", "check"]).arg(&file).stdout(writer).output().expect("the program runs");
     assert!(output.status.success(), "{output:?}");
+}
+
+#[test]
+fn a_rule_is_set_after_its_preview_and_warning() {
+    let single = Single::new();
+    let _node = single.start(&single.config("one", ""));
+    single.serves();
+    let user = User(&single);
+    user.log_in();
+    user.json("groups create web");
+    for name in ["web-01", "db-01"] {
+        user.json(&format!("agents register {name}"));
+    }
+    let preview = user.json("groups rule set web name~web --dry-run");
+    assert_eq!(preview["preview"]["joining"]["agents"], json!([{ "id": "001", "name": "web-01" }]));
+    let question = user.error("groups rule set web name~web", 64);
+    assert!(["001 web-01", "secrets", "set --yes"].iter().all(|part| question.contains(part)), "{question}");
+    assert_eq!(user.output("groups rule show web"), "The group web has no rule.\n");
+    assert!(user.output("groups rule set web name~web --yes").contains("secrets"));
+    assert_eq!(user.output("agents list --group web -o name"), "001\n");
+    assert_eq!(user.json("groups rule list")[0]["automatic_members"], 1);
+    assert_eq!(user.json("groups rule show web")["rule"]["rule"], "name~web");
+    assert_eq!(user.json("groups rule remove web --yes")["preview"]["leaving"]["total"], 1);
+    assert_eq!(user.json("groups rule list"), json!([]));
 }

@@ -4,6 +4,7 @@ pub(crate) mod agent_queries;
 mod enrollment;
 mod event_spool;
 pub(crate) mod group_files;
+mod group_rules;
 mod https_agents;
 mod keepalives;
 mod lifecycle;

@@ -1,0 +1,224 @@
+//! `muster groups rule`: rules that select members of groups.
+
+use std::time::Duration;
+
+use anyhow::Context;
+use clap::{Args, Subcommand};
+use muster_api::groups::rule::{
+    GetGroupRule, GroupRule, GroupRuleAgents, GroupRulePreview, GroupRuleProgress, ListGroupRules, NewGroupRule,
+    PreviewGroupRule, RemoveGroupRule, SetGroupRule,
+};
+use muster_api::received_field;
+use serde_json::json;
+
+use super::manage::group;
+use crate::client::{Client, ClusterArgs, CommonArgs, MAX_LIMIT, names};
+use crate::output::{Column, ListOutput, agents, cell};
+use crate::terminal::{ProgressLine, confirm_unless};
+
+/// Number of joining and of leaving agents that a question lists.
+const LISTED: usize = 10;
+
+/// Time between two requests for the progress.
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+const COLUMNS: [Column<GroupRule>; 4] = [
+    ("GROUP", |rule| cell(&rule.group)),
+    ("AUTOMATIC", |rule| cell(&rule.automatic_members)),
+    ("MANUAL", |rule| cell(&rule.manual_members)),
+    ("RULE", |rule| cell(&rule.rule)),
+];
+
+/// Shows and changes the rules that select members of groups.
+#[derive(Debug, Subcommand)]
+pub enum RuleCommand {
+    /// Lists the rules, with the numbers of automatic and manual members.
+    List(ListArgs),
+    /// Shows the rule of a group.
+    Show(ShowArgs),
+    /// Sets the rule of a group. Shows who joins and who leaves, and asks first.
+    ///
+    /// Agents join and leave when they enroll and when their facts change. Manual members stay. Agents report their own
+    /// facts, so a group with a rule must not hold secrets.
+    Set(SetArgs),
+    /// Removes the rule of a group. Only the manual members stay. Shows who leaves, and asks first.
+    Remove(ChangeArgs),
+}
+
+/// Arguments of `muster groups rule list`.
+#[derive(Debug, Args)]
+pub struct ListArgs {
+    #[command(flatten)]
+    output: ListOutput,
+    #[command(flatten)]
+    cluster: ClusterArgs,
+}
+
+/// Arguments of `muster groups rule show`.
+#[derive(Debug, Args)]
+pub struct ShowArgs {
+    /// Name of the group.
+    #[arg(value_name = "GROUP", value_parser = group)]
+    group: String,
+    #[command(flatten)]
+    common: CommonArgs,
+}
+
+/// Arguments of `muster groups rule set`.
+#[derive(Debug, Args)]
+pub struct SetArgs {
+    #[command(flatten)]
+    change: ChangeArgs,
+    /// Query over name, ip, registerIP, version and os.*, for example 'os.platform=windows;name~dc-'.
+    #[arg(value_name = "RULE")]
+    rule: String,
+}
+
+/// Arguments of `muster groups rule set` and `remove`.
+#[derive(Debug, Args)]
+pub struct ChangeArgs {
+    /// Name of the group.
+    #[arg(value_name = "GROUP", value_parser = group)]
+    group: String,
+    /// Only list the agents that would join and leave.
+    #[arg(long)]
+    dry_run: bool,
+    /// Do not ask for a confirmation.
+    #[arg(short = 'y', long)]
+    yes: bool,
+    /// Do not wait until all agents follow the rules.
+    #[arg(long)]
+    no_wait: bool,
+    #[command(flatten)]
+    common: CommonArgs,
+}
+
+/// Runs `muster groups rule`.
+///
+/// # Errors
+/// Fails if the cluster is unreachable or refuses the request.
+pub(super) async fn run(command: &RuleCommand) -> anyhow::Result<()> {
+    match command {
+        RuleCommand::List(args) => list(args).await,
+        RuleCommand::Show(args) => show(args).await,
+        RuleCommand::Set(args) => change(&args.change, Some(&args.rule)).await,
+        RuleCommand::Remove(args) => change(args, None).await,
+    }
+}
+
+async fn list(args: &ListArgs) -> anyhow::Result<()> {
+    let response = args.cluster.log_in().await?.send(ListGroupRules::request().keep_json()).await?;
+    if let Some(progress) = response.value.progress {
+        eprintln!("{}", progress_text(progress));
+    }
+    args.output.print(received_field!(response, rules).into_items(), &COLUMNS, |rule| cell(&rule.group))
+}
+
+async fn show(args: &ShowArgs) -> anyhow::Result<()> {
+    let mut client = log_in(&args.common.cluster, &args.group).await?;
+    let response = client.send(GetGroupRule::request(&args.group).keep_json()).await?;
+    let mut text = match &response.value.rule {
+        Some(GroupRule { rule, automatic_members, manual_members, .. }) => {
+            format!("Rule: {rule}\nMembers: {automatic_members} automatic, {manual_members} manual\n")
+        }
+        None => format!("The group {} has no rule.\n", args.group),
+    };
+    text.extend(response.value.progress.map(|progress| progress_text(progress) + "\n"));
+    args.common.output.print(&response, &text)
+}
+
+/// Sets the rule, or removes it.
+async fn change(args: &ChangeArgs, rule: Option<&String>) -> anyhow::Result<()> {
+    let (group, output) = (&args.group, args.common.output);
+    let mut client = log_in(&args.common.cluster, group).await?;
+    let request = PreviewGroupRule::request(group).with_optional_parameter("rule", rule);
+    let request =
+        if args.dry_run { request.with_parameter("limit", MAX_LIMIT) } else { request.with_parameter("limit", LISTED) };
+    let preview = client.send(request).await?;
+    let effect = format!("{} the rule of the group {group}", if rule.is_some() { "set" } else { "remove" });
+    let mut result = json!({ "dry_run": args.dry_run, "preview": preview });
+    if args.dry_run {
+        return output.print(&result, &format!("would {effect}\n{}", description(&preview)));
+    }
+    eprint!("{}", description(&preview));
+    confirm_unless(args.yes, &effect)?;
+    let request = match rule {
+        Some(rule) => SetGroupRule::request(group, &NewGroupRule { rule: rule.clone() }),
+        None => RemoveGroupRule::request(group),
+    };
+    let done = client.send_once(request).await?;
+    if !args.no_wait {
+        let unknown =
+            || format!("the change is stored, but its progress is unknown: see `muster groups rule show {group}`");
+        wait(&mut client, group).await.with_context(unknown)?;
+    }
+    result["message"] = json!(done.message);
+    output.print(&result, &format!("{}\n", done.message))
+}
+
+/// Logs in, and checks that the group exists.
+async fn log_in(cluster: &ClusterArgs, group: &str) -> anyhow::Result<Client> {
+    let mut client = cluster.log_in().await?;
+    names::check_groups(&mut client, &[group.to_owned()]).await?;
+    Ok(client)
+}
+
+/// Shows the progress until all agents follow the rules.
+async fn wait(client: &mut Client, group: &str) -> anyhow::Result<()> {
+    let mut line: Option<ProgressLine> = None;
+    while let Some(progress) = client.send(GetGroupRule::request(group)).await?.progress {
+        line.get_or_insert_with(ProgressLine::new).show(&progress_text(progress));
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+    if let Some(line) = &mut line {
+        line.show("All agents follow the rules.");
+        line.end();
+    }
+    Ok(())
+}
+
+fn progress_text(GroupRuleProgress { checked, total }: GroupRuleProgress) -> String {
+    format!("Applying changed rules: {checked} of {total} agents checked.")
+}
+
+/// Returns who joins, leaves and stays, and the warning for a new rule.
+fn description(preview: &GroupRulePreview) -> String {
+    let mut text = listing("Joining", &preview.joining) + &listing("Leaving", &preview.leaving);
+    text += &format!("Staying: {} automatic, {} manual\n", preview.staying, preview.manual_members);
+    if preview.over_limit > 0 {
+        text += &format!("Selected, but in too many groups: {}\n", agents(preview.over_limit));
+    }
+    if preview.rule.is_some() {
+        text += &format!("Warning: {}\n", preview.warning);
+    }
+    text
+}
+
+fn listing(title: &str, list: &GroupRuleAgents) -> String {
+    let mut text = format!("{title}: {}\n", agents(list.total));
+    text.extend(list.agents.iter().map(|agent| format!("  {} {}\n", agent.id, agent.name)));
+    if list.total > list.agents.len() {
+        text += &format!("  and {} more\n", list.total - list.agents.len());
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn preview_counts_unlisted_agents_and_warns() {
+        let mut preview: GroupRulePreview = serde_json::from_value(json!({
+            "group": "dc", "rule": "name~dc-", "staying": 2, "manual_members": 1, "over_limit": 1, "index": 7,
+            "joining": {"total": 3, "agents": [{"id": "001", "name": "dc-1"}]}, "leaving": {"total": 0, "agents": []},
+            "warning": "No secrets.",
+        }))
+        .unwrap();
+        let expected = "Joining: 3 agents\n  001 dc-1\n  and 2 more\nLeaving: 0 agents\nStaying: 2 automatic, 1 manual\n\
+            Selected, but in too many groups: 1 agent\nWarning: No secrets.\n";
+        assert_eq!(description(&preview), expected);
+        preview.rule = None;
+        assert!(!description(&preview).contains("Warning"));
+    }
+}
