@@ -4,6 +4,7 @@ mod active_response;
 mod apply;
 mod change;
 mod commands;
+mod configuration;
 mod deliveries;
 mod delivery;
 mod delivery_queue;
@@ -31,6 +32,7 @@ pub use change::{
 pub(crate) use commands::Commands;
 #[cfg(test)]
 pub(crate) use commands::{DELIVERIES_LIMIT, REMEMBERED_DELIVERIES, ROLLOUTS_LIMIT, ROLLOUTS_OF_ONE};
+pub use configuration::Configuration;
 pub use deliveries::Deliveries;
 pub use delivery::{Delivery, Reason, Stage};
 use delivery_queue::{Added, HeadLoss, TakenOut};
@@ -67,20 +69,24 @@ pub enum CommandKind {
     /// Installs a package on the agent: see [`Upgrade`].
     #[n(3)]
     Upgrade,
+    /// Gives the agent the staged version of a group: see [`Configuration`]. Only a change of files issues it.
+    #[n(4)]
+    Configuration,
 }
 
 impl CommandKind {
     /// All kinds.
-    pub const ALL: [Self; 4] = [Self::Restart, Self::Reconnect, Self::ActiveResponse, Self::Upgrade];
+    pub const ALL: [Self; 5] =
+        [Self::Restart, Self::Reconnect, Self::ActiveResponse, Self::Upgrade, Self::Configuration];
 
     /// Returns the message format that is tried first. Agents before 4.2.0 get an active response as
-    /// [`MessageFormat::ExecdText`].
+    /// [`MessageFormat::ExecdText`]. A configuration has no message, so its format is never used.
     pub const fn format(self) -> MessageFormat {
         match self {
             Self::Restart => MessageFormat::ComRestart,
             Self::Reconnect => MessageFormat::ForceReconnect,
             Self::ActiveResponse => MessageFormat::ExecdJson,
-            Self::Upgrade => MessageFormat::Install,
+            Self::Upgrade | Self::Configuration => MessageFormat::Install,
         }
     }
 
@@ -91,16 +97,18 @@ impl CommandKind {
             Self::Reconnect => "reconnect",
             Self::ActiveResponse => "active_response",
             Self::Upgrade => "upgrade",
+            Self::Configuration => "configuration",
         }
     }
 
-    /// Returns the permission that the author needs for each agent.
+    /// Returns the permission that the author needs for each agent, or for the group of a configuration.
     pub const fn action(self) -> Action {
         match self {
             Self::Restart => Action::AgentRestart,
             Self::Reconnect => Action::AgentReconnect,
             Self::ActiveResponse => Action::ActiveResponse,
             Self::Upgrade => Action::AgentUpgrade,
+            Self::Configuration => Action::GroupUpdateConfig,
         }
     }
 }
@@ -165,6 +173,9 @@ pub struct CommandHead {
     /// contains no messages.
     #[n(13)]
     pub triggered: Option<Shared<TriggeredResponse>>,
+    /// Staged version to roll out, if this is a configuration.
+    #[n(14)]
+    pub configuration: Option<Shared<Configuration>>,
 }
 
 impl CommandHead {

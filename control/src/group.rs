@@ -10,13 +10,13 @@ mod previous_version;
 
 use minicbor::{Decode, Encode};
 
-use crate::base::{GroupName, LogIndex, Timestamp, UserId};
+use crate::base::{AppliedAt, GroupName, LogIndex, Timestamp, UserId};
 
 pub(crate) use bundle::ChecksumCache;
 pub use bundle::{Bundle, BundleChecksum};
 pub use change::{AssignGroup, LeaveGroups, PutGroupFile, RemoveGroupFile, RemoveGroups, UnassignGroup};
 pub use file_path::{FilePath, InvalidPath};
-use files::Directory;
+pub(crate) use files::Directory;
 pub use files::{EMPTY_AGENT_CONF, FILES_OVERDUE_AFTER, FileContent, GroupFile, GroupFiles};
 pub use outcome::{PerGroup, RefusedGroup};
 pub use previous_version::{PreviousContent, PreviousGroups};
@@ -40,6 +40,12 @@ pub struct Group {
     /// [`FeatureLevel::V0_3`](crate::FeatureLevel::V0_3).
     #[n(4)]
     pub files_changed_at: Option<Timestamp>,
+}
+
+impl Group {
+    pub(crate) fn new(name: GroupName, created_by: Option<UserId>, at: AppliedAt) -> Self {
+        Self { name, created_at: at.now, revision: at.index, created_by, files_changed_at: None }
+    }
 }
 
 /// Largest number of groups of one agent.

@@ -1,5 +1,6 @@
 //! Steps that the transitions of other subjects use: selection of agents, assignment of ids, and the epoch check.
 
+mod bundle;
 mod id;
 pub(crate) mod selection;
 

@@ -1,11 +1,12 @@
 //! Counts by group set and reported bundle checksum. Each `apply` updates them, so a summary needs no scan.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, PoisonError};
 
 use imbl::OrdMap;
 
 use crate::agent::{Agent, Status};
-use crate::base::{GroupName, Shared, ShortText};
+use crate::base::{CommandId, GroupName, Shared, ShortText};
 use crate::group::{BundleChecksum, ChecksumCache};
 
 /// Counts for each group set that agents have.
@@ -22,7 +23,9 @@ pub(crate) struct GroupSetStats {
     /// Other agents, by the checksum of the bundle that they use.
     by_checksum: OrdMap<Option<ShortText>, u32>,
     /// Cache for the checksum of the current bundle.
-    pub(crate) memo: ChecksumCache,
+    memo: ChecksumCache,
+    /// Caches for the bundles with staged versions, by the commands of these. Readers add them, like the checksums.
+    staged_memos: Arc<Mutex<BTreeMap<Vec<CommandId>, ChecksumCache>>>,
 }
 
 impl BundleStats {
@@ -40,7 +43,7 @@ impl BundleStats {
         let concerned: Vec<_> = self.lists.keys().filter(is_concerned).cloned().collect();
         for groups in concerned {
             if let Some(stats) = self.lists.get_mut(&groups) {
-                stats.memo = ChecksumCache::default();
+                (stats.memo, stats.staged_memos) = Default::default();
             }
         }
     }
@@ -87,6 +90,15 @@ impl BundleStats {
 }
 
 impl GroupSetStats {
+    /// Returns the cache for the checksum of the bundle with the staged versions of these commands.
+    pub(crate) fn checksum_cache(&self, released: &[CommandId]) -> ChecksumCache {
+        if released.is_empty() {
+            return Arc::clone(&self.memo);
+        }
+        let mut memos = self.staged_memos.lock().unwrap_or_else(PoisonError::into_inner);
+        Arc::clone(memos.entry(released.to_vec()).or_default())
+    }
+
     /// Returns the number of agents that have connected at least once.
     pub(crate) fn connected(&self) -> u32 {
         self.by_checksum.values().sum()

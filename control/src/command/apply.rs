@@ -1,5 +1,6 @@
 //! Issues commands. The agents are selected from the state at the log index of the command.
 
+mod configuration;
 mod delivery;
 mod evidence;
 mod fallback;
@@ -7,6 +8,7 @@ mod rollout;
 mod task_offer;
 mod triggered_response;
 mod upgrade;
+mod windows;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -45,6 +47,10 @@ impl Control {
             Ok(split) => split,
             Err(refusal) => return Outcome::Refused(refusal),
         };
+        let plan = match plan.map(|plan| self.plan_for_windows(plan, &targets)).transpose() {
+            Ok(plan) => plan,
+            Err(refusal) => return Outcome::Refused(refusal),
+        };
         let capacity = if let Some(response) = &issue.triggered {
             self.commands.free_capacity_for_response(response, targets.len())
         } else {
@@ -73,6 +79,7 @@ impl Control {
             upgrade: issue.upgrade.clone(),
             first_task,
             triggered: issue.triggered.clone(),
+            configuration: None,
         };
         let is_direct = head.is_sent_directly();
         let format = issue.triggered.as_ref().and_then(|response| response.format);
@@ -97,6 +104,7 @@ impl Control {
     pub fn preview_targets(&self, roll_out: &RollOut, permissions: &Permissions) -> Result<SelectedAgents, Refusal> {
         roll_out.plan.check_deadline(self.clock)?;
         let selected = self.targets_of(&roll_out.issue, Some(&roll_out.plan), permissions)?;
+        self.plan_for_windows(roll_out.plan, &selected.0)?;
         self.commands.check_capacity(roll_out.issue.issuer.as_ref(), Some(&roll_out.plan), selected.0.len())?;
         self.check_delivery_quota(selected.0.len(), permissions)?;
         Ok(selected)

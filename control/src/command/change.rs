@@ -73,6 +73,9 @@ pub enum RolloutAction {
     /// Cancels all deliveries that were not sent.
     #[n(2)]
     Cancel,
+    /// Releases deliveries also outside the maintenance windows of their agents.
+    #[n(3)]
+    OverrideWindows,
 }
 
 /// See [`Change::MarkSent`](crate::Change::MarkSent).

@@ -7,9 +7,12 @@
 //! - An agent is awaited if a rollout skipped its held delivery. The delivery gets its turn when the agent connects.
 //! - Each [`CommandStats`] matches the stored commands of its kind.
 //! - An open delivery of a triggered response is in `responses`, and not in a queue.
+//! - A delivery of a staged version that is in flight is in `configurations`, and has a timer.
 //!
 //! The `apply` modules decide what happens to a delivery, because this depends on the agent.
 
+mod awaited;
+mod configurations;
 mod triggered_responses;
 
 use std::sync::Arc;
@@ -19,8 +22,9 @@ use imbl::{OrdMap, OrdSet};
 use crate::base::{AgentId, AppliedAt, CommandId, IdMap, LogIndex, Refusal, Timer, Timers, Timestamp, UserName};
 use crate::command::{
     Added, Command, CommandHead, CommandKind, CommandStats, Delivery, DeliveryQueue, DeliveryQueueItem, EffectWindow,
-    HeadLoss, Offline, Rollout, RolloutPlan, RolloutState, Stage, TakenOut,
+    HeadLoss, Rollout, RolloutPlan, RolloutState, Stage, TakenOut,
 };
+use crate::maintenance_window::WindowMode;
 
 /// Number of deliveries above which the oldest finished commands are removed.
 pub(crate) const REMEMBERED_DELIVERIES: usize = 500_000;
@@ -51,6 +55,8 @@ pub(crate) struct Commands {
     response_stats: CommandStats,
     /// Open deliveries of triggered responses that do not wait in queues. Derived from the commands.
     responses: OrdSet<(AgentId, CommandId)>,
+    /// Deliveries of staged versions that are in flight, with their timeouts. Derived from the commands.
+    configurations: OrdMap<AgentId, (CommandId, Timestamp)>,
     /// Derived from the commands and queues.
     timers: Timers,
     /// Agents that were offline at their turn in a rollout. Derived, like the position of the rollout in its command.
@@ -162,8 +168,14 @@ impl Commands {
             let open = command.deliveries.iter().filter(|(_, delivery)| !delivery.stage.is_final());
             self.responses.extend(open.map(|(agent, _)| (*agent, head.id)));
         }
+        let (id, mut configuring) = (head.id, Vec::new());
+        if head.configuration.is_some() && command.in_flight() > 0 {
+            let open = command.deliveries.iter().filter(|(_, delivery)| delivery.stage.is_in_flight());
+            configuring.extend(open.map(|(agent, _)| *agent));
+        }
         self.stats_of(&command.head).add(&command);
-        self.by_id.insert(command.head.id, Arc::new(command));
+        self.by_id.insert(id, Arc::new(command));
+        configuring.into_iter().for_each(|agent| self.track_configuration(agent, id));
     }
 
     /// Changes one delivery. Returns `None` if it does not exist.
@@ -191,6 +203,10 @@ impl Commands {
         } else {
             self.stats.update(command);
         }
+        if command.head.configuration.is_some() {
+            let id = command.head.id;
+            self.track_configuration(agent, id);
+        }
         Some(result)
     }
 
@@ -198,6 +214,15 @@ impl Commands {
         if let Some(command) = self.by_id.get_mut(&id).filter(|command| command.head.state != state) {
             let head = &mut Arc::make_mut(command).head;
             head.state = state;
+            head.revision = revision;
+        }
+    }
+
+    /// Lets a rollout ignore maintenance windows.
+    pub(crate) fn override_windows(&mut self, id: CommandId, revision: LogIndex) {
+        if let Some(command) = self.by_id.get_mut(&id) {
+            let head = &mut Arc::make_mut(command).head;
+            head.rollout.iter_mut().for_each(|rollout| rollout.plan.windows = Some(WindowMode::Override));
             head.revision = revision;
         }
     }
@@ -319,7 +344,7 @@ impl Commands {
     fn restarts_by_itself(&self, agent: AgentId) -> bool {
         let Some(head) = self.head(agent) else { return false };
         match head.kind {
-            CommandKind::Restart | CommandKind::Reconnect => return false,
+            CommandKind::Restart | CommandKind::Reconnect | CommandKind::Configuration => return false,
             CommandKind::Upgrade => return true,
             CommandKind::ActiveResponse => {}
         }
@@ -372,53 +397,6 @@ impl Commands {
     fn remove_if_idle(&mut self, agent: AgentId) {
         if self.queue(agent).is_some_and(DeliveryQueue::is_idle) {
             self.queues.remove(&agent);
-        }
-    }
-}
-
-/// Agents that rollouts wait for.
-impl Commands {
-    /// Calls `decide` for the held deliveries of a command, in order of their turns, and returns its first result. If
-    /// there is none for an agent, the agent is awaited.
-    pub(crate) fn next_held<T>(&mut self, id: CommandId, decide: impl Fn(AgentId) -> Option<T>) -> Option<T> {
-        let command = Arc::make_mut(self.by_id.get_mut(&id)?);
-        while let Some(agent) = command.take_next_held() {
-            let decision = decide(agent);
-            if decision.is_some() {
-                return decision;
-            }
-            self.awaited.insert((agent, id));
-        }
-        None
-    }
-
-    pub(crate) fn wait_for(&mut self, agent: AgentId, command: CommandId) {
-        self.awaited.insert((agent, command));
-    }
-
-    pub(crate) fn stop_waiting_for(&mut self, agent: AgentId, command: CommandId) {
-        self.awaited.remove(&(agent, command));
-    }
-
-    /// Gives the agent its turn in all rollouts that wait for it. Returns their commands.
-    pub(crate) fn end_waiting_for(&mut self, agent: AgentId) -> Vec<CommandId> {
-        let all = (agent, CommandId::new(0))..=(agent, CommandId::new(u64::MAX));
-        let mut waiting: Vec<_> = self.awaited.range(all).map(|(_, id)| *id).collect();
-        waiting.retain(|id| {
-            self.awaited.remove(&(agent, *id));
-            let command = self.by_id.get_mut(id);
-            command.map(|command| Arc::make_mut(command).agent_connected(agent)).is_some()
-        });
-        waiting
-    }
-
-    /// Finds the awaited agents after a restore. Snapshots do not contain them.
-    pub(crate) fn find_awaited(&mut self, is_awaited: impl Fn(AgentId, Offline) -> bool) {
-        for command in self.by_id.values() {
-            let Some(offline) = command.head.rollout.map(|rollout| rollout.plan.offline) else { continue };
-            let held = command.deliveries.iter().filter(|(_, delivery)| delivery.stage == Stage::Held);
-            let away = held.map(|(agent, _)| *agent).filter(|agent| is_awaited(*agent, offline));
-            self.awaited.extend(away.map(|agent| (agent, command.head.id)));
         }
     }
 }

@@ -164,7 +164,8 @@ pub enum Reason {
     /// reply to it.
     #[n(9)]
     NoReplyExpected,
-    /// The agent was offline at its turn, and the rollout does not wait for offline agents.
+    /// The agent was offline at its turn, and the rollout does not wait for offline agents. For a configuration, it was
+    /// offline until all other deliveries had ended.
     #[n(10)]
     NotConnected,
     /// The command was stopped before the delivery was sent.
@@ -183,6 +184,21 @@ pub enum Reason {
     /// failed before it wrote the message.
     #[n(15)]
     NotReceived,
+    /// Confirmed, for a configuration: the agent reported the new files, and stayed connected for the soak time.
+    #[n(16)]
+    Soaked,
+    /// Failed, for a configuration: the agent rejected this part of the files.
+    #[n(17)]
+    FilesRejected(#[n(0)] ShortText),
+    /// Failed, for a configuration: the agent stayed away, or interrupted the soak time too often.
+    #[n(18)]
+    Disappeared,
+    /// Cancelled, for a configuration: the agent is no longer a member of the group.
+    #[n(19)]
+    LeftGroup,
+    /// Cancelled, for a configuration: later groups of the agent replace all files that the version changes.
+    #[n(20)]
+    Unaffected,
 }
 
 impl Delivery {

@@ -4,6 +4,7 @@ use imbl::OrdSet;
 use minicbor::{Decode, Encode};
 
 use crate::base::{AgentId, Refusal, Timestamp};
+use crate::maintenance_window::WindowMode;
 
 /// Settings of a rollout.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
@@ -27,6 +28,9 @@ pub struct RolloutPlan {
     /// Handling of offline agents.
     #[n(5)]
     pub offline: Offline,
+    /// Handling of maintenance windows. Without it, agents wait for them, and the deadline is fixed.
+    #[n(6)]
+    pub windows: Option<WindowMode>,
 }
 
 impl RolloutPlan {
@@ -75,12 +79,16 @@ pub enum FailureThreshold {
 impl FailureThreshold {
     /// Checks whether `failures` of `all` deliveries reach the threshold. Zero failures never do.
     pub(crate) fn is_reached(self, failures: u32, all: usize) -> bool {
-        let failures = u64::from(failures);
-        failures > 0
-            && match self {
-                Self::Count(count) => failures >= u64::from(count),
-                Self::Percent(percent) => failures * 100 >= u64::from(percent) * all as u64,
-            }
+        u64::from(failures) >= self.failures_of(all)
+    }
+
+    /// Returns the smallest number of failures among `all` deliveries that reaches the threshold.
+    pub(crate) fn failures_of(self, all: usize) -> u64 {
+        let failures = match self {
+            Self::Count(count) => u64::from(count),
+            Self::Percent(percent) => (u64::from(percent) * all as u64).div_ceil(100),
+        };
+        failures.max(1)
     }
 }
 
@@ -149,6 +157,12 @@ pub enum StopCause {
     /// A user cancelled the command.
     #[n(2)]
     Cancelled,
+    /// The deadline of a configuration passed before all connected agents had their turn.
+    #[n(3)]
+    Deadline,
+    /// No agent confirmed a configuration.
+    #[n(4)]
+    Unproven,
 }
 
 /// Position in the held deliveries of a rollout, so that no step scans an agent twice. It is derived. Without it, the
@@ -167,7 +181,15 @@ mod tests {
 
     fn plan(max_in_flight: Option<u32>, canaries: u32) -> RolloutPlan {
         let deadline = Timestamp::from_millis(1);
-        RolloutPlan { max_in_flight, stop_after: None, canaries, not_before: None, deadline, offline: Offline::Fail }
+        RolloutPlan {
+            max_in_flight,
+            stop_after: None,
+            canaries,
+            not_before: None,
+            deadline,
+            offline: Offline::Fail,
+            windows: None,
+        }
     }
 
     #[test]

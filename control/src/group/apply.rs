@@ -3,16 +3,19 @@
 mod agent_conf;
 mod file;
 mod outstanding_files;
+mod staging;
 mod undo;
+mod version;
 
 use crate::agent::apply::selection::{SelectedAgents, each_agent, select_groups};
 use crate::agent::{Agent, PerAgent};
-use crate::base::{Action, AgentId, AgentSet, GroupName, LogIndex, Refusal};
+use crate::base::{Action, AgentId, AgentSet, GroupName, GroupRuleRefusal, LogIndex, Refusal};
 use crate::control::{ApplyContext, Control};
 use crate::group::apply::undo::remember_groups;
 use crate::group::{
     AssignGroup, GROUPS_LIMIT, Group, LeaveGroups, PerGroup, RefusedGroup, RemoveGroups, UnassignGroup,
 };
+use crate::group_rule::GroupRules;
 use crate::log::Outcome;
 use crate::security::{Permissions, Resource};
 
@@ -25,20 +28,13 @@ impl Control {
         if let Err(refusal) = self.check_group_quota(std::slice::from_ref(name), context) {
             return Outcome::Refused(refusal);
         }
-        let created_by = self.share_owner(context);
-        let group = Group {
-            name: name.clone(),
-            created_at: context.now,
-            revision: context.index,
-            created_by,
-            files_changed_at: None,
-        };
+        let group = Group::new(name.clone(), self.share_owner(context), context.at());
         self.groups.insert(name.clone(), group);
         self.add_agent_confs([name.clone()], context);
         Outcome::Done
     }
 
-    pub(crate) fn remove_groups(&mut self, remove: &RemoveGroups, context: &ApplyContext) -> Outcome {
+    pub(crate) fn remove_groups(&mut self, remove: &RemoveGroups, context: &mut ApplyContext) -> Outcome {
         let default = GroupName::default_group();
         let all = || self.groups.keys().filter(|name| **name != default).cloned().collect();
         let (selected, refused) =
@@ -56,13 +52,16 @@ impl Control {
                 result.refused.push(RefusedGroup { group, refusal: Refusal::UnknownGroup });
             } else {
                 self.files.remove_group(&group);
+                self.remove_versions(&group, context);
                 self.remove_retention(Some(&group));
+                self.remove_windows(&group);
+                self.group_rules.remove_group(&group, context.now);
                 let members: Vec<_> = self.agents.in_group(&group).collect();
                 if !members.is_empty() {
                     self.note_changed_bundles();
                 }
                 for member in members {
-                    self.agents.update(member, |agent| leave(agent, &group, context.index));
+                    self.agents.update(member, |agent| leave(agent, &group, &self.group_rules, context.index));
                 }
                 result.done.push(group);
             }
@@ -86,23 +85,23 @@ impl Control {
         Outcome::Agents(each_agent(selected, |id| {
             let agent = self.registered(id)?;
             let is_kept = |group: &GroupName| *group == assign.group || assignable.allows(Resource::Group(group));
-            if assign.replace && !agent.groups.iter().all(is_kept) {
+            if assign.replace && !agent.manual_groups().all(is_kept) {
                 return Err(Refusal::GroupsProtected);
             }
-            if !assign.replace && agent.groups.contains(&assign.group) {
+            if !assign.replace && agent.is_manual_member(&assign.group) {
                 return Err(Refusal::AlreadyMember);
             }
-            if !assign.replace && agent.groups.len() >= GROUPS_LIMIT {
+            if !assign.replace && agent.groups.len() >= GROUPS_LIMIT && !agent.groups.contains(&assign.group) {
                 return Err(Refusal::TooManyGroups);
             }
             self.agents.update(id, |agent| {
                 remember_groups(agent, level, context);
-                let groups = agent.groups.make_mut();
-                if assign.replace {
-                    groups.clear();
-                }
-                groups.push(assign.group.clone());
-                agent.revision = context.index;
+                self.group_rules.change_manual_groups(agent, context.index, |groups| {
+                    if assign.replace {
+                        groups.clear();
+                    }
+                    groups.push(assign.group.clone());
+                });
             });
             Ok(())
         }))
@@ -115,7 +114,7 @@ impl Control {
         };
         let mut fell_back = Vec::new();
         let result = each_agent(selected, |agent| {
-            let is_last = self.registered(agent)?.groups.len() == 1;
+            let is_last = self.registered(agent)?.manual_group_count() == 1;
             self.leave_group(agent, &unassign.group, context)?;
             fell_back.extend(is_last.then_some(agent));
             Ok(())
@@ -141,7 +140,9 @@ impl Control {
     pub(crate) fn leave_groups(&mut self, leave: &LeaveGroups, context: &ApplyContext) -> Outcome {
         let left =
             self.allowed_of(vec![leave.agent], &context.permissions.scope(Action::AgentModifyGroup)).and_then(|_| {
-                let own = || self.agents.get(leave.agent).map(|agent| agent.groups.to_vec()).unwrap_or_default();
+                let own = || {
+                    self.agents.get(leave.agent).into_iter().flat_map(|agent| agent.manual_groups()).cloned().collect()
+                };
                 let selected = select_groups(
                     leave.groups.clone(),
                     own,
@@ -168,16 +169,19 @@ impl Control {
 
     fn leave_group(&mut self, id: AgentId, group: &GroupName, context: &ApplyContext) -> Result<(), Refusal> {
         let agent = self.agents.get(id).ok_or(Refusal::UnknownAgent)?;
+        if agent.automatic_groups().contains(group) {
+            return Err(GroupRuleRefusal::AutomaticMember.into());
+        }
         if !agent.groups.contains(group) {
             return Err(Refusal::NotMember);
         }
-        if agent.groups.len() == 1 && *group == GroupName::default_group() {
+        if agent.manual_group_count() == 1 && *group == GroupName::default_group() {
             return Err(Refusal::OnlyDefault);
         }
         let level = self.level;
         self.agents.update(id, |agent| {
             remember_groups(agent, level, context);
-            leave(agent, group, context.index);
+            leave(agent, group, &self.group_rules, context.index);
         });
         Ok(())
     }
@@ -190,14 +194,15 @@ impl Control {
     }
 }
 
-/// Removes the agent from the group. If that was its last one, it enters the default group.
-fn leave(agent: &mut Agent, group: &GroupName, revision: LogIndex) {
-    let groups = agent.groups.make_mut();
-    groups.retain(|own| own != group);
-    if groups.is_empty() {
-        groups.push(GroupName::default_group());
-    }
-    agent.revision = revision;
+/// Ends a manual membership, and updates the automatic groups. If that was the agent's last manual group, it enters the
+/// default group.
+fn leave(agent: &mut Agent, group: &GroupName, rules: &GroupRules, revision: LogIndex) {
+    rules.change_manual_groups(agent, revision, |groups| {
+        if groups.as_slice() == std::slice::from_ref(group) {
+            groups.push(GroupName::default_group());
+        }
+        groups.retain(|own| own != group);
+    });
 }
 
 #[cfg(test)]

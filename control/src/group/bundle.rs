@@ -9,7 +9,7 @@ use md5::{Digest, Md5};
 use sha2::Sha256;
 
 use crate::base::{GroupName, Shared};
-use crate::group::{Directory, FileContent, FilePath};
+use crate::group::{Directory, FileContent, FilePath, GroupFile};
 
 /// MD5 checksum of a bundle in lower-case hex, as agents report it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -64,12 +64,34 @@ impl Bundle {
     pub fn pieces(&self) -> Vec<FileContent> {
         let head = text(format!("#{}\n!{} ar.conf\n", self.name(), self.ar_conf.len()));
         let mut pieces = vec![head, self.ar_conf.clone()];
-        for (path, parts) in self.overlaid() {
+        for (path, files) in self.overlaid() {
+            let mut parts = Vec::new();
+            for (group, file) in files {
+                if path.is_agent_conf() && self.groups.len() > 1 {
+                    parts.push(text(format!("<!-- Source file: {group}/{path} -->\n")));
+                }
+                parts.push(file.content.clone());
+            }
             let bytes: usize = parts.iter().map(|part| part.len()).sum();
             pieces.push(text(format!("!{bytes} {path}\n")));
             pieces.extend(parts);
         }
         pieces
+    }
+
+    /// Returns the files of all groups, in order of their paths and then of the groups. Each has its group, and whether
+    /// the bundle contains it.
+    pub(crate) fn sources(&self) -> Vec<(&GroupName, &GroupFile, bool)> {
+        let overlaid = self.overlaid();
+        let mut sources = Vec::new();
+        for (group, directory) in self.groups.iter().zip(&self.directories) {
+            for (path, file) in directory {
+                let is_used = overlaid.get(path).is_some_and(|files| files.iter().any(|(used, _)| *used == group));
+                sources.push((group, file, is_used));
+            }
+        }
+        sources.sort_by(|(_, one, _), (_, other, _)| one.path.cmp(&other.path));
+        sources
     }
 
     /// Returns the name of the group. For several groups, returns the start of a hash of their names.
@@ -84,8 +106,8 @@ impl Bundle {
     /// Returns all files, in order of their paths. If groups have the same path, the last group wins, but
     /// configurations are concatenated. If one group has a file where another has a directory, the later one wins as
     /// well.
-    fn overlaid(&self) -> BTreeMap<FilePath, Vec<FileContent>> {
-        let mut files: BTreeMap<FilePath, Vec<FileContent>> = BTreeMap::new();
+    fn overlaid(&self) -> BTreeMap<FilePath, Vec<(&GroupName, &GroupFile)>> {
+        let mut files: BTreeMap<FilePath, Vec<(&GroupName, &GroupFile)>> = BTreeMap::new();
         for (group, directory) in self.groups.iter().zip(&self.directories) {
             for (path, file) in directory {
                 path.directories().for_each(|directory| _ = files.remove(&directory));
@@ -93,11 +115,10 @@ impl Bundle {
                 let below: Vec<_> =
                     behind.map(|(known, _)| known).take_while(|known| known.is_below(path)).cloned().collect();
                 below.iter().for_each(|known| _ = files.remove(known));
-                if path.is_agent_conf() && self.groups.len() > 1 {
-                    let source = text(format!("<!-- Source file: {group}/{path} -->\n"));
-                    files.entry(path.clone()).or_default().extend([source, file.content.clone()]);
+                if path.is_agent_conf() {
+                    files.entry(path.clone()).or_default().push((group, file));
                 } else {
-                    files.insert(path.clone(), vec![file.content.clone()]);
+                    files.insert(path.clone(), vec![(group, file)]);
                 }
             }
         }

@@ -70,6 +70,11 @@ impl FilePath {
         self.0.strip_prefix(&*directory.0).is_some_and(|rest| rest.starts_with('/'))
     }
 
+    /// Returns whether one of the paths is a directory of the other one on any agent.
+    pub(crate) fn conflicts_with(&self, other: &Self) -> bool {
+        other.is_below_in_any_case(self) || self.is_below_in_any_case(other)
+    }
+
     /// Returns whether the path is inside this directory on an agent whose file system ignores case.
     pub(crate) fn is_below_in_any_case(&self, directory: &Self) -> bool {
         let (path, directory) = (self.0.as_bytes(), directory.0.as_bytes());

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use imbl::OrdMap;
 use minicbor::{Decode, Decoder, Encode, Encoder, decode, encode};
 
-use crate::base::{GroupName, LogIndex, Millis, Shared};
+use crate::base::{GroupName, LogIndex, Millis, Refusal, Shared};
 use crate::group::{FilePath, PreviousContent};
 
 /// Content of `agent.conf` in a new group. Agents accept it, and it configures nothing.
@@ -111,8 +111,7 @@ impl GroupFiles {
     /// Checks whether the path conflicts with another file on any agent: it is a directory, or one of its directories
     /// is a file.
     pub(crate) fn has_path_conflict(&self, group: &GroupName, path: &FilePath) -> bool {
-        let has_path_conflict = |other: &FilePath| other.is_below_in_any_case(path) || path.is_below_in_any_case(other);
-        self.by_group.get(group).is_some_and(|files| files.keys().any(has_path_conflict))
+        self.by_group.get(group).is_some_and(|files| files.keys().any(|other| path.conflicts_with(other)))
     }
 
     pub(crate) fn insert(&mut self, group: &GroupName, file: GroupFile) {
@@ -152,6 +151,14 @@ impl FileContent {
     /// Returns a content with these bytes.
     pub fn new(bytes: impl Into<Arc<[u8]>>) -> Self {
         Self(bytes.into())
+    }
+
+    /// Checks whether a group file may have this content.
+    pub(crate) fn check(&self) -> Result<(), Refusal> {
+        if self.len() > GroupFiles::FILE_BYTES_LIMIT {
+            return Err(Refusal::FileTooLarge);
+        }
+        if self.contains(&0) { Err(Refusal::FileBinary) } else { Ok(()) }
     }
 }
 

@@ -41,7 +41,8 @@ impl Control {
         for agent in polling {
             self.end_session(agent, StatusCode::NodeLost, EndCause::NodeLost, &mut context);
         }
-        self.advance_rollouts(&mut context);
+        self.advance_commands(&mut context);
+        self.cancel_unstarted_versions(&context);
         self.nodes = OrdMap::new();
         self.removed_nodes = OrdMap::new();
         self.update_ar_conf();

@@ -40,7 +40,7 @@ impl Control {
             CommandKind::Restart | CommandKind::Reconnect => true,
             // Each of them has content of its own, and a connection carries one message for each send.
             CommandKind::ActiveResponse => self.agents.get(agent).is_some_and(|agent| agent.is_polling()),
-            CommandKind::Upgrade => false,
+            CommandKind::Upgrade | CommandKind::Configuration => false,
         };
         let added = self.commands.enqueue(agent, command, kind, coalesces, context.now);
         if added.has_new_head {
@@ -205,6 +205,10 @@ impl Control {
                 continue;
             }
             let Some(command) = self.commands.get(*id) else { continue };
+            if command.head.configuration.is_some() {
+                self.stop_configuration(*id, context);
+                continue;
+            }
             let (stage, reason) = command.head.end_of_unsent(None);
             let mut held = Vec::new();
             for (agent, delivery) in &command.deliveries {
@@ -242,6 +246,7 @@ impl Control {
 
     /// Ends all open deliveries of a removed agent. They prove nothing, so other agents replace it as canaries.
     pub(crate) fn end_queue(&mut self, agent: AgentId, stage: Stage, reason: &Reason, context: &mut ApplyContext) {
+        self.withdraw_configuration(agent, reason, context);
         let Some(queue) = self.commands.remove_queue(agent) else { return };
         for command in queue.commands() {
             self.end(agent, command, stage, reason, context);

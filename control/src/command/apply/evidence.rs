@@ -144,7 +144,7 @@ impl Control {
         match (head.sent(), head.kind) {
             (None, _) => self.offer(agent, context),
             (Some(_), _) if !is_startup => {}
-            (Some(_), CommandKind::ActiveResponse) => {}
+            (Some(_), CommandKind::ActiveResponse | CommandKind::Configuration) => {}
             (Some(_), CommandKind::Upgrade) => self.version_reported(agent, context),
             (Some(_), CommandKind::Reconnect) => self.settle(agent, Stage::Confirmed, &Reason::Reconnected, context),
             (Some(sent), CommandKind::Restart) if sent.shutdown_seen => {

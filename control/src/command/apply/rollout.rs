@@ -4,16 +4,18 @@
 //! decisions depend on the state at the end of an entry. A new leader, or a replica that received a snapshot, therefore
 //! continues in the same way.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::agent::{Agent, Status, StatusCode};
-use crate::base::{AgentId, CommandId, Refusal, Timestamp};
+use crate::base::{Action, AgentId, CommandId, Refusal, Timestamp};
 use crate::command::{
     Command, ControlRollout, Offline, Reason, RollOut, Rollout, RolloutAction, RolloutPlan, RolloutState, Stage,
     StopCause,
 };
 use crate::control::{ApplyContext, Control};
 use crate::log::Outcome;
+use crate::security::Resource;
 
 /// Result of an agent's turn.
 enum Next {
@@ -33,11 +35,16 @@ impl Control {
         self.issue(&roll_out.issue, Some(roll_out.plan), context)
     }
 
-    /// Continues the commands that this entry affected.
-    pub(crate) fn advance_rollouts(&mut self, context: &mut ApplyContext) {
-        while let Some(command) = context.concerned.pop_first() {
-            while self.step(command, context) {}
+    /// Continues the commands that this entry affected. Returns those of them that are finished configurations.
+    pub(crate) fn advance_rollouts(&mut self, context: &mut ApplyContext) -> Vec<Arc<Command>> {
+        self.review_regrouped(context);
+        let mut finished = BTreeMap::new();
+        while let Some(id) = context.concerned.pop_first() {
+            while self.step(id, context) {}
+            let command = self.commands.get(id).filter(|it| it.head.configuration.is_some() && it.is_finished());
+            finished.extend(command.map(|command| (id, Arc::clone(command))));
         }
+        finished.into_values().collect()
     }
 
     /// Executes one step of a command. Returns `false` if there is nothing to do now.
@@ -47,6 +54,11 @@ impl Control {
             self.stop(id, cause, context);
             return false;
         }
+        let is_configuration = command.head.configuration.is_some();
+        if is_configuration && command.count(Stage::Held) > 0 && command.head.is_over(context.now) {
+            self.expire_configuration(id, context);
+            return true;
+        }
         let Some(rollout) = command.head.rollout.filter(|rollout| {
             command.head.state == RolloutState::Running
                 && command.count(Stage::Held) > 0
@@ -55,8 +67,13 @@ impl Control {
         }) else {
             return false;
         };
-        match self.next_held(id, rollout.plan.offline) {
-            None => return false,
+        match self.next_held(id, rollout.plan) {
+            None => return is_configuration && self.pass_over_offline(id, context),
+            // A failure could not be attributed to one of two staged versions.
+            Some(Next::Release(agent)) if is_configuration && self.commands.open_configuration(agent).is_some() => {
+                self.commands.wait_for(agent, id);
+            }
+            Some(Next::Release(agent)) if is_configuration => self.release_configuration(agent, id, context),
             Some(Next::Release(agent)) => self.release(agent, id, context),
             Some(Next::Fail(agent)) => self.fail_absent(agent, id, context),
             Some(Next::Cancel(agent)) => self.end(agent, id, Stage::Cancelled, &Reason::AgentRemoved, context),
@@ -65,11 +82,12 @@ impl Control {
     }
 
     /// Returns the next delivery and what to do with it.
-    fn next_held(&mut self, id: CommandId, offline: Offline) -> Option<Next> {
+    fn next_held(&mut self, id: CommandId, plan: RolloutPlan) -> Option<Next> {
         self.commands.next_held(id, |agent| match self.agents.get(agent) {
             None => Some(Next::Cancel(agent)),
+            Some(record) if self.windows.hold_back(plan.windows, &record.groups) => None,
             Some(record) if record.is_connected() => Some(Next::Release(agent)),
-            Some(record) if waits_for(record, offline) => None,
+            Some(record) if waits_for(record, plan.offline) => None,
             Some(_) => Some(Next::Fail(agent)),
         })
     }
@@ -171,15 +189,24 @@ impl Control {
                 self.commands.set_state(id, RolloutState::Running, context.index);
                 context.concerned.insert(id);
             }
+            (RolloutAction::OverrideWindows, _) if holds => self.override_windows(id, context),
             _ => return Err(Refusal::NoWaitingDelivery),
         }
         Ok(())
     }
 
     /// Returns the command if the author may issue it for all agents with an open delivery. An author without the
-    /// permission for any of its agents does not learn that it exists.
+    /// permission for any of its agents does not learn that it exists. A configuration needs the permission for its group.
     fn authorize_control(&self, id: CommandId, context: &ApplyContext) -> Result<&Command, Refusal> {
         let command = self.commands.get(id).ok_or(Refusal::UnknownCommand)?;
+        if let Some(configuration) = &command.head.configuration {
+            let authorize = |action| context.permissions.authorize(action, Resource::Group(&configuration.group));
+            return match authorize(Action::GroupUpdateConfig) {
+                Ok(()) => Ok(command),
+                Err(refusal) if authorize(Action::GroupRead).is_ok() => Err(refusal),
+                Err(_) => Err(Refusal::UnknownCommand),
+            };
+        }
         let scope = context.permissions.scope(command.head.kind.action());
         if scope.has_all_agents() {
             return Ok(command);
@@ -208,7 +235,7 @@ impl Control {
 ///
 /// Before [`FeatureLevel::FLEET_MAINTENANCE`](crate::FeatureLevel::FLEET_MAINTENANCE), agents were disconnected at
 /// once, and their history has no reason. Rollouts wait for them until the deadline.
-fn waits_for(agent: &Agent, offline: Offline) -> bool {
+pub(super) fn waits_for(agent: &Agent, offline: Offline) -> bool {
     let is_gone =
         || agent.history.last().is_some_and(|last| last.status == Status::Disconnected && last.reason.is_some());
     offline == Offline::Wait || (agent.status_code == StatusCode::NodeLost && !is_gone())
@@ -216,15 +243,24 @@ fn waits_for(agent: &Agent, offline: Offline) -> bool {
 
 impl Command {
     /// Returns the reason to stop the command now, if there is one. Expired and finished commands are not stopped.
+    ///
+    /// A configuration is stopped even then, because its version would otherwise become current. Its percentage leaves
+    /// out the cancelled deliveries, so that offline agents do not hide failures.
     fn stop_cause(&self, now: Timestamp) -> Option<StopCause> {
-        let is_over = self.head.is_over(now) || self.is_finished();
+        let (is_over, left_out) = match self.head.configuration {
+            Some(_) => (matches!(self.head.state, RolloutState::Stopped(_)), self.count(Stage::Cancelled) as usize),
+            None => (self.head.is_over(now) || self.is_finished(), 0),
+        };
         let rollout = self.head.rollout.filter(|_| !is_over)?;
         let failures = self.failures();
         let threshold = rollout.plan.stop_after;
-        if threshold.is_some_and(|threshold| threshold.is_reached(failures, self.deliveries.len())) {
+        let is_reached = threshold.is_some_and(|it| it.is_reached(failures, self.deliveries.len() - left_out));
+        let has_failed_canary = rollout.is_with_canaries() && failures > rollout.absent;
+        // The history of a group names the canary, also if one failure reaches the threshold.
+        if is_reached && !(has_failed_canary && self.head.configuration.is_some()) {
             return Some(StopCause::Failures);
         }
-        (rollout.is_with_canaries() && failures > rollout.absent).then_some(StopCause::Canary)
+        has_failed_canary.then_some(StopCause::Canary)
     }
 }
 

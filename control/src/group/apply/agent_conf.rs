@@ -39,9 +39,8 @@ impl Control {
     }
 
     /// Returns whether this file is the `agent.conf` that the cluster created. An import replaces it.
-    pub(super) fn is_empty_agent_conf(&self, group: &GroupName, path: &FilePath) -> bool {
-        let file = self.files.get(group, path).filter(|file| file.path.is_agent_conf() && self.has_agent_confs());
-        file.is_some_and(|file| *file.content == *EMPTY_AGENT_CONF.as_bytes())
+    pub(super) fn is_empty_agent_conf(&self, file: &GroupFile) -> bool {
+        file.path.is_agent_conf() && self.has_agent_confs() && *file.content == *EMPTY_AGENT_CONF.as_bytes()
     }
 
     pub(super) fn generated_files(&self) -> GeneratedFiles {

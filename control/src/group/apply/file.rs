@@ -1,74 +1,92 @@
 //! Group files, and whether agents have the current ones.
 
-use std::collections::BTreeSet;
-use std::sync::Arc;
+use std::collections::{BTreeMap, BTreeSet};
 
-use crate::agent::{Agent, Status};
+use crate::agent::{Agent, GroupSetStats, Status};
 use crate::base::{FeatureLevel, GroupName, Refusal, Shared};
 use crate::control::{ApplyContext, Control};
-use crate::group::{Bundle, GroupFile, GroupFiles, PutGroupFile, RemoveGroupFile};
+use crate::group::apply::version::VersionDetails;
+use crate::group::{Bundle, BundleChecksum, FilePath, GroupFiles, PutGroupFile, RemoveGroupFile};
+use crate::group_version::{ChangeGroupFiles, Edits, FileEdit, NewFiles, StagedVersion};
 use crate::log::Outcome;
 
 impl Control {
     pub(crate) fn put_group_file(&mut self, put: &PutGroupFile, context: &ApplyContext) -> Outcome {
-        match self.check_file(put, context) {
-            Err(refusal) => Outcome::Refused(refusal),
-            Ok(FileCheck::Unchanged) => Outcome::Done,
-            Ok(FileCheck::New) => {
-                let PutGroupFile { group, path, content, .. } = put;
-                let previous = self.previous_content(group, path, context);
-                let file =
-                    GroupFile { path: path.clone(), content: content.clone(), revision: context.index, previous };
-                self.files.insert(group, file);
-                self.files_changed(&BTreeSet::from([group.clone()]), context);
-                Outcome::Done
-            }
-        }
+        self.put_file(put, context).map_or_else(Outcome::Refused, |()| Outcome::Done)
     }
 
-    fn check_file(&self, put: &PutGroupFile, context: &ApplyContext) -> Result<FileCheck, Refusal> {
+    fn put_file(&mut self, put: &PutGroupFile, context: &ApplyContext) -> Result<(), Refusal> {
         let PutGroupFile { group, path, content, keep } = put;
-        if self.group(group).is_none() {
-            return Err(Refusal::UnknownGroup);
-        }
-        let known = self.files.get(group, path);
-        match known {
-            Some(known) if known.content == *content => return Ok(FileCheck::Unchanged),
-            Some(_) if *keep && !self.is_empty_agent_conf(group, path) => return Err(Refusal::FileDiffers),
+        self.group(group).ok_or(Refusal::UnknownGroup)?;
+        let files = self.newest_directory(group);
+        match files.get(path) {
+            Some(known) if known.content == *content => return Ok(()),
+            Some(known) if *keep && !self.is_empty_agent_conf(known) => return Err(Refusal::FileDiffers),
             _ => {}
         }
-        if content.len() > GroupFiles::FILE_BYTES_LIMIT {
-            return Err(Refusal::FileTooLarge);
-        }
-        if content.contains(&0) {
-            return Err(Refusal::FileBinary);
-        }
-        if self.files.has_path_conflict(group, path) {
+        self.check_not_staged(group, context)?;
+        content.check()?;
+        if files.keys().any(|other| path.conflicts_with(other)) {
             return Err(Refusal::PathConflict);
         }
-        self.check_file_quota(put, &context.permissions)?;
-        let generated = self.generated_files();
-        let bytes = self.files.bytes() + content.len() - known.map_or(0, |known| known.content.len());
-        if bytes > GroupFiles::BYTES_LIMIT + generated.bytes
-            || (known.is_none() && self.files.len() >= GroupFiles::COUNT_LIMIT + generated.count)
-        {
-            return Err(Refusal::FilesFull);
+        let edits = Edits::from([(path.clone(), Some(content.clone()))]);
+        self.check_space(group, &edits, context)?;
+        self.add_version(group, edits, VersionDetails::default(), context).map(|_| ())
+    }
+
+    /// Checks the shares and the limits for files. Staged files count in addition to the current ones, so the end of a
+    /// rollout exceeds no limit.
+    pub(super) fn check_space(&self, group: &GroupName, edits: &Edits, context: &ApplyContext) -> Result<(), Refusal> {
+        let files = self.newest_directory(group);
+        let (mut added, mut removed, mut new_bytes, mut old_bytes, mut has_new_conf) = (0_usize, 0, 0_usize, 0, false);
+        for (path, content) in edits {
+            let known = files.get(path);
+            let is_new = known.is_none() && content.is_some();
+            has_new_conf |= is_new && path.is_agent_conf();
+            added += usize::from(is_new);
+            removed += usize::from(known.is_some() && content.is_none());
+            new_bytes += content.as_ref().map_or(0, |content| content.len());
+            old_bytes += known.map_or(0, |known| known.content.len());
         }
-        Ok(FileCheck::New)
+        let (own_count, own_bytes) = self.versions.staged(group).map_or((0, 0), StagedVersion::reserved);
+        let more_files = (own_count + added - usize::from(has_new_conf)).saturating_sub(removed);
+        let more_bytes = (own_bytes + new_bytes).saturating_sub(old_bytes);
+        self.check_file_quota(group, more_files, more_bytes, &context.permissions)?;
+        let reserved = self.versions.all_staged().map(StagedVersion::reserved);
+        let (count, bytes) =
+            reserved.fold((self.files.len(), self.files.bytes()), |sum, more| (sum.0 + more.0, sum.1 + more.1));
+        let generated = self.generated_files();
+        let is_full = bytes + new_bytes > GroupFiles::BYTES_LIMIT + generated.bytes + old_bytes
+            || (added > removed && count + added > GroupFiles::COUNT_LIMIT + generated.count + removed);
+        if is_full && edits.values().any(Option::is_some) { Err(Refusal::FilesFull) } else { Ok(()) }
     }
 
     pub(crate) fn remove_group_file(&mut self, remove: &RemoveGroupFile, context: &ApplyContext) -> Outcome {
-        if self.group(&remove.group).is_none() {
+        let RemoveGroupFile { group, path } = remove;
+        if self.group(group).is_none() {
             return Outcome::Refused(Refusal::UnknownGroup);
         }
-        let previous = self.previous_content(&remove.group, &remove.path, context);
-        if self.files.remove(&remove.group, &remove.path).is_none() {
+        if !self.newest_directory(group).contains_key(path) {
             return Outcome::Refused(Refusal::UnknownFile);
         }
-        let changed = BTreeSet::from([remove.group.clone()]);
-        self.files_changed(&changed, context);
-        self.add_agent_confs(changed, context);
+        if self.implied_staging(group).is_some() {
+            let (group, files) = (group.clone(), NewFiles::Edits(vec![FileEdit { path: path.clone(), content: None }]));
+            let change = ChangeGroupFiles { group, files, message: None, staging: None, based_on: None };
+            return self.set_group_files(&change, context).map_or_else(Outcome::Refused, |_| Outcome::Done);
+        }
+        self.begin_history(group);
+        let previous = self.previous_content(group, path, context);
+        let content_of = |control: &Self, path: &FilePath| control.files.get(group, path).map(|it| it.content.clone());
+        let agent_conf = content_of(self, &FilePath::agent_conf());
+        let mut replaced = self.write_files(group, Edits::from([(path.clone(), None)]), context.index, context);
+        self.add_agent_confs([group.clone()], context);
         self.keep_removed_content(remove, previous);
+        replaced.insert(FilePath::agent_conf(), agent_conf);
+        replaced.retain(|path, before| *before != content_of(self, path));
+        if !replaced.is_empty() {
+            let version = self.new_version(group, VersionDetails::default(), context);
+            self.versions.record(group, version, replaced);
+        }
         Outcome::Done
     }
 
@@ -88,53 +106,64 @@ impl Control {
         &self.files
     }
 
-    /// Returns the bundle for agents in these groups. It is `None` if the groups have no files: agents then keep the
-    /// files that they have. From [`WAZUH_COMPATIBILITY`](FeatureLevel::WAZUH_COMPATIBILITY) on, each group has
-    /// files.
-    pub fn bundle(&self, groups: &Shared<Vec<GroupName>>) -> Option<Bundle> {
-        if self.files.is_empty() || groups.iter().all(|group| self.files.directory(group).is_none()) {
-            return None;
-        }
-        let directories = groups.iter().map(|group| self.files.directory(group).cloned().unwrap_or_default());
-        let memo = self.agents.bundle_stats().get(groups).map(|stats| Arc::clone(&stats.memo));
-        Some(Bundle::new(groups.clone(), directories.collect(), self.ar_conf.clone(), memo.unwrap_or_default()))
-    }
-
-    /// Checks whether the agent reported the checksum of its current bundle, and did not refuse it. If its groups have no
-    /// files, checks whether it ever connected.
+    /// Checks whether the agent reported the checksum of its bundle, and did not refuse it. If its groups have no files,
+    /// checks whether it ever connected.
     ///
     /// Computes the checksum if it is not cached: see [`Control::unsummed_bytes`].
     pub fn is_synced(&self, agent: &Agent) -> bool {
         if agent.status == Status::NeverConnected {
             return false;
         }
-        let Some(bundle) = self.bundle(&agent.groups) else { return true };
+        let Some(bundle) = self.bundle_for(agent) else { return true };
         agent.info.accepted_checksum().as_ref().is_some_and(|checksum| checksum.as_str() == bundle.checksum().as_str())
     }
 
-    /// Returns the number of agents that have the current files.
+    /// Returns the number of agents for which [`Control::is_synced`] holds. It scans the deliveries of staged versions.
     pub fn synced(&self) -> u32 {
-        let in_list =
-            |(groups, stats): (&Shared<Vec<GroupName>>, &crate::agent::GroupSetStats)| match self.bundle(groups) {
-                Some(bundle) => stats.with(&bundle.checksum()),
-                None => stats.connected(),
-            };
-        self.agents.bundle_stats().iter().map(in_list).sum()
+        let in_list = |(groups, stats): (&Shared<Vec<GroupName>>, &GroupSetStats)| match self.bundle(groups) {
+            Some(bundle) => stats.with(&bundle.checksum()),
+            None => stats.connected(),
+        };
+        let mut synced: u32 = self.agents.bundle_stats().iter().map(in_list).sum();
+        // The counts do not know which agents get a staged version.
+        let mut checksums = BTreeMap::new();
+        let commands = self.versions.all_staged().filter_map(|staged| self.command(staged.version.command()?));
+        for command in commands {
+            let reached = command.deliveries.iter().filter(|(_, delivery)| delivery.sent_at.is_some());
+            for agent in reached.filter_map(|(id, _)| self.agents.get(*id)) {
+                let released = self.released_commands(agent);
+                if released.first() != Some(&command.head.id) {
+                    continue; // it has left the group, or is counted with another command
+                }
+                let (current, staged) = *checksums.entry((&agent.groups, released)).or_insert_with(|| {
+                    let checksum = |bundle: Option<Bundle>| bundle.map(|bundle| bundle.checksum());
+                    (checksum(self.bundle(&agent.groups)), checksum(self.bundle_for(agent)))
+                });
+                synced = (synced + u32::from(uses(agent, staged))).saturating_sub(u32::from(uses(agent, current)));
+            }
+        }
+        synced
     }
 
-    /// Returns the number of bytes without a cached checksum. [`Control::synced`] has to read them.
+    /// Returns the number of bytes without a cached checksum. [`Control::synced`] has to read them. Of the bundles with
+    /// staged files, it counts one for each group set.
     pub fn unsummed_bytes(&self) -> usize {
         if self.files.is_empty() {
             return 0;
         }
-        let bundles = self.agents.bundle_stats().iter().filter_map(|(groups, _)| self.bundle(groups));
+        let bundles = self.agents.bundle_stats().iter().flat_map(|(groups, _)| {
+            let staged: Vec<_> = groups.iter().filter_map(|it| self.versions.staged(it)?.version.command()).collect();
+            let with_staged = if staged.is_empty() { None } else { self.bundle_with(groups, &staged) };
+            self.bundle(groups).into_iter().chain(with_staged)
+        });
         bundles.filter(|bundle| bundle.cached_checksum().is_none()).map(|bundle| bundle.file_bytes()).sum()
     }
 }
 
-enum FileCheck {
-    New,
-    Unchanged,
+/// Checks whether an agent uses the bundle with this checksum, or needs none.
+fn uses(agent: &Agent, checksum: Option<BundleChecksum>) -> bool {
+    let accepted = agent.info.accepted_checksum().as_ref();
+    checksum.is_none_or(|checksum| accepted.is_some_and(|accepted| accepted.as_str() == checksum.as_str()))
 }
 
 #[cfg(test)]

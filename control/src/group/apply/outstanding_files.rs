@@ -10,9 +10,8 @@ impl Control {
     pub fn files_due_since(&self, agent: &Agent) -> Option<Timestamp> {
         let polling_since = || agent.polling.as_ref().and_then(|polling| polling.open_since);
         let opened_at = agent.session.as_ref().map(|session| session.opened_at).or_else(polling_since)?;
-        let files = agent.groups.iter().filter_map(|group| self.group(group)?.files_changed_at);
-        let groups = agent.previous_groups.as_ref().map(|previous| previous.changed_at);
-        Some(files.chain(groups).chain(self.bundles_changed_at).fold(opened_at, Ord::max))
+        let releases = self.released_deliveries(agent).filter_map(|(_, delivery)| delivery.sent_at);
+        Some(releases.chain(self.bundle_changed_at(agent)).fold(opened_at, Ord::max))
     }
 
     /// Returns [`Control::files_due_since`], if the agent is active and reports other files. An agent that has refused

@@ -60,7 +60,7 @@ impl Control {
         Outcome::Done
     }
 
-    /// Restores the groups of an agent, except those that were removed.
+    /// Restores the manual groups of an agent, except those that were removed.
     fn restore_groups(&mut self, id: AgentId, assignable: &Scope, context: &ApplyContext) -> Result<(), Refusal> {
         let agent = self.agents.get(id).ok_or(Refusal::UnknownAgent)?;
         let previous = agent.previous_groups.as_ref().ok_or(Refusal::NothingToUndo)?;
@@ -70,16 +70,15 @@ impl Control {
         if groups.is_empty() && needs_group {
             groups.push(GroupName::default_group());
         }
-        let is_moved = |group: &&GroupName| agent.groups.contains(*group) != groups.contains(*group);
-        let mut moved = agent.groups.iter().chain(&groups).filter(is_moved);
-        if !moved.all(|group| assignable.allows(Resource::Group(group))) {
+        let is_moved = |group: &&GroupName| agent.is_manual_member(group) != groups.contains(*group);
+        if !agent.manual_groups().chain(&groups).filter(is_moved).all(|group| assignable.allows(Resource::Group(group)))
+        {
             return Err(Refusal::GroupsProtected);
         }
         let level = self.level;
         self.agents.update(id, |agent| {
             remember_groups(agent, level, context);
-            agent.groups = Shared::new(groups);
-            agent.revision = context.index;
+            self.group_rules.change_manual_groups(agent, context.index, |manual| *manual = groups);
         });
         Ok(())
     }
@@ -110,11 +109,11 @@ impl Control {
     }
 }
 
-/// Stores the groups of an agent before a change. Several changes by one log entry count as one.
+/// Stores the manual groups of an agent before a change. Several changes by one log entry count as one.
 pub(super) fn remember_groups(agent: &mut Agent, level: FeatureLevel, context: &ApplyContext) {
     let is_stored = agent.previous_groups.as_ref().is_some_and(|previous| previous.changed_by == context.index);
     if level >= FeatureLevel::FLEET_MAINTENANCE && !is_stored {
-        let (changed_by, changed_at, groups) = (context.index, context.now, agent.groups.clone());
+        let (changed_by, changed_at, groups) = (context.index, context.now, agent.shared_manual_groups());
         agent.previous_groups = Some(Shared::new(PreviousGroups { changed_by, changed_at, groups }));
     }
 }

@@ -1,0 +1,66 @@
+//! Selects the bundle of an agent: the current files of its groups, or staged ones that a rollout has released to it.
+
+use crate::agent::Agent;
+use crate::base::{CommandId, GroupName, Shared, Timestamp};
+use crate::command::Delivery;
+use crate::control::Control;
+use crate::group::{Bundle, Directory};
+
+impl Control {
+    /// Returns the bundle with the current files of these groups. It is `None` if the groups have no files: agents then
+    /// keep the files that they have. From [`WAZUH_COMPATIBILITY`](crate::FeatureLevel::WAZUH_COMPATIBILITY) on, each
+    /// group has files.
+    pub fn bundle(&self, groups: &Shared<Vec<GroupName>>) -> Option<Bundle> {
+        self.bundle_with(groups, &[])
+    }
+
+    /// Returns the bundle that this agent gets. It has the staged versions of [`Control::released_commands`].
+    pub fn bundle_for(&self, agent: &Agent) -> Option<Bundle> {
+        self.bundle_with(&agent.groups, &self.released_commands(agent))
+    }
+
+    /// Returns the commands whose staged versions this agent gets, in the order of its groups.
+    ///
+    /// A release stays in force until the rollout ends, also if the delivery fails. Agents may restart for each bundle,
+    /// so none goes back to the current files while others still get the staged ones.
+    pub fn released_commands(&self, agent: &Agent) -> Vec<CommandId> {
+        self.released_deliveries(agent).map(|(command, _)| command).collect()
+    }
+
+    pub(crate) fn released_deliveries<'a>(
+        &'a self,
+        agent: &'a Agent,
+    ) -> impl Iterator<Item = (CommandId, &'a Delivery)> {
+        agent.groups.iter().filter_map(move |group| {
+            let id = self.versions.staged(group)?.version.command()?;
+            let delivery = self.commands.get(id)?.deliveries.get(&agent.id)?;
+            delivery.sent_at.map(|_| (id, delivery))
+        })
+    }
+
+    /// Returns the bundle of these groups with the staged versions of these commands.
+    pub(crate) fn bundle_with(&self, groups: &Shared<Vec<GroupName>>, released: &[CommandId]) -> Option<Bundle> {
+        if self.files.is_empty() || groups.iter().all(|group| self.directory_with(group, released).is_none()) {
+            return None;
+        }
+        let directories = groups.iter().map(|group| self.directory_with(group, released).cloned().unwrap_or_default());
+        let checksum = self.agents.bundle_stats().get(groups).map(|stats| stats.checksum_cache(released));
+        Some(Bundle::new(groups.clone(), directories.collect(), self.ar_conf.clone(), checksum.unwrap_or_default()))
+    }
+
+    fn directory_with(&self, group: &GroupName, released: &[CommandId]) -> Option<&Directory> {
+        match self.versions.staged(group) {
+            Some(staged) if staged.version.command().is_some_and(|id| released.contains(&id)) => {
+                Some(staged.directory())
+            }
+            _ => self.files.directory(group),
+        }
+    }
+
+    /// Returns the time of the last known change of the agent's bundle, other than by a release.
+    pub(crate) fn bundle_changed_at(&self, agent: &Agent) -> Option<Timestamp> {
+        let files = agent.groups.iter().filter_map(|group| self.group(group)?.files_changed_at);
+        let groups = agent.previous_groups.as_ref().map(|previous| previous.changed_at);
+        files.chain(groups).chain(self.bundles_changed_at).max()
+    }
+}

@@ -1,0 +1,294 @@
+//! Deliveries of staged versions. Nothing is sent for them: a release changes the agent's bundle, and the nodes then
+//! push or serve it like any other. So they need no queue and no send permit.
+//!
+//! | stage | next stage | when |
+//! | --- | --- | --- |
+//! | held | sent | It is the agent's turn, and the agent has no other staged version to confirm. |
+//! | held | cancelled | The agent is offline, and all other deliveries have ended. |
+//! | sent | acknowledged | The agent reports the checksum of its new bundle. The soak time begins. |
+//! | acknowledged | confirmed | The agent sends a keepalive with this checksum after the soak time. |
+//! | acknowledged | sent | The agent disconnects, restarts or reports another checksum. |
+//! | sent, acknowledged | failed | The agent rejects the files, stays away, or interrupts the soak time too often. |
+//! | sent | unproven | The agent is connected, but does not report the checksum in time. |
+//!
+//! Agents also report the checksum of files that they reject, so the checksum alone proves nothing. The end of the soak
+//! time is no timer: a crash may take longer to show in the log, and only a keepalive proves that there was none.
+
+use std::sync::Arc;
+
+use crate::agent::{Agent, AgentInfo};
+use crate::base::{AgentId, CommandId, Selector, Shared, ShortText, Timestamp, UserName};
+use crate::command::apply::rollout::waits_for;
+use crate::command::{
+    Command, CommandHead, CommandKind, Configuration, Deliveries, Delivery, Offline, Reason, Rollout, RolloutPlan,
+    RolloutState, Stage, StopCause,
+};
+use crate::control::{ApplyContext, Control};
+use crate::group::BundleChecksum;
+use crate::log::Event;
+
+/// Largest number of times that an agent may begin the soak time. The restart for the new files may interrupt it once.
+const SOAK_ATTEMPTS: u32 = 4;
+
+/// The delivery of a staged version that an agent has to confirm.
+struct OpenDelivery {
+    command: CommandId,
+    configuration: Shared<Configuration>,
+    delivery: Delivery,
+    agent: Arc<Agent>,
+}
+
+/// The command as a whole.
+impl Control {
+    /// Issues the command for a staged version. The caller has checked the limits. The ids must ascend.
+    pub(crate) fn issue_configuration(
+        &mut self,
+        configuration: Configuration,
+        targets: &[AgentId],
+        plan: RolloutPlan,
+        issuer: Option<UserName>,
+        context: &mut ApplyContext,
+    ) -> CommandId {
+        let id = CommandId::new(context.index.get());
+        let head = CommandHead {
+            id,
+            kind: CommandKind::Configuration,
+            selector: Shared::new(Selector::Group(configuration.group.clone())),
+            issuer,
+            issued_at: context.now,
+            send_before: plan.deadline,
+            revision: context.index,
+            active_response: None,
+            rollout: Some(Rollout::new(plan)),
+            state: RolloutState::default(),
+            listed: 0,
+            upgrade: None,
+            first_task: None,
+            triggered: None,
+            configuration: Some(Shared::new(configuration)),
+        };
+        self.commands.free_capacity(targets.len(), self.has_shares());
+        let deliveries = Deliveries::all(targets, Delivery::held(context.now, context.index));
+        self.commands.insert(Command::new(head, deliveries), context.now);
+        context.concerned.insert(id);
+        id
+    }
+
+    /// Ends the held deliveries if they are the last open ones, and all their agents are offline. Returns whether it
+    /// did. While no agent has confirmed the version, the command waits for them instead.
+    pub(super) fn pass_over_offline(&mut self, id: CommandId, context: &mut ApplyContext) -> bool {
+        let is_proven = |command: &&Arc<Command>| command.in_flight() == 0 && command.count(Stage::Confirmed) > 0;
+        let is_done = self.commands.get(id).filter(is_proven).is_some_and(|command| !self.has_waiting_agent(command));
+        if is_done {
+            self.cancel_deliveries(id, |stage| stage == Stage::Held, &Reason::NotConnected, context);
+        }
+        is_done
+    }
+
+    /// Ends the held deliveries at the deadline. If the version became current now, their agents would get it at once.
+    /// So it is rolled back, unless they are all offline.
+    pub(super) fn expire_configuration(&mut self, id: CommandId, context: &mut ApplyContext) {
+        let Some(command) = self.commands.get(id) else { return };
+        if command.head.state == RolloutState::Paused || self.has_waiting_agent(command) {
+            self.stop(id, StopCause::Deadline, context);
+        } else {
+            self.cancel_deliveries(id, |stage| stage == Stage::Held, &Reason::NotConnected, context);
+        }
+    }
+
+    /// Checks whether a held delivery waits for more than the return of an agent that is offline.
+    fn has_waiting_agent(&self, command: &Command) -> bool {
+        let windows = command.head.rollout.and_then(|rollout| rollout.plan.windows);
+        let held = command.deliveries.iter().filter(|(_, delivery)| delivery.stage == Stage::Held);
+        held.filter_map(|(agent, _)| self.agents.get(*agent)).any(|agent| {
+            agent.is_connected()
+                || waits_for(agent, Offline::Fail)
+                || self.commands.open_configuration(agent.id).is_some()
+                || self.windows.hold_back(windows, &agent.groups)
+        })
+    }
+
+    /// Handles the deadline or the stop of a command. A stop also ends the deliveries in flight, because their agents
+    /// get the current files again.
+    pub(super) fn stop_configuration(&mut self, id: CommandId, context: &mut ApplyContext) {
+        if let Some(RolloutState::Stopped(cause)) = self.commands.get(id).map(|command| command.head.state) {
+            self.cancel_deliveries(id, |stage| !stage.is_final(), &Reason::Stopped(cause), context);
+        }
+        context.concerned.insert(id);
+    }
+
+    fn cancel_deliveries(
+        &mut self,
+        id: CommandId,
+        is_selected: fn(Stage) -> bool,
+        reason: &Reason,
+        context: &mut ApplyContext,
+    ) {
+        let Some(command) = self.commands.get(id) else { return };
+        let selected = command.deliveries.iter().filter(|(_, delivery)| is_selected(delivery.stage));
+        for agent in selected.map(|(agent, _)| *agent).collect::<Vec<_>>() {
+            self.commands.stop_waiting_for(agent, id);
+            self.end_configuration(agent, id, Stage::Cancelled, reason, context);
+        }
+    }
+}
+
+/// One delivery.
+impl Control {
+    /// Gives a connected agent the staged version. An agent whose bundle stays the same proves nothing, so it is no
+    /// canary.
+    pub(super) fn release_configuration(&mut self, agent: AgentId, id: CommandId, context: &mut ApplyContext) {
+        let configuration = self.commands.get(id).and_then(|command| command.head.configuration.as_ref());
+        let is_member = |record: &&Arc<Agent>| configuration.is_some_and(|it| record.groups.contains(&it.group));
+        let Some(record) = self.agents.get(agent).filter(is_member).cloned() else {
+            return self.end(agent, id, Stage::Cancelled, &Reason::LeftGroup, context);
+        };
+        let (before, now) = (self.checksum_for(&record), context.now);
+        self.commands.update(agent, id, context.at(), |delivery| {
+            (delivery.stage, delivery.sent_at, delivery.attempts) = (Stage::Sent, Some(now), 1);
+        });
+        self.agents.update(agent, |agent| {
+            // The rejection of files that the agent no longer has may be that of an earlier rollout of the same files.
+            if agent.info.refused_files.is_some() && agent.info.refused().is_none() {
+                agent.info = AgentInfo { refused_files: None, ..agent.info.to_info() }.into();
+            }
+            agent.revision = context.index;
+        });
+        if self.checksum_for(&record) == before {
+            return self.end(agent, id, Stage::Cancelled, &Reason::Unaffected, context);
+        }
+        self.commands.progress(id, |rollout| rollout.released += 1);
+        context.events.push(Event::FilesChanged { agent });
+        self.judge_configuration(agent, None, context); // the agent may have these files already
+    }
+
+    /// Checks whether the log needs the keepalive or notify message that an agent has sent at this time, as evidence
+    /// for a staged version.
+    pub fn needs_keepalive(&self, agent: AgentId, at: Timestamp) -> bool {
+        let open = self.open_delivery(agent);
+        open.is_some_and(|open| open.configuration.soaked_at(&open.delivery).is_none_or(|soaked_at| soaked_at <= at))
+    }
+
+    /// Handles a report of an agent. `keepalive_at` is its time, if it is a keepalive.
+    pub(crate) fn judge_configuration(
+        &mut self,
+        agent: AgentId,
+        keepalive_at: Option<Timestamp>,
+        context: &mut ApplyContext,
+    ) {
+        let Some(open) = self.open_delivery_of_member(agent, context) else { return };
+        let checksum = self.checksum_for(&open.agent);
+        let is_expected = |reported: &ShortText| checksum.is_some_and(|it| it.as_str() == reported.as_str());
+        let info = &open.agent.info;
+        // The rejection may arrive before or after the checksum.
+        if let Some(refused) = info.refused_files.as_ref().filter(|refused| is_expected(&refused.checksum)) {
+            let reason = Reason::FilesRejected(refused.part.clone());
+            return self.end_configuration(agent, open.command, Stage::Failed, &reason, context);
+        }
+        let has_files = open.agent.is_connected() && info.merged_sum.as_ref().is_some_and(is_expected);
+        match open.configuration.soaked_at(&open.delivery) {
+            None if has_files => {
+                self.commands.update(agent, open.command, context.at(), |it| it.stage = Stage::Acknowledged);
+            }
+            Some(_) if !has_files => self.interrupt_soak(agent, context),
+            Some(soaked_at) if keepalive_at >= Some(soaked_at) => {
+                self.end_configuration(agent, open.command, Stage::Confirmed, &Reason::Soaked, context);
+            }
+            _ => {}
+        }
+    }
+
+    /// Handles a disconnect, a restart or another checksum during the soak time. It does not count against the agent if
+    /// its bundle has changed again.
+    pub(crate) fn interrupt_soak(&mut self, agent: AgentId, context: &mut ApplyContext) {
+        let open = self.open_delivery_of_member(agent, context);
+        let Some(open) = open.filter(|open| open.delivery.stage == Stage::Acknowledged) else { return };
+        let has_other_files = self.bundle_changed_at(&open.agent) > Some(open.delivery.since);
+        let attempts = open.delivery.attempts + u32::from(!has_other_files);
+        if attempts > SOAK_ATTEMPTS {
+            return self.end_configuration(agent, open.command, Stage::Failed, &Reason::Disappeared, context);
+        }
+        self.commands.update(agent, open.command, context.at(), |delivery| {
+            (delivery.stage, delivery.attempts) = (Stage::Sent, attempts);
+        });
+    }
+
+    /// Gives an agent the whole time of its stage again, because it has lost time without its own fault.
+    pub(crate) fn extend_configuration(&mut self, agent: AgentId, context: &ApplyContext) {
+        if let Some(command) = self.commands.open_configuration(agent) {
+            self.commands.update(agent, command, context.at(), |delivery| delivery.since = context.now);
+        }
+    }
+
+    /// Handles the timer of a delivery in flight.
+    pub(crate) fn time_out_configuration(&mut self, agent: AgentId, context: &mut ApplyContext) {
+        let Some(open) = self.open_delivery_of_member(agent, context) else { return };
+        if self.was_hindered(&open.agent, open.delivery.since) {
+            self.extend_configuration(agent, context);
+        } else if open.agent.is_connected() && open.delivery.stage == Stage::Sent {
+            self.end_configuration(agent, open.command, Stage::Unproven, &Reason::NoEvidence, context);
+        } else {
+            self.end_configuration(agent, open.command, Stage::Failed, &Reason::Disappeared, context);
+        }
+    }
+
+    /// Checks whether the cluster has kept an agent from reporting since this time: the agent's node or all nodes were
+    /// lost, its bundle has changed again, or its files wait for another command.
+    fn was_hindered(&self, agent: &Agent, since: Timestamp) -> bool {
+        let running = self.nodes.values().filter(|node| node.lease_until.is_some());
+        let served_since = running.map(|node| node.lease_changed_at.unwrap_or(node.started_at)).min();
+        let is_busy = agent.is_connected() && self.commands.head(agent.id).is_some();
+        let is_expected = !agent.is_connected() && waits_for(agent, Offline::Fail);
+        is_busy
+            || is_expected
+            || served_since.is_none_or(|served_since| served_since > since)
+            || self.bundle_changed_at(agent) > Some(since)
+    }
+
+    /// Ends the delivery in flight of an agent that can prove nothing any more. Another agent replaces it as a canary.
+    pub(super) fn withdraw_configuration(&mut self, agent: AgentId, reason: &Reason, context: &mut ApplyContext) {
+        if let Some(command) = self.commands.open_configuration(agent) {
+            self.end_configuration(agent, command, Stage::Cancelled, reason, context);
+            self.commands.progress(command, Rollout::take_back);
+        }
+    }
+
+    fn end_configuration(
+        &mut self,
+        agent: AgentId,
+        command: CommandId,
+        stage: Stage,
+        reason: &Reason,
+        context: &mut ApplyContext,
+    ) {
+        let was_in_flight = self.commands.open_configuration(agent) == Some(command);
+        self.end(agent, command, stage, reason, context);
+        if was_in_flight {
+            self.end_waiting_for(agent, context); // the staged version of another group may follow
+        }
+    }
+
+    /// Returns the open delivery of an agent. Ends it instead if the agent has left the group.
+    fn open_delivery_of_member(&mut self, agent: AgentId, context: &mut ApplyContext) -> Option<OpenDelivery> {
+        let open = self.open_delivery(agent)?;
+        if open.agent.groups.contains(&open.configuration.group) {
+            return Some(open);
+        }
+        self.withdraw_configuration(agent, &Reason::LeftGroup, context);
+        None
+    }
+
+    fn open_delivery(&self, agent: AgentId) -> Option<OpenDelivery> {
+        let command = self.commands.get(self.commands.open_configuration(agent)?)?;
+        Some(OpenDelivery {
+            command: command.head.id,
+            configuration: command.head.configuration.clone()?,
+            delivery: command.deliveries.get(&agent)?.clone(),
+            agent: Arc::clone(self.agents.get(agent)?),
+        })
+    }
+
+    fn checksum_for(&self, agent: &Agent) -> Option<BundleChecksum> {
+        self.bundle_for(agent).map(|bundle| bundle.checksum())
+    }
+}

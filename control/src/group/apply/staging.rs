@@ -1,0 +1,223 @@
+//! Staged versions: the start and the end of their rollouts. `command::apply::configuration` has the deliveries.
+//!
+//! A version ends in the entry that ends its command. So no state has a stopped command whose agents still get the
+//! staged files.
+
+use std::collections::BTreeSet;
+
+use crate::agent::Status;
+use crate::base::{AgentId, CommandId, GroupName, Millis, Refusal, Timestamp, VersionRefusal};
+use crate::command::{Command, Configuration, Reason, RolloutState, Stage, StopCause};
+use crate::control::{ApplyContext, Control};
+use crate::group_version::{GroupVersion, RequireStaging, StagingPlan, StagingRequest, VersionState};
+use crate::log::{Event, Outcome};
+
+/// Largest number of staged versions that wait for their commands. So one entry can stage this many groups.
+const UNSTARTED_LIMIT: usize = 100;
+
+/// Reads.
+impl Control {
+    /// Returns the staged version of a group.
+    pub fn staged_version(&self, group: &GroupName) -> Option<&GroupVersion> {
+        self.versions.staged(group).map(|staged| &staged.version)
+    }
+
+    /// Returns whether any group has a staged version.
+    pub fn has_staged_versions(&self) -> bool {
+        self.versions.has_staged()
+    }
+
+    /// Returns the plan for all changes of a group's files, if the group requires staging.
+    pub fn required_staging(&self, group: &GroupName) -> Option<StagingPlan> {
+        self.versions.plan(group)
+    }
+
+    /// Returns the agents that a version staged now would have deliveries for, in order of their ids. Members that never
+    /// connected have no files to lose, and can prove nothing.
+    pub fn staging_targets(&self, group: &GroupName) -> Vec<AgentId> {
+        let members = self.agents.in_group(group).filter_map(|id| self.agents.get(id));
+        members.filter(|agent| agent.status != Status::NeverConnected).map(|agent| agent.id).collect()
+    }
+
+    /// Returns when the next entry is needed, if a staged version waits for its command.
+    pub(crate) fn next_staged_start(&self) -> Option<Timestamp> {
+        (!self.versions.unstarted().is_empty()).then(|| self.clock.plus(Millis::new(1)))
+    }
+}
+
+/// Checks before a version is staged.
+impl Control {
+    /// Returns the settings for a change of this group that has none of its own, if it has to be staged.
+    pub(super) fn implied_staging(&self, group: &GroupName) -> Option<StagingRequest> {
+        let of_this_entry = self.staged_version(group).and_then(|staged| staged.rollout).map(|it| it.request);
+        of_this_entry.or_else(|| self.required_staging(group).map(StagingRequest::from))
+    }
+
+    /// Checks that the group has no staged version, except one that this entry is still adding files to.
+    pub(super) fn check_not_staged(&self, group: &GroupName, context: &ApplyContext) -> Result<(), Refusal> {
+        match self.staged_version(group) {
+            Some(staged) if staged.index != context.index || staged.command().is_some() => {
+                Err(VersionRefusal::Staged.into())
+            }
+            _ => Ok(()),
+        }
+    }
+
+    pub(super) fn check_requested_plan(&self, group: &GroupName, plan: &StagingPlan) -> Result<(), VersionRefusal> {
+        plan.check()?;
+        match self.required_staging(group) {
+            Some(required) if plan.is_weaker_than(&required, self.agents.group_len(group)) => {
+                Err(VersionRefusal::WeakPlan)
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Checks whether the command for a new staged version can be issued.
+    pub(super) fn check_rollout(
+        &self,
+        group: &GroupName,
+        request: &StagingRequest,
+        context: &ApplyContext,
+    ) -> Result<(), Refusal> {
+        if self.staged_version(group).is_some() {
+            return Ok(()); // checked with the first file
+        }
+        if self.versions.unstarted().len() >= UNSTARTED_LIMIT {
+            return Err(Refusal::TooManyRollouts);
+        }
+        let targets = self.staging_targets(group);
+        let plan = self.plan_for_windows(request.rollout_plan(context.now), &targets)?;
+        self.commands.check_capacity(context.permissions.user(), Some(&plan), targets.len())?;
+        self.check_delivery_quota(targets.len(), &context.permissions)
+    }
+}
+
+/// Changes.
+impl Control {
+    pub(crate) fn require_staging(&mut self, require: &RequireStaging, context: &ApplyContext) -> Outcome {
+        let RequireStaging { group, plan } = require;
+        let checked = self.check_versioned(group).and_then(|()| match plan {
+            Some(plan) => plan.check().map_err(Refusal::from),
+            None => Ok(()),
+        });
+        if checked.is_ok() && self.required_staging(group) != *plan {
+            self.begin_history(group);
+            self.versions.set_plan(group, *plan);
+            self.touch_group(group, context);
+        }
+        checked.map_or_else(Outcome::Refused, |()| Outcome::Done)
+    }
+
+    /// Records a change of a group that leaves its current files as they are.
+    pub(super) fn touch_group(&mut self, group: &GroupName, context: &ApplyContext) {
+        if let Some(group) = self.groups.get_mut(group) {
+            group.revision = context.index;
+        }
+    }
+
+    /// Continues the commands that this entry affected, and ends the staged versions whose commands have ended.
+    pub(crate) fn advance_commands(&mut self, context: &mut ApplyContext) {
+        for command in self.advance_rollouts(context) {
+            self.conclude_staged_version(&command, context);
+        }
+    }
+
+    /// Starts the rollout of the next staged version that has none. It is the last step of an entry.
+    pub(crate) fn start_staged_version(&mut self, context: &mut ApplyContext) {
+        if let Some(group) = self.versions.unstarted().get_min().cloned() {
+            self.issue_staged_version(&group, context);
+            self.advance_commands(context);
+        }
+    }
+
+    /// Issues the command for the staged version of a group, if it has none. The id of a command is a log index, so this
+    /// does nothing if the entry has issued another one.
+    pub(super) fn issue_staged_version(&mut self, group: &GroupName, context: &mut ApplyContext) {
+        let is_free = self.commands.get(CommandId::new(context.index.get())).is_none();
+        let staged = self.staged_version(group).filter(|staged| is_free && staged.command().is_none());
+        let Some(GroupVersion { number, author, rollout: Some(rollout), .. }) = staged.cloned() else { return };
+        let StagingPlan { soak, report_within, .. } = rollout.request.plan;
+        let targets = self.staging_targets(group);
+        let plan = rollout.request.rollout_plan(context.now);
+        // If windows have changed since the check, the deadline rolls the version back.
+        let plan = self.plan_for_windows(plan, &targets).unwrap_or(plan);
+        let configuration = Configuration { group: group.clone(), version: number, soak, report_within };
+        let command = self.issue_configuration(configuration, &targets, plan, author, context);
+        self.versions.start(group, command);
+        // Copies of the state share the caches, and in another copy this id may stand for other files.
+        self.agents.invalidate_checksums(&BTreeSet::from([group.clone()]));
+        self.touch_group(group, context);
+    }
+
+    /// Makes the staged version of a finished command the current one, or rolls it back.
+    fn conclude_staged_version(&mut self, command: &Command, context: &mut ApplyContext) {
+        let (id, Some(configuration)) = (command.head.id, &command.head.configuration) else { return };
+        let group = &configuration.group;
+        if self.staged_version(group).and_then(GroupVersion::command) != Some(id) {
+            return;
+        }
+        let state = match command.head.state {
+            RolloutState::Stopped(cause) => VersionState::RolledBack(cause),
+            _ if self.lacks_proof(command, group) => {
+                self.commands.set_state(id, RolloutState::Stopped(StopCause::Unproven), context.index);
+                VersionState::RolledBack(StopCause::Unproven)
+            }
+            _ => VersionState::Current,
+        };
+        if state != VersionState::Current {
+            let reached = command.deliveries.iter().filter(|(_, delivery)| delivery.sent_at.is_some());
+            context.events.extend(reached.map(|(agent, _)| Event::FilesChanged { agent: *agent }));
+        }
+        self.end_staged_version(group, state, command.count(Stage::Confirmed), context);
+    }
+
+    /// Checks whether no agent has confirmed a version that would change the files of some.
+    fn lacks_proof(&self, command: &Command, group: &GroupName) -> bool {
+        let is_affected = |agent: &AgentId| {
+            command.deliveries.get(agent).is_none_or(|delivery| delivery.reason != Some(Reason::Unaffected))
+        };
+        command.count(Stage::Confirmed) == 0
+            && (command.failures() > 0 || self.staging_targets(group).iter().any(is_affected))
+    }
+
+    /// Moves the staged version of a group to its history.
+    fn end_staged_version(&mut self, group: &GroupName, state: VersionState, confirmed: u32, context: &ApplyContext) {
+        let Some(staged) = self.versions.take_staged(group) else { return };
+        let (edits, mut version) = (staged.edits(), staged.version);
+        version.state = state;
+        if let Some(rollout) = &mut version.rollout {
+            (rollout.confirmed, rollout.ended_at) = (confirmed, Some(context.now));
+        }
+        let edits = if state == VersionState::Current {
+            // An undo names the entry of the author's change.
+            self.write_files(group, edits, version.index, context)
+        } else {
+            self.files_changed(&BTreeSet::from([group.clone()]), context);
+            edits
+        };
+        self.versions.record(group, version, edits);
+    }
+
+    /// Rolls back the staged versions that wait for their commands, for the seed state of a new cluster.
+    pub(crate) fn cancel_unstarted_versions(&mut self, context: &ApplyContext) {
+        while let Some(group) = self.versions.unstarted().get_min().cloned() {
+            self.end_staged_version(&group, VersionState::RolledBack(StopCause::Cancelled), 0, context);
+        }
+    }
+
+    /// Removes the versions of a removed group, and cancels its rollout.
+    pub(super) fn remove_versions(&mut self, group: &GroupName, context: &mut ApplyContext) {
+        if let Some(command) = self.staged_version(group).and_then(GroupVersion::command) {
+            self.stop(command, StopCause::Cancelled, context);
+        }
+        self.versions.remove_group(group);
+    }
+}
+
+#[cfg(test)]
+mod evidence_tests;
+#[cfg(test)]
+mod testing;
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,1 @@
+//! A group with agents, for the tests of versions.
