@@ -68,14 +68,7 @@ impl Control {
         let created_by = self.share_owner(context);
         for name in &import.groups {
             if !self.groups.contains_key(name) {
-                let group = Group {
-                    name: name.clone(),
-                    created_at: context.now,
-                    revision: context.index,
-                    created_by,
-                    files_changed_at: None,
-                };
-                self.groups.insert(name.clone(), group);
+                self.groups.insert(name.clone(), Group::new(name.clone(), created_by, context.at()));
             }
         }
         self.add_agent_confs(import.groups.iter().cloned(), context);

@@ -53,6 +53,8 @@ impl Control {
             return Err(Refusal::StaleEpoch);
         }
         let epoch = agent.epoch.next();
+        // An agent that comes from another node may have lost it before the log knows this.
+        let has_reconnected = agent.session_node() == Some(open.node);
         if let Some(old) = agent.session.clone() {
             self.note_process(new.agent);
             let (node, epoch) = (old.node, old.epoch);
@@ -89,6 +91,11 @@ impl Control {
         context.events.push(Event::SessionOpened { agent: new.agent, node: open.node, epoch });
         self.advance_queue_on_session(new.agent, new.resume.is_none(), context);
         self.permit_waiting_responses(new.agent, context);
+        if lost {
+            self.extend_configuration(new.agent, context);
+        } else if has_reconnected {
+            self.interrupt_soak(new.agent, context);
+        }
         self.end_waiting_for(new.agent, context);
         Ok(epoch)
     }
@@ -159,6 +166,9 @@ impl Control {
             context.events.push(Event::SessionEnded { agent: id, node: session.node, epoch: session.epoch, cause });
         } else if matches!(cause, EndCause::Shutdown | EndCause::Silent) {
             self.report_gone(id, cause == EndCause::Shutdown, context);
+        }
+        if code != StatusCode::NodeLost {
+            self.interrupt_soak(id, context);
         }
         self.take_back_from_absent(id, context);
     }
@@ -242,6 +252,9 @@ impl Control {
         }
         if let Some(at) = keepalive_at {
             self.watch_keepalive(liveness.agent, at, context);
+        }
+        if keepalive_at.is_some() || liveness.info.is_some() {
+            self.judge_configuration(liveness.agent, keepalive_at, context);
         }
         Ok(())
     }

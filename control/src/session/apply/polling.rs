@@ -80,6 +80,9 @@ impl Control {
         }
         if poll.kind == PollKind::Notify {
             self.end_offers(poll.agent, at, poll.read_at, context);
+            self.judge_configuration(poll.agent, Some(at), context);
+        } else if poll.kind == PollKind::Startup {
+            self.interrupt_soak(poll.agent, context);
         }
         Ok(())
     }
