@@ -2,7 +2,6 @@
 
 pub(crate) mod refresh;
 mod time_zone;
-mod waiting;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,8 +10,8 @@ use axum::extract::State;
 use muster_api::groups::windows::{GroupWindows, MaintenanceWindows, NewWindows};
 use muster_api::{ApiTimestamp, Confirmation};
 use muster_control::{
-    Action, Change, Control, FeatureLevel, GroupName, GroupSchedule, Resource, Schedule, Shared, Timestamp,
-    WeeklyWindow, WindowChange, WindowMode,
+    Action, Change, Control, GroupName, GroupSchedule, Resource, Schedule, Shared, Timestamp, WeeklyWindow,
+    WindowChange,
 };
 use muster_raft::View;
 
@@ -24,8 +23,6 @@ use crate::request::params::{NoParams, Params, PathParams};
 use crate::response::api_response::ApiResponse;
 use crate::response::problem::Problem;
 use crate::routes::read_scopes::ReadScopes;
-
-pub(in crate::routes) use waiting::{waiting, waiting_in};
 
 /// Converts windows as users write them to a schedule with the offsets of its zone from `now` on.
 ///
@@ -44,17 +41,6 @@ pub(crate) fn schedule(time_zone: &str, windows: &[String], now: Timestamp) -> R
         .map(|(place, text)| text.parse::<WeeklyWindow>().map_err(|error| format!("window {}: {error}", place + 1)));
     let windows = parsed.collect::<Result<Vec<_>, String>>()?;
     Ok(Schedule::new(time_zone::offsets(time_zone, now)?, windows))
-}
-
-/// Returns how a new rollout treats windows. A cluster that cannot have windows yet gets no mode.
-pub(crate) fn mode(app: &App, overrides: bool, has_deadline: bool) -> Option<WindowMode> {
-    if app.replica().view().control.feature_level() < FeatureLevel::V0_3 {
-        None
-    } else if overrides {
-        Some(WindowMode::Override)
-    } else {
-        (!has_deadline).then_some(WindowMode::ExtendDeadline)
-    }
 }
 
 /// Lists the groups that have windows.

@@ -1,9 +1,10 @@
-//! The agents of a rollout that wait for their windows.
+//! How a rollout treats maintenance windows, and the agents that wait for them.
 
 use muster_api::ApiTimestamp;
 use muster_api::groups::windows::{WaitingAgents, WindowWait};
-use muster_control::{AgentId, Command, Control, Resource, RolloutPlan, Stage, WindowMode};
+use muster_control::{AgentId, Command, Control, FeatureLevel, Resource, RolloutPlan, Stage, WindowMode};
 
+use crate::app::App;
 use crate::routes::read_scopes::ReadScopes;
 
 /// Largest number of sets in a response.
@@ -11,6 +12,17 @@ const SETS_LIMIT: usize = 100;
 
 /// Number of agents that a set names.
 const NAMED: usize = 10;
+
+/// Returns how a new rollout treats windows. A cluster that cannot have windows yet gets no mode.
+pub(in crate::routes) fn mode(app: &App, overrides: bool, has_deadline: bool) -> Option<WindowMode> {
+    if app.replica().view().control.feature_level() < FeatureLevel::V0_3 {
+        None
+    } else if overrides {
+        Some(WindowMode::Override)
+    } else {
+        (!has_deadline).then_some(WindowMode::ExtendDeadline)
+    }
+}
 
 /// Returns the agents with a held delivery that wait for their windows, if there are some.
 pub(in crate::routes) fn waiting_in(control: &Control, scopes: &ReadScopes, command: &Command) -> Option<WindowWait> {
