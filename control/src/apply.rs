@@ -24,7 +24,7 @@ impl Control {
         self.idempotency_keys.build_index();
         self.audit.advance(context.index, context.now);
         self.run_due_timers(&mut context);
-        self.advance_rollouts(&mut context); // first, so that a command that stops now is not sent by this change
+        self.advance_commands(&mut context); // first, so that a command that stops now is not sent by this change
         let (index, outcome) = match self.outcomes.get(entry.change_id) {
             Some(first) if first.fingerprint == entry.fingerprint => (first.index, first.outcome.clone()),
             Some(_) => (entry.index, Outcome::Refused(Refusal::ChangeIdReused)),
@@ -33,7 +33,8 @@ impl Control {
                 (context.outcome_index, outcome)
             }
         };
-        self.advance_rollouts(&mut context);
+        self.advance_commands(&mut context);
+        self.start_staged_version(&mut context);
         self.record_commands(&context);
         Applied { index, outcome, events: context.events }
     }
@@ -104,6 +105,8 @@ impl Control {
             Change::EnrollAgents(enroll) => self.enroll_agents(enroll, context),
             Change::PutGroupFile(put) => self.put_group_file(put, context),
             Change::RemoveGroupFile(remove) => self.remove_group_file(remove, context),
+            Change::ChangeGroupFiles(change) => self.change_group_files(change, context),
+            Change::RequireStaging(require) => self.require_staging(require, context),
             Change::Security(change) => self.change_security(change, context),
             Change::RollOut(roll_out) => self.roll_out(roll_out, context),
             Change::ControlRollout(control) => self.control_rollout(control, context),

@@ -18,6 +18,7 @@ mod text;
 mod timer;
 mod timestamp;
 mod version;
+mod version_number;
 
 pub use action::Action;
 pub(crate) use applied_at::AppliedAt;
@@ -35,7 +36,7 @@ pub use ids::{
 pub(crate) use journaled_map::JournaledMap;
 pub use refusal::{
     EnrollmentTokenRefusal, GroupRuleRefusal, MigrationRefusal, QuotaRefusal, Refusal, RulesetRefusal, SecurityRefusal,
-    WindowRefusal,
+    VersionRefusal, WindowRefusal,
 };
 pub use selector::{AgentSet, Selector};
 pub use shared::Shared;
@@ -47,3 +48,4 @@ pub use text::{
 pub(crate) use timer::{Timer, Timers};
 pub use timestamp::{Millis, Timestamp};
 pub use version::{AgentVersion, NotAVersion};
+pub use version_number::VersionNumber;

@@ -20,6 +20,7 @@ use crate::enrollment::EnrollmentToken;
 use crate::fleet_history::FleetHistory;
 use crate::group::{FileContent, Group, GroupFiles};
 use crate::group_rule::GroupRules;
+use crate::group_version::GroupVersions;
 use crate::import::Staging;
 use crate::log::{Event, OutcomeCache};
 use crate::maintenance_window::MaintenanceWindows;
@@ -56,6 +57,8 @@ pub struct Control {
     pub(crate) free_ids: FreeIds,
     pub(crate) groups: OrdMap<GroupName, Group>,
     pub(crate) files: GroupFiles,
+    /// Former and staged versions of the files.
+    pub(crate) versions: GroupVersions,
     pub(crate) group_rules: GroupRules,
     pub(crate) windows: MaintenanceWindows,
     /// See [`Control::ar_conf`]. It follows from the nodes.
@@ -151,6 +154,7 @@ impl Default for Control {
             free_ids: FreeIds::default(),
             groups: OrdMap::unit(name, group),
             files: GroupFiles::default(),
+            versions: GroupVersions::default(),
             group_rules: GroupRules::default(),
             windows: MaintenanceWindows::default(),
             ar_conf: FileContent::new(AR_CONF.as_bytes()),

@@ -29,6 +29,7 @@ mod enrollment;
 mod fleet_history;
 mod group;
 mod group_rule;
+mod group_version;
 mod import;
 mod log;
 mod maintenance_window;
@@ -59,16 +60,16 @@ pub use base::{
     GroupRuleRefusal, IdempotencyKey, InvalidText, LogIndex, MessageCounter, MigrationRefusal, Millis, NodeId,
     NodeName, NotAVersion, NotAnAgentId, NotAnEnrollmentTokenId, ObjectName, PaddedAgentId, PolicyId, QuotaRefusal,
     Refusal, RegisteredAddress, ResponseName, RoleId, RuleId, RuleText, RulesetRefusal, SecurityRefusal, Selector,
-    Shared, ShortText, Timestamp, UserId, UserName, WindowRefusal,
+    Shared, ShortText, Timestamp, UserId, UserName, VersionNumber, VersionRefusal, WindowRefusal,
 };
 pub use cluster::{
     AR_CONF, DrainNode, InitializeCluster, MaintainNodes, MaintenanceStep, NewUser, Node, NodeRestart, NodeSystem,
     ReleaseLease, RemovedNode, RenewLease, ReplaceSigningKey, ReplacementCause, ResponseTable,
 };
 pub use command::{
-    ActiveResponse, Command, CommandHead, CommandKind, ControlRollout, Deliveries, Delivery, DeliveryQueue,
-    DeliveryQueueItem, Evidence, FailureThreshold, IssueCommand, Issued, IssuedUnderKey, MarkSent, MessageFormat,
-    Offline, PackageFile, PackageKind, ProcessNumbers, ProcessState, Reason, Receipt, Receipts, Release,
+    ActiveResponse, Command, CommandHead, CommandKind, Configuration, ControlRollout, Deliveries, Delivery,
+    DeliveryQueue, DeliveryQueueItem, Evidence, FailureThreshold, IssueCommand, Issued, IssuedUnderKey, MarkSent,
+    MessageFormat, Offline, PackageFile, PackageKind, ProcessNumbers, ProcessState, Reason, Receipt, Receipts, Release,
     ResponseProgram, RollOut, Rollout, RolloutAction, RolloutPlan, RolloutState, Send, SendRecord, SendState, Stage,
     StopCause, TaskOffer, TriggeredMessage, TriggeredResponse, Upgrade, WRITE_WITHIN,
 };
@@ -85,6 +86,10 @@ pub use group::{
     RefusedGroup, RemoveGroupFile, RemoveGroups, UnassignGroup,
 };
 pub use group_rule::{AgentFact, FactComparison, GroupRule, GroupRules, RuleCondition, SetGroupRule, comparison};
+pub use group_version::{
+    ChangeGroupFiles, ConfigurationPart, FileDiff, FileEdit, GroupVersion, NewFiles, NewVersion, RequireStaging,
+    StagingPlan, StagingRequest, VersionRecord, VersionRollout, VersionState,
+};
 pub use import::{
     ImportAgents, ImportPart, ImportVerdict, Imported, ImportedAgent, NewAgents, Past, STAGED_AGENTS_LIMIT,
     StageImport, StagedPart,

@@ -15,6 +15,7 @@ use crate::enrollment::EnrollmentToken;
 use crate::fleet_history::HistoryRecord;
 use crate::group::{Group, GroupFile};
 use crate::group_rule::GroupRules;
+use crate::group_version::VersionRecord;
 use crate::import::StagedPart;
 use crate::log::CachedOutcome;
 use crate::maintenance_window::GroupSchedule;
@@ -110,6 +111,9 @@ pub enum Record {
     /// A part of the fleet history.
     #[n(29)]
     History(#[n(0)] HistoryRecord),
+    /// A part of the former and staged versions of groups. These records follow all group files.
+    #[n(30)]
+    GroupVersion(#[n(0)] VersionRecord),
     /// The rules of groups. Missing if no group ever had one.
     #[n(34)]
     GroupRules(#[n(0)] GroupRules),
@@ -259,6 +263,7 @@ impl Control {
             .chain(self.enrollment_tokens.values().cloned().map(Record::EnrollmentToken))
             .chain(self.ruleset.records().map(Record::Ruleset))
             .chain(self.fleet_history.records().map(Record::History))
+            .chain(self.versions.records().map(Record::GroupVersion))
             .chain(self.group_rules.record().map(Record::GroupRules))
             .chain(self.windows.records().map(Record::Windows))
     }
@@ -385,6 +390,7 @@ impl Restore {
             Record::Notification(record) => control.notifications.restore(record),
             Record::EnrollmentToken(token) => _ = control.enrollment_tokens.insert(token.id, token),
             Record::Ruleset(record) => control.restore_ruleset(record),
+            Record::GroupVersion(record) => control.versions.restore(record, &control.files),
             Record::GroupRules(rules) => control.restore_group_rules(rules),
             Record::Windows(record) => control.set_windows(record),
             Record::History(record) => control.fleet_history.make_mut().restore(record),

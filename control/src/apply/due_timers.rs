@@ -25,6 +25,7 @@ impl Control {
                     self.stop_sending(&late, context);
                 }
                 Timer::DeliveryQueue(agent) => self.wake_queue(agent, context),
+                Timer::Configuration(agent) => self.time_out_configuration(agent, context),
                 Timer::Begin(command) => _ = context.concerned.insert(command),
                 Timer::Import(import) => self.staging.discard(import, &mut self.timers),
                 Timer::Return(agent) => self.disconnect_missing(agent, context),
@@ -55,6 +56,6 @@ impl Control {
 
     /// Returns when the next timer is due. The leader then proposes a [`Change::Tick`](crate::Change::Tick).
     pub fn next_due(&self) -> Option<Timestamp> {
-        self.first_timer().map(|(due, _)| due)
+        self.first_timer().map(|(due, _)| due).into_iter().chain(self.next_staged_start()).min()
     }
 }

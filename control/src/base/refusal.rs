@@ -6,6 +6,7 @@ mod migration;
 mod quota;
 mod ruleset;
 mod security;
+mod version;
 mod window;
 
 use minicbor::{Decode, Encode};
@@ -18,6 +19,7 @@ pub use migration::MigrationRefusal;
 pub use quota::QuotaRefusal;
 pub use ruleset::RulesetRefusal;
 pub use security::SecurityRefusal;
+pub use version::VersionRefusal;
 pub use window::WindowRefusal;
 
 /// Reason for a refusal. Every replica computes the same one.
@@ -303,6 +305,10 @@ pub enum Refusal {
     #[n(72)]
     #[error(transparent)]
     Quota(#[n(0)] QuotaRefusal),
+    /// A group gets no new version, or no plan for staged changes.
+    #[n(73)]
+    #[error(transparent)]
+    Version(#[n(0)] VersionRefusal),
     /// A change of the rule of a group, or of one of its automatic members, was refused.
     #[n(74)]
     #[error(transparent)]

@@ -29,6 +29,8 @@ pub(crate) enum Timer {
     PollTimeout(AgentId),
     /// The host that tries a change of the ruleset has no more time.
     RulesetTrial,
+    /// The time of an agent to confirm a staged version ends.
+    Configuration(AgentId),
     /// Changed rules of groups are applied to the next agents.
     GroupRules,
     /// The maintenance windows of a group open or close.

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 use crate::base::{Action, FeatureLevel, GroupName, QuotaRefusal, Refusal, UserId};
 use crate::control::{ApplyContext, Control};
-use crate::group::{GroupFile, GroupFiles, PutGroupFile};
+use crate::group::{GroupFile, GroupFiles};
 use crate::import::StagedPart;
 use crate::security::{Permissions, Resource};
 
@@ -104,17 +104,20 @@ impl Control {
         within(!is_limited || own() + new <= GROUPS_OF_USER, QuotaRefusal::OwnGroups)
     }
 
-    /// Checks whether the author may store this file. A file can always be replaced by one that is not larger.
-    pub(crate) fn check_file_quota(&self, put: &PutGroupFile, permissions: &Permissions) -> Result<(), Refusal> {
+    /// Checks whether the author may let the files of a group grow by this number and size. Files can always be replaced
+    /// by ones that are not larger.
+    pub(crate) fn check_file_quota(
+        &self,
+        group: &GroupName,
+        count: usize,
+        bytes: usize,
+        permissions: &Permissions,
+    ) -> Result<(), Refusal> {
         if !self.has_limited_files(permissions) {
             return Ok(());
         }
-        let known = self.files.get(&put.group, &put.path);
-        let growth = Usage {
-            count: usize::from(known.is_none() && !put.path.is_agent_conf()),
-            bytes: put.content.len().saturating_sub(known.map_or(0, |known| known.content.len())),
-        };
-        let of_group = Usage::default().with(self.files.of(&put.group));
+        let growth = Usage { count, bytes };
+        let of_group = Usage::default().with(self.files.of(group));
         within(of_group.can_grow(growth, FILES_OF_GROUP), QuotaRefusal::GroupFiles)?;
         let scope = permissions.scope(Action::GroupUpdateConfig);
         let writable = self.groups.keys().filter(|group| scope.allows(Resource::Group(group)));

@@ -15,6 +15,7 @@ use crate::enrollment::{
 };
 use crate::group::{AssignGroup, LeaveGroups, PutGroupFile, RemoveGroupFile, RemoveGroups, UnassignGroup};
 use crate::group_rule::SetGroupRule;
+use crate::group_version::{ChangeGroupFiles, RequireStaging};
 use crate::import::{ImportAgents, StageImport};
 use crate::log::{Authored, IdempotentChange};
 use crate::maintenance_window::WindowChange;
@@ -165,6 +166,12 @@ pub enum Change {
     /// Ends one login of a user, with all its tokens.
     #[n(50)]
     EndLogin(#[n(0)] EndLogin),
+    /// Changes several files of a group or restores a version, directly or in a rollout.
+    #[n(51)]
+    ChangeGroupFiles(#[n(0)] ChangeGroupFiles),
+    /// Sets whether all changes of the files of a group are rollouts.
+    #[n(52)]
+    RequireStaging(#[n(0)] RequireStaging),
     /// Sets or removes the rule that selects members of a group.
     #[n(56)]
     SetGroupRule(#[n(0)] SetGroupRule),
@@ -219,6 +226,8 @@ impl Change {
             Self::ImportAgents(_) => "import_agents",
             Self::PutGroupFile(_) => "put_group_file",
             Self::RemoveGroupFile(_) => "remove_group_file",
+            Self::ChangeGroupFiles(_) => "change_group_files",
+            Self::RequireStaging(_) => "require_staging",
             Self::Security(_) => "security",
             Self::RollOut(_) => "roll_out",
             Self::ControlRollout(_) => "steer_command",

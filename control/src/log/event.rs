@@ -66,6 +66,11 @@ pub enum Event {
     ResponsePermitted(Dispatch),
     /// An agent reconnected while the result of its restart is open. The owner requests the agent's state.
     StateRequested(Dispatch),
+    /// A staged version was released to an agent, or rolled back. Its owner checks its files.
+    FilesChanged {
+        /// The agent.
+        agent: AgentId,
+    },
     /// A delivery ended.
     DeliveryEnded {
         /// The agent.

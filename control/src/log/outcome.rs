@@ -7,6 +7,7 @@ use crate::base::Refusal;
 use crate::command::{Issued, IssuedUnderKey};
 use crate::enrollment::{Enrolled, EnrollmentOutcome};
 use crate::group::PerGroup;
+use crate::group_version::NewVersion;
 use crate::import::Imported;
 use crate::security::PerObject;
 use crate::session::SessionOutcome;
@@ -47,6 +48,9 @@ pub enum Outcome {
     /// Result of an import: all of it was applied, or nothing.
     #[n(10)]
     Imported(#[n(0)] Imported),
+    /// The version of a group that has the requested files.
+    #[n(11)]
+    Version(#[n(0)] NewVersion),
 }
 
 impl Outcome {
@@ -64,7 +68,7 @@ impl Outcome {
     /// Returns the number of items that the outcome lists.
     pub(crate) fn listed(&self) -> usize {
         match self {
-            Self::Done | Self::Refused(_) => 0,
+            Self::Done | Self::Refused(_) | Self::Version(_) => 0,
             Self::Enrolled(enrolled) => enrolled.replaced.len(),
             Self::Sessions(results) => results.len(),
             Self::Agents(result) => result.done.len() + result.refused.len() + result.fell_back.len(),

@@ -24,6 +24,7 @@ const LAYERS: &[&str] = &[
     "retention",
     "cluster",
     "command",
+    "group_version",
     "ruleset",
     "import",
     "audit",

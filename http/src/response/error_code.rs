@@ -351,6 +351,7 @@ impl From<Refusal> for ErrorCode {
             | Refusal::RetentionPaused
             | Refusal::UnknownRetention
             | Refusal::ImportIncomplete
+            | Refusal::Version(_)
             | Refusal::Window(_)
             | Refusal::EnrollmentToken(_) => Self::Internal,
             Refusal::UserExists => Self::UserTaken,

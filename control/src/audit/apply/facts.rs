@@ -107,7 +107,10 @@ impl Transition<'_> {
             (_, Outcome::Security(result)) => result.count == 0 && result.done.is_empty(),
             (Change::PutGroupFile(put), _) => {
                 before.files.get(&put.group, &put.path) == after.files.get(&put.group, &put.path)
+                    && before.staged_version(&put.group) == after.staged_version(&put.group)
             }
+            (_, Outcome::Version(version)) => !version.is_new,
+            (Change::RequireStaging(require), _) => before.required_staging(&require.group) == require.plan,
             (Change::RenameAgent(rename), _) => {
                 before.agents().get(rename.agent).is_some_and(|agent| agent.name == rename.name)
             }

@@ -8,6 +8,7 @@ use crate::audit::{AuditChange, AuditKind, AuditReport};
 use crate::base::{AgentId, AgentSet, PolicyId, Refusal, RoleId, RuleId, Selector, ShortText, UserId, UserName};
 use crate::cluster::{DrainNode, MaintainNodes, MaintenanceStep, ReplaceSigningKey, ReplacementCause};
 use crate::command::{IssueCommand, RolloutAction, Upgrade};
+use crate::group_version::NewFiles;
 use crate::log::Change;
 use crate::maintenance_window::WindowMode;
 use crate::ruleset::RulesetChange;
@@ -35,6 +36,14 @@ pub(in crate::audit) fn described(change: &Change, names: Names<'_>) -> (&'stati
         },
         Change::PutGroupFile(put) => format!("{}/{}", put.group, put.path),
         Change::RemoveGroupFile(remove) => format!("{}/{}", remove.group, remove.path),
+        Change::ChangeGroupFiles(change) => match &change.files {
+            NewFiles::Edits(edits) => format!("{}: {}", change.group, listed(edits.iter().map(|edit| &edit.path))),
+            NewFiles::Version(number) => format!("{}: restore version {number}", change.group),
+        },
+        Change::RequireStaging(require) => match &require.plan {
+            Some(plan) => format!("{}: {plan}", require.group),
+            None => format!("{}, not any more", require.group),
+        },
         Change::IssueCommand(issue) => command_text(issue, &issue.selector),
         Change::RollOut(roll_out) => command_text(&roll_out.issue, &roll_out.issue.selector),
         Change::ControlRollout(control) => {
@@ -96,6 +105,7 @@ pub(super) fn with_override_note(change: &Change, mut target: String) -> String 
     const NOTE: &str = " (overrides maintenance windows)";
     let overrides = match change {
         Change::RollOut(roll_out) => roll_out.plan.windows == Some(WindowMode::Override),
+        Change::ChangeGroupFiles(change) => change.staging.is_some_and(|staging| staging.ignores_windows),
         _ => false,
     };
     if overrides {

@@ -4,6 +4,7 @@ use crate::audit::AuditChange;
 use crate::base::{Action, Refusal};
 use crate::cluster::{MaintainNodes, MaintenanceStep, ReplacementCause};
 use crate::control::{ApplyContext, Control};
+use crate::group_version::{ChangeGroupFiles, RequireStaging};
 use crate::import::ImportPart;
 use crate::log::{Authored, Change};
 use crate::maintenance_window::WindowChange;
@@ -45,6 +46,10 @@ fn authorize_change(permissions: &Permissions, change: &Change) -> Result<(), Re
         Change::PutGroupFile(put) => permissions.authorize(Action::GroupUpdateConfig, Resource::Group(&put.group)),
         Change::RemoveGroupFile(remove) => {
             permissions.authorize(Action::GroupUpdateConfig, Resource::Group(&remove.group))
+        }
+        Change::ChangeGroupFiles(ChangeGroupFiles { group, .. })
+        | Change::RequireStaging(RequireStaging { group, .. }) => {
+            permissions.authorize(Action::GroupUpdateConfig, Resource::Group(group))
         }
         Change::RevokeTokens(user) if permissions.user() == Some(user) => Ok(()),
         Change::EndLogin(end) if permissions.user() == Some(&end.user) => Ok(()),

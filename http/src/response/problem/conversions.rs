@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use muster_control::{
-    EnrollmentTokenRefusal, LogIndex, QuotaRefusal, Refusal, RulesetRefusal, SecurityRefusal, WindowRefusal,
+    EnrollmentTokenRefusal, LogIndex, QuotaRefusal, Refusal, RulesetRefusal, SecurityRefusal, VersionRefusal,
+    WindowRefusal,
 };
 use muster_raft::{MembersError, NotApplied, ProposeError, ReadError};
 
@@ -84,10 +85,19 @@ impl Problem {
             Refusal::LastNode | Refusal::ImportIncomplete | Refusal::NothingToUndo | Refusal::PreviousNotStored => {
                 return Self::conflict(refusal.to_string()).at(index);
             }
+            Refusal::Version(VersionRefusal::Staged | VersionRefusal::Outdated) => {
+                return Self::conflict(refusal.to_string()).at(index);
+            }
+            Refusal::Version(VersionRefusal::Unknown) => {
+                return Self::nothing_there("the group has no such version: its history lists those that are stored")
+                    .at(index);
+            }
             Refusal::Window(WindowRefusal::NoWindows) => {
                 return Self::nothing_there("the group has no maintenance windows").at(index);
             }
-            Refusal::NoTimeToSend | Refusal::Window(_) => return Self::schema(refusal.to_string()).at(index),
+            Refusal::NoTimeToSend | Refusal::Version(_) | Refusal::Window(_) => {
+                return Self::schema(refusal.to_string()).at(index);
+            }
             Refusal::IdsExhausted
             | Refusal::StaleEpoch
             | Refusal::NoLease

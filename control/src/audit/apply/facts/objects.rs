@@ -7,6 +7,7 @@ use crate::audit::apply::names::Names;
 use crate::audit::{AuditFacts, AuditSubject, SubjectKind};
 use crate::base::{AgentId, GroupName, NodeName, Selector};
 use crate::enrollment::EnrollmentTokenChange;
+use crate::group_version::{FileEdit, NewFiles, NewVersion};
 use crate::log::{Change, Outcome};
 use crate::retention::RetentionChange;
 use crate::ruleset::{RulesetChange, RulesetEdit};
@@ -132,6 +133,17 @@ impl Transition<'_> {
             Change::RenameAgent(rename) => facts.add_one(names.agent(rename.agent)),
             Change::PutGroupFile(put) => facts.add(file(&put.group, put.path.to_string()), |object| object),
             Change::RemoveGroupFile(remove) => facts.add(file(&remove.group, remove.path.to_string()), |object| object),
+            Change::ChangeGroupFiles(change) => {
+                facts.add([&change.group], group);
+                if let Outcome::Version(NewVersion { command: Some(command), .. }) = self.outcome {
+                    facts.add_one(AuditSubject::with_id(SubjectKind::Command, *command, None));
+                }
+                if let NewFiles::Edits(edits) = &change.files {
+                    let name = |edit: &FileEdit| format!("{}/{}", change.group, edit.path);
+                    facts.add(edits, |edit| AuditSubject::named(SubjectKind::File, &name(edit)));
+                }
+            }
+            Change::RequireStaging(require) => facts.add([&require.group], group),
             Change::ControlRollout(control) => {
                 facts.add_one(AuditSubject::with_id(SubjectKind::Command, control.command, None));
             }
