@@ -1,6 +1,6 @@
 //! The agents of a rollout that wait for their maintenance windows.
 
-use muster_api::groups::windows::{WaitingAgents, WindowWait};
+use muster_api::commands::{WaitingAgents, WindowWait};
 
 use crate::output::{agents, cell};
 

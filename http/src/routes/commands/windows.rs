@@ -1,7 +1,7 @@
 //! How a rollout treats maintenance windows, and the agents that wait for them.
 
 use muster_api::ApiTimestamp;
-use muster_api::groups::windows::{WaitingAgents, WindowWait};
+use muster_api::commands::{WaitingAgents, WindowWait};
 use muster_control::{AgentId, Command, Control, FeatureLevel, Resource, RolloutPlan, Stage, WindowMode};
 
 use crate::app::App;
