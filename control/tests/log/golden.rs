@@ -6,6 +6,7 @@
 mod audit;
 mod extended_names;
 mod group_rules;
+mod group_versions;
 mod https_enrollment;
 mod keepalives;
 mod logins;
@@ -432,6 +433,7 @@ fn changes_written_by_earlier_versions_keep_their_meaning() {
     assert_meaning(audit::GOLDEN, audit::changes());
     assert_meaning(extended_names::GOLDEN, extended_names::changes());
     assert_meaning(group_rules::GOLDEN, group_rules::changes());
+    assert_meaning(group_versions::GOLDEN, group_versions::changes());
     assert_meaning(https_enrollment::GOLDEN, https_enrollment::changes());
     assert_meaning(keepalives::GOLDEN, keepalives::changes());
     assert_meaning(logins::GOLDEN, logins::changes());
