@@ -134,8 +134,8 @@ groups:
       - alert: MusterRolloutStopped
         expr: |
           min by (job, cause) (
-            muster_commands_stopped{cause=~"failures|canary"}
-            - min_over_time(muster_commands_stopped{cause=~"failures|canary"}[15m])
+            muster_commands_stopped{cause=~"failures|canary|deadline|unproven"}
+            - min_over_time(muster_commands_stopped{cause=~"failures|canary|deadline|unproven"}[15m])
             and ignoring (cause) muster_raft_ready == 1
           ) > 0
         labels: { severity: warning }

@@ -261,9 +261,14 @@ impl Collector for ReplicaMetrics {
 }
 
 /// Returns the number of stored commands that stopped before all agents had their turn, by cause.
-fn stopped(control: &Control) -> [(&'static str, u64); 3] {
-    let causes =
-        [("failures", StopCause::Failures), ("canary", StopCause::Canary), ("cancelled", StopCause::Cancelled)];
+fn stopped(control: &Control) -> [(&'static str, u64); 5] {
+    let causes = [
+        ("failures", StopCause::Failures),
+        ("canary", StopCause::Canary),
+        ("cancelled", StopCause::Cancelled),
+        ("deadline", StopCause::Deadline),
+        ("unproven", StopCause::Unproven),
+    ];
     causes.map(|(name, cause)| {
         let stopped = control.commands().filter(|command| command.head.state == RolloutState::Stopped(cause));
         (name, stopped.count() as u64)
