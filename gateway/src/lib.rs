@@ -3,12 +3,14 @@
 //! [`v4`] serves Wazuh 4.x agents, which keep a connection to one node. [`v5`] serves Wazuh 5.x agents, which send HTTPS
 //! requests to any node. Neither imports the other, and both use the remaining modules. [`events`] sends agent events to
 //! the analysis daemon. [`packages`] provides upgrade packages. [`limits`] limits what one agent or address can cause.
-//! `port` opens listening sockets. [`muster_wazuh`] implements both protocols without IO.
+//! `port` opens listening sockets. `refused_files` decides which refusals of group files enter the log. [`muster_wazuh`]
+//! implements both protocols without IO.
 
 pub mod events;
 pub mod limits;
 pub mod packages;
 mod port;
+mod refused_files;
 pub mod v4;
 pub mod v5;
 

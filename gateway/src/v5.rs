@@ -1,7 +1,7 @@
 //! The gateway for Wazuh 5.x agents, which send HTTPS requests to port 1517.
 //!
 //! `server` accepts connections and limits them, and `client` counts each one for its agent. `service` answers each
-//! request: `authentication` finds the agent, and the replicated state has its groups and files. `enrollment` gives new
+//! request: `authentication` finds the agent, and `group_files` serves the files of its groups. `enrollment` gives new
 //! agents their identities. `enrollment_lines` writes tokens for them. `tasks` offers them their commands.
 //! `events` reads their events, and forwards them to `engine` and to the analysis daemon.
 //! `poll_recorder` and `delivery_recorder` report to the log which agents run, and what became of commands.
@@ -19,6 +19,7 @@ mod enrollment_lines;
 mod events;
 mod gateway;
 mod group_file_hashes;
+mod group_files;
 mod metrics;
 mod package_check;
 mod pieces;

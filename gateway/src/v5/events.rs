@@ -1,4 +1,5 @@
-//! Events of agents (`docs/internals/agent-protocol-5.md`, section 4.1): reports about commands, and copies for other processes.
+//! Events of agents (`docs/internals/agent-protocol-5.md`, section 4.1): reports about commands and group files, and
+//! copies for other processes.
 
 use std::sync::Arc;
 
@@ -11,6 +12,7 @@ use muster_wazuh::v5::{Event, RequestError, parse_events, without_other_lines};
 use crate::events::EventForwarder;
 use crate::v5::authentication::Caller;
 use crate::v5::engine::Engine;
+use crate::v5::group_files::GroupFiles;
 use crate::v5::metrics::{BatchResult, Metrics};
 use crate::v5::poll_recorder::PollRecorder;
 use crate::v5::request_body;
@@ -26,6 +28,7 @@ pub(crate) struct Events {
     replica: Replica,
     polls: Arc<PollRecorder>,
     tasks: Arc<Tasks>,
+    files: Arc<GroupFiles>,
     forwarder: Arc<EventForwarder>,
     engine: Option<Engine>,
     /// Memory for batches that are being received. All agents can send at once, for example after an
@@ -47,7 +50,14 @@ impl Events {
         space: AgentShares,
         metrics: Metrics,
     ) -> Self {
-        Self { replica, polls, tasks, forwarder, engine, space, decoding: AgentShares::new(1, usize::MAX), metrics }
+        let files = Arc::new(GroupFiles::new(replica.clone(), Arc::clone(&polls)));
+        let decoding = AgentShares::new(1, usize::MAX);
+        Self { replica, polls, tasks, files, forwarder, engine, space, decoding, metrics }
+    }
+
+    /// Returns the group files, whose refusals arrive as events.
+    pub(crate) fn files(&self) -> Arc<GroupFiles> {
+        Arc::clone(&self.files)
     }
 
     /// Accepts a batch. Without a receiver, it drops the batch, and reads it only if it can contain a report for the
@@ -67,7 +77,7 @@ impl Events {
         let expects_report = caller.view.control.expects_report(&caller.agent, self.replica.now());
         if !has_receiver {
             self.metrics.batch(BatchResult::NoReceiver);
-            if !expects_report {
+            if !expects_report && !self.files.expects_refusal(caller) {
                 return request_body::discard(body).await;
             }
         }
@@ -79,7 +89,7 @@ impl Events {
             // The agent would only repeat what no receiver needs.
             let batch = batch.unwrap_or_default();
             match parse_events(&batch, caller.agent.id) {
-                Ok(events) => self.read_reports(&events, caller),
+                Ok(events) => self.read_reports(&events, caller, expects_report).await?,
                 Err(RequestError::TooLarge) => return Err(RequestError::TooLarge), // a part may contain the report
                 Err(_) => {}
             }
@@ -87,9 +97,7 @@ impl Events {
         }
         let batch = batch?;
         let events = parse_events(&batch, caller.agent.id)?;
-        if expects_report {
-            self.read_reports(&events, caller);
-        }
+        self.read_reports(&events, caller, expects_report).await?;
         // Both receivers get the batch or none does, because the agent sends a refused one again.
         let for_engine = self.engine.as_ref().map(|engine| (engine, Bytes::from(without_other_lines(&batch))));
         if let Some((engine, text)) = &for_engine {
@@ -107,14 +115,28 @@ impl Events {
         Ok(())
     }
 
-    /// Reports to the log what the agent says about its process and its upgrade.
-    fn read_reports(&self, events: &[Event<'_>], caller: &Caller) {
+    /// Reports to the log what the agent says about its group files. With `expects_report`, also what it says about its
+    /// process and its upgrade.
+    async fn read_reports(
+        &self,
+        events: &[Event<'_>],
+        caller: &Caller,
+        expects_report: bool,
+    ) -> Result<(), RequestError> {
+        let refused = events.iter().rev().find_map(Event::refused_files);
+        if let Some(part) = refused {
+            self.files.refused(caller, part).await?;
+        }
+        if !expects_report {
+            return Ok(());
+        }
         if let Some(started_at) = events.iter().filter_map(|event| event.process_started_at()).max() {
             self.polls.add_start(caller, started_at);
         }
         if let Some(result) = events.iter().find_map(|event| event.upgrade_result()) {
             self.tasks.upgraded(caller, result);
         }
+        Ok(())
     }
 }
 

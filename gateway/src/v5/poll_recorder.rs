@@ -9,10 +9,12 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use muster_control::{
-    Agent, AgentId, AgentInfo, Change, CommandId, Control, FeatureLevel, Poll, PollKind, RecordPolls, Status, Timestamp,
+    Agent, AgentId, AgentInfo, Change, CommandId, Control, FeatureLevel, LogIndex, Poll, PollKind, RecordPolls, Status,
+    Timestamp,
 };
-use muster_raft::Replica;
-use tokio::sync::Notify;
+use muster_raft::{Replica, View};
+use muster_wazuh::v5::RequestError;
+use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
 use tokio_util::sync::CancellationToken;
 
@@ -29,6 +31,9 @@ const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// Interval between checks whether agents above their limit may report again.
 const RELEASE_INTERVAL: Duration = Duration::from_millis(250);
 
+/// Longest time for which a request waits until this node has applied its report.
+const APPLY_WITHIN: Duration = Duration::from_secs(5);
+
 /// Requests, at most one of each kind for an agent.
 type Polls = BTreeMap<(AgentId, PollKind), Poll>;
 
@@ -37,6 +42,8 @@ pub(crate) struct PollRecorder {
     replica: Replica,
     pending: Mutex<Pending>,
     has_urgent: Notify,
+    /// The last round that the log has accepted, and the log index of the last report.
+    reported: watch::Sender<(u64, LogIndex)>,
 }
 
 /// Requests that were not reported yet.
@@ -49,12 +56,14 @@ struct Pending {
     rate: AgentRate,
     /// Newest requests of the other agents. The log needs them only to know that these agents are not silent.
     alive: BTreeMap<AgentId, Poll>,
+    /// Number of times that requests were taken for the log.
+    round: u64,
 }
 
 impl PollRecorder {
     /// Creates an instance that proposes to `replica`.
     pub(crate) fn new(replica: Replica) -> Self {
-        Self { replica, pending: Mutex::default(), has_urgent: Notify::new() }
+        Self { replica, pending: Mutex::default(), has_urgent: Notify::new(), reported: watch::Sender::default() }
     }
 
     /// Adds a request that was received now.
@@ -74,15 +83,49 @@ impl PollRecorder {
         self.put(caller, PollKind::Started, None, Some(started_at));
     }
 
+    /// Reports information that the agent does not repeat, and returns a view that has it. `view` is a linearizable read.
+    ///
+    /// The log drops a request if another node has reported a later one, so this may need several attempts. The caller
+    /// limits the time.
+    ///
+    /// # Errors
+    /// [`RequestError::Unavailable`] if this node is behind.
+    pub(crate) async fn commit(&self, caller: &Caller, mut view: View, info: AgentInfo) -> Result<View, RequestError> {
+        let (mut reported, mut is_first) = (self.reported.subscribe(), true);
+        loop {
+            let control = &view.control;
+            let is_missing = control.agents().get(caller.agent.id).is_some_and(|agent| {
+                control.accepts_poll(agent, PollKind::Notify) && agent.info.to_info().is_changed_by(&info)
+            });
+            if !is_missing {
+                return Ok(view);
+            }
+            let round = self.pending().round;
+            let is_waiting = self.pending().is_waiting(caller.agent.id);
+            if std::mem::take(&mut is_first) || !is_waiting {
+                self.put(caller, PollKind::Notify, Some(info.clone()), None);
+            }
+            if control.feature_level() < FeatureLevel::FLEET_MAINTENANCE {
+                return Ok(view); // the request stays pending
+            }
+            let later = reported.wait_for(|(done, _)| *done > round).await.map(|last| last.1);
+            let index = later.map_err(|_| RequestError::Unavailable)?;
+            let applied = self.replica.view_at(index, Instant::now() + APPLY_WITHIN).await;
+            view = applied.map_err(|_| RequestError::Unavailable)?;
+        }
+    }
+
     fn put(&self, caller: &Caller, kind: PollKind, info: Option<AgentInfo>, started_at: Option<Timestamp>) {
         if !caller.view.control.accepts_poll(&caller.agent, kind) {
             return; // another machine with the agent's key has a connection
         }
         let (agent, at, read_at) = (caller.agent.id, self.replica.now(), caller.view.index);
-        let ends_offer = kind == PollKind::Notify && caller.view.control.ends_offer(agent, at, read_at);
+        let control = &caller.view.control;
+        let is_awaited =
+            kind == PollKind::Notify && (control.ends_offer(agent, at, read_at) || control.needs_keepalive(agent, at));
         let poll = Poll { agent, kind, at, read_at, info, started_at };
-        let head = caller.view.control.delivery_queue(agent).and_then(|queue| queue.head());
-        if self.pending().add(poll, &caller.agent, ends_offer, head.map(|head| head.command)) {
+        let head = control.delivery_queue(agent).and_then(|queue| queue.head());
+        if self.pending().add(poll, &caller.agent, is_awaited, head.map(|head| head.command)) {
             self.has_urgent.notify_one();
         }
     }
@@ -124,20 +167,28 @@ impl PollRecorder {
         if control.feature_level() < FeatureLevel::FLEET_MAINTENANCE {
             return true; // the requests stay pending until all nodes can read the change
         }
-        let mut polls = self.pending().take(with_all, &control);
+        let (mut polls, round) = {
+            let mut pending = self.pending();
+            (pending.take(with_all, &control), pending.round)
+        };
+        let mut index = self.reported.borrow().1;
         drop(control); // it would keep the previous state in memory
         while !polls.is_empty() {
             let rest = polls.split_off(batch_len(&polls));
             let change = Change::RecordPolls(RecordPolls { polls: polls.clone() });
             // The log ignores requests that it has already.
-            if let Err(error) = self.replica.propose(change).await {
-                tracing::debug!(%error, "requests of agents were not recorded");
-                let mut pending = self.pending();
-                polls.into_iter().chain(rest).for_each(|poll| put(&mut pending.urgent, poll));
-                return false;
+            match self.replica.propose(change).await {
+                Ok(proposed) => index = proposed.index,
+                Err(error) => {
+                    tracing::debug!(%error, "requests of agents were not recorded");
+                    let mut pending = self.pending();
+                    polls.into_iter().chain(rest).for_each(|poll| put(&mut pending.urgent, poll));
+                    return false;
+                }
             }
             polls = rest;
         }
+        self.reported.send_replace((round, index));
         true
     }
 
@@ -147,17 +198,17 @@ impl PollRecorder {
 }
 
 impl Pending {
-    /// Adds a request of an agent with this record. `ends_offer` tells whether a command ends with it, and `command` is
+    /// Adds a request of an agent with this record. `is_awaited` tells whether a command waits for it, and `command` is
     /// the open command of the agent. Returns whether the request is urgent.
-    fn add(&mut self, poll: Poll, record: &Agent, ends_offer: bool, command: Option<CommandId>) -> bool {
+    fn add(&mut self, poll: Poll, record: &Agent, is_awaited: bool, command: Option<CommandId>) -> bool {
         let is_expected = poll.kind == PollKind::Notify && record.is_polling() && record.status == Status::Active;
-        if is_expected && poll.info.is_none() && !ends_offer {
+        if is_expected && poll.info.is_none() && !is_awaited {
             self.alive.insert(poll.agent, poll);
             return false;
         }
         let version = poll.info.as_ref().and_then(|info| info.version.as_ref());
         let has_new_version = version.is_some() && version != record.info.version.as_ref();
-        let can_be_evidence = !is_expected || ends_offer || has_new_version;
+        let can_be_evidence = !is_expected || is_awaited || has_new_version;
         if self.rate.take(poll.agent, command.filter(|_| can_be_evidence), Instant::now()) {
             let earlier = self.held.remove(&poll.agent).unwrap_or_default();
             earlier.into_values().chain([poll]).for_each(|poll| put(&mut self.urgent, poll));
@@ -181,6 +232,7 @@ impl Pending {
 
     /// Removes the pending requests and returns them. Leaves out those that are older than what the log knows.
     fn take(&mut self, with_all: bool, control: &Control) -> Vec<Poll> {
+        self.round += 1;
         let mut polls: Vec<Poll> = std::mem::take(&mut self.urgent).into_values().collect();
         if with_all {
             let alive = std::mem::take(&mut self.alive).into_values();

@@ -7,7 +7,7 @@ use httpdate::fmt_http_date;
 use hyper::body::Incoming;
 use hyper::header::{DATE, HeaderValue};
 use hyper::{HeaderMap, Request, Response, StatusCode};
-use muster_control::{AgentInfo, GroupName, PollKind, Shared, ShortText};
+use muster_control::PollKind;
 use muster_raft::Replica;
 use muster_spool::AgentShares;
 use muster_wazuh::v5::{
@@ -24,7 +24,7 @@ use crate::v5::client::Client;
 use crate::v5::config::{HttpsGatewayConfig, NEWEST_AGENT};
 use crate::v5::enrollment::{EnrollmentRefusal, Registrar};
 use crate::v5::events::Events;
-use crate::v5::group_file_hashes::GroupFileHashes;
+use crate::v5::group_files::{GroupFiles, groups};
 use crate::v5::metrics::Metrics;
 use crate::v5::pieces::Pieces;
 use crate::v5::poll_recorder::PollRecorder;
@@ -48,7 +48,7 @@ pub(crate) struct Service {
     registrar: Registrar,
     authority: PublishedAuthority,
     settings: Settings,
-    hashes: GroupFileHashes,
+    files: Arc<GroupFiles>,
     polls: Arc<PollRecorder>,
     tasks: Arc<Tasks>,
     events: Events,
@@ -73,7 +73,7 @@ impl Service {
             authenticator: Authenticator::new(replica.clone(), config.read_within),
             registrar: Registrar::new(replica.clone(), &config),
             settings: Settings::new(replica.cluster_id().as_str()),
-            hashes: GroupFileHashes::default(),
+            files: events.files(),
             config,
             replica,
             authority,
@@ -232,10 +232,7 @@ impl Service {
             }
             ControlMessage::Notify(report) => {
                 self.polls.add(caller, PollKind::Notify, Some(agent_info::of_notify(&report)));
-                let hash = match caller.view.control.bundle(&groups) {
-                    Some(bundle) => Some(self.hashes.of(bundle).await),
-                    None => None,
-                };
+                let hash = self.files.hash(caller).await;
                 let tasks = self.tasks.for_agent(caller).await;
                 let (settings, config_hash) = (&self.settings, hash.as_deref());
                 NotifyResponse { groups: &groups, config_hash, settings, tasks: &tasks }.to_json()
@@ -253,11 +250,7 @@ impl Service {
         let groups = groups(caller);
         match Download::parse(body)? {
             Download::Config(token) if token == config_token(&groups) => {
-                let bundle = caller.view.control.bundle(&groups).ok_or(RequestError::NoFile)?;
-                self.hashes.of(bundle.clone()).await; // also calculates the checksum for the state
-                let merged_sum = bundle.cached_checksum().map(|checksum| ShortText::truncated(checksum.as_str()));
-                self.polls.add(caller, PollKind::Notify, Some(AgentInfo { merged_sum, ..AgentInfo::default() }));
-                Ok(response::files(bundle.pieces()))
+                Ok(response::files(self.files.download(caller).await?.pieces()))
             }
             Download::Config(_) => Err(RequestError::Forbidden),
             Download::Package(name) => {
@@ -266,12 +259,6 @@ impl Service {
             }
         }
     }
-}
-
-/// Returns the groups of an agent. Before its first connection, it has only the default group.
-fn groups(caller: &Caller) -> Shared<Vec<GroupName>> {
-    let groups = &caller.agent.groups;
-    if groups.is_empty() { Shared::new(vec![GroupName::default_group()]) } else { groups.clone() }
 }
 
 /// Reads a body, and decompresses it.

@@ -91,7 +91,8 @@ impl Tasks {
             (CommandKind::Upgrade, Some(package)) => {
                 task(offer.command, Action::Upgrade(package)).into_iter().collect()
             }
-            (CommandKind::Upgrade, None) => Vec::new(),
+            // A staged version is no task: the agent finds it by the hash in the response.
+            (CommandKind::Upgrade, None) | (CommandKind::Configuration, _) => Vec::new(),
             (CommandKind::ActiveResponse, _) => {
                 let head = control.delivery_queue(agent.id).and_then(|queue| queue.head());
                 let commands = head.into_iter().flat_map(|head| head.commands()).filter_map(|id| control.command(id));

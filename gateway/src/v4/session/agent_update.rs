@@ -93,7 +93,13 @@ impl PendingLiveness {
         }
         self.keepalive_at = self.keepalive_at.max(later.keepalive_at);
         match (&mut self.info, later.info) {
-            (Some(info), Some(later)) => info.merge(&later),
+            (Some(info), Some(later)) => {
+                // A refusal has no version, so the version of the next keepalive would count as a new one, and remove it.
+                if info.version.is_none() {
+                    info.version.clone_from(&later.version);
+                }
+                info.merge(&later);
+            }
             (info, later) => *info = info.take().or(later),
         }
     }

@@ -26,6 +26,12 @@ pub(crate) struct GroupFileSync {
     last: Option<LastPush>,
     /// End of the last push.
     ended: Option<Instant>,
+    /// Checksum of the last push on this connection, if the agent refused it.
+    refused: Option<BundleChecksum>,
+    /// Checksum that the log had when the session opened.
+    logged: Option<ShortText>,
+    /// Whether this connection shows what the agent does with its files: it had a push, or the start of the process.
+    is_witness: bool,
 }
 
 /// A push that the agent has not confirmed by its checksum.
@@ -71,6 +77,22 @@ impl GroupFileSync {
     /// Records the start of a push.
     pub(crate) fn begun(&mut self, connection: ConnectionId, checksum: BundleChecksum) {
         self.under_way = Some((connection, checksum));
+        (self.refused, self.is_witness) = (None, true);
+    }
+
+    /// Records the checksum that the log has at the start of a session.
+    pub(crate) fn opened(&mut self, logged: Option<ShortText>) {
+        self.logged = logged;
+    }
+
+    /// Records the start of the agent's process. Some agents restart after a push, but only if they accept it.
+    pub(crate) fn started(&mut self) {
+        self.is_witness = true;
+    }
+
+    /// Returns whether the agent got these files on an earlier connection, which ended before the log knew the result.
+    pub(crate) fn may_have_missed_refusal(&self, checksum: BundleChecksum) -> bool {
+        !self.is_witness && self.logged.as_ref().is_none_or(|logged| logged.as_str() != checksum.as_str())
     }
 
     /// Records the end of a push on this connection: it was sent completely, or the connection closed. Returns `false`
@@ -85,19 +107,18 @@ impl GroupFileSync {
 
     /// Records a new connection. Returns `true` if this ended a push on the previous one.
     pub(crate) fn connected(&mut self, connection: ConnectionId) -> bool {
-        (self.reported, self.keepalives) = (None, 0);
+        (self.reported, self.keepalives, self.refused, self.is_witness) = (None, 0, None, false);
         match self.under_way {
             Some((on, _)) if on != connection => self.ended(on, false),
             _ => false,
         }
     }
 
-    /// Returns the checksum of the files that the agent received last, as far as this node knows.
-    pub(crate) fn newest(&self) -> Option<String> {
-        let pushed =
-            self.under_way.as_ref().map(|(_, checksum)| checksum).or(self.last.as_ref().map(|last| &last.checksum));
+    /// Records that the agent refused the files that it received last. Returns their checksum, as far as this node knows.
+    pub(crate) fn refuse(&mut self) -> Option<String> {
+        self.refused = self.under_way.map(|(_, checksum)| checksum).or(self.last.as_ref().map(|last| last.checksum));
         let reported = || self.reported.iter().flatten().map(|checksum| checksum.as_str().to_owned()).next();
-        pushed.map(|checksum| checksum.as_str().to_owned()).or_else(reported)
+        self.refused.map(|checksum| checksum.as_str().to_owned()).or_else(reported)
     }
 
     /// Decides what to do about the bundle that the agent should have.
@@ -105,7 +126,16 @@ impl GroupFileSync {
         let Some(reported) = self.reported.as_ref().filter(|_| self.under_way.is_none()) else {
             return SyncDecision::Wait;
         };
-        if reported.as_ref().is_some_and(|reported| reported.as_str() == checksum.as_str()) {
+        // The refused files are on the agent's disk, whatever it reports, and it does not reload for them.
+        if self.refused.is_some_and(|refused| refused != checksum) {
+            return SyncDecision::Push;
+        }
+        // After a rollback, the report may be older than a push of the version that was rolled back.
+        let is_replaced =
+            |last: &LastPush| last.is_whole && last.checksum != checksum && last.keepalives < MIN_KEEPALIVES;
+        if reported.as_ref().is_some_and(|reported| reported.as_str() == checksum.as_str())
+            && !self.last.as_ref().is_some_and(is_replaced)
+        {
             self.last = None;
             return SyncDecision::UpToDate;
         }
@@ -313,6 +343,21 @@ mod tests {
         assert_eq!(scenario.keepalive("x"), SyncDecision::NotTaken { tries: 1 });
         scenario.checksums.swap(0, 1);
         assert_eq!(scenario.keepalive("x"), SyncDecision::Push);
+    }
+
+    #[test]
+    fn refused_files_are_replaced_at_once() {
+        let mut scenario = Scenario::new();
+        let [previous, staged] = scenario.checksums;
+        scenario.has_it();
+        scenario.group_files.begun(CONNECTION, staged);
+        scenario.group_files.ended(CONNECTION, true);
+        assert_eq!(scenario.check(), SyncDecision::Wait, "the report is older than the push");
+        assert_eq!(scenario.group_files.refuse(), Some(staged.to_string()));
+        assert_eq!(scenario.has_it(), SyncDecision::Push, "an agent that cannot unpack reports its previous checksum");
+        scenario.group_files.begun(CONNECTION, previous);
+        scenario.group_files.ended(CONNECTION, true);
+        assert_eq!(scenario.check(), SyncDecision::UpToDate);
     }
 
     #[test]

@@ -124,7 +124,7 @@ pub(crate) enum SessionMessage {
     RequestAcked(QueryNumber),
     /// The agent reported the result of its upgrade.
     Upgraded(Result<(), ShortText>),
-    /// The agent refused this part of the configuration in its group files.
+    /// The agent refused this part of its group files.
     FilesRefused(ShortText),
     /// The agent's process shuts down in an orderly way.
     Shutdown,

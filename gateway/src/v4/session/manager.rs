@@ -223,7 +223,10 @@ impl SessionManager {
             }
             SessionMessage::FilesRefused(part) => return self.files_refused(agent, part),
             SessionMessage::Shutdown => return self.shutdown(agent),
-            SessionMessage::Started => (EvidenceTarget::default(), Evidence::Started),
+            SessionMessage::Started => {
+                self.process_started(agent);
+                (EvidenceTarget::default(), Evidence::Started)
+            }
             SessionMessage::Upgraded(result) => {
                 (EvidenceTarget::default(), result.map_or_else(Evidence::NotUpgraded, |()| Evidence::Upgraded))
             }

@@ -184,7 +184,7 @@ async fn batch_that_the_engine_rejects_does_not_block_others() {
 }
 
 /// Returns the next event that the analysis daemon gets.
-async fn next_event(daemon: &UnixDatagram) -> String {
+pub(crate) async fn next_event(daemon: &UnixDatagram) -> String {
     let mut bytes = [0; 1024];
     let length = timeout(TIMEOUT, daemon.recv(&mut bytes)).await.expect("an event before the timeout").unwrap();
     String::from_utf8(bytes[..length].to_vec()).unwrap()

@@ -11,6 +11,7 @@ use muster_control::{
 use tokio::time::Instant;
 
 use super::SessionManager;
+use crate::refused_files;
 use crate::v4::session::agent_request::AgentRequestError;
 use crate::v4::session::agent_update::{AgentUpdate, EvidenceTarget, PendingSession, UpdateKind};
 use crate::v4::session::sink::{ConnectionId, SendPermit};
@@ -192,8 +193,8 @@ impl SessionManager {
                 if let Some(info) = &mut info
                     && let Some(refused) = &info.refused_files
                 {
-                    if may_refuse_files(agent, control) {
-                        self.log_refused_files(agent, refused);
+                    if refused_files::is_for_the_log(agent, refused, control) {
+                        refused_files::warn(agent, refused, &self.refusals);
                     } else {
                         info.refused_files = None;
                     }
@@ -295,6 +296,7 @@ impl SessionManager {
                 local.epoch = Some(epoch);
                 local.opened_for = (connection, open.peer.clone());
                 local.opened_at = index;
+                local.group_files.opened(control.agents().get(agent).and_then(|agent| agent.info.merged_sum.clone()));
                 if let Some(live) = local.connection.as_mut().filter(|live| live.id == connection) {
                     live.epoch = Some(epoch);
                     live.is_state_requested = false;
@@ -347,14 +349,6 @@ impl SessionManager {
             )
         });
     }
-}
-
-/// Returns whether an agent can refuse the configuration in its group files, and the log can contain this. Without an
-/// `agent.conf`, agents report the same event, but there is nothing to refuse.
-fn may_refuse_files(agent: AgentId, control: &Control) -> bool {
-    let groups = control.agents().get(agent).map(|agent| agent.groups.clone()).unwrap_or_default();
-    control.feature_level() >= FeatureLevel::WAZUH_COMPATIBILITY
-        && groups.iter().any(|group| control.files().of(group).any(|file| file.path.as_str() == "agent.conf"))
 }
 
 /// Returns whether the log may contain the message numbers of agents' processes.

@@ -80,9 +80,17 @@ impl SessionManager {
         let Some(record) = control.agents().get(agent).filter(|record| record.holds(epoch)) else {
             return FileCheck::Done;
         };
-        let Some(bundle) = control.bundle(&record.groups) else { return FileCheck::Done };
+        let Some(bundle) = control.bundle_for(record) else { return FileCheck::Done };
         let Some(checksum) = bundle.cached_checksum() else { return FileCheck::UnknownChecksum(bundle) };
-        match local.group_files.check(checksum, now, &self.config.pushes) {
+        let mut decision = local.group_files.check(checksum, now, &self.config.pushes);
+        // An agent refuses files only once. If that report may be lost, a staged version needs another push as its proof.
+        if decision == SyncDecision::UpToDate
+            && local.group_files.may_have_missed_refusal(checksum)
+            && !control.released_commands(record).is_empty()
+        {
+            decision = SyncDecision::Push;
+        }
+        match decision {
             SyncDecision::UpToDate | SyncDecision::Wait => {}
             SyncDecision::NotTaken { tries } => {
                 self.metrics.bundles_not_taken.inc();
@@ -113,10 +121,10 @@ impl SessionManager {
         FileCheck::Done
     }
 
-    /// Records that an agent refused the configuration in its group files. It still reports their checksum.
+    /// Records that an agent refused a part of its group files. If it could unpack them, it still reports their checksum.
     pub(super) fn files_refused(&mut self, agent: AgentId, part: ShortText) {
         self.spoke(agent);
-        let Some(checksum) = self.agents.get(&agent).and_then(|local| local.group_files.newest()) else { return };
+        let Some(checksum) = self.agents.get_mut(&agent).and_then(|local| local.group_files.refuse()) else { return };
         let refused_files = Some(Shared::new(RefusedFiles { checksum: ShortText::truncated(&checksum), part }));
         let info = Some(Box::new(AgentInfo { refused_files, ..AgentInfo::default() }));
         if self.add_liveness(agent, PendingLiveness { info, ..PendingLiveness::default() }) {
@@ -124,14 +132,18 @@ impl SessionManager {
         }
     }
 
-    /// Logs that an agent refused its group files, at a limited rate, because all agents of a group may refuse them.
-    pub(super) fn log_refused_files(&self, agent: AgentId, refused: &RefusedFiles) {
-        if let Some(suppressed) = self.refusals.pass("group files") {
-            let (part, checksum) = (refused.part.as_str(), refused.checksum.as_str());
-            tracing::warn!(
-                agent_id = %agent, part, sum = checksum, suppressed,
-                "agent refused its group files, keeping its settings"
-            );
+    /// Checks the files of an agent without waiting for its next keepalive, because a staged version has reached it or
+    /// was rolled back.
+    pub(super) fn files_changed(&mut self, agent: AgentId) {
+        if self.agents.contains_key(&agent) {
+            self.file_checks_due.insert(agent);
+        }
+    }
+
+    /// Records that a new process of an agent has started.
+    pub(super) fn process_started(&mut self, agent: AgentId) {
+        if let Some(local) = self.agents.get_mut(&agent) {
+            local.group_files.started();
         }
     }
 

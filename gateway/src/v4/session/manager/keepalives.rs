@@ -106,7 +106,8 @@ fn dispensable_keepalive(agent: AgentId, local: &LocalAgent, control: &Control) 
     let session = record.session.as_ref().filter(|session| Some(session.epoch) == local.epoch)?;
     // The state alone is not enough: an update that ends the withholding may be on its way.
     let is_announced = local.withheld.is_some() && session.withholds.is_some();
-    let is_awaited = control.delivery_queue(agent).is_some() || record.key_conflict.is_some();
+    let is_awaited =
+        control.delivery_queue(agent).is_some() || record.key_conflict.is_some() || control.needs_keepalive(agent, at);
     let period = |at: Timestamp| (at.as_millis() + u64::from(agent.get()) * REFRESH_STEP) / REFRESH_INTERVAL;
     let is_refreshed = period(at) <= period(record.last_keepalive?);
     (is_announced && !is_awaited && is_refreshed).then_some(at)

@@ -26,6 +26,7 @@ impl SessionManager {
                 }
                 Event::ResponsePermitted(dispatch) => self.response_permitted(dispatch, control),
                 Event::DeliveryEnded { agent, command, .. } => self.responses.ended(*agent, *command),
+                Event::FilesChanged { agent } => self.files_changed(*agent),
                 Event::SessionEnded { .. }
                 | Event::AgentEnrolled { .. }
                 | Event::AgentGone { .. }

@@ -9,6 +9,7 @@ mod histories;
 mod keepalives;
 mod lost_agents;
 mod sessions;
+mod staged_versions;
 mod triggered_responses;
 mod upgrades;
 

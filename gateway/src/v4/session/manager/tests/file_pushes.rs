@@ -17,7 +17,7 @@ impl Scenario {
     }
 
     /// Sends a keepalive with a checksum, and runs the check that follows.
-    fn report_checksum(&mut self, agent: AgentId, checksum: &str) {
+    pub(super) fn report_checksum(&mut self, agent: AgentId, checksum: &str) {
         let info = AgentInfo { merged_sum: Some(ShortText::truncated(checksum)), ..AgentInfo::default() };
         self.say(agent, SessionMessage::Keepalive { at: self.timestamp, info: Some(Box::new(info)) });
         self.settle();
@@ -31,18 +31,18 @@ impl Scenario {
         }
     }
 
-    fn pushed(&mut self, agent: AgentId) {
+    pub(super) fn pushed(&mut self, agent: AgentId) {
         let connection = self.connections[&agent].0;
         self.manager.input(Input::Pushed { agent, connection });
         self.check_group_files();
     }
 
-    fn checksum(&self, agent: AgentId) -> String {
-        self.control.bundle(&self.agent(agent).groups).unwrap().checksum().to_string()
+    pub(super) fn checksum(&self, agent: AgentId) -> String {
+        self.control.bundle_for(self.agent(agent)).unwrap().checksum().to_string()
     }
 }
 
-fn pushes(sink: &Recorder) -> usize {
+pub(super) fn pushes(sink: &Recorder) -> usize {
     sink.0.lock().unwrap().pushed
 }
 

@@ -1,0 +1,30 @@
+//! Refusals of group files, as agents of both protocols report them.
+
+use muster_control::{AgentId, Control, FeatureLevel, RefusedFiles};
+use muster_wazuh::refused_files::BUNDLE;
+
+use crate::limits::RefusalThrottle;
+
+/// Returns whether the log gets a refusal of an agent.
+///
+/// Without an `agent.conf`, agents report the same event, but there is nothing to refuse. An agent that cannot unpack its
+/// files gets them again, and may then succeed. So this counts only for a staged version, which must not go further.
+pub(crate) fn is_for_the_log(agent: AgentId, refused: &RefusedFiles, control: &Control) -> bool {
+    let Some(agent) = control.agents().get(agent) else { return false };
+    if refused.part.as_str() == BUNDLE {
+        return !control.released_commands(agent).is_empty();
+    }
+    control.feature_level() >= FeatureLevel::WAZUH_COMPATIBILITY
+        && control.configuration_of(agent).iter().any(|part| part.path.as_str() == "agent.conf")
+}
+
+/// Logs a refusal at a limited rate, because all agents of a group may refuse its files.
+pub(crate) fn warn(agent: AgentId, refused: &RefusedFiles, throttle: &RefusalThrottle) {
+    if let Some(suppressed) = throttle.pass("group files") {
+        let (part, checksum) = (refused.part.as_str(), refused.checksum.as_str());
+        tracing::warn!(
+            agent_id = %agent, part, sum = checksum, suppressed,
+            "agent refused its group files, keeping its settings"
+        );
+    }
+}
