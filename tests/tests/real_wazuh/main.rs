@@ -17,6 +17,7 @@ mod report;
 mod router;
 mod rule;
 mod site;
+mod staging;
 mod wait;
 
 use anyhow::{Result, ensure};

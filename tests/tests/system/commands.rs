@@ -3,6 +3,7 @@
 mod large_fleet;
 mod restarts;
 mod rollouts;
+mod staged_versions;
 mod triggered_responses;
 mod upgrades;
 mod upgrades_to_v5;
