@@ -1,7 +1,8 @@
 use super::*;
 use crate::base::{AgentId, AgentSet, CommandId, FeatureLevel, Millis, Selector, Shared, Timestamp};
 use crate::command::{RolloutAction, RolloutPlan, Stage};
-use crate::group::{AssignGroup, RemoveGroups, UnassignGroup};
+use crate::group::{AssignGroup, FileContent, RemoveGroups, UnassignGroup};
+use crate::group_version::{ChangeGroupFiles, FileEdit, NewFiles, StagingPlan};
 use crate::log::Change;
 use crate::maintenance_window::schedule::tests::{berlin, schedule, sydney, utc};
 use crate::maintenance_window::{Schedule, WindowMode};
@@ -245,4 +246,25 @@ fn impossible_schedules_and_too_many_are_refused() {
     let refused = script.apply(set("web", schedule(berlin(), &["Mon"])));
     assert_eq!(refused, Outcome::Refused(WindowRefusal::TooManyGroups.into()));
     script.set_berlin_window("g0", "Tue");
+}
+
+#[test]
+fn staged_version_waits_and_its_rollback_does_not() {
+    let mut script = cluster(saturday());
+    script.set_berlin_window("web", "Sun 04:00-04:01");
+    let agent = script.scheduled_agent(&["web"]);
+    let checksum = |script: &Script| script.control.bundle_for(&script.agent(agent)).map(|bundle| bundle.checksum());
+    let before = checksum(&script);
+    let edit = FileEdit { path: "list.txt".parse().expect("a path"), content: Some(FileContent::new(&b"new"[..])) };
+    let (files, staging) = (NewFiles::Edits(vec![edit]), Some(StagingPlan::DEFAULT.into()));
+    let change = ChangeGroupFiles { group: name("web"), files, message: None, staging, based_on: None };
+    let Outcome::Version(version) = script.apply(Change::ChangeGroupFiles(change)) else { panic!("no version") };
+    let id = version.command.expect("the version is staged");
+    assert_eq!((stages(&script, id), checksum(&script) == before), (vec![Stage::Held], true));
+    script.tick_at(utc(3, 28, 2, 0));
+    script.pass(60_000);
+    assert_eq!((stages(&script, id), checksum(&script) == before), (vec![Stage::Sent], false));
+    assert!(script.control.maintenance_windows().hold_back(None, &[name("web")]), "the window has closed");
+    assert_eq!(script.control_rollout(id, RolloutAction::Cancel), Outcome::Done);
+    assert!(checksum(&script) == before, "the agent has its former files at once");
 }
