@@ -88,6 +88,9 @@ pub struct AgentHistory {
     /// Set while the agent is active and reports other group files than its current ones, unless it has refused them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub outstanding_files: Option<OutstandingFiles>,
+    /// Staged versions of the agent's groups.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub staged_versions: Vec<AgentStagedVersion>,
     /// Name in the agent's own key file, if it differs.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub own_name: Option<String>,
@@ -96,6 +99,20 @@ pub struct AgentHistory {
     pub may_enroll_until: Option<ApiTimestamp>,
     /// Log index of the state that was read.
     pub index: u64,
+}
+
+/// Staged version of a group of an agent.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct AgentStagedVersion {
+    /// Name of the group.
+    pub group: String,
+    /// Number of the version.
+    pub version: u32,
+    /// Id of the command that rolls it out.
+    pub command: u64,
+    /// Stage of the delivery to the agent. It is missing if the agent joined the group after the start.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub stage: Option<crate::commands::Stage>,
 }
 
 /// Owner and status of an agent from a log index on.

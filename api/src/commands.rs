@@ -2,6 +2,7 @@
 
 mod delivery;
 mod new_command;
+mod window_wait;
 
 use std::collections::BTreeMap;
 
@@ -14,6 +15,7 @@ pub use delivery::{
     Fallback, ReasonCount, Stage,
 };
 pub use new_command::{FailureThreshold, NewCommand, NewCommandKind, Offline, PackageType, Targets, UpgradeTo};
+pub use window_wait::{WaitingAgents, WindowWait};
 
 operations! {
     /// Lists commands, newest first.
@@ -24,9 +26,10 @@ operations! {
     GetCommand(command_id): GET "/v1/commands/{command_id}" -> CommandDeliveries;
     /// Returns the stages of all deliveries of a command in a compact form, in the order in which they started.
     GetCommandProgress(command_id): GET "/v1/commands/{command_id}/progress" -> CommandProgress;
-    /// Repeats a command with its rollout plan for the agents for which it failed, or returns the dry run of this.
+    /// Repeats a command with its rollout plan for the agents for which it failed, or returns the dry run of this. A
+    /// version that was rolled back is staged again for its whole group.
     RetryCommand(command_id): POST "/v1/commands/{command_id}/retry" -> CreateCommandResult;
-    /// Pauses, resumes or cancels a command.
+    /// Pauses, resumes or cancels a command, or lets it override maintenance windows.
     ControlCommand(command_id, steering): POST "/v1/commands/{command_id}/{steering}" -> Confirmation;
 }
 
@@ -57,6 +60,9 @@ pub struct Command {
     /// Custom package that an upgrade installs.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub package: Option<String>,
+    /// Version of group files that the command rolls out.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub configuration: Option<CommandConfiguration>,
     /// How the request named the agents.
     pub selector: CommandSelector,
     /// User that requested the command, or analysis daemon that wrote it.
@@ -100,6 +106,23 @@ impl Command {
     }
 }
 
+/// Staged version of the files of a group.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct CommandConfiguration {
+    /// Name of the group, if the caller may read it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub group: Option<String>,
+    /// Number of the version.
+    pub version: u32,
+    /// Reason that the author gave, if the caller may read the group.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub message: Option<String>,
+    /// Time for which an agent must stay connected with the new files, in seconds.
+    pub soak_seconds: u64,
+    /// Whether the command has stopped, so that the agents get the previous version again.
+    pub rolled_back: bool,
+}
+
 keywords! {
     /// Kind of a command.
     CommandKind {
@@ -111,6 +134,8 @@ keywords! {
         ActiveResponse = "active_response",
         /// Installs a package on the agent.
         Upgrade = "upgrade",
+        /// Gives the agent a staged version of the files of its group.
+        Configuration = "configuration",
     }
 }
 
@@ -139,6 +164,8 @@ keywords! {
         Failed = "failed",
         /// No delivery failed, but the command was stopped, or all its agents were removed.
         Cancelled = "cancelled",
+        /// The command of a staged version was stopped, and the agents get the previous version again.
+        RolledBack = "rolled_back",
     }
 }
 
@@ -151,6 +178,10 @@ keywords! {
         CanaryFailed = "canary_failed",
         /// A user cancelled the command.
         Cancelled = "cancelled",
+        /// Connected agents still waited for a staged version at the deadline.
+        DeadlinePassed = "deadline_passed",
+        /// No agent has confirmed a staged version.
+        NoneConfirmed = "none_confirmed",
     }
 }
 
@@ -202,6 +233,9 @@ pub struct Rollout {
     pub not_before: Option<ApiTimestamp>,
     /// What happens to agents that are not connected.
     pub offline: Offline,
+    /// Whether the command also reaches agents outside their maintenance windows.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub override_windows: bool,
 }
 
 /// The new command, or the result of a dry run.
@@ -260,6 +294,9 @@ pub struct CommandDryRun {
     /// Agents that cannot move, for an upgrade to Wazuh 5.x.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub obstacles: Option<Vec<Obstacle>>,
+    /// Agents that wait for their maintenance windows.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub windows: Option<WindowWait>,
     /// Log index of the state that was read.
     pub index: u64,
 }

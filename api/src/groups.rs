@@ -1,6 +1,9 @@
 //! Operations for the files of groups, and for changes of groups that can be undone.
 
+pub mod merged;
 pub mod rule;
+pub mod staging;
+pub mod versions;
 pub mod windows;
 
 use schemars::JsonSchema;

@@ -95,6 +95,8 @@ keywords! {
         RejectedFile = "rejected_file",
         /// Failures have stopped a command.
         StoppedCommand = "stopped_command",
+        /// A staged change of a group was rolled back, and no later change has replaced it.
+        RolledBackChange = "rolled_back_change",
         /// Agents have refused their group files.
         RefusedFiles = "refused_files",
         /// Two machines use the key of an agent.

@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Command, CommandKind};
+use super::{Command, CommandKind, WindowWait};
 use crate::ApiTimestamp;
 
 /// A command with its deliveries.
@@ -13,6 +13,9 @@ pub struct CommandDeliveries {
     pub command: Command,
     /// One page of the deliveries, sorted by agent.
     pub deliveries: Vec<CommandDelivery>,
+    /// Agents that wait for their maintenance windows.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub windows: Option<WindowWait>,
     /// Number of items on all pages.
     pub total: usize,
     /// Log index of the state that was read.
@@ -102,7 +105,7 @@ pub struct Delivery {
     /// Reason for the stage.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reason: Option<DeliveryReason>,
-    /// Reply of the agent, if it refused the command or reported a failure.
+    /// Reply of the agent, if it refused the command or reported a failure. For rejected files: the part that it named.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub answer: Option<String>,
     /// Message format, such as `com_restart`.
@@ -204,5 +207,19 @@ keywords! {
         NoEffect = "came_to_nothing",
         /// The agent did not receive the command.
         NotReceived = "not_received",
+        /// The agent reported the staged files, and stayed connected for the soak time.
+        Soaked = "soaked",
+        /// The agent rejected the staged files.
+        FilesRejected = "files_rejected",
+        /// The agent did not stay connected after it got the staged files.
+        Disappeared = "disappeared",
+        /// The agent left the group.
+        LeftGroup = "left_group",
+        /// A later group of the agent replaces all changed files.
+        Unaffected = "unaffected",
+        /// The deadline stopped the command.
+        DeadlinePassed = "deadline_passed",
+        /// The command stopped, because no agent confirmed it.
+        NoneConfirmed = "none_confirmed",
     }
 }

@@ -26,7 +26,7 @@ pub struct NewCommand {
     /// Time at which the command starts. Default: at once.
     pub not_before: Option<String>,
     /// Time at which unsent deliveries expire, at most 30 days from now. Default: one hour after the start, or one day
-    /// for an upgrade to Wazuh 5.x.
+    /// for an upgrade to Wazuh 5.x. The default counts only time in which the maintenance windows of the agents are open.
     pub deadline: Option<String>,
     /// What happens to agents that are not connected: `fail` (default) leaves them out, `wait` waits for them until the
     /// deadline.
@@ -35,6 +35,9 @@ pub struct NewCommand {
     /// Release to install. Required for upgrades, and not allowed for other commands.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub upgrade: Option<UpgradeTo>,
+    /// Also reaches agents outside their maintenance windows. The audit record says so.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub override_windows: bool,
 }
 
 impl NewCommand {
@@ -50,6 +53,7 @@ impl NewCommand {
             deadline: None,
             offline: None,
             upgrade: None,
+            override_windows: false,
         }
     }
 }
