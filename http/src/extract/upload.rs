@@ -47,6 +47,20 @@ impl<B: FromRequest<Arc<App>, Rejection = Problem>> Upload<B> {
         if self.0.body().size_hint().exact().is_some_and(|length| length <= SMALL_BYTES as u64) {
             return self.read_unchecked(app).await;
         }
+        self.read_if_allowed(app, writer, outlines).await
+    }
+
+    /// Like [`Upload::read_for_any`], but checks the permission for a small body too. Handlers need it if they can fail
+    /// before they propose their change, so that a denial still gets its audit record.
+    ///
+    /// # Errors
+    /// Those of [`Upload::read_for_any`].
+    pub(crate) async fn read_if_allowed(
+        self,
+        app: &Arc<App>,
+        writer: &WriteContext,
+        outlines: Vec<Change>,
+    ) -> Result<B, Problem> {
         match check(app, writer, outlines).await {
             Ok(()) => self.read_permitted(app).await,
             Err(problem) => {

@@ -8,11 +8,13 @@ pub(crate) mod packages;
 pub(crate) mod progress;
 pub(crate) mod representation;
 pub(crate) mod rollout;
+pub(crate) mod staged_version;
 pub(crate) mod status;
 pub(crate) mod task;
 pub(crate) mod task_list;
 pub(crate) mod task_status;
 pub(crate) mod upgrades;
+pub(crate) mod windows;
 
 use std::sync::Arc;
 

@@ -69,6 +69,7 @@ fn to_api(mark: &Mark, control: &Control, nodes: &Scope) -> Option<HistoryMark> 
                 CommandKind::Reconnect => "Reconnect of",
                 CommandKind::ActiveResponse => "Active response on",
                 CommandKind::Upgrade => "Upgrade of",
+                CommandKind::Configuration => "Staged configuration for",
             };
             let mark = plain(HistoryMarkKind::Rollout, format!("{name} {agents} agents"));
             let has_started = stored.is_none_or(|stored| stored.count(Stage::Cancelled) < *agents);

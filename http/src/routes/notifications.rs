@@ -62,7 +62,9 @@ pub(super) async fn notifications(
     let reads_agents = caller.scope(Action::AgentRead).has_all_agents();
     let is_readable = |notification: &&Notification| {
         let kind = notification.text.kind;
-        reads_agents || !(kind.is_about_agents() || kind == NotificationKind::StoppedCommand)
+        reads_agents
+            || !(kind.is_about_agents()
+                || matches!(kind, NotificationKind::StoppedCommand | NotificationKind::RolledBackChange))
     };
     let found: Vec<_> = control.notifications().iter().rev().filter(is_readable).collect();
     let (total, cluster) = (found.len(), app.replica().cluster_id().as_str());

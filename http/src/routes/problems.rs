@@ -5,6 +5,7 @@ mod flapping;
 mod open_enrollment;
 mod outstanding_files;
 mod retried;
+mod rolled_back;
 
 use std::sync::Arc;
 
@@ -58,6 +59,7 @@ pub(super) async fn problems(
             .chain(open_enrollment::open_enrollment(control, &scopes))
             .chain(manager_interfaces(control, &scopes))
             .chain(rejected_files(control, &scopes))
+            .chain(rolled_back::rolled_back_changes(control, &scopes))
             .chain(stopped_commands(control, &scopes))
             .chain(paused_policies(control, &scopes))
             .chain(refused_files(control, &agents))
@@ -163,6 +165,7 @@ fn stopped_commands<'a>(control: &'a Control, scopes: &'a ReadScopes) -> impl It
     stopped.filter(move |command| !retried::is_retried(command, control)).filter_map(move |command| {
         let head = &command.head;
         let cause = match head.state {
+            _ if head.configuration.is_some() => return None, // It is listed as a change that was rolled back.
             RolloutState::Stopped(StopCause::Failures) => "too many agents failed",
             RolloutState::Stopped(StopCause::Canary) => "a canary agent failed",
             _ => return None,

@@ -4,7 +4,9 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use muster_api::ApiTimestamp;
-use muster_api::agents::{AgentHistory, AgentTransition, AgentWarnings, KeyConflict, OutstandingFiles, RefusedFiles};
+use muster_api::agents::{
+    AgentHistory, AgentStagedVersion, AgentTransition, AgentWarnings, KeyConflict, OutstandingFiles, RefusedFiles,
+};
 use muster_control::{Action, Agent, Control, FILES_OVERDUE_AFTER, History, Timestamp, Transition};
 use muster_raft::View;
 
@@ -58,6 +60,7 @@ fn respond(view: &View, agent: &AgentRef, at: Option<Timestamp>) -> Result<ApiRe
         since: ApiTimestamp::millis(since),
         overdue: control.clock().since(since) >= FILES_OVERDUE_AFTER,
     });
+    let staged_versions = staged_versions(record, control);
     let record = Some(with_labels(record, control));
     let body = AgentHistory {
         agent,
@@ -66,11 +69,27 @@ fn respond(view: &View, agent: &AgentRef, at: Option<Timestamp>) -> Result<ApiRe
         complete,
         warnings,
         outstanding_files,
+        staged_versions,
         own_name,
         may_enroll_until,
         index: index.get(),
     };
     ApiResponse::new(index, &body)
+}
+
+/// Returns the staged versions of an agent's groups, and how far they are for this agent.
+fn staged_versions(agent: &Agent, control: &Control) -> Vec<AgentStagedVersion> {
+    let staged = agent.groups.iter().filter_map(|group| {
+        let version = control.staged_version(group)?;
+        let command = control.command(version.command()?)?;
+        Some(AgentStagedVersion {
+            group: group.to_string(),
+            version: version.number.get(),
+            command: command.head.id.get(),
+            stage: command.deliveries.get(&agent.id).map(|delivery| delivery.stage.as_str().into()),
+        })
+    });
+    staged.collect()
 }
 
 fn to_api(transition: Transition, agent: &Agent, control: &Control) -> AgentTransition {

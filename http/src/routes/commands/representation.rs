@@ -1,12 +1,15 @@
 //! Converts commands and deliveries to the types of the API.
 
 use muster_api::ApiTimestamp;
-use muster_api::commands::{self as api, CommandOutcome, CommandSelector, CommandState, DeliveryReason, Fallback};
+use muster_api::commands::{
+    self as api, CommandConfiguration, CommandOutcome, CommandSelector, CommandState, DeliveryReason, Fallback,
+};
 use muster_control::{
     AgentId, Command, CommandHead, Control, Delivery, FailureThreshold, GroupName, NodeName, Offline, Reason, Resource,
-    RolloutPlan, RolloutState, Scope, Selector, Stage, StopCause, Upgrade,
+    RolloutPlan, RolloutState, Scope, Selector, ShortText, Stage, StopCause, Upgrade, WindowMode,
 };
 
+use super::staged_version::seconds;
 use crate::routes::read_scopes::ReadScopes;
 
 /// A command without its deliveries. It counts only deliveries to agents that the caller may read.
@@ -15,19 +18,26 @@ pub(in crate::routes) struct ReadableCommand<'a> {
     scopes: &'a ReadScopes,
     /// Number of deliveries in each stage, by [`Stage::index`].
     counts: [u32; Stage::ALL.len()],
+    /// Message of the staged version, if the caller may read its group.
+    message: Option<ShortText>,
 }
 
 impl<'a> ReadableCommand<'a> {
-    /// Returns `None` if the caller may read none of the agents.
+    /// Returns `None` if the caller may read none of the agents, and not the group whose files the command rolls out.
     pub(in crate::routes) fn of(command: &'a Command, control: &Control, scopes: &'a ReadScopes) -> Option<Self> {
-        let scope = &scopes.agents;
+        let (scope, head) = (&scopes.agents, &command.head);
+        let staged =
+            head.configuration.as_deref().filter(|staged| scopes.groups.allows(Resource::Group(&staged.group)));
+        // The group may have been removed and created again since.
+        let version = staged.and_then(|staged| control.group_version(&staged.group, staged.version));
+        let message = version.filter(|version| version.command() == Some(head.id)).and_then(|version| version.message);
         if scope.has_all_agents() {
-            return Some(Self { command, scopes, counts: Stage::ALL.map(|stage| command.count(stage)) });
+            return Some(Self { command, scopes, counts: Stage::ALL.map(|stage| command.count(stage)), message });
         }
         let mut counts = [0; Stage::ALL.len()];
         let readable = command.deliveries.iter().filter(|(agent, _)| is_readable(control, scope, **agent));
         readable.for_each(|(_, delivery)| counts[delivery.stage.index()] += 1);
-        counts.iter().any(|count| *count > 0).then_some(Self { command, scopes, counts })
+        (staged.is_some() || counts.iter().any(|count| *count > 0)).then_some(Self { command, scopes, counts, message })
     }
 
     /// Returns the command as the caller may read it.
@@ -53,6 +63,13 @@ impl<'a> ReadableCommand<'a> {
             active_response: head.active_response.as_ref().map(|response| response.command.as_str().to_owned()),
             version,
             package,
+            configuration: head.configuration.as_deref().map(|staged| CommandConfiguration {
+                group: self.scopes.groups.allows(Resource::Group(&staged.group)).then(|| staged.group.to_string()),
+                version: staged.version.get(),
+                message: self.message.as_ref().map(ToString::to_string),
+                soak_seconds: seconds(staged.soak),
+                rolled_back: stopped_by.is_some(),
+            }),
             selector: selector(head, self.scopes),
             issuer: issuer(self.command, self.scopes).map(str::to_owned),
             issued_at: ApiTimestamp::millis(head.issued_at),
@@ -74,7 +91,14 @@ impl<'a> ReadableCommand<'a> {
     fn outcome(&self) -> CommandOutcome {
         let has_success = self.count(|stage| matches!(stage, Stage::Confirmed | Stage::Written)) > 0;
         let is_stopped = matches!(self.command.head.state, RolloutState::Stopped(_));
-        if self.count(Stage::is_failure) > 0 {
+        if self.command.head.configuration.is_some() {
+            // Agents that the rollout has passed over get the version too, when it is current.
+            match (is_stopped, self.count(Stage::is_failure)) {
+                (true, _) => CommandOutcome::RolledBack,
+                (false, 0) => CommandOutcome::Succeeded,
+                (false, _) => CommandOutcome::PartlyFailed,
+            }
+        } else if self.count(Stage::is_failure) > 0 {
             if has_success { CommandOutcome::PartlyFailed } else { CommandOutcome::Failed }
         } else if self.count(|stage| stage == Stage::Cancelled) > 0 && (is_stopped || !has_success) {
             CommandOutcome::Cancelled
@@ -119,19 +143,25 @@ pub(in crate::routes) fn is_readable(control: &Control, scope: &Scope, agent: Ag
 }
 
 fn rollout(plan: &RolloutPlan) -> api::Rollout {
-    let RolloutPlan { max_in_flight, stop_after, canaries, not_before, deadline: _, offline } = *plan;
+    let RolloutPlan { max_in_flight, stop_after, canaries, not_before, deadline: _, offline, windows } = *plan;
     api::Rollout {
         max_in_flight,
-        stop_after_failures: stop_after.map(|threshold| match threshold {
-            FailureThreshold::Count(count) => api::FailureThreshold::Count(count),
-            FailureThreshold::Percent(percent) => api::FailureThreshold::Percent(format!("{percent}%")),
-        }),
+        stop_after_failures: stop_after.map(failure_threshold),
         canary: canaries,
         not_before: not_before.map(ApiTimestamp::millis),
         offline: match offline {
             Offline::Fail => api::Offline::Fail,
             Offline::Wait => api::Offline::Wait,
         },
+        override_windows: windows == Some(WindowMode::Override),
+    }
+}
+
+/// Returns a threshold in the form of a request.
+pub(in crate::routes) fn failure_threshold(threshold: FailureThreshold) -> api::FailureThreshold {
+    match threshold {
+        FailureThreshold::Count(count) => api::FailureThreshold::Count(count),
+        FailureThreshold::Percent(percent) => api::FailureThreshold::Percent(format!("{percent}%")),
     }
 }
 
@@ -164,6 +194,7 @@ pub(in crate::routes) fn delivery_state(agent: AgentId, delivery: &Delivery) -> 
         reason: delivery.reason.as_ref().map(delivery_reason),
         answer: match &delivery.reason {
             Some(Reason::Refused(text) | Reason::UpgradeFailed(text)) => Some(text.to_string()),
+            Some(Reason::FilesRejected(part)) => Some(part.to_string()),
             _ => None,
         },
         form: delivery.format.map(|format| format.as_str().to_owned()),
@@ -193,17 +224,27 @@ pub(super) fn delivery_reason(reason: &Reason) -> DeliveryReason {
         Reason::Stopped(StopCause::Failures) => DeliveryReason::TooManyFailures,
         Reason::Stopped(StopCause::Canary) => DeliveryReason::CanaryFailed,
         Reason::Stopped(StopCause::Cancelled) => DeliveryReason::Cancelled,
+        Reason::Stopped(StopCause::Deadline) => DeliveryReason::DeadlinePassed,
+        Reason::Stopped(StopCause::Unproven) => DeliveryReason::NoneConfirmed,
         Reason::TransferringPackage => DeliveryReason::PackageInTransfer,
         Reason::Upgraded => DeliveryReason::Upgraded,
         Reason::UpgradeFailed(_) => DeliveryReason::NoEffect,
         Reason::NotReceived => DeliveryReason::NotReceived,
+        Reason::Soaked => DeliveryReason::Soaked,
+        Reason::FilesRejected(_) => DeliveryReason::FilesRejected,
+        Reason::Disappeared => DeliveryReason::Disappeared,
+        Reason::LeftGroup => DeliveryReason::LeftGroup,
+        Reason::Unaffected => DeliveryReason::Unaffected,
     }
 }
 
-const fn stop_cause(cause: StopCause) -> api::StopCause {
+/// Returns the keyword of a cause.
+pub(in crate::routes) const fn stop_cause(cause: StopCause) -> api::StopCause {
     match cause {
         StopCause::Failures => api::StopCause::TooManyFailures,
         StopCause::Canary => api::StopCause::CanaryFailed,
         StopCause::Cancelled => api::StopCause::Cancelled,
+        StopCause::Deadline => api::StopCause::DeadlinePassed,
+        StopCause::Unproven => api::StopCause::NoneConfirmed,
     }
 }

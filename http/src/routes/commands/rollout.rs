@@ -1,7 +1,8 @@
-//! `POST /v1/commands`, and `POST /v1/commands/{id}/` with `pause`, `resume` or `cancel`.
+//! `POST /v1/commands`, and `POST /v1/commands/{id}/` with `pause`, `resume`, `cancel` or `override-windows`.
 
 mod dry_run;
-mod request;
+pub(crate) mod request;
+mod restage;
 pub(crate) mod retry;
 
 use std::sync::Arc;
@@ -28,7 +29,7 @@ use crate::response::problem::Problem;
 use crate::routes::agents;
 use crate::routes::agents::filter::Filter;
 use crate::routes::agents::selection::possible;
-use crate::routes::commands::{migration, packages};
+use crate::routes::commands::{migration, packages, windows};
 use request::{TargetSpec, to_change};
 
 pub(in crate::routes) struct CreateParams {
@@ -54,7 +55,9 @@ pub(in crate::routes) async fn create(
     Json(body): Json<NewCommand>,
 ) -> Result<ApiResponse<CreateCommandResult>, Problem> {
     let request = serde_json::to_vec(&body).map_err(|error| Problem::internal(&error))?;
+    let mode = windows::mode(&app, body.override_windows, body.deadline.is_some());
     let (mut roll_out, selection) = to_change(body, writer.user(), app.config().manager_version, app.replica().now())?;
+    roll_out.plan.windows = mode;
     let action = roll_out.issue.kind.action();
     let writer = if let TargetSpec::Query(_, query) = &selection { writer.selected_by(query) } else { writer };
     let mut failures = FailedItems::default();
@@ -131,7 +134,7 @@ async fn matching_agents(
     app.scan(caller.view, agents, select).await.map_err(Problem::before_change)
 }
 
-/// Pauses, resumes or cancels a command.
+/// Pauses, resumes or cancels a command, or lets it override maintenance windows.
 pub(in crate::routes) async fn control(
     writer: WriteContext,
     State(app): State<Arc<App>>,
@@ -144,6 +147,7 @@ pub(in crate::routes) async fn control(
         RolloutAction::Pause => "paused",
         RolloutAction::Resume => "resumed",
         RolloutAction::Cancel => "cancelled",
+        RolloutAction::OverrideWindows => "no longer bound to maintenance windows",
     };
     Ok(ApiResponse::new(index, &Confirmation::new(format!("Command {command} is {done}.")))?.with_command(command))
 }
@@ -155,11 +159,12 @@ impl Segment for RolloutAction {
             "pause" => Ok(Self::Pause),
             "resume" => Ok(Self::Resume),
             "cancel" => Ok(Self::Cancel),
+            "override-windows" => Ok(Self::OverrideWindows),
             _ => Err(Problem::no_route()),
         }
     }
 
     fn schema() -> Value {
-        schema::words(["pause", "resume", "cancel"])
+        schema::words(["pause", "resume", "cancel", "override-windows"])
     }
 }

@@ -10,6 +10,7 @@ use muster_control::{AgentId, Command, CommandId, CommandKind, Control, Stage};
 use muster_raft::View;
 
 use super::representation::{ReadableCommand, delivery_state};
+use super::windows::waiting_in;
 use crate::app::App;
 use crate::extract::read_context::ReadContext;
 use crate::list::{Overflow, Page};
@@ -110,8 +111,12 @@ pub(in crate::routes) async fn command(
             name: view.control.agents().get(agent).map(|agent| agent.name.to_string()),
             prove_by: prove_by(&view.control, id, agent),
         });
+        let windows = waiting_in(&view.control, &scopes, command);
         let (command, deliveries) = (head.to_api(), deliveries.collect());
-        ApiResponse::new(view.index, &CommandDeliveries { command, deliveries, total, index: view.index.get() })
+        ApiResponse::new(
+            view.index,
+            &CommandDeliveries { command, deliveries, windows, total, index: view.index.get() },
+        )
     })
     .await
 }

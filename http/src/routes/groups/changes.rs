@@ -22,6 +22,7 @@ use crate::request::params::{FromQuery, NoParams, Params, PathParams, group_name
 use crate::request::query::Query;
 use crate::response::api_response::ApiResponse;
 use crate::response::problem::Problem;
+use crate::routes::groups::staging::{confirm, rollout_of, staged_message};
 use crate::routes::read_scopes::ReadScopes;
 
 pub(in crate::routes) struct ChangesParams {
@@ -150,8 +151,11 @@ pub(in crate::routes) async fn undo(
 ) -> Result<ApiResponse<Confirmation>, Problem> {
     let change = Change::UndoGroupChange(LogIndex::new(change));
     let Proposed { index, outcome } = app.propose(&writer, change).await?;
+    let command = if outcome == Outcome::Done { rollout_of(&app, index, None).await } else { None };
     let message = match outcome {
-        Outcome::Done => "The former content of the group files is back.".to_owned(),
+        Outcome::Done => {
+            command.map_or_else(|| "The former content of the group files is back.".to_owned(), staged_message)
+        }
         Outcome::Agents(PerAgent { done, refused, .. }) => match refused.first() {
             Some(first) if done.is_empty() => return Err(Problem::from_refusal(first.refusal, index)),
             Some(first) => {
@@ -162,7 +166,7 @@ pub(in crate::routes) async fn undo(
         },
         other => return Err(unexpected(other, index)),
     };
-    ApiResponse::new(index, &Confirmation::new(message))
+    confirm(index, &Confirmation::new(message), command)
 }
 
 #[cfg(test)]

@@ -18,6 +18,7 @@ use crate::response::problem::Problem;
 use crate::routes::groups::agent_conf::{
     CheckedConfiguration, ConfigurationBody, ConfigurationCheck, check_configuration, require_content,
 };
+use crate::routes::groups::staging::{confirm, rollout_of, staged_message};
 use crate::routes::import::staging::PartId;
 
 pub(in crate::routes) struct PutParams {
@@ -58,14 +59,15 @@ pub(in crate::routes) async fn put_file(
         CheckedConfiguration { content, warnings: Vec::new() }
     };
     let message = format!("File '{path}' of group '{group}' was written.");
-    let put = PutGroupFile { group, path, content, keep };
+    let put = PutGroupFile { group: group.clone(), path, content, keep };
     if let Some(part_id) = part_id {
         let stored = Confirmation::new("The file is stored until the import is committed.");
         let index = part_id.store(&app, &writer, ImportPart::File(put)).await?;
         return ApiResponse::new(index, &stored.with_warnings(warnings));
     }
     let index = app.propose_whole(&writer, Change::PutGroupFile(put)).await?;
-    ApiResponse::new(index, &Confirmation::new(message).with_warnings(warnings))
+    let command = rollout_of(&app, index, Some(&group)).await;
+    confirm(index, &Confirmation::new(command.map_or(message, staged_message)).with_warnings(warnings), command)
 }
 
 /// Removes a file of a group.
@@ -77,6 +79,8 @@ pub(in crate::routes) async fn remove_file(
     _: NoBody,
 ) -> Result<ApiResponse<Confirmation>, Problem> {
     let message = format!("File '{path}' of group '{group}' was removed.");
-    let index = app.propose_whole(&writer, Change::RemoveGroupFile(RemoveGroupFile { group, path })).await?;
-    ApiResponse::new(index, &Confirmation::new(message))
+    let remove = RemoveGroupFile { group: group.clone(), path };
+    let index = app.propose_whole(&writer, Change::RemoveGroupFile(remove)).await?;
+    let command = rollout_of(&app, index, Some(&group)).await;
+    confirm(index, &Confirmation::new(command.map_or(message, staged_message)), command)
 }

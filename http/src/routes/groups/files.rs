@@ -28,6 +28,7 @@ use crate::response::problem::Problem;
 use crate::routes::groups::agent_conf;
 use crate::routes::groups::agent_conf::{ConfigurationBody, ConfigurationCheck, check_configuration};
 use crate::routes::groups::checksum::Checksum;
+use crate::routes::groups::staging;
 
 const TABLE: Table<2> = Table(["filename", "hash"]);
 
@@ -88,7 +89,7 @@ pub(crate) async fn configuration(
     app.scan(caller.view, cost, read).await
 }
 
-/// Replaces the configuration of a group.
+/// Replaces the configuration of a group, or stages it if the group requires this.
 pub(crate) async fn configure(
     writer: WriteContext,
     State(app): State<Arc<App>>,
@@ -102,10 +103,12 @@ pub(crate) async fn configure(
     let Xml(text) = upload.read(&app, &writer, outline).await?;
     agent_conf::require_content(text.as_bytes())?;
     let checked = check_configuration(&writer, &app, &group, ConfigurationBody::Xml(text), check, true).await?;
-    let put = PutGroupFile { group, path: FilePath::agent_conf(), content: checked.content, keep: false };
+    let put =
+        PutGroupFile { group: group.clone(), path: FilePath::agent_conf(), content: checked.content, keep: false };
     let index = app.propose_whole(&writer, Change::PutGroupFile(put)).await?;
     let confirmation = Confirmation::new("Agent configuration was successfully updated");
-    ApiResponse::new(index, &confirmation.with_warnings(checked.warnings))
+    let command = staging::rollout_of(&app, index, Some(&group)).await;
+    staging::confirm(index, &confirmation.with_warnings(checked.warnings), command)
 }
 
 pub(crate) struct FilesParams {

@@ -36,7 +36,8 @@ fn recent_changes(agent: &Agent, now: Timestamp) -> Option<Vec<Transition>> {
 /// Returns whether agents connect again after this command.
 fn closes_connections(command: &Command) -> bool {
     match command.head.kind {
-        CommandKind::Restart | CommandKind::Reconnect | CommandKind::Upgrade => true,
+        // Windows agents, and agents before 4.14, restart to load new files.
+        CommandKind::Restart | CommandKind::Reconnect | CommandKind::Upgrade | CommandKind::Configuration => true,
         CommandKind::ActiveResponse => {
             command.head.active_response.as_ref().is_some_and(|response| response.may_restart_agent())
         }

@@ -16,7 +16,9 @@ pub(super) fn outstanding_files(
     let candidates: Vec<&Agent> = match index.and_then(|index| index.get(control, Content::Classes)) {
         Some(index) => {
             let active = index.by_class(Facet::Connection, |agent| agent.shown_status() == Status::Active);
-            let rows = active.and(index.by_class(Facet::Files, |agent| !control.is_synced(agent)));
+            // While a version is staged, members of a class can have different files.
+            let is_staged = |agent: &Agent| agent.groups.iter().any(|group| control.staged_version(group).is_some());
+            let rows = active.and(index.by_class(Facet::Files, |agent| is_staged(agent) || !control.is_synced(agent)));
             index.ids(&rows).filter_map(|id| agents.get(id)).map(|agent| &**agent).collect()
         }
         None => agents.iter().map(|agent| &**agent).collect(),

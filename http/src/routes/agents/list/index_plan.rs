@@ -8,7 +8,7 @@ use crate::list::Search;
 use crate::routes::agents::column_search::ColumnSearch;
 use crate::routes::agents::field::Field;
 use crate::routes::agents::filter::{Condition, ValueTest};
-use crate::routes::agents::row::{Row, Value};
+use crate::routes::agents::row::{NOT_SYNCED, Row, Value};
 use crate::routes::agents::search::{AgentSearch, is_within_part, searched_fields};
 
 /// Largest number of parts of a search with wildcards that are searched in the index.
@@ -32,8 +32,12 @@ impl<'a> IndexPlan<'a> {
     pub(super) fn new(request: &Request<'a>) -> Option<Self> {
         let (on_classes, on_ids, literals) = Default::default();
         let mut plan = Self { request: *request, on_classes, on_ids, contained: None, literals, is_exact: true };
+        // While a version is staged, members of a class can differ in whether they have their files.
+        let is_staged = request.control.has_staged_versions();
         for condition in request.filter.on_registered() {
-            match (condition, facet(&condition.fields())) {
+            let fields = condition.fields();
+            let is_individual = is_staged && fields.contains(&Field::GroupConfigStatus);
+            match (condition, facet(&fields).filter(|_| !is_individual)) {
                 (Condition::Contained(search), _) => plan.contained = Some(search),
                 (Condition::Value(Field::Id, test), _) => plan.on_ids.push(test),
                 (_, Some(facet)) => plan.on_classes[facet as usize].push(condition),
@@ -44,8 +48,11 @@ impl<'a> IndexPlan<'a> {
             // The index has no times. With wildcards, it finds too many agents, so it cannot find the others.
             let has_numbers = search.is_numeric() || search.number().is_some();
             let literals = search.literals();
-            let is_usable =
-                !has_numbers && (search.keeps(true) || !search.has_wildcards()) && literals.iter().all(is_within_part);
+            let is_individual = is_staged && literals.iter().any(|literal| literal.is_in(NOT_SYNCED));
+            let is_usable = !has_numbers
+                && !is_individual
+                && (search.keeps(true) || !search.has_wildcards())
+                && literals.iter().all(is_within_part);
             plan.is_exact &= is_usable && !search.has_wildcards();
             if is_usable {
                 plan.literals = literals.into_iter().take(MAX_LITERALS).collect();

@@ -3,11 +3,13 @@
 use std::collections::BTreeMap;
 
 use muster_api::commands::{CommandDryRun, Obstacle, TargetCount};
-use muster_control::{Action, Agent, Permissions, RollOut};
+use muster_control::{Action, Agent, AgentId, Permissions, RollOut};
 use muster_raft::View;
 
 use crate::response::envelope::FailedItems;
 use crate::response::problem::Problem;
+use crate::routes::commands::windows::waiting;
+use crate::routes::read_scopes::ReadScopes;
 
 /// Returns the expected result for the current state. `failed` contains ids that no agent can have.
 ///
@@ -25,6 +27,20 @@ pub(super) fn result(
     let (targets, refused) = preview.map_err(|refusal| Problem::from_refusal(refusal, view.index))?;
     let mut failed_items = failed;
     failed_items.add_agents(&refused);
+    let plan = view.control.plan_for_windows(roll_out.plan, &targets).ok();
+    let scopes = ReadScopes::of(permissions);
+    Ok(CommandDryRun {
+        total_failed_items: failed_items.len(),
+        failed_items: failed_items.to_vec(),
+        warnings: Some(warnings.to_vec()).filter(|warnings| !warnings.is_empty()),
+        obstacles,
+        windows: plan.and_then(|plan| waiting(&view.control, &scopes, &plan, targets.iter().copied())),
+        ..of_targets(view, &targets, permissions)
+    })
+}
+
+/// Returns the result for a command that reaches exactly these agents.
+pub(super) fn of_targets(view: &View, targets: &[AgentId], permissions: &Permissions) -> CommandDryRun {
     let readable = permissions.scope(Action::AgentRead);
     let agents = targets.iter().filter_map(|id| view.control.agents().get(*id)).map(|agent| &**agent);
     let agents: Vec<&Agent> = agents.filter(|agent| readable.allows(agent.as_resource())).collect();
@@ -32,19 +48,20 @@ pub(super) fn result(
         let node = agent.session_node().and_then(|node| view.control.node(node));
         node.map(|node| node.name.to_string())
     };
-    Ok(CommandDryRun {
+    CommandDryRun {
         targets: targets.len(),
         connected: agents.iter().filter(|agent| agent.is_connected()).count(),
         nodes: count_by(&agents, |agent| vec![node(agent)]),
         groups: count_by(&agents, |agent| agent.groups.iter().map(|group| Some(group.to_string())).collect()),
         versions: count_by(&agents, |agent| vec![agent.info.version.as_ref().map(ToString::to_string)]),
         systems: count_by(&agents, |agent| vec![system(agent)]),
-        total_failed_items: failed_items.len(),
-        failed_items: failed_items.to_vec(),
-        warnings: Some(warnings.to_vec()).filter(|warnings| !warnings.is_empty()),
-        obstacles,
+        total_failed_items: 0,
+        failed_items: Vec::new(),
+        warnings: None,
+        obstacles: None,
+        windows: None,
         index: view.index.get(),
-    })
+    }
 }
 
 /// Returns the operating system, such as `Debian GNU/Linux 12`.

@@ -39,7 +39,11 @@ fn release(upgrade: &UpgradeTo, manager: AgentVersion) -> Result<Upgrade, Proble
     RequestedRelease::new(version, upgrade.force, kind)?.under_or_wazuh_5(manager).map(Upgrade::Release)
 }
 
-fn failure_threshold(threshold: &api::FailureThreshold) -> Result<FailureThreshold, Problem> {
+/// Parses a number of failures, or a percentage.
+///
+/// # Errors
+/// If it is out of range.
+pub(in crate::routes) fn failure_threshold(threshold: &api::FailureThreshold) -> Result<FailureThreshold, Problem> {
     let parsed = match threshold {
         api::FailureThreshold::Count(count) => Some(FailureThreshold::Count(*count)).filter(|_| *count > 0),
         api::FailureThreshold::Percent(share) => percent(share).map(FailureThreshold::Percent),
@@ -115,6 +119,7 @@ fn plan(body: &NewCommand, now: Timestamp, send_within: Millis) -> Result<Rollou
             Some(api::Offline::Wait) => Offline::Wait,
             _ => Offline::Fail,
         },
+        windows: None,
     })
 }
 
@@ -183,7 +188,10 @@ mod tests {
         let plan = with("kind", json!("reconnect")).unwrap();
         let (max_in_flight, stop_after, not_before, offline) = (None, None, None, Offline::Fail);
         let deadline = NOW.plus(SEND_WITHIN);
-        assert_eq!(plan, RolloutPlan { max_in_flight, stop_after, canaries: 0, not_before, deadline, offline });
+        assert_eq!(
+            plan,
+            RolloutPlan { max_in_flight, stop_after, canaries: 0, not_before, deadline, offline, windows: None }
+        );
     }
 
     #[test]

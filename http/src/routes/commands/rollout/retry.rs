@@ -11,7 +11,7 @@ use muster_control::{
 use muster_raft::View;
 
 use super::request::SEND_WITHIN;
-use super::start;
+use super::{restage, start};
 use crate::app::App;
 use crate::extract::body::NoBody;
 use crate::extract::write_context::WriteContext;
@@ -21,6 +21,7 @@ use crate::response::api_response::ApiResponse;
 use crate::response::envelope::FailedItems;
 use crate::response::problem::Problem;
 use crate::routes::commands::representation::ReadableCommand;
+use crate::routes::commands::windows;
 use crate::routes::read_scopes::ReadScopes;
 
 pub(in crate::routes) struct RetryParams {
@@ -29,6 +30,8 @@ pub(in crate::routes) struct RetryParams {
     cancelled: bool,
     /// Replaces the setting of the earlier command.
     offline: Option<Offline>,
+    /// Whether to ignore maintenance windows. The new command does not inherit this.
+    override_windows: bool,
 }
 
 impl FromQuery for RetryParams {
@@ -37,6 +40,7 @@ impl FromQuery for RetryParams {
             dry_run: query.flag("dry_run")?,
             cancelled: query.flag("cancelled")?,
             offline: query.word("offline", &[("fail", Offline::Fail), ("wait", Offline::Wait)])?,
+            override_windows: query.flag("override_windows")?,
         })
     }
 }
@@ -47,10 +51,13 @@ pub(in crate::routes) async fn retry(
     writer: WriteContext,
     State(app): State<Arc<App>>,
     PathParams(id): PathParams<CommandId>,
-    Params(RetryParams { dry_run, cancelled, offline }): Params<RetryParams>,
+    Params(RetryParams { dry_run, cancelled, offline, override_windows }): Params<RetryParams>,
     _: NoBody,
 ) -> Result<ApiResponse<CreateCommandResult>, Problem> {
     let caller = writer.read(&app).await?;
+    if caller.view.control.command(id).is_some_and(|command| command.head.configuration.is_some()) {
+        return restage::restage(&app, &writer, caller, id, dry_run, override_windows).await;
+    }
     let (scopes, user, now) = (ReadScopes::of(caller.permissions()), writer.user().clone(), app.replica().now());
     let cost = caller.view.control.command(id).map_or(0, |command| command.deliveries.len());
     let repeat = move |view: &View| {
@@ -71,8 +78,9 @@ pub(in crate::routes) async fn retry(
             IssueCommand::new(command.head.kind, Selector::Agents(agents), Some(user), plan.deadline.since(now));
         Ok(RollOut { issue: IssueCommand { upgrade: command.head.upgrade.clone(), ..issue }, plan })
     };
-    let roll_out = app.scan(caller.view, cost, repeat).await.map_err(Problem::before_change)?;
-    let request = format!("retry {id} {cancelled} {offline:?}");
+    let mut roll_out = app.scan(caller.view, cost, repeat).await.map_err(Problem::before_change)?;
+    roll_out.plan.windows = windows::mode(&app, override_windows, false);
+    let request = format!("retry {id} {cancelled} {offline:?}{}", if override_windows { " override" } else { "" });
     start(&app, &writer, request.as_bytes(), roll_out, FailedItems::default(), dry_run).await
 }
 
@@ -88,5 +96,6 @@ fn plan(earlier: &CommandHead, offline: Option<Offline>, now: Timestamp) -> Roll
         not_before: None,
         deadline: now.plus(earlier.send_before.since(began)).max(now.plus(SEND_WITHIN)),
         offline: offline.or(plan.map(|plan| plan.offline)).unwrap_or(Offline::Fail),
+        windows: None,
     }
 }
