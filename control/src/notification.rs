@@ -49,17 +49,21 @@ pub enum NotificationKind {
     /// Two machines use the key of one agent.
     #[n(8)]
     KeyConflict,
+    /// A staged change of a group was rolled back, and no user has cancelled it.
+    #[n(9)]
+    RolledBackChange,
 }
 
 impl NotificationKind {
     /// All kinds. The first ones are reported first.
-    pub const ALL: [Self; 9] = [
+    pub const ALL: [Self; 10] = [
         Self::LostNode,
         Self::ReturnedNode,
         Self::QuorumAtRisk,
         Self::LowDiskSpace,
         Self::ExpiringCertificate,
         Self::StoppedCommand,
+        Self::RolledBackChange,
         Self::SilentAgents,
         Self::RefusedFiles,
         Self::KeyConflict,
@@ -74,6 +78,7 @@ impl NotificationKind {
             Self::LowDiskSpace => "low_disk_space",
             Self::ExpiringCertificate => "expiring_certificate",
             Self::StoppedCommand => "stopped_command",
+            Self::RolledBackChange => "rolled_back_change",
             Self::SilentAgents => "silent_agents",
             Self::RefusedFiles => "refused_files",
             Self::KeyConflict => "key_conflict",

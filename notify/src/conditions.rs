@@ -42,7 +42,10 @@ impl Conditions<'_> {
         });
         // The first start with a receiver does not report old commands.
         let commands = self.control.commands().filter(|command| command.was_stopped_recently(self.now));
-        let commands = commands.map(|command| (NotificationKind::StoppedCommand, command.head.id.get()));
+        let commands = commands.flat_map(|command| {
+            let kinds = [NotificationKind::StoppedCommand, NotificationKind::RolledBackChange];
+            kinds.map(|kind| (kind, command.head.id.get()))
+        });
         let agents = self.control.agents().iter().flat_map(|agent| self.of_agent(agent));
         let candidates = lost.chain([(NotificationKind::QuorumAtRisk, 0)]).chain(nodes).chain(commands).chain(agents);
         let mut found: Vec<_> = candidates
@@ -73,7 +76,12 @@ impl Conditions<'_> {
             NotificationKind::StoppedCommand => {
                 let command = self.control.command(CommandId::new(key.object))?;
                 let failed = [StopCause::Failures, StopCause::Canary].map(RolloutState::Stopped);
-                failed.contains(&command.head.state).then_some(0)
+                (command.head.configuration.is_none() && failed.contains(&command.head.state)).then_some(0)
+            }
+            NotificationKind::RolledBackChange => {
+                let head = &self.control.command(CommandId::new(key.object))?.head;
+                let has_failed = matches!(head.state, RolloutState::Stopped(cause) if cause != StopCause::Cancelled);
+                (head.configuration.is_some() && has_failed).then_some(0)
             }
             // Only the time in the log is the same for every leader.
             NotificationKind::SilentAgents => agent()?.last_keepalive.map(Timestamp::as_millis),

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use muster_control::{AgentId, CommandId, ConditionKey, NodeId, NotificationKind, NotificationText, ShortText};
+use muster_control::{AgentId, CommandId, ConditionKey, NodeId, NotificationKind, NotificationText, Reason, ShortText};
 
 use crate::conditions::Conditions;
 use crate::time_format::iso;
@@ -69,6 +69,9 @@ fn title(kind: NotificationKind, count: usize, name: &str) -> String {
             (format!("A certificate of node {name} expires soon"), "nodes have certificates that expire soon")
         }
         NotificationKind::StoppedCommand => (format!("Command {name} was stopped"), "commands were stopped"),
+        NotificationKind::RolledBackChange => {
+            (format!("The change to {name} was rolled back"), "changes were rolled back")
+        }
         NotificationKind::SilentAgents => (format!("Agent {name} is silent"), "agents are silent"),
         NotificationKind::RefusedFiles => {
             (format!("Agent {name} refused its group files"), "agents refused their group files")
@@ -91,6 +94,9 @@ const fn detail(kind: NotificationKind) -> &'static str {
         NotificationKind::LowDiskSpace => "Below raft.disk_reserve, a node accepts no changes. Free disk space.",
         NotificationKind::ExpiringCertificate => "Replace the certificate and restart the node.",
         NotificationKind::StoppedCommand => "Too many agents failed. The remaining agents do not get the command.",
+        NotificationKind::RolledBackChange => {
+            "Agents did not confirm it. All members of the group get the previous version."
+        }
         NotificationKind::SilentAgents => "Nothing was received for longer than the limit of the group.",
         NotificationKind::RefusedFiles => "The old settings stay in use. Correct agent.conf of the group.",
         NotificationKind::KeyConflict => "One of the machines is refused. Enroll it again.",
@@ -104,6 +110,15 @@ fn name(key: ConditionKey, conditions: &Conditions<'_>) -> String {
             let command = conditions.control.command(CommandId::new(key.object));
             let kind = command.map_or("unknown", |command| command.head.kind.as_str());
             format!("{} ({})", key.object, kind.replace('_', " "))
+        }
+        NotificationKind::RolledBackChange => {
+            let command = conditions.control.command(CommandId::new(key.object));
+            match command.and_then(|command| command.head.configuration.as_deref()) {
+                Some(staged) => {
+                    format!("version {} of group {} (command {})", staged.version, staged.group, key.object)
+                }
+                None => format!("a group (command {})", key.object),
+            }
         }
         kind if kind.is_about_agents() => {
             let agent = conditions.control.agents().get(agent_id(key));
@@ -120,6 +135,18 @@ fn node_name(id: u64, conditions: &Conditions<'_>) -> String {
 
 fn agent_id(key: ConditionKey) -> AgentId {
     AgentId::new(u32::try_from(key.object).unwrap_or(u32::MAX))
+}
+
+/// Returns the first agent for which a staged change failed, with the reason.
+fn failed_agent(command: CommandId, conditions: &Conditions<'_>) -> Option<String> {
+    let deliveries = &conditions.control.command(command)?.deliveries;
+    let (id, delivery) = deliveries.iter().find(|(_, delivery)| delivery.stage.is_failure())?;
+    let name = conditions.control.agents().get(*id).map_or_else(|| id.to_string(), |agent| agent.name.to_string());
+    Some(match &delivery.reason {
+        Some(Reason::FilesRejected(part)) => format!("{name} rejected {part}"),
+        Some(Reason::Disappeared) => format!("{name} did not stay connected"),
+        _ => format!("{name} did not report the files"),
+    })
 }
 
 /// Returns the name of an object with a fact that helps to find the cause.
@@ -147,6 +174,7 @@ fn example(key: ConditionKey, conditions: &Conditions<'_>) -> String {
             let conflict = agent.and_then(|agent| agent.key_conflict.as_deref());
             conflict.map(|conflict| format!("{} is refused", conflict.peer))
         }
+        NotificationKind::RolledBackChange => failed_agent(CommandId::new(key.object), conditions),
         NotificationKind::LostNode
         | NotificationKind::ReturnedNode
         | NotificationKind::QuorumAtRisk
