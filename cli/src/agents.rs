@@ -3,6 +3,7 @@
 mod add_command;
 mod change;
 mod explanation;
+mod group_files;
 mod label;
 mod list;
 mod listing;
@@ -51,6 +52,8 @@ pub enum AgentsCommand {
     Assign(change::AssignArgs),
     /// Runs an active response on agents. They do not report its result.
     Respond(change::RespondArgs),
+    /// Shows the merged configuration and the files of an agent, with the group and version that each part comes from.
+    Files(group_files::FilesArgs),
     /// Asks a connected agent for a section of the configuration that it uses.
     Config(runtime::ConfigArgs),
     /// Asks a connected agent for its statistics.
@@ -93,6 +96,7 @@ pub async fn run(command: &AgentsCommand) -> anyhow::Result<()> {
         AgentsCommand::Remove(args) => change::remove(args).await,
         AgentsCommand::Assign(args) => change::assign(args).await,
         AgentsCommand::Respond(args) => change::respond(args).await,
+        AgentsCommand::Files(args) => group_files::run(args).await,
         AgentsCommand::Config(args) => runtime::config(args).await,
         AgentsCommand::Stats(args) => runtime::stats(args).await,
         AgentsCommand::Deliveries(args) => runtime::deliveries(args).await,

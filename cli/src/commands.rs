@@ -1,8 +1,10 @@
 //! `muster commands`: commands to agents and their progress.
 
-mod progress;
+pub(crate) mod progress;
 pub(crate) mod report;
 mod retry;
+pub(crate) mod staged;
+pub(crate) mod windows;
 
 use clap::{Args, Subcommand};
 use muster_api::commands::{
@@ -40,7 +42,7 @@ const OPEN: [Column<CommandDelivery>; 5] = [
 
 /// Stages that an agent can have, except those that need no explanation.
 const STAGES: [(Stage, &str); 7] = [
-    (Stage::Held, "waits for its turn: for canary agents, a free place, or its connection"),
+    (Stage::Held, "waits for its turn: for canary agents, a free place, its maintenance window, or its connection"),
     (Stage::Queued, "waits until the agent can receive the command"),
     (Stage::Sent, "the command was sent, and the agent has not answered yet"),
     (Stage::Acknowledged, "the agent accepted the command, and has not proved yet that it executed it"),
@@ -55,15 +57,19 @@ pub enum CommandsCommand {
     /// Lists commands, newest first.
     List(ListArgs),
     /// Shows a command, the agents that it waits for, and those for which it failed.
-    #[command(after_long_help = format!("Stages of an agent:\n{}", explained(|_| true)))]
+    #[command(after_long_help = format!("Stages of an agent:\n{}", explained(&STAGES, |_| true)))]
     Show(ShowArgs),
     /// Pauses a command: it is sent to no more agents.
     Pause(ControlArgs),
     /// Resumes a paused command.
     Resume(ControlArgs),
-    /// Cancels a command. Agents that have received it still execute it.
+    /// Cancels a command. Agents that have received it still execute it. A staged change is rolled back.
     Cancel(ControlArgs),
+    /// Lets a command continue outside the maintenance windows of its agents. The audit log records this.
+    OverrideWindows(ControlArgs),
     /// Repeats a command with the same plan for the agents for which it failed, and shows the progress.
+    ///
+    /// A change of group files that was rolled back is staged again for its whole group.
     Retry(retry::RetryArgs),
 }
 
@@ -97,7 +103,7 @@ pub struct ShowArgs {
     cluster: ClusterArgs,
 }
 
-/// Arguments of `muster commands pause`, `resume` and `cancel`.
+/// Arguments of `muster commands pause`, `resume`, `cancel` and `override-windows`.
 #[derive(Debug, Args)]
 pub struct ControlArgs {
     /// Number of the command.
@@ -120,6 +126,7 @@ pub async fn run(command: &CommandsCommand) -> anyhow::Result<()> {
         CommandsCommand::Pause(args) => control(args, "pause").await,
         CommandsCommand::Resume(args) => control(args, "resume").await,
         CommandsCommand::Cancel(args) => control(args, "cancel").await,
+        CommandsCommand::OverrideWindows(args) => control(args, "override-windows").await,
         CommandsCommand::Retry(args) => retry::run(args).await,
     }
 }
@@ -141,10 +148,15 @@ async fn show(args: &ShowArgs) -> anyhow::Result<()> {
             let failed = client.send(failed_deliveries(args.command, progress::SHOWN)).await?;
             let (command, open) = (&failed.command, open_deliveries(&mut client, args.command).await?);
             let head = table([command], &COLUMNS);
-            let stages = explained(|stage| command.count(&stage.as_str().into()) > 0);
+            let is_used = |stage: Stage| command.count(&stage.as_str().into()) > 0;
+            let stages = match &command.configuration {
+                Some(configuration) => explained(&staged::STAGES, is_used) + &staged::description(configuration),
+                None => explained(&STAGES, is_used),
+            };
+            let waiting: String = failed.windows.iter().flat_map(windows::wait_lines).map(|line| line + "\n").collect();
             let open = section("Waits for", &open.deliveries, open.total, &OPEN);
             let failed = section("Failed or cancelled", &failed.deliveries, failed.total, &FAILED);
-            format!("{head}\n{}\n{stages}{open}{failed}", summary(command))
+            format!("{head}\n{}\n{stages}{waiting}{open}{failed}", summary(command))
         }
         Format::Name => format!("{}\n", client.send(head(args.command)).await?.command.id),
         format => structured(&Report::read(&mut client, args.command).await?, format)?,
@@ -183,8 +195,8 @@ fn section(title: &str, deliveries: &[CommandDelivery], total: usize, columns: &
 }
 
 /// Returns a line for each of these stages that needs an explanation.
-fn explained(is_selected: impl Fn(Stage) -> bool) -> String {
-    let stages = STAGES.into_iter().filter(|(stage, _)| is_selected(*stage));
+fn explained(stages: &[(Stage, &str)], is_selected: impl Fn(Stage) -> bool) -> String {
+    let stages = stages.iter().copied().filter(|(stage, _)| is_selected(*stage));
     let rows: Vec<[String; 2]> =
         stages.map(|(stage, text)| [format!("  {}", stage.as_str()), text.to_owned()]).collect();
     aligned(&rows)
@@ -207,8 +219,8 @@ mod tests {
 
     #[test]
     fn stages_are_explained() {
-        let all = explained(|_| true);
+        let all = explained(&STAGES, |_| true);
         assert!(["held", "sent", "acknowledged", "unproven"].iter().all(|stage| all.contains(stage)), "{all}");
-        assert_eq!(explained(|stage| stage == Stage::Held).lines().count(), 1);
+        assert_eq!(explained(&STAGES, |stage| stage == Stage::Held).lines().count(), 1);
     }
 }

@@ -17,7 +17,7 @@ pub enum Exit {
     Usage = 64,
     /// The data directory belongs to another node, is damaged, was erased or is an older copy. An operator has to put
     /// back the data or replace the node. `muster import` returns this code if a file is damaged, or its data conflicts
-    /// with the cluster.
+    /// with the cluster. Commands for groups return it if agents would reject a file, or if a change was rolled back.
     Data = 65,
     /// A port is in use, or an address does not belong to this machine. Commands for agents, groups and users return
     /// this code if no node answers.
@@ -30,6 +30,11 @@ pub enum Exit {
     Removed = 77,
 }
 
+/// A staged change that the user has waited for was rolled back.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub(crate) struct RolledBack(pub(crate) String);
+
 /// Error message and exit code of the process.
 #[derive(Debug)]
 pub struct Failure {
@@ -41,7 +46,13 @@ impl Failure {
     /// Creates a failure from an error. The message includes all causes.
     pub fn new(exit: Exit, cause: impl Into<anyhow::Error>) -> Self {
         let cause = cause.into();
-        let exit = if cause.is::<UsageError>() { Exit::Usage } else { exit };
+        let exit = if cause.is::<UsageError>() {
+            Exit::Usage
+        } else if cause.is::<RolledBack>() {
+            Exit::Data
+        } else {
+            exit
+        };
         Self { exit, message: format!("{cause:#}") }
     }
 

@@ -9,6 +9,7 @@ pub mod pem;
 mod secret;
 pub(crate) mod suggestion;
 pub mod text_file;
+pub(crate) mod threshold;
 mod usage_error;
 
 pub use secret::Secret;

@@ -1,7 +1,8 @@
 //! Explains the status of an agent in one sentence, and its problems with the next steps.
 
 use muster_api::ApiTimestamp;
-use muster_api::agents::{AgentHistory, AgentTransition};
+use muster_api::agents::{AgentHistory, AgentStagedVersion, AgentTransition};
+use muster_api::commands::Stage;
 use muster_api::wazuh::agents::Agent;
 
 /// Returns one sentence with the status and its reason. `last_change` is the newest entry of the agent's history.
@@ -84,7 +85,21 @@ pub(super) fn warnings(facts: &AgentHistory) -> Vec<String> {
             short_time(files.since)
         )
     });
-    [conflict, refused, outstanding].into_iter().flatten().collect()
+    [conflict, refused, outstanding].into_iter().flatten().chain(facts.staged_versions.iter().map(staged)).collect()
+}
+
+/// Returns what a staged version of one of its groups means for an agent.
+fn staged(staged: &AgentStagedVersion) -> String {
+    let AgentStagedVersion { group, version, command, stage } = staged;
+    let effect = match stage {
+        Some(Stage::Held) => "The agent keeps the previous version until its turn.",
+        Some(Stage::Sent) => "It is the agent's turn, and it has not reported the new files yet.",
+        Some(Stage::Acknowledged) => "The agent has the new files, and must stay connected for the soak time.",
+        Some(Stage::Confirmed) => "The agent has confirmed it.",
+        Some(Stage::Failed | Stage::Unproven | Stage::Expired) => "It has failed for this agent.",
+        _ => "The agent takes no part, and gets the version if the rollout succeeds.",
+    };
+    format!("Version {version} of group {group} is staged. {effect} Details: muster commands show {command}")
 }
 
 /// Shortens a timestamp of the API such as `2026-12-23T20:14:05+00:00`.
@@ -114,6 +129,14 @@ mod tests {
         let refused = text("refused_files", json!({ "part": "localfile", "sum": "0" }));
         assert!(refused.contains("because of \"localfile\""), "{refused}");
         assert_eq!(text("own_name", json!("web")), "");
+    }
+
+    #[test]
+    fn a_staged_version_says_whether_the_agent_has_it() {
+        let text = |stage| staged(&AgentStagedVersion { group: "web".to_owned(), version: 4, command: 17, stage });
+        assert!(text(Some(Stage::Held)).starts_with("Version 4 of group web is staged. The agent keeps the previous"));
+        assert!(text(Some(Stage::Acknowledged)).contains("has the new files"));
+        assert!(text(None).contains("takes no part") && text(None).ends_with("muster commands show 17"));
     }
 
     #[test]

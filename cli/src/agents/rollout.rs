@@ -17,6 +17,7 @@ use super::selection::TargetArgs;
 use super::{migration, share};
 use crate::client::{ClusterArgs, UNEXPECTED_RESPONSE, items};
 use crate::commands::report::{conclude, refusals, warn};
+use crate::input::threshold;
 use crate::output;
 use crate::output::{Format, OutputArgs, print, structured};
 use crate::terminal::confirm;
@@ -36,11 +37,14 @@ pub struct RolloutArgs {
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     max_in_flight: Option<u32>,
     /// Number of failures after which the command stops, or their percentage, for example 5%.
-    #[arg(long, value_name = "N|N%", value_parser = threshold)]
+    #[arg(long, value_name = "N|N%", value_parser = threshold::parse)]
     stop_after_failures: Option<FailureThreshold>,
     /// Also reach agents that are not connected, when they connect within the next hour.
     #[arg(long)]
     wait_for_offline: bool,
+    /// Also reach agents outside their maintenance windows. The audit log records this.
+    #[arg(long)]
+    override_windows: bool,
     /// Print the number of the command, and do not wait for its end.
     #[arg(long)]
     no_wait: bool,
@@ -61,15 +65,6 @@ pub struct UpgradeArgs {
     /// Also upgrade agents that have the version already, and accept a version newer than that of the cluster.
     #[arg(long)]
     force: bool,
-}
-
-/// Parses a number or a percentage. The cluster checks its range.
-fn threshold(text: &str) -> Result<FailureThreshold, String> {
-    match text.strip_suffix('%').unwrap_or(text).parse::<u32>() {
-        Ok(_) if text.ends_with('%') => Ok(FailureThreshold::Percent(text.to_owned())),
-        Ok(count) => Ok(FailureThreshold::Count(count)),
-        Err(_) => Err("expected a number or a percentage, for example 5 or 5%".to_owned()),
-    }
 }
 
 /// Limits of a command that apply if the user sets none.
@@ -181,6 +176,7 @@ impl RolloutArgs {
             max_in_flight: self.max_in_flight,
             stop_after_failures: self.stop_after_failures.clone().or(limits.stop_after_failures),
             offline: Some(if self.wait_for_offline { Offline::Wait } else { Offline::Fail }),
+            override_windows: self.override_windows,
             ..NewCommand::new(kind, Targets { agents, ..Targets::default() })
         }
     }
@@ -257,15 +253,6 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
-
-    #[test]
-    fn a_threshold_is_a_number_or_a_percentage() {
-        assert_eq!(threshold("5"), Ok(FailureThreshold::Count(5)));
-        assert_eq!(threshold("5%"), Ok(FailureThreshold::Percent("5%".to_owned())));
-        for text in ["", "%", "five", "-1", "5%%"] {
-            assert!(threshold(text).is_err(), "{text}");
-        }
-    }
 
     /// Returns a response with these targets, and with the error code and the number of the other agents.
     fn recipients(targets: usize, others: &[(u32, usize)]) -> Recipients {

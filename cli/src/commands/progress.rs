@@ -9,6 +9,8 @@ use muster_api::commands::{
 };
 use muster_control::Stage;
 
+use super::staged;
+use super::windows::wait_lines;
 use crate::client::Client;
 use crate::output::{Column, cell, table};
 use crate::terminal::ProgressLine;
@@ -54,6 +56,11 @@ pub(super) fn failed_deliveries(command: u64, limit: u32) -> Request<CommandDeli
     deliveries(command, limit, |stage| stage.is_failure() || stage == Stage::Cancelled)
 }
 
+/// Returns the request for a command, with the first deliveries that failed.
+fn failures(command: u64) -> Request<CommandDeliveries> {
+    deliveries(command, SHOWN, Stage::is_failure)
+}
+
 /// Reads a command, with the deliveries that it waits for. Each has its time limit.
 pub(super) async fn open_deliveries(client: &mut Client, command: u64) -> anyhow::Result<CommandDeliveries> {
     let mut open = client.send(deliveries(command, SHOWN, Stage::is_in_flight)).await?;
@@ -72,7 +79,7 @@ fn deliveries(command: u64, limit: u32, is_selected: fn(Stage) -> bool) -> Reque
 ///
 /// # Errors
 /// Fails if the cluster is unreachable, if the command failed for an agent, or if the user ends the display.
-pub(super) async fn follow(client: &mut Client, command: u64) -> anyhow::Result<()> {
+pub(crate) async fn follow(client: &mut Client, command: u64) -> anyhow::Result<()> {
     let mut line = ProgressLine::new();
     tokio::select! {
         ended = show_until_end(client, command, &mut line) => ended,
@@ -85,10 +92,17 @@ pub(super) async fn follow(client: &mut Client, command: u64) -> anyhow::Result<
 
 async fn show_until_end(client: &mut Client, command: u64, line: &mut ProgressLine) -> anyhow::Result<()> {
     let (mut last, mut changed_at) = (String::new(), Instant::now());
+    let mut waited = Vec::new();
     loop {
         client.keep_login().await?;
-        let CommandDeliveries { command: head, deliveries, total, .. } =
+        let CommandDeliveries { command: head, deliveries, windows, total, .. } =
             client.send(failed_deliveries(command, SHOWN)).await?;
+        let waiting = windows.as_ref().map(wait_lines).unwrap_or_default();
+        if waiting != waited && !waiting.is_empty() {
+            line.end();
+            eprintln!("{}", waiting.join("\n"));
+        }
+        waited = waiting;
         let text = summary(&head);
         if text != last {
             (last, changed_at) = (text.clone(), Instant::now());
@@ -101,6 +115,13 @@ async fn show_until_end(client: &mut Client, command: u64, line: &mut ProgressLi
         }
         if head.finished {
             line.end();
+            if let Some(configuration) = &head.configuration {
+                let failed = client.send(failures(command)).await?;
+                if failed.total > 0 {
+                    eprint!("{}", table(&failed.deliveries, &FAILED));
+                }
+                return staged::verdict(&head, configuration);
+            }
             if total > 0 {
                 eprint!("{}", table(&deliveries, &FAILED));
                 if head.failures.is_some_and(|failures| failures > 0) {
@@ -121,6 +142,7 @@ pub(super) fn state(command: &Command) -> &str {
         Some(CommandOutcome::Failed) => "failed",
         Some(CommandOutcome::PartlyFailed) => "partly failed",
         Some(CommandOutcome::Cancelled) => "cancelled",
+        Some(CommandOutcome::RolledBack) => "rolled back",
         _ => command.state.as_str(),
     }
 }
@@ -134,6 +156,8 @@ pub(super) fn summary(command: &Command) -> String {
     let cause = match command.stopped_by {
         Some(StopCause::CanaryFailed) => "; a canary stopped the command",
         Some(StopCause::TooManyFailures) => "; the failure threshold stopped the command",
+        Some(StopCause::DeadlinePassed) => "; the deadline stopped the command",
+        Some(StopCause::NoneConfirmed) => "; no agent confirmed the command",
         _ => "",
     };
     format!("{}: {stages}{cause}", state(command))

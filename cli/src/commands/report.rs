@@ -5,19 +5,24 @@ use muster_api::{Failure, Received, received_field};
 use serde::Serialize;
 
 use super::progress::{failed_deliveries, follow};
+use super::windows::wait_lines;
 use crate::client::{Client, MAX_LIMIT, items};
 use crate::output::{Format, print, structured};
 
 /// A command with its failed and cancelled deliveries.
 #[derive(Serialize)]
-pub(super) struct Report {
+pub(crate) struct Report {
     command: Received<Command>,
     deliveries: Received<Vec<CommandDelivery>>,
     total: usize,
 }
 
 impl Report {
-    pub(super) async fn read(client: &mut Client, command: u64) -> anyhow::Result<Self> {
+    /// Reads the present state of a command.
+    ///
+    /// # Errors
+    /// Fails if the cluster is unreachable, or does not store the command.
+    pub(crate) async fn read(client: &mut Client, command: u64) -> anyhow::Result<Self> {
         let response = client.send(failed_deliveries(command, MAX_LIMIT).keep_json()).await?;
         let (total, command) = (response.value.total, received_field!(response.clone(), command));
         Ok(Self { command, deliveries: received_field!(response, deliveries), total })
@@ -59,12 +64,13 @@ pub(crate) async fn conclude(
     followed
 }
 
-/// Prints the agents for which a command may fail, if this is the response to a dry run.
+/// Prints the agents for which a command may fail or has to wait, if this is the response to a dry run.
 pub(crate) fn warn(response: &CreateCommandResult) {
     let CreateCommandResult::DryRun(dry_run) = response else { return };
     for warning in dry_run.warnings.iter().flatten() {
         eprintln!("warning: the command may fail for {}", items::describe(warning));
     }
+    dry_run.windows.iter().flat_map(wait_lines).for_each(|line| eprintln!("{line}"));
 }
 
 /// Returns one line for each reason why agents cannot receive a command, except that they need no upgrade.

@@ -21,6 +21,9 @@ pub struct RetryArgs {
     /// Also reach agents that are not connected, when they connect in time.
     #[arg(long)]
     wait_for_offline: bool,
+    /// Also reach agents outside their maintenance windows. The audit log records this.
+    #[arg(long)]
+    override_windows: bool,
     /// Only count the agents that would be affected, and list those that would be skipped.
     #[arg(long)]
     dry_run: bool,
@@ -40,6 +43,7 @@ pub(super) async fn run(args: &RetryArgs) -> anyhow::Result<()> {
     let (mut client, format) = (args.cluster.log_in().await?, args.output.format);
     let request = RetryCommand::request(args.command)
         .with_parameter("cancelled", args.cancelled)
+        .with_optional_parameter("override_windows", args.override_windows.then_some(true))
         .with_optional_parameter("offline", args.wait_for_offline.then_some(Offline::Wait));
     let dry_run = client.send(request.clone().with_parameter("dry_run", true).keep_json()).await?;
     let CreateCommandResult::DryRun(preview) = &dry_run.value else { bail!(UNEXPECTED_RESPONSE) };

@@ -1,16 +1,18 @@
-//! `muster groups show`, `put-file` and `remove-file`: the files of a group.
+//! `muster groups show`, `put-file`, `remove-file` and `restore`: the files of a group.
 
 use std::path::PathBuf;
 
 use anyhow::{Context, bail, ensure};
 use clap::Args;
-use muster_api::Received;
 use muster_api::client::is_unavailable;
+use muster_api::groups::versions::{GetGroupVersion, GetGroupVersionFile, VersionFile};
 use muster_api::groups::{PutGroupFile, RemoveGroupFile};
 use muster_api::wazuh::groups::{GetGroupFile, GroupFile, ListGroupFiles};
+use muster_api::{Received, received_field};
 use muster_control::{FilePath, GroupFiles};
 use serde_json::json;
 
+use super::change::{ChangeArgs, NewFiles};
 use super::manage::{count_agents, group};
 use crate::client::{Client, ClusterArgs, CommonArgs, MAX_LIMIT, items, names};
 use crate::input::{UsageError, limited_file, suggestion};
@@ -22,6 +24,9 @@ const MAX_FILE: usize = GroupFiles::FILE_BYTES_LIMIT;
 
 const FILES: [Column<GroupFile>; 2] = [("FILE", |file| cell(&file.filename)), ("HASH", |file| cell(&file.hash))];
 
+const VERSION_FILES: [Column<VersionFile>; 2] =
+    [("FILE", |file| cell(&file.path)), ("BYTES", |file| cell(&file.bytes))];
+
 /// Arguments of `muster groups show`.
 #[derive(Debug, Args)]
 pub struct ShowArgs {
@@ -31,6 +36,9 @@ pub struct ShowArgs {
     /// File to print, for example agent.conf. Default: list the files.
     #[arg(value_name = "FILE")]
     file: Option<String>,
+    /// Version, from `muster groups history`. Default: the current one.
+    #[arg(long = "version", value_name = "VERSION")]
+    number: Option<u32>,
     #[command(flatten)]
     output: ListOutput,
     #[command(flatten)]
@@ -53,6 +61,8 @@ pub struct PutArgs {
     #[arg(short = 'y', long)]
     yes: bool,
     #[command(flatten)]
+    change: ChangeArgs,
+    #[command(flatten)]
     common: CommonArgs,
 }
 
@@ -69,12 +79,35 @@ pub struct RemoveArgs {
     #[arg(short = 'y', long)]
     yes: bool,
     #[command(flatten)]
+    change: ChangeArgs,
+    #[command(flatten)]
+    common: CommonArgs,
+}
+
+/// Arguments of `muster groups restore`.
+#[derive(Debug, Args)]
+pub struct RestoreArgs {
+    /// Name of the group.
+    #[arg(value_name = "GROUP", value_parser = group)]
+    group: String,
+    /// Number of the version, from `muster groups history`.
+    #[arg(value_name = "VERSION")]
+    number: u32,
+    /// Do not ask for a confirmation.
+    #[arg(short = 'y', long)]
+    yes: bool,
+    #[command(flatten)]
+    change: ChangeArgs,
+    #[command(flatten)]
     common: CommonArgs,
 }
 
 pub(super) async fn show(args: &ShowArgs) -> anyhow::Result<()> {
     let mut client = args.cluster.log_in().await?;
     names::check_groups(&mut client, std::slice::from_ref(&args.group)).await?;
+    if let Some(number) = args.number {
+        return show_version(&mut client, args, number).await;
+    }
     let Some(file) = &args.file else {
         return args.output.print(list(&mut client, &args.group).await?, &FILES, |file| cell(&file.filename));
     };
@@ -83,6 +116,22 @@ pub(super) async fn show(args: &ShowArgs) -> anyhow::Result<()> {
         Err(error) if is_unavailable(&error) => Err(error),
         Err(error) => check_file(&mut client, &args.group, file).await.and(Err(error)),
     }
+}
+
+async fn show_version(client: &mut Client, args: &ShowArgs, number: u32) -> anyhow::Result<()> {
+    let version = client.send(GetGroupVersion::request(&args.group, number).keep_json()).await?;
+    let Some(file) = &args.file else {
+        return args
+            .output
+            .print(received_field!(version, files).into_items(), &VERSION_FILES, |file| cell(&file.path));
+    };
+    let known: Vec<String> = version.value.files.into_iter().map(|file| file.path).collect();
+    ensure!(known.contains(file), suggestion::unknown(&format!("file in version {number}"), file, &known));
+    print_content(
+        args.output.format(),
+        file,
+        &client.bytes(GetGroupVersionFile::request(&args.group, number, file)).await?,
+    )
 }
 
 pub(super) async fn put(args: &PutArgs) -> anyhow::Result<()> {
@@ -94,6 +143,10 @@ pub(super) async fn put(args: &PutArgs) -> anyhow::Result<()> {
     ensure!(content.len() <= MAX_FILE, "{} is larger than {} MiB", file.display(), MAX_FILE >> 20);
     let mut client = args.common.cluster.log_in().await?;
     let count = count_agents(&mut client, std::slice::from_ref(group)).await?;
+    if !args.change.is_plain(&mut client, group).await? {
+        let files = NewFiles::Write(path.to_string(), content);
+        return args.change.run(&mut client, group, files, args.yes, args.common.output).await;
+    }
     if count > 1 {
         confirm_unless(args.yes, &format!("write {path} of {group} with {}", agents(count)))?;
     }
@@ -107,10 +160,19 @@ pub(super) async fn remove(args: &RemoveArgs) -> anyhow::Result<()> {
     let mut client = args.common.cluster.log_in().await?;
     let count = count_agents(&mut client, std::slice::from_ref(group)).await?;
     check_file(&mut client, group, path).await?;
+    if !args.change.is_plain(&mut client, group).await? {
+        return args.change.run(&mut client, group, NewFiles::Remove(path.clone()), args.yes, args.common.output).await;
+    }
     confirm_unless(args.yes, &format!("remove {path} of {group} with {}", agents(count)))?;
     client.send_once(RemoveGroupFile::request(group, path)).await?;
     let result = json!({ "group": group, "path": path, "agents": count });
     args.common.output.print(&result, &format!("removed: {group}/{path}\n"))
+}
+
+pub(super) async fn restore(args: &RestoreArgs) -> anyhow::Result<()> {
+    let mut client = args.common.cluster.log_in().await?;
+    names::check_groups(&mut client, std::slice::from_ref(&args.group)).await?;
+    args.change.run(&mut client, &args.group, NewFiles::Restore(args.number), args.yes, args.common.output).await
 }
 
 async fn list(client: &mut Client, group: &str) -> anyhow::Result<Vec<Received<GroupFile>>> {

@@ -9,6 +9,7 @@ use muster_api::wazuh::groups::{CreateGroup, Group, ListGroups, NewGroup, Remove
 use muster_wazuh::agent_conf::{AgentConf, MAX_SIZE};
 use serde_json::json;
 
+use super::change::{ChangeArgs, NewFiles};
 use super::{NO_BLOCK, text_for_agents};
 use crate::client::{Client, ClusterArgs, MAX_LIMIT, items, names};
 use crate::input::limited_file;
@@ -71,6 +72,8 @@ pub struct ConfigureArgs {
     #[arg(short = 'y', long)]
     yes: bool,
     #[command(flatten)]
+    change: ChangeArgs,
+    #[command(flatten)]
     output: ResultOutput,
     #[command(flatten)]
     cluster: ClusterArgs,
@@ -121,6 +124,10 @@ pub(super) async fn configure(args: &ConfigureArgs) -> anyhow::Result<()> {
     );
     let mut client = args.cluster.log_in().await?;
     let count = count_agents(&mut client, std::slice::from_ref(&args.group)).await?;
+    if !args.change.is_plain(&mut client, &args.group).await? {
+        let files = NewFiles::Write("agent.conf".to_owned(), text);
+        return args.change.run(&mut client, &args.group, files, args.yes, args.output).await;
+    }
     if count > 1 {
         confirm_unless(args.yes, &format!("configure {} with {}", args.group, agents(count)))?;
     }

@@ -1,0 +1,109 @@
+//! `muster groups history` and `diff`: the versions of the files of a group.
+
+use clap::Args;
+use muster_api::groups::versions::{DiffOmission, GetGroupDiff, GroupFileDiff, GroupVersion, ListGroupVersions};
+use muster_api::received_field;
+
+use super::manage::group;
+use crate::client::{ClusterArgs, CommonArgs, MAX_LIMIT, names};
+use crate::commands::staged::explain;
+use crate::output::{Column, ListOutput, cell};
+
+const COLUMNS: [Column<GroupVersion>; 7] = [
+    ("VERSION", |version| cell(&version.version)),
+    ("STATE", |version| cell(&version.state)),
+    ("AT", |version| cell(&version.at)),
+    ("USER", |version| cell(&version.author)),
+    ("COMMAND", |version| cell(&version.command)),
+    ("CONFIRMED", |version| cell(&version.confirmed)),
+    ("MESSAGE", |version| cell(&remarks(version))),
+];
+
+/// Arguments of `muster groups history`.
+#[derive(Debug, Args)]
+pub struct HistoryArgs {
+    /// Name of the group.
+    #[arg(value_name = "GROUP", value_parser = group)]
+    group: String,
+    #[command(flatten)]
+    output: ListOutput,
+    #[command(flatten)]
+    cluster: ClusterArgs,
+}
+
+/// Arguments of `muster groups diff`.
+#[derive(Debug, Args)]
+pub struct DiffArgs {
+    /// Name of the group.
+    #[arg(value_name = "GROUP", value_parser = group)]
+    group: String,
+    /// Number of the version, from `muster groups history`.
+    #[arg(value_name = "VERSION")]
+    number: u32,
+    /// Version to compare with. Default: the one that it replaced.
+    #[arg(long, value_name = "VERSION")]
+    against: Option<u32>,
+    #[command(flatten)]
+    common: CommonArgs,
+}
+
+pub(super) async fn list(args: &HistoryArgs) -> anyhow::Result<()> {
+    let mut client = args.cluster.log_in().await?;
+    names::check_groups(&mut client, std::slice::from_ref(&args.group)).await?;
+    let request = ListGroupVersions::request(&args.group).with_parameter("limit", MAX_LIMIT);
+    let response = client.send(request.keep_json()).await?;
+    args.output.print(received_field!(response, versions).into_items(), &COLUMNS, |version| cell(&version.version))
+}
+
+pub(super) async fn diff(args: &DiffArgs) -> anyhow::Result<()> {
+    let mut client = args.common.cluster.log_in().await?;
+    names::check_groups(&mut client, std::slice::from_ref(&args.group)).await?;
+    let request = GetGroupDiff::request(&args.group, args.number).with_optional_parameter("against", args.against);
+    let response = client.send(request.keep_json()).await?;
+    if !response.value.has_base {
+        eprintln!("no version before {} is stored, so all its files are shown as new", args.number);
+    }
+    args.common.output.print(&response, &differences(&response.value.changes))
+}
+
+/// Returns the changed lines of all files, or one line for a file whose lines the cluster has not compared.
+pub(super) fn differences(changes: &[GroupFileDiff]) -> String {
+    let difference = |file: &GroupFileDiff| {
+        let reason = match (&file.diff, &file.omitted) {
+            (Some(lines), _) if !lines.is_empty() => return lines.clone(),
+            (Some(_), _) => "empty",
+            (None, Some(DiffOmission::Binary)) => "no text in UTF-8",
+            (None, _) => "too large for a comparison",
+        };
+        let (old, new) = (file.old_bytes.unwrap_or(0), file.new_bytes.unwrap_or(0));
+        format!("{}: {}, from {old} to {new} bytes ({reason})\n", file.path, file.change)
+    };
+    changes.iter().map(difference).collect()
+}
+
+/// Returns the message of a version, with its origin and the cause of its rollback.
+fn remarks(version: &GroupVersion) -> Option<String> {
+    let restored = version.restores.map(|restored| format!("(restores {restored})"));
+    let cause = version.stopped_by.as_ref().map(|cause| format!("({})", explain(cause)));
+    let parts: Vec<String> = [version.message.clone(), restored, cause].into_iter().flatten().collect();
+    (!parts.is_empty()).then(|| parts.join(" "))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_file_without_lines_is_still_named() {
+        let changes = json!([
+            { "path": "a", "change": "changed", "diff": "-old\n+new\n" },
+            { "path": "b", "change": "added", "new_bytes": 0, "diff": "" },
+            { "path": "c", "change": "removed", "old_bytes": 7, "omitted": "binary" },
+        ]);
+        let expected =
+            "-old\n+new\nb: added, from 0 to 0 bytes (empty)\nc: removed, from 7 to 0 bytes (no text in UTF-8)\n";
+        assert_eq!(differences(&serde_json::from_value::<Vec<GroupFileDiff>>(changes).unwrap()), expected);
+    }
+}
