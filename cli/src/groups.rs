@@ -1,8 +1,11 @@
 //! `muster groups`: groups of agents and their files.
 
+mod change;
 mod files;
+mod history;
 mod manage;
 mod rule;
+mod staging;
 mod undo;
 pub(crate) mod windows;
 
@@ -34,11 +37,23 @@ pub enum GroupsCommand {
     /// Removes groups. Their agents stay in their other groups.
     Remove(RemoveArgs),
     /// Replaces the agent.conf of a group. Refuses an empty file, and one that agents would reject.
+    #[command(after_long_help = change::HELP)]
     Configure(ConfigureArgs),
     /// Adds or replaces another file of a group than agent.conf.
+    #[command(after_long_help = change::HELP)]
     PutFile(files::PutArgs),
-    /// Removes a file of a group. This cannot be undone.
+    /// Removes a file of a group.
+    #[command(after_long_help = change::HELP)]
     RemoveFile(files::RemoveArgs),
+    /// Shows or sets whether every change of the files of a group is staged, and by which plan.
+    Staging(staging::StagingArgs),
+    /// Lists the versions of the files of a group, newest first.
+    History(history::HistoryArgs),
+    /// Shows what a version of a group has changed.
+    Diff(history::DiffArgs),
+    /// Makes the files of an earlier version a new version. Shows the difference, and asks first.
+    #[command(after_long_help = change::HELP)]
+    Restore(files::RestoreArgs),
     /// Shows and changes the rules that select members of groups.
     #[command(subcommand)]
     Rule(rule::RuleCommand),
@@ -49,7 +64,8 @@ pub enum GroupsCommand {
     Changes(undo::ChangesArgs),
     /// Undoes a change of group files, or of the groups of agents. Shows the difference, and asks first.
     ///
-    /// The cluster stores one earlier version. An undo is a change too, so a second one brings the newer version back.
+    /// Only the last change can be undone; for older files, see `restore`. An undo is a change too, so a second one
+    /// brings the newer version back.
     Undo(undo::UndoArgs),
     /// Checks an agent.conf as agents read it, without a cluster.
     ///
@@ -79,6 +95,10 @@ pub async fn run(command: &GroupsCommand) -> Result<(), Failure> {
         GroupsCommand::Show(args) => files::show(args).await,
         GroupsCommand::PutFile(args) => files::put(args).await,
         GroupsCommand::RemoveFile(args) => files::remove(args).await,
+        GroupsCommand::Staging(args) => staging::run(args).await,
+        GroupsCommand::History(args) => history::list(args).await,
+        GroupsCommand::Diff(args) => history::diff(args).await,
+        GroupsCommand::Restore(args) => files::restore(args).await,
         GroupsCommand::Rule(command) => rule::run(command).await,
         GroupsCommand::Windows(command) => windows::run(command).await,
         GroupsCommand::Changes(args) => undo::changes(args).await,

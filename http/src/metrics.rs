@@ -40,6 +40,7 @@ mod name {
     pub(super) const OWNED: &str = "muster_agents_active_here";
     pub(super) const RETURNING: &str = "muster_agents_returning";
     pub(super) const GROUPS: &str = "muster_groups";
+    pub(super) const STAGED: &str = "muster_staged_changes";
     pub(super) const COMMANDS: &str = "muster_commands";
     pub(super) const STOPPED: &str = "muster_commands_stopped";
     pub(super) const DELIVERIES: &str = "muster_deliveries";
@@ -135,6 +136,7 @@ pub fn sample_metrics(registry: &mut Registry) {
             clock_ahead: Some(0.0),
             agents: one(),
             stopped: one(),
+            staged: one(),
             deliveries: one(),
             ..ReplicaValues::default()
         }
@@ -170,6 +172,7 @@ struct ReplicaValues {
     sync_time: Duration,
     agents: LabelledValues,
     stopped: LabelledValues,
+    staged: LabelledValues,
     deliveries: LabelledValues,
 }
 
@@ -203,6 +206,7 @@ impl ReplicaValues {
             sync_time: Duration::from_micros(counters.log_sync_micros.get()),
             agents: Status::ALL.map(|status| (status.as_str(), u64::from(agents.status(status)))).into(),
             stopped: stopped(&control).into(),
+            staged: staged_changes(&control).into(),
             deliveries: deliveries.into(),
         }
     }
@@ -256,6 +260,7 @@ impl Collector for ReplicaMetrics {
         syncs(&mut encoder, &values)?;
         by_label(&mut encoder, name::AGENTS, "Agents by status", "status", &values.agents)?;
         by_label(&mut encoder, name::STOPPED, "Stored commands that stopped, by cause", "cause", &values.stopped)?;
+        by_label(&mut encoder, name::STAGED, "Stored rollouts of group files, by state", "state", &values.staged)?;
         by_label(&mut encoder, name::DELIVERIES, "Stored deliveries by stage", "stage", &values.deliveries)
     }
 }
@@ -273,6 +278,20 @@ fn stopped(control: &Control) -> [(&'static str, u64); 5] {
         let stopped = control.commands().filter(|command| command.head.state == RolloutState::Stopped(cause));
         (name, stopped.count() as u64)
     })
+}
+
+/// Returns the number of stored commands that roll out group files, by state.
+fn staged_changes(control: &Control) -> [(&'static str, u64); 4] {
+    let [mut running, mut paused, mut finished, mut rolled_back] = [0; 4];
+    for command in control.commands().filter(|command| command.head.configuration.is_some()) {
+        match command.head.state {
+            RolloutState::Stopped(_) => rolled_back += 1,
+            _ if command.is_finished() => finished += 1,
+            RolloutState::Paused => paused += 1,
+            RolloutState::Running => running += 1,
+        }
+    }
+    [("running", running), ("paused", paused), ("finished", finished), ("rolled_back", rolled_back)]
 }
 
 fn syncs(encoder: &mut DescriptorEncoder<'_>, values: &ReplicaValues) -> Result<(), fmt::Error> {

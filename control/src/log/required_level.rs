@@ -4,7 +4,7 @@ use crate::base::FeatureLevel;
 use crate::command::{Evidence, RollOut, RolloutAction};
 use crate::import::ImportPart;
 use crate::log::Change;
-use crate::notification::NotifyChange;
+use crate::notification::{NotificationKind, NotifyChange, ReportConditions};
 use crate::security::{ImportSecurity, SecurityChange};
 use crate::session::{CloseCause, LivenessUpdate};
 
@@ -51,6 +51,7 @@ impl Change {
             Self::Ruleset(_) => FeatureLevel::MANAGER_HOSTS,
             Self::ReplaceSigningKey(_) | Self::BarNode(_) => FeatureLevel::SECURITY_HARDENING,
             Self::MaintainNodes(_) => FeatureLevel::FLEET_MAINTENANCE,
+            Self::Notify(NotifyChange::Report(report)) if has_rolled_back_change(report) => FeatureLevel::V0_3,
             Self::Notify(NotifyChange::Node(facts))
                 if facts.open_enrollment.is_some()
                     || facts.faults.iter().flatten().any(|fault| fault.since.is_some()) =>
@@ -120,6 +121,12 @@ impl Change {
             | Self::DrainNode(_) => FeatureLevel::FIRST,
         }
     }
+}
+
+fn has_rolled_back_change(report: &ReportConditions) -> bool {
+    let keys = report.reported.iter().map(|condition| &condition.key).chain(&report.ended);
+    let mut kinds = keys.map(|key| key.kind).chain(report.notification.as_ref().map(|new| new.text.kind));
+    kinds.any(|kind| kind == NotificationKind::RolledBackChange)
 }
 
 fn has_refused_files(liveness: &LivenessUpdate) -> bool {

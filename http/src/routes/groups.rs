@@ -4,10 +4,15 @@ pub(crate) mod agent_conf;
 pub(crate) mod changes;
 pub(crate) mod checksum;
 pub(crate) mod configuration_check;
+mod file_diff;
 pub(crate) mod file_upload;
 pub(crate) mod files;
 pub(crate) mod membership;
+pub(crate) mod merged;
+pub(crate) mod new_version;
 pub(crate) mod rule;
+pub(crate) mod staging;
+pub(crate) mod versions;
 pub(crate) mod windows;
 
 use std::sync::Arc;

@@ -5,4 +5,6 @@ mod changes;
 mod files;
 mod membership;
 mod rules;
+mod staging;
+mod versions;
 mod windows;

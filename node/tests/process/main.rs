@@ -20,5 +20,6 @@ mod program;
 mod released_data;
 mod serve;
 mod simulate;
+mod staged_changes;
 mod usage;
 mod user;

@@ -30,6 +30,7 @@ const PARAMETERS: &[(&str, &str)] = &[
     ),
     ("addresses", "Addresses at which a new agent reaches the cluster: `HOST` or `HOST:PORT`. Default: all nodes."),
     ("after", "Return only audit records with a higher `sequence`. Default: 0."),
+    ("against", "Version to compare with. Default: the one that this version replaced."),
     ("agent_id", "Id of an agent."),
     ("agent_name", "Name of the agent."),
     ("agents", "Return only objects of these agents."),
@@ -162,6 +163,7 @@ const PARAMETERS: &[(&str, &str)] = &[
         "Time for which the agents may enroll again, at most `30d`. `0s` withdraws the permission. Default: `1d`.",
     ),
     ("version", "Return only agents with this version, such as `4.14.7`."),
+    ("version_id", "Number of a version of a group."),
     ("wait_for_complete", "Accepted without effect: every request has a timeout."),
     ("wpk_repo", "Not supported: the configuration of each node defines the source of packages."),
 ];
