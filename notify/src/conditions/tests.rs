@@ -1,9 +1,9 @@
 use std::time::Duration;
 
 use muster_control::{
-    AgentInfo, Change, CommandKind, ControlRollout, FailureThreshold, GroupName, IssueCommand, LowDiskSpace, MarkSent,
-    NodeFacts, Offline, Outcome, PackageFile, RefusedFiles, RemovedNode, RollOut, RolloutAction, RolloutPlan, Selector,
-    Send, Shared, Upgrade,
+    AgentInfo, Change, ChangeGroupFiles, CommandKind, ControlRollout, FailureThreshold, FileContent, FileEdit,
+    GroupName, IssueCommand, LowDiskSpace, MarkSent, NewFiles, NodeFacts, Offline, Outcome, PackageFile, RefusedFiles,
+    RemovedNode, RollOut, RolloutAction, RolloutPlan, Selector, Send, Shared, StagingPlan, Upgrade,
 };
 
 use super::*;
@@ -244,4 +244,37 @@ fn refused_files_and_key_conflicts_are_conditions_of_agents() {
     assert_eq!(found(&cluster, NotificationKind::KeyConflict), [u64::from(agent.get())]);
     cluster.pass(600);
     assert!(found(&cluster, NotificationKind::KeyConflict).is_empty());
+}
+
+#[test]
+fn a_rollback_names_its_group_and_the_failed_agent() {
+    let mut cluster = TestCluster::new();
+    let agent = cluster.agent("canary", &["web"], 1);
+    let stage = |cluster: &mut TestCluster| {
+        let edit = FileEdit { path: "a".parse().unwrap(), content: Some(FileContent::new(b"new".to_vec())) };
+        cluster.apply(Change::ChangeGroupFiles(ChangeGroupFiles {
+            group: "web".parse().unwrap(),
+            files: NewFiles::Edits(vec![edit]),
+            message: None,
+            staging: Some(StagingPlan::DEFAULT.into()),
+            based_on: None,
+        }));
+        CommandId::new(cluster.control.index().get())
+    };
+    let cancelled = stage(&mut cluster);
+    cluster.apply(Change::ControlRollout(ControlRollout { command: cancelled, action: RolloutAction::Cancel }));
+    let command = stage(&mut cluster);
+    let bundle = cluster.control.bundle_for(cluster.control.agents().get(agent).unwrap()).unwrap();
+    let refused = RefusedFiles { checksum: label(bundle.checksum().as_str()), part: label("localfile") };
+    cluster.report(agent, AgentInfo { refused_files: Some(Shared::new(refused)), ..AgentInfo::default() });
+
+    let kind = NotificationKind::RolledBackChange;
+    assert_eq!(found(&cluster, kind), [command.get()]);
+    assert!(found(&cluster, NotificationKind::StoppedCommand).is_empty(), "one rollback is one notification");
+    let text = crate::text::text_of(kind, &[ConditionKey { kind, object: command.get() }], &cluster.conditions());
+    assert_eq!(
+        text.title.as_str(),
+        format!("The change to version 3 of group web (command {command}) was rolled back")
+    );
+    assert!(text.examples[0].as_str().ends_with(": canary rejected localfile"), "{text:?}");
 }
