@@ -106,12 +106,28 @@ async function queryAgent(page: Page): Promise<void> {
     await page.until("the filter", `document.querySelector(".chips")?.innerText.includes("label:env=prod")`);
 }
 
+async function importKeys(page: Page): Promise<void> {
+    const keys = `9001 imported any ${"1".repeat(64)}\r\n9002 idle-1001 any ${"2".repeat(64)}\r\n`;
+    // A test cannot operate the dialog of the system.
+    await page.evaluate(`HTMLInputElement.prototype.click = function () {
+        const chosen = new DataTransfer();
+        chosen.items.add(new File([${JSON.stringify(keys)}], "client.keys"));
+        this.files = chosen.files;
+        this.dispatchEvent(new Event("change"));
+    }`);
+    await visit(page, "#/import");
+    await page.click("button", "Choose client.keys");
+    await page.sees("Skips 1 agent.");
+    await page.click("button", "Import 1 agent");
+    await page.sees("1 agent imported, 1 skipped.");
+}
+
 journey(async (page) => {
     await page.logIn(variable("NODES").split(" ")[0], "wazuh", variable("PASSWORD"));
     const ids = Array.from({ length: IDLE }, (_, index) => String(1_000 + index));
     const agents = ids.map((id) => ({ id, name: `idle-${id}`, address: "any", key: id.padStart(64, "0") }));
     await call(page, "POST", "/v1/import/agents", { through: ids[IDLE - 1], agents });
-    for (const step of [filterWithChips, saveView, selectRangeAndReturn, maintainAgent, queryAgent]) await step(page);
+    for (const step of [filterWithChips, saveView, selectRangeAndReturn, maintainAgent, queryAgent, importKeys]) await step(page);
     // Browsers report the refused registration.
     const errors = page.errors.filter((error) => !error.includes("status of 400"));
     if (errors.length > 0) throw new Error(`errors in the browser:\n${errors.join("\n")}`);

@@ -2,7 +2,7 @@
  * Saves pictures of all pages in all sizes and colours, to look at them. Run it in `console/`.
  *
  * Needs the variables URL (address of a node), PASSWORD (of the user wazuh), COMMAND (number of a command) and OUT (a
- * folder). PAGES selects pages.
+ * folder). PAGES selects pages, and GROUP a group.
  */
 
 import { mkdirSync } from "node:fs";
@@ -10,7 +10,7 @@ import { inAllLooks } from "./look";
 import { addresses, visit } from "./pages";
 import { journey } from "./runner";
 
-const { URL: url = "https://127.0.0.1:55000", PASSWORD: password = "", OUT: out = "/tmp/console", PAGES: selected, COMMAND: command = "1" } = process.env;
+const { URL: url = "https://127.0.0.1:55000", PASSWORD: password = "", OUT: out = "/tmp/console", PAGES: selected, COMMAND: command = "1", GROUP: group = "default" } = process.env;
 
 journey(async (page) => {
     mkdirSync(out, { recursive: true });
@@ -18,7 +18,7 @@ journey(async (page) => {
     await page.sees("Log in");
     await page.screenshot(`${out}/login.png`);
     await page.logIn(url, "wazuh", password);
-    for (const [name, address] of addresses({ agents: "001", groups: "default", managers: "node-1", commands: command })) {
+    for (const [name, address] of addresses({ agents: "001", groups: group, managers: "node-1", commands: command })) {
         if (selected && !selected.split(",").includes(name)) continue;
         await visit(page, address);
         await inAllLooks(page, (look) => page.screenshot(`${out}/${name}-${look}.png`));

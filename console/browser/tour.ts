@@ -30,9 +30,11 @@ async function checkAllPages(page: Page): Promise<void> {
     await page.until("an active agent", `fetch("/agents/summary/status", { headers: { Authorization: "Bearer " + JSON.parse(sessionStorage["muster-session"]).token } })
         .then((response) => response.json()).then(({ data }) => data.connection.active > 0)`);
     await call(page, "PUT", "/agents/restart");
+    await call(page, "POST", "/groups", { group_id: "web" });
+    await call(page, "PUT", "/agents/001/group/web");
     const { commands } = await call<{ commands: { id: number }[] }>(page, "GET", "/v1/commands");
     const faults: string[] = [];
-    for (const [name, address] of addresses({ agents: "001", groups: "default", managers: "node-1", commands: String(commands[0].id) })) {
+    for (const [name, address] of addresses({ agents: "001", groups: "web", managers: "node-1", commands: String(commands[0].id) })) {
         await visit(page, address);
         faults.push(...(await faultsOfLook(page, name)));
         await page.until(`the heading and the health on ${name}`, `document.querySelector("main h1") && document.querySelector(".health").innerText.includes("3 of 3 nodes")`);

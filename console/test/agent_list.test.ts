@@ -60,9 +60,9 @@ test("overdue files are not promised for the next keepalive", () => {
 test("groups and labels get the width that other columns do not need", () => {
     const columns = columnsOf(["group", "labels"]);
     const longest = { name: 10, status: "active".length, group: 25, labels: 500 };
-    deepEqual(widthsOf(columns, longest, 800), [92, 90, 200, 418]);
-    deepEqual(widthsOf(columns, longest, 300), [92, 90, 116, 176]);
-    equal(widthsOf(columns, { ...longest, status: "never_connected".length }, 800)[1], 140);
+    deepEqual(widthsOf(columns, longest, 800), [100, 96, 220, 384]);
+    deepEqual(widthsOf(columns, longest, 300), [100, 96, 116, 176]);
+    equal(widthsOf(columns, { ...longest, status: "never_connected".length }, 800)[1], 142);
 });
 
 test("client.keys is read as a manager reads it", () => {

@@ -18,11 +18,12 @@ export interface Rollout {
     /** Percentage of the agents that get the command. */
     share: string;
     waits: boolean;
+    overridesWindows: boolean;
     version: string;
 }
 
 export const DEFAULT_ROLLOUT: Omit<Rollout, "kind"> = {
-    canary: "", maxInFlight: "", stopAfter: "", share: "100", waits: false, version: "",
+    canary: "", maxInFlight: "", stopAfter: "", share: "100", waits: false, overridesWindows: false, version: "",
 };
 
 export type DryRun = Omit<CommandForetold, "index" | "systems">;
@@ -51,6 +52,7 @@ export function bodyOf(rollout: Rollout, selector: Body): Body {
         max_in_flight: typedNumber(rollout.maxInFlight),
         stop_after_failures: stop.endsWith("%") ? stop : typedNumber(stop),
         offline: rollout.waits ? "wait" : undefined,
+        override_windows: rollout.overridesWindows || undefined,
         upgrade: rollout.kind === "upgrade" ? { version: rollout.version.trim() || undefined } : undefined,
     };
 }
@@ -90,6 +92,7 @@ export interface Retry {
     /** Also those whose deliveries were cancelled. */
     cancelled: boolean;
     offline: "wait" | "fail";
+    override_windows?: true;
 }
 
 export async function retryDryRun({ command, ...query }: Retry, signal: AbortSignal): Promise<DryRun> {
@@ -101,6 +104,8 @@ export async function retry({ command, ...query }: Retry): Promise<CommandIssued
     return asIssued(await change("POST /v1/commands/{command_id}/retry", { path: { command_id: command }, query }));
 }
 
-export function steer(command: number, action: "pause" | "resume" | "cancel"): Promise<unknown> {
+export type Steering = "pause" | "resume" | "cancel" | "override-windows";
+
+export function steer(command: number, action: Steering): Promise<unknown> {
     return change("POST /v1/commands/{command_id}/{steering}", { path: { command_id: command, steering: action } });
 }

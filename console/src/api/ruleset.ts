@@ -19,7 +19,12 @@ interface Edit {
 
 /** Starts a change, and waits until a host has accepted it. A refusal is an error with the messages of the host. */
 export async function changeRuleset(edit: Edit): Promise<RulesetChange> {
-    let trial = await change("POST /v1/ruleset/changes", { json: { edits: [edit] } });
+    return acceptedTrial(await change("POST /v1/ruleset/changes", { json: { edits: [edit] } }));
+}
+
+/** Waits for the end of a trial. */
+export async function acceptedTrial(started: RulesetChange): Promise<RulesetChange> {
+    let trial = started;
     while (trial.state === "trying") {
         await sleep(POLL_INTERVAL);
         trial = await get("GET /v1/ruleset/changes/{change}", { path: { change: trial.change } });

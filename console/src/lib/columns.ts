@@ -101,7 +101,7 @@ export function columnsOf(ids: string[]): Column[] {
 
 /** Smallest width for names, and the average width of a character, in pixels. */
 const NAME_WIDTH = 140;
-const CHARACTER = 7.2;
+const CHARACTER = 8;
 
 /** Columns that can have texts of any length. They share the width that the others leave. */
 const OPEN_ENDED = ["name", "group", "labels"];

@@ -121,14 +121,29 @@ const REASONS: Record<string, string> = {
     upgraded: "the agent runs the new version",
     came_to_nothing: "the upgrade failed",
     not_received: "the agent did not receive it",
+    soaked: "the agent reported the files, and stayed connected",
+    files_rejected: "the agent rejected the files",
+    disappeared: "the agent did not stay connected after it got the files",
+    left_group: "the agent left the group",
+    unaffected: "a later group of the agent replaces the changed files",
+    deadline_passed: "agents still waited at the deadline",
+    none_confirmed: "no agent confirmed the change",
 };
 
 export function reasonInWords(reason: string | undefined): string {
     return reason ? REASONS[reason] ?? reason.replace(/_/g, " ") : "";
 }
 
+const ROLLBACKS: Record<string, string> = { canary_failed: "a canary failed", too_many_failures: "too many agents failed" };
+
+/** Returns why a staged change was rolled back. */
+export function rollbackInWords(cause: string | undefined): string {
+    return ROLLBACKS[cause ?? ""] ?? reasonInWords(cause);
+}
+
 /** Returns what a command does to which agents, such as `restart group web`. */
 export function describe(command: Command): string {
+    if (command.configuration) return `stage version ${command.configuration.version} for ${selected(command)}`;
     const what = [command.kind.replace(/_/g, " "), command.active_response, command.version && `to ${command.version}`];
     return [...what.filter(Boolean), selected(command)].join(" ");
 }

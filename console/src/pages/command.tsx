@@ -2,9 +2,10 @@
 
 import { Component, h } from "preact";
 import { get } from "../api/client";
-import { steer } from "../api/commands";
+import { type Steering, steer } from "../api/commands";
 import { can } from "../api/permissions";
 import type { Command, CommandDeliveries, CommandProgress, Delivery } from "../api/schema";
+import { planInWords } from "../lib/groups/staging";
 import { FAILED, progressOf, type Wave, wavesOf } from "../lib/progress";
 import { link } from "../lib/route";
 import { count, plural } from "../lib/time";
@@ -17,8 +18,10 @@ import { Badge, Panel, Table, Time, value } from "../ui/parts";
 import { EvidenceDialog, evidenceOf } from "../ui/rollout/evidence_dialog";
 import { Causes, Proofs } from "../ui/rollout/reasons";
 import { RetryDialog } from "../ui/rollout/retry_dialog";
+import { Rollback, StagedChange } from "../ui/rollout/staged_change";
 import { CommandBadge } from "../ui/rollout/state_badge";
 import { Waves } from "../ui/rollout/waves";
+import { WindowWait } from "../ui/rollout/windows";
 import { Progress } from "./commands";
 
 interface Data extends Pick<CommandProgress, "command" | "reasons"> {
@@ -27,6 +30,7 @@ interface Data extends Pick<CommandProgress, "command" | "reasons"> {
     failures: Delivery[];
     /** The first deliveries of the table. */
     rows: Delivery[];
+    windows: CommandDeliveries["windows"];
 }
 
 interface State {
@@ -54,15 +58,16 @@ export class CommandPage extends Component<{ id: string }, State> {
         };
         const { stage } = this.state;
         const others = stage ? [stage] : Object.keys(command.stages).filter((name) => !FAILED.includes(name));
-        const [failures, rest] = await Promise.all([read(FAILED), read(others)]);
+        const mayWait = command.stages.held > 0 && !command.finished;
+        const [failures, rest, head] = await Promise.all([read(FAILED), read(others), mayWait ? get("GET /v1/commands/{command_id}", { path, query: { limit: 1 }, signal }) : null]);
         // A delivery can fail between the two requests.
         const rows = stage ? rest : [...failures, ...rest.filter(({ agent }) => !failures.some((failure) => failure.agent === agent))];
-        return { command, reasons, waves: wavesOf(progress, command.rollout), failures, rows: rows.slice(0, SHOWN) };
+        return { command, reasons, waves: wavesOf(progress, command.rollout), failures, rows: rows.slice(0, SHOWN), windows: head?.windows };
     }
 
-    private async steer(action: "pause" | "resume" | "cancel"): Promise<void> {
+    private async steer(action: Steering): Promise<void> {
         await steer(Number(this.props.id), action);
-        notify(`Command ${this.props.id} ${{ pause: "paused", resume: "resumed", cancel: "cancelled" }[action]}.`);
+        notify(`Command ${this.props.id} ${{ pause: "paused", resume: "resumed", cancel: "cancelled", "override-windows": "no longer waits for windows" }[action]}.`);
     }
 
     render(): JSX.Element {
@@ -79,41 +84,53 @@ export class CommandPage extends Component<{ id: string }, State> {
         );
     }
 
-    private actions(command: Command): JSX.Element[] {
-        if (command.kind === "active_response" || !can(`agent:${command.kind}`)) return [];
+    private actions(command: Command, waitsForWindows: boolean): JSX.Element[] {
+        const isStaged = Boolean(command.configuration);
+        if (command.kind === "active_response" || !can(isStaged ? "group:update_config" : `agent:${command.kind}`)) return [];
         const { failed, cancelled } = progressOf(command);
         const button = (name: string, click: () => void, kind = "") => <button key={name} type="button" class={kind} onClick={click}>{name}</button>;
         const cancel = () => ask({
             title: `Cancel command ${command.id}?`,
-            body: "No further agent gets it. Agents that already got it still execute it.",
-            action: "Cancel command",
+            body: `No further agent gets it. Agents that already got it ${isStaged ? "get the previous files back" : "still execute it"}.`,
+            action: isStaged ? "Cancel and roll back" : "Cancel command",
             isDangerous: true,
             run: () => this.steer("cancel"),
         });
+        const override = () => ask({
+            title: "Override the maintenance windows?",
+            body: "Agents get this command outside of the windows of their groups. The audit log records this.",
+            action: "Override the windows",
+            isDangerous: true,
+            run: () => this.steer("override-windows"),
+        });
         const isOpen = command.rollout && !command.finished;
         return [
+            isOpen && waitsForWindows && button("Override windows", override),
             isOpen && command.state === "running" && button("Pause", () => void this.steer("pause").catch(notifyFailure)),
             isOpen && command.state === "paused" && button("Resume", () => void this.steer("resume").catch(notifyFailure)),
             isOpen && command.state !== "stopped" && button("Cancel", cancel, "danger"),
-            (failed > 0 || (cancelled > 0 && command.state === "stopped"))
+            command.configuration?.rolled_back && button("Stage again", () => this.setState({ isRetrying: true })),
+            !isStaged && (failed > 0 || (cancelled > 0 && command.state === "stopped"))
                 && button(failed > 0 ? "Retry failed" : "Retry cancelled", () => this.setState({ isRetrying: true }), "primary"),
         ].filter((action): action is JSX.Element => Boolean(action));
     }
 
-    private shown({ command, reasons, waves, failures, rows }: Data): JSX.Element {
+    private shown({ command, reasons, waves, failures, rows, windows }: Data): JSX.Element {
         const { agent, isRetrying } = this.state;
         const select = (chosen: string) => this.setState({ agent: chosen });
         const close = () => this.setState({ agent: null, isRetrying: false });
         const plan = planOf(command);
+        const stopped = command.stopped_by ? <p class="why" role="status">Stopped: {reasonInWords(command.stopped_by)}.</p> : null;
         return (
             <div>
                 <PageHeader title={capitalized(describe(command))} detail={<CommandBadge command={command} />} parent={{ title: "Commands", href: link(["commands"]) }}>
-                    {this.actions(command)}
+                    {this.actions(command, Boolean(windows))}
                 </PageHeader>
                 <p class="quiet ordered">
                     Command {command.id}, ordered by {command.issuer ?? "an unknown user"} <Time at={command.issued_at} />{plan ? `; ${plan}` : ""}.
                 </p>
-                <div>{command.stopped_by ? <p class="why" role="status">Stopped: {reasonInWords(command.stopped_by)}.</p> : null}</div>
+                <div>{command.configuration?.rolled_back ? <Rollback command={command} first={failures[0]} /> : stopped}</div>
+                <div><WindowWait wait={windows} /></div>
                 <div class="columns">
                     <Causes reasons={reasons} examples={failures} select={select} />
                     <Proofs command={command} reasons={reasons} />
@@ -122,6 +139,7 @@ export class CommandPage extends Component<{ id: string }, State> {
                     <Progress command={command} />
                     <Waves waves={waves} select={select} />
                 </Panel>
+                <div><StagedChange command={command} /></div>
                 {this.table(command, rows, select)}
                 <div>
                     {agent ? <EvidenceDialog command={command.id} agent={agent} close={close} /> : null}
@@ -164,12 +182,12 @@ export class CommandPage extends Component<{ id: string }, State> {
 }
 
 /** Returns the rollout plan in words. */
-export function planOf({ rollout }: Command): string {
+export function planOf({ rollout, configuration }: Command): string {
     if (!rollout) return "";
+    const { canary, max_in_flight: most, stop_after_failures: stop } = rollout;
     return [
-        rollout.canary ? `${plural(rollout.canary, "canary agent")} first` : "",
-        rollout.max_in_flight ? `at most ${count(rollout.max_in_flight)} at the same time` : "",
-        rollout.stop_after_failures ? `stops after ${rollout.stop_after_failures} ${rollout.stop_after_failures === 1 ? "failure" : "failures"}` : "",
+        planInWords({ canary, max_in_flight: most ?? undefined, stop_after_failures: stop ?? undefined, soak_seconds: configuration?.soak_seconds }),
         rollout.offline === "wait" ? "waits for agents that are not connected" : "",
+        rollout.override_windows ? "overrides maintenance windows" : "",
     ].filter(Boolean).join(", ");
 }

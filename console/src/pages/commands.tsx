@@ -27,13 +27,13 @@ export class CommandsPage extends Component<object, { kind: string; finished: st
         const all = { ids: null, q: "", search: null, label: "all agents" };
         return (
             <div>
-                <PageHeader title="Commands" about="Restarts, upgrades and active responses, with the evidence of each agent.">
+                <PageHeader title="Commands" about="Restarts, upgrades, staged changes and active responses, with the evidence of each agent.">
                     <Actions target={all} only={["restart", "upgrade"]} />
                 </PageHeader>
                 <div class="filters">
                     <select aria-label="Kind" value={kind} onChange={(event) => this.setState({ kind: value(event) })}>
                         <option value="">Kind: any</option>
-                        {["restart", "reconnect", "upgrade", "active_response"].map((name) => <option key={name} value={name}>{name.replace("_", " ")}</option>)}
+                        {["restart", "reconnect", "upgrade", "configuration", "active_response"].map((name) => <option key={name} value={name}>{name.replace("_", " ")}</option>)}
                     </select>
                     <select aria-label="State" value={finished} onChange={(event) => this.setState({ finished: value(event) })}>
                         <option value="">State: any</option>

@@ -4,91 +4,76 @@ import { h } from "preact";
 import { change } from "../api/client";
 import { type StoredFile, stored } from "../api/editable_file";
 import { readGroupChanges } from "../api/group_changes";
-import { AGENT_CONF, groupFile, isGenerated, reachOfGroup } from "../api/group_files";
-import { changed, type Group, type GroupFile, readList } from "../api/lists";
+import { AGENT_CONF, groupFile, isGenerated } from "../api/group_files";
+import { createVersion } from "../api/groups/versions";
+import { type Group, type GroupFile, type Page, readList } from "../api/lists";
 import { can } from "../api/permissions";
-import { Problem } from "../api/problem";
 import type { GroupChange } from "../api/schema";
 import { equals } from "../lib/query";
 import { link } from "../lib/route";
 import { count, plural } from "../lib/time";
 import { describeGroupChange } from "../lib/words";
-import { Actions } from "../ui/actions";
 import { DraftMark } from "../ui/editor/drafts";
 import { FileEditor } from "../ui/editor/file_editor";
+import { type DeliveryForm, deliveryForm, follow, saveStep } from "../ui/group/delivery";
+import { GroupFrame, type GroupState } from "../ui/group/frame";
 import { ask } from "../ui/kit/confirmation";
-import { PageHeader } from "../ui/kit/page_header";
 import { Live } from "../ui/live";
 import { notify, notifyFailure } from "../ui/notices";
 import { Panel, Shares, Time } from "../ui/parts";
 import { FormButton } from "../ui/settings/form";
 import { UndoButton } from "../ui/undo_button";
-import { groupTarget } from "./groups";
 
 /** Latest changes on the page. The audit log has all of them. */
 const CHANGES = 5;
 
-interface Data {
-    group: Group;
-    files: GroupFile[];
-    /** Members that do not have the current files yet, and those of them that are connected. */
+/** Members that do not have the current files yet, and those of them that are connected. */
+interface Waiting {
     waiting: number;
     waitingActive: number;
 }
 
-async function load(name: string, signal: AbortSignal): Promise<Data> {
-    const waiting = (more: string) =>
+async function countWaiting(name: string, signal: AbortSignal): Promise<Waiting> {
+    const total = (more: string) =>
         readList("GET /agents", { query: { q: `${equals("group", name)};group_config_status=not synced${more}`, limit: 1, select: "id" }, signal })
             .then((list) => list.total);
-    const [groups, files, all, active] = await Promise.all([
-        readList("GET /groups", { query: { groups_list: name }, signal }),
-        readList("GET /groups/{group_id}/files", { path: { group_id: name }, query: { limit: 100_000 }, signal }),
-        waiting(""),
-        waiting(";status=active"),
-    ]);
-    const group = groups.items[0];
-    if (!group) throw new Problem(`No group has the name ${name}, or your roles do not show it.`, 404);
-    return { group, files: files.items, waiting: all, waitingActive: active };
+    const [waiting, waitingActive] = await Promise.all([total(""), total(";status=active")]);
+    return { waiting, waitingActive };
 }
 
 /** `path` is the file in the editor. */
 export function GroupPage({ name, path = AGENT_CONF }: { name: string; path?: string }): JSX.Element {
     const file = groupFile(name, path);
     const audit = can("security:read_config") ? <a href={link(["audit"], { object: `group ${name}` })}>Audit log</a> : null;
-    const render = (data: Data) => (
-        <div>
-            <PageHeader title={`Group ${name}`} parent={{ title: "Groups", href: link(["groups"]) }}>
-                {data.group.count > 0 ? <Actions target={groupTarget(name)} only={["restart", "reconnect", "upgrade"]} /> : null}
-                {can("group:delete") && name !== "default" ? <button type="button" class="danger" onClick={() => removeGroup(data.group)}>Remove group</button> : null}
-            </PageHeader>
-            <div class="with-side">
-                <div>
-                    <Live
-                        key={file.name}
-                        id={file.name}
-                        kinds={["group"]}
-                        about={`"${name}"`}
-                        load={(signal) => file.read(signal).then(stored)}
-                        render={(saved: StoredFile) => <FileEditor key={file.name} file={file} saved={saved} />}
-                    />
-                </div>
-                <div>
-                    <Members {...data} />
-                    <Panel title="Files" action={can("group:update_config") ? <NewFile group={name} /> : null}>
-                        <ul class="list file-list">{data.files.map(({ filename }) => fileRow(name, filename, filename === path))}</ul>
-                    </Panel>
-                    <Panel title="Latest changes" action={audit}>
-                        <Live id={name} kinds={["group"]} about={`"${name}"`} load={(signal) => readGroupChanges(name, CHANGES, signal)} render={changes} />
-                    </Panel>
-                </div>
+    const readFiles = (signal: AbortSignal) => readList("GET /groups/{group_id}/files", { path: { group_id: name }, query: { limit: 100_000 }, signal });
+    const files = ({ items }: Page<GroupFile>) => <ul class="list file-list">{items.map(({ filename }) => fileRow(name, filename, filename === path))}</ul>;
+    const content = ({ group }: GroupState) => (
+        <div class="with-side">
+            <div>
+                <Live
+                    key={file.name}
+                    id={file.name}
+                    kinds={["group"]}
+                    about={`"${name}"`}
+                    load={(signal) => file.read(signal).then(stored)}
+                    render={(saved: StoredFile) => <FileEditor key={file.name} file={file} saved={saved} prepare={() => saveStep(name, file)} />}
+                />
+            </div>
+            <div>
+                <Live id={name} kinds={["group", "agent"]} load={(signal) => countWaiting(name, signal)} render={(counts: Waiting) => <Members group={group} {...counts} />} />
+                <Panel title="Files" action={can("group:update_config") ? <NewFile group={name} /> : null}>
+                    <Live id={name} kinds={["group"]} about={`"${name}"`} load={readFiles} render={files} />
+                </Panel>
+                <Panel title="Latest changes" action={audit}>
+                    <Live id={name} kinds={["group"]} about={`"${name}"`} load={(signal) => readGroupChanges(name, CHANGES, signal)} render={changes} />
+                </Panel>
             </div>
         </div>
     );
-    const header = <PageHeader title={`Group ${name}`} parent={{ title: "Groups", href: link(["groups"]) }} />;
-    return <Live id={name} kinds={["group", "agent"]} header={header} load={(signal) => load(name, signal)} render={render} />;
+    return <GroupFrame name={name} tab="" content={content} />;
 }
 
-function Members({ group, waiting, waitingActive }: Data): JSX.Element {
+function Members({ group, waiting, waitingActive }: Waiting & { group: Group }): JSX.Element {
     if (group.count === 0) {
         return (
             <Panel title="Agents">
@@ -156,26 +141,14 @@ function changes(list: GroupChange[]): JSX.Element {
 }
 
 function removeFile(group: string, path: string): void {
-    const run = async () => {
-        notify((await change("DELETE /v1/groups/{group_id}/files/{path}", { path: { group_id: group, path } })).message);
-        location.hash = link(["groups", group]);
+    const question = ({ fields, chosen }: DeliveryForm) => {
+        const run = async () => {
+            const delivery = chosen();
+            const result = delivery ? await createVersion(group, path, null, delivery) : await change("DELETE /v1/groups/{group_id}/files/{path}", { path: { group_id: group, path } });
+            location.hash = link(["groups", group]);
+            notify("staged" in result ? follow(result, `${path} removed.`) : result.message);
+        };
+        ask({ title: `Remove ${path}?`, body: fields, action: "Remove the file", isDangerous: true, run });
     };
-    const question = (reach: string) => ask({ title: `Remove ${path}?`, body: `${reach} You cannot undo this.`, action: "Remove the file", isDangerous: true, run });
-    reachOfGroup(group).then(question, notifyFailure);
-}
-
-function removeGroup({ name, count: members }: Group): void {
-    const leave = members > 0 ? `${plural(members, "agent")} will leave it, and lose its settings. Those without another group join default. ` : "";
-    ask({
-        title: `Remove group ${name}?`,
-        body: `${leave}Its files are removed with it. You cannot undo this.`,
-        action: "Remove the group",
-        isDangerous: true,
-        typed: members > 0 ? name : undefined,
-        run: async () => {
-            changed(await change("DELETE /groups", { query: { groups_list: name } }));
-            notify(`Group ${name} removed.`);
-            location.hash = link(["groups"]);
-        },
-    });
+    deliveryForm(group).then(question, notifyFailure);
 }

@@ -24,7 +24,7 @@ export function ImportPage(): JSX.Element {
                 <Panel title="Everything of a manager">
                     <p>On the manager's host, this command shows what it takes over: agents, groups with their files, users, roles and the ruleset.</p>
                     <CopyBlock text="muster import --manager /var/ossec --dry-run" label="command" />
-                    <p class="quiet">Without <code>--dry-run</code>, it imports all of this or nothing.</p>
+                    <p class="quiet">Without <code>--dry-run</code>, it imports them.</p>
                 </Panel>
                 <Panel title="Only the keys">
                     <p>For up to {count(IMPORT_LIMIT)} agents. The file has no groups, so the agents join the group default. You see a dry run first.</p>

@@ -19,12 +19,16 @@ import { h } from "preact";
 import { can } from "../api/permissions";
 import { AddAgentPage } from "./add_agent";
 import { AgentPage } from "./agent";
+import { AgentConfigurationPage } from "./agent_configuration";
 import { AgentsPage } from "./agents";
 import { AuditPage } from "./audit";
 import { ClusterPage } from "./cluster";
 import { CommandPage } from "./command";
 import { CommandsPage } from "./commands";
 import { GroupPage } from "./group";
+import { HistoryPage } from "./group/history";
+import { RolloutsPage } from "./group/rollouts";
+import { RulePage } from "./group/rule";
 import { GroupsPage } from "./groups";
 import { ImportPage } from "./import";
 import { ManagerPage } from "./managers/manager";
@@ -32,6 +36,7 @@ import { ManagersPage } from "./managers/managers";
 import { RulesetPage } from "./managers/ruleset";
 import { OverviewPage } from "./overview";
 import { AccountPage } from "./settings/account";
+import { AsCodePage } from "./settings/as_code";
 import { MappingsPage } from "./settings/mappings";
 import { NotificationsPage } from "./settings/notifications";
 import { PoliciesPage } from "./settings/policies";
@@ -63,10 +68,14 @@ export const PAGES: Page[] = [
     { path: "", title: "Overview", icon: speedometer, section: "fleet", render: ({ query }) => <OverviewPage range={query.range} /> },
     { path: "agents", title: "Agents", icon: display, section: "fleet", permission: "agent:read", render: ({ query, visit }) => <AgentsPage query={query} visit={visit} /> },
     { path: "agents/*", title: "Agent", icon: display, render: ({ name }) => <AgentPage id={name} /> },
+    { path: "agents/*/configuration", title: "Merged configuration", icon: display, render: ({ name }) => <AgentConfigurationPage id={name} /> },
     { path: "add-agent", title: "Add agent", icon: plus, under: "agents", permission: "agent:create", render: () => <AddAgentPage /> },
     { path: "import", title: "Import agents", icon: plus, under: "agents", permission: "agent:import", render: () => <ImportPage /> },
     { path: "groups", title: "Groups", icon: boxes, section: "fleet", permission: "group:read", render: () => <GroupsPage /> },
     { path: "groups/*", title: "Group", icon: boxes, render: ({ name, query }) => <GroupPage name={name} path={query.file} /> },
+    { path: "groups/*/history", title: "History", icon: boxes, render: ({ name }) => <HistoryPage name={name} /> },
+    { path: "groups/*/rule", title: "Rule", icon: boxes, render: ({ name }) => <RulePage name={name} /> },
+    { path: "groups/*/rollouts", title: "Staging and windows", icon: boxes, render: ({ name }) => <RolloutsPage name={name} /> },
     { path: "commands", title: "Commands", icon: send, section: "fleet", render: () => <CommandsPage /> },
     { path: "commands/*", title: "Command", icon: send, render: ({ name }) => <CommandPage id={name} /> },
     { path: "cluster", title: "Cluster", icon: network, section: "system", permission: "cluster:read", render: () => <ClusterPage /> },
@@ -82,6 +91,7 @@ export const PAGES: Page[] = [
     { path: "settings/tokens", title: "Enrollment tokens", icon: key, section: "settings", permission: "agent:create", render: () => <TokensPage /> },
     { path: "settings/retention", title: "Retention", icon: hourglass, section: "settings", permission: "agent:read", render: () => <RetentionPage /> },
     { path: "settings/notifications", title: "Notifications", icon: bell, section: "settings", permission: "cluster:read", render: () => <NotificationsPage /> },
+    { path: "settings/as-code", title: "Configuration as code", icon: fileCode, section: "settings", permission: "group:read", render: () => <AsCodePage /> },
     { path: "settings/account", title: "Your account", icon: person, section: "settings", render: () => <AccountPage /> },
 ];
 

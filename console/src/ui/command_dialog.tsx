@@ -14,6 +14,7 @@ import { Dialog } from "./dialog";
 import { Failure } from "./live";
 import { checked, Field, value } from "./parts";
 import { Warnings } from "./rollout/warnings";
+import { WindowOverride, WindowWait } from "./rollout/windows";
 
 interface Props {
     kind: Kind;
@@ -129,6 +130,7 @@ export class CommandDialog extends Component<Props, State> {
                         <input type="checkbox" checked={rollout.waits} onChange={(event) => this.set({ waits: checked(event) })} />
                         {" "}Also reach agents that connect within the next hour
                     </label>
+                    <WindowOverride isOn={rollout.overridesWindows} set={(overridesWindows) => this.set({ overridesWindows })} />
                     <div class="dry-run">{problem ? <Failure problem={problem} /> : <Preview result={result} selected={selected} />}</div>
                     <footer>
                         <button type="button" onClick={close}>Cancel</button>
@@ -163,6 +165,7 @@ function Preview(props: { result: DryRun | null; selected: Agent[] }): JSX.Eleme
             <AgentNames label="Agents" agents={reached} />
             {skipped.map(({ reason, agents }) => <AgentNames key={reason} label={`Skips ${plural(agents.length, "agent")}. ${reason}`} agents={agents} />)}
             <Warnings result={result} />
+            <WindowWait wait={result.windows} />
         </div>
     );
 }

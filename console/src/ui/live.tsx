@@ -5,6 +5,7 @@ import { requests } from "../api/client";
 import { health } from "../api/nodes";
 import { Problem, problemFrom } from "../api/problem";
 import { follow, Kind } from "../api/watch";
+import { Observable } from "../lib/emitter";
 import { refreshDelay, retryDelay } from "../lib/pace";
 
 interface Props<T> {
@@ -30,6 +31,13 @@ interface State<T> {
     isLoading: boolean;
 }
 
+const reloads = new Observable(0);
+
+/** Reads all data on the page again, after a change for which the cluster sends no event. */
+export function reload(): void {
+    reloads.set(reloads.value + 1);
+}
+
 export class Live<T> extends Component<Props<T>, State<T>> {
     state: State<T> = { data: null, shown: "", problem: null, isLoading: true };
     private aborter = new AbortController();
@@ -49,6 +57,7 @@ export class Live<T> extends Component<Props<T>, State<T>> {
                 if (now.state !== state && state !== "unknown") this.scheduleRefresh();
                 state = now.state;
             }),
+            reloads.follow(() => void this.load()),
             follow(this.props.kinds, (events) => {
                 const { about = "" } = this.props;
                 if (!events || events.some((event) => event.data.includes(about))) this.scheduleRefresh();

@@ -42,6 +42,9 @@ const TONES: Record<string, Tone> = {
     failed: "bad",
     stopped: "bad",
     lost: "bad",
+    current: "good",
+    staged: "busy",
+    rolled_back: "bad",
 };
 
 /** Returns the class for the colour of a state. The word itself is always written too. */

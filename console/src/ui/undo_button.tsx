@@ -3,6 +3,7 @@
 import { Component, h } from "preact";
 import { readUndoneFile, undoGroupChange } from "../api/group_changes";
 import { reachOfGroup } from "../api/group_files";
+import { readStaging } from "../api/groups/versions";
 import { can } from "../api/permissions";
 import type { GroupChange } from "../api/schema";
 import { plural } from "../lib/time";
@@ -15,11 +16,16 @@ import { notify, notifyFailure } from "./notices";
 /** Files whose diff the question shows. An import can change thousands. */
 const COMPARED = 5;
 
+async function reachOfUndo(group: string): Promise<string> {
+    const staging = await readStaging(group);
+    return staging?.required ? `Group ${group} requires staging, so the undo goes out as a rollout. The page of the group links to it.` : reachOfGroup(group);
+}
+
 async function effect(change: GroupChange): Promise<string | JSX.Element> {
     const files = changedFiles(change);
     if (files.length === 0) return undoOfMemberships(change);
     const [compared, others] = [files.slice(0, COMPARED), change.files.slice(COMPARED)];
-    const reaches = await Promise.all([...new Set(compared.map((file) => file.group))].map(reachOfGroup));
+    const reaches = await Promise.all([...new Set(compared.map((file) => file.group))].map(reachOfUndo));
     const versions = await Promise.all(compared.map(({ group, path }) => readUndoneFile(change.index, group, path)));
     return (
         <div>

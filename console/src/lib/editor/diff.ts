@@ -115,3 +115,25 @@ export function merge(base: string, mine: string, theirs: string): string | null
     }
     return [...parts, old.slice(next)].flat().join("\n");
 }
+
+/** Reads the unified diff of one file, as a node writes it. */
+export function parseUnified(unified: string): Diff {
+    const result: Diff = { hunks: [], added: 0, removed: 0 };
+    let [before, after] = [0, 0];
+    for (const line of unified.split("\n")) {
+        const head = /^@@ -(\d+)(?:,\d+)? \+(\d+)/.exec(line);
+        const [hunk, text] = [result.hunks[result.hunks.length - 1], line.slice(1).replace(/\r$/, "")];
+        if (head) {
+            [before, after] = [Number(head[1]), Number(head[2])];
+            result.hunks.push([]);
+        } else if (hunk && line.startsWith(" ")) hunk.push({ kind: "same", text, before: before++, after: after++ });
+        else if (hunk && line.startsWith("+")) {
+            hunk.push({ kind: "added", text, after: after++ });
+            result.added += 1;
+        } else if (hunk && line.startsWith("-")) {
+            hunk.push({ kind: "removed", text, before: before++ });
+            result.removed += 1;
+        }
+    }
+    return result;
+}

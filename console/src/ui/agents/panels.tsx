@@ -62,6 +62,7 @@ export function GroupsPanel({ agent, facts }: Props): JSX.Element {
             {groups.length === 0 ? <p class="quiet">No group. The agent joins default when it connects.</p> : null}
             {groups.length > 1 ? <p class="quiet">If groups have different settings, the last group wins.</p> : null}
             <p>Group files: <Badge state={agent.group_config_status ?? "unknown"} /> {filesInWords(agent, facts)}</p>
+            <p><a href={link(["agents", agent.id, "configuration"])}>Merged configuration</a></p>
         </Panel>
     );
 }

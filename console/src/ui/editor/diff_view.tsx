@@ -2,7 +2,7 @@
 
 import { Component, h } from "preact";
 import type { Content } from "../../lib/editor/content";
-import { type DiffLine, diff } from "../../lib/editor/diff";
+import { type DiffLine, diff, parseUnified } from "../../lib/editor/diff";
 import { bytes, plural } from "../../lib/time";
 
 /** Lines that are shown at first, and with each click on the button below them. */
@@ -10,21 +10,25 @@ const STEP = 500;
 
 const SIGNS = { same: "", added: "+", removed: "−" };
 
+/** Both texts, or the diff that a node has made of them. */
 interface Props {
-    before: string;
-    after: string;
+    before?: string;
+    after?: string;
+    unified?: string;
 }
 
 export class DiffView extends Component<Props, { limit: number }> {
     state = { limit: STEP };
 
-    shouldComponentUpdate({ before, after }: Props, { limit }: { limit: number }): boolean {
-        return before !== this.props.before || after !== this.props.after || limit !== this.state.limit;
+    shouldComponentUpdate({ before, after, unified }: Props, { limit }: { limit: number }): boolean {
+        return before !== this.props.before || after !== this.props.after || unified !== this.props.unified || limit !== this.state.limit;
     }
 
     render(): JSX.Element {
-        const { hunks, added, removed } = diff(this.props.before, this.props.after);
-        if (hunks.length === 0) return <p class="quiet">No line differs.</p>;
+        const { before = "", after = "", unified } = this.props;
+        const { hunks, added, removed } = unified === undefined ? diff(before, after) : parseUnified(unified);
+        // In place of the diff of a large or binary file, a node writes a note.
+        if (hunks.length === 0) return <p class="quiet">{unified || "No line differs."}</p>;
         const { limit } = this.state;
         const lines = hunks.flatMap((hunk, index): (DiffLine | null)[] => (index === 0 ? hunk : [null, ...hunk]));
         return (

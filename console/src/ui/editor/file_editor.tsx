@@ -17,8 +17,16 @@ import { draftKey, drafts } from "./drafts";
 import { Findings, remark } from "./findings";
 import { Transfer } from "./transfer";
 
+/** What the question before a save shows below the diff, and what its answer does. */
+export interface SaveStep {
+    fields: JSX.Element;
+    write: EditableFile["write"];
+}
+
 interface Props {
     file: EditableFile;
+    /** Replaces `effect` and `write` of the file. */
+    prepare?: () => Promise<SaveStep>;
     /** The file as the page has last read it. */
     saved: StoredFile;
 }
@@ -96,22 +104,23 @@ export class FileEditor extends Component<Props, State> {
     }
 
     private review(content: Uint8Array): void {
-        const [{ file }, { saved, findings }] = [this.props, this.state];
-        const question = (effect: string) => {
+        const [{ file, prepare }, { saved, findings }] = [this.props, this.state];
+        const question = ({ fields, write }: SaveStep) => {
             const body = (
                 <div>
-                    <p class="why">{effect}</p>
                     <ContentDiff before={saved} after={decode(content)} />
                     {file.check ? <Findings findings={findings} /> : null}
+                    {fields}
                 </div>
             );
-            ask({ title: `Save ${file.name}?`, body, action: "Save the file", run: () => this.save(saved, content) });
+            ask({ title: `Save ${file.name}?`, body, action: "Save the file", run: () => this.save(saved, content, write) });
         };
-        file.effect().then(question, notifyFailure);
+        const step = prepare?.() ?? file.effect().then((effect) => ({ fields: <p class="why">{effect}</p>, write: file.write }));
+        step.then(question, notifyFailure);
     }
 
     /** `reviewed` is the version with which the user has compared the content. */
-    private async save(reviewed: StoredFile, content: Uint8Array): Promise<void> {
+    private async save(reviewed: StoredFile, content: Uint8Array, write: SaveStep["write"]): Promise<void> {
         const [{ file }, { draft: sent }] = [this.props, this.state];
         const current = await file.read();
         if (!isSame(current, reviewed.exists ? reviewed.bytes : null)) {
@@ -119,7 +128,7 @@ export class FileEditor extends Component<Props, State> {
             throw new Problem("Nothing was saved, because the file has changed meanwhile. Cancel to see how.", 409);
         }
         try {
-            const { message, warnings } = await file.write(content, current === null);
+            const { message, warnings } = await write(content, current === null);
             // A trial of rules can take minutes. The user may close the dialog and continue, also in a new editor.
             const saved = stored(content);
             const later = laterDraft(this.isOpen ? this.state.draft : drafts.get(this.storageKey), sent, saved.text ?? "");

@@ -48,6 +48,8 @@ export function Fix(props: { problem: ClusterProblem }): JSX.Element {
             return open("Edit agent.conf", ["groups", group ?? ""]);
         case "stopped_command":
             return command && ["agent:restart", "agent:reconnect", "agent:upgrade"].some(can) ? <Retry id={command} /> : open("Open the command", ["commands", String(command)]);
+        case "rolled_back_change":
+            return open("See the cause", ["commands", String(command)]);
         case "paused_retention":
             return open("Review the policy", ["settings", "retention"]);
         case "outstanding_files":

@@ -37,14 +37,14 @@ export function ProblemList(): JSX.Element {
 function attention(data: Data): JSX.Element {
     const { problems, waiting, dropping } = data;
     if (problems.length + waiting + dropping.length === 0) return <p class="fine" role="status">Nothing needs attention.</p>;
-    const waits = <a href={link(["agents"], { status: "active", files: "not synced" })}>{plural(waiting, "connected agent")}</a>;
+    const waits = <a href={link(["agents"], { status: "active", files: "not synced" })}>Connected agents</a>;
     return (
         <div>
             <div>{problems.length > 0 ? list(data) : null}</div>
             {dropping.length > 0
                 ? <p class="why" role="status">No Wazuh manager takes the events of {dropping.join(", ")}: they raise no alerts. <a href={link(["managers"])}>Set up a manager</a></p>
                 : null}
-            {waiting > 0 ? <p class="preview" role="status">The current group files have not reached {waits} yet.</p> : null}
+            {waiting > 0 ? <p class="preview" role="status">{waits} still wait for their group files.</p> : null}
         </div>
     );
 }

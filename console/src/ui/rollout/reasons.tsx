@@ -10,7 +10,7 @@ import { Panel } from "../parts";
 /** Agents that a cause names. */
 const NAMED = 5;
 
-const PROVEN: Record<string, string> = { restart: "Proven restarts", reconnect: "Proven reconnects", upgrade: "Proven upgrades" };
+const PROVEN: Record<string, string> = { restart: "Proven restarts", reconnect: "Proven reconnects", upgrade: "Proven upgrades", configuration: "Agents that ran with the change" };
 
 function largestFirst(reasons: ReasonCount[], stages: string[]): ReasonCount[] {
     return reasons.filter(({ stage }) => stages.includes(stage)).sort((a, b) => b.agents - a.agents);

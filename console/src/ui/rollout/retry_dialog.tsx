@@ -11,6 +11,7 @@ import { Dialog } from "../dialog";
 import { Failure, Live } from "../live";
 import { checked } from "../parts";
 import { Warnings } from "./warnings";
+import { WindowOverride, WindowWait } from "./windows";
 
 interface Props {
     command: Command;
@@ -51,6 +52,7 @@ export class RetryDialog extends Component<Props, State> {
         const { command, plan, close } = this.props;
         const { choice, problem } = this.state;
         const { cancelled } = progressOf(command);
+        const isStaged = Boolean(command.configuration);
         const option = (isOn: boolean, change: (isOn: boolean) => Partial<Retry>, label: string) => (
             <label class="check-line">
                 <input type="checkbox" checked={isOn} onChange={(event) => this.setState({ choice: { ...choice, ...change(checked(event)) } })} /> {label}
@@ -59,9 +61,10 @@ export class RetryDialog extends Component<Props, State> {
         return (
             <Dialog title={`Retry command ${command.id}`} close={close}>
                 <div>
-                    <p>A new command goes to the agents for which this one failed{plan ? `, with the same plan: ${plan}` : ""}.</p>
-                    {cancelled > 0 ? option(choice.cancelled, (isOn) => ({ cancelled: isOn }), `Also reach the ${plural(cancelled, "agent")} that got no turn`) : null}
-                    {option(choice.offline === "wait", (isOn) => ({ offline: isOn ? "wait" : "fail" }), "Wait for agents that are not connected")}
+                    <p>{isStaged ? "The same files are staged again for the whole group" : "A new command goes to the agents for which this one failed"}{plan ? `, with the same plan: ${plan}` : ""}.</p>
+                    {cancelled > 0 && !isStaged ? option(choice.cancelled, (isOn) => ({ cancelled: isOn }), `Also reach the ${plural(cancelled, "agent")} that got no turn`) : null}
+                    {isStaged ? null : option(choice.offline === "wait", (isOn) => ({ offline: isOn ? "wait" : "fail" }), "Wait for agents that are not connected")}
+                    <WindowOverride isOn={Boolean(choice.override_windows)} set={(isOn) => this.setState({ choice: { ...choice, override_windows: isOn || undefined } })} />
                     {problem ? <Failure problem={problem} /> : null}
                     {/* With the key, the dry run of an earlier choice cannot start the command. */}
                     <Live key={JSON.stringify(choice)} id="" kinds={[]} every={5_000} load={(signal) => retryDryRun(choice, signal)} render={(result: DryRun) => this.preview(result)} />
@@ -78,6 +81,7 @@ export class RetryDialog extends Component<Props, State> {
                     <p><b>Dry run:</b> reaches {plural(targets, "agent")}, {count(connected)} of them connected now.</p>
                     {skipped.map(({ id, error }) => <p key={error.message} class="agent-names"><b>Skips {plural(id.length, "agent")}.</b> {error.message}</p>)}
                     <Warnings result={result} />
+                    <WindowWait wait={result.windows} />
                 </div>
                 <footer>
                     <button type="button" onClick={this.props.close}>Cancel</button>

@@ -1,0 +1,43 @@
+/** Versions of the files of a group. A new one reaches all members at once, or in stages. */
+
+import { base64 } from "../../lib/editor/content";
+import type { Plan } from "../../lib/groups/staging";
+import { change, get } from "../client";
+import { problemFrom } from "../problem";
+import type { Responses } from "../schema";
+
+export type Staging = Responses["GET /v1/groups/{group_id}/staging"];
+export type Version = Responses["GET /v1/groups/{group_id}/versions"]["versions"][number];
+export type VersionDiff = Responses["GET /v1/groups/{group_id}/versions/{version_id}/diff"];
+export type NewVersion = Responses["POST /v1/groups/{group_id}/versions"];
+
+/** How a change goes out. With `rollout`, it is staged. */
+export interface Delivery {
+    message?: string;
+    rollout?: Plan;
+    override_windows?: boolean;
+    /** The change is refused unless this is the current version. */
+    based_on?: number;
+}
+
+/** Returns `null` from a node of an earlier version. */
+export async function readStaging(group: string, signal?: AbortSignal): Promise<Staging | null> {
+    try {
+        return await get("GET /v1/groups/{group_id}/staging", { path: { group_id: group }, signal });
+    } catch (error) {
+        if (problemFrom(error).status === 404) return null;
+        throw error;
+    }
+}
+
+/** Writes one file. `null` removes it. */
+export function createVersion(group: string, path: string, bytes: Uint8Array | null, delivery: Delivery): Promise<NewVersion> {
+    const file = bytes ? { path, base64: base64(bytes) } : { path, remove: true };
+    return change("POST /v1/groups/{group_id}/versions", { path: { group_id: group }, json: { files: [file], ...delivery } });
+}
+
+/** `null` asks for a dry run, whose result has the diff. */
+export function restoreVersion(group: string, version: number, delivery: Delivery | null): Promise<NewVersion> {
+    const options = delivery ? { json: delivery } : { json: {}, query: { dry_run: true }, isDryRun: true };
+    return change("POST /v1/groups/{group_id}/versions/{version_id}/restore", { path: { group_id: group, version_id: version }, ...options });
+}

@@ -1,0 +1,125 @@
+/** How and when changes reach the members of a group: staging, and maintenance windows. */
+
+import { h } from "preact";
+import { change, get } from "../../api/client";
+import type { Staging } from "../../api/groups/versions";
+import { can } from "../../api/permissions";
+import type { Responses } from "../../api/schema";
+import { parsePlan, planInWords, type TypedPlan, typedPlan } from "../../lib/groups/staging";
+import { ago, local, plural } from "../../lib/time";
+import { capitalized } from "../../lib/words";
+import { GroupFrame, type GroupState } from "../../ui/group/frame";
+import { PlanFields } from "../../ui/group/plan_fields";
+import { ask } from "../../ui/kit/confirmation";
+import { Live, reload } from "../../ui/live";
+import { notify } from "../../ui/notices";
+import { Badge, Field, Panel, value } from "../../ui/parts";
+import { FormButton, type Inputs } from "../../ui/settings/form";
+
+type AllWindows = Responses["GET /v1/maintenance-windows"];
+type Windows = AllWindows["groups"][number];
+
+/** No event announces that a window opens or closes. */
+const REFRESH = 30_000;
+
+export function RolloutsPage({ name }: { name: string }): JSX.Element {
+    const load = (signal: AbortSignal) => get("GET /v1/maintenance-windows", { signal });
+    const render = ({ groups }: AllWindows) => <WindowsPanel group={name} current={groups.find(({ group }) => group === name)} />;
+    const content = ({ staging }: GroupState) => (
+        <div class="columns">
+            {staging ? <StagingPanel staging={staging} /> : null}
+            <Live id={name} kinds={["group"]} every={REFRESH} load={load} render={render} />
+        </div>
+    );
+    return <GroupFrame name={name} tab="rollouts" content={content} />;
+}
+
+/** Returns the message of a change, which the page then shows. */
+async function applied(request: Promise<{ message: string }>): Promise<string> {
+    const { message } = await request;
+    reload();
+    return message;
+}
+
+function StagingPanel({ staging: { group, required, rollout } }: { staging: Staging }): JSX.Element {
+    const set = (json: object) => applied(change("PUT /v1/groups/{group_id}/staging", { path: { group_id: group }, json }));
+    const makeOptional = () => ask({
+        title: `Make staging optional for group ${group}?`,
+        body: "A change of its files can then reach all members at once.",
+        action: "Make it optional",
+        isDangerous: true,
+        run: async () => notify(await set({ required: false })),
+    });
+    const requireButton = (
+        <FormButton<TypedPlan>
+            label={required ? "Change plan" : "Require staging"}
+            title={`Require staging for group ${group}`}
+            action="Save the plan"
+            initial={typedPlan(rollout)}
+            fields={({ values, set: setPlan }) => <div><p>Each change of the files gets this plan, or a more careful one.</p><PlanFields plan={values} set={setPlan} /></div>}
+            run={(plan) => set({ required: true, rollout: parsePlan(plan) })}
+        />
+    );
+    return (
+        <Panel title="Staging" action={<Badge state={required ? "required" : "optional"} tone={required ? "good" : "idle"} />}>
+            <p>{required ? "Each change of the files goes out in stages, also one through Wazuh's API." : "A change reaches all members at once, unless its author stages it."}</p>
+            <p class="quiet">{required ? capitalized(planInWords(rollout)) : `Default plan: ${planInWords(rollout)}`}.</p>
+            {can("group:update_config") ? <div class="actions">{requireButton}{required ? <button type="button" onClick={makeOptional}>Make optional</button> : null}</div> : null}
+        </Panel>
+    );
+}
+
+interface TypedWindows {
+    zone: string;
+    lines: string;
+}
+
+function windowFields({ values, set, text }: Inputs<TypedWindows>): JSX.Element {
+    return (
+        <div>
+            <Field label="Windows" hint="One in each line, such as Mon-Fri 22:00-02:00 or Sat,Sun 00:00-24:00. The days are those of the start.">
+                <textarea autofocus required rows={4} value={values.lines} onInput={(event) => set({ lines: value(event) })} />
+            </Field>
+            {text("zone", "Time zone", "Such as Europe/Berlin. The windows follow its summer time.", { required: true })}
+        </div>
+    );
+}
+
+function WindowsPanel({ group, current }: { group: string; current: Windows | undefined }): JSX.Element {
+    const path = { group_id: group };
+    const save = ({ zone, lines }: TypedWindows) => {
+        const windows = lines.split("\n").map((line) => line.trim()).filter(Boolean);
+        return applied(change("PUT /v1/groups/{group_id}/windows", { path, json: { time_zone: zone.trim(), windows } }));
+    };
+    const remove = () => ask({
+        title: `Remove the windows of group ${group}?`,
+        body: "Rollouts that wait for them continue at once.",
+        action: "Remove the windows",
+        isDangerous: true,
+        run: async () => notify(await applied(change("DELETE /v1/groups/{group_id}/windows", { path }))),
+    });
+    const initial = { zone: current?.time_zone ?? Intl.DateTimeFormat().resolvedOptions().timeZone, lines: current?.windows.join("\n") ?? "" };
+    const edit = <FormButton label={current ? "Change windows" : "Set windows"} title={`Maintenance windows of group ${group}`} action="Save the windows" initial={initial} fields={windowFields} run={save} />;
+    return (
+        <Panel title="Maintenance windows" action={current ? <Badge state={current.open ? "open" : "closed"} tone={current.open ? "good" : "warn"} /> : null}>
+            <div>{current ? schedule(current) : <p class="quiet">None: rollouts reach the members at any time.</p>}</div>
+            <p class="quiet">Restarts, upgrades and staged changes wait for a window, unless their author overrides it. Rollbacks, direct changes and Wazuh's API never wait.</p>
+            {can("group:update_config") ? <div class="actions">{edit}{current ? <button type="button" onClick={remove}>Remove windows</button> : null}</div> : null}
+        </Panel>
+    );
+}
+
+function schedule({ windows, time_zone: zone, opens_at: opens, closes_at: closes, conflicting_agents: conflicts }: Windows): JSX.Element {
+    const time = (label: string, at: string | null | undefined) => (at ? [<dt>{label}</dt>, <dd>{ago(at)} <span class="quiet">{local(at)}, your time</span></dd>] : []);
+    return (
+        <div>
+            <dl>
+                <dt>Windows</dt><dd>{windows.map((window) => <div>{window}</div>)}</dd>
+                <dt>Time zone</dt><dd>{zone}</dd>
+                {time("Opens", opens)}
+                {time("Closes", closes)}
+            </dl>
+            {conflicts > 0 ? <p class="finding warn">Rollouts cannot reach {plural(conflicts, "member")}: the windows of their groups are never open together.</p> : null}
+        </div>
+    );
+}

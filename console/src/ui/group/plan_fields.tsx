@@ -1,0 +1,21 @@
+import { h } from "preact";
+import type { TypedPlan } from "../../lib/groups/staging";
+import { Field, value } from "../parts";
+
+const FIELDS: [name: keyof TypedPlan, label: string, hint: string][] = [
+    ["canary", "Canary agents", "They go first. If one fails, the change is rolled back"],
+    ["maxInFlight", "At the same time", "Largest number of agents in a wave"],
+    ["soak", "Soak time", "How long each must stay connected, such as 5 min"],
+    ["stopAfter", "Roll back after failures", "A number, or a share such as 5%"],
+];
+
+/** The fields for the plan of a staged change. */
+export function PlanFields({ plan, set }: { plan: TypedPlan; set: (changed: Partial<TypedPlan>) => void }): JSX.Element {
+    return (
+        <div class="fields">
+            {FIELDS.map(([name, label, hint]) => (
+                <Field key={name} label={label} hint={hint}><input autocomplete="off" value={plan[name]} onInput={(event) => set({ [name]: value(event) })} /></Field>
+            ))}
+        </div>
+    );
+}
