@@ -117,7 +117,12 @@ fn invariant_releasable_deliveries_are_released(control: &Control, command: &Com
             let is_closed =
                 |agent: &Agent| control.maintenance_windows().hold_back(rollout.plan.windows, &agent.groups);
             let is_awaited = control.agents().get(*agent).is_some_and(|agent| is_awaited(agent) || is_closed(agent));
-            assert!(is_awaited, "agent {agent} was skipped");
+            let confirms = |other: &Arc<Command>| {
+                let is_in_flight = other.deliveries.get(agent).is_some_and(|delivery| delivery.stage.is_in_flight());
+                other.head.configuration.is_some() && is_in_flight
+            };
+            let is_busy = command.head.configuration.is_some() && control.commands().any(confirms);
+            assert!(is_awaited || is_busy, "agent {agent} was skipped");
         }
     } else if rollout.plan.offline == Offline::Fail
         && !has_waited

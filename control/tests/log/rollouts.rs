@@ -212,7 +212,7 @@ impl Ends {
                 RolloutState::Stopped(StopCause::Failures) => ends.stopped += 1,
                 RolloutState::Stopped(StopCause::Canary) => ends.by_canary += 1,
                 RolloutState::Paused => ends.paused += 1,
-                RolloutState::Running | RolloutState::Stopped(StopCause::Cancelled) => {}
+                RolloutState::Running | RolloutState::Stopped(_) => {}
             }
             let late = |delivery: &&muster_control::Delivery| {
                 delivery.stage == Stage::Confirmed

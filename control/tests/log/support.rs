@@ -10,6 +10,7 @@ use muster_control::{
 
 use crate::diff_replica::Copy;
 use crate::rollout_invariants::RolloutChecker;
+use crate::staged_versions::VersionChecker;
 
 pub(crate) const LEASE: Millis = Millis::from_secs(10);
 
@@ -37,6 +38,7 @@ pub(crate) struct Log {
     /// The agents after the last entries, oldest first.
     versions: VecDeque<Agents>,
     rollouts: RolloutChecker,
+    group_versions: VersionChecker,
     copy: Copy,
 }
 
@@ -57,6 +59,7 @@ impl Log {
             given: BTreeSet::new(),
             versions: VecDeque::new(),
             rollouts: RolloutChecker::default(),
+            group_versions: VersionChecker::default(),
         }
     }
 
@@ -75,6 +78,7 @@ impl Log {
         if let Some(before) = before {
             self.check(&entry.change, &applied);
             crate::ruleset::check_ruleset(&before, &entry.change, &self.control);
+            self.group_versions.check(&before, &self.control);
             self.copy.follow(&diff.objects, &before, &self.control);
         }
         self.entries.push(entry);
@@ -229,9 +233,11 @@ impl Log {
         }
         let synced = self.control.agents().iter().filter(|agent| self.control.is_synced(agent)).count();
         assert_eq!(self.control.synced() as usize, synced);
+        let mut restored = None;
         for agent in self.control.agents().iter() {
-            if let Some(bundle) = self.control.bundle(&agent.groups) {
-                let fresh = by_snapshot(&self.control).bundle(&agent.groups).map(|bundle| bundle.checksum());
+            if let Some(bundle) = self.control.bundle_for(agent) {
+                let restored = restored.get_or_insert_with(|| by_snapshot(&self.control));
+                let fresh = restored.bundle_for(agent).map(|bundle| bundle.checksum());
                 assert_eq!(Some(bundle.checksum()), fresh, "agent {}: the cached checksum is outdated", agent.id);
             }
         }
@@ -266,6 +272,9 @@ impl Log {
             for stage in Stage::ALL {
                 let counted = command.deliveries.values().filter(|delivery| delivery.stage == stage).count();
                 assert_eq!(command.count(stage) as usize, counted, "command {} {stage:?}", command.head.id);
+            }
+            if command.head.configuration.is_some() {
+                continue; // it uses no queue
             }
             let program = command.head.active_response.as_ref().map(|response| response.command.as_str());
             if command.head.triggered.is_some() && program != Some("restart-wazuh0") {
@@ -352,9 +361,13 @@ impl Log {
     }
 
     fn invariant_only_evidence_confirms(&self, change: &Change, applied: &Applied) {
-        let confirmed = |event: &Event| matches!(event, Event::DeliveryEnded { stage: Stage::Confirmed, .. });
-        if applied.events.iter().any(confirmed) {
-            let has_evidence = matches!(change, Change::OpenSessions(_) | Change::Receipts(_) | Change::RecordPolls(_));
+        for event in &applied.events {
+            let Event::DeliveryEnded { command, stage: Stage::Confirmed, .. } = event else { continue };
+            let has_evidence = if self.control.command(*command).is_some_and(|it| it.head.configuration.is_some()) {
+                matches!(change, Change::RecordLiveness(_) | Change::RecordPolls(_))
+            } else {
+                matches!(change, Change::OpenSessions(_) | Change::Receipts(_) | Change::RecordPolls(_))
+            };
             assert!(has_evidence, "{change:?}");
         }
     }

@@ -218,6 +218,6 @@ impl Control {
 #[cfg(test)]
 mod evidence_tests;
 #[cfg(test)]
-mod testing;
+pub(super) mod testing;
 #[cfg(test)]
 mod tests;

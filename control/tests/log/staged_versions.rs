@@ -1,0 +1,301 @@
+//! Random histories of staged versions: agents get them only in their turn, and the history matches what happened.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use muster_control::{
+    Agent, AgentId, AgentInfo, AgentSet, AssignGroup, Change, ChangeGroupFiles, CommandId, Control, Delivery,
+    FailureThreshold, FeatureLevel, FileContent, FileEdit, FilePath, GroupName, GroupVersion, LivenessUpdate, Millis,
+    NewFiles, PutGroupFile, Reason, RecordLiveness, RefusedFiles, RemoveGroupFile, RemoveGroups, RequireStaging,
+    RolloutState, Shared, ShortText, Stage, StagingPlan, StopCause, VersionNumber, VersionState,
+};
+use proptest::prelude::*;
+
+use crate::rollouts;
+use crate::support::{Log, by_snapshot, bytes};
+
+const AGENTS: u32 = 6;
+
+type Files = BTreeMap<FilePath, FileContent>;
+
+#[derive(Clone, Debug)]
+enum Step {
+    Edit {
+        group: u8,
+        edits: Vec<(u8, Option<u8>)>,
+        plan: Option<StagingPlan>,
+    },
+    Restore {
+        group: u8,
+        number: u32,
+        plan: Option<StagingPlan>,
+    },
+    Put {
+        group: u8,
+        path: u8,
+        content: Option<u8>,
+    },
+    Require {
+        group: u8,
+        plan: Option<StagingPlan>,
+    },
+    Assign {
+        agent: u32,
+        group: u8,
+        replace: bool,
+    },
+    RemoveGroup(u8),
+    Report {
+        agent: u32,
+        rejects: bool,
+    },
+    /// All agents report their files, and then time passes.
+    Round(u64),
+    LoseLease,
+    Other(rollouts::Step),
+}
+
+fn plan() -> impl Strategy<Value = StagingPlan> {
+    let threshold = prop_oneof![(1..3_u32).prop_map(FailureThreshold::Count), Just(FailureThreshold::Percent(40))];
+    (0..3_u32, 1..4_u32, threshold, 0..8_u64, 20..200_u64).prop_map(
+        |(canaries, max_in_flight, stop_after, soak, finish)| {
+            let [soak, report_within, finish_within] = [soak, 20, finish].map(Millis::from_secs);
+            StagingPlan { canaries, max_in_flight, stop_after, soak, report_within, finish_within }
+        },
+    )
+}
+
+fn step() -> impl Strategy<Value = Step> {
+    let (group, agent, content) = (|| 0..3_u8, || 1..=AGENTS, || proptest::option::weighted(0.8, 0..4_u8));
+    let some_plan = || proptest::option::weighted(0.7, plan());
+    prop_oneof![
+        4 => (group(), proptest::collection::vec((0..4_u8, content()), 1..3), some_plan())
+            .prop_map(|(group, edits, plan)| Step::Edit { group, edits, plan }),
+        1 => (group(), 1..6_u32, some_plan()).prop_map(|(group, number, plan)| Step::Restore { group, number, plan }),
+        2 => (group(), 0..4_u8, content()).prop_map(|(group, path, content)| Step::Put { group, path, content }),
+        1 => (group(), some_plan()).prop_map(|(group, plan)| Step::Require { group, plan }),
+        3 => (agent(), group(), proptest::bool::weighted(0.3))
+            .prop_map(|(agent, group, replace)| Step::Assign { agent, group, replace }),
+        1 => (1..9_u8).prop_map(Step::RemoveGroup),
+        4 => (agent(), proptest::bool::weighted(0.4)).prop_map(|(agent, rejects)| Step::Report { agent, rejects }),
+        10 => (0..10_000_u64).prop_map(Step::Round),
+        1 => Just(Step::LoseLease),
+        16 => rollouts::step().prop_map(Step::Other),
+    ]
+}
+
+fn group(pick: u8) -> GroupName {
+    if pick == 0 { GroupName::default_group() } else { format!("group-{pick}").parse().expect("a group name") }
+}
+
+/// Returns an edit. Some of the paths conflict with each other.
+fn edit((path, content): (u8, Option<u8>)) -> FileEdit {
+    let path = ["agent.conf", "a", "a/b", "list"][usize::from(path)].parse().expect("a path");
+    FileEdit { path, content: content.map(|content| FileContent::new(vec![b'0' + content])) }
+}
+
+fn files_of(control: &Control, group: &GroupName) -> Files {
+    control.files().of(group).map(|file| (file.path.clone(), file.content.clone())).collect()
+}
+
+fn report(log: &mut Log, agent: u32, rejects: bool) {
+    let Some(record) = log.control.agents().get(AgentId::new(agent)).filter(|it| it.is_connected()) else { return };
+    let checksum = ShortText::truncated(log.control.bundle_for(record).expect("it has files").checksum().as_str());
+    let refused = RefusedFiles { checksum: checksum.clone(), part: ShortText::truncated("localfile") };
+    let refused_files = rejects.then(|| Shared::new(refused));
+    let info = Some(AgentInfo { merged_sum: Some(checksum), refused_files, ..AgentInfo::default() });
+    let (agent, epoch) = (record.id, record.epoch);
+    let updates = vec![LivenessUpdate { agent, epoch, keepalive_at: Some(log.now), info, withholds: None }];
+    log.apply(Change::RecordLiveness(RecordLiveness { updates, refused: None }));
+}
+
+fn take(log: &mut Log, step: &Step) {
+    let change_files = |pick, files, plan: Option<StagingPlan>| {
+        let staging = plan.map(Into::into);
+        Change::ChangeGroupFiles(ChangeGroupFiles { group: group(pick), files, message: None, staging, based_on: None })
+    };
+    let change = match step.clone() {
+        Step::Edit { group, edits, plan } => {
+            change_files(group, NewFiles::Edits(edits.into_iter().map(edit).collect()), plan)
+        }
+        Step::Restore { group, number, plan } => {
+            change_files(group, NewFiles::Version(VersionNumber::new(number)), plan)
+        }
+        Step::Put { group: pick, path, content } => match edit((path, content)) {
+            FileEdit { path, content: Some(content) } => {
+                Change::PutGroupFile(PutGroupFile { group: group(pick), path, content, keep: false })
+            }
+            FileEdit { path, content: None } => Change::RemoveGroupFile(RemoveGroupFile { group: group(pick), path }),
+        },
+        Step::Require { group: pick, plan } => Change::RequireStaging(RequireStaging { group: group(pick), plan }),
+        Step::Assign { agent, group: pick, replace } => {
+            log.apply(Change::CreateGroup(group(pick)));
+            let agents = AgentSet::Only(vec![AgentId::new(agent)]);
+            Change::AssignGroup(AssignGroup { agents, group: group(pick), replace })
+        }
+        Step::RemoveGroup(pick) => Change::RemoveGroups(RemoveGroups { groups: Some(vec![group(pick)]) }),
+        Step::Report { agent, rejects } => return report(log, agent, rejects),
+        Step::Round(millis) => {
+            (1..=AGENTS).for_each(|agent| report(log, agent, false));
+            return rollouts::take(log, &rollouts::Step::Pass(millis));
+        }
+        // The lease expires, and the agents lose their node. Some come back at once.
+        Step::LoseLease => {
+            log.now = log.now.plus(Millis::from_secs(11));
+            log.renew(1);
+            return (1..AGENTS).for_each(|agent| rollouts::take(log, &rollouts::Step::Come(agent)));
+        }
+        Step::Other(step) => return rollouts::take(log, &step),
+    };
+    log.apply(change);
+}
+
+fn start(mut log: Log) -> Log {
+    log.apply(Change::RaiseLevel(FeatureLevel::NEWEST));
+    let mut log = rollouts::start(log);
+    for agent in 1..=AGENTS {
+        take(&mut log, &Step::Assign { agent, group: 1 + u8::from(agent > 3), replace: false });
+    }
+    // The other agents would never report their files.
+    let others: Vec<_> = log.control.agents().iter().map(|agent| agent.id.get()).filter(|id| *id > AGENTS).collect();
+    others.into_iter().for_each(|agent| rollouts::take(&mut log, &rollouts::Step::Remove(agent)));
+    log
+}
+
+/// What earlier states have shown about versions. It is checked after each entry of every log.
+#[derive(Default)]
+pub(crate) struct VersionChecker {
+    /// Files of each version when it was first seen.
+    files: BTreeMap<(GroupName, VersionNumber), Files>,
+    released: BTreeSet<(CommandId, AgentId)>,
+}
+
+impl VersionChecker {
+    pub(crate) fn check(&mut self, before: &Control, control: &Control) {
+        if before.feature_level() < FeatureLevel::V0_3 {
+            return;
+        }
+        self.files.retain(|(group, _), _| control.group(group).is_some());
+        for group in control.groups().map(|group| &group.name) {
+            self.invariant_versions_keep_their_files(control, group);
+            invariant_required_staging_is_not_bypassed(before, control, group);
+        }
+        invariant_a_version_is_staged_while_its_command_is_open(control);
+        for command in control.commands() {
+            let has_turn = |delivery: &Delivery| {
+                !matches!(delivery.stage, Stage::Held | Stage::Cancelled) || delivery.reason == Some(Reason::Unaffected)
+            };
+            let released = command.deliveries.iter().filter(|(_, delivery)| has_turn(delivery));
+            self.released.extend(released.map(|(agent, _)| (command.head.id, *agent)));
+        }
+        for agent in control.agents().iter() {
+            self.invariant_agent_has_a_version_from_its_release_on(control, agent);
+        }
+    }
+
+    fn invariant_versions_keep_their_files(&mut self, control: &Control, group: &GroupName) {
+        let versions = control.group_versions(group);
+        let current: Vec<_> = versions.iter().filter(|it| it.state == VersionState::Current).collect();
+        assert_eq!(current.len(), 1, "{versions:?}");
+        assert_eq!(control.version_files(group, current[0].number), Some(files_of(control, group)));
+        for version in &versions {
+            let files = control.version_files(group, version.number).expect("a listed version is stored");
+            let first = self.files.entry((group.clone(), version.number)).or_insert_with(|| files.clone());
+            assert_eq!(*first, files, "{group} version {}", version.number);
+        }
+    }
+
+    fn invariant_agent_has_a_version_from_its_release_on(&self, control: &Control, agent: &Agent) {
+        let parts = control.configuration_of(agent);
+        for group in agent.groups.iter() {
+            let is_released = |id: CommandId| self.released.contains(&(id, agent.id));
+            let staged = control.staged_version(group).filter(|staged| staged.command().is_some_and(is_released));
+            let number = staged.map_or(control.current_version(group), |staged| staged.number);
+            let own = parts.iter().filter(|part| part.group == *group);
+            let files: Files = own.map(|part| (part.path.clone(), part.content.clone())).collect();
+            assert_eq!(Some(files), control.version_files(group, number), "agent {} in {group}", agent.id);
+        }
+    }
+}
+
+/// Current files change only with a new version. If staging is required, it has had a rollout that was not stopped.
+fn invariant_required_staging_is_not_bypassed(before: &Control, control: &Control, group: &GroupName) {
+    if before.group(group).is_none() || files_of(before, group) == files_of(control, group) {
+        return;
+    }
+    let number = control.current_version(group);
+    assert!(number > before.current_version(group), "{group} has changed without a version");
+    let command = control.group_version(group, number).as_ref().and_then(GroupVersion::command);
+    assert!(command.is_some() || before.required_staging(group).is_none(), "{group} has changed without a rollout");
+    if let Some(command) = command.and_then(|id| control.command(id)) {
+        assert!(command.is_finished() && !matches!(command.head.state, RolloutState::Stopped(_)));
+        assert!(command.count(Stage::Confirmed) > 0 || command.failures() == 0);
+    }
+}
+
+fn invariant_a_version_is_staged_while_its_command_is_open(control: &Control) {
+    let mut confirming = BTreeSet::new();
+    for command in control.commands() {
+        let Some(configuration) = &command.head.configuration else { continue };
+        let staged = control.staged_version(&configuration.group).and_then(GroupVersion::command);
+        assert_eq!(staged == Some(command.head.id), !command.is_finished(), "command {}", command.head.id);
+        for (agent, _) in command.deliveries.iter().filter(|(_, delivery)| delivery.stage.is_in_flight()) {
+            assert!(confirming.insert(*agent), "agent {agent} confirms two versions");
+        }
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(48))]
+
+    /// Checks all invariants after each entry. A replica that starts from a snapshot at any time reaches the same state.
+    #[test]
+    fn version_invariants_hold_on_every_replica(
+        steps in proptest::collection::vec(step(), 1..70),
+        cuts in proptest::collection::vec(0..70_usize, 6),
+    ) {
+        let mut log = start(Log::new());
+        let mut snapshots = Vec::new();
+        for (number, step) in steps.iter().enumerate() {
+            take(&mut log, step);
+            if cuts.contains(&number) {
+                snapshots.push((by_snapshot(&log.control), log.entries.len()));
+            }
+        }
+        for (mut late, from) in snapshots {
+            for entry in &log.entries[from..] {
+                late.apply(entry);
+            }
+            prop_assert_eq!(bytes(&late), bytes(&log.control));
+            prop_assert_eq!((late.next_due(), late.synced()), (log.control.next_due(), log.control.synced()));
+        }
+    }
+
+    /// Agents that lost their node are expected for 15 minutes.
+    #[test]
+    fn no_version_stays_staged(steps in proptest::collection::vec(step(), 1..120)) {
+        let mut log = start(Log::unchecked());
+        steps.iter().for_each(|step| take(&mut log, step));
+        rollouts::take(&mut log, &rollouts::Step::Pass(1_200_000));
+        prop_assert!(!log.control.has_staged_versions());
+    }
+}
+
+#[test]
+fn generated_histories_reach_all_ends_of_a_version() {
+    use proptest::strategy::ValueTree as _;
+    let mut runner = proptest::test_runner::TestRunner::deterministic();
+    let mut ends = Vec::new();
+    for _ in 0..60 {
+        let steps = proptest::collection::vec(step(), 200).new_tree(&mut runner).expect("steps").current();
+        let mut log = start(Log::unchecked());
+        steps.iter().for_each(|step| take(&mut log, step));
+        let versions = log.control.groups().flat_map(|group| log.control.group_versions(&group.name));
+        ends.extend(versions.filter_map(|version| Some((version.state, version.rollout?.confirmed > 0))));
+    }
+    assert!(ends.iter().filter(|end| **end == (VersionState::Replaced, true)).count() > 20);
+    for cause in
+        [StopCause::Canary, StopCause::Failures, StopCause::Cancelled, StopCause::Deadline, StopCause::Unproven]
+    {
+        assert!(ends.iter().any(|(state, _)| *state == VersionState::RolledBack(cause)), "{cause:?}");
+    }
+}
