@@ -30,7 +30,7 @@ impl Control {
         if self.update_ar_conf() {
             self.note_changed_bundles();
         }
-        self.advance_rollouts(&mut context);
+        self.advance_commands(&mut context);
         context.events
     }
 

@@ -36,6 +36,7 @@ impl Control {
     }
 
     /// Continues the commands that this entry affected. Returns those of them that are finished configurations.
+    #[must_use = "their staged versions have to end in the same entry"]
     pub(crate) fn advance_rollouts(&mut self, context: &mut ApplyContext) -> Vec<Arc<Command>> {
         self.review_regrouped(context);
         let mut finished = BTreeMap::new();
