@@ -13,5 +13,6 @@ mod restart_evidence;
 mod rollout_invariants;
 mod rollouts;
 mod ruleset;
+mod staged_versions;
 mod support;
 mod windows;
