@@ -13,6 +13,8 @@ use crate::input::UsageError;
 pub enum Exit {
     /// Any other error.
     Other = 1,
+    /// `muster config diff` has found changes.
+    Drift = 2,
     /// Wrong usage or configuration. The user has to change it.
     Usage = 64,
     /// The data directory belongs to another node, is damaged, was erased or is an older copy. An operator has to put
