@@ -65,6 +65,11 @@ impl Ruleset {
         self.results.iter().map(|result| &**result).find(|result| result.change == change)
     }
 
+    /// Returns whether the entry with this index has started a trial, which is open or one of the last 32.
+    pub fn has_trial(&self, change: LogIndex) -> bool {
+        self.trial.as_ref().is_some_and(|trial| trial.change == change) || self.result(change).is_some()
+    }
+
     /// Returns the last report of a node.
     pub fn host(&self, node: NodeId) -> Option<&RulesetHost> {
         self.hosts.get(&node).map(|host| &**host)

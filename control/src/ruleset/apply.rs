@@ -5,6 +5,7 @@ mod restore;
 
 use crate::audit::AuditReport;
 use crate::base::{LogIndex, NodeId, NodeName, Refusal, RulesetRefusal, Shared, ShortText, Timer};
+use crate::config::HeldSteps;
 use crate::control::{ApplyContext, Control};
 use crate::import::{ImportPart, StagedPart};
 use crate::log::Outcome;
@@ -16,14 +17,20 @@ use crate::ruleset::{
 impl Control {
     pub(crate) fn change_ruleset(&mut self, change: &RulesetChange, context: &ApplyContext) -> Outcome {
         let result = match change {
-            RulesetChange::Propose(propose) => self.propose_ruleset(propose, context),
+            RulesetChange::Propose(propose) => self.propose_ruleset(propose, None, context),
             RulesetChange::Judge(report) => self.apply_verdict(report, context),
             RulesetChange::Report(host) => self.report_ruleset(host),
         };
         result.map_or_else(Outcome::Refused, |()| Outcome::Done)
     }
 
-    fn propose_ruleset(&mut self, propose: &ProposeRuleset, context: &ApplyContext) -> Result<(), Refusal> {
+    /// Starts a trial. `held` has the other steps, if the edits are part of a plan of the configuration.
+    pub(crate) fn propose_ruleset(
+        &mut self,
+        propose: &ProposeRuleset,
+        held: Option<HeldSteps>,
+        context: &ApplyContext,
+    ) -> Result<(), Refusal> {
         if self.ruleset.trial.is_some() {
             return Err(RulesetRefusal::Busy.into()); // the parts stay, so that the author can propose them again
         }
@@ -47,6 +54,7 @@ impl Control {
             hosts: Vec::new(),
             reasons: Vec::new(),
             until: context.now,
+            held,
             edits: Shared::new(edits),
         };
         if is_same {
@@ -99,8 +107,7 @@ impl Control {
     }
 
     fn apply_verdict(&mut self, report: &TrialReport, context: &ApplyContext) -> Result<(), Refusal> {
-        let is_due = |trial: &RulesetTrial| trial.change == report.change && trial.host() == Some(report.node);
-        if !self.ruleset.trial.as_ref().is_some_and(is_due) {
+        if !self.ruleset.trial.as_ref().is_some_and(|trial| trial.is_judged_by(report)) {
             return Err(RulesetRefusal::NoTrial.into());
         }
         let refusal = match report.verdict {
@@ -140,7 +147,7 @@ impl Control {
         self.ruleset.results.push_back(Shared::new(result));
     }
 
-    fn set_ruleset(&mut self, files: RulesetFiles, revision: LogIndex, is_tried: bool) {
+    pub(crate) fn set_ruleset(&mut self, files: RulesetFiles, revision: LogIndex, is_tried: bool) {
         (self.ruleset.files, self.ruleset.revision, self.ruleset.is_tried) = (files, revision, is_tried);
     }
 

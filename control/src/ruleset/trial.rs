@@ -3,6 +3,7 @@
 use minicbor::{Decode, Encode};
 
 use crate::base::{LogIndex, Millis, NodeId, NodeName, RulesetRefusal, Shared, ShortText, Timestamp, UserName};
+use crate::config::HeldSteps;
 use crate::ruleset::{Ruleset, RulesetEdit, RulesetFiles};
 
 /// A change that waits for the verdict of a host.
@@ -32,6 +33,9 @@ pub struct RulesetTrial {
     /// Address of the author's client.
     #[n(7)]
     pub(crate) address: Option<ShortText>,
+    /// Steps that take effect together with the edits: see [`ApplyConfig`](crate::ApplyConfig).
+    #[n(8)]
+    pub(crate) held: Option<HeldSteps>,
     /// The edits, with whole files. In a snapshot, each one is a record.
     #[cbor(skip)]
     pub edits: Shared<Vec<RulesetEdit>>,
@@ -44,6 +48,11 @@ impl RulesetTrial {
     /// Returns the host that is trying the change.
     pub fn host(&self) -> Option<NodeId> {
         self.hosts.last().copied()
+    }
+
+    /// Returns whether a report is about this change, and from the host that is trying it.
+    pub(crate) fn is_judged_by(&self, report: &TrialReport) -> bool {
+        self.change == report.change && self.host() == Some(report.node)
     }
 }
 

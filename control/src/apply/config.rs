@@ -1,0 +1,126 @@
+//! Applies a plan of the configuration: all of it, or nothing.
+//!
+//! Each step becomes the changes that a user would make one by one. They have their usual permissions, checks and audit
+//! records, but are applied to a copy of the state.
+
+mod fingerprint;
+mod steps;
+
+use crate::base::{ConfigRefusal, Refusal, RulesetRefusal, ShortText};
+use crate::config::{ApplyConfig, ConfigSteps, HeldSteps, RefusedStep};
+use crate::control::{ApplyContext, Control};
+use crate::log::{Change, Outcome};
+use crate::ruleset::{ProposeRuleset, RulesetChange, RulesetTrial, TrialReport, Verdict};
+use crate::security::Permissions;
+
+/// The state after the steps, and what they have added to the context.
+struct Changed {
+    state: Control,
+    context: ApplyContext,
+}
+
+impl Control {
+    pub(super) fn apply_config(&mut self, apply: &ApplyConfig, context: &mut ApplyContext) -> Outcome {
+        self.try_config(apply, context).map_err(|refused| refused.refusal).into()
+    }
+
+    /// Checks whether this state accepts a plan. Without permissions, it makes only the other checks.
+    ///
+    /// # Errors
+    /// The refusal that the change would have, with its step.
+    pub fn check_config(&self, apply: &ApplyConfig, permissions: Option<&Permissions>) -> Result<(), RefusedStep> {
+        let mut context = ApplyContext::new(self.index.next(), self.clock);
+        if let Some(permissions) = permissions {
+            context.permissions = permissions.clone();
+        }
+        self.clone().try_config(apply, &mut context)
+    }
+
+    fn try_config(&mut self, apply: &ApplyConfig, context: &mut ApplyContext) -> Result<(), RefusedStep> {
+        // The steps also run before a trial: no host should load rules of a plan that cannot be applied.
+        let mut changed = self.after_steps(&apply.steps, context)?;
+        apply.ruleset.iter().try_for_each(|edit| edit.authorize(&context.permissions))?;
+        let files = self.ruleset.files.edited(&apply.ruleset, context.index).map_err(Refusal::from)?;
+        if !self.ruleset.files.is_same(&files) {
+            let propose = ProposeRuleset { staged: None, edits: apply.ruleset.clone(), is_strict: false };
+            if self.ruleset.trial.is_some() || self.ruleset_hosts().next().is_some() {
+                let held = HeldSteps { steps: apply.steps.clone(), run_as: context.run_as.clone() };
+                return Ok(self.propose_ruleset(&propose, Some(held), context)?);
+            }
+            // No host can try the files. As after an import, each later one does before it keeps them.
+            changed.state.set_ruleset(files, context.index, false);
+            let change = Change::Ruleset(RulesetChange::Propose(propose));
+            changed.state.record_step(self, (&change, &Outcome::Done), context);
+        }
+        self.keep_steps(changed, context);
+        Ok(())
+    }
+
+    /// Applies a verdict. If it accepts a trial with steps, these and the ruleset take effect together, or not at all.
+    pub(super) fn judge_with_steps(&mut self, report: &TrialReport, context: &mut ApplyContext) -> Outcome {
+        let is_accepted = |trial: &&RulesetTrial| trial.is_judged_by(report) && report.verdict == Verdict::Accepted;
+        let trial = self.ruleset.trial.as_ref().filter(is_accepted);
+        let changed = trial.and_then(|trial| Some(self.after_held_steps(trial, trial.held.as_ref()?, context)));
+        let mut report = report.clone();
+        match changed {
+            Some(Ok(changed)) => self.keep_steps(changed, context),
+            Some(Err(reason)) => {
+                report.verdict = Verdict::Refused(RulesetRefusal::PlanRefused);
+                report.messages = vec![ShortText::truncated(&reason)];
+            }
+            None => {}
+        }
+        self.change_ruleset(&RulesetChange::Judge(report), context)
+    }
+
+    /// Like [`Control::after_steps`], with the permissions that the author of a trial has now. The error is a text for
+    /// the result of the trial.
+    fn after_held_steps(
+        &self,
+        trial: &RulesetTrial,
+        held: &HeldSteps,
+        context: &ApplyContext,
+    ) -> Result<Changed, String> {
+        let mut of_author = ApplyContext::new(context.index, context.now);
+        (of_author.run_as, of_author.address) = (held.run_as.clone(), trial.address.clone());
+        if let Some(author) = &trial.author {
+            let permissions = self.security.permissions_with(author, held.run_as.as_deref());
+            of_author.permissions = permissions.map_err(|refusal| refusal.to_string())?;
+        }
+        self.after_steps(&held.steps, &of_author).map_err(|RefusedStep { step, refusal }| {
+            match step.and_then(|step| held.steps.list.get(step)) {
+                Some(step) => format!("{step}: {refusal}"),
+                None => refusal.to_string(),
+            }
+        })
+    }
+
+    /// Applies the steps to a copy of the state. It shares all unchanged data.
+    fn after_steps(&self, steps: &ConfigSteps, outer: &ApplyContext) -> Result<Changed, RefusedStep> {
+        if steps.list.len() > ConfigSteps::LIMIT {
+            return Err(Refusal::from(ConfigRefusal::TooManySteps).into());
+        }
+        if self.config_fingerprint(&steps.parts) != steps.fingerprint {
+            return Err(Refusal::from(ConfigRefusal::Changed).into());
+        }
+        let (mut state, mut context) = (self.clone(), ApplyContext::new(outer.index, outer.now));
+        context.permissions = outer.permissions.clone();
+        (context.run_as, context.address) = (outer.run_as.clone(), outer.address.clone());
+        for (number, step) in steps.list.iter().enumerate() {
+            state.take_step(step, &mut context).map_err(|refusal| RefusedStep { step: Some(number), refusal })?;
+        }
+        // A user may have lacked a permission between two steps. Only the result can end its enrollment tokens.
+        state.enrollment_tokens = self.enrollment_tokens.clone();
+        state.revoke_orphaned_tokens(context.now);
+        Ok(Changed { state, context })
+    }
+
+    fn keep_steps(&mut self, changed: Changed, context: &mut ApplyContext) {
+        self.continue_as(changed.state);
+        context.events.extend(changed.context.events);
+        context.concerned.extend(changed.context.concerned);
+    }
+}
+
+#[cfg(test)]
+mod tests;
