@@ -3,6 +3,8 @@
 use std::io;
 use std::path::Path;
 
+pub use muster_api::import::config::text_form::to_utf8;
+
 /// Reads a text file. The result has no byte order mark.
 ///
 /// # Errors
@@ -12,29 +14,9 @@ pub fn read(path: &Path) -> io::Result<String> {
         .map_err(|_| io::Error::new(io::ErrorKind::InvalidData, "not a text file: expected UTF-8"))
 }
 
-/// Removes a byte order mark, and converts UTF-16 to UTF-8. Other content stays as it is.
-pub fn to_utf8(bytes: Vec<u8>) -> Vec<u8> {
-    let converted = match &bytes[..] {
-        [0xef, 0xbb, 0xbf, text @ ..] => Some(text.to_vec()),
-        [0xff, 0xfe, text @ ..] => from_utf16(text, u16::from_le_bytes),
-        [0xfe, 0xff, text @ ..] => from_utf16(text, u16::from_be_bytes),
-        // Text never contains zero bytes. These are the ASCII characters of UTF-16 without a byte order mark.
-        [1..=u8::MAX, 0, ..] => from_utf16(&bytes, u16::from_le_bytes),
-        [0, 1..=u8::MAX, ..] => from_utf16(&bytes, u16::from_be_bytes),
-        _ => None,
-    };
-    converted.unwrap_or(bytes)
-}
-
 /// Removes what a shell leaves of a Windows file in the words of `$(cat FILE)`: carriage returns and the byte order mark.
 pub(crate) fn trim_word(word: &str) -> &str {
     word.trim_matches(['\r', '\u{feff}'])
-}
-
-fn from_utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Option<Vec<u8>> {
-    let (pairs, rest) = bytes.as_chunks::<2>();
-    let text: Result<String, _> = char::decode_utf16(pairs.iter().copied().map(unit)).collect();
-    text.ok().filter(|_| rest.is_empty()).map(String::into_bytes)
 }
 
 #[cfg(test)]

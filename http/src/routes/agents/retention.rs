@@ -24,7 +24,7 @@ use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
 
 /// Default share of all agents that a policy removes within a day without a confirmation, in percent.
-const DEFAULT_PERCENT: u8 = 10;
+pub(crate) const DEFAULT_PERCENT: u8 = 10;
 
 /// Group of a policy. `None` is the policy for all agents, `all` in the path.
 pub(in crate::routes) struct PolicyGroup(Option<GroupName>);

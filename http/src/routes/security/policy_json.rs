@@ -57,7 +57,7 @@ fn schema(name: &str, what: &str) -> BadPolicy {
 }
 
 /// Parses an action: `word:word`.
-fn action(text: &str) -> Result<ShortText, BadPolicy> {
+pub(crate) fn action(text: &str) -> Result<ShortText, BadPolicy> {
     match text.split_once(':') {
         Some((subject, verb)) if is_word(subject) && is_word(verb) => label(text.to_lowercase()),
         _ => Err(BadPolicy::Malformed),
@@ -65,7 +65,7 @@ fn action(text: &str) -> Result<ShortText, BadPolicy> {
 }
 
 /// Parses a resource: `type:attribute:value`, or two of these combined by `&`.
-fn resource(text: &str) -> Result<ShortText, BadPolicy> {
+pub(crate) fn resource(text: &str) -> Result<ShortText, BadPolicy> {
     let parts: Vec<String> = text.split('&').map(part).collect::<Option<_>>().ok_or(BadPolicy::Malformed)?;
     if parts.len() > MOST_PARTS {
         return Err(BadPolicy::Refused(Problem::refused(ErrorCode::PolicyResources)));

@@ -1,0 +1,97 @@
+//! One form for each text, however an editor or a checkout has saved it.
+
+use std::borrow::Cow;
+
+use muster_control::RulesetFile;
+
+use super::Location;
+
+const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
+
+/// Returns a text in UTF-8 without a byte order mark, with a line feed after each line. Other files stay as they are.
+///
+/// A text has no control characters except white space and escape. A file of a group other than `agent.conf` must also
+/// be in UTF-8 or UTF-16.
+pub fn normal<'a>(location: &Location, bytes: &'a [u8]) -> Cow<'a, [u8]> {
+    // Without a zero byte, the beginning of a binary file may only look like UTF-16.
+    let decoded = if bytes.contains(&0) { Cow::Owned(to_utf8(bytes.to_vec())) } else { Cow::Borrowed(bytes) };
+    let may_be_binary = matches!(location, Location::GroupFile(_, path) if !path.is_agent_conf());
+    if has_control_bytes(&decoded) || (may_be_binary && std::str::from_utf8(&decoded).is_err()) {
+        return Cow::Borrowed(bytes);
+    }
+    let mut text: &[u8] = &decoded;
+    while let Some(rest) = text.strip_prefix(BYTE_ORDER_MARK) {
+        text = rest;
+    }
+    if text.len() == bytes.len() && text.ends_with(b"\n") && !text.contains(&b'\r') && !bytes.contains(&0) {
+        return Cow::Borrowed(bytes);
+    }
+    let separator = if text.contains(&b'\n') { b'\n' } else { b'\r' };
+    let mut normal = Vec::with_capacity(text.len() + 1);
+    for line in text.split_inclusive(|byte| *byte == separator) {
+        let length = line.iter().rposition(|byte| !b"\r\n".contains(byte)).map_or(0, |last| last + 1);
+        normal.extend_from_slice(&line[..length]);
+        normal.push(b'\n');
+    }
+    Cow::Owned(normal)
+}
+
+/// Returns the SHA-256 of the [`normal`] form in hexadecimal digits.
+pub fn checksum(location: &Location, bytes: &[u8]) -> String {
+    RulesetFile::checksum_of(&normal(location, bytes))
+}
+
+/// Returns whether a file has bytes that no text has.
+pub fn has_control_bytes(bytes: &[u8]) -> bool {
+    bytes.iter().any(|byte| *byte < b' ' && !b"\t\n\r\x0c\x1b".contains(byte))
+}
+
+/// Removes a byte order mark, and converts UTF-16 to UTF-8. Other content stays as it is.
+pub fn to_utf8(bytes: Vec<u8>) -> Vec<u8> {
+    let converted = match &bytes[..] {
+        [0xef, 0xbb, 0xbf, text @ ..] => Some(text.to_vec()),
+        [0xff, 0xfe, text @ ..] => from_utf16(text, u16::from_le_bytes),
+        [0xfe, 0xff, text @ ..] => from_utf16(text, u16::from_be_bytes),
+        // Text never contains zero bytes. These are the ASCII characters of UTF-16 without a byte order mark.
+        [1..=u8::MAX, 0, ..] => from_utf16(&bytes, u16::from_le_bytes),
+        [0, 1..=u8::MAX, ..] => from_utf16(&bytes, u16::from_be_bytes),
+        _ => None,
+    };
+    converted.unwrap_or(bytes)
+}
+
+fn from_utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Option<Vec<u8>> {
+    let (pairs, rest) = bytes.as_chunks::<2>();
+    let text: Result<String, _> = char::decode_utf16(pairs.iter().copied().map(unit)).collect();
+    text.ok().filter(|_| rest.is_empty()).map(String::into_bytes)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn file(name: &str) -> Location {
+        Location::GroupFile("web".parse().unwrap(), name.parse().unwrap())
+    }
+
+    #[test]
+    fn usual_forms_of_a_text_are_equal() {
+        let utf16 = |text: &str, unit: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(unit).collect::<Vec<u8>>();
+        let texts = ["a\n\nü\n", "a\r\n\r\nü\r\n", "a\n\nü", "\u{feff}a\r\n\nü", "a\r\rü\r", "a\r\r\n\r\r\nü\n"];
+        for text in texts {
+            for bytes in [text.as_bytes().to_vec(), utf16(text, u16::to_le_bytes), utf16(text, u16::to_be_bytes)] {
+                assert_eq!(&*normal(&file("a.yml"), &bytes), "a\n\nü\n".as_bytes(), "{bytes:?}");
+            }
+        }
+        assert_eq!(&*normal(&file("agent.conf"), b"\xfc\r\n"), b"\xfc\n", "agents read Latin-1");
+        assert!(normal(&file("empty"), b"").is_empty());
+    }
+
+    #[test]
+    fn binary_file_keeps_its_bytes() {
+        let files: [&[u8]; 4] = [b"\xff\xfe\x41\x42\r\n", b"\x01\r\n\x02", b"\xef\xbb\xbf\x80\r\n", b"a\0\0\0\r\n"];
+        for bytes in files {
+            assert_eq!(&*normal(&file("a.bin"), bytes), bytes);
+        }
+    }
+}

@@ -1,0 +1,49 @@
+//! Text diffs for a plan.
+
+use std::time::Instant;
+
+use muster_api::import::config::text_form;
+use similar::TextDiff;
+
+use super::file_check::holds_secret;
+
+/// Largest file that gets a diff, in bytes.
+const FILE_BYTES_LIMIT: usize = 1 << 20;
+
+/// Size of all diffs of a plan after which further changes get none, in bytes.
+const PLAN_BYTES_LIMIT: usize = 8 << 20;
+
+/// Writes the diffs of one plan.
+pub(super) struct Differences {
+    /// Time after which diffs are correct, but may be longer than necessary.
+    deadline: Instant,
+    bytes: usize,
+}
+
+impl Differences {
+    pub(super) fn until(deadline: Instant) -> Self {
+        Self { deadline, bytes: 0 }
+    }
+
+    /// Returns a unified diff, or a line with the reason why there is none. Plans end up in the logs of CI jobs, so a
+    /// file with a secret has none.
+    pub(super) fn of(&mut self, file: &str, old: &[u8], new: &[u8]) -> String {
+        let reason = if holds_secret(old) || holds_secret(new) {
+            "the file holds a secret"
+        } else if old.len().max(new.len()) > FILE_BYTES_LIMIT || self.bytes > PLAN_BYTES_LIMIT {
+            "too large for a diff"
+        } else if let (Some(old), Some(new)) = (as_text(old), as_text(new)) {
+            let diff = TextDiff::configure().deadline(self.deadline).diff_lines(old, new);
+            let text = diff.unified_diff().header(&format!("cluster/{file}"), &format!("directory/{file}")).to_string();
+            self.bytes += text.len();
+            return text;
+        } else {
+            "not a text in UTF-8"
+        };
+        format!("{reason}: {} bytes in the cluster, {} bytes in the directory\n", old.len(), new.len())
+    }
+}
+
+fn as_text(bytes: &[u8]) -> Option<&str> {
+    std::str::from_utf8(bytes).ok().filter(|_| !text_form::has_control_bytes(bytes))
+}
