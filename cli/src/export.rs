@@ -1,5 +1,6 @@
 //! `muster export`: writes the agents and the group files of a cluster for a Wazuh manager.
 
+pub mod config;
 mod groups;
 
 use std::io;

@@ -4,7 +4,7 @@ mod file;
 pub(crate) mod folder;
 pub(crate) mod plan;
 mod pull;
-mod push;
+pub(crate) mod push;
 pub(crate) mod status;
 
 use anyhow::ensure;

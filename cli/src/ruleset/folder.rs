@@ -81,7 +81,7 @@ fn list(root: &Path) -> anyhow::Result<Listing> {
 }
 
 /// Reads a file, up to one byte more than the size limit.
-fn content(path: &Path) -> std::io::Result<Vec<u8>> {
+pub(crate) fn content(path: &Path) -> std::io::Result<Vec<u8>> {
     // The entry may have become a link or a pipe since the directory was read.
     let flags = OFlags::RDONLY | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC;
     let (file, mut content) = (File::from(rustix::fs::open(path, flags, Mode::empty())?), Vec::new());

@@ -82,7 +82,8 @@ pub(super) async fn apply(
     output.print(&result, &status::hosts_table(&hosts, &change.messages)).map_err(Failure::of_request)
 }
 
-fn refusal(refused: RulesetChangeInfo) -> Failure {
+/// Returns the failure for a change that was refused.
+pub(crate) fn refusal(refused: RulesetChangeInfo) -> Failure {
     let (reason, details) = (refused.reason.unwrap_or_default(), refused.messages.iter().map(|text| printable(text)));
     let details: String = details.map(|text| format!("\n  {text}")).collect();
     match refused.host {
@@ -136,7 +137,15 @@ async fn send(client: &mut Client, parts: &[RulesetEdits]) -> anyhow::Result<Rul
     if staged > 0 {
         request = request.with_parameter("import", &name).with_parameter("parts", staged);
     }
-    let mut change = client.send_once(request).await?;
+    let change = client.send_once(request).await?;
+    verdict(client, change).await
+}
+
+/// Waits until a change is no longer on trial.
+///
+/// # Errors
+/// Fails if the cluster is unreachable.
+pub(crate) async fn verdict(client: &mut Client, mut change: RulesetChangeInfo) -> anyhow::Result<RulesetChangeInfo> {
     while change.state == ChangeState::Trying {
         sleep(POLL_INTERVAL).await;
         let request = GetRulesetChange::request(change.change);

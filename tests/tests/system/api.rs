@@ -1,6 +1,7 @@
 //! The API and its clients, and what a cluster sends to other systems.
 
 mod clients;
+mod config;
 mod console;
 mod dashboard;
 mod floods;

@@ -206,3 +206,27 @@ async fn ruleset_is_imported_pulled_and_pushed() {
     expect_exit(&site.muster(&["ruleset", "pull", "--overwrite"], &master.join("etc")).await, 0);
     assert!(master.join("etc/rules/new #1.xml").exists());
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn plan_with_a_refused_rule_changes_nothing() {
+    let _lock = MachineLock::shared().await;
+    let site = Site::start().await;
+    site.cluster.at_newest_level().await;
+    let directory = site.directory.path().join("config");
+    expect_exit(&site.muster(&["config", "export"], &directory).await, 0);
+    fs::create_dir_all(directory.join("ruleset/rules")).expect("a folder");
+    fs::write(directory.join("roles.toml"), "[ops]\npolicies = []\n").expect("a file");
+    fs::write(directory.join("ruleset/rules/a.xml"), BAD).expect("a file");
+    let refused = site.muster(&["config", "apply", "--yes"], &directory).await;
+    expect_exit(&refused, 65);
+    assert!(String::from_utf8_lossy(&refused.stderr).contains(REFUSAL), "{refused:?}");
+    let rest = expect_exit(&site.muster(&["config", "diff"], &directory).await, 2);
+    assert!(rest.contains("create role ops") && site.read(0, "rules/a.xml").is_none(), "{rest}");
+
+    fs::write(directory.join("ruleset/rules/a.xml"), "a\r\n").expect("a file");
+    expect_exit(&site.muster(&["config", "apply", "--yes"], &directory).await, 0);
+    expect_exit(&site.muster(&["config", "diff"], &directory).await, 0);
+    site.until_states(["loaded", "loaded"]).await;
+    assert_eq!([site.rules(0), site.rules(1)], ["a\nlocal "; 2]);
+    site.cluster.agree().await;
+}

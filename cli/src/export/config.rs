@@ -1,0 +1,46 @@
+//! `muster config`: the configuration of a cluster as a directory of files.
+
+mod directory;
+mod plan;
+mod write;
+
+use clap::Subcommand;
+
+use crate::failure::Failure;
+
+/// Commands for the configuration as files.
+#[derive(Debug, Subcommand)]
+pub enum ConfigCommand {
+    /// Writes groups, policies, roles, retention policies and the ruleset to a directory.
+    ///
+    /// The files come from one state of the cluster. They have no users, passwords, keys or tokens. Files of groups are
+    /// written as they are, except those with a private key or with credentials of a cloud module: muster-config.toml
+    /// lists them under exclude. Other secrets in files are not recognized.
+    ///
+    /// In the directory of an earlier export, it replaces the files that differ, and removes those below groups/ and
+    /// ruleset/ that the cluster does not have. Hidden files, backups, excluded files and all others stay.
+    Export(write::ExportArgs),
+    /// Shows what `muster config apply` would change.
+    ///
+    /// The exit code is 0 without changes, 2 with changes, and 65 if the files have mistakes or the cluster would refuse
+    /// them. Line ends, a byte order mark and UTF-16 are no differences.
+    Diff(plan::DiffArgs),
+    /// Makes the cluster equal to a directory: all changes take effect, or none.
+    ///
+    /// It shows the plan and asks. It is refused if the configuration of the cluster has changed since the plan. If the
+    /// ruleset changes, one host tries it first, and the whole plan waits for the verdict. New files of a group that
+    /// requires staging start a rollout, which may be rolled back later without the other changes.
+    Apply(plan::ApplyArgs),
+}
+
+/// Runs a command.
+///
+/// # Errors
+/// Fails if the cluster is unreachable or refuses the request, if the files have mistakes, or if `diff` finds changes.
+pub async fn run(command: &ConfigCommand) -> Result<(), Failure> {
+    match command {
+        ConfigCommand::Export(args) => write::run(args).await.map_err(Failure::of_request),
+        ConfigCommand::Diff(args) => plan::diff(args).await,
+        ConfigCommand::Apply(args) => plan::apply(args).await,
+    }
+}

@@ -1,0 +1,243 @@
+//! `muster config diff` and `muster config apply`.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context as _, bail};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use clap::Args;
+use muster_api::import::config::{
+    ApplyConfig, ConfigAction, ConfigApplied, ConfigChange, ConfigFile, ConfigFinding, ConfigPlan, ConfigRequest,
+    Location, PlanConfig, text_form,
+};
+use muster_api::ruleset::{ChangeState, GetRulesetChange};
+use serde_json::json;
+
+use super::directory;
+use super::directory::Files;
+use crate::client::{Client, CommonArgs};
+use crate::failure::{Exit, Failure};
+use crate::input::{UsageError, limited_file, text_file};
+use crate::ruleset::push;
+use crate::terminal::confirm_unless;
+
+/// Number of requests after which the files of the cluster count as changing all the time.
+const ROUNDS: usize = 4;
+
+/// Size of the sent contents, in bytes, from which a request with Base64 may exceed the default limit of a node.
+const LARGE_BYTES: usize = 7 << 20;
+
+/// Largest file with the id of a plan, in bytes.
+const PLAN_FILE_BYTES: usize = 1 << 10;
+
+/// Arguments that decide the plan.
+#[derive(Debug, Args)]
+struct Source {
+    /// Directory with the file muster-config.toml.
+    #[arg(value_name = "DIR")]
+    directory: PathBuf,
+    /// Also delete the objects and files that only the cluster has.
+    #[arg(long)]
+    prune: bool,
+    /// Accept an agent.conf that is empty, or that agents can parse but reject.
+    #[arg(long)]
+    force: bool,
+}
+
+/// Arguments of `muster config diff`.
+#[derive(Debug, Args)]
+pub struct DiffArgs {
+    #[command(flatten)]
+    source: Source,
+    /// Write the id of the plan to this file, for `muster config apply --plan-file`.
+    #[arg(long, value_name = "FILE")]
+    save_plan: Option<PathBuf>,
+    #[command(flatten)]
+    common: CommonArgs,
+}
+
+/// Arguments of `muster config apply`.
+#[derive(Debug, Args)]
+pub struct ApplyArgs {
+    #[command(flatten)]
+    source: Source,
+    /// Apply only the plan with this id from `muster config diff`, without a question.
+    #[arg(long, value_name = "ID", conflicts_with = "plan_file")]
+    plan: Option<String>,
+    /// Like --plan, with the file of `muster config diff --save-plan`.
+    #[arg(long, value_name = "FILE")]
+    plan_file: Option<PathBuf>,
+    /// Message for the history of the groups whose files change, for example the commit.
+    #[arg(short = 'm', long, value_name = "TEXT")]
+    message: Option<String>,
+    /// Do not ask for a confirmation.
+    #[arg(short = 'y', long)]
+    yes: bool,
+    #[command(flatten)]
+    common: CommonArgs,
+}
+
+/// Runs `muster config diff`.
+///
+/// # Errors
+/// Fails if there are changes or mistakes, or if the cluster is unreachable.
+pub(super) async fn diff(args: &DiffArgs) -> Result<(), Failure> {
+    let (_, _, plan) = compare(&args.source, &args.common).await?;
+    let id = plan.id.as_ref().filter(|_| !plan.changes.is_empty()).map(|id| format!("plan: {id}\n"));
+    args.common.output.print(&plan, &(describe(&plan) + &id.unwrap_or_default())).map_err(Failure::of_request)?;
+    let id = checked_id(&args.source.directory, &plan)?;
+    if let Some(file) = &args.save_plan {
+        let written = std::fs::write(file, format!("{id}\n"));
+        written.with_context(|| format!("cannot write {}", file.display())).map_err(Failure::of_request)?;
+    }
+    if plan.changes.is_empty() {
+        return Ok(());
+    }
+    Err(Failure::message(Exit::Drift, format_args!("the cluster differs from {}", args.source.directory.display())))
+}
+
+/// Runs `muster config apply`.
+///
+/// # Errors
+/// Fails if the files have mistakes, if the user declines, or if the cluster is unreachable or refuses the plan.
+pub(super) async fn apply(args: &ApplyArgs) -> Result<(), Failure> {
+    let (output, reviewed) = (args.common.output, reviewed_id(args).map_err(Failure::of_request)?);
+    let (mut client, request, plan) = compare(&args.source, &args.common).await?;
+    output.note(&describe(&plan)).map_err(Failure::of_request)?;
+    let id = checked_id(&args.source.directory, &plan)?;
+    let mut applied = ConfigApplied::default();
+    let mut text = String::new();
+    if !plan.changes.is_empty() {
+        if reviewed.is_none() {
+            confirm_unless(args.yes, &format!("apply the plan ({})", summary(&plan))).map_err(Failure::of_request)?;
+        }
+        let request = ConfigRequest { plan: Some(reviewed.unwrap_or(id)), message: args.message.clone(), ..request };
+        applied = client.send_once(ApplyConfig::request(&request)).await.map_err(Failure::of_request)?;
+        if let Some(trial) = applied.trial {
+            output.note("a host tries the ruleset\n").map_err(Failure::of_request)?;
+            text += &wait_for_trial(&mut client, trial).await?;
+        }
+        text += &format!("applied changes: {}\n", plan.changes.len());
+        let staged = applied.staged_groups.iter();
+        text.extend(
+            staged.map(|group| {
+                format!("the files of {group} go out as a rollout: see `muster groups history {group}`\n")
+            }),
+        );
+    }
+    output.print(&json!({ "plan": plan, "applied": applied }), &text).map_err(Failure::of_request)
+}
+
+/// Returns the warnings of the host.
+async fn wait_for_trial(client: &mut Client, trial: u64) -> Result<String, Failure> {
+    let first =
+        client.send(GetRulesetChange::request(trial)).await.context("the result is unknown: see `muster config diff`");
+    let change = push::verdict(client, first.map_err(Failure::of_request)?).await.map_err(Failure::of_request)?;
+    if change.state == ChangeState::Refused {
+        return Err(push::refusal(change));
+    }
+    Ok(change.messages.iter().map(|message| format!("warning: {message}\n")).collect())
+}
+
+/// Returns the id from the arguments. An empty one, as from an unset variable, must not stand for any plan.
+fn reviewed_id(args: &ApplyArgs) -> anyhow::Result<Option<String>> {
+    let text = match (&args.plan, &args.plan_file) {
+        (Some(id), _) => id.clone(),
+        (None, Some(file)) => {
+            let bytes =
+                limited_file::read(file, PLAN_FILE_BYTES).with_context(|| format!("cannot read {}", file.display()))?;
+            String::from_utf8_lossy(&text_file::to_utf8(bytes)).into_owned()
+        }
+        (None, None) => return Ok(None),
+    };
+    let id = text_file::trim_word(text.trim()).to_ascii_lowercase();
+    if !id.contains('-') || !id.bytes().all(|byte| byte.is_ascii_hexdigit() || byte == b'-') {
+        return Err(UsageError("not the id of a plan: get one from `muster config diff --save-plan`".to_owned()).into());
+    }
+    Ok(Some(id))
+}
+
+/// Reads the directory, and returns its plan with the request for it.
+async fn compare(source: &Source, common: &CommonArgs) -> Result<(Client, ConfigRequest, ConfigPlan), Failure> {
+    let files = directory::read(&source.directory).map_err(|error| Failure::new(Exit::Data, error))?;
+    let mut client = common.cluster.log_in().await.map_err(Failure::of_request)?;
+    let (request, plan) = request_plan(&mut client, &files, source).await.map_err(Failure::of_request)?;
+    Ok((client, request, plan))
+}
+
+/// Sends the checksums of the files, and then the contents of those that differ from the cluster.
+async fn request_plan(
+    client: &mut Client,
+    files: &Files,
+    source: &Source,
+) -> anyhow::Result<(ConfigRequest, ConfigPlan)> {
+    let outline = |(path, content): (&String, &Vec<u8>)| {
+        let (content_base64, checksum) = match Location::of(path) {
+            Ok(Some(location)) if location.is_toml() => (Some(STANDARD.encode(content)), None),
+            Ok(Some(location)) => (None, Some(text_form::checksum(&location, content))),
+            _ => (None, None), // the node reports the name
+        };
+        ConfigFile { path: path.clone(), content_base64, checksum }
+    };
+    let (prune, force, mut bytes) = (source.prune, source.force, 0);
+    let mut request =
+        ConfigRequest { files: files.iter().map(outline).collect(), prune, force, ..ConfigRequest::default() };
+    for _ in 0..ROUNDS {
+        let plan = match client.send(PlanConfig::request(&request)).await {
+            Err(error) if bytes > LARGE_BYTES => {
+                return Err(error.context(format!(
+                    "the changed files have {} MiB, and must fit into api.max_body: apply some first and exclude the others",
+                    bytes >> 20
+                )));
+            }
+            plan => plan?,
+        };
+        if plan.needs.is_empty() || !plan.errors.is_empty() {
+            return Ok((request, plan));
+        }
+        let needs: BTreeSet<String> = plan.needs.into_iter().collect();
+        for (file, content) in
+            request.files.iter_mut().zip(files.values()).filter(|(file, _)| needs.contains(&file.path))
+        {
+            (file.content_base64, file.checksum) = (Some(STANDARD.encode(content)), None);
+            bytes += content.len();
+        }
+    }
+    bail!("the files of the cluster change all the time: try again")
+}
+
+/// Prints the warnings and errors, each with a path that an editor can open. Returns the id if there are no errors.
+fn checked_id(root: &Path, plan: &ConfigPlan) -> Result<String, Failure> {
+    for (kind, findings) in [("warning", &plan.warnings), ("error", &plan.errors)] {
+        for finding in findings {
+            let file = root.join(&finding.file).display().to_string();
+            eprintln!("{kind}: {}", ConfigFinding { file, ..finding.clone() });
+        }
+    }
+    let wrong = || format!("nothing was changed: errors in {}: {}", root.display(), plan.errors.len());
+    plan.id.clone().ok_or_else(|| Failure::message(Exit::Data, wrong()))
+}
+
+fn describe(plan: &ConfigPlan) -> String {
+    let object = |change: &ConfigChange| format!("{} {}", change.kind.as_str().replace('_', " "), change.name);
+    let mut text = String::new();
+    for change in &plan.changes {
+        let note = change.note.as_ref().map(|note| format!(" ({note})")).unwrap_or_default();
+        text += &format!("{} {}{note}\n{}\n", change.action, object(change), change.diff);
+    }
+    text.extend(
+        plan.unmanaged.iter().map(|kept| format!("only in the cluster: {} (--prune deletes it)\n", object(kept))),
+    );
+    match (plan.changes.is_empty(), plan.errors.is_empty()) {
+        (true, true) => text + "no changes\n",
+        (true, false) => text,
+        (false, _) => format!("{text}{}\n", summary(plan)),
+    }
+}
+
+fn summary(plan: &ConfigPlan) -> String {
+    let count = |action: &ConfigAction| plan.changes.iter().filter(|change| change.action == *action).count();
+    let counts = [ConfigAction::Create, ConfigAction::Update, ConfigAction::Delete];
+    counts.map(|action| format!("{} to {action}", count(&action))).join(", ")
+}

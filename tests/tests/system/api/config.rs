@@ -1,0 +1,97 @@
+//! `muster config` with real processes, and the example in `deploy/config`.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+use muster_tests::{Cluster, MachineLock, PASSWORD, PseudoTerminal, Settings};
+
+use crate::PROGRAM;
+
+/// A file that is not a text, although it begins like UTF-16 and has CRLF.
+const BINARY: &[u8] = b"\xff\xfe\x01\x80\r\n\x7f";
+
+async fn start() -> Cluster {
+    let cluster = Cluster::start(PROGRAM, Settings::new().single()).await;
+    cluster.at_newest_level().await;
+    cluster
+}
+
+fn command(cluster: &Cluster, line: &str) -> Command {
+    let mut command = Command::new(PROGRAM);
+    command.args(line.split(' ')).arg("--api").arg(format!("https://{}", cluster.node(0).layout().api));
+    command.arg("--ca").arg(cluster.server_certificate()).env("MUSTER_PASSWORD", PASSWORD);
+    command
+}
+
+/// Runs a command without a terminal, checks its exit code, and returns both outputs.
+async fn run(cluster: &Cluster, line: &str, code: i32) -> String {
+    let mut command = tokio::process::Command::from(command(cluster, line));
+    let output = command.stdin(Stdio::null()).output().await.expect("the program starts");
+    let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+    assert_eq!(output.status.code(), Some(code), "{line}: {text}");
+    text
+}
+
+/// Returns all files below a directory.
+fn files(root: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+    let (mut unread, mut files) = (vec![root.to_owned()], BTreeMap::new());
+    while let Some(path) = unread.pop() {
+        if path.is_dir() {
+            unread.extend(fs::read_dir(&path).expect("a folder").map(|entry| entry.expect("an entry").path()));
+        } else {
+            files.insert(path.strip_prefix(root).expect("it is below").to_owned(), fs::read(&path).expect("a file"));
+        }
+    }
+    files
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn export_of_the_example_rebuilds_an_empty_cluster() {
+    let _lock = MachineLock::shared().await;
+    let (first, second) = tokio::join!(start(), start());
+    let directory = tempfile::tempdir().expect("a directory");
+    let (root, example) = (directory.path().display(), concat!(env!("CARGO_MANIFEST_DIR"), "/../deploy/config"));
+
+    // The commands of the CI job.
+    let shown = run(&first, &format!("config diff {example} --prune --save-plan {root}/plan"), 2).await;
+    assert!(shown.contains("+rule = \"os.platform=windows;name~dc-\"") && !shown.contains("unknown"), "{shown}");
+    let apply = format!("config apply {example} --prune --plan-file {root}/plan --message first");
+    run(&first, &apply, 0).await;
+    let audit = first.api(0).get("/v1/audit?action=apply_config").await.expect("a response").body.to_string();
+    assert!(audit.contains("+group:domain-controllers"), "{audit}");
+    assert!(run(&first, &apply, 0).await.contains("no changes"));
+    run(&first, &format!("config diff {example} --prune"), 0).await;
+
+    // Files that a careless copy would alter.
+    run(&first, "groups create .hidden", 0).await;
+    for (path, content) in [("a.bin", BINARY), (&"long/".repeat(30)[..149], b"a\r\nb"), ("empty", b"")] {
+        fs::write(directory.path().join("upload"), content).expect("a file");
+        run(&first, &format!("groups put-file .hidden {path} {root}/upload"), 0).await;
+    }
+    run(&first, &format!("config export {root}/first"), 0).await;
+    let exported = files(&directory.path().join("first"));
+    assert_eq!(exported[Path::new("groups/%2Ehidden/a.bin")], BINARY);
+
+    assert!(run(&second, &format!("config apply {root}/first"), 64).await.contains("set --yes"));
+    for (answer, code) in [("n\n", 1), ("y\n", 0)] {
+        let mut terminal = PseudoTerminal::start(120, &command(&second, &format!("config apply {root}/first")));
+        terminal.shows("0 to delete)? [y/N] ").await;
+        terminal.type_keys(answer);
+        let (ended, output) = terminal.ended().await;
+        assert_eq!(ended, Some(code), "{output}");
+    }
+    run(&second, &format!("config export {root}/second"), 0).await;
+    assert_eq!(files(&directory.path().join("second")), exported);
+    assert!(run(&second, &format!("config apply {root}/first --prune"), 0).await.contains("no changes"));
+
+    // A later export follows the cluster, and a mistake is no drift.
+    run(&second, "groups remove .hidden --yes", 0).await;
+    run(&second, &format!("config diff {root}/second"), 2).await;
+    run(&second, &format!("config export {root}/second"), 0).await;
+    assert!(!directory.path().join("second/groups/%2Ehidden").exists());
+    fs::write(directory.path().join("second/roles.toml"), "[ops]\npolices = []\n").expect("a file");
+    let wrong = run(&second, &format!("config diff {root}/second"), 65).await;
+    assert!(wrong.contains("/second/roles.toml:2: unknown key polices (did you mean policies?)"), "{wrong}");
+}
