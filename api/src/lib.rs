@@ -60,6 +60,7 @@ pub fn declarations() -> impl Iterator<Item = &'static Declaration> {
         groups::windows::OPERATIONS,
         history::OPERATIONS,
         import::OPERATIONS,
+        import::config::OPERATIONS,
         notifications::OPERATIONS,
         probes::OPERATIONS,
         problems::OPERATIONS,

@@ -1,5 +1,6 @@
 //! Applies a log entry: runs due timers, detects a repeated change, and calls the transition of the change's subject.
 
+mod config;
 mod denial;
 mod due_timers;
 mod idempotency;
@@ -10,6 +11,7 @@ use crate::base::{Refusal, Shared};
 use crate::command::IssueCommand;
 use crate::control::{ApplyContext, Control};
 use crate::log::{Applied, CachedOutcome, Change, Entry, Outcome};
+use crate::ruleset::RulesetChange;
 
 impl Control {
     /// Applies one committed entry. Returns its outcome and events.
@@ -130,6 +132,8 @@ impl Control {
             Change::EnrollmentToken(change) => self.change_enrollment_token(change, context),
             Change::SetGroupRule(set) => self.set_group_rule(set, context),
             Change::MaintenanceWindows(change) => self.change_windows(change, context),
+            Change::ApplyConfig(apply) => self.apply_config(apply, context),
+            Change::Ruleset(RulesetChange::Judge(report)) => self.judge_with_steps(report, context),
             Change::Ruleset(change) => self.change_ruleset(change, context),
         }
     }

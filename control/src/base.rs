@@ -35,8 +35,8 @@ pub use ids::{
 };
 pub(crate) use journaled_map::JournaledMap;
 pub use refusal::{
-    EnrollmentTokenRefusal, GroupRuleRefusal, MigrationRefusal, QuotaRefusal, Refusal, RulesetRefusal, SecurityRefusal,
-    VersionRefusal, WindowRefusal,
+    ConfigRefusal, EnrollmentTokenRefusal, GroupRuleRefusal, MigrationRefusal, QuotaRefusal, Refusal, RulesetRefusal,
+    SecurityRefusal, VersionRefusal, WindowRefusal,
 };
 pub use selector::{AgentSet, Selector};
 pub use shared::Shared;

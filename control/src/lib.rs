@@ -24,6 +24,7 @@ mod audit;
 mod base;
 mod cluster;
 mod command;
+mod config;
 mod control;
 mod enrollment;
 mod fleet_history;
@@ -56,7 +57,7 @@ pub use audit::{
 };
 pub use base::{
     Action, AgentId, AgentName, AgentSet, AgentVersion, AlertText, BeforeAfter, ChangeId, ClientKey, CommandId,
-    CommitImport, EnrollmentTokenId, EnrollmentTokenRefusal, Epoch, FeatureLevel, Generation, GroupName,
+    CommitImport, ConfigRefusal, EnrollmentTokenId, EnrollmentTokenRefusal, Epoch, FeatureLevel, Generation, GroupName,
     GroupRuleRefusal, IdempotencyKey, InvalidText, LogIndex, MessageCounter, MigrationRefusal, Millis, NodeId,
     NodeName, NotAVersion, NotAnAgentId, NotAnEnrollmentTokenId, ObjectName, PaddedAgentId, PolicyId, QuotaRefusal,
     Refusal, RegisteredAddress, ResponseName, RoleId, RuleId, RuleText, RulesetRefusal, SecurityRefusal, Selector,
@@ -73,6 +74,7 @@ pub use command::{
     ResponseProgram, RollOut, Rollout, RolloutAction, RolloutPlan, RolloutState, Send, SendRecord, SendState, Stage,
     StopCause, TaskOffer, TriggeredMessage, TriggeredResponse, Upgrade, WRITE_WITHIN,
 };
+pub use config::{ApplyConfig, ConfigFingerprint, ConfigPart, ConfigStep, ConfigSteps, RefusedStep};
 pub use control::Control;
 pub use enrollment::{
     ApproveEnrollment, EnrollAgent, EnrollAgents, EnrollHttpsAgent, Enrolled, EnrollmentCredential, EnrollmentOutcome,

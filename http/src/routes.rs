@@ -5,6 +5,7 @@ mod add_command;
 mod agents;
 pub(crate) mod cluster;
 mod commands;
+mod config;
 mod console;
 pub(crate) mod groups;
 mod history;
@@ -242,6 +243,9 @@ fn own_operations() -> Routes {
         .add(api::import::CommitImport, import::staging::commit)
         .add(api::import::DiscardImport, import::staging::discard)
         .add(api::import::ExportClientKeys, import::client_keys)
+        .add(api::import::config::ExportConfig, config::export)
+        .add(api::import::config::PlanConfig, config::plan)
+        .add(api::import::config::ApplyConfig, config::apply)
         .add(api::probes::CheckHealth, probes::healthz)
         .add(api::probes::CheckReadiness, probes::readyz)
         .add(api::probes::GetMetrics, probes::metrics)

@@ -8,6 +8,7 @@ use muster_cli::cluster::ClusterCommand;
 use muster_cli::commands::CommandsCommand;
 use muster_cli::events::EventsArgs;
 use muster_cli::export::ExportArgs;
+use muster_cli::export::config::ConfigCommand;
 use muster_cli::groups::GroupsCommand;
 use muster_cli::history::HistoryArgs;
 use muster_cli::import::ImportArgs;
@@ -60,7 +61,8 @@ Exit codes of commands for agents, groups, users and the like: 0 success, 1 refu
 no login, 69 no node can answer.
 Exit codes of serve: 0 normal stop, 64 usage or configuration, 65 data directory, 69 port, 70 consensus, 74 disk,
 77 removed from the cluster, 130 and 143 stopped at once by a second signal. Exit code of import: 65 a file is damaged,
-or its agents conflict with agents of the cluster. Exit code of groups check: 65 agents would reject the file."
+or its agents conflict with agents of the cluster. Exit code of groups check: 65 agents would reject the file.
+Exit codes of config diff: 2 there are changes, 65 the files have mistakes."
 )]
 pub(crate) struct Cli {
     /// Command to run.
@@ -134,6 +136,9 @@ pub(crate) enum Command {
     /// Shows and changes the rules, decoders and lists of all managers.
     #[command(subcommand)]
     Ruleset(RulesetCommand),
+    /// Exports the configuration as files, compares a directory with the cluster, and applies it.
+    #[command(subcommand)]
+    Config(ConfigCommand),
     /// Prepares and checks the Wazuh manager on this host: see docs/operations/manager-host.md.
     #[command(subcommand)]
     Manager(ManagerCommand),

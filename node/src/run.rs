@@ -60,6 +60,7 @@ fn run(command: Command) -> Result<(), Failure> {
             Command::Groups(command) => groups::run(&command).await.map_err(Failure::from),
             Command::Manager(command) => manager::run(&command).await,
             Command::Ruleset(command) => ruleset::run(&command).await.map_err(Failure::from),
+            Command::Config(command) => export::config::run(&command).await.map_err(Failure::from),
             Command::Notify(command) => notify::run(&command).await,
             Command::Login(args) => login::log_in(&args).await.map_err(Failure::of_request),
             Command::Logout(args) => login::log_out(&args).await.map_err(Failure::of_request),

@@ -58,7 +58,8 @@ impl Control {
         let report = AuditReport::of_change(&author.user, origin.as_ref(), (change, outcome), [before, self]);
         let has_record = report.refusal != Some(Refusal::InvalidToken)
             && context.outcome_index == context.index
-            && !is_open(change, report.refusal);
+            && !is_open(change, report.refusal)
+            && (report.refusal.is_some() || !self.ruleset.has_trial(context.index));
         has_record.then_some(AuditReport { is_run_as: author.run_as.is_some(), ..report })
     }
 

@@ -1,5 +1,6 @@
 //! Reasons why a change, or a part of it, was refused.
 
+mod config;
 mod enrollment_token;
 mod group_rule;
 mod migration;
@@ -13,6 +14,7 @@ use minicbor::{Decode, Encode};
 
 use crate::base::{Action, AgentId};
 
+pub use config::ConfigRefusal;
 pub use enrollment_token::EnrollmentTokenRefusal;
 pub use group_rule::GroupRuleRefusal;
 pub use migration::MigrationRefusal;
@@ -317,6 +319,10 @@ pub enum Refusal {
     #[n(75)]
     #[error(transparent)]
     Window(#[n(0)] WindowRefusal),
+    /// Refusal of a plan of the configuration.
+    #[n(76)]
+    #[error(transparent)]
+    Config(#[n(0)] ConfigRefusal),
 }
 
 #[cfg(test)]

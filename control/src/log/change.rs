@@ -10,6 +10,7 @@ use crate::audit::AuditChange;
 use crate::base::{CommitImport, FeatureLevel, GroupName, IdempotencyKey, LogIndex, NodeId, UserName, encoded_len};
 use crate::cluster::{DrainNode, InitializeCluster, MaintainNodes, ReleaseLease, RenewLease, ReplaceSigningKey};
 use crate::command::{ControlRollout, IssueCommand, MarkSent, Receipts, RollOut};
+use crate::config::ApplyConfig;
 use crate::enrollment::{
     ApproveEnrollment, EnrollAgent, EnrollAgents, EnrollHttpsAgent, EnrollmentTokenChange, RemoveAgents, RenameAgent,
 };
@@ -178,6 +179,9 @@ pub enum Change {
     /// Changes the times at which rollouts may reach the members of a group.
     #[n(58)]
     MaintenanceWindows(#[n(0)] WindowChange),
+    /// Applies a plan of the configuration: all of it, or nothing.
+    #[n(60)]
+    ApplyConfig(#[n(0)] ApplyConfig),
 }
 
 impl Change {
@@ -252,6 +256,7 @@ impl Change {
             Self::SetGroupRule(SetGroupRule { rule: Some(_), .. }) => "set_group_rule",
             Self::SetGroupRule(SetGroupRule { rule: None, .. }) => "remove_group_rule",
             Self::MaintenanceWindows(_) => "maintenance_windows",
+            Self::ApplyConfig(_) => "apply_config",
             Self::Ruleset(RulesetChange::Propose(_)) => "change_ruleset",
             Self::Ruleset(RulesetChange::Judge(_)) => "judge_ruleset",
             Self::Ruleset(RulesetChange::Report(_)) => "report_ruleset",

@@ -4,6 +4,7 @@
 //! line.
 
 mod audit;
+mod config;
 mod extended_names;
 mod group_rules;
 mod group_versions;
@@ -431,6 +432,7 @@ fn unhex(text: &str) -> Vec<u8> {
 fn changes_written_by_earlier_versions_keep_their_meaning() {
     assert_meaning(GOLDEN, changes());
     assert_meaning(audit::GOLDEN, audit::changes());
+    assert_meaning(config::GOLDEN, config::changes());
     assert_meaning(extended_names::GOLDEN, extended_names::changes());
     assert_meaning(group_rules::GOLDEN, group_rules::changes());
     assert_meaning(group_versions::GOLDEN, group_versions::changes());

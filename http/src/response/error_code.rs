@@ -351,6 +351,7 @@ impl From<Refusal> for ErrorCode {
             | Refusal::RetentionPaused
             | Refusal::UnknownRetention
             | Refusal::ImportIncomplete
+            | Refusal::Config(_)
             | Refusal::Version(_)
             | Refusal::Window(_)
             | Refusal::EnrollmentToken(_) => Self::Internal,
@@ -375,7 +376,7 @@ impl From<RulesetRefusal> for ErrorCode {
             | RulesetRefusal::InTheWay
             | RulesetRefusal::NothingToContinue
             | RulesetRefusal::NotRead => Self::FileNotWritable,
-            RulesetRefusal::NoTrial => Self::Internal,
+            RulesetRefusal::NoTrial | RulesetRefusal::PlanRefused => Self::Internal,
         }
     }
 }

@@ -2,6 +2,7 @@
 
 mod agent_conf;
 mod changes;
+mod config;
 mod files;
 mod membership;
 mod rules;

@@ -22,7 +22,7 @@ const HTTP: [&[&str]; 10] = [
 
 /// Modules of `http/src/routes`, in the same order.
 const ROUTES: [&[&str]; 7] = [
-    &["ruleset"],
+    &["config", "ruleset"],
     &["console", "history", "notifications", "overview", "problems", "watch", "proxy", "probes"],
     &["openapi"],
     &["groups"],

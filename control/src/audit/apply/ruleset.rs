@@ -1,10 +1,13 @@
 //! Audit records of changes of the ruleset. The entry that ends a trial has the record, because it knows the result.
 
+use std::fmt::Display;
+
 use crate::audit::apply::words::listed;
 use crate::audit::{AuditKind, AuditReport};
 use crate::base::{Refusal, RulesetRefusal};
+use crate::config::ConfigSteps;
 use crate::log::Change;
-use crate::ruleset::{ProposeRuleset, RulesetTrial};
+use crate::ruleset::{ProposeRuleset, RulesetEdit, RulesetTrial};
 
 /// Returns whether a later entry has the result of a change: it stages a part, starts a trial, or waits for one.
 pub(crate) fn is_open(change: &Change, refusal: Option<Refusal>) -> bool {
@@ -21,10 +24,20 @@ pub(super) fn target(propose: &ProposeRuleset) -> String {
     format!("{parts}{}", listed(&propose.edits)).trim_end().to_owned()
 }
 
+/// Returns the target of a plan of the configuration: its steps, then its edits of the ruleset.
+pub(super) fn plan_target(steps: &ConfigSteps, edits: &[RulesetEdit]) -> String {
+    let steps = steps.list.iter().map(|step| step as &dyn Display);
+    listed(steps.chain(edits.iter().map(|edit| edit as &dyn Display)).collect::<Vec<_>>())
+}
+
 impl AuditReport {
     /// Returns the report of a trial that ends. It is `None` if no user proposed the change.
     pub(crate) fn of_trial(trial: &RulesetTrial, refusal: Option<Refusal>) -> Option<Self> {
-        let report = Self::new(AuditKind::Change, trial.author.clone()?, "change_ruleset", &listed(trial.edits.iter()));
+        let (change, target) = match &trial.held {
+            Some(held) => ("apply_config", plan_target(&held.steps, &trial.edits)),
+            None => ("change_ruleset", listed(trial.edits.iter())),
+        };
+        let report = Self::new(AuditKind::Change, trial.author.clone()?, change, &target);
         let mut report = Self { is_run_as: trial.is_run_as, ..report };
         report.facts.address = trial.address.clone();
         report.facts.add_edits(&trial.edits);

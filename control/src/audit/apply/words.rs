@@ -67,6 +67,7 @@ pub(in crate::audit) fn described(change: &Change, names: Names<'_>) -> (&'stati
         Change::MaintainNodes(MaintainNodes { step: MaintenanceStep::Rebalance, .. }) => "rebalance".to_owned(),
         Change::MaintainNodes(MaintainNodes { nodes, .. }) => format!("restart: node {}", listed(nodes)),
         Change::Ruleset(RulesetChange::Propose(propose)) => ruleset::target(propose),
+        Change::ApplyConfig(apply) => ruleset::plan_target(&apply.steps, &apply.ruleset),
         Change::StageImport(stage) => format!("part {}", stage.number),
         Change::CommitImport(commit) => format!("{} parts", commit.parts),
         Change::DiscardImport(_) => "all parts".to_owned(),

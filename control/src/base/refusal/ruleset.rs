@@ -52,6 +52,10 @@ pub enum RulesetRefusal {
     #[n(10)]
     #[error("the host is not trying this change")]
     NoTrial,
+    /// The host has accepted the files, but a step that belongs to them is refused.
+    #[n(11)]
+    #[error("the other changes of the plan can no longer be applied")]
+    PlanRefused,
 }
 
 impl From<RulesetRefusal> for Refusal {

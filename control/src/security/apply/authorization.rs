@@ -36,7 +36,7 @@ impl Control {
 
 /// Checks the permission that a change requires as a whole. Permissions for single agents, groups or objects are
 /// checked where the change is applied. Changes that only nodes propose are refused.
-fn authorize_change(permissions: &Permissions, change: &Change) -> Result<(), Refusal> {
+pub(crate) fn authorize_change(permissions: &Permissions, change: &Change) -> Result<(), Refusal> {
     let authorize = |action| permissions.authorize(action, Resource::Nothing);
     match change {
         Change::EnrollAgent(_) | Change::EnrollAgents(_) | Change::EnrollmentToken(_) => authorize(Action::AgentCreate),
@@ -91,6 +91,7 @@ fn authorize_change(permissions: &Permissions, change: &Change) -> Result<(), Re
         | Change::ApproveEnrollment(_)
         | Change::Retention(_)
         | Change::SetGroupRule(_)
+        | Change::ApplyConfig(_)
         | Change::MaintenanceWindows(WindowChange::Set(_) | WindowChange::Remove(_))
         | Change::UndoGroupChange(_)
         | Change::Security(_) => Ok(()),

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use muster_control::{
-    EnrollmentTokenRefusal, LogIndex, QuotaRefusal, Refusal, RulesetRefusal, SecurityRefusal, VersionRefusal,
-    WindowRefusal,
+    ConfigRefusal, EnrollmentTokenRefusal, LogIndex, QuotaRefusal, Refusal, RulesetRefusal, SecurityRefusal,
+    VersionRefusal, WindowRefusal,
 };
 use muster_raft::{MembersError, NotApplied, ProposeError, ReadError};
 
@@ -85,7 +85,8 @@ impl Problem {
             Refusal::LastNode | Refusal::ImportIncomplete | Refusal::NothingToUndo | Refusal::PreviousNotStored => {
                 return Self::conflict(refusal.to_string()).at(index);
             }
-            Refusal::Version(VersionRefusal::Staged | VersionRefusal::Outdated) => {
+            Refusal::Version(VersionRefusal::Staged | VersionRefusal::Outdated)
+            | Refusal::Config(ConfigRefusal::Changed) => {
                 return Self::conflict(refusal.to_string()).at(index);
             }
             Refusal::Version(VersionRefusal::Unknown) => {
@@ -95,7 +96,7 @@ impl Problem {
             Refusal::Window(WindowRefusal::NoWindows) => {
                 return Self::nothing_there("the group has no maintenance windows").at(index);
             }
-            Refusal::NoTimeToSend | Refusal::Version(_) | Refusal::Window(_) => {
+            Refusal::NoTimeToSend | Refusal::Config(_) | Refusal::Version(_) | Refusal::Window(_) => {
                 return Self::schema(refusal.to_string()).at(index);
             }
             Refusal::IdsExhausted
