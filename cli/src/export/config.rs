@@ -29,7 +29,8 @@ pub enum ConfigCommand {
     ///
     /// It shows the plan and asks. It is refused if the configuration of the cluster has changed since the plan. If the
     /// ruleset changes, one host tries it first, and the whole plan waits for the verdict. New files of a group that
-    /// requires staging start a rollout, which may be rolled back later without the other changes.
+    /// requires staging start a rollout, for which the command waits. If it is rolled back, the other changes stay, and the
+    /// exit code is 65.
     Apply(plan::ApplyArgs),
 }
 

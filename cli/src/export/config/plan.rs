@@ -2,11 +2,13 @@
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use anyhow::{Context as _, bail};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use clap::Args;
+use muster_api::groups::versions::{ListGroupVersions, VersionState};
 use muster_api::import::config::{
     ApplyConfig, ConfigAction, ConfigApplied, ConfigChange, ConfigFile, ConfigFinding, ConfigPlan, ConfigRequest,
     Location, PlanConfig, text_form,
@@ -17,6 +19,7 @@ use serde_json::json;
 use super::directory;
 use super::directory::Files;
 use crate::client::{Client, CommonArgs};
+use crate::commands::progress::follow;
 use crate::failure::{Exit, Failure};
 use crate::input::{UsageError, limited_file, text_file};
 use crate::ruleset::push;
@@ -27,6 +30,9 @@ const ROUNDS: usize = 4;
 
 /// Size of the sent contents, in bytes, from which a request with Base64 may exceed the default limit of a node.
 const LARGE_BYTES: usize = 7 << 20;
+
+/// Interval at which `apply` checks whether a rollout has started.
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Largest file with the id of a plan, in bytes.
 const PLAN_FILE_BYTES: usize = 1 << 10;
@@ -71,6 +77,9 @@ pub struct ApplyArgs {
     /// Message for the history of the groups whose files change, for example the commit.
     #[arg(short = 'm', long, value_name = "TEXT")]
     message: Option<String>,
+    /// Do not wait for the rollouts of groups that require staging.
+    #[arg(long)]
+    no_wait: bool,
     /// Do not ask for a confirmation.
     #[arg(short = 'y', long)]
     yes: bool,
@@ -106,27 +115,46 @@ pub(super) async fn apply(args: &ApplyArgs) -> Result<(), Failure> {
     let (mut client, request, plan) = compare(&args.source, &args.common).await?;
     output.note(&describe(&plan)).map_err(Failure::of_request)?;
     let id = checked_id(&args.source.directory, &plan)?;
-    let mut applied = ConfigApplied::default();
-    let mut text = String::new();
-    if !plan.changes.is_empty() {
-        if reviewed.is_none() {
-            confirm_unless(args.yes, &format!("apply the plan ({})", summary(&plan))).map_err(Failure::of_request)?;
-        }
-        let request = ConfigRequest { plan: Some(reviewed.unwrap_or(id)), message: args.message.clone(), ..request };
-        applied = client.send_once(ApplyConfig::request(&request)).await.map_err(Failure::of_request)?;
-        if let Some(trial) = applied.trial {
-            output.note("a host tries the ruleset\n").map_err(Failure::of_request)?;
-            text += &wait_for_trial(&mut client, trial).await?;
-        }
-        text += &format!("applied changes: {}\n", plan.changes.len());
-        let staged = applied.staged_groups.iter();
-        text.extend(
-            staged.map(|group| {
-                format!("the files of {group} go out as a rollout: see `muster groups history {group}`\n")
-            }),
-        );
+    if plan.changes.is_empty() {
+        let result = json!({ "plan": plan, "applied": ConfigApplied::default() });
+        return output.print(&result, "").map_err(Failure::of_request);
     }
-    output.print(&json!({ "plan": plan, "applied": applied }), &text).map_err(Failure::of_request)
+    if reviewed.is_none() {
+        confirm_unless(args.yes, &format!("apply the plan ({})", summary(&plan))).map_err(Failure::of_request)?;
+    }
+    let request = ConfigRequest { plan: Some(reviewed.unwrap_or(id)), message: args.message.clone(), ..request };
+    let applied = client.send_once(ApplyConfig::request(&request)).await.map_err(Failure::of_request)?;
+    let mut text = String::new();
+    if let Some(trial) = applied.trial {
+        output.note("a host tries the ruleset\n").map_err(Failure::of_request)?;
+        text += &wait_for_trial(&mut client, trial).await?;
+    }
+    text += &format!("applied changes: {}\n", plan.changes.len());
+    output.print(&json!({ "plan": plan, "applied": applied }), &text).map_err(Failure::of_request)?;
+    for group in &applied.staged_groups {
+        eprintln!("the files of {group} go out as a rollout: see `muster groups history {group}`");
+        if !args.no_wait {
+            let followed = follow_rollout(&mut client, group).await;
+            followed
+                .with_context(|| format!("the plan is applied, but the rollout of {group} did not succeed"))
+                .map_err(Failure::of_request)?;
+        }
+    }
+    Ok(())
+}
+
+/// Waits for the rollout of the newest version of a group. Of several groups in a plan, all but one get their commands
+/// in later log entries.
+async fn follow_rollout(client: &mut Client, group: &str) -> anyhow::Result<()> {
+    loop {
+        let versions = client.send(ListGroupVersions::request(group).with_parameter("limit", 1)).await?.versions;
+        match versions.first().map(|newest| (newest.command, &newest.state)) {
+            Some((Some(command), _)) => return follow(client, command).await,
+            Some((None, VersionState::Staged)) => tokio::time::sleep(POLL_INTERVAL).await,
+            Some((None, VersionState::RolledBack)) => bail!("it could not start"),
+            _ => return Ok(()),
+        }
+    }
 }
 
 /// Returns the warnings of the host.

@@ -5,9 +5,11 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-use muster_tests::{Cluster, MachineLock, PASSWORD, PseudoTerminal, Settings};
+use muster_simulator::{Agent, REJECT_MARK};
+use muster_tests::{Cluster, MachineLock, PASSWORD, PseudoTerminal, QUICK, Settings, enroll, fleet_config};
 
 use crate::PROGRAM;
+use crate::agents::group_files::all_synced;
 
 /// A file that is not a text, although it begins like UTF-16 and has CRLF.
 const BINARY: &[u8] = b"\xff\xfe\x01\x80\r\n\x7f";
@@ -94,4 +96,29 @@ async fn export_of_the_example_rebuilds_an_empty_cluster() {
     fs::write(directory.path().join("second/roles.toml"), "[ops]\npolices = []\n").expect("a file");
     let wrong = run(&second, &format!("config diff {root}/second"), 65).await;
     assert!(wrong.contains("/second/roles.toml:2: unknown key polices (did you mean policies?)"), "{wrong}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn apply_fails_if_its_rollout_is_rolled_back() {
+    let _lock = MachineLock::shared().await;
+    let cluster = Cluster::start(PROGRAM, Settings::new().single().with_group_files()).await;
+    cluster.at_newest_level().await;
+    let identity = enroll(&cluster, "web", 1).await.remove(0);
+    let _agent = Agent::start(fleet_config(&cluster, QUICK), identity, 0, None);
+    all_synced(&cluster).await;
+    let directory = tempfile::tempdir().expect("a directory");
+    let root = directory.path().display();
+    run(&cluster, &format!("config export {root} --only groups"), 0).await;
+    let conf = directory.path().join("groups/default/agent.conf");
+    fs::write(directory.path().join("groups.toml"), "[default]\nrequires_staging = true\nsoak = '0s'\n")
+        .expect("a file");
+    fs::write(&conf, format!("<agent_config>\n{REJECT_MARK}\n</agent_config>\n")).expect("a file");
+    let failed = run(&cluster, &format!("config apply {root} --yes"), 65).await;
+    assert!(failed.contains("the plan is applied, but the rollout of default did not succeed"), "{failed}");
+    let drift = run(&cluster, &format!("config diff {root}"), 2).await;
+    assert!(drift.contains("default/agent.conf (goes out as a rollout)") && drift.contains("1 to update"), "{drift}");
+
+    fs::write(&conf, "<agent_config>\n</agent_config>\n").expect("a file");
+    run(&cluster, &format!("config apply {root} --yes"), 0).await;
+    run(&cluster, &format!("config diff {root}"), 0).await;
 }
