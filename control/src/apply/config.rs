@@ -107,7 +107,9 @@ impl Control {
         context.permissions = outer.permissions.clone();
         (context.run_as, context.address) = (outer.run_as.clone(), outer.address.clone());
         for (number, step) in steps.list.iter().enumerate() {
-            state.take_step(step, &mut context).map_err(|refusal| RefusedStep { step: Some(number), refusal })?;
+            state
+                .take_config_step(step, &mut context)
+                .map_err(|refusal| RefusedStep { step: Some(number), refusal })?;
         }
         // A user may have lacked a permission between two steps. Only the result can end its enrollment tokens.
         state.enrollment_tokens = self.enrollment_tokens.clone();
