@@ -146,7 +146,7 @@ async fn history_needs_the_permissions_of_its_group() {
         }
         assert_eq!(ok(&server.send_json_as(&writer, line, body).await)["changes"], json!([]));
     }
-    let is_recorded = async || get(&server, "/v1/audit?user=reader&result=denied").await["total"].as_u64() >= Some(2);
+    let is_recorded = async || get(&server, "/v1/audit?user=reader&result=refused").await["total"].as_u64() >= Some(2);
     eventually("both denied changes have an audit record", is_recorded).await;
     server.stop().await;
 }
