@@ -2,7 +2,7 @@ use super::*;
 use crate::base::{AgentId, CommitImport, EnrollmentTokenId, IdempotencyKey, Millis, Selector, Shared};
 use crate::command::{CommandKind, IssueCommand};
 use crate::enrollment::{EnrollmentTokenChange, EnrollmentTokenSecret, NewEnrollmentToken};
-use crate::group::FileContent;
+use crate::group::{FileContent, PutGroupFile};
 use crate::import::{ImportAgents, ImportPart, StageImport};
 use crate::log::{Change, Outcome};
 use crate::testing::Script;
