@@ -129,7 +129,7 @@ impl Bench {
         let start = Instant::now();
         let (applied, diff) = self.control.apply_with_diff(&entry);
         let took = start.elapsed().as_secs_f64() * 1000.0;
-        assert_eq!((applied.events.len(), diff.objects.len()), (FLEET as usize, FLEET as usize + 1));
+        assert_eq!((applied.events.len(), diff.objects.len()), (1, FLEET as usize + 1));
         println!("{:<58} {took:>9.1} ms", "restart of all 100,000 agents, with its state diff");
     }
 

@@ -389,8 +389,19 @@ impl Script {
 
     /// Returns the deliveries that the last change offered to owners.
     pub(crate) fn offered(&self) -> Vec<Dispatch> {
-        let offer = |event: &Event| if let Event::DeliveryQueued(dispatch) = event { Some(*dispatch) } else { None };
-        self.events.iter().filter_map(offer).collect()
+        let mut offered = Vec::new();
+        for event in &self.events {
+            match event {
+                Event::DeliveryQueued(dispatch) => offered.push(*dispatch),
+                Event::CommandQueued { command } => {
+                    offered.extend(self.control.nodes.keys().flat_map(|node| self.control.queued_of(*command, *node)));
+                    offered.sort_by_key(|dispatch| dispatch.agent);
+                    offered.dedup();
+                }
+                _ => {}
+            }
+        }
+        offered
     }
 
     /// Returns the deliveries for which the last change gave a send permit.

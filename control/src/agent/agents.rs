@@ -28,6 +28,7 @@ pub struct Agents {
     by_address: OrdSet<(RegisteredAddress, AgentId)>,
     by_group: OrdMap<GroupName, IdSet>,
     by_session: OrdMap<NodeId, IdSet>,
+    active: IdSet,
     /// Agents that lost their node, in the order in which they are not expected any more.
     expected: OrdSet<(Timestamp, AgentId)>,
     /// Agents with a session without a connection, in the order of their newest requests.
@@ -54,11 +55,6 @@ impl Agents {
     /// Returns the agent with this id.
     pub fn get(&self, id: AgentId) -> Option<&Arc<Agent>> {
         self.by_id.get(&id)
-    }
-
-    /// Returns the agents with these ids. It is fastest if the ids ascend.
-    pub(crate) fn get_all<'a>(&'a self, ids: &'a [AgentId]) -> impl Iterator<Item = &'a Arc<Agent>> {
-        self.by_id.get_all(ids)
     }
 
     /// Returns all agents, in order of their ids.
@@ -114,6 +110,11 @@ impl Agents {
         self.by_session.get(&node).into_iter().flat_map(IdSet::iter)
     }
 
+    /// Checks whether an agent has an open session on a node.
+    pub(crate) fn has_session_on(&self, agent: AgentId, node: NodeId) -> bool {
+        self.by_session.get(&node).is_some_and(|ids| ids.contains(agent))
+    }
+
     /// Returns the number of agents with an open session on a node.
     pub fn session_count(&self, node: NodeId) -> usize {
         self.by_session.get(&node).map_or(0, IdSet::len)
@@ -121,7 +122,7 @@ impl Agents {
 
     /// Returns the ids of the active agents, in order.
     pub fn active(&self) -> impl Iterator<Item = AgentId> {
-        self.iter().filter(|agent| agent.status == Status::Active).map(|agent| agent.id)
+        self.active.iter()
     }
 
     /// Returns the next agent to disconnect, because it lost its node and connected to no other. Also returns when this
@@ -266,6 +267,11 @@ impl Agents {
         if left != joined {
             left.iter().for_each(|node| leave(&mut self.by_session, node, id));
             joined.iter().for_each(|node| join(&mut self.by_session, node, id));
+        }
+        match [before, after].map(|agent| agent.is_some_and(|agent| agent.status == Status::Active)) {
+            [false, true] => self.active.insert(id),
+            [true, false] => self.active.remove(id),
+            _ => {}
         }
         let (was_expected, is_expected) = (before.and_then(Agent::return_by), after.and_then(Agent::return_by));
         if was_expected != is_expected {

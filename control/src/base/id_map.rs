@@ -52,12 +52,6 @@ impl<V: Clone + PartialEq> IdMap<V> {
         Some(&mut Arc::make_mut(&mut block.values)[position])
     }
 
-    /// Returns the values of those ids that have one. Neighbours in the same block need only one search.
-    pub(crate) fn get_all<'a>(&'a self, ids: &'a [AgentId]) -> impl Iterator<Item = &'a V> {
-        let blocks = by_block(ids).filter_map(|(number, ids)| Some((self.blocks.get(&number)?, ids)));
-        blocks.flat_map(|(block, ids)| ids.iter().filter_map(|id| block.get(place(*id).1)))
-    }
-
     /// Returns all ids with their values, in order.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (AgentId, &V)> {
         self.blocks.iter().flat_map(|(number, block)| {
@@ -197,7 +191,6 @@ mod tests {
         fn fill_sets_only_ids_without_a_value(lists in prop::collection::vec(prop::collection::btree_set(id(), 0..30), 0..5)) {
             let (mut map, mut plain) = (IdMap::default(), OrdMap::<AgentId, usize>::new());
             for (value, ids) in lists.into_iter().map(Vec::from_iter).enumerate() {
-                prop_assert!(map.get_all(&ids).eq(ids.iter().filter_map(|id| plain.get(id))));
                 let occupied: Vec<_> = ids.iter().copied().filter(|id| plain.contains_key(id)).collect();
                 prop_assert_eq!(map.fill(&ids, &value), occupied);
                 ids.iter().for_each(|id| _ = plain.entry(*id).or_insert(value));

@@ -83,9 +83,8 @@ impl Control {
         };
         let is_direct = head.is_sent_directly();
         let format = issue.triggered.as_ref().and_then(|response| response.format);
-        let at_once = plan.map_or(targets.len(), |plan| plan.first_step_size(targets.len(), context.now));
-        context.events.reserve_exact(at_once); // first access to new memory dominates the cost here
-        let deliveries = if plan.is_some() {
+        let deliveries = if let Some(plan) = plan {
+            context.events.reserve_exact(plan.first_step_size(targets.len(), context.now)); // one allocation for all
             Deliveries::all(&targets, Delivery::held(context.now, context.index))
         } else if is_direct {
             targets.iter().map(|agent| (*agent, self.response_delivery(*agent, id, format, context))).collect()
@@ -198,10 +197,11 @@ impl Control {
         }
         let (mut targets, refused) = match &issue.selector {
             Selector::All => {
-                let is_target = |agent: &&Arc<Agent>| self.command_refusal(agent, issue.kind, offline).is_none();
-                let all = self.agents.iter().filter(is_target).map(|agent| agent.id);
-                let is_anyone = scope.has_all_agents();
-                return Ok((all.filter(|id| is_anyone || self.may(&scope, *id)).collect(), Vec::new()));
+                let mut all = self.all_targets(issue.kind, offline);
+                if !scope.has_all_agents() {
+                    all.retain(|id| self.may(&scope, *id));
+                }
+                return Ok((all, Vec::new()));
             }
             Selector::Among(ids) => (sorted(ids).into_iter().filter(|id| self.may(&scope, *id)).collect(), Vec::new()),
             Selector::Group(name) => {
@@ -220,6 +220,19 @@ impl Control {
         let is_target = |agent: &Arc<Agent>| self.command_refusal(agent, issue.kind, offline).is_none();
         targets.retain(|id| self.agents.get(*id).is_some_and(is_target));
         Ok((targets, refused))
+    }
+
+    /// Returns all agents that can be the target of a command, in order of their ids.
+    fn all_targets(&self, kind: CommandKind, offline: Offline) -> Vec<AgentId> {
+        if offline != Offline::Wait && !self.needs_recent_version(kind) {
+            return self.agents.active().collect(); // the index saves a cache miss for each agent
+        }
+        let is_target = |agent: &&Arc<Agent>| self.command_refusal(agent, kind, offline).is_none();
+        self.agents.iter().filter(is_target).map(|agent| agent.id).collect()
+    }
+
+    fn needs_recent_version(&self, kind: CommandKind) -> bool {
+        kind == CommandKind::Reconnect && self.level >= FeatureLevel::WAZUH_COMPATIBILITY
     }
 
     /// Returns the members of these groups that the author may read, without duplicates.
@@ -279,7 +292,7 @@ impl Control {
         if offline != Offline::Wait && agent.status != Status::Active {
             return Some(Refusal::NotActive);
         }
-        let is_checked = kind == CommandKind::Reconnect && self.level >= FeatureLevel::WAZUH_COMPATIBILITY;
+        let is_checked = self.needs_recent_version(kind);
         let version = agent.info.version.as_ref().filter(|_| is_checked)?.as_str().parse::<AgentVersion>().ok()?;
         (version < RECONNECTS_SINCE).then_some(Refusal::TooOldForCommand)
     }

@@ -60,6 +60,12 @@ pub enum Event {
     },
     /// The owner of the agent may request the permit to send a delivery.
     DeliveryQueued(Dispatch),
+    /// Like [`Event::DeliveryQueued`], for all agents of a new command. Each node finds its own with
+    /// [`Control::queued_of`](crate::Control::queued_of).
+    CommandQueued {
+        /// The command.
+        command: CommandId,
+    },
     /// The owner has the permit to send a delivery once. It requested the permit.
     DeliverySent(Dispatch),
     /// The owner has the permit to send an active response once, which a rule triggered. It did not request the permit.

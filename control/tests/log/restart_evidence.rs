@@ -360,6 +360,11 @@ impl World {
                     self.figures.not_received += u32::from(*reason == Some(Reason::NotReceived));
                     self.queued(&dispatch);
                 }
+                Event::CommandQueued { command } => {
+                    if let Some(dispatch) = self.log.control.sendable(self.id).filter(|next| next.command == command) {
+                        self.queued(&dispatch);
+                    }
+                }
                 Event::DeliverySent(dispatch) => self.sent(&dispatch),
                 Event::StateRequested(dispatch) => self.write(dispatch.epoch, Downward::RequestState(dispatch.command)),
                 Event::DeliveryEnded { command, stage: Stage::Confirmed, .. } => {

@@ -21,6 +21,11 @@ impl IdSet {
         self.len == 0
     }
 
+    pub(super) fn contains(&self, id: AgentId) -> bool {
+        let (lowest, bit) = place(id);
+        self.words.get(&lowest).is_some_and(|word| word & bit != 0)
+    }
+
     /// Returns the ids, in order.
     pub(super) fn iter(&self) -> impl Iterator<Item = AgentId> {
         self.words.iter().flat_map(|(&lowest, &word)| {
@@ -81,7 +86,7 @@ mod tests {
                     set.remove(id);
                     plain.remove(&id);
                 }
-                prop_assert_eq!(set.len(), plain.len());
+                prop_assert_eq!((set.len(), set.contains(id)), (plain.len(), joins));
                 prop_assert!(set.iter().eq(plain.iter().copied()));
             }
         }

@@ -11,7 +11,6 @@
 
 use std::collections::BTreeMap;
 
-use crate::agent::Agent;
 use crate::agent::apply::refused;
 use crate::base::{AgentId, CommandId, Millis, NodeId, Refusal, Timestamp};
 use crate::command::apply::upgrade::INSTALL_WITHIN;
@@ -51,7 +50,8 @@ impl Control {
 
     /// Like [`Control::enqueue`], for all agents of a new command. Their ids must ascend. Returns the deliveries.
     ///
-    /// Most agents have no queue yet. They all share one, until it changes for an agent.
+    /// Most agents have no queue yet. They all share one, until it changes for an agent. No record of an agent is read:
+    /// with 100,000 agents, the cache misses would take most of the time.
     pub(super) fn enqueue_all(
         &mut self,
         agents: &[AgentId],
@@ -62,25 +62,15 @@ impl Control {
         let mut deliveries = Deliveries::all(agents, Delivery::queued(context.now, context.index, None));
         let mut queue = DeliveryQueue::default();
         queue.add(command, kind, 0, false, context.now);
-        let mut rest = agents;
-        for busy in self.commands.start_queues(agents, queue.clone()) {
-            let position = rest.partition_point(|agent| *agent < busy);
-            self.offer_all(&rest[..position], &queue, context);
-            rest = &rest[position + 1..];
+        for busy in self.commands.start_queues(agents, queue) {
             if let Some(carrier) = self.enqueue(busy, command, kind, context)
                 && let Some(delivery) = deliveries.get_mut(&busy)
             {
                 delivery.coalesced_into = Some(carrier);
             }
         }
-        self.offer_all(rest, &queue, context);
+        context.events.push(Event::CommandQueued { command });
         deliveries
-    }
-
-    /// Like [`Control::offer`], for agents that all have this queue.
-    fn offer_all(&self, agents: &[AgentId], queue: &DeliveryQueue, context: &mut ApplyContext) {
-        let dispatches = self.agents.get_all(agents).filter_map(|record| self.dispatch(record, queue));
-        dispatches.for_each(|dispatch| context.events.push(Event::DeliveryQueued(dispatch)));
     }
 
     /// Reports the next delivery to the agent's owner, if the agent has one.
@@ -91,11 +81,7 @@ impl Control {
     /// Returns the next delivery for this agent, if its owner may send it now.
     pub fn sendable(&self, agent: AgentId) -> Option<Dispatch> {
         let queue = self.commands.queue(agent)?;
-        self.dispatch(self.agents.get(agent)?, queue)
-    }
-
-    fn dispatch(&self, record: &Agent, queue: &DeliveryQueue) -> Option<Dispatch> {
-        let head = queue.head()?;
+        let (record, head) = (self.agents.get(agent)?, queue.head()?);
         let session = record.session.as_ref()?;
         let may_be_sent = match &head.sending {
             SendState::Waiting(from) => *from <= self.clock && !queue.is_blocked(),
@@ -107,7 +93,7 @@ impl Control {
             (CommandKind::ActiveResponse, _) | (_, Some(_)) => MessageFormat::execd(record.info.version.as_ref()),
             (kind, None) => kind.format(),
         };
-        let (agent, node, epoch) = (record.id, session.node, session.epoch);
+        let (node, epoch) = (session.node, session.epoch);
         let (command, kind, attempt) = (head.command, head.kind, head.attempts + 1);
         may_be_sent.then_some(Dispatch { agent, node, epoch, command, kind, format, attempt })
     }
@@ -285,6 +271,13 @@ impl Control {
     pub fn queued_on(&self, node: NodeId) -> impl Iterator<Item = Dispatch> {
         let dispatches = self.commands.queues().filter_map(|(agent, _)| self.sendable(agent));
         dispatches.filter(move |dispatch| dispatch.node == node)
+    }
+
+    /// Like [`Control::queued_on`], for the deliveries of one command.
+    pub fn queued_of(&self, command: CommandId, node: NodeId) -> impl Iterator<Item = Dispatch> {
+        let agents = self.commands.get(command).into_iter().flat_map(|command| command.deliveries.keys().copied());
+        let owned = agents.filter(move |agent| self.agents.has_session_on(*agent, node));
+        owned.filter_map(|agent| self.sendable(agent)).filter(move |dispatch| dispatch.command == command)
     }
 }
 

@@ -20,6 +20,9 @@ impl SessionManager {
                 }
                 Event::AgentRemoved { agent } | Event::KeyReplaced { agent } => self.removed(*agent),
                 Event::DeliveryQueued(dispatch) => self.queued(dispatch),
+                Event::CommandQueued { command } => {
+                    control.queued_of(*command, self.config.node).for_each(|dispatch| self.queued(&dispatch));
+                }
                 Event::DeliverySent(dispatch) => self.may_send(dispatch, control),
                 Event::StateRequested(Dispatch { agent, epoch, command, .. }) => {
                     self.request_state(*agent, *epoch, *command, control)
