@@ -25,7 +25,7 @@ impl Control {
         let (needed, limit) = (plan.deadline.since(start), self.clock.plus(EXTEND_UP_TO));
         let mut calendar = self.windows.calendar(start);
         let mut latest = None;
-        for cohort in self.windows.cohorts(self.agents.get_all(targets).map(|agent| &**agent)) {
+        for cohort in self.windows.cohorts(targets.iter().filter_map(|id| self.agents.get(*id)).map(|agent| &**agent)) {
             let Some(&agent) = cohort.agents.first() else { continue };
             let spans = calendar.open_spans(&cohort);
             let first = spans.first().ok_or(WindowRefusal::NeverOpen(agent))?;
