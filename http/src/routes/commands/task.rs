@@ -98,6 +98,13 @@ impl<'a> Task<'a> {
             | Reason::NoReplyExpected
             | Reason::TransferringPackage
             | Reason::Upgraded => None,
+            // Only staged versions have these, and they are no tasks.
+            Reason::Soaked
+            | Reason::FilesRejected(_)
+            | Reason::Disappeared
+            | Reason::LeftGroup
+            | Reason::Unaffected
+            | Reason::Stopped(StopCause::Deadline | StopCause::Unproven) => None,
         }
     }
 
