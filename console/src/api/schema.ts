@@ -54,6 +54,13 @@ export interface AgentCombination {
     version?: string;
 }
 
+export interface AgentConfPart {
+    bytes: number;
+    group: string;
+    text?: string;
+    version: number;
+}
+
 export interface AgentDeliveries {
     agent: string;
     deliveries: AgentDelivery[];
@@ -71,8 +78,8 @@ export interface AgentDelivery {
     form?: string;
     issued_at: string;
     issuer: string | null;
-    kind: "restart" | "reconnect" | "active_response" | "upgrade";
-    reason?: "started" | "shutdown_then_startup" | "new_process" | "reconnected" | "refused" | "unwritten" | "no_evidence" | "not_sent_in_time" | "agent_removed" | "no_answer_expected" | "not_connected" | "too_many_failures" | "canary_failed" | "cancelled" | "package_on_its_way" | "upgraded" | "came_to_nothing" | "not_received";
+    kind: "restart" | "reconnect" | "active_response" | "upgrade" | "configuration";
+    reason?: "started" | "shutdown_then_startup" | "new_process" | "reconnected" | "refused" | "unwritten" | "no_evidence" | "not_sent_in_time" | "agent_removed" | "no_answer_expected" | "not_connected" | "too_many_failures" | "canary_failed" | "cancelled" | "package_on_its_way" | "upgraded" | "came_to_nothing" | "not_received" | "soaked" | "files_rejected" | "disappeared" | "left_group" | "unaffected" | "deadline_passed" | "none_confirmed";
     revision: number;
     sent_at?: string;
     shares?: number;
@@ -103,6 +110,31 @@ export interface AgentEvent {
     version?: string;
 }
 
+export interface AgentGroupFile {
+    bytes: number;
+    group: string;
+    overrides: string[];
+    path: string;
+    version: number;
+}
+
+export interface AgentGroupFiles {
+    agent: string;
+    agent_conf: AgentConfPart[];
+    checksum?: string;
+    files: AgentGroupFile[];
+    groups: AgentGroupVersion[];
+    index: number;
+    reported_checksum?: string;
+}
+
+export interface AgentGroupVersion {
+    group: string;
+    readable: boolean;
+    staged: boolean;
+    version?: number;
+}
+
 export interface AgentHistory {
     agent: string;
     complete: boolean;
@@ -114,6 +146,7 @@ export interface AgentHistory {
     own_name?: string;
     record?: Agent;
     refused_files?: RefusedFiles;
+    staged_versions?: AgentStagedVersion[];
 }
 
 export interface AgentImport {
@@ -148,6 +181,13 @@ export interface AgentServer {
     port: number;
     protocol: string;
     verified: boolean;
+}
+
+export interface AgentStagedVersion {
+    command: number;
+    group: string;
+    stage?: "queued" | "sent" | "acknowledged" | "confirmed" | "failed" | "unproven" | "expired" | "cancelled" | "written" | "held";
+    version: number;
 }
 
 export interface AgentStatusSummary {
@@ -299,7 +339,7 @@ export interface ClusterProblem {
     detail: string;
     group?: string;
     interface?: string;
-    kind: "lost_node" | "restored_node" | "expiring_certificate" | "rejected_file" | "stopped_command" | "refused_files" | "key_conflict" | "flapping_agent" | "paused_retention" | "manager_interface" | "outstanding_files" | "open_enrollment";
+    kind: "lost_node" | "restored_node" | "expiring_certificate" | "rejected_file" | "stopped_command" | "rolled_back_change" | "refused_files" | "key_conflict" | "flapping_agent" | "paused_retention" | "manager_interface" | "outstanding_files" | "open_enrollment";
     node?: string;
     severity: "critical" | "warning" | null;
     since: string | null;
@@ -312,6 +352,7 @@ export interface ClusterStatus {
 
 export interface Command {
     active_response?: string;
+    configuration?: CommandConfiguration;
     deliveries: number;
     failures?: number;
     finished: boolean;
@@ -319,8 +360,8 @@ export interface Command {
     in_flight?: number;
     issued_at: string;
     issuer: string | null;
-    kind: "restart" | "reconnect" | "active_response" | "upgrade";
-    outcome?: "succeeded" | "partly_failed" | "failed" | "cancelled";
+    kind: "restart" | "reconnect" | "active_response" | "upgrade" | "configuration";
+    outcome?: "succeeded" | "partly_failed" | "failed" | "cancelled" | "rolled_back";
     package?: string;
     revision: number;
     rollout?: Rollout;
@@ -328,8 +369,16 @@ export interface Command {
     send_before: string;
     stages: Record<string, number>;
     state: "running" | "paused" | "stopped" | "finished";
-    stopped_by?: "too_many_failures" | "canary_failed" | "cancelled";
+    stopped_by?: "too_many_failures" | "canary_failed" | "cancelled" | "deadline_passed" | "none_confirmed";
     version?: string;
+}
+
+export interface CommandConfiguration {
+    group?: string;
+    message?: string;
+    rolled_back: boolean;
+    soak_seconds: number;
+    version: number;
 }
 
 export interface CommandDeliveries {
@@ -337,6 +386,7 @@ export interface CommandDeliveries {
     deliveries: Delivery[];
     index: number;
     total: number;
+    windows?: WindowWait;
 }
 
 export interface CommandForetold {
@@ -351,6 +401,7 @@ export interface CommandForetold {
     total_failed_items: number;
     versions: TargetCount[];
     warnings?: Failure[];
+    windows?: WindowWait;
 }
 
 export interface CommandIssued {
@@ -392,6 +443,35 @@ export interface Commands {
     total: number;
 }
 
+export interface ConfigApplied {
+    changes: number;
+    staged_groups: string[];
+    trial: number | null;
+}
+
+export interface ConfigChange {
+    action: "create" | "update" | "delete";
+    diff: string;
+    kind: "group" | "group_file" | "policy" | "role" | "retention" | "ruleset_file";
+    name: string;
+    note: string | null;
+}
+
+export interface ConfigFinding {
+    file: string;
+    line: number | null;
+    message: string;
+}
+
+export interface ConfigPlan {
+    changes: ConfigChange[];
+    errors: ConfigFinding[];
+    id: string | null;
+    needs: string[];
+    unmanaged: ConfigChange[];
+    warnings: ConfigFinding[];
+}
+
 export interface ConfigurationFinding {
     effect: string;
     is_fatal: boolean;
@@ -421,7 +501,7 @@ export interface Delivery {
     form?: string;
     name?: string;
     prove_by?: string;
-    reason?: "started" | "shutdown_then_startup" | "new_process" | "reconnected" | "refused" | "unwritten" | "no_evidence" | "not_sent_in_time" | "agent_removed" | "no_answer_expected" | "not_connected" | "too_many_failures" | "canary_failed" | "cancelled" | "package_on_its_way" | "upgraded" | "came_to_nothing" | "not_received";
+    reason?: "started" | "shutdown_then_startup" | "new_process" | "reconnected" | "refused" | "unwritten" | "no_evidence" | "not_sent_in_time" | "agent_removed" | "no_answer_expected" | "not_connected" | "too_many_failures" | "canary_failed" | "cancelled" | "package_on_its_way" | "upgraded" | "came_to_nothing" | "not_received" | "soaked" | "files_rejected" | "disappeared" | "left_group" | "unaffected" | "deadline_passed" | "none_confirmed";
     revision: number;
     sent_at?: string;
     shares?: number;
@@ -437,7 +517,7 @@ export interface DeliveryEvent {
     epoch?: number;
     fell_back?: Fallback;
     form?: string;
-    reason?: "started" | "shutdown_then_startup" | "new_process" | "reconnected" | "refused" | "unwritten" | "no_evidence" | "not_sent_in_time" | "agent_removed" | "no_answer_expected" | "not_connected" | "too_many_failures" | "canary_failed" | "cancelled" | "package_on_its_way" | "upgraded" | "came_to_nothing" | "not_received";
+    reason?: "started" | "shutdown_then_startup" | "new_process" | "reconnected" | "refused" | "unwritten" | "no_evidence" | "not_sent_in_time" | "agent_removed" | "no_answer_expected" | "not_connected" | "too_many_failures" | "canary_failed" | "cancelled" | "package_on_its_way" | "upgraded" | "came_to_nothing" | "not_received" | "soaked" | "files_rejected" | "disappeared" | "left_group" | "unaffected" | "deadline_passed" | "none_confirmed";
     revision: number;
     sent_at?: string;
     shares?: number;
@@ -471,7 +551,7 @@ export interface Failure {
 
 export interface Fallback {
     answer?: string;
-    reason: "started" | "shutdown_then_startup" | "new_process" | "reconnected" | "refused" | "unwritten" | "no_evidence" | "not_sent_in_time" | "agent_removed" | "no_answer_expected" | "not_connected" | "too_many_failures" | "canary_failed" | "cancelled" | "package_on_its_way" | "upgraded" | "came_to_nothing" | "not_received";
+    reason: "started" | "shutdown_then_startup" | "new_process" | "reconnected" | "refused" | "unwritten" | "no_evidence" | "not_sent_in_time" | "agent_removed" | "no_answer_expected" | "not_connected" | "too_many_failures" | "canary_failed" | "cancelled" | "package_on_its_way" | "upgraded" | "came_to_nothing" | "not_received" | "soaked" | "files_rejected" | "disappeared" | "left_group" | "unaffected" | "deadline_passed" | "none_confirmed";
 }
 
 export interface FleetHistory {
@@ -511,14 +591,141 @@ export interface GroupConfiguration {
     total_affected_items: number;
 }
 
+export interface GroupDiff {
+    against?: number;
+    changes: GroupFileDiff[];
+    group: string;
+    has_base: boolean;
+    index: number;
+    version: number;
+}
+
 export interface GroupFile {
     filename?: string;
     hash?: string;
 }
 
+export interface GroupFileDiff {
+    change: "added" | "changed" | "removed";
+    diff?: string;
+    new_bytes?: number;
+    old_bytes?: number;
+    omitted?: "binary" | "too_large";
+    path: string;
+}
+
 export interface GroupRemoved {
     name: string;
     removed: boolean;
+}
+
+export interface GroupRule {
+    automatic_members: number;
+    group: string;
+    manual_members: number;
+    rule: string;
+}
+
+export interface GroupRuleAgent {
+    id: string;
+    name: string;
+}
+
+export interface GroupRuleAgents {
+    agents: GroupRuleAgent[];
+    total: number;
+}
+
+export interface GroupRulePreview {
+    group: string;
+    index: number;
+    joining: GroupRuleAgents;
+    leaving: GroupRuleAgents;
+    manual_members: number;
+    over_limit: number;
+    rule: string | null;
+    staying: number;
+    warning: string;
+}
+
+export interface GroupRuleProgress {
+    checked: number;
+    total: number;
+}
+
+export interface GroupRuleStatus {
+    index: number;
+    progress: GroupRuleProgress | null;
+    rule: GroupRule | null;
+}
+
+export interface GroupRules {
+    index: number;
+    progress: GroupRuleProgress | null;
+    rules: GroupRule[];
+}
+
+export interface GroupStaging {
+    command?: number;
+    group: string;
+    index: number;
+    required: boolean;
+    rollout: StagingPlan;
+    version?: number;
+}
+
+export interface GroupVersion {
+    at?: string;
+    author?: string;
+    command?: number;
+    confirmed?: number;
+    ended_at?: string;
+    message?: string;
+    restores?: number;
+    rollout?: StagingPlan;
+    state: "current" | "staged" | "superseded" | "rolled_back";
+    stopped_by?: "too_many_failures" | "canary_failed" | "cancelled" | "deadline_passed" | "none_confirmed";
+    version: number;
+}
+
+export interface GroupVersionFiles {
+    files: VersionFile[];
+    group: string;
+    index: number;
+    version: GroupVersion;
+}
+
+export interface GroupVersionResult {
+    based_on: number;
+    changed: boolean;
+    changes: GroupFileDiff[];
+    command?: number;
+    dry_run: boolean;
+    group: string;
+    index: number;
+    rollout?: StagingPlan;
+    staged: boolean;
+    targets: number;
+    version?: number;
+    warnings: string[];
+    windows?: WindowWait;
+}
+
+export interface GroupVersions {
+    group: string;
+    index: number;
+    total: number;
+    versions: GroupVersion[];
+}
+
+export interface GroupWindows {
+    closes_at: string | null;
+    conflicting_agents: number;
+    group: string;
+    open: boolean;
+    opens_at: string | null;
+    time_zone: string;
+    windows: string[];
 }
 
 export interface HistoryBucket {
@@ -595,6 +802,7 @@ export interface LocalNode {
 export interface LocalStatus {
     applied_index: number;
     committed_index: number;
+    forwards_events?: boolean;
     free_disk_bytes?: number;
     generation: number;
     last_log_index: number;
@@ -613,6 +821,11 @@ export interface LogLine {
     level?: string;
     tag?: string;
     timestamp?: string;
+}
+
+export interface MaintenanceWindows {
+    groups: GroupWindows[];
+    index: number;
 }
 
 export interface Me {
@@ -767,7 +980,7 @@ export interface Problems {
 
 export interface ReasonCount {
     agents: number;
-    reason: "started" | "shutdown_then_startup" | "new_process" | "reconnected" | "refused" | "unwritten" | "no_evidence" | "not_sent_in_time" | "agent_removed" | "no_answer_expected" | "not_connected" | "too_many_failures" | "canary_failed" | "cancelled" | "package_on_its_way" | "upgraded" | "came_to_nothing" | "not_received";
+    reason: "started" | "shutdown_then_startup" | "new_process" | "reconnected" | "refused" | "unwritten" | "no_evidence" | "not_sent_in_time" | "agent_removed" | "no_answer_expected" | "not_connected" | "too_many_failures" | "canary_failed" | "cancelled" | "package_on_its_way" | "upgraded" | "came_to_nothing" | "not_received" | "soaked" | "files_rejected" | "disappeared" | "left_group" | "unaffected" | "deadline_passed" | "none_confirmed";
     stage: "queued" | "sent" | "acknowledged" | "confirmed" | "failed" | "unproven" | "expired" | "cancelled" | "written" | "held";
 }
 
@@ -831,6 +1044,7 @@ export interface Rollout {
     max_in_flight: number | null;
     not_before: string | null;
     offline: "fail" | "wait";
+    override_windows?: boolean;
     stop_after_failures: (number | string) | null;
 }
 
@@ -911,6 +1125,15 @@ export interface SessionRemoved {
     removed: boolean;
 }
 
+export interface StagingPlan {
+    canary: number;
+    finish_within_seconds: number;
+    max_in_flight: number;
+    report_within_seconds: number;
+    soak_seconds: number;
+    stop_after_failures: number | string;
+}
+
 export interface StateHash {
     index: number;
     node_id: number;
@@ -977,6 +1200,18 @@ export interface Verdict {
     status: string;
 }
 
+export interface VersionFile {
+    bytes: number;
+    path: string;
+}
+
+export interface WaitingAgents {
+    agents: number;
+    first_agents: string[];
+    groups: string[];
+    opens_at: string | null;
+}
+
 export interface WatchEnd {
     reason: "token_expired" | "token_revoked" | "node_stops" | "unavailable";
 }
@@ -985,6 +1220,12 @@ export type WatchEvent = { data: WatchRevision; event: "start" } | { data: Watch
 
 export interface WatchRevision {
     revision: number;
+}
+
+export interface WindowWait {
+    agents: number;
+    deadline: string;
+    sets: WaitingAgents[];
 }
 
 /** JSON response of each operation. */
@@ -1222,6 +1463,7 @@ export interface Responses {
     "PUT /v1/agents/retention/{group_id}": RetentionPreview | Confirmation;
     "POST /v1/agents/retention/{group_id}/confirm": Confirmation;
     "GET /v1/agents/{agent_id}/deliveries": AgentDeliveries;
+    "GET /v1/agents/{agent_id}/group-files": AgentGroupFiles;
     "GET /v1/agents/{agent_id}/history": AgentHistory;
     "PUT /v1/agents/{agent_id}/name": Confirmation;
     "GET /v1/audit": Audit;
@@ -1246,17 +1488,36 @@ export interface Responses {
     "GET /v1/commands/{command_id}/progress": CommandProgress;
     "POST /v1/commands/{command_id}/retry": CommandIssued | CommandForetold;
     "POST /v1/commands/{command_id}/{steering}": Confirmation;
+    "POST /v1/config/apply": ConfigApplied;
+    "GET /v1/config/export": never;
+    "POST /v1/config/plan": ConfigPlan;
     "GET /v1/export/client-keys": never;
     "GET /v1/group-changes": GroupChanges;
     "GET /v1/group-changes/{change}/previous/{group_id}/{path}": never;
     "POST /v1/group-changes/{change}/undo": Confirmation;
+    "GET /v1/group-rules": GroupRules;
     "DELETE /v1/groups/{group_id}/files/{path}": Confirmation;
     "PUT /v1/groups/{group_id}/files/{path}": Confirmation;
+    "DELETE /v1/groups/{group_id}/rule": Confirmation;
+    "GET /v1/groups/{group_id}/rule": GroupRuleStatus;
+    "PUT /v1/groups/{group_id}/rule": Confirmation;
+    "GET /v1/groups/{group_id}/rule/preview": GroupRulePreview;
+    "GET /v1/groups/{group_id}/staging": GroupStaging;
+    "PUT /v1/groups/{group_id}/staging": Confirmation;
+    "GET /v1/groups/{group_id}/versions": GroupVersions;
+    "POST /v1/groups/{group_id}/versions": GroupVersionResult;
+    "GET /v1/groups/{group_id}/versions/{version_id}": GroupVersionFiles;
+    "GET /v1/groups/{group_id}/versions/{version_id}/diff": GroupDiff;
+    "GET /v1/groups/{group_id}/versions/{version_id}/files/{path}": never;
+    "POST /v1/groups/{group_id}/versions/{version_id}/restore": GroupVersionResult;
+    "DELETE /v1/groups/{group_id}/windows": Confirmation;
+    "PUT /v1/groups/{group_id}/windows": Confirmation;
     "GET /v1/history": FleetHistory;
     "POST /v1/import/agents": AgentImport;
     "POST /v1/import/security": SecurityImport;
     "DELETE /v1/imports/{import}": Confirmation;
     "POST /v1/imports/{import}": ImportCommit;
+    "GET /v1/maintenance-windows": MaintenanceWindows;
     "GET /v1/notifications": Notifications;
     "GET /v1/problems": Problems;
     "GET /v1/ruleset": Ruleset;
