@@ -430,33 +430,40 @@ fn unhex(text: &str) -> Vec<u8> {
 
 #[test]
 fn changes_written_by_earlier_versions_keep_their_meaning() {
-    assert_meaning(GOLDEN, changes());
-    assert_meaning(audit::GOLDEN, audit::changes());
-    assert_meaning(config::GOLDEN, config::changes());
-    assert_meaning(extended_names::GOLDEN, extended_names::changes());
-    assert_meaning(group_rules::GOLDEN, group_rules::changes());
-    assert_meaning(group_versions::GOLDEN, group_versions::changes());
-    assert_meaning(https_enrollment::GOLDEN, https_enrollment::changes());
-    assert_meaning(keepalives::GOLDEN, keepalives::changes());
-    assert_meaning(logins::GOLDEN, logins::changes());
-    assert_meaning(lost_agents::GOLDEN, lost_agents::changes());
-    assert_meaning(new_agents::GOLDEN, new_agents::changes());
-    assert_meaning(notifications::GOLDEN, notifications::changes());
-    assert_meaning(overview::GOLDEN, overview::changes());
-    assert_meaning(polling::GOLDEN, polling::changes());
-    assert_meaning(ruleset::GOLDEN, ruleset::changes());
-    assert_meaning(security::GOLDEN, security::changes());
-    assert_meaning(sessions::GOLDEN, sessions::changes());
-    assert_meaning(maintenance::GOLDEN, maintenance::changes());
-    assert_meaning(node_maintenance::GOLDEN, node_maintenance::changes());
-    assert_meaning(windows::GOLDEN, windows::changes());
+    let files = [
+        (GOLDEN, changes()),
+        (audit::GOLDEN, audit::changes()),
+        (config::GOLDEN, config::changes()),
+        (extended_names::GOLDEN, extended_names::changes()),
+        (group_rules::GOLDEN, group_rules::changes()),
+        (group_versions::GOLDEN, group_versions::changes()),
+        (https_enrollment::GOLDEN, https_enrollment::changes()),
+        (keepalives::GOLDEN, keepalives::changes()),
+        (logins::GOLDEN, logins::changes()),
+        (lost_agents::GOLDEN, lost_agents::changes()),
+        (new_agents::GOLDEN, new_agents::changes()),
+        (notifications::GOLDEN, notifications::changes()),
+        (overview::GOLDEN, overview::changes()),
+        (polling::GOLDEN, polling::changes()),
+        (ruleset::GOLDEN, ruleset::changes()),
+        (security::GOLDEN, security::changes()),
+        (sessions::GOLDEN, sessions::changes()),
+        (maintenance::GOLDEN, maintenance::changes()),
+        (node_maintenance::GOLDEN, node_maintenance::changes()),
+        (windows::GOLDEN, windows::changes()),
+    ];
+    let without_line = files.iter().flat_map(|(golden, changes)| changes.iter().skip(golden.lines().count()));
+    let missing: Vec<_> = without_line.map(|change| format!("{} {}", change.name(), hex(&change.to_bytes()))).collect();
+    assert!(missing.is_empty(), "add these lines:\n{}", missing.join("\n"));
+    for (golden, changes) in files {
+        assert_meaning(golden, changes);
+    }
 }
 
 fn assert_meaning(golden: &str, changes: Vec<Change>) {
-    let now: Vec<_> = changes.iter().map(|change| format!("{} {}", change.name(), hex(&change.to_bytes()))).collect();
     changes.iter().for_each(|change| assert_eq!(change.encoded_len(), change.to_bytes().len()));
     let lines: Vec<_> = golden.lines().collect();
-    assert_eq!(lines.len(), now.len(), "one line for each change:\n{}", now.join("\n"));
+    assert_eq!(lines.len(), changes.len(), "one line for each change");
     for (line, change) in lines.iter().zip(changes) {
         let (name, bytes) = line.split_once(' ').expect("a name and bytes");
         assert_eq!(name, change.name());
