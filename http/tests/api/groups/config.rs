@@ -189,7 +189,7 @@ async fn files_of_a_group_that_requires_staging_are_rolled_out() {
 #[tokio::test]
 async fn reader_gets_a_plan_but_cannot_apply_it() {
     let server = Server::start().await;
-    let reader = server.user_with("reader", &[("allow", &["group:read"], &["group:id:*"])]).await;
+    let reader = server.user_with("reader", &[("allow", &["group:read"], &["group:id:web", "group:id:*"])]).await;
     let of_web = server.user_with("of-web", &[("allow", &["group:read"], &["group:id:web"])]).await;
     let groups = request(&[("muster-config.toml", "format = 1\nparts = ['groups']")]);
     assert_eq!(server.send_json_as(&reader, "POST /v1/config/plan", request(&[])).await.status, 403);
