@@ -7,8 +7,9 @@ use muster_control::{
     Agent, AgentFact, AgentId, Change, Control, FactComparison, FeatureLevel, GroupName, GroupRule, Outcome,
     RuleCondition, SetGroupRule, ShortText,
 };
+use proptest::collection::vec;
 use proptest::prelude::*;
-use proptest::sample::select;
+use proptest::sample::{Index, select};
 
 use crate::histories::{Step, change_of, initialize, step};
 use crate::support::{Log, by_snapshot, bytes};
@@ -37,7 +38,7 @@ enum RuleStep {
 
 fn rule_step() -> impl Strategy<Value = RuleStep> {
     let tree = select(CONDITIONS).prop_map(Tree::One).prop_recursive(3, 8, 3, |part| {
-        let parts = || prop::collection::vec(part.clone(), 2..4);
+        let parts = || vec(part.clone(), 2..4);
         prop_oneof![parts().prop_map(Tree::All), parts().prop_map(Tree::Any)]
     });
     let of_groups = prop_oneof![
@@ -102,50 +103,64 @@ fn take(log: &mut Log, step: &Step) {
     }
 }
 
+/// Checks the members after each step, and that a replica which starts from a snapshot at `cut` agrees.
+fn check_history(mut log: Log, steps: &[RuleStep], cut: Index) {
+    initialize(&mut log);
+    log.apply(Change::RaiseLevel(FeatureLevel::NEWEST));
+    for pick in 0..3 {
+        log.renew(u64::from(pick) + 1);
+        take(&mut log, &Step::CreateGroup(pick));
+        take(&mut log, &Step::Enroll { name: pick, force: false });
+    }
+    let (mut rules, mut snapshot) = (BTreeMap::new(), None);
+    for (number, step) in steps.iter().enumerate() {
+        if number == cut.index(steps.len()) {
+            snapshot = Some((by_snapshot(&log.control), log.entries.len()));
+        }
+        match step {
+            RuleStep::Other(step) => take(&mut log, step),
+            RuleStep::Set(pick, tree) => {
+                let group: GroupName = format!("group-{pick}").parse().expect("a valid group name");
+                let before = manual_groups(&log.control);
+                let set = SetGroupRule { group: group.clone(), rule: tree.as_ref().map(compile) };
+                let is_done = log.apply(Change::SetGroupRule(set)) == Outcome::Done;
+                assert_eq!(is_done, log.control.group(&group).is_some());
+                assert_eq!(manual_groups(&log.control), before);
+                rules.remove(&group);
+                rules.extend(tree.clone().map(|tree| (group, tree)));
+            }
+        }
+        rules.retain(|group, _| log.control.group(group).is_some());
+        check_members(&log.control, &rules);
+    }
+    take(&mut log, &Step::Pass(1));
+    assert_eq!(log.control.group_rules().checked_agents(), None);
+    check_members(&log.control, &rules);
+    let (mut late, from) = snapshot.expect("the cut is at a step");
+    for entry in &log.entries[from..] {
+        late.apply(entry);
+    }
+    assert_eq!(bytes(&late), bytes(&log.control));
+}
+
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 96, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: 128, ..ProptestConfig::default() })]
 
     #[test]
-    fn members_follow_the_rules_in_every_history(
-        steps in prop::collection::vec(rule_step(), 1..100),
-        cut in any::<prop::sample::Index>(),
-    ) {
-        let mut log = Log::new();
-        initialize(&mut log);
-        log.apply(Change::RaiseLevel(FeatureLevel::NEWEST));
-        for pick in 0..3 {
-            log.renew(u64::from(pick) + 1);
-            take(&mut log, &Step::CreateGroup(pick));
-            take(&mut log, &Step::Enroll { name: pick, force: false });
+    fn members_follow_the_rules_in_every_history(steps in vec(rule_step(), 1..100), cut in any::<Index>()) {
+        check_history(Log::unchecked(), &steps, cut);
+    }
+}
+
+mod slow {
+    use super::*;
+
+    proptest! {
+        #![proptest_config(ProptestConfig { cases: 96, ..ProptestConfig::default() })]
+
+        #[test]
+        fn all_invariants_hold_with_rules(steps in vec(rule_step(), 1..100), cut in any::<Index>()) {
+            check_history(Log::new(), &steps, cut);
         }
-        let (mut rules, mut snapshot) = (BTreeMap::new(), None);
-        for (number, step) in steps.iter().enumerate() {
-            if number == cut.index(steps.len()) {
-                snapshot = Some((by_snapshot(&log.control), log.entries.len()));
-            }
-            match step {
-                RuleStep::Other(step) => take(&mut log, step),
-                RuleStep::Set(pick, tree) => {
-                    let group: GroupName = format!("group-{pick}").parse().expect("a valid group name");
-                    let before = manual_groups(&log.control);
-                    let set = SetGroupRule { group: group.clone(), rule: tree.as_ref().map(compile) };
-                    let is_done = log.apply(Change::SetGroupRule(set)) == Outcome::Done;
-                    prop_assert_eq!(is_done, log.control.group(&group).is_some());
-                    prop_assert_eq!(manual_groups(&log.control), before);
-                    rules.remove(&group);
-                    rules.extend(tree.clone().map(|tree| (group, tree)));
-                }
-            }
-            rules.retain(|group, _| log.control.group(group).is_some());
-            check_members(&log.control, &rules);
-        }
-        take(&mut log, &Step::Pass(1));
-        prop_assert_eq!(log.control.group_rules().checked_agents(), None);
-        check_members(&log.control, &rules);
-        let (mut late, from) = snapshot.expect("the cut is at a step");
-        for entry in &log.entries[from..] {
-            late.apply(entry);
-        }
-        prop_assert_eq!(bytes(&late), bytes(&log.control));
     }
 }

@@ -206,10 +206,9 @@ fn impossible_rules_are_refused() {
 fn rule_needs_the_group_and_all_agents() {
     let mut script = cluster();
     ["web", "db"].into_iter().for_each(|group| _ = script.apply(Change::CreateGroup(name(group))));
-    let web: (&str, &[&str], &[&str]) = ("allow", &["group:modify_assignments"], &["group:id:web"]);
-    let all: (&str, &[&str], &[&str]) = ("allow", &["agent:modify_group"], &["agent:id:*"]);
-    script.user_with("ops", &[web, all]);
-    script.user_with("tenant", &[web, all, ("deny", &["agent:modify_group"], &["agent:group:db"])]);
+    let actions: &[&str] = &["group:modify_assignments", "agent:modify_group"];
+    script.user_with("ops", &[("allow", actions, &["group:id:web", "agent:id:*"])]);
+    script.user_with("tenant", &[("allow", actions, &["group:id:web", "agent:group:web"])]);
     let denied = |action| Outcome::Refused(Refusal::Denied(action));
     for (rule, record) in
         [(Some(like(AgentFact::Name, "a")), ("set_group_rule", "web: query")), (None, ("remove_group_rule", "web"))]

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::security::permissions::{PolicySpec, assert_denied};
+use crate::security::permissions::assert_denied;
 use crate::support::server::{ApiResponse, Server, config, eventually};
 
 async fn set(server: &Server, group: &str, rule: &str) -> ApiResponse {
@@ -74,9 +74,9 @@ async fn rules_need_permissions_for_all_agents() {
         server.group(group).await;
         set(&server, group, "name~a").await;
     }
-    let web: PolicySpec<'_> = ("allow", &["group:read", "group:modify_assignments"], &["group:id:web"]);
-    let tenant = server.user_with("tenant", &[web, ("allow", &["agent:modify_group"], &["agent:group:web"])]).await;
-    let blind = server.user_with("blind", &[web, ("allow", &["agent:modify_group"], &["agent:id:*"])]).await;
+    let actions: &[&str] = &["group:read", "group:modify_assignments", "agent:modify_group"];
+    let tenant = server.user_with("tenant", &[("allow", actions, &["group:id:web", "agent:group:web"])]).await;
+    let blind = server.user_with("blind", &[("allow", actions, &["group:id:web", "agent:id:*"])]).await;
     let listed = server.send_as(&tenant, "GET /v1/group-rules").await.json();
     assert_eq!((listed["rules"].as_array().unwrap().len(), &listed["rules"][0]["group"]), (1, &json!("web")));
     for line in ["GET /v1/groups/db/rule", "GET /v1/groups/web/rule/preview", "DELETE /v1/groups/web/rule"] {
