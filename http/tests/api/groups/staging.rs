@@ -228,8 +228,8 @@ async fn rollout_shows_only_what_the_caller_may_read() {
     assert_eq!((&seen["command"]["configuration"]["message"], &seen["total"]), (&json!("move"), &json!(0)));
     let seen = ok(&server.send_as(&of_agent, &format!("GET {command}")).await);
     assert_eq!(seen["command"]["configuration"], json!({"version": 2, "soak_seconds": 0, "rolled_back": false}));
-    for token in [&of_group, &of_agent] {
-        assert_denied(&server.send_as(token, &format!("POST {command}/cancel")).await, "cancel");
+    for (token, status) in [(&of_group, 403), (&of_agent, 404)] {
+        assert_eq!(server.send_as(token, &format!("POST {command}/cancel")).await.status, status);
         let setting = server.send_json_as(token, "PUT /v1/groups/web/staging", json!({"required": false})).await;
         assert_denied(&setting, "setting");
     }

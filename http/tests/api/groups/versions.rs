@@ -57,7 +57,7 @@ async fn versions_have_author_message_and_difference() {
     assert_eq!(get(&server, "/v1/groups/web/versions/4").await["version"]["restores"], 2);
     assert_eq!(get(&server, "/v1/groups/web/versions/4/diff?against=2").await["changes"], json!([]));
     let audit = server.send("GET /v1/audit").await.text;
-    assert!(audit.contains("web: restore version 2") && audit.contains("web: sca/a.yml, latin"), "{audit}");
+    assert!(audit.contains("web: restore version 2") && audit.contains("web: sca/a.yml latin"), "{audit}");
     server.stop().await;
 }
 
