@@ -8,7 +8,8 @@ use super::Location;
 
 const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
-/// Returns a text in UTF-8 without a byte order mark, with a line feed after each line. Other files stay as they are.
+/// Returns a text in UTF-8 without a byte order mark, with a line feed after each line and no blank lines at the end.
+/// Other files stay as they are.
 ///
 /// A text has no control characters except white space and escape. A file of a group other than `agent.conf` must also
 /// be in UTF-8 or UTF-16.
@@ -23,10 +24,13 @@ pub fn normal<'a>(location: &Location, bytes: &'a [u8]) -> Cow<'a, [u8]> {
     while let Some(rest) = text.strip_prefix(BYTE_ORDER_MARK) {
         text = rest;
     }
+    let separator = if text.contains(&b'\n') { b'\n' } else { b'\r' };
+    let content = text.trim_ascii_end().len();
+    let end = text[content..].iter().position(|byte| *byte == separator).map_or(text.len(), |at| content + at + 1);
+    let text = if content == 0 { &text[..0] } else { &text[..end] };
     if text.len() == bytes.len() && text.ends_with(b"\n") && !text.contains(&b'\r') && !bytes.contains(&0) {
         return Cow::Borrowed(bytes);
     }
-    let separator = if text.contains(&b'\n') { b'\n' } else { b'\r' };
     let mut normal = Vec::with_capacity(text.len() + 1);
     for line in text.split_inclusive(|byte| *byte == separator) {
         let length = line.iter().rposition(|byte| !b"\r\n".contains(byte)).map_or(0, |last| last + 1);
@@ -84,7 +88,8 @@ mod tests {
             }
         }
         assert_eq!(&*normal(&file("agent.conf"), b"\xfc\r\n"), b"\xfc\n", "agents read Latin-1");
-        assert!(normal(&file("empty"), b"").is_empty());
+        assert_eq!(&*normal(&file("a.yml"), b"a \r\n \r\n\n"), b"a \n");
+        assert!(normal(&file("empty"), b"").is_empty() && normal(&file("empty"), b"\r\n").is_empty());
     }
 
     #[test]

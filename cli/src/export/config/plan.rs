@@ -18,7 +18,7 @@ use serde_json::json;
 
 use super::directory;
 use super::directory::Files;
-use crate::client::{Client, CommonArgs};
+use crate::client::{Client, CommonArgs, UNEXPECTED_RESPONSE};
 use crate::commands::progress::follow;
 use crate::failure::{Exit, Failure};
 use crate::input::{UsageError, limited_file, text_file};
@@ -243,7 +243,11 @@ fn checked_id(root: &Path, plan: &ConfigPlan) -> Result<String, Failure> {
             eprintln!("{kind}: {}", ConfigFinding { file, ..finding.clone() });
         }
     }
-    let wrong = || format!("nothing was changed: errors in {}: {}", root.display(), plan.errors.len());
+    let wrong = || match &plan.errors[..] {
+        [] => UNEXPECTED_RESPONSE.to_owned(),
+        [only] => format!("nothing was changed: {only}"),
+        [first, others @ ..] => format!("nothing was changed: {first}, and {} more", others.len()),
+    };
     plan.id.clone().ok_or_else(|| Failure::message(Exit::Data, wrong()))
 }
 

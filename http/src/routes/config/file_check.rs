@@ -45,6 +45,7 @@ pub(super) fn check(location: &Location, content: &[u8], force: bool, findings: 
             findings.error(place.finding("agents cannot receive a file with zero bytes: save a text in UTF-8"));
         }
         Location::GroupFile(_, path) if path.is_agent_conf() => check_agent_conf(&place, content, force, findings),
+        Location::Ruleset(_) if is_empty_file(content) => findings.warn(place.finding("the file is empty")),
         Location::Ruleset(path) if path.kind() == FileKind::Lists => check_list(&place, content, findings),
         Location::Ruleset(path) if path.name().rsplit_once('.').is_some_and(|(_, extension)| extension == "xml") => {
             check_xml(&place, content, findings);

@@ -54,7 +54,12 @@ impl Table {
             .map_err(|error| place.at(lines.of(error.valid_up_to())).finding("not UTF-8: save the file in UTF-8"))?;
         let table = DeTable::parse(text).map_err(|error| {
             let place = Place { line: error.span().map(|span| lines.of(span.start)), ..place.clone() };
-            place.finding(format_args!("not valid TOML: {}", error.message()))
+            let line = place.line.and_then(|line| text.lines().nth(line - 1)).unwrap_or_default();
+            let is_pasted =
+                line.contains(|sign: char| !sign.is_ascii() && (sign.is_whitespace() || "“”‘’".contains(sign)));
+            let advice =
+                if is_pasted { "; the line has a blank or quote that is not ASCII: type it again" } else { "" };
+            place.finding(format_args!("not valid TOML: {}{advice}", error.message()))
         })?;
         Ok(Self { place, entries: lines.entries(table.get_ref()) })
     }

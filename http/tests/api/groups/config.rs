@@ -97,6 +97,7 @@ async fn mistakes_are_reported_with_file_and_line() {
         ("groups.toml", "[web]\ntime_zone = 'UTC'\nwindows = [\n'Mon 1-2',\n'Mox 1-2']", json!(5), "windows: "),
         ("groups.toml", "[web]\nsoak = '1m'", json!(2), "add requires_staging = true"),
         ("groups.toml", "[web]\n[web.eu]", json!(2), "needs quotes"),
+        ("groups.toml", "[web]\nrule\u{a0}= 'a'", json!(2), "a blank or quote that is not ASCII"),
         ("groups.toml", "[web]\nrule = name", json!(2), "not valid TOML"),
         ("policies.toml", "[read]\neffect = 'alow'\nactions = []\nresources = []", json!(2), "\"allow\" or \"deny\""),
         ("policies.toml", twins, json!(5), "(step +policy:read)"),
