@@ -94,7 +94,10 @@ journey(async (page) => {
     await page.sees("the agent rejected the files");
     await checkLook(page, "rollback");
 
-    await page.click("link", "History of web");
+    await page.click("button", "Correct it");
+    await page.until("the rejected text as a draft", `document.querySelector(".code-area textarea").value.includes("south")`);
+
+    await page.click("link", "History");
     await page.sees("Move to south");
     await checkLook(page, "history");
     await page.click("button", "Restore version 1");

@@ -128,6 +128,7 @@ export class CommandPage extends Component<{ id: string }, State> {
                 </PageHeader>
                 <p class="quiet ordered">
                     Command {command.id}, ordered by {command.issuer ?? "an unknown user"} <Time at={command.issued_at} />{plan ? `; ${plan}` : ""}.
+                    {command.rollout?.override_windows ? " It overrides maintenance windows." : ""}
                 </p>
                 <div>{command.configuration?.rolled_back ? <Rollback command={command} first={failures[0]} /> : stopped}</div>
                 <div><WindowWait wait={windows} /></div>
@@ -188,6 +189,5 @@ export function planOf({ rollout, configuration }: Command): string {
     return [
         planInWords({ canary, max_in_flight: most ?? undefined, stop_after_failures: stop ?? undefined, soak_seconds: configuration?.soak_seconds }),
         rollout.offline === "wait" ? "waits for agents that are not connected" : "",
-        rollout.override_windows ? "overrides maintenance windows" : "",
     ].filter(Boolean).join(", ");
 }

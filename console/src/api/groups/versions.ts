@@ -2,7 +2,7 @@
 
 import { base64 } from "../../lib/editor/content";
 import type { Plan } from "../../lib/groups/staging";
-import { change, get } from "../client";
+import { change, get, getBytes } from "../client";
 import { problemFrom } from "../problem";
 import type { Responses } from "../schema";
 
@@ -40,4 +40,12 @@ export function createVersion(group: string, path: string, bytes: Uint8Array | n
 export function restoreVersion(group: string, version: number, delivery: Delivery | null): Promise<NewVersion> {
     const options = delivery ? { json: delivery } : { json: {}, query: { dry_run: true }, isDryRun: true };
     return change("POST /v1/groups/{group_id}/versions/{version_id}/restore", { path: { group_id: group, version_id: version }, ...options });
+}
+
+/** Reads the first file that a version has added or changed. */
+export async function readChangedFile(group: string, version: number): Promise<{ path: string; bytes: Uint8Array } | null> {
+    const address = { group_id: group, version_id: version };
+    const { changes } = await get("GET /v1/groups/{group_id}/versions/{version_id}/diff", { path: address });
+    const path = changes.find((file) => file.change !== "removed")?.path;
+    return path ? { path, bytes: await getBytes("GET /v1/groups/{group_id}/versions/{version_id}/files/{path}", { path: { ...address, path } }) } : null;
 }

@@ -53,11 +53,11 @@ export class HistoryPage extends Component<{ name: string }, State> {
             <tr key={String(version)}>
                 <td>Version {version}</td>
                 <td><Badge state={state} /> {command ? <a href={link(["commands", String(command)])}>Rollout</a> : null}</td>
-                <td class="wrap">{message ?? ""} <span class="quiet">{story(item) || (message ? "" : "–")}</span></td>
+                <td class="wrap">{message ?? ""}<div class="quiet">{story(item) || (message ? "" : "–")}</div></td>
                 <td>{author ?? "–"}</td>
                 <td><Time at={at} /></td>
                 <td class="right">
-                    <button type="button" class="plain" aria-label={`Changes of version ${version}`} onClick={() => this.setState({ open: version })}>Changes</button>
+                    <button type="button" aria-label={`Changes of version ${version}`} onClick={() => this.setState({ open: version })}>Changes</button>{" "}
                     {mayRestore ? <button type="button" aria-label={`Restore version ${version}`} onClick={() => void restore(this.props.name, version).catch(notifyFailure)}>Restore</button> : null}
                 </td>
             </tr>

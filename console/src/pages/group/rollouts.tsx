@@ -103,7 +103,7 @@ function WindowsPanel({ group, current }: { group: string; current: Windows | un
     return (
         <Panel title="Maintenance windows" action={current ? <Badge state={current.open ? "open" : "closed"} tone={current.open ? "good" : "warn"} /> : null}>
             <div>{current ? schedule(current) : <p class="quiet">None: rollouts reach the members at any time.</p>}</div>
-            <p class="quiet">Restarts, upgrades and staged changes wait for a window, unless their author overrides it. Rollbacks, direct changes and Wazuh's API never wait.</p>
+            <p class="quiet">Restarts, upgrades and staged changes wait for a window, unless their author overrides it. Rollbacks, direct changes, and restarts through Wazuh's API never wait.</p>
             {can("group:update_config") ? <div class="actions">{edit}{current ? <button type="button" onClick={remove}>Remove windows</button> : null}</div> : null}
         </Panel>
     );

@@ -93,7 +93,7 @@ class RuleEditor extends Component<{ group: string; status: Status }, State> {
                 <div>{members}</div>
                 <div>{progress ? <p class="preview" role="status">The rules are being applied: {count(progress.checked)} of {plural(progress.total, "agent")} checked.</p> : null}</div>
                 <form class="rule" onSubmit={submit}>
-                    <Field label="Rule" hint="A query on name, ip, registerIP, version and os.*: = equals, ~ contains, ; and, a comma or.">
+                    <Field label="Rule" hint="Fields: name, ip, registerIP, version, os.platform and the other fields of os. Compare with = or ~ (contains). Join with a semicolon (and) or a comma (or).">
                         <input autocomplete="off" placeholder="os.platform=windows;name~dc-" readOnly={!mayChange} value={text} onInput={(event) => this.edit(value(event))} />
                     </Field>
                     <div>

@@ -47,7 +47,11 @@ export function Proofs(props: { command: Command; reasons: ReasonCount[] }): JSX
             <ul class="causes">
                 {largestFirst(reasons, ["confirmed", "written"]).map(({ reason, agents }) => <li key={reason}><b>{count(agents)}</b> × {reasonInWords(reason)}</li>)}
             </ul>
-            <p class="quiet">An agent counts when it has shown the effect. Accepting the command is not enough.</p>
+            <p class="quiet">
+                {command.configuration
+                    ? "An agent counts when it has reported the files, and stayed connected for the soak time."
+                    : "An agent counts when it has shown the effect. Accepting the command is not enough."}
+            </p>
         </Panel>
     );
 }

@@ -27,7 +27,7 @@ export function Waves(props: { waves: Wave[]; select: Select }): JSX.Element {
         const [done, failed] = [`${count(among(DONE))} of ${count(cells.length)}`, among(FAILED)];
         return (
             <li key={title}>
-                <p><b>{title}</b> <span class="quiet">{done}</span>{failed > 0 ? <span class="bad-text"> {count(failed)} failed</span> : null}</p>
+                <p><b>{title}</b> <span class="quiet">{done}{failed > 0 ? "," : ""}</span>{failed > 0 ? <span class="bad-text"> {count(failed)} failed</span> : null}</p>
                 <Row cells={cells} pitch={pitch} title={title} label={`${title}: ${done} done, ${count(failed)} failed`} select={props.select} />
             </li>
         );
