@@ -42,7 +42,7 @@ pub enum RuleCommand {
     /// facts, so a group with a rule must not hold secrets.
     Set(SetArgs),
     /// Removes the rule of a group. Only the manual members stay. Shows who leaves, and asks first.
-    Remove(ChangeArgs),
+    Remove(RemoveArgs),
 }
 
 /// Arguments of `muster groups rule list`.
@@ -67,19 +67,29 @@ pub struct ShowArgs {
 /// Arguments of `muster groups rule set`.
 #[derive(Debug, Args)]
 pub struct SetArgs {
-    #[command(flatten)]
-    change: ChangeArgs,
-    /// Query over name, ip, registerIP, version and os.*, for example 'os.platform=windows;name~dc-'.
-    #[arg(value_name = "RULE")]
-    rule: String,
-}
-
-/// Arguments of `muster groups rule set` and `remove`.
-#[derive(Debug, Args)]
-pub struct ChangeArgs {
     /// Name of the group.
     #[arg(value_name = "GROUP", value_parser = group)]
     group: String,
+    /// Query over name, ip, registerIP, version and os.*, for example 'os.platform=windows;name~dc-'.
+    #[arg(value_name = "RULE")]
+    rule: String,
+    #[command(flatten)]
+    change: ChangeArgs,
+}
+
+/// Arguments of `muster groups rule remove`.
+#[derive(Debug, Args)]
+pub struct RemoveArgs {
+    /// Name of the group.
+    #[arg(value_name = "GROUP", value_parser = group)]
+    group: String,
+    #[command(flatten)]
+    change: ChangeArgs,
+}
+
+/// Options of `muster groups rule set` and `remove`.
+#[derive(Debug, Args)]
+struct ChangeArgs {
     /// Only list the agents that would join and leave.
     #[arg(long)]
     dry_run: bool,
@@ -101,8 +111,8 @@ pub(super) async fn run(command: &RuleCommand) -> anyhow::Result<()> {
     match command {
         RuleCommand::List(args) => list(args).await,
         RuleCommand::Show(args) => show(args).await,
-        RuleCommand::Set(args) => change(&args.change, Some(&args.rule)).await,
-        RuleCommand::Remove(args) => change(args, None).await,
+        RuleCommand::Set(args) => change(&args.group, Some(&args.rule), &args.change).await,
+        RuleCommand::Remove(args) => change(&args.group, None, &args.change).await,
     }
 }
 
@@ -128,8 +138,8 @@ async fn show(args: &ShowArgs) -> anyhow::Result<()> {
 }
 
 /// Sets the rule, or removes it.
-async fn change(args: &ChangeArgs, rule: Option<&String>) -> anyhow::Result<()> {
-    let (group, output) = (&args.group, args.common.output);
+async fn change(group: &str, rule: Option<&String>, args: &ChangeArgs) -> anyhow::Result<()> {
+    let output = args.common.output;
     let mut client = log_in(&args.common.cluster, group).await?;
     let request = PreviewGroupRule::request(group).with_optional_parameter("rule", rule);
     let request =
@@ -153,7 +163,8 @@ async fn change(args: &ChangeArgs, rule: Option<&String>) -> anyhow::Result<()> 
         wait(&mut client, group).await.with_context(unknown)?;
     }
     result["message"] = json!(done.message);
-    output.print(&result, &format!("{}\n", done.message))
+    // The message for a new rule repeats the warning of the preview.
+    output.print(&result, &format!("{}\n", done.message.trim_end_matches(preview.warning.as_str()).trim_end()))
 }
 
 /// Logs in, and checks that the group exists.

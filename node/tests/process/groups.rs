@@ -61,7 +61,7 @@ fn a_rule_is_set_after_its_preview_and_warning() {
     let question = user.error("groups rule set web name~web", 64);
     assert!(["001 web-01", "secrets", "set --yes"].iter().all(|part| question.contains(part)), "{question}");
     assert_eq!(user.output("groups rule show web"), "The group web has no rule.\n");
-    assert!(user.output("groups rule set web name~web --yes").contains("secrets"));
+    assert_eq!(user.output("groups rule set web name~web --yes"), "The rule of the group web is set.\n");
     assert_eq!(user.output("agents list --group web -o name"), "001\n");
     assert_eq!(user.json("groups rule list")[0]["automatic_members"], 1);
     assert_eq!(user.json("groups rule show web")["rule"]["rule"], "name~web");
