@@ -50,7 +50,8 @@ async fn staged_file_that_agents_reject_stops_at_the_canary() -> Result<()> {
     }
     cluster.ready().await;
     cluster.at_newest_level().await;
-    configure(cluster.any(), json!({ "files": [{ "path": "agent.conf", "text": OLD }] })).await;
+    let files = json!([{ "path": "agent.conf", "text": OLD }, { "path": "hosts", "text": "a\n" }]);
+    configure(cluster.any(), json!({ "files": files })).await;
 
     let mut root = tempfile::Builder::new();
     let mut root = root.prefix("real-wazuh-").permissions(Permissions::from_mode(0o755)).tempdir()?;
@@ -61,6 +62,7 @@ async fn staged_file_that_agents_reject_stops_at_the_canary() -> Result<()> {
     all_synced(cluster.any()).await;
 
     rejected_version_is_rolled_back(cluster.any(), &agents).await?;
+    version_that_cannot_be_unpacked_is_rolled_back(cluster.any(), &agents).await?;
     accepted_version_finishes(cluster.any(), &agents).await?;
     drop(agents);
     root.disable_cleanup(false);
@@ -69,7 +71,7 @@ async fn staged_file_that_agents_reject_stops_at_the_canary() -> Result<()> {
 
 async fn rejected_version_is_rolled_back(api: &Api, agents: &[Agent]) -> Result<()> {
     let began = Instant::now();
-    let (status, deliveries) = stage(api, BAD).await?;
+    let (status, deliveries) = stage(api, json!([{ "path": "agent.conf", "text": BAD }])).await?;
     let stages: Vec<&str> = deliveries.iter().map(|delivery| delivery.stage.as_str()).collect();
     ensure!(status["outcome"] == "rolled_back", "{status}");
     ensure!(stages == ["failed", "cancelled", "cancelled"], "{deliveries:?}");
@@ -84,16 +86,28 @@ async fn rejected_version_is_rolled_back(api: &Api, agents: &[Agent]) -> Result<
     Ok(())
 }
 
+/// An agent cannot replace a file by a folder. It still writes the other files, and reports its previous checksum.
+async fn version_that_cannot_be_unpacked_is_rolled_back(api: &Api, agents: &[Agent]) -> Result<()> {
+    let files = json!([
+        { "path": "agent.conf", "text": GOOD },
+        { "path": "hosts", "remove": true },
+        { "path": "hosts/web", "text": "a\n" },
+    ]);
+    let (status, deliveries) = stage(api, files).await?;
+    ensure!(status["outcome"] == "rolled_back" && deliveries[0].stage == "failed", "{status} {deliveries:?}");
+    until_loaded(&agents[..1], OLD, 3)
+}
+
 async fn accepted_version_finishes(api: &Api, agents: &[Agent]) -> Result<()> {
     let began = Instant::now();
-    let (status, deliveries) = stage(api, GOOD).await?;
+    let (status, deliveries) = stage(api, json!([{ "path": "agent.conf", "text": GOOD }])).await?;
     ensure!(status["stages"]["confirmed"] == AGENTS, "{status} {deliveries:?}");
     report::note(&format!("a good file is confirmed by {AGENTS} agents after {:.1?}", began.elapsed()));
-    until_loaded(&agents[..1], GOOD, 3)?;
+    until_loaded(&agents[..1], GOOD, 4)?;
     until_loaded(&agents[1..], GOOD, 2)?;
     all_synced(api).await;
     let pushes: Vec<usize> = agents.iter().map(|agent| lines(agent, PUSH)).collect();
-    ensure!(pushes == [4, 2, 2], "pushes: {pushes:?}");
+    ensure!(pushes == [6, 2, 2], "pushes: {pushes:?}");
     Ok(())
 }
 
@@ -118,10 +132,10 @@ async fn configure(api: &Api, body: Value) -> Value {
     api.post("/v1/groups/default/versions", body).await.expect("the node responds").success()
 }
 
-/// Stages an `agent.conf`, and returns its command and the deliveries after the end. The soak covers a reload.
-async fn stage(api: &Api, text: &str) -> Result<(Value, Vec<Delivery>)> {
+/// Stages changes of files, and returns the command and the deliveries after the end. The soak covers a reload.
+async fn stage(api: &Api, files: Value) -> Result<(Value, Vec<Delivery>)> {
     let plan = json!({ "canary": 1, "soak_seconds": 15 });
-    let staged = configure(api, json!({ "files": [{ "path": "agent.conf", "text": text }], "rollout": plan })).await;
+    let staged = configure(api, json!({ "files": files, "rollout": plan })).await;
     let command = staged["command"].as_u64().with_context(|| format!("the version is not staged: {staged}"))?;
     let status = until("the rollout ends", DEADLINE, async || {
         let response = api.get(&format!("/v1/commands/{command}?limit=1")).await;
