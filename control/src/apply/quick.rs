@@ -13,8 +13,8 @@ impl Control {
         self.is_quick_change(&entry.change)
             && self.next_due().is_none_or(|due| due > self.clock.max(entry.timestamp))
             && !self.commands.may_have_rollout_above(FEW_DELIVERIES)
-            // A keepalive may need the checksum of a new bundle.
-            && !self.commands.has_open_configurations()
+            // A new session or a keepalive may need the checksum of a new bundle.
+            && !self.has_staged_versions()
     }
 
     fn is_quick_change(&self, change: &Change) -> bool {

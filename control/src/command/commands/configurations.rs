@@ -9,11 +9,6 @@ impl Commands {
         self.configurations.get(&agent).map(|(command, _)| *command)
     }
 
-    /// Checks whether any agent has to confirm a staged version.
-    pub(crate) fn has_open_configurations(&self) -> bool {
-        !self.configurations.is_empty()
-    }
-
     /// Updates the index and the timer after a change of a delivery.
     pub(super) fn track_configuration(&mut self, agent: AgentId, id: CommandId) {
         if self.open_configuration(agent) == Some(id)

@@ -126,6 +126,20 @@ fn version_for_offline_members_waits_for_one_of_them() {
 }
 
 #[test]
+fn no_entry_is_quick_while_a_version_waits_for_offline_members() {
+    let (mut script, [agent]) = fleet();
+    script.shut_down(agent);
+    let is_quick = |script: &Script| {
+        let (index, change_id) = (script.control.index().next(), crate::base::ChangeId::new([7; 16]));
+        let change = Change::CreateGroup(name("other"));
+        script.control.is_quick(&crate::log::Entry { index, timestamp: script.now, change_id, fingerprint: 0, change })
+    };
+    assert!(is_quick(&script));
+    script.stage_conf("web", PLAN);
+    assert!(!is_quick(&script), "the return of the member releases the version");
+}
+
+#[test]
 fn group_without_members_shows_that_nothing_was_proven() {
     let (mut script, []) = fleet();
     script.stage_conf("web", PLAN);
