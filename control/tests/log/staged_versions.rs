@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use muster_control::{
     Agent, AgentId, AgentInfo, AgentSet, AssignGroup, Change, ChangeGroupFiles, CommandId, Control, Delivery,
     FailureThreshold, FeatureLevel, FileContent, FileEdit, FilePath, GroupName, GroupVersion, LivenessUpdate, Millis,
-    NewFiles, PutGroupFile, Reason, RecordLiveness, RefusedFiles, RemoveGroupFile, RemoveGroups, RequireStaging,
-    RolloutState, Shared, ShortText, Stage, StagingPlan, StopCause, VersionNumber, VersionState,
+    NewFiles, PutGroupFile, RecordLiveness, RefusedFiles, RemoveGroupFile, RemoveGroups, RequireStaging, RolloutState,
+    Shared, ShortText, Stage, StagingPlan, StopCause, VersionNumber, VersionState,
 };
 use proptest::prelude::*;
 
@@ -181,9 +181,7 @@ impl VersionChecker {
         }
         invariant_a_version_is_staged_while_its_command_is_open(control);
         for command in control.commands() {
-            let has_turn = |delivery: &Delivery| {
-                !matches!(delivery.stage, Stage::Held | Stage::Cancelled) || delivery.reason == Some(Reason::Unaffected)
-            };
+            let has_turn = |delivery: &Delivery| !matches!(delivery.stage, Stage::Held | Stage::Cancelled);
             let released = command.deliveries.iter().filter(|(_, delivery)| has_turn(delivery));
             self.released.extend(released.map(|(agent, _)| (command.head.id, *agent)));
         }

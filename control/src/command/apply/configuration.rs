@@ -155,6 +155,8 @@ impl Control {
             agent.revision = context.index;
         });
         if self.checksum_for(&record) == before {
+            // Otherwise it would get the staged files out of turn, as soon as no later group replaces them.
+            self.commands.update(agent, id, context.at(), |delivery| (delivery.sent_at, delivery.attempts) = (None, 0));
             return self.end(agent, id, Stage::Cancelled, &Reason::Unaffected, context);
         }
         self.commands.progress(id, |rollout| rollout.released += 1);

@@ -201,6 +201,9 @@ fn agent_whose_bundle_stays_the_same_is_no_canary() {
     let command = script.change_files(change).expect("a valid change").command.expect("it is staged");
     assert_eq!(script.ending(command, a), (Stage::Cancelled, Some(Reason::Unaffected)));
     assert_eq!(script.delivery(command, b).stage, Stage::Sent);
+    script.change_files(edit("db", &[("list", None)])).expect("a valid change");
+    let parts = script.control.configuration_of(&script.agent(a));
+    assert!(parts.iter().all(|part| part.path.is_agent_conf()), "it gets the version when it is current");
 }
 
 #[test]
