@@ -88,8 +88,11 @@ impl Control {
         }
         let targets = self.staging_targets(group);
         let plan = self.plan_for_windows(request.rollout_plan(context.now), &targets)?;
-        self.commands.check_capacity(context.permissions.user(), Some(&plan), targets.len())?;
-        self.check_delivery_quota(targets.len(), &context.permissions)
+        // The commands of these versions are issued later, without another check.
+        let unstarted: usize = self.versions.unstarted().iter().map(|group| self.agents.group_len(group)).sum();
+        let deliveries = unstarted + targets.len();
+        self.commands.check_capacity(context.permissions.user(), Some(&plan), deliveries)?;
+        self.check_delivery_quota(deliveries, &context.permissions)
     }
 }
 

@@ -3,7 +3,7 @@
 use super::testing::{PLAN, bytes, edit, fleet, name, put, restore, restored, web};
 use super::*;
 use crate::base::{Action, CommitImport, IdempotencyKey, Selector, Shared, VersionNumber};
-use crate::command::{CommandKind, ControlRollout, FailureThreshold, RolloutAction};
+use crate::command::{CommandKind, ControlRollout, DELIVERIES_LIMIT, FailureThreshold, RolloutAction};
 use crate::group::{FilePath, RemoveGroupFile, RemoveGroups};
 use crate::group_version::ChangeGroupFiles;
 use crate::import::{ImportPart, StageImport};
@@ -323,6 +323,23 @@ fn import_stages_one_version_and_one_command_per_group() {
     assert_eq!(script.control.next_due(), Some(script.now.plus(Millis::new(1))));
     script.pass(1);
     assert_eq!((reached(&script, [a, b]), script.control.commands().count()), ([true; 2], 2));
+}
+
+#[test]
+fn versions_of_one_entry_share_the_limit_of_deliveries() {
+    let (mut script, [_, b]) = fleet();
+    script.join(b, "db", true);
+    script.control.commands.pretend(DELIVERIES_LIMIT - 1);
+    let import = IdempotencyKey::of("moving");
+    for (number, group) in (0..).zip(["web", "db"]) {
+        script.require_plan(group, Some(PLAN));
+        let part = Shared::new(ImportPart::File(put(group, "list", "1")));
+        script.apply(Change::StageImport(StageImport { import, number, part }));
+    }
+    let outcome = script.apply(Change::CommitImport(CommitImport { import, parts: 2 }));
+    let Outcome::Imported(result) = outcome else { panic!("{outcome:?}") };
+    assert_eq!((result.stopped_by, result.file), (Some(1), Some(Refusal::TooManyDeliveries)));
+    assert!(!script.control.has_staged_versions());
 }
 
 #[test]
