@@ -67,11 +67,14 @@ impl GroupFiles {
         Ok(bundle)
     }
 
-    /// Returns whether the events of an agent may contain a refusal, because its files have changed lately.
+    /// Returns whether the events of an agent may contain a refusal, because its files have changed lately. A
+    /// refusal of a staged version must never be missed, also if it is late or this node is behind.
     pub(crate) fn expects_refusal(&self, caller: &Caller) -> bool {
         let Caller { agent, view } = caller;
         let is_recent = |since: Timestamp| self.replica.now().since(since) < FILES_OVERDUE_AFTER;
-        agent.info.merged_sum.is_some() && view.control.files_due_since(agent).is_some_and(is_recent)
+        view.control.has_staged_versions()
+            || (agent.info.merged_sum.is_some() && view.control.files_due_since(agent).is_some_and(is_recent))
+            || !self.replica.status().is_ready()
     }
 
     /// Records that an agent refused this part of the files that it downloaded last.
