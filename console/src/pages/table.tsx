@@ -91,7 +91,7 @@ export const PAGES: Page[] = [
     { path: "settings/tokens", title: "Enrollment tokens", icon: key, section: "settings", permission: "agent:create", render: () => <TokensPage /> },
     { path: "settings/retention", title: "Retention", icon: hourglass, section: "settings", permission: "agent:read", render: () => <RetentionPage /> },
     { path: "settings/notifications", title: "Notifications", icon: bell, section: "settings", permission: "cluster:read", render: () => <NotificationsPage /> },
-    { path: "settings/as-code", title: "Configuration as code", icon: fileCode, section: "settings", permission: "group:read", render: () => <AsCodePage /> },
+    { path: "settings/as-code", title: "As code", icon: fileCode, section: "settings", permission: "group:read", render: () => <AsCodePage /> },
     { path: "settings/account", title: "Your account", icon: person, section: "settings", render: () => <AccountPage /> },
 ];
 
