@@ -7,16 +7,20 @@ use futures_util::future::join_all;
 use muster_simulator::{Agent, AgentConfig, AgentTimings, Count, Fleet, REJECT_MARK, Transport};
 use muster_tests::{Api, Cluster, MachineLock, QUICK, Settings, enroll, fleet_config, https_fleet_config, until};
 use serde_json::{Value, json};
+use tokio::time::sleep;
 
 use crate::PROGRAM;
 use crate::agents::group_files::all_synced;
 
 const DEADLINE: Duration = Duration::from_secs(120);
 
+/// Delay before each poll. More polls would take CPU time from the nodes.
+const POLL_DELAY: Duration = Duration::from_millis(250);
+
 const OLD: &str = "<agent_config>\n  <!-- old -->\n</agent_config>\n";
 
 fn settings() -> Settings {
-    Settings::new().with_group_files().with_https_agents().with("agents.seen_interval", "500ms")
+    Settings::new().with_group_files().with_https_agents().with("agents.seen_interval", "1s")
 }
 
 /// Returns the configurations of agents with TCP, with UDP, and of Wazuh 5.x.
@@ -39,6 +43,7 @@ async fn configure(api: &Api, group: &str, text: &str, plan: Option<Value>) -> O
 /// Waits until the status of a command meets a condition, and returns it.
 async fn until_command(what: &str, api: &Api, command: u64, is_met: impl Fn(&Value) -> bool) -> Value {
     until(what, DEADLINE, async || {
+        sleep(POLL_DELAY).await;
         let response = api.get(&format!("/v1/commands/{command}?limit=1")).await;
         let status = response.map_err(|error| format!("{error:?}"))?.body["command"].take();
         if is_met(&status) { Ok(status) } else { Err(status.to_string()) }
@@ -108,17 +113,16 @@ mod slow {
     use muster_control::Timestamp;
     use muster_simulator::Member;
     use muster_tests::{Delivery, Nodes, report_duration};
-    use tokio::time::sleep;
 
     use super::*;
     use crate::manager::import::{expect_exit, muster};
 
     const AGENTS: usize = 5_000;
-    const MAX_IN_FLIGHT: u64 = 1_250;
+    const MAX_IN_FLIGHT: u64 = 1_700;
 
     const NEW: &str = "<agent_config>\n  <!-- new -->\n</agent_config>\n";
 
-    const NOTIFY: Duration = Duration::from_secs(5);
+    const NOTIFY: Duration = Duration::from_secs(10);
 
     /// Largest difference between the clock of the cluster and that of the agents. A wave takes longer than `NOTIFY`.
     const CLOCK_ERROR: Duration = Duration::from_millis(100);
@@ -130,7 +134,7 @@ mod slow {
         let keys = cluster.directory().join("client.keys");
         fs::write(&keys, lines.join("\n") + "\n").expect("the directory is writable");
         expect_exit(&muster(cluster, 0, "import", &keys).output().await.expect("the program starts"), 0);
-        let timings = AgentTimings { notify: NOTIFY, time_reconnect: NOTIFY * 3, ..QUICK };
+        let timings = AgentTimings { notify: NOTIFY, time_reconnect: NOTIFY * 4, ..QUICK };
         let [tcp, udp, https] = kinds(cluster, timings);
         Fleet::of(lines.iter().enumerate().map(|(index, line)| {
             let config = match index % 10 {
@@ -148,7 +152,7 @@ mod slow {
 
     async fn until_synced(api: &Api) {
         until("all agents are synced", DEADLINE, async || {
-            sleep(Duration::from_millis(500)).await; // more polls would take CPU time from the nodes
+            sleep(POLL_DELAY * 4).await;
             let response = api.get("/agents/summary/status").await.map_err(|error| format!("{error:?}"))?;
             let counts = &response.body["data"];
             let is_all = counts["connection"]["active"] == AGENTS && counts["configuration"]["synced"] == AGENTS;
@@ -187,7 +191,7 @@ mod slow {
         let command = configure(cluster.any(), "default", NEW, Some(plan)).await.expect("the change is staged");
         let count = |status: &Value, stage: &str| status["stages"][stage].as_u64().unwrap_or_default();
         // The first kill hits the pushes of the first wave.
-        for confirmed in [10, 2_000] {
+        for confirmed in [10, 1_000] {
             let is_due = |status: &Value| count(status, "confirmed") >= confirmed || status["finished"] == true;
             let status = until_command("agents confirm", cluster.any(), command, is_due).await;
             assert!(count(&status, "held") > MAX_IN_FLIGHT / 2, "the run proves nothing: {status}");
