@@ -68,7 +68,11 @@ impl Control {
     fn apply_whole(&mut self, change: &Change, context: &mut ApplyContext) -> Result<(), Refusal> {
         authorize_change(&context.permissions, change)?;
         let before = self.clone();
-        let outcome = self.apply_change(change, context);
+        let outcome: Outcome = match change {
+            // Later entries move the agents. A step of their pass for each rule would make this one long.
+            Change::SetGroupRule(set) => self.store_group_rule(set, context).into(),
+            _ => self.apply_change(change, context),
+        };
         let refusal = match &outcome {
             Outcome::Refused(refusal) => Some(*refusal),
             Outcome::Groups(result) => result.refused.first().map(|refused| refused.refusal),

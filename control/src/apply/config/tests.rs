@@ -2,6 +2,8 @@ use super::*;
 use crate::base::{Action, FeatureLevel, GroupName, LogIndex, Millis, ObjectName, SecurityRefusal, Shared};
 use crate::config::{ConfigPart, ConfigStep};
 use crate::group::{FileContent, FilePath};
+use crate::group_rule::comparison::{Operator, Tree};
+use crate::group_rule::{AgentFact, FactComparison, GroupRule, RuleCondition, SetGroupRule};
 use crate::group_version::{ChangeGroupFiles, FileEdit, NewFiles, RequireStaging, StagingPlan};
 use crate::ruleset::{HostState, RulesetEdit, RulesetHost};
 use crate::security::{PolicyBody, SecurityChange};
@@ -170,6 +172,22 @@ fn role_gets_its_policies_in_their_order() {
         let linked = &security.roles().last().unwrap().policies;
         assert_eq!(linked.iter().map(|id| security.policy(*id).unwrap().name.as_str()).collect::<Vec<_>>(), names);
     }
+}
+
+#[test]
+fn rules_of_a_plan_move_agents_in_later_entries() {
+    let mut script = cluster();
+    script.connected(1);
+    let any = FactComparison { operator: Operator::Like, value: ShortText::truncated("any"), is_quoted: false };
+    let condition = Tree::One(RuleCondition::new(AgentFact::RegisteredAddress, Some(any)));
+    let rule = GroupRule::new(ShortText::truncated("registerIP~any"), Some(condition));
+    let set = |name| ConfigStep::SetRule(SetGroupRule { group: group(name), rule: Some(rule.clone()) });
+    assert_eq!(apply(&mut script, "wazuh", vec![create("web"), create("db"), set("web"), set("db")]), Outcome::Done);
+    let members = |script: &Script| ["web", "db"].map(|name| script.control.agents().group_len(&group(name)));
+    let planned = fingerprint(&script);
+    assert_eq!(members(&script), [0; 2]);
+    script.pass(1);
+    assert_eq!((members(&script), fingerprint(&script)), ([1; 2], planned));
 }
 
 #[test]
