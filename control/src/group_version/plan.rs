@@ -58,10 +58,20 @@ impl StagingPlan {
 
     /// Checks whether a bad version can reach more agents of a group than with the other plan.
     pub(crate) fn is_weaker_than(&self, other: &Self, members: usize) -> bool {
-        self.canaries < other.canaries
-            || self.max_in_flight > other.max_in_flight
-            || self.stop_after.failures_of(members) > other.stop_after.failures_of(members)
-            || self.soak < other.soak
+        self.at_least(other, members) != *self
+    }
+
+    /// Replaces each value that is weaker than that of the other plan, for a group with this number of members.
+    #[must_use]
+    pub fn at_least(self, other: &Self, members: usize) -> Self {
+        let stops_later = self.stop_after.failures_of(members) > other.stop_after.failures_of(members);
+        Self {
+            canaries: self.canaries.max(other.canaries),
+            max_in_flight: self.max_in_flight.min(other.max_in_flight),
+            stop_after: if stops_later { other.stop_after } else { self.stop_after },
+            soak: self.soak.max(other.soak),
+            ..self
+        }
     }
 }
 

@@ -148,6 +148,23 @@ async fn rejected_change_is_rolled_back_and_can_be_retried() {
 }
 
 #[tokio::test]
+async fn retry_takes_the_stricter_values_that_the_group_now_requires() {
+    let (server, _) = fleet().await;
+    let earlier = json!({"canary": 2, "stop_after_failures": 2, "soak_seconds": 0, "report_within_seconds": 90});
+    let command = ok(&server.send_json(VERSIONS, change("new", json!({"rollout": earlier}))).await)["command"].clone();
+    ok(&server.send(&format!("POST /v1/commands/{command}/cancel")).await);
+    let required = json!({"canary": 1, "max_in_flight": 7, "stop_after_failures": 1, "soak_seconds": 30});
+    ok(&server.send_json("PUT /v1/groups/web/staging", json!({"required": true, "rollout": required})).await);
+    ok(&server.send(&format!("POST /v1/commands/{command}/retry")).await);
+    let expected = json!({
+        "canary": 2, "max_in_flight": 7, "stop_after_failures": 1, "soak_seconds": 30, "report_within_seconds": 90,
+        "finish_within_seconds": 604_800,
+    });
+    assert_eq!(get(&server, "/v1/groups/web/versions/3").await["version"]["rollout"], expected);
+    server.stop().await;
+}
+
+#[tokio::test]
 async fn older_routes_stage_if_the_group_requires_it() {
     let (server, _) = fleet().await;
     let configure = async |site: &str| {

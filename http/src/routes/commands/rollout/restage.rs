@@ -16,7 +16,8 @@ use crate::routes::commands::staged_version::Trial;
 use crate::routes::commands::windows::waiting_in;
 use crate::routes::read_scopes::ReadScopes;
 
-/// Stages the files of a version that was rolled back, with its plan, for all members of the group.
+/// Stages the files of a version that was rolled back, with its plan, for all members of the group. If the group now
+/// requires stricter values, these apply.
 ///
 /// # Errors
 /// If the version was not rolled back, or if a later one has become current.
@@ -90,11 +91,13 @@ fn repetition(
     if current.get() > staged.version.get() {
         return Err(conflict("the group has changed since; to replace these changes, restore its version"));
     }
+    let (earlier, members) = (rollout.request.plan, control.agents().group_len(&staged.group));
+    let plan = control.required_staging(&staged.group).map_or(earlier, |required| earlier.at_least(&required, members));
     Ok(ChangeGroupFiles {
         group: staged.group.clone(),
         files: NewFiles::Version(staged.version),
         message: version.message.clone(),
-        staging: Some(StagingRequest { ignores_windows, ..StagingRequest::from(rollout.request.plan) }),
+        staging: Some(StagingRequest { ignores_windows, ..StagingRequest::from(plan) }),
         based_on: Some(current),
     })
 }
