@@ -52,7 +52,10 @@ pub async fn run(command: &RulesetCommand) -> Result<(), Failure> {
 async fn reload(args: &CommonArgs) -> anyhow::Result<()> {
     let result = args.cluster.log_in().await?.send(ReloadNodes::request()).await?.data;
     let reloaded = result.affected_items.iter().map(|node| format!("{}: {}\n", node.name, node.msg));
-    let failed = result.failed_items.iter().map(|failure| items::describe(failure) + "\n");
+    let failed = result.failed_items.iter().map(|failure| {
+        let advice = failure.error.remediation.as_ref().map(|advice| format!(". {advice}"));
+        format!("{}{}\n", items::describe(failure), advice.unwrap_or_default())
+    });
     args.output.print(&result, &reloaded.chain(failed).collect::<String>())?;
     ensure!(result.failed_items.is_empty(), "the reload failed for {} of the nodes", result.total_failed_items);
     Ok(())
