@@ -83,7 +83,7 @@ pub struct ConfigChange {
     pub kind: ConfigKind,
     /// Its name, such as `web`, `web/agent.conf` or `rules/local_rules.xml`.
     pub name: String,
-    /// Unified diff. For a file that is binary, has more than 1 MiB or holds a secret, it is one line with the sizes.
+    /// Unified diff. For a file that is binary, is large or holds a secret, it is one line with the sizes.
     pub diff: String,
     /// A further effect, such as a rollout.
     pub note: Option<String>,

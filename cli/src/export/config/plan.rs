@@ -20,7 +20,7 @@ use super::directory;
 use super::directory::Files;
 use crate::client::{Client, CommonArgs, UNEXPECTED_RESPONSE};
 use crate::commands::progress::follow;
-use crate::failure::{Exit, Failure};
+use crate::failure::{Exit, Failure, RolledBack};
 use crate::input::{UsageError, limited_file, text_file};
 use crate::ruleset::push;
 use crate::terminal::confirm_unless;
@@ -133,14 +133,28 @@ pub(super) async fn apply(args: &ApplyArgs) -> Result<(), Failure> {
     output.print(&json!({ "plan": plan, "applied": applied }), &text).map_err(Failure::of_request)?;
     for group in &applied.staged_groups {
         eprintln!("the files of {group} go out as a rollout: see `muster groups history {group}`");
-        if !args.no_wait {
-            let followed = follow_rollout(&mut client, group).await;
-            followed
-                .with_context(|| format!("the plan is applied, but the rollout of {group} did not succeed"))
-                .map_err(Failure::of_request)?;
+    }
+    if args.no_wait {
+        return Ok(());
+    }
+    follow_rollouts(&mut client, &applied.staged_groups).await.map_err(Failure::of_request)
+}
+
+/// Waits for the rollouts of these groups. A rollback does not end the wait, because the other rollouts continue.
+async fn follow_rollouts(client: &mut Client, groups: &[String]) -> anyhow::Result<()> {
+    let mut result = Ok(());
+    for group in groups {
+        let Err(error) = follow_rollout(client, group).await else { continue };
+        let is_rolled_back = error.is::<RolledBack>();
+        let error = error.context(format!("the plan is applied, but the rollout of {group} did not succeed"));
+        if let Err(earlier) = std::mem::replace(&mut result, Err(error)) {
+            eprintln!("error: {earlier:#}");
+        }
+        if !is_rolled_back {
+            break;
         }
     }
-    Ok(())
+    result
 }
 
 /// Waits for the rollout of the newest version of a group. Of several groups in a plan, all but one get their commands

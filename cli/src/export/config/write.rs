@@ -2,7 +2,8 @@
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::io::Read as _;
+use std::io::{Read as _, Write as _};
+use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, bail, ensure};
@@ -16,6 +17,12 @@ use super::directory::Files;
 use crate::client::{CommonArgs, UNEXPECTED_RESPONSE};
 use crate::input::suggestion;
 
+/// Mode of new files, before the umask.
+const SHARED: u32 = 0o666;
+
+/// Mode of files that may hold secrets.
+const PRIVATE: u32 = 0o600;
+
 /// Arguments of `muster config export`.
 #[derive(Debug, Args)]
 pub struct ExportArgs {
@@ -25,7 +32,7 @@ pub struct ExportArgs {
     /// Parts to write, of groups, policies, roles, retention and ruleset. Default: those of the directory, or all.
     #[arg(long, value_name = "PARTS", value_delimiter = ',', value_parser = part)]
     only: Vec<ConfigPart>,
-    /// Also write the files with secrets, unless muster-config.toml excludes them.
+    /// Also write the files with secrets, unless muster-config.toml excludes them. Only you can read the new files.
     #[arg(long)]
     with_secrets: bool,
     #[command(flatten)]
@@ -64,12 +71,16 @@ pub(super) async fn run(args: &ExportArgs) -> anyhow::Result<()> {
     let request =
         ExportConfig::request().with_parameter("only", names.join(",")).with_parameter("secrets", args.with_secrets);
     let archive = args.common.cluster.log_in().await?.bytes(request).await?;
-    let report = update(root, earlier, unpack(&archive).context(UNEXPECTED_RESPONSE)?)?;
+    let mode = if args.with_secrets { PRIVATE } else { SHARED };
+    let report = update(root, earlier, unpack(&archive).context(UNEXPECTED_RESPONSE)?, mode)?;
     let Report { written, removed, unchanged, left_out } = &report;
     let mut text: String = removed.iter().map(|path| format!("removed: {path}\n")).collect();
     text.extend(
         left_out.iter().map(|path| format!("left out: {path}: it holds a secret, or has the name of a backup\n")),
     );
+    for path in left_out.iter().filter(|path| root.join(path).exists()) {
+        eprintln!("warning: an earlier copy of {path} is still in the directory: check it before you commit");
+    }
     text += &format!("files: {} written, {} removed, {unchanged} unchanged\n", written.len(), removed.len());
     args.common.output.print(&report, &text)
 }
@@ -88,7 +99,7 @@ fn unpack(archive: &[u8]) -> anyhow::Result<Files> {
 }
 
 /// Makes the exported parts of a directory equal to the files. `earlier` is the manifest that the directory has.
-fn update(root: &Path, earlier: Option<Manifest>, mut files: Files) -> anyhow::Result<Report> {
+fn update(root: &Path, earlier: Option<Manifest>, mut files: Files, mode: u32) -> anyhow::Result<Report> {
     let name = Location::Manifest.to_string();
     let exported = directory::parse_manifest(&files.remove(&name).context(UNEXPECTED_RESPONSE)?)?;
     let mut manifest = earlier.clone().unwrap_or_default();
@@ -117,7 +128,7 @@ fn update(root: &Path, earlier: Option<Manifest>, mut files: Files) -> anyhow::R
     if earlier.as_ref() == Some(&manifest) {
         report.unchanged += 1;
     } else {
-        write(&root.join(&name), manifest.to_toml().as_bytes())?;
+        write(&root.join(&name), manifest.to_toml().as_bytes(), SHARED)?;
         report.written.push(name);
     }
     // Before the writes, because a file may take the place of a folder. An export never writes an invalid name.
@@ -134,7 +145,7 @@ fn update(root: &Path, earlier: Option<Manifest>, mut files: Files) -> anyhow::R
         if directory::read_file(&file).is_ok_and(|present| is_same(&manifest, &path, &present, &content)) {
             report.unchanged += 1;
         } else {
-            write(&file, &content)?;
+            write(&file, &content, mode)?;
             report.written.push(path);
         }
     }
@@ -152,14 +163,16 @@ fn is_same(manifest: &Manifest, path: &str, present: &[u8], exported: &[u8]) -> 
     present == exported || (!manifest.is_verbatim(path) && *normal == *exported)
 }
 
-/// Replaces a file as a whole. The temporary file is hidden, so a rest of it is ignored.
-fn write(file: &Path, content: &[u8]) -> anyhow::Result<()> {
+/// Replaces a file as a whole. It keeps its permissions, unless `mode` is [`PRIVATE`]. The temporary file is hidden, so a
+/// rest of it is ignored.
+fn write(file: &Path, content: &[u8], mode: u32) -> anyhow::Result<()> {
     let temporary = file.with_file_name(format!(".{:08x}.partial", rand::random::<u32>()));
     let written = file.parent().map_or(Ok(()), fs::create_dir_all).and_then(|()| {
-        fs::write(&temporary, content)?;
-        if let Ok(earlier) = fs::metadata(file) {
-            fs::set_permissions(&temporary, earlier.permissions())?;
+        let mut new = fs::OpenOptions::new().write(true).create_new(true).mode(mode).open(&temporary)?;
+        if let Some(earlier) = fs::metadata(file).ok().filter(|_| mode != PRIVATE) {
+            new.set_permissions(earlier.permissions())?;
         }
+        new.write_all(content)?;
         fs::rename(&temporary, file)
     });
     written.inspect_err(|_| _ = fs::remove_file(&temporary)).with_context(|| format!("cannot write {}", file.display()))
@@ -176,7 +189,7 @@ mod tests {
             files.iter().map(|(path, text)| ((*path).to_owned(), text.as_bytes().to_vec())).collect();
         files.insert(Location::Manifest.to_string(), manifest.to_toml().into_bytes());
         let earlier = directory::read_manifest(root).unwrap().map(|bytes| directory::parse_manifest(&bytes).unwrap());
-        update(root, earlier, files)
+        update(root, earlier, files, SHARED)
     }
 
     #[test]
@@ -197,7 +210,7 @@ mod tests {
             ("groups/web/a", "\u{feff}1\r\n"),
         ];
         for (path, text) in others {
-            write(&root.join(path), text.as_bytes()).unwrap();
+            write(&root.join(path), text.as_bytes(), SHARED).unwrap();
         }
         let report = export(root, &["groups/web/key"], &[("groups.toml", "[web]\n"), ("groups/web/a", "1\n")]).unwrap();
         assert_eq!(report.removed, ["groups/db/a/b", "groups/web/old"]);
@@ -211,10 +224,20 @@ mod tests {
     #[test]
     fn files_of_others_are_not_replaced() {
         let directory = tempfile::tempdir().unwrap();
-        write(&directory.path().join("groups/web/notes"), b"mine").unwrap();
+        write(&directory.path().join("groups/web/notes"), b"mine", SHARED).unwrap();
         let error = export(directory.path(), &[], &[("groups.toml", "")]).unwrap_err().to_string();
         assert!(error.contains("groups/web/notes is not from an export"), "{error}");
         assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 1);
+    }
+
+    #[test]
+    fn private_file_stays_private() {
+        let directory = tempfile::tempdir().unwrap();
+        let file = directory.path().join("key");
+        for mode in [SHARED, PRIVATE, SHARED] {
+            write(&file, b"a", mode).unwrap();
+        }
+        assert_eq!(std::os::unix::fs::MetadataExt::mode(&fs::metadata(&file).unwrap()) & 0o777, PRIVATE);
     }
 
     #[test]

@@ -10,6 +10,9 @@ use super::file_check::holds_secret;
 /// Largest file that gets a diff, in bytes.
 const FILE_BYTES_LIMIT: usize = 1 << 20;
 
+/// Largest number of lines of such a file.
+const LINES_LIMIT: usize = 50_000;
+
 /// Size of all diffs of a plan after which further changes get none, in bytes.
 const PLAN_BYTES_LIMIT: usize = 8 << 20;
 
@@ -30,7 +33,7 @@ impl Differences {
     pub(super) fn of(&mut self, file: &str, old: &[u8], new: &[u8]) -> String {
         let reason = if holds_secret(old) || holds_secret(new) {
             "the file holds a secret"
-        } else if old.len().max(new.len()) > FILE_BYTES_LIMIT || self.bytes > PLAN_BYTES_LIMIT {
+        } else if is_large(old) || is_large(new) || self.bytes > PLAN_BYTES_LIMIT {
             "too large for a diff"
         } else if let (Some(old), Some(new)) = (as_text(old), as_text(new)) {
             let diff = TextDiff::configure().deadline(self.deadline).diff_lines(old, new);
@@ -42,6 +45,10 @@ impl Differences {
         };
         format!("{reason}: {} bytes in the cluster, {} bytes in the directory\n", old.len(), new.len())
     }
+}
+
+fn is_large(bytes: &[u8]) -> bool {
+    bytes.len() > FILE_BYTES_LIMIT || memchr::memchr2_iter(b'\n', b'\r', bytes).count() > LINES_LIMIT
 }
 
 fn as_text(bytes: &[u8]) -> Option<&str> {

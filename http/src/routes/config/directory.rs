@@ -156,6 +156,21 @@ impl Directory {
         }
     }
 
+    /// Checks that no excluded file of the cluster is deleted with its group. The directory cannot bring it back.
+    pub(super) fn check_excluded(&mut self, excluded: &[Location], wanted: &Configuration) {
+        for location in excluded {
+            if let Location::GroupFile(group, _) = location
+                && *group != GroupName::default_group()
+                && !wanted.groups.contains_key(group.as_str())
+            {
+                let message = format!(
+                    "{location} would be deleted with its group: add [{group}] to groups.toml, or do not exclude the file"
+                );
+                self.findings.error(Place::of(&Location::Manifest).finding(message));
+            }
+        }
+    }
+
     fn table(&self, location: &Location, advice: &str) -> Result<Table, ConfigFinding> {
         match self.files.get(location) {
             Some(Content::Bytes(bytes)) => Table::parse(location, bytes),

@@ -61,11 +61,20 @@ impl Plan {
         permissions: &Permissions,
     ) -> Self {
         let mut present = Configuration::of_cluster(control, &directory.manifest.parts);
+        let excluded: Vec<Location> = present
+            .files
+            .keys()
+            .filter(|location| directory.manifest.excludes(&location.to_string()))
+            .cloned()
+            .collect();
         present.files.retain(|location, _| directory.manages(location));
         let wanted = directory.read(&present, control.clock());
         // An object with a mistake is missing, so each reference to it would be another error.
         if directory.findings.errors.is_empty() {
             directory.check_names(control, &wanted, request.prune);
+            if request.prune {
+                directory.check_excluded(&excluded, &wanted);
+            }
         }
         let Directory { manifest, findings, needs, .. } = directory;
         let plan = Self { findings, needs, ..Self::default() };

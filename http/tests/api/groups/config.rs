@@ -153,6 +153,12 @@ async fn deletions_need_prune() {
     let kept = plan(&server, &request(&fewer)).await;
     assert_eq!((listed(&kept["changes"]).len(), listed(&kept["unmanaged"]).len()), (0, 5), "{kept}");
     let pruned = with(request(&[&fewer[..], &[("policies.toml", renamed.as_str())]].concat()), "prune", json!(true));
+    let protects = ("muster-config.toml", "format = 1\nexclude = ['groups/db']");
+    let refused = plan(&server, &with(request(&[protects]), "prune", json!(true))).await;
+    assert!(
+        refused["errors"].to_string().contains("groups/db/agent.conf would be deleted with its group"),
+        "{refused}"
+    );
     let expected = [
         "delete group db",
         "delete group_file web/old",
