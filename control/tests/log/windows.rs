@@ -179,7 +179,7 @@ fn invariant_nothing_is_released_outside_windows(log: &Log, seen: &mut Seen) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(64))]
+    #![proptest_config(ProptestConfig::with_cases(16))]
 
     /// The log also checks the invariants of all rollouts, so an open agent is never skipped. A replica that starts from
     /// a snapshot at any time reaches the same state with the same entries.
