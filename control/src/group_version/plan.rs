@@ -66,7 +66,8 @@ impl StagingPlan {
     pub fn at_least(self, other: &Self, members: usize) -> Self {
         let stops_later = self.stop_after.failures_of(members) > other.stop_after.failures_of(members);
         Self {
-            canaries: self.canaries.max(other.canaries),
+            // Fewer canaries prove less, and more of them get a version that nobody has tried.
+            canaries: if other.canaries > 0 { other.canaries } else { self.canaries },
             max_in_flight: self.max_in_flight.min(other.max_in_flight),
             stop_after: if stops_later { other.stop_after } else { self.stop_after },
             soak: self.soak.max(other.soak),

@@ -30,8 +30,8 @@ pub enum VersionRefusal {
     /// The plan checks less than the one that the group requires.
     #[n(4)]
     #[error(
-        "the plan has fewer canaries, more agents in flight, a higher threshold or a shorter soak time than the group \
-         requires: use the plan of the group, or change that first"
+        "the plan has another number of canaries, more agents in flight, a higher threshold or a shorter soak time \
+         than the group requires: use the plan of the group, or change that first"
     )]
     WeakPlan,
     /// The change has two edits of one file.

@@ -157,7 +157,7 @@ async fn retry_takes_the_stricter_values_that_the_group_now_requires() {
     ok(&server.send_json("PUT /v1/groups/web/staging", json!({"required": true, "rollout": required})).await);
     ok(&server.send(&format!("POST /v1/commands/{command}/retry")).await);
     let expected = json!({
-        "canary": 2, "max_in_flight": 7, "stop_after_failures": 1, "soak_seconds": 30, "report_within_seconds": 90,
+        "canary": 1, "max_in_flight": 7, "stop_after_failures": 1, "soak_seconds": 30, "report_within_seconds": 90,
         "finish_within_seconds": 604_800,
     });
     assert_eq!(get(&server, "/v1/groups/web/versions/3").await["version"]["rollout"], expected);

@@ -295,6 +295,7 @@ fn required_plan_cannot_be_weakened_by_a_request() {
     script.require_plan("web", Some(PLAN));
     for plan in [
         StagingPlan { canaries: 0, ..PLAN },
+        StagingPlan { canaries: 2, ..PLAN },
         StagingPlan { max_in_flight: 3, ..PLAN },
         StagingPlan { stop_after: FailureThreshold::Count(3), ..PLAN },
         StagingPlan { soak: Millis::from_secs(29), ..PLAN },
@@ -302,7 +303,7 @@ fn required_plan_cannot_be_weakened_by_a_request() {
         let change = ChangeGroupFiles { staging: Some(plan.into()), ..edit("web", &[("list", Some("1"))]) };
         assert_eq!(script.change_files(change), Err(VersionRefusal::WeakPlan.into()), "{plan:?}");
     }
-    script.stage_conf("web", StagingPlan { canaries: 2, ..PLAN });
+    script.stage_conf("web", StagingPlan { max_in_flight: 1, ..PLAN });
 }
 
 #[test]
