@@ -113,7 +113,8 @@ mod slow {
         async fn console_stages_rolls_back_and_restores_a_change() {
             journey::require_tools().await;
             let _lock = MachineLock::exclusive().await;
-            let mut cluster = journey::cluster(Settings::new()).await;
+            let settings = Settings::new().with_group_files().with("agents.seen_interval", "1s");
+            let mut cluster = journey::cluster(settings).await;
             let identities = enroll(&cluster, "web", MEMBERS).await;
             let _fleet = Fleet::launch(fleet_config(&cluster, QUICK), identities);
             journey::run(&mut cluster, "staging.ts", &[("MEMBERS", MEMBERS.to_string())]).await;
