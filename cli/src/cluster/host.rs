@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use anyhow::{Context, ensure};
+use anyhow::{Context, bail, ensure};
 use clap::Args;
 use muster_api::cluster::GetCluster;
 use muster_api::wazuh::cluster::{
@@ -134,7 +134,10 @@ pub(super) async fn put_config(args: &PutConfigArgs) -> anyhow::Result<()> {
     let node = name(&mut client, &args.node).await?;
     confirm_unless(args.yes, &format!("replace ossec.conf of the manager of {node}"))?;
     let request = SetNodeConfiguration::request(&node).with_body("application/octet-stream", content);
-    items::affected(client.send(request).await?)?;
+    if let Some(failure) = client.send(request).await?.data.failed_items.first() {
+        let next_step = failure.error.remediation.as_ref().map(|text| format!(". {text}")).unwrap_or_default();
+        bail!("{}{next_step}", items::describe(failure));
+    }
     let text = format!("written: ossec.conf of {node}; its manager reads it at the next start\n");
     args.common.output.print(&json!({ "node": node, "path": "ossec.conf" }), &text)
 }
