@@ -22,8 +22,8 @@ use self::class_column::ClassColumn;
 use self::classes::Classes;
 pub(crate) use self::classes::Facet;
 pub(crate) use self::mask::Mask;
-use self::texts::Texts;
 pub(crate) use self::texts::OwnText;
+use self::texts::Texts;
 pub(crate) use self::troubled::{FLAPPING_WITHIN, may_be_troubled};
 
 /// Number of consecutive ids in a block. A change of a text moves at most the bytes of one block.
