@@ -112,16 +112,37 @@ export class Page {
             const box = found.getBoundingClientRect();
             const place = { x: box.x + box.width / 2, y: box.y + box.height / 2 };
             const top = document.elementFromPoint(place.x, place.y);
+            window.isAimedAt = (target) => target === top || found.contains(target);
             return top && (found.contains(top) || top.contains(found)) ? place : null;
         })()`;
         return this.until<Place>(`the ${kind} "${name}"`, search);
     }
 
+    /** Clicks on an element. A response may move it just before the click. This click then has no effect, and is repeated. */
     async click(kind: keyof typeof KINDS, name: string): Promise<void> {
-        const { x, y } = await this.find(kind, name);
+        const end = Date.now() + TIMEOUT;
+        while (await this.misses(await this.find(kind, name))) {
+            if (Date.now() > end) throw new Error(`the ${kind} "${name}" moves before each click`);
+        }
+    }
+
+    /** Clicks on the element that was found last. Returns whether another one was in its place. */
+    private async misses({ x, y }: Place): Promise<boolean> {
+        await this.evaluate(`(() => {
+            const guard = (window.clickGuard = { hasMissed: false, aborter: new AbortController() });
+            addEventListener("click", (event) => {
+                guard.hasMissed = !isAimedAt(event.target);
+                if (guard.hasMissed) {
+                    event.preventDefault();
+                    event.stopImmediatePropagation();
+                }
+            }, { capture: true, once: true, signal: guard.aborter.signal });
+        })()`);
         for (const type of ["mouseMoved", "mousePressed", "mouseReleased"]) {
             await this.send("Input.dispatchMouseEvent", { type, x, y, button: type === "mouseMoved" ? "none" : "left", clickCount: 1 });
         }
+        // A click that loads another document leaves no guard.
+        return this.evaluate<boolean>("(clickGuard.aborter.abort(), clickGuard.hasMissed)").catch(() => false);
     }
 
     /** Presses the key of a character. */
