@@ -8,7 +8,7 @@ use muster_control::{
 };
 use proptest::prelude::*;
 
-use crate::support::{LEASE, Log, by_snapshot, bytes};
+use crate::support::{LEASE, Log, take_with_late_replicas};
 
 const AGENTS: u32 = 12;
 
@@ -235,21 +235,7 @@ proptest! {
         steps in proptest::collection::vec(step(), 1..200),
         cuts in proptest::collection::vec(0..200_usize, 3),
     ) {
-        let mut log = start(Log::new());
-        let mut snapshots = Vec::new();
-        for (number, step) in steps.iter().enumerate() {
-            take(&mut log, step);
-            if cuts.contains(&number) {
-                snapshots.push((by_snapshot(&log.control), log.entries.len()));
-            }
-        }
-        for (mut late, from) in snapshots {
-            for entry in &log.entries[from..] {
-                late.apply(entry);
-            }
-            prop_assert_eq!(bytes(&late), bytes(&log.control));
-            prop_assert_eq!(late.next_due(), log.control.next_due());
-        }
+        take_with_late_replicas(start(Log::new()), &steps, &cuts, take);
     }
 
     /// At the deadline, unsent deliveries end, also those of a paused rollout. Sent deliveries end within the time for

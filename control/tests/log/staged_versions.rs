@@ -11,7 +11,7 @@ use muster_control::{
 use proptest::prelude::*;
 
 use crate::rollouts;
-use crate::support::{Log, by_snapshot, bytes};
+use crate::support::{Log, take_with_late_replicas};
 
 const AGENTS: u32 = 6;
 
@@ -251,21 +251,7 @@ proptest! {
         steps in proptest::collection::vec(step(), 1..70),
         cuts in proptest::collection::vec(0..70_usize, 6),
     ) {
-        let mut log = start(Log::new());
-        let mut snapshots = Vec::new();
-        for (number, step) in steps.iter().enumerate() {
-            take(&mut log, step);
-            if cuts.contains(&number) {
-                snapshots.push((by_snapshot(&log.control), log.entries.len()));
-            }
-        }
-        for (mut late, from) in snapshots {
-            for entry in &log.entries[from..] {
-                late.apply(entry);
-            }
-            prop_assert_eq!(bytes(&late), bytes(&log.control));
-            prop_assert_eq!((late.next_due(), late.synced()), (log.control.next_due(), log.control.synced()));
-        }
+        take_with_late_replicas(start(Log::new()), &steps, &cuts, take);
     }
 
     /// Agents that lost their node are expected for 15 minutes.

@@ -386,3 +386,23 @@ pub(crate) fn by_snapshot(control: &Control) -> Control {
     }
     restore.finish().expect("complete")
 }
+
+/// Takes the steps. After those with a number in `cuts`, a replica starts from a snapshot. Checks that each of them reaches
+/// the same state with the remaining entries.
+pub(crate) fn take_with_late_replicas<S>(mut log: Log, steps: &[S], cuts: &[usize], take: fn(&mut Log, &S)) -> Log {
+    let mut snapshots = Vec::new();
+    for (number, step) in steps.iter().enumerate() {
+        take(&mut log, step);
+        if cuts.contains(&number) {
+            snapshots.push((by_snapshot(&log.control), log.entries.len()));
+        }
+    }
+    for (mut late, from) in snapshots {
+        for entry in &log.entries[from..] {
+            late.apply(entry);
+        }
+        assert_eq!(bytes(&late), bytes(&log.control));
+        assert_eq!((late.next_due(), late.synced()), (log.control.next_due(), log.control.synced()));
+    }
+    log
+}

@@ -8,7 +8,7 @@ use muster_control::{
 use proptest::prelude::*;
 
 use crate::rollouts::{self, Bounds, bounds};
-use crate::support::{Log, by_snapshot, bytes};
+use crate::support::{Log, take_with_late_replicas};
 
 const GROUPS: [&str; 3] = ["web", "db", "mail"];
 
@@ -188,22 +188,8 @@ proptest! {
         steps in proptest::collection::vec(step(), 1..200),
         cuts in proptest::collection::vec(0..200_usize, 4),
     ) {
-        let mut log = start(Log::new());
-        let mut snapshots = Vec::new();
-        for (number, step) in steps.iter().enumerate() {
-            take(&mut log, step);
-            if cuts.contains(&number) {
-                snapshots.push((by_snapshot(&log.control), log.entries.len()));
-            }
-        }
+        let log = take_with_late_replicas(start(Log::new()), &steps, &cuts, take);
         invariant_nothing_is_released_outside_windows(&log, &mut Seen::default());
-        for (mut late, from) in snapshots {
-            for entry in &log.entries[from..] {
-                late.apply(entry);
-            }
-            prop_assert_eq!(bytes(&late), bytes(&log.control));
-            prop_assert_eq!(late.next_due(), log.control.next_due());
-        }
     }
 }
 
