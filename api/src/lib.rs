@@ -15,6 +15,7 @@ mod operation;
 
 pub mod add_command;
 pub mod agents;
+pub mod api_keys;
 pub mod audit;
 pub mod client;
 pub mod cluster;
@@ -49,6 +50,7 @@ pub fn declarations() -> impl Iterator<Item = &'static Declaration> {
     let own = [
         add_command::OPERATIONS,
         agents::OPERATIONS,
+        api_keys::OPERATIONS,
         audit::OPERATIONS,
         cluster::OPERATIONS,
         commands::OPERATIONS,
