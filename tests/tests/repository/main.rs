@@ -9,4 +9,5 @@ mod folder_sizes;
 mod golden;
 mod manifests;
 mod module_layers;
+mod symbol_versions;
 mod workspace;
