@@ -9,6 +9,7 @@ mod identical_responses;
 mod notifications;
 mod permissions;
 mod revocation;
+mod rsyslog;
 mod streams;
 mod terminal;
 mod watch;

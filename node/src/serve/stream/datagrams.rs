@@ -45,6 +45,7 @@ pub(super) struct DatagramTarget {
 
 impl DatagramTarget {
     pub(super) fn new(address: DatagramAddress, syslog: Syslog) -> Self {
+        let syslog = if matches!(address, DatagramAddress::Unix(_)) { syslog.local() } else { syslog };
         Self { address, syslog, socket: None, resolve_at: Instant::now(), last: None }
     }
 }
@@ -131,7 +132,7 @@ mod tests {
         let mut buffer = [0; 1_000];
         for id in ["7", "8"] {
             let length = receiver.recv(&mut buffer).unwrap();
-            assert_eq!(std::str::from_utf8(&buffer[..length]).unwrap(), syslog().message(&record(id)));
+            assert_eq!(std::str::from_utf8(&buffer[..length]).unwrap(), syslog().local().message(&record(id)));
         }
         assert_eq!(target.open(Some("6".parse().unwrap())).unwrap(), Some("8".parse().unwrap()));
     }

@@ -1,4 +1,4 @@
-//! Messages for syslog receivers (RFC 5424).
+//! Messages for syslog receivers: RFC 5424 on the network, and the format of `syslog(3)` on a Unix socket.
 
 use muster_http::{Record, RecordKind};
 
@@ -13,7 +13,17 @@ const INFORMATIONAL: u8 = 6;
 /// Header fields that all messages of a stream share.
 pub(super) struct Syslog {
     facility: u8,
-    node_name: String,
+    header: Header,
+}
+
+enum Header {
+    Rfc5424 {
+        node_name: String,
+    },
+    /// It has no time and no host: the receiver adds its own, and the record has `at`.
+    Local {
+        pid: u32,
+    },
 }
 
 impl Syslog {
@@ -22,14 +32,23 @@ impl Syslog {
             RecordKind::Audit => AUDIT,
             RecordKind::Events => DAEMON,
         };
-        Self { facility, node_name }
+        Self { facility, header: Header::Rfc5424 { node_name } }
+    }
+
+    /// Selects the format for a Unix socket. There, rsyslog and journald take the version of RFC 5424 for the program.
+    pub(super) fn local(self) -> Self {
+        Self { header: Header::Local { pid: std::process::id() }, ..self }
     }
 
     /// Returns the message for a record. Its content is the JSON of the record.
     pub(super) fn message(&self, record: &Record) -> String {
         let Record { at, event, json, .. } = record;
         let severity = if *event == "gap" { WARNING } else { INFORMATIONAL };
-        format!("<{}>1 {at} {} muster - {event} - {json}", self.facility * 8 + severity, self.node_name)
+        let priority = self.facility * 8 + severity;
+        match &self.header {
+            Header::Rfc5424 { node_name } => format!("<{priority}>1 {at} {node_name} muster - {event} - {json}"),
+            Header::Local { pid } => format!("<{priority}>muster[{pid}]: {json}"),
+        }
     }
 
     /// Returns the message without the content of the record, for receivers that reject the whole one.
@@ -55,5 +74,11 @@ mod tests {
         let gap = Record { event: "gap", ..record("7-9") };
         let events = Syslog::new(RecordKind::Events, "node-1".to_owned());
         assert!(events.message(&gap).starts_with("<28>1 "), "a warning of a daemon");
+    }
+
+    #[test]
+    fn a_local_message_starts_with_the_program() {
+        let syslog = Syslog::new(RecordKind::Audit, "node-1".to_owned()).local();
+        assert_eq!(syslog.message(&record("7")), format!("<110>muster[{}]: {}", std::process::id(), record("7").json));
     }
 }
