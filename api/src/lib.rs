@@ -68,6 +68,7 @@ pub fn declarations() -> impl Iterator<Item = &'static Declaration> {
         problems::OPERATIONS,
         ruleset::OPERATIONS,
         security::OPERATIONS,
+        security::sso::OPERATIONS,
         watch::OPERATIONS,
     ];
     wazuh::declarations().chain(own.into_iter().flatten())

@@ -1,5 +1,7 @@
 //! Operations for tokens and for the security settings that only muster has.
 
+pub mod sso;
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
