@@ -6,6 +6,7 @@
 //!
 //! An error has a chain of causes. Callers look for a [`Refusal`], a [`ConnectionError`] or [`NoMajority`] in it.
 
+mod anonymous;
 mod connection_error;
 mod download;
 mod frontend;

@@ -7,6 +7,7 @@ pub(crate) mod names;
 mod outage_notice;
 mod saved_login;
 mod session;
+pub(crate) mod sso;
 mod trusted_ca;
 
 use std::path::PathBuf;

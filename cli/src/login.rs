@@ -4,12 +4,16 @@ pub mod contexts;
 pub mod whoami;
 
 use clap::Args;
+use muster_api::client::is_unavailable;
 use muster_api::cluster::GetCluster;
 use muster_api::wazuh::login::LogOut;
 use reqwest::Url;
 use serde_json::json;
 
-use crate::client::{ClusterArgs, ContextName, SavedLogin, TrustedCa, api_url, end_login, first_login, into_login};
+use crate::client::sso::{self, SsoArgs};
+use crate::client::{
+    Client, ClusterArgs, ContextName, SavedLogin, TrustedCa, api_url, end_login, first_login, into_login,
+};
 use crate::input::UsageError;
 use crate::output::ResultOutput;
 
@@ -24,6 +28,8 @@ pub struct LoginArgs {
     output: ResultOutput,
     #[command(flatten)]
     cluster: ClusterArgs,
+    #[command(flatten)]
+    sso: SsoArgs,
 }
 
 /// Arguments of `muster logout`.
@@ -42,7 +48,7 @@ pub struct LogoutArgs {
 /// Logs in and stores the login.
 ///
 /// # Errors
-/// Fails if no node is reachable, its certificate is not trusted, or the password is wrong.
+/// Fails if no node is reachable, its certificate is not trusted, or the login is refused.
 pub async fn log_in(args: &LoginArgs) -> anyhow::Result<()> {
     let (context, _) = ContextName::selected(args.cluster.context.as_ref())?;
     let last = SavedLogin::load(&context).unwrap_or_default(); // a damaged file is replaced
@@ -62,10 +68,15 @@ pub async fn log_in(args: &LoginArgs) -> anyhow::Result<()> {
         (None, Some(last)) => TrustedCa::of_login(last),
         (None, None) => return Err(UsageError("set --ca to the certificate of the API".to_owned()).into()),
     };
-    let user = args.cluster.user.clone().or_else(|| last.map(|last| last.user));
-    let password_file = args.cluster.password_file.as_ref().map(std::path::absolute).transpose()?;
+    let last_user = last.map(|last| last.user);
+    let had_sso = last_user.as_deref().is_some_and(sso::is_sso_user);
+    let wants_password = args.cluster.user.is_some() || args.cluster.password_file.is_some();
     let ca_pem = ca.pem.clone();
-    let mut client = first_login(nodes.clone(), ca, user, password_file).await?;
+    let mut client = if args.sso.sso || (had_sso && !wants_password && !is_other_cluster) {
+        sso::log_in(nodes.clone(), ca, &args.sso).await?
+    } else {
+        with_password(&nodes, ca, &args.cluster, last_user.filter(|_| !had_sso)).await?
+    };
     // Users without the permission for the cluster use the nodes that they name.
     let members = client.send(GetCluster::request()).await.map(|cluster| cluster.members).unwrap_or_default();
     let hosts: Vec<String> = members.into_iter().filter_map(|member| Some(member.registered?.address)).collect();
@@ -81,6 +92,21 @@ pub async fn log_in(args: &LoginArgs) -> anyhow::Result<()> {
         context.make_current()?;
     }
     args.output.print(&json!({ "context": context, "user": login.user, "nodes": login.nodes }), "")
+}
+
+/// Logs in with a password. A node refuses users that need single sign-on like a wrong password, so the error names both.
+async fn with_password(
+    nodes: &[String],
+    ca: TrustedCa,
+    args: &ClusterArgs,
+    last_user: Option<String>,
+) -> anyhow::Result<Client> {
+    let password_file = args.password_file.as_ref().map(std::path::absolute).transpose()?;
+    let login = first_login(nodes.to_vec(), ca.clone(), args.user.clone().or(last_user), password_file).await;
+    if login.as_ref().is_err_and(|error| !is_unavailable(error)) && sso::is_required(nodes.to_vec(), ca).await {
+        eprintln!("this cluster accepts passwords only of emergency users; others run `muster login --sso`");
+    }
+    login
 }
 
 /// Ends the stored login in the cluster, and deletes it. If the cluster cannot end it, prints a warning.

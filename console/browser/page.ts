@@ -8,6 +8,13 @@ interface Place {
     y: number;
 }
 
+interface Target {
+    targetId: string;
+    type: string;
+    url: string;
+    browserContextId: string;
+}
+
 /** Time until something must be on the page. */
 const TIMEOUT = 20_000;
 
@@ -33,12 +40,45 @@ export class Page {
     static async open(chromium: Chromium): Promise<Page> {
         const { browserContextId } = await chromium.send("Target.createBrowserContext");
         const { targetId } = await chromium.send("Target.createTarget", { url: "about:blank", browserContextId });
+        return Page.attach(chromium, String(targetId), String(browserContextId));
+    }
+
+    private static async attach(chromium: Chromium, targetId: string, context: string): Promise<Page> {
         const { sessionId } = await chromium.send("Target.attachToTarget", { targetId, flatten: true });
-        const page = new Page(chromium, String(sessionId), String(browserContextId));
+        const page = new Page(chromium, String(sessionId), context);
         for (const domain of ["Page", "Runtime", "Log", "Network"]) await page.send(`${domain}.enable`);
         // The nodes of a test have certificates of their own.
         await page.send("Security.setIgnoreCertificateErrors", { ignore: true });
         return page;
+    }
+
+    /** Waits until `find` returns something for the tabs of this browser. */
+    private async untilTabs<T>(what: string, find: (tabs: Target[]) => T | undefined | false): Promise<T> {
+        const end = Date.now() + TIMEOUT;
+        for (;;) {
+            const targets = (await this.chromium.send("Target.getTargets")).targetInfos as Target[];
+            const tabs = targets.filter(({ type, browserContextId }) => type === "page" && browserContextId === this.context);
+            const found = find(tabs);
+            if (found) return found;
+            if (Date.now() > end) throw new Error(`missing: ${what}\nthe tabs show: ${tabs.map(({ url }) => url).join(", ")}`);
+            await new Promise((resolve) => setTimeout(resolve, 30));
+        }
+    }
+
+    /** Waits for a tab that this one has opened, at an address with this beginning. */
+    async otherTab(address: string): Promise<Page> {
+        const { targetId } = await this.untilTabs(`a tab at ${address}`, (tabs) => tabs.find(({ url }) => url.startsWith(address)));
+        return Page.attach(this.chromium, targetId, this.context);
+    }
+
+    /** Waits until all other tabs are closed. */
+    async isOnlyTab(): Promise<void> {
+        await this.untilTabs("the end of the other tabs", (tabs) => tabs.length === 1);
+    }
+
+    async allowClipboard(): Promise<void> {
+        await this.chromium.send("Browser.grantPermissions", { browserContextId: this.context, permissions: ["clipboardReadWrite", "clipboardSanitizedWrite"] });
+        await this.send("Emulation.setFocusEmulationEnabled", { enabled: true });
     }
 
     async close(): Promise<void> {

@@ -2,7 +2,7 @@
 
 import type { Page } from "./page";
 
-function hasRow(page: Page, ...texts: string[]): Promise<boolean> {
+export function hasRow(page: Page, ...texts: string[]): Promise<boolean> {
     const test = `${JSON.stringify(texts)}.every((text) => row.innerText.includes(text))`;
     return page.until(`a row with ${texts.join(" and ")}`, `!document.querySelector("dialog[open]") && [...document.querySelectorAll("tr")].some((row) => ${test})`);
 }

@@ -32,6 +32,7 @@ async function checkAllPages(page: Page): Promise<void> {
     await call(page, "PUT", "/agents/restart");
     await call(page, "POST", "/groups", { group_id: "web" });
     await call(page, "PUT", "/agents/001/group/web");
+    await call(page, "POST", "/v1/api-keys", { name: "nightly-report", permissions: [{ actions: ["*:read"] }, { actions: ["agent:restart"], resources: ["agent:group:web"] }] });
     const { commands } = await call<{ commands: { id: number }[] }>(page, "GET", "/v1/commands");
     const faults: string[] = [];
     for (const [name, address] of addresses({ agents: "001", groups: "web", managers: "node-1", commands: String(commands[0].id) })) {

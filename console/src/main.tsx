@@ -3,6 +3,7 @@ import { renewSession } from "./api/client";
 import { followHealth } from "./api/health";
 import { returnHome } from "./api/nodes";
 import { followPermissions } from "./api/permissions";
+import { finishSso } from "./api/sso";
 import { replaceControls } from "./lib/direction";
 import { Shell } from "./ui/shell";
 
@@ -10,6 +11,7 @@ options.vnode = replaceControls; // Preact calls it for every element
 
 const root = document.getElementById("console");
 if (root) {
+    finishSso();
     renewSession();
     followPermissions();
     followHealth();

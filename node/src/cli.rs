@@ -110,6 +110,7 @@ pub(crate) enum Command {
     /// The file muster/login.toml in the configuration directory of the user (XDG_CONFIG_HOME, or ~/.config) contains the
     /// addresses of the nodes, the certificate and a token, but no password. Each command renews the token, for up to 12
     /// hours after the login. If the token has expired, commands read --password-file again, or ask for the password.
+    /// After --sso, they fail until you log in again.
     ///
     /// For several clusters, give each login a name with --context: see `muster contexts --help`.
     Login(LoginArgs),

@@ -34,6 +34,10 @@ impl Frontend for Session {
     }
 
     fn password(&mut self) -> anyhow::Result<String> {
+        if super::sso::is_sso_user(&self.credentials.user) {
+            let message = format!("the login of {} has ended, run `muster login --sso` again", self.credentials.user);
+            return Err(UsageError(message).into());
+        }
         let password = self.credentials.password().map_err(|error| match &self.saved {
             Some(_) => UsageError(format!("the login has expired, run `muster login` again: {error:#}")).into(),
             None => error,

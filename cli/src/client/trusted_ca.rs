@@ -8,6 +8,7 @@ use super::SavedLogin;
 use crate::input::pem;
 
 /// Certificate of the API, or of the authority that signed it.
+#[derive(Clone)]
 pub(crate) struct TrustedCa {
     /// One or more certificates in PEM.
     pub(crate) pem: String,

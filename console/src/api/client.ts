@@ -31,6 +31,8 @@ export interface Options {
     isDryRun?: boolean;
     /** The operation refuses idempotency keys. Therefore it is sent only once. */
     isSentOnce?: boolean;
+    /** The request has no token, even if the user is logged in. */
+    isAnonymous?: boolean;
 }
 
 /** Time after which another node is tried. A read usually takes milliseconds, and an election less than 2 s. */
@@ -168,7 +170,7 @@ function newKey(): string {
 async function send<T>(node: string, operation: Operation, options: Options, timeout: number, parse: Parse<T>): Promise<T> {
     const { method, path } = methodAndPath(operation, options.path);
     const headers: Record<string, string> = { ...options.headers };
-    const current = headers.Authorization ? null : session.value;
+    const current = headers.Authorization || options.isAnonymous ? null : session.value;
     if (current) headers.Authorization = `Bearer ${current.token}`;
     if (options.stale) headers["Muster-Consistency"] = "stale";
     if (options.json !== undefined) headers["Content-Type"] = "application/json";
@@ -251,6 +253,23 @@ export async function logIn(user: string, password: string): Promise<void> {
             if (lacksMajority()) throw new Problem(`Nobody can log in while ${NO_MAJORITY}.`, 503);
             switchFrom(node);
             if (attempt >= NODES.length) throw error instanceof Problem ? error : new Problem("No node responds.", 0);
+        }
+    }
+}
+
+/** Sends a step of single sign-on to the first node that responds. All nodes use one provider, so a refusal is final. */
+export async function sendBeforeLogin<O extends Write>(operation: O, body: unknown): Promise<Responses[O]> {
+    for (let attempt = 0; ; attempt += 1) {
+        const node = connection.value.node;
+        try {
+            const result = await send(node, operation, { json: body, isAnonymous: true }, WRITE_TIMEOUT, json<Responses[O]>);
+            responded(node);
+            return result;
+        } catch (error) {
+            if (lacksMajority()) throw new Problem(`Nobody can log in while ${NO_MAJORITY}.`, 503);
+            if (error instanceof Problem) throw error;
+            switchFrom(node);
+            if (attempt >= NODES.length) throw new Problem("No node responds.", 0);
         }
     }
 }

@@ -36,6 +36,7 @@ import { ManagersPage } from "./managers/managers";
 import { RulesetPage } from "./managers/ruleset";
 import { OverviewPage } from "./overview";
 import { AccountPage } from "./settings/account";
+import { ApiKeysPage } from "./settings/api_keys";
 import { AsCodePage } from "./settings/as_code";
 import { MappingsPage } from "./settings/mappings";
 import { NotificationsPage } from "./settings/notifications";
@@ -92,6 +93,7 @@ export const PAGES: Page[] = [
     { path: "settings/retention", title: "Retention", icon: hourglass, section: "settings", permission: "agent:read", render: () => <RetentionPage /> },
     { path: "settings/notifications", title: "Notifications", icon: bell, section: "settings", permission: "cluster:read", render: () => <NotificationsPage /> },
     { path: "settings/as-code", title: "As code", icon: fileCode, section: "settings", permission: "group:read", render: () => <AsCodePage /> },
+    { path: "settings/api-keys", title: "API keys", icon: key, section: "settings", render: () => <ApiKeysPage /> },
     { path: "settings/account", title: "Your account", icon: person, section: "settings", render: () => <AccountPage /> },
 ];
 

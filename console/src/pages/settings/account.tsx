@@ -6,6 +6,7 @@ import { can } from "../../api/permissions";
 import type { Me } from "../../api/schema";
 import { policiesInWords } from "../../api/security";
 import { endInAllTabs } from "../../api/session";
+import { isSsoUser } from "../../lib/sso";
 import { ask } from "../../ui/kit/confirmation";
 import { PageHeader } from "../../ui/kit/page_header";
 import { Live } from "../../ui/live";
@@ -24,11 +25,13 @@ export function AccountPage(): JSX.Element {
 }
 
 function account({ id, username, roles }: Me): JSX.Element {
-    const setsPassword = can("security:update");
+    const isSso = isSsoUser(username);
+    const setsPassword = can("security:update") && !isSso;
+    const whyNot = isSso ? "You log in at your identity provider, and have no password here." : "Your roles do not allow you to change it. Ask an administrator.";
     return (
         <Panel title={username}>
             <Setting title={`Roles: ${roles.map((role) => role.name).join(", ") || "none"}`} text={policiesInWords(roles.flatMap((role) => role.policies.map(({ policy }) => policy)))} />
-            <Setting title="Password" text={setsPassword ? "A new password ends all your logins." : "Your roles do not allow you to change it. Ask an administrator."}>
+            <Setting title="Password" text={setsPassword ? "A new password ends all your logins." : whyNot}>
                 {setsPassword ? <PasswordButton label="Change password" id={id} name={username} isOwn /> : null}
             </Setting>
             <Setting title="Logins" text="If you left a login on another machine, end them all.">
@@ -41,7 +44,7 @@ function account({ id, username, roles }: Me): JSX.Element {
 function endLogins(user: string): void {
     ask({
         title: "Log out everywhere?",
-        body: `All logins of ${user} end: this one, other browsers, the command line and programs. The password stays valid.`,
+        body: `All logins of ${user} end: this one, other browsers, the command line and programs. You can log in again.`,
         action: "End all my logins",
         isDangerous: true,
         run: () => change("DELETE /security/user/authenticate").then(endInAllTabs),

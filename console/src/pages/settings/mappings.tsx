@@ -1,4 +1,4 @@
-/** Role mappings: conditions under which a run_as login gets roles. */
+/** Role mappings: conditions under which a run_as login or single sign-on gets roles. */
 
 import { h } from "preact";
 import { change } from "../../api/client";
@@ -19,12 +19,12 @@ interface Values {
     roles: number[];
 }
 
-const HINT = 'Such as {"FIND": {"user_name": "alice"}}. MATCH looks only at the top level. AND, OR and NOT combine conditions.';
+const HINT = 'Such as {"FIND": {"groups": "soc"}} for a claim of single sign-on, or {"FIND": {"user_name": "alice"}} for the dashboard. MATCH looks only at the top level. AND, OR and NOT combine conditions.';
 
 export function MappingsPage(): JSX.Element {
     const render = (security: Security) => (
         <div>
-            <PageHeader title="Role mappings" about="A program such as the Wazuh dashboard logs in on behalf of a person, with run_as. This login gets the roles of all mappings that match.">
+            <PageHeader title="Role mappings" about="A person who logs in with single sign-on, or through the Wazuh dashboard with run_as, gets the roles of all mappings that match.">
                 {can("security:create") ? <MappingForm security={security} /> : null}
             </PageHeader>
             <Listing<Mapping>
@@ -43,7 +43,7 @@ export function MappingsPage(): JSX.Element {
 function row(mapping: Mapping, security: Security): JSX.Element {
     const remove = async () => changed(await change("DELETE /security/rules", { query: { rule_ids: mapping.id } }));
     const roles = names(mapping.roles, security.roles).join(", ");
-    const effect = roles ? `run_as logins no longer get ${roles} from it. All logins with one of these roles end.` : "It gives no roles.";
+    const effect = roles ? `Logins no longer get ${roles} from it. All logins with one of these roles end.` : "It gives no roles.";
     return (
         <tr key={String(mapping.id)}>
             <td class="wrap">{mapping.name} <BuiltInMark object={mapping} /></td>
@@ -88,7 +88,7 @@ function MappingForm({ mapping, security }: { mapping?: Mapping; security: Secur
             </Field>
             <LinkPicker label="Roles" add="Add a role" choices={security.roles} chosen={values.roles} set={(roles) => set({ roles })} />
             <p class="preview" role="status">{describeRoles(values.roles, security)}</p>
-            <p class="why">A change of the roles ends all run_as logins.{mapping ? " Another name or condition ends all logins with one of these roles." : ""}</p>
+            <p class="why">A change of the roles ends all logins with run_as or single sign-on.{mapping ? " Another name or condition ends all logins with one of these roles." : ""}</p>
         </div>
     );
     return (

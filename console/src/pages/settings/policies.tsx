@@ -1,15 +1,15 @@
 /** Policies: each allows or denies actions on resources. */
 
 import { h } from "preact";
-import { change, get } from "../../api/client";
+import { change } from "../../api/client";
 import { changed, type Policy } from "../../api/lists";
 import { can } from "../../api/permissions";
 import type { Actions } from "../../api/schema";
 import { isBuiltIn, names, type Security } from "../../api/security";
 import { typedList, unmatchedActions } from "../../lib/settings/inputs";
 import { PageHeader } from "../../ui/kit/page_header";
-import { Live } from "../../ui/live";
-import { Badge, checked, Field, value } from "../../ui/parts";
+import { Badge, Field, value } from "../../ui/parts";
+import { ActionPicker, WithActions } from "../../ui/settings/action_picker";
 import { FormButton, type Inputs } from "../../ui/settings/form";
 import { Listing } from "../../ui/settings/listing";
 import { BuiltInMark, ownFirst, RemoveButton, WithSecurity } from "../../ui/settings/security_page";
@@ -70,18 +70,9 @@ function actionsAndResources({ values, set, text }: Inputs<Values>, catalog: Act
     const kinds = [...new Set(actions.flatMap((action) => catalog[action]?.resources ?? []))];
     const hint = kinds.length > 0 ? `These actions take ${kinds.map((kind) => `${kind}:*`).join(", ")}. Replace the last * with a name or an id for one object.` : "Such as agent:group:web";
     const unmatched = values.resources.trim() ? unmatchedActions(actions, typedList(values.resources), catalog) : [];
-    const choice = (action: string) => (
-        <label key={action}>
-            <input type="checkbox" aria-label={action} checked={actions.includes(action)} onChange={(event) => set({ actions: checked(event) ? [...actions, action] : actions.filter((one) => one !== action) })} />
-            <span><code>{action}</code> <span class="quiet">{catalog[action]?.description}</span></span>
-        </label>
-    );
     return (
         <div>
-            <fieldset class="field">
-                <legend>Actions ({actions.length})</legend>
-                <div class="check-list">{[...new Set([...Object.keys(catalog), ...actions])].sort().map(choice)}</div>
-            </fieldset>
+            <ActionPicker catalog={catalog} chosen={actions} set={(chosen) => set({ actions: chosen })} />
             {text("resources", "Resources", hint, { required: true })}
             {unmatched.length > 0 ? <p class="why">No resource fits {unmatched.join(", ")}. There the policy has no effect.</p> : null}
         </div>
@@ -100,7 +91,7 @@ function PolicyForm({ policy, security }: { policy?: Policy; security: Security 
                     <option value="deny">deny</option>
                 </select>
             </Field>
-            <Live id="actions" kinds={[]} load={(signal) => get("GET /security/actions", { signal }).then(({ data }) => data)} render={(catalog: Actions) => actionsAndResources(inputs, catalog)} />
+            <WithActions render={(catalog) => actionsAndResources(inputs, catalog)} />
             {policy ? <p class="why">{concerned(policy, security)}</p> : null}
         </div>
     );

@@ -5,6 +5,7 @@ import { change } from "../../api/client";
 import { changed, type User } from "../../api/lists";
 import { can } from "../../api/permissions";
 import { describeRoles, isBuiltIn, isMe, linkNew, names, type Security, setRoles } from "../../api/security";
+import { isSsoUser } from "../../lib/sso";
 import { ask } from "../../ui/kit/confirmation";
 import { PageHeader } from "../../ui/kit/page_header";
 import { notify } from "../../ui/notices";
@@ -36,20 +37,25 @@ export function UsersPage(): JSX.Element {
 
 function row(user: User, security: Security): JSX.Element {
     const { id, username: name } = user;
+    const isSso = isSsoUser(name);
+    const isEditable = can("security:update") && !isSso;
     // Only built-in users can set the password of one.
-    const setsPassword = can("security:update") && (!isBuiltIn(user) || security.users.some((one) => isMe(one) && isBuiltIn(one)));
+    const setsPassword = isEditable && (!isBuiltIn(user) || security.users.some((one) => isMe(one) && isBuiltIn(one)));
     const remove = async () => changed(await change("DELETE /security/users", { query: { user_ids: id } }));
+    const removal = isSso
+        ? "The logins of this user end at once. The next login adds the user again: to prevent this, forbid run_as instead."
+        : "The logins, the API keys and the enrollment tokens of this user end at once.";
     const runAs = user.allow_run_as ? "allowed" : "forbidden";
     return (
         <tr key={String(id)}>
             <td class="wrap">{name} {isMe(user) ? <Badge state="you" tone="busy" /> : null} <BuiltInMark object={user} /></td>
-            <td class="wrap">{names(user.roles, security.roles).join(", ") || "none"}</td>
+            <td class="wrap">{isSso ? "from role mappings" : names(user.roles, security.roles).join(", ") || "none"}</td>
             <td>{can("security:edit_run_as") ? <button type="button" class="plain" aria-label={`run_as of ${name}: ${runAs}`} onClick={() => switchRunAs(user)}>{runAs}</button> : runAs}</td>
             <td class="right">
                 <span class="actions">
-                    {can("security:update") && !isBuiltIn(user) && security.roles.length > 0 ? <EditRoles user={user} security={security} /> : null}
+                    {isEditable && !isBuiltIn(user) && security.roles.length > 0 ? <EditRoles user={user} security={security} /> : null}
                     {setsPassword ? <PasswordButton label="Password" id={id} name={name} isOwn={isMe(user)} /> : null}
-                    {isBuiltIn(user) || isMe(user) ? null : <RemoveButton kind="user" name={name} effect="The logins and the enrollment tokens of this user end at once." remove={remove} />}
+                    {isBuiltIn(user) || isMe(user) ? null : <RemoveButton kind="user" name={name} effect={removal} remove={remove} />}
                 </span>
             </td>
         </tr>
@@ -113,12 +119,13 @@ function EditRoles({ user, security }: { user: User; security: Security }): JSX.
 
 function switchRunAs(user: User): void {
     const allows = !user.allow_run_as;
+    const ofSso = `${user.username} can then ${allows ? "" : "not "}log in with single sign-on.`;
     const effect = allows
         ? `${user.username} can then log in on behalf of others, and get every role that a role mapping gives.`
         : `${user.username} can then not log in on behalf of others. A Wazuh dashboard that uses run_as with this user stops working.`;
     ask({
         title: `${allows ? "Allow" : "Forbid"} run_as for ${user.username}?`,
-        body: `${effect} ${endOfLogins(user)}`,
+        body: `${isSsoUser(user.username) ? ofSso : effect} ${endOfLogins(user)}`,
         action: allows ? "Allow run_as" : "Forbid run_as",
         isDangerous: true,
         run: async () => {

@@ -1,0 +1,39 @@
+import { deepEqual, equal } from "node:assert/strict";
+import { webcrypto } from "node:crypto";
+import { test } from "node:test";
+import { actionsInShort, permissionOf } from "../src/lib/settings/api_keys";
+import { challengeOf, codeOf, isResponse, newVerifier } from "../src/lib/sso";
+
+Object.defineProperty(globalThis, "crypto", { value: webcrypto });
+
+test("the challenge matches the example of RFC 7636", async () => {
+    equal(await challengeOf("dBjftJeZ4CVP-mB92K27uhbUJU1p1r_wW1gFWFOEjXk"), "E9Melhoa2OwvFrEMTJguCHaoeK1t8URWbuGJSstw-cM");
+    equal(/^[\w-]{43}$/.test(newVerifier()), true);
+    equal(newVerifier() === newVerifier(), false);
+});
+
+test("a response has a code, or names its error", () => {
+    const result = (query: string) => {
+        try {
+            return codeOf(new URLSearchParams(query));
+        } catch (error) {
+            return (error as Error).message;
+        }
+    };
+    equal(result("code=a%2Bb&state=s"), "a+b");
+    equal(result("error=access_denied&error_description=Not+assigned&code=a"), "The identity provider refused the login: Not assigned (access_denied)");
+    equal(result("state=s"), "The identity provider sent no code. Log in again.");
+    equal(isResponse(new URLSearchParams("utm_source=mail")), false);
+});
+
+test("a key gets only the visible choices of the form", () => {
+    deepEqual(permissionOf("chosen", ["agent:read"], " agent:group:web, agent:id:001 "), { actions: ["agent:read"], resources: ["agent:group:web", "agent:id:001"] });
+    deepEqual(permissionOf("*:read", ["agent:delete"], "agent:group:web"), { actions: ["*:read"], resources: [] });
+});
+
+test("long lists of actions show whether they only read", () => {
+    const reads = ["agent", "group", "cluster", "rules", "lists"].map((kind) => `${kind}:read`);
+    equal(actionsInShort(reads.slice(1)), undefined);
+    equal(actionsInShort(reads), "5 actions, read only");
+    equal(actionsInShort([...reads, "agent:delete"]), "6 actions");
+});
