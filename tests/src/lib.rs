@@ -11,6 +11,7 @@ mod cluster;
 mod consistency;
 mod deployment;
 mod faults;
+pub mod identity_provider;
 mod machine;
 mod measurements;
 mod receivers;
