@@ -91,6 +91,8 @@ keywords! {
         RestoredNode = "restored_node",
         /// A certificate of a node has expired, or expires soon.
         ExpiringCertificate = "expiring_certificate",
+        /// A node refuses changed certificate files, and still uses the previous ones.
+        RefusedCertificate = "refused_certificate",
         /// Agents reject the `agent.conf` of a group.
         RejectedFile = "rejected_file",
         /// Failures have stopped a command.

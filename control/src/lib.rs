@@ -104,8 +104,8 @@ pub use maintenance_window::{
 pub use notification::{
     AgentListener, CertificateFact, ConditionKey, InterfaceFault, LowDiskSpace, NewNotification, NodeFacts,
     Notification, NotificationKind, NotificationReceiver, NotificationRecord, NotificationText, Notifications,
-    NotifyChange, OpenEnrollment, ReceiverFailure, RecordNotification, RecordRecipients, ReportConditions,
-    ReportedCondition,
+    NotifyChange, OpenEnrollment, ReceiverFailure, RecordNotification, RecordRecipients, RefusedCertificate,
+    ReportConditions, ReportedCondition,
 };
 pub use retention::{Expiry, Retention, RetentionChange, RetentionPolicy, RetentionRecord, RetentionState};
 pub use ruleset::{

@@ -276,6 +276,21 @@ pub struct CertificateFact {
     /// Time until which the certificate is valid.
     #[n(1)]
     pub expires_at: Timestamp,
+    /// Set while the node refuses the changed files of this certificate. It needs
+    /// [`FeatureLevel::V0_3`](crate::FeatureLevel::V0_3).
+    #[n(2)]
+    pub refused: Option<RefusedCertificate>,
+}
+
+/// Changed files of a certificate that a node does not use.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct RefusedCertificate {
+    /// What is wrong with the files.
+    #[n(0)]
+    pub reason: ShortText,
+    /// Time at which the node first refused them.
+    #[n(1)]
+    pub since: Timestamp,
 }
 
 /// All that the state contains about notifications.

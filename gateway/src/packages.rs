@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use muster_control::{AgentInfo, Upgrade};
+use muster_net::Reloadable;
 use reqwest::{Method, Response, StatusCode};
 use sha1::{Digest as _, Sha1};
 use tokio::sync::watch;
@@ -46,12 +47,12 @@ pub struct UpgradeConfig {
     pub at_once: usize,
     /// Certificate authority, in PEM, that agents get before an upgrade to Wazuh 5.x. They then check the certificate of
     /// the port for such agents. With `None`, they do not. Default: none.
-    pub authority: Option<String>,
+    pub authority: Reloadable<Option<String>>,
 }
 
 impl Default for UpgradeConfig {
     fn default() -> Self {
-        Self { directory: None, repository: None, at_once: 16, authority: None }
+        Self { directory: None, repository: None, at_once: 16, authority: Reloadable::default() }
     }
 }
 
@@ -59,7 +60,7 @@ impl Default for UpgradeConfig {
 pub struct Packages {
     sources: Arc<Sources>,
     /// Certificate authority for upgrades to Wazuh 5.x.
-    authority: Option<Package>,
+    authority: Reloadable<Option<String>>,
     known: Arc<Mutex<HashMap<String, Known>>>,
     /// Tasks that load packages, and remove them later. They end with this value.
     loading: Mutex<JoinSet<()>>,
@@ -115,14 +116,13 @@ impl Packages {
     /// Creates an instance that uses these sources.
     pub fn new(config: UpgradeConfig) -> Self {
         let UpgradeConfig { directory, repository, authority, .. } = config;
-        let authority = authority.map(|pem| Package::new(AUTHORITY, pem.into()));
         let sources = Arc::new(Sources { directory, repository });
         Self { sources, authority, known: Arc::default(), loading: Mutex::default() }
     }
 
     /// Returns the certificate authority that an agent gets with this upgrade. Only Wazuh 5.x uses it.
-    pub(crate) fn authority(&self, upgrade: &Upgrade) -> Option<&Package> {
-        self.authority.as_ref().filter(|_| upgrade.installs_wazuh_5())
+    pub(crate) fn authority(&self, upgrade: &Upgrade) -> Option<Package> {
+        self.authority.get().filter(|_| upgrade.installs_wazuh_5()).map(|pem| Package::new(AUTHORITY, pem.into()))
     }
 
     /// Returns the upgrade package for an agent with this agent info, and waits until it is loaded.

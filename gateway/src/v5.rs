@@ -35,4 +35,4 @@ pub use config::{EngineConfig, EnrollmentRules, HttpsGatewayConfig};
 pub use enrollment_lines::{AddressError, EnrollmentLines};
 pub use gateway::{HttpsGateway, StartError};
 pub(crate) use metrics::sample_metrics;
-pub use tls::{TlsError, TlsIdentity};
+pub use tls::{ListenerTls, TlsError, TlsIdentity};

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum_server::tls_rustls::{RustlsAcceptor, RustlsConfig};
+use axum_server::tls_rustls::RustlsAcceptor;
 use axum_server::{Handle, Server};
 use muster_raft::{NodeRpc, NodeRpcHandler, NodeRpcTopic, Replica};
 use prometheus_client::registry::Registry;
@@ -23,10 +23,10 @@ use crate::routes::cluster::rolling_restart;
 use crate::routes::cluster::rolling_restart::RollingRestart;
 use crate::routes::groups::windows::refresh::refresh_zones;
 use crate::routes::proxy::NodeRequestHandler;
-use crate::routes::{AgentPorts, PackageHandler, router};
+use crate::routes::{PackageHandler, router};
 use crate::server::connection_limit::{ConnectionLimiter, Deadline};
 use crate::server::parse_errors::ParseErrorAcceptor;
-use crate::tls::TlsIdentity;
+use crate::tls::ApiTls;
 
 /// Connections that may wait to be accepted, for each address.
 const BACKLOG: u32 = 1024;
@@ -58,15 +58,14 @@ impl Api {
     /// crate that calls it.
     ///
     /// # Errors
-    /// If an address or the certificate cannot be used. In this case, nothing listens.
+    /// If an address cannot be used. In this case, nothing listens.
     pub fn start(
         config: ApiConfig,
         replica: Replica,
         agents: Arc<dyn AgentQueryClient>,
-        tls: &TlsIdentity,
+        tls: &ApiTls,
         registry: Registry,
     ) -> Result<Self, StartError> {
-        let tls = RustlsConfig::from_config(tls.server_config().map_err(StartError::Tls)?);
         let app = Arc::new(App::new(config, replica, agents, registry)?);
         let config = app.config();
         let listen = |address: &SocketAddr| {
@@ -76,7 +75,7 @@ impl Api {
         let metrics = &app.metrics;
         let door = ConnectionLimiter::new(config, metrics);
         let timeout = config.handshake_timeout;
-        let acceptor = RustlsAcceptor::new(tls).handshake_timeout(timeout).acceptor(door);
+        let acceptor = RustlsAcceptor::new(tls.0.clone()).handshake_timeout(timeout).acceptor(door);
         let acceptor = ParseErrorAcceptor(Deadline { acceptor, timeout });
         let service = router(app.clone());
         let mut servers = Vec::with_capacity(listeners.len());
@@ -105,7 +104,7 @@ impl Api {
             serve(replica.node_rpc().with_topic(NodeRpcTopic::Log), Arc::new(config.log.clone())),
             serve(rolling_restart::node_rpc(replica), Arc::new(restarts)),
             serve(replica.node_rpc().with_topic(NodeRpcTopic::Api), Arc::new(NodeRequestHandler::new(app.clone()))),
-            serve(replica.node_rpc().with_topic(NodeRpcTopic::AgentPorts), Arc::new(AgentPorts::of(&config.manager))),
+            serve(replica.node_rpc().with_topic(NodeRpcTopic::AgentPorts), Arc::new(config.manager.clone())),
             serve(
                 replica.node_rpc().with_topic(NodeRpcTopic::Packages),
                 Arc::new(PackageHandler(config.packages.clone())),

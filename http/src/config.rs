@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use muster_control::{AgentVersion, EnrollmentTokenId, EnrollmentTokenSecret, NodeName};
-use muster_net::Balancer;
+use muster_net::{Balancer, Reloadable};
 use tokio_util::sync::CancellationToken;
 
 use crate::node_origin::NodeOrigin;
@@ -81,7 +81,7 @@ pub struct ApiConfig {
     /// Restarts the process when a client requests it.
     pub restart_handler: Arc<dyn RestartHandler>,
     /// Writes enrollment tokens. Default: none, so this node creates no tokens.
-    pub enrollment_lines: Option<Arc<dyn EnrollmentLineWriter>>,
+    pub enrollment_lines: Reloadable<Option<Arc<dyn EnrollmentLineWriter>>>,
     /// Checks upgrade packages. Default: none, so upgrades through this node are not checked before they start.
     pub packages: Option<Arc<dyn PackageCheck>>,
 }
@@ -157,7 +157,7 @@ impl ApiConfig {
             manager: ManagerSettings::default(),
             log: ProcessLog::default(),
             restart_handler: Arc::new(CancellationToken::new()),
-            enrollment_lines: None,
+            enrollment_lines: Reloadable::default(),
             packages: None,
         }
     }

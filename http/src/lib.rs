@@ -63,5 +63,5 @@ pub use process_log::{LogLevel, LogLine, ProcessLog};
 pub use routes::openapi_document;
 pub use routes::watch::record_feed::RecordFeed;
 pub use routes::watch::records::{NotAPosition, Record, RecordBatch, RecordKind, RecordPosition};
-pub use tls::{TlsError, TlsIdentity};
+pub use tls::{ApiTls, TlsError, TlsIdentity};
 pub use upstream::{TrustError, UpstreamConfig, UpstreamError};

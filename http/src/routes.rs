@@ -31,7 +31,6 @@ use muster_api::wazuh;
 use crate::app::App;
 use crate::routes::openapi::registry::Routes;
 use crate::server::middleware;
-pub(crate) use add_command::AgentPorts;
 pub(crate) use commands::packages::PackageHandler;
 
 /// Returns the router with all operations. Unknown paths and methods are reported before the token is checked.

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use axum_server::tls_rustls::RustlsConfig;
 use muster_net::{Identity, IdentityError};
 use rcgen::{CertificateParams, KeyPair};
 use tokio_rustls::rustls::ServerConfig;
@@ -33,7 +34,26 @@ pub enum TlsError {
     Unusable(#[from] IdentityError),
 }
 
+/// Certificate of a running API. Clones share it.
+#[derive(Clone)]
+pub struct ApiTls(pub(crate) RustlsConfig);
+
+impl ApiTls {
+    /// Uses the certificate of `new` for later connections. Open connections stay.
+    pub fn replace(&self, new: &Self) {
+        self.0.reload_from_config(new.0.get_inner());
+    }
+}
+
 impl TlsIdentity {
+    /// Prepares the certificate for [`Api::start`](crate::Api::start).
+    ///
+    /// # Errors
+    /// If the certificate or the key cannot be used.
+    pub fn load(&self) -> Result<ApiTls, TlsError> {
+        self.server_config().map(RustlsConfig::from_config).map(ApiTls)
+    }
+
     /// Generates a self-signed certificate for these names and addresses.
     ///
     /// # Errors
@@ -46,7 +66,7 @@ impl TlsIdentity {
     }
 
     /// Returns the rustls configuration: TLS 1.2 and 1.3, HTTP/1.1.
-    pub(crate) fn server_config(&self) -> Result<Arc<ServerConfig>, TlsError> {
+    fn server_config(&self) -> Result<Arc<ServerConfig>, TlsError> {
         let identity = Identity::from_pem(&self.certificate_pem, &self.key_pem)?;
         let mut config = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
             .with_safe_default_protocol_versions()

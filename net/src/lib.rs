@@ -4,6 +4,7 @@
 //! [`ServerVerifier`] those of servers. All three accept certificates that OpenSSL accepts and rustls does not: see
 //! [`stand_in()`]. [`Balancers`] finds the address of a client behind a load balancer. [`ConnectionLimit`] and
 //! [`LogThrottle`] limit what unauthenticated clients can use up.
+//! [`Reloadable`] passes new certificates to a running part.
 //! [`host`] checks the host names that people write, and [`ephemeral_ports`] reads the range of outgoing ports.
 
 mod agent_verifier;
@@ -16,6 +17,7 @@ pub mod ephemeral_ports;
 pub mod host;
 mod identity;
 mod log_throttle;
+mod reloadable;
 mod server_verifier;
 mod stand_in;
 #[cfg(test)]
@@ -29,5 +31,6 @@ pub use certificate_fault::CertificateFault;
 pub use connection_limit::{ConnectionLimit, ConnectionPermit, client_network};
 pub use identity::{Identity, IdentityError};
 pub use log_throttle::LogThrottle;
+pub use reloadable::Reloadable;
 pub use server_verifier::ServerVerifier;
 pub use stand_in::stand_in;

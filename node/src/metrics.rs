@@ -10,6 +10,7 @@ const STREAM_RECORDS: &str = "muster_stream_records";
 const STREAM_GAPS: &str = "muster_stream_gaps";
 const STREAM_FAILURES: &str = "muster_stream_failures";
 const CERTIFICATE_EXPIRY: &str = "muster_certificate_expiry_timestamp_seconds";
+const CERTIFICATE_REFUSED: &str = "muster_certificate_refused";
 
 /// One label with its value.
 type Label = [(&'static str, &'static str); 1];
@@ -49,13 +50,34 @@ impl StreamMetrics {
     }
 }
 
-/// Adds the expiry of each certificate as a Unix time.
-pub(crate) fn register_certificates(registry: &mut Registry, certificates: &[(&'static str, i64)]) {
-    let expiry = Family::<Label, Gauge>::default();
-    for (name, seconds) in certificates {
-        expiry.get_or_create(&[("certificate", *name)]).set(*seconds);
+/// Metrics of the certificates.
+#[derive(Debug, Default)]
+pub(crate) struct CertificateMetrics {
+    expiry: Family<Label, Gauge>,
+    refused: Family<Label, Gauge>,
+}
+
+impl CertificateMetrics {
+    /// Adds the metrics to `registry`.
+    pub(crate) fn register(&self, registry: &mut Registry) {
+        registry.register(CERTIFICATE_EXPIRY, "Unix time at which a certificate expires", self.expiry.clone());
+        let help = "1 if the node refuses the changed files of a certificate, and uses the previous ones";
+        registry.register(CERTIFICATE_REFUSED, help, self.refused.clone());
     }
-    registry.register(CERTIFICATE_EXPIRY, "Unix time at which a certificate expires", expiry);
+
+    /// Sets the Unix time at which a certificate expires. `None`: the node has no such certificate.
+    pub(crate) fn set_expiry(&self, name: &'static str, end: Option<i64>) {
+        let label = [("certificate", name)];
+        match end {
+            Some(end) => _ = self.expiry.get_or_create(&label).set(end),
+            None => _ = self.expiry.remove(&label),
+        }
+    }
+
+    /// Sets whether the node refuses the files of a certificate.
+    pub(crate) fn set_refused(&self, name: &'static str, is_refused: bool) {
+        self.refused.get_or_create(&[("certificate", name)]).set(is_refused.into());
+    }
 }
 
 /// Returns one sample of each metric that a node can have, in the OpenMetrics text format. The reference of the metrics
@@ -71,7 +93,10 @@ pub fn sample_metrics() -> String {
     streams.set_up("audit", true);
     streams.written("audit", 0, 0);
     streams.failed("audit");
-    register_certificates(&mut registry, &[("api", 0)]);
+    let certificates = CertificateMetrics::default();
+    certificates.register(&mut registry);
+    certificates.set_expiry("api", Some(0));
+    certificates.set_refused("api", false);
     let mut text = String::new();
     prometheus_client::encoding::text::encode(&mut text, &registry).expect("a string accepts all text");
     text
@@ -88,7 +113,9 @@ mod tests {
         metrics.set_up("audit", true);
         metrics.written("audit", 3, 1);
         metrics.failed("events");
-        register_certificates(&mut registry, &[("api", 2_000_000_000)]);
+        let certificates = CertificateMetrics::default();
+        certificates.register(&mut registry);
+        certificates.set_expiry("api", Some(2_000_000_000));
         let mut text = String::new();
         prometheus_client::encoding::text::encode(&mut text, &registry).unwrap();
         for line in [

@@ -1,9 +1,7 @@
 //! Runs one node: starts its parts in order, and stops them in reverse order.
 
-mod agent_listener;
 mod agent_query_adapter;
-mod certificate_expiry;
-mod certificate_reader;
+mod certificates;
 mod cluster_init;
 mod enrollment;
 mod files;

@@ -6,6 +6,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use muster_control::{Agent, AgentListener, CertificateFact, GroupName, Millis, NotificationKind, Shared};
+use muster_net::Reloadable;
 
 /// Configuration of the notifications of one node, with the content of all files.
 #[derive(Clone, Debug, Default)]
@@ -15,9 +16,9 @@ pub struct NotifyConfig {
     /// Receivers. Without any, the node sends nothing.
     pub receivers: Vec<ReceiverConfig>,
     /// Certificates of this node.
-    pub certificates: Vec<CertificateFact>,
+    pub certificates: Reloadable<Vec<CertificateFact>>,
     /// Listener of this node for agents of Wazuh 5.x. `None`: it has none.
-    pub agent_listener: Option<Shared<AgentListener>>,
+    pub agent_listener: Reloadable<Option<Shared<AgentListener>>>,
     /// Address at which other machines can enroll without a password or certificate.
     pub open_enrollment: Option<SocketAddr>,
     /// Largest size of a change, in bytes: see [`Tuning::change_bytes`](muster_raft::Tuning::change_bytes).

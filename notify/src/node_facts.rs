@@ -1,4 +1,4 @@
-//! Reports facts that only this node knows: little disk space, the expiry of its certificates, its listener for
+//! Reports facts that only this node knows: little disk space, the state of its certificates, its listener for
 //! agents of Wazuh 5.x, open enrollment, and the faults of its interfaces to a Wazuh manager.
 
 use std::net::SocketAddr;
@@ -35,10 +35,12 @@ pub(crate) async fn run(
 ) {
     let mut ticks = interval(CHECK_INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut reloads = config.certificates.subscribe();
     loop {
         tokio::select! {
             () = stop.cancelled() => return,
             _ = ticks.tick() => {}
+            Ok(()) = reloads.changed() => {}
             Ok(()) = faults.changed() => sleep(FAULT_DELAY).await,
         }
         // After a restart, the view of this node can be older than its last report.
@@ -50,12 +52,14 @@ pub(crate) async fn run(
         let known = control.notifications().node(node);
         let free_bytes = replica.status().free_disk_bytes;
         let low_disk = low_disk(known, free_bytes, config.limits.disk_space_bytes, replica.now());
-        let (certificates, agent_listener) = (config.certificates.clone(), config.agent_listener.clone());
+        let (certificates, agent_listener) = (config.certificates.get(), config.agent_listener.get());
         let is_supported = control.feature_level() >= FeatureLevel::MANAGER_HOSTS;
         let faults = Some(faults.borrow_and_update().clone()).filter(|faults| is_supported && !faults.is_empty());
         let mut facts = NodeFacts { node, low_disk, certificates, agent_listener, faults, open_enrollment: None };
         if control.feature_level() >= FeatureLevel::V0_3 {
             add_starts(&mut facts, config.open_enrollment, known, replica.now());
+        } else {
+            facts.certificates.iter_mut().for_each(|certificate| certificate.refused = None);
         }
         let Some(facts) = news(known, facts) else { continue };
         let change = Change::Notify(NotifyChange::Node(Shared::new(facts)));
@@ -147,6 +151,7 @@ mod tests {
         let certificate = |secs| CertificateFact {
             name: ShortText::truncated("api.certificate"),
             expires_at: Timestamp::from_secs(secs),
+            refused: None,
         };
         let known = news(None, facts(None, vec![certificate(1)]));
         assert!(news(known.as_ref(), facts(None, vec![certificate(1)])).is_none());

@@ -92,7 +92,7 @@ const fn detail(kind: NotificationKind) -> &'static str {
             "If one more node fails, the cluster accepts no changes. These nodes do not run, or are far behind."
         }
         NotificationKind::LowDiskSpace => "Below raft.disk_reserve, a node accepts no changes. Free disk space.",
-        NotificationKind::ExpiringCertificate => "Replace the certificate and restart the node.",
+        NotificationKind::ExpiringCertificate => "Replace the files of the certificate.",
         NotificationKind::StoppedCommand => "Too many agents failed. The remaining agents do not get the command.",
         NotificationKind::RolledBackChange => {
             "Agents did not confirm it. All members of the group get the previous version."

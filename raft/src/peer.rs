@@ -8,6 +8,7 @@ pub(crate) mod listener;
 mod network;
 mod pace;
 pub(crate) mod pre_vote_order;
+mod probe;
 pub(crate) mod request_metadata;
 mod request_stream;
 pub(crate) mod restore_guard;
@@ -17,6 +18,7 @@ mod tls;
 pub(crate) use client::{PeerClient, Peers, never_arrived};
 pub(crate) use listener::{PeerStream, incoming};
 pub(crate) use network::Network;
+pub(crate) use probe::probe;
 pub(crate) use request_stream::NoResponse;
 #[cfg(test)]
 pub(crate) use snapshot_transfer::receive_snapshot;

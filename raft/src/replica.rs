@@ -1,6 +1,7 @@
 //! The handle for one node of the Raft group: proposals, reads, change feed, status and membership.
 
 mod assembly;
+mod certificates;
 mod current_status;
 pub(crate) mod openraft_config;
 mod parts;

@@ -54,6 +54,7 @@ impl Change {
             Self::Notify(NotifyChange::Report(report)) if has_rolled_back_change(report) => FeatureLevel::V0_3,
             Self::Notify(NotifyChange::Node(facts))
                 if facts.open_enrollment.is_some()
+                    || facts.certificates.iter().any(|certificate| certificate.refused.is_some())
                     || facts.faults.iter().flatten().any(|fault| fault.since.is_some()) =>
             {
                 FeatureLevel::V0_3

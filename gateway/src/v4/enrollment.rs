@@ -14,7 +14,7 @@ mod undo;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
-use muster_net::Balancers;
+use muster_net::{Balancers, Reloadable};
 use muster_raft::Replica;
 use tokio::net::TcpStream;
 use tokio::sync::OwnedSemaphorePermit;
@@ -37,7 +37,7 @@ use crate::v4::metrics::Metrics;
 /// Enrollment server.
 pub(crate) struct Enrollment {
     registrar: Registrar,
-    acceptor: TlsAcceptor,
+    tls: Reloadable<Arc<ServerConfig>>,
     balancers: Balancers,
     peers: Peers,
     guesses: PasswordThrottle,
@@ -51,11 +51,16 @@ pub(crate) struct Enrollment {
 
 impl Enrollment {
     /// Creates a server that uses the certificate of `tls`.
-    pub(crate) fn new(config: GatewayConfig, replica: Replica, tls: Arc<ServerConfig>, metrics: Metrics) -> Arc<Self> {
+    pub(crate) fn new(
+        config: GatewayConfig,
+        replica: Replica,
+        tls: Reloadable<Arc<ServerConfig>>,
+        metrics: Metrics,
+    ) -> Arc<Self> {
         let tasks = TaskTracker::new();
         Arc::new(Self {
             registrar: Registrar::new(config.clone(), replica, tasks.clone()),
-            acceptor: TlsAcceptor::from(tls),
+            tls,
             balancers: Balancers::new("enrollment.balancers", config.enrollment.balancers.clone()),
             peers: Peers::new(config.enrollment.max_per_peer),
             guesses: PasswordThrottle::new(config.enrollment.failed_passwords, config.enrollment.password_block),
@@ -129,7 +134,8 @@ impl Enrollment {
             Err(result) => return (client, result),
         };
         let handlers = (&self.registrar, &self.refusal_log);
-        (client, connection::run(stream, client, handshake_by, &self.acceptor, handlers, config, &self.stop).await)
+        let acceptor = TlsAcceptor::from(self.tls.get());
+        (client, connection::run(stream, client, handshake_by, &acceptor, handlers, config, &self.stop).await)
     }
 
     /// Records the result of a connection.

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use muster_net::Reloadable;
 use muster_raft::Replica;
 use prometheus_client::registry::Registry;
 use tokio::net::UdpSocket;
@@ -92,7 +93,7 @@ impl Gateway {
         config: GatewayConfig,
         replica: Replica,
         registry: &mut Registry,
-        tls: Arc<ServerConfig>,
+        tls: Reloadable<Arc<ServerConfig>>,
     ) -> Result<Self, StartError> {
         let (enrollment_listener, enrollment_address) =
             listen(config.enrollment.listen, config.enrollment.max_in_flight)?;

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use muster_control::{AgentVersion, Force};
-use muster_net::{AgentVerifier, Balancer};
+use muster_net::{AgentVerifier, Balancer, Reloadable};
 use muster_spool::DiskConfig;
 use muster_wazuh::v5::{DEFAULT_PREFIX, EnrollmentKey};
 
@@ -71,7 +71,7 @@ pub struct EnrollmentRules {
     pub password: Option<EnrollmentKey>,
     /// Verifier of the certificate that a new agent needs, unless it has an enrollment token. With `None`, it needs no
     /// certificate.
-    pub verifier: Option<AgentVerifier>,
+    pub verifier: Option<Reloadable<AgentVerifier>>,
     /// Whether this certificate must match the agent's address. Default: no.
     pub verify_host: bool,
     /// Wrong passwords that one client network may send within `password_block`. Zero means no limit. Default: 100.

@@ -109,7 +109,7 @@ impl Registrar {
 
     fn check_certificate(&self, peer: IpAddr, chain: &[CertificateDer<'_>]) -> Result<(), CertificateFault> {
         let Some(verifier) = &self.rules.verifier else { return Ok(()) };
-        verifier.verify(chain, UnixTime::now())?;
+        verifier.get().verify(chain, UnixTime::now())?;
         let is_for_peer = || chain.first().is_some_and(|certificate| is_for_address(certificate, peer));
         if !self.rules.verify_host || is_for_peer() { Ok(()) } else { Err(CertificateFault::OtherAddress) }
     }

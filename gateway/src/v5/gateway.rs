@@ -5,12 +5,12 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use muster_net::Reloadable;
 use muster_raft::Replica;
 use muster_spool::AgentShares;
 use prometheus_client::registry::Registry;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, timeout_at};
-use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
 
 use crate::events::EventForwarder;
@@ -26,7 +26,7 @@ use crate::v5::poll_recorder::PollRecorder;
 use crate::v5::server::Server;
 use crate::v5::service::Service;
 use crate::v5::tasks::Tasks;
-use crate::v5::tls::{TlsError, TlsIdentity};
+use crate::v5::tls::{ListenerTls, TlsError};
 
 /// Error that prevents the start of a gateway.
 #[derive(Debug, thiserror::Error)]
@@ -68,17 +68,15 @@ impl HttpsGateway {
     /// crate that calls it.
     ///
     /// # Errors
-    /// If the address or a certificate cannot be used. In this case, nothing listens.
+    /// If the address cannot be used. In this case, nothing listens.
     pub fn start(
         config: HttpsGatewayConfig,
         replica: Replica,
         registry: &mut Registry,
-        tls: &TlsIdentity,
+        tls: Reloadable<ListenerTls>,
         packages: Arc<Packages>,
         forwarder: Arc<EventForwarder>,
     ) -> Result<Self, StartError> {
-        let acceptor = TlsAcceptor::from(tls.server_config(config.enrollment.verifier.as_ref())?);
-        let authority = tls.published_authority()?;
         let failed = |source| StartError::Listen { address: config.listen, source };
         let socket = bind(config.listen).map_err(failed)?;
         let address = socket.local_addr().map_err(failed)?;
@@ -101,8 +99,8 @@ impl HttpsGateway {
         let (polled, offered) = (Arc::clone(&polls), Arc::clone(&tasks));
         let space = AgentShares::new(config.agent_event_bytes, config.event_bytes);
         let events = Events::new(replica.clone(), polled, offered, forwarder, engine.clone(), space, metrics.clone());
-        let service = Service::new(config.clone(), replica, authority, polls, tasks, events, metrics.clone());
-        let server = Arc::new(Server::new(config, acceptor, service, metrics));
+        let service = Service::new(config.clone(), replica, tls.clone(), polls, tasks, events, metrics.clone());
+        let server = Arc::new(Server::new(config, tls, service, metrics));
         let listening = tokio::spawn(Arc::clone(&server).listen(socket));
         tracing::info!(%address, "listening for Wazuh 5.x agents");
         Ok(Self { server, listening, recorders, stop_recording, engine, address })

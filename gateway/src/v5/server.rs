@@ -10,7 +10,7 @@ use std::time::Duration;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
-use muster_net::{Balancers, ConnectionLimit, ConnectionPermit};
+use muster_net::{Balancers, ConnectionLimit, ConnectionPermit, Reloadable};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep, timeout_at};
 use tokio_io_timeout::TimeoutWriter;
@@ -26,6 +26,7 @@ use crate::v5::client::Client;
 use crate::v5::config::HttpsGatewayConfig;
 use crate::v5::metrics::Metrics;
 use crate::v5::service::Service;
+use crate::v5::tls::ListenerTls;
 
 /// Interval between checks whether the node drains.
 const DRAIN_CHECK_INTERVAL: Duration = Duration::from_millis(200);
@@ -37,7 +38,7 @@ const MAX_HEAD: usize = 16 << 10;
 /// Accepts connections and passes their requests to the service.
 pub(crate) struct Server {
     config: HttpsGatewayConfig,
-    acceptor: TlsAcceptor,
+    tls: Reloadable<ListenerTls>,
     service: Arc<Service>,
     limit: ConnectionLimit,
     balancers: Balancers,
@@ -49,11 +50,16 @@ pub(crate) struct Server {
 
 impl Server {
     /// Creates a server without a socket.
-    pub(crate) fn new(config: HttpsGatewayConfig, acceptor: TlsAcceptor, service: Service, metrics: Metrics) -> Self {
+    pub(crate) fn new(
+        config: HttpsGatewayConfig,
+        tls: Reloadable<ListenerTls>,
+        service: Service,
+        metrics: Metrics,
+    ) -> Self {
         let limit = ConnectionLimit::for_agents(config.max_connections);
         let balancers = Balancers::new("https_agents.balancers", config.balancers.clone());
         let (connections, stop, refusals) = (TaskTracker::new(), CancellationToken::new(), RefusalThrottle::default());
-        Self { config, acceptor, service: Arc::new(service), limit, balancers, refusals, metrics, connections, stop }
+        Self { config, tls, service: Arc::new(service), limit, balancers, refusals, metrics, connections, stop }
     }
 
     /// Accepts connections until [`Server::stop`]. While the node drains, the port is closed. Agents and load balancers
@@ -137,7 +143,7 @@ impl Server {
         _ = stream.set_nodelay(true);
         let mut stream = TimeoutWriter::new(stream);
         stream.set_timeout(Some(self.config.write_within));
-        let handshake = timeout_at(handshake_by, self.acceptor.accept(Box::pin(stream)));
+        let handshake = timeout_at(handshake_by, TlsAcceptor::from(self.tls.get().server).accept(Box::pin(stream)));
         let stream = tokio::select! {
             stream = handshake => match stream {
                 Ok(Ok(stream)) => stream,

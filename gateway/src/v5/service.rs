@@ -8,6 +8,7 @@ use hyper::body::Incoming;
 use hyper::header::{DATE, HeaderValue};
 use hyper::{HeaderMap, Request, Response, StatusCode};
 use muster_control::PollKind;
+use muster_net::Reloadable;
 use muster_raft::Replica;
 use muster_spool::AgentShares;
 use muster_wazuh::v5::{
@@ -32,7 +33,7 @@ use crate::v5::request_body;
 use crate::v5::request_body::encoding;
 use crate::v5::response;
 use crate::v5::tasks::Tasks;
-use crate::v5::tls::PublishedAuthority;
+use crate::v5::tls::{ListenerTls, PublishedAuthority};
 
 /// Header with the version of the protocol.
 const PROTOCOL_VERSION: &str = "protocol-version";
@@ -46,7 +47,7 @@ pub(crate) struct Service {
     connections: AgentShares,
     refusals: RefusalThrottle,
     registrar: Registrar,
-    authority: PublishedAuthority,
+    tls: Reloadable<ListenerTls>,
     settings: Settings,
     files: Arc<GroupFiles>,
     polls: Arc<PollRecorder>,
@@ -60,7 +61,7 @@ impl Service {
     pub(crate) fn new(
         config: HttpsGatewayConfig,
         replica: Replica,
-        authority: PublishedAuthority,
+        tls: Reloadable<ListenerTls>,
         polls: Arc<PollRecorder>,
         tasks: Arc<Tasks>,
         events: Events,
@@ -76,7 +77,7 @@ impl Service {
             files: events.files(),
             config,
             replica,
-            authority,
+            tls,
             polls,
             tasks,
             events,
@@ -160,13 +161,13 @@ impl Service {
     }
 
     fn authority(&self) -> Response<Pieces> {
-        match &self.authority {
+        match self.tls.get().authority {
             PublishedAuthority::Missing => response::refusal(&RequestError::NoFile),
             PublishedAuthority::Mismatch => {
                 response::json(StatusCode::SERVICE_UNAVAILABLE, &json!({ "error": "ca_mismatch" }))
             }
             PublishedAuthority::Certificate(pem) => {
-                let mut response = response::bytes(StatusCode::OK, "application/x-pem-file", pem.clone());
+                let mut response = response::bytes(StatusCode::OK, "application/x-pem-file", pem);
                 response.headers_mut().insert("wazuh-ca-generation", HeaderValue::from_static("0"));
                 response
             }

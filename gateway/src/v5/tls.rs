@@ -70,11 +70,26 @@ pub(crate) enum PublishedAuthority {
     Certificate(Bytes),
 }
 
+/// Certificate and authority of the listener, ready for connections.
+#[derive(Clone)]
+pub struct ListenerTls {
+    pub(crate) server: Arc<ServerConfig>,
+    pub(crate) authority: PublishedAuthority,
+}
+
 impl TlsIdentity {
+    /// Prepares the certificate for a listener. With a `verifier`, the listener asks agents for a certificate.
+    ///
+    /// # Errors
+    /// If a certificate or the key cannot be used.
+    pub fn load(&self, verifier: Option<&AgentVerifier>) -> Result<ListenerTls, TlsError> {
+        Ok(ListenerTls { server: self.server_config(verifier)?, authority: self.published_authority()? })
+    }
+
     /// Returns the rustls configuration: only TLS 1.3, because agents refuse all earlier versions.
     ///
     /// With a `verifier`, the listener asks agents for a certificate. Only an enrollment depends on it.
-    pub(crate) fn server_config(&self, verifier: Option<&AgentVerifier>) -> Result<Arc<ServerConfig>, TlsError> {
+    fn server_config(&self, verifier: Option<&AgentVerifier>) -> Result<Arc<ServerConfig>, TlsError> {
         let identity = Identity::from_pem(&self.certificate_pem, &self.key_pem)?;
         let builder = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
             .with_protocol_versions(&[&TLS13])
@@ -91,7 +106,7 @@ impl TlsIdentity {
     }
 
     /// Returns the authorities for agents, after checking that one of them signed the listener's certificate.
-    pub(crate) fn published_authority(&self) -> Result<PublishedAuthority, TlsError> {
+    fn published_authority(&self) -> Result<PublishedAuthority, TlsError> {
         let Some(pem) = &self.authority_pem else { return Ok(PublishedAuthority::Missing) };
         if self.signer()?.is_some() {
             return Ok(PublishedAuthority::Certificate(Bytes::from(pem.clone())));

@@ -5,6 +5,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
 use muster_control::{AgentListener, Force, ShortText, Timestamp};
+use muster_net::Reloadable;
 use serde::{Deserialize, Serialize};
 
 use crate::process_log::LogLevel;
@@ -29,7 +30,7 @@ pub struct ManagerSettings {
     /// Password for enrollment. `None`: agents need none.
     pub enrollment_password: Option<SecretText>,
     /// Certificate for enrollment. `None`: agents cannot check it, because its authority is unknown.
-    pub enrollment_certificate: Option<EnrollmentCertificate>,
+    pub enrollment_certificate: Reloadable<Option<EnrollmentCertificate>>,
     /// Whether agents need a certificate of their own to enroll.
     pub needs_agent_certificate: bool,
     /// Whether an agent that names no address is registered with its source address.
@@ -63,7 +64,7 @@ impl Default for ManagerSettings {
             disconnection_time: Duration::from_secs(900),
             enrollment: everywhere(1515),
             enrollment_password: None,
-            enrollment_certificate: None,
+            enrollment_certificate: Reloadable::default(),
             needs_agent_certificate: false,
             use_source_ip: false,
             verify_host: false,

@@ -22,7 +22,6 @@ use crate::request::query::{Query, required};
 use crate::response::api_response::ApiResponse;
 use crate::response::problem::Problem;
 use servers::Address;
-pub(crate) use servers::AgentPorts;
 use setup::{Password, Setup};
 use shell::Unix;
 

@@ -56,6 +56,7 @@ pub(super) async fn problems(
         let found = restored_nodes(control, &scopes, &restored)
             .chain(lost_nodes(control, &scopes, &restored, &members))
             .chain(certificates::expiring(control, &scopes, certificate_expiry))
+            .chain(certificates::refused(control, &scopes))
             .chain(open_enrollment::open_enrollment(control, &scopes))
             .chain(manager_interfaces(control, &scopes))
             .chain(rejected_files(control, &scopes))

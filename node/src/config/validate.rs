@@ -21,8 +21,8 @@ use muster_gateway::v4::{
 };
 use muster_http::{ApiConfig, ManagerSettings, ProcessLog};
 use muster_manager::Home;
-use muster_net::Balancer;
 use muster_net::host::{host, host_and_port};
+use muster_net::{Balancer, Reloadable};
 use muster_raft::{MemberConfig, Tuning};
 use muster_spool::DiskConfig;
 use muster_wazuh::v4::enrollment::Password;
@@ -202,7 +202,7 @@ fn api(raw: &RawConfig, node_name: NodeName) -> Result<ApiConfig, ConfigError> {
         manager: ManagerSettings::default(),                 // read from files at startup
         log: ProcessLog::default(),                          // replaced when the log starts
         restart_handler: Arc::new(CancellationToken::new()), // replaced when the node starts
-        enrollment_lines: None,                              // read from files at startup
+        enrollment_lines: Reloadable::default(),             // read from files at startup
         packages: None,                                      // set when the gateway starts
     })
 }
@@ -305,7 +305,7 @@ fn gateway(
             directory: resolve_option("upgrades.directory", &raw.upgrades.directory, base)?,
             repository: repository(raw.upgrades.repository.as_deref())?,
             at_once: at_least("upgrades.at_once", raw.upgrades.at_once, 1)?,
-            authority: None, // from the files of `https_agents`, which are read at the start
+            authority: Reloadable::default(), // from the files of `https_agents`, which are read at the start
         },
         socket_store: None, // it belongs to the process
     })

@@ -14,8 +14,8 @@ use tokio::time::{Instant, timeout_at};
 use tokio_util::sync::CancellationToken;
 
 use super::agent_query_adapter::{AgentQueryAdapter, PackageAdapter};
+use super::certificates::Certificates;
 use super::files::Files;
-use super::https_agents::HttpsAgents;
 use super::kept_socket::KeptSocket;
 use super::lease::Lease;
 use super::manager::ManagerHost;
@@ -23,7 +23,6 @@ use super::stream::Streams;
 use super::{cluster_init, manager, port_check};
 use crate::config::Config;
 use crate::failure::{Exit, Failure};
-use crate::metrics::register_certificates;
 
 /// Time for which the ports for agents and clients stay closed while the cluster has no leader. After it, they open
 /// without a leader. Agents with a known key then get their acks from memory, and clients get status 503 instead of a
@@ -44,6 +43,7 @@ const MOVE_TIMEOUT: Duration = Duration::from_secs(120);
 /// Running node.
 pub(super) struct Node {
     replica: Replica,
+    certificates: Certificates,
     lease: Lease,
     streams: Streams,
     host: ManagerHost,
@@ -69,20 +69,10 @@ impl Node {
         stop: &CancellationToken,
     ) -> Result<Option<Self>, Failure> {
         port_check::check(config)?;
-        let Files {
-            mut agents,
-            enrollment_tls,
-            enrollment_certificate,
-            https_agents,
-            api_tls,
-            upstream,
-            stream_tls,
-            certificates,
-            notify,
-            replica,
-        } = Files::read(config)?;
-        let manager = manager::settings::of(config, &agents, enrollment_certificate);
-        let enrollment_lines = https_agents.as_ref().map(HttpsAgents::enrollment_lines).transpose()?.flatten();
+        let Files { mut agents, https_agents, upstream, mut certificates, notify, replica } = Files::read(config)?;
+        let tls = certificates.ports().clone();
+        let manager = manager::settings::of(config, &agents, tls.enrollment_certificate.clone());
+        let enrollment_lines = tls.enrollment_lines.clone();
         let api = ApiConfig { upstream, manager, log, restart_handler, enrollment_lines, ..config.api.clone() };
         let replica = match Replica::start_until(replica, stop.clone()).await {
             Err(StartError::Stopped) => return Ok(None),
@@ -91,14 +81,18 @@ impl Node {
         let mut lease = Lease::start(replica.clone(), &config.node);
         let opened = async {
             // Before the node has read its log, so that a stream misses none of the changes.
-            let streams = Streams::start(config, stream_tls, &replica)?;
-            wait_for_cluster(config, &replica, &mut lease, stop).await?;
+            let streams = Streams::start(config, tls.stream.clone(), &replica)?;
+            // A node that joins may wait here until it gets other certificates.
+            tokio::select! {
+                ready = wait_for_cluster(config, &replica, &mut lease, stop) => ready?,
+                never = certificates.watch(&replica) => match never {},
+            }
             let mut registry = Registry::default();
             streams.register_metrics(&mut registry);
-            register_certificates(&mut registry, &certificates);
+            certificates.register_metrics(&mut registry);
             let host = ManagerHost::start(config, &mut agents, kept_socket, &replica, &mut registry);
             let notifier = Notifier::start(notify, host.health.subscribe(), &replica, &mut registry)?;
-            let gateway = Gateway::start(agents, replica.clone(), &mut registry, enrollment_tls)?;
+            let gateway = Gateway::start(agents, replica.clone(), &mut registry, tls.enrollment.clone())?;
             let (packages, events) = (gateway.packages(), gateway.event_forwarder());
             lease.report_events(events.received());
             let api = ApiConfig { packages: Some(Arc::new(PackageAdapter(packages.clone()))), ..api };
@@ -108,7 +102,7 @@ impl Node {
                     Some(agents) => Some(agents.start(&replica, &mut registry, packages, events)?),
                     None => None,
                 };
-                match Api::start(api, replica.clone(), agent_queries, &api_tls, registry) {
+                match Api::start(api, replica.clone(), agent_queries, &tls.api, registry) {
                     Ok(api) => Ok((https_gateway, api)),
                     Err(error) => {
                         stop_https(https_gateway, config.node.stop_within).await;
@@ -128,7 +122,18 @@ impl Node {
             Ok((streams, host, notifier, gateway, https_gateway, api)) => {
                 tracing::info!(node_id = %config.node.id, "serving");
                 let stop_within = config.node.stop_within;
-                Ok(Some(Self { replica, lease, streams, host, notifier, gateway, https_gateway, api, stop_within }))
+                Ok(Some(Self {
+                    replica,
+                    certificates,
+                    lease,
+                    streams,
+                    host,
+                    notifier,
+                    gateway,
+                    https_gateway,
+                    api,
+                    stop_within,
+                }))
             }
             Err(failure) => {
                 close(replica, lease, Instant::now() + config.node.stop_within).await;
@@ -144,6 +149,7 @@ impl Node {
             () = stop.cancelled() => None,
             fatal = self.replica.failed() => Some(fatal.into()),
             failure = self.lease.lost() => Some(failure),
+            never = self.certificates.watch(&self.replica) => match never {},
             never = self.host.watch(&self.gateway, self.https_gateway.as_ref()) => match never {},
         }
     }

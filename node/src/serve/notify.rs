@@ -3,10 +3,9 @@
 use std::path::PathBuf;
 
 use muster_cli::input::password_file;
-use muster_control::{AgentListener, CertificateFact, Shared, ShortText, Timestamp};
 use muster_notify::{MailConfig, NotifyConfig, ReceiverAddress, ReceiverConfig, WebhookConfig};
 
-use super::certificate_expiry::setting;
+use super::certificates::Certificates;
 use super::tls::{certificates, of_file};
 use super::warnings::open_enrollment;
 use crate::config::{Config, MailSource, WebhookSource, WebhookUrl};
@@ -23,22 +22,13 @@ pub(crate) fn receivers(config: &Config) -> Result<Vec<ReceiverConfig>, Failure>
     Ok(receivers)
 }
 
-/// Returns the configuration of notifications. `certificates` are those of this node, with their expiry as Unix time.
-pub(super) fn config(
-    config: &Config,
-    receivers: Vec<ReceiverConfig>,
-    certificates: &[(&'static str, i64)],
-    agent_listener: Option<AgentListener>,
-) -> NotifyConfig {
-    let fact = |&(name, end): &(&str, i64)| {
-        let expires_at = Timestamp::from_secs(u64::try_from(end).unwrap_or_default());
-        CertificateFact { name: ShortText::truncated(&setting(name)), expires_at }
-    };
+/// Returns the configuration of notifications.
+pub(super) fn config(config: &Config, receivers: Vec<ReceiverConfig>, certificates: &Certificates) -> NotifyConfig {
     NotifyConfig {
         limits: config.notify.limits.clone(),
         receivers,
-        certificates: certificates.iter().map(fact).collect(),
-        agent_listener: agent_listener.map(Shared::new),
+        certificates: certificates.facts(),
+        agent_listener: certificates.ports().listener_facts.clone(),
         open_enrollment: open_enrollment(config),
         change_bytes: config.peers.tuning.change_bytes,
     }

@@ -20,6 +20,7 @@ use std::time::Duration;
 use anyhow::Context;
 use muster_cli::private_files::create_dir;
 use muster_http::{Record, RecordKind, RecordPosition};
+use muster_net::Reloadable;
 use muster_raft::Replica;
 use prometheus_client::registry::Registry;
 use rustls::ClientConfig;
@@ -91,7 +92,11 @@ impl Streams {
     ///
     /// # Errors
     /// Fails if the data directory is not writable.
-    pub(super) fn start(config: &Config, tls: Option<Arc<ClientConfig>>, replica: &Replica) -> Result<Self, Failure> {
+    pub(super) fn start(
+        config: &Config,
+        tls: Option<Reloadable<Arc<ClientConfig>>>,
+        replica: &Replica,
+    ) -> Result<Self, Failure> {
         let mut streams = Self::default();
         for (name, kind, configured) in
             [("audit", RecordKind::Audit, &config.stream.audit), ("events", RecordKind::Events, &config.stream.events)]
@@ -135,7 +140,7 @@ impl Streams {
     }
 }
 
-fn target(config: &StreamTarget, syslog: Syslog, tls: Option<Arc<ClientConfig>>) -> Box<dyn Target> {
+fn target(config: &StreamTarget, syslog: Syslog, tls: Option<Reloadable<Arc<ClientConfig>>>) -> Box<dyn Target> {
     match config {
         StreamTarget::File(path) => Box::new(FileTarget::new(path.clone())),
         StreamTarget::Datagrams(address) => Box::new(DatagramTarget::new(address.clone(), syslog)),

@@ -11,12 +11,14 @@ use crate::certs::Pair;
 use crate::config::{NodeConfig, TlsFiles};
 use crate::failure::{Exit, Failure};
 
-/// Returns the self-signed certificate from `tls/` in the data directory. Creates it if it is missing.
+/// Returns the files of a self-signed certificate in `tls/` of the data directory. Creates them if they are missing.
 ///
 /// # Errors
 /// Fails if the files cannot be read or created.
-pub(super) fn self_signed(name: &str, node: &NodeConfig) -> Result<Pair, Failure> {
-    certs::keep_self_signed(&own_dir(node), name, &hosts(node)).map_err(|error| Failure::new(Exit::Disk, error))
+pub(super) fn self_signed(name: &str, node: &NodeConfig) -> Result<TlsFiles, Failure> {
+    certs::keep_self_signed(&own_dir(node), name, &hosts(node)).map_err(|error| Failure::new(Exit::Disk, error))?;
+    let key = own_key(name, node);
+    Ok(TlsFiles { certificate: key.with_extension("pem"), key })
 }
 
 /// Returns the path of the private key that the node creates if the configuration names no certificate.

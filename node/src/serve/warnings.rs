@@ -9,7 +9,7 @@ use muster_cli::input::password_file;
 use muster_cli::input::password_file::has_outer_space;
 use time::OffsetDateTime;
 
-use super::{certificate_expiry, tls};
+use super::{certificates, tls};
 use crate::config::{Config, UpstreamPassword, WebhookSource};
 use crate::new_passwords::PASSWORDS;
 
@@ -63,7 +63,7 @@ impl Warning {
     pub(super) fn expiring(config: &Config, certificates: &[(&'static str, i64)]) -> Vec<Self> {
         let now = OffsetDateTime::now_utc();
         let check = |&(name, end): &(&str, i64)| {
-            let (setting, end) = (certificate_expiry::setting(name), OffsetDateTime::from_unix_timestamp(end).ok()?);
+            let (setting, end) = (certificates::setting(name), OffsetDateTime::from_unix_timestamp(end).ok()?);
             if end < now {
                 return Some(Self::Expired(setting, end));
             }

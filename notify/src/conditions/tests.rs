@@ -163,6 +163,7 @@ fn low_disk_and_expiring_certificate_are_conditions() {
     let certificate = |name, days: u64| CertificateFact {
         name: label(name),
         expires_at: Timestamp::from_secs(1_700_000_000 + days * 24 * HOUR),
+        refused: None,
     };
     let low_disk = Some(LowDiskSpace { since: cluster.now, free_bytes: 7 });
     let certificates = vec![certificate("api.certificate", 40), certificate("peers.certificate", 50)];

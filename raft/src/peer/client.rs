@@ -152,6 +152,11 @@ impl Peers {
         &self.counters
     }
 
+    /// Returns the certificates for new connections.
+    pub(crate) fn tls(&self) -> &ClientTls {
+        &self.tls
+    }
+
     /// Returns the check that votes, heartbeats and entries have to pass.
     pub(crate) fn guard(&self) -> &RestoreGuard {
         &self.guard
@@ -195,8 +200,8 @@ impl Peers {
         let connect = |keepalive_interval| {
             let connector = Connector {
                 address: address.to_owned(),
-                // The certificates were read successfully at the start.
-                tls: TlsConnector::from(self.tls.towards(node).expect("the certificates were read at the start")),
+                node,
+                tls: self.tls.clone(),
                 counters: Arc::clone(&self.counters),
             };
             let channel = Endpoint::from_static("http://peer")
@@ -249,7 +254,8 @@ pub(super) fn never_connected(status: &tonic::Status) -> bool {
 #[derive(Clone)]
 struct Connector {
     address: String,
-    tls: TlsConnector,
+    node: NodeId,
+    tls: ClientTls,
     counters: Arc<Counters>,
 }
 
@@ -275,7 +281,8 @@ impl Connector {
         tcp.set_nodelay(true)?;
         SockRef::from(&tcp).set_tcp_user_timeout(Some(UNCONFIRMED_DATA_TIMEOUT))?;
         let name = ServerName::try_from("peer").expect("the name is valid; the verifier checks the node id instead");
-        let tls = self.tls.connect(name, tcp).await?;
+        let connector = TlsConnector::from(self.tls.towards(self.node).map_err(io::Error::other)?);
+        let tls = connector.connect(name, tcp).await?;
         self.counters.peer_connections.increment();
         Ok(TokioIo::new(tls))
     }

@@ -9,7 +9,7 @@ use std::time::Duration;
 use futures_util::Stream;
 use muster_control::NodeId;
 use muster_net::LogThrottle;
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, ReadBuf};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
@@ -21,6 +21,7 @@ use tonic::transport::server::Connected;
 
 use super::certificate::node_in;
 use super::handshake_limit::Handshakes;
+use super::probe::SERVER_NAME as PROBE;
 use super::tls::ServerTls;
 use crate::config::ClusterId;
 use crate::counters::Counters;
@@ -55,7 +56,6 @@ pub(crate) fn incoming(
     let (accepted, stream) = mpsc::channel(HANDSHAKES_MAX);
     let mut handshakes = Handshakes::new(HANDSHAKES_MAX);
     let refusal_log = Arc::new(LogThrottle::new(LOG_INTERVAL));
-    let acceptor = TlsAcceptor::from(tls.0);
     tasks.spawn(async move {
         loop {
             let tcp = tokio::select! {
@@ -71,11 +71,14 @@ pub(crate) fn incoming(
                     continue;
                 }
             };
-            let (acceptor, cluster, accepted) = (acceptor.clone(), cluster.clone(), accepted.clone());
+            let (acceptor, cluster, accepted) = (TlsAcceptor::from(tls.0.get()), cluster.clone(), accepted.clone());
             let monitor = monitor.clone();
             let (counters, refusal_log) = (Arc::clone(&counters), Arc::clone(&refusal_log));
             handshakes.begin(address.ip(), async move {
                 match tokio::time::timeout(HANDSHAKE_TIMEOUT, shake_hands(tcp, acceptor, &cluster)).await {
+                    Ok(Ok((mut tls, _))) if tls.get_ref().1.server_name() == Some(PROBE) => {
+                        tokio::time::timeout(HANDSHAKE_TIMEOUT, tls.shutdown()).await.ok(); // the peer may be gone
+                    }
                     Ok(Ok((tls, caller))) => {
                         let stream = PeerStream { tls, caller, monitor };
                         accepted.send(Ok(stream)).await.ok(); // if the server stops, the connection closes

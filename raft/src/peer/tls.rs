@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use muster_control::NodeId;
+use muster_net::Reloadable;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::verify_server_cert_signed_by_trust_anchor;
 use rustls::crypto::{CryptoProvider, ring, verify_tls12_signature, verify_tls13_signature};
@@ -93,9 +94,9 @@ impl Material {
     }
 }
 
-/// TLS configuration for incoming connections.
+/// TLS configuration for incoming connections. Clones share it.
 #[derive(Clone)]
-pub(crate) struct ServerTls(pub(super) Arc<ServerConfig>);
+pub(crate) struct ServerTls(pub(super) Reloadable<Arc<ServerConfig>>);
 
 impl ServerTls {
     /// # Errors
@@ -117,14 +118,19 @@ impl ServerTls {
             .with_single_cert(chain, key)
             .map_err(|error| unusable("certificate", error))?;
         config.alpn_protocols = vec![ALPN.to_vec()];
-        Ok(Self(Arc::new(config)))
+        Ok(Self(Arc::new(config).into()))
+    }
+
+    /// Uses the certificates of `new` for later connections. These cannot resume an earlier session.
+    pub(crate) fn replace(&self, new: &Self) {
+        self.0.set(new.0.get());
     }
 }
 
-/// TLS configuration for outgoing connections.
+/// TLS configuration for outgoing connections. Clones share it.
 #[derive(Clone)]
 pub(crate) struct ClientTls {
-    tls: PeerTls,
+    tls: Reloadable<PeerTls>,
     cluster: ClusterId,
 }
 
@@ -132,7 +138,7 @@ impl ClientTls {
     /// # Errors
     /// If the certificates or the key are not usable, or not valid at this time. All peers would refuse them.
     pub(crate) fn new(tls: &PeerTls, cluster: &ClusterId) -> Result<Self, StartError> {
-        let this = Self { tls: tls.clone(), cluster: cluster.clone() };
+        let this = Self { tls: tls.clone().into(), cluster: cluster.clone() };
         this.towards(NodeId::new(0))?;
         if let Some(certificate) = Material::read(tls)?.chain.first() {
             check_time(certificate, UnixTime::now()).map_err(|why| unusable("certificate", why))?;
@@ -140,12 +146,17 @@ impl ClientTls {
         Ok(this)
     }
 
+    /// Uses the certificates of `new` for later connections.
+    pub(crate) fn replace(&self, new: &Self) {
+        self.tls.set(new.tls.get());
+    }
+
     /// Returns a TLS configuration that accepts only `node` as the other end.
     ///
     /// # Errors
     /// If the certificates or the key are not usable. [`ClientTls::new`] has already checked this.
     pub(crate) fn towards(&self, node: NodeId) -> Result<Arc<ClientConfig>, StartError> {
-        let Material { provider, roots, chain, key } = Material::read(&self.tls)?;
+        let Material { provider, roots, chain, key } = Material::read(&self.tls.get())?;
         let verifier =
             Arc::new(PeerVerifier { provider: Arc::clone(&provider), roots, cluster: self.cluster.clone(), node });
         let mut config = ClientConfig::builder_with_provider(provider)
@@ -251,10 +262,11 @@ pub(super) mod tests {
     /// Returns for each end whether it accepts the other.
     async fn shake_hands(server: &PeerTls, client: &PeerTls) -> [bool; 2] {
         let server = ServerTls::new(server, &cluster(), NodeId::new(1)).expect("usable");
-        let client = ClientTls { tls: client.clone(), cluster: cluster() }.towards(NodeId::new(1)).expect("usable");
+        let client =
+            ClientTls { tls: client.clone().into(), cluster: cluster() }.towards(NodeId::new(1)).expect("usable");
         let (near, far) = tokio::io::duplex(64 << 10);
         let name = ServerName::try_from("peer").expect("valid");
-        let accepting = TlsAcceptor::from(server.0).accept(far);
+        let accepting = TlsAcceptor::from(server.0.get()).accept(far);
         let (accepted, connected) = tokio::join!(accepting, TlsConnector::from(client).connect(name, near));
         [accepted.is_ok(), connected.is_ok()]
     }

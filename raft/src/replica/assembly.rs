@@ -45,6 +45,7 @@ pub(super) struct Core {
     pub(super) snapshots: SnapshotDir,
     pub(super) space: DiskSpace,
     pub(super) peers: Arc<Peers>,
+    pub(super) server_tls: ServerTls,
     pub(super) pre_votes: PreVoteOrder,
     pub(super) counters: Arc<Counters>,
     pub(super) fatal: FatalSignal,
@@ -65,7 +66,8 @@ pub(super) struct Assembly {
 impl Assembly {
     /// Creates the components. Must be called in the replica's runtime.
     pub(super) fn new(config: ReplicaConfig, core: Core) -> Self {
-        let Core { raft, applied_state, disk, log, snapshots, space, peers, pre_votes, counters, fatal } = core;
+        let Core { raft, applied_state, disk, log, snapshots, space, peers, server_tls, pre_votes, counters, fatal } =
+            core;
         let tuning = &config.tuning;
         let stopping = CancellationToken::new();
         let monitor = RaftMonitor::watch(&raft, config.node_id, fatal.clone(), stopping.clone());
@@ -126,6 +128,8 @@ impl Assembly {
             reads,
             node_rpc,
             guard: peers.guard().clone(),
+            server_tls,
+            client_tls: peers.tls().clone(),
             key_replacement: KeyReplacement::default(),
             disk: space,
             counters,
@@ -140,8 +144,9 @@ impl Assembly {
     }
 
     /// Starts to respond to peers.
-    pub(super) fn serve_peers(&self, listener: TcpListener, tls: ServerTls) {
+    pub(super) fn serve_peers(&self, listener: TcpListener) {
         let Self { parts, disk, .. } = self;
+        let tls = parts.server_tls.clone();
         let ReplicaParts { config, raft, log, monitor, proposer, guard, counters, tasks, .. } = parts;
         let access = PeerAuthorizer {
             cluster: config.cluster_id.clone(),

@@ -19,6 +19,7 @@ use crate::membership::Membership;
 use crate::membership::key_replacement::KeyReplacement;
 use crate::node_rpc::NodeRpc;
 use crate::peer::restore_guard::RestoreGuard;
+use crate::peer::{ClientTls, ServerTls};
 use crate::proposer::Proposer;
 use crate::reads::ReadIndexBatcher;
 use crate::state_machine::AppliedState;
@@ -40,6 +41,8 @@ pub(crate) struct ReplicaParts {
     pub(crate) reads: ReadIndexBatcher,
     pub(crate) node_rpc: NodeRpc,
     pub(crate) guard: RestoreGuard,
+    pub(crate) server_tls: ServerTls,
+    pub(crate) client_tls: ClientTls,
     pub(crate) key_replacement: KeyReplacement,
     pub(crate) disk: DiskSpace,
     pub(crate) counters: Arc<Counters>,

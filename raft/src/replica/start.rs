@@ -155,9 +155,9 @@ async fn begin(
         .map_err(|error| fatal.get().map_or_else(|| StartError::Consensus(error.to_string()), StartError::Failed))?;
 
     let (node_id, generation, store) = (config.node_id, disk.generation, disk.store);
-    let core = Core { raft, applied_state, disk, log, snapshots, space, peers, pre_votes, counters, fatal };
+    let core = Core { raft, applied_state, disk, log, snapshots, space, peers, server_tls, pre_votes, counters, fatal };
     let assembly = Assembly::new(config, core);
-    assembly.serve_peers(listener, server_tls);
+    assembly.serve_peers(listener);
     assembly.spawn_readiness_tasks(log_end);
     assembly.spawn_maintenance_tasks();
     assembly.spawn_election_tasks(led_term);

@@ -37,7 +37,7 @@ pub(super) fn changes() -> Vec<Change> {
     let facts = NodeFacts {
         node: NodeId::new(2),
         low_disk: Some(LowDiskSpace { since: at, free_bytes: 1 << 30 }),
-        certificates: vec![CertificateFact { name: label("api.certificate"), expires_at: at }],
+        certificates: vec![CertificateFact { name: label("api.certificate"), expires_at: at, refused: None }],
         agent_listener: None,
         faults: None,
         open_enrollment: None,

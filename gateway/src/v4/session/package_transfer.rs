@@ -87,7 +87,7 @@ impl Transfer {
         is_needed: &impl Fn() -> bool,
     ) -> TransferResult {
         let Some(authority) = packages.authority(&self.upgrade) else { return TransferResult::Whole };
-        match self.send(authority, steps, is_needed).await {
+        match self.send(&authority, steps, is_needed).await {
             Ok(()) => TransferResult::Whole,
             Err(Stop::Left) => TransferResult::Left,
             Err(Stop::Refused(reason)) => {

@@ -103,7 +103,7 @@ fn token(secret: [u8; 16]) -> Option<(Credential, EnrollmentKey)> {
 async fn start(authority: &Authority, has_password: bool, verify_host: bool) -> Site {
     let site = Site::start_with(1, |config| {
         config.balancers = vec!["127.0.0.1".parse().unwrap()];
-        config.enrollment.verifier = Some(authority.verifier.clone());
+        config.enrollment.verifier = Some(authority.verifier.clone().into());
         config.enrollment.password = has_password.then(|| EnrollmentKey::of_password(PASSWORD));
         config.enrollment.verify_host = verify_host;
     })

@@ -22,7 +22,7 @@ const TIMEOUT: Duration = Duration::from_secs(2);
 
 /// How a node serves agents of Wazuh 4.x. It is the reply to each request of its topic.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct AgentPorts {
+struct AgentPorts {
     channel: u16,
     tcp: bool,
     enrollment: u16,
@@ -30,9 +30,9 @@ pub(crate) struct AgentPorts {
 }
 
 impl AgentPorts {
-    pub(crate) fn of(settings: &ManagerSettings) -> Self {
+    fn of(settings: &ManagerSettings) -> Self {
         let (channel, enrollment) = (settings.channel.port(), settings.enrollment.port());
-        Self { channel, tcp: settings.tcp, enrollment, certificate: settings.enrollment_certificate.clone() }
+        Self { channel, tcp: settings.tcp, enrollment, certificate: settings.enrollment_certificate.get() }
     }
 
     /// Returns the root certificate with which an agent can check this node at an address.
@@ -53,9 +53,11 @@ impl AgentPorts {
     }
 }
 
-impl NodeRpcHandler for AgentPorts {
+impl NodeRpcHandler for ManagerSettings {
     fn reply(&self, _: Bytes, _: Instant) -> BoxFuture<'static, Bytes> {
-        Box::pin(std::future::ready(Bytes::from(serde_json::to_vec(self).expect("all keys are strings"))))
+        Box::pin(std::future::ready(Bytes::from(
+            serde_json::to_vec(&AgentPorts::of(self)).expect("all keys are strings"),
+        )))
     }
 }
 

@@ -54,7 +54,7 @@ fn installer_line(
     id: EnrollmentTokenId,
     secret: EnrollmentTokenSecret,
 ) -> Result<String, Problem> {
-    let Some(lines) = &app.config().enrollment_lines else {
+    let Some(lines) = app.config().enrollment_lines.get() else {
         return Err(Problem::conflict(
             "new agents cannot use a token of this node: set https_agents.listen, and a certificate whose authority \
              the node knows",

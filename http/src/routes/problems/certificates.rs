@@ -1,4 +1,4 @@
-//! Certificates of nodes that have expired or expire soon.
+//! Certificates of nodes that have expired, expire soon, or were not reloaded.
 
 use std::time::Duration;
 
@@ -28,11 +28,30 @@ pub(super) fn expiring<'a>(
                 ("expires", Severity::Warning, Timestamp::from_millis(due).max(node.started_at))
             };
             let (name, at) = (&certificate.name, ApiTimestamp::seconds(certificate.expires_at));
-            let detail = format!("Node {}: {name} {verb} at {at}. Replace it, and restart the node.", node.name);
+            let detail = format!("Node {}: {name} {verb} at {at}. Replace its files.", node.name);
             ClusterProblem {
                 node: Some(node.name.to_string()),
                 ..ClusterProblem::new(ProblemKind::ExpiringCertificate, severity, Some(since), detail)
             }
+        })
+    })
+}
+
+/// Returns the changed files that running nodes refuse. It is a warning until the next start, which may then fail.
+pub(super) fn refused<'a>(control: &'a Control, scopes: &'a ReadScopes) -> impl Iterator<Item = ClusterProblem> + 'a {
+    let running = control.nodes().filter(|node| node.lease_until.is_some());
+    running.filter(|node| scopes.nodes.allows(Resource::Node(&node.name))).flat_map(move |node| {
+        let certificates = control.notifications().node(node.id).map(|facts| &facts.certificates[..]);
+        certificates.unwrap_or_default().iter().filter_map(move |certificate| {
+            let refused = certificate.refused.as_ref()?;
+            let detail = format!(
+                "Node {} keeps its previous {}: {}. Correct the files before the node restarts.",
+                node.name, certificate.name, refused.reason
+            );
+            Some(ClusterProblem {
+                node: Some(node.name.to_string()),
+                ..ClusterProblem::new(ProblemKind::RefusedCertificate, Severity::Warning, Some(refused.since), detail)
+            })
         })
     })
 }

@@ -18,7 +18,7 @@ fn node(port: u16, password: Option<&str>, root: Option<&str>) -> ApiConfig {
         channel: ([0, 0, 0, 0], port).into(),
         enrollment: ([0, 0, 0, 0], port + 1).into(),
         enrollment_password: password.map(Into::into),
-        enrollment_certificate: root.map(certificate),
+        enrollment_certificate: root.map(certificate).into(),
         ..ManagerSettings::default()
     };
     ApiConfig { manager, ..config() }

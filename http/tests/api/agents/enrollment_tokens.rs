@@ -23,7 +23,8 @@ impl EnrollmentLineWriter for Lines {
 }
 
 async fn start() -> Server {
-    Server::start_with(ApiConfig { enrollment_lines: Some(Arc::new(Lines)), ..config() }).await
+    let lines: Arc<dyn EnrollmentLineWriter> = Arc::new(Lines);
+    Server::start_with(ApiConfig { enrollment_lines: Some(lines).into(), ..config() }).await
 }
 
 async fn create(server: &Server, key: &str, body: &Value) -> ApiResponse {

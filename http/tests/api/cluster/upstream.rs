@@ -325,8 +325,13 @@ async fn invalid_upstream_config_fails_at_startup() {
     ] {
         let config = ApiConfig { upstream: Some(upstream), ..config() };
         let identity = TlsIdentity::self_signed(vec![]).unwrap();
-        let started =
-            Api::start(config, server.replica().clone(), server.agents.clone(), &identity, Registry::default());
+        let started = Api::start(
+            config,
+            server.replica().clone(),
+            server.agents.clone(),
+            &identity.load().unwrap(),
+            Registry::default(),
+        );
         assert!(matches!(started, Err(StartError::Upstream(_))));
     }
     server.stop().await;

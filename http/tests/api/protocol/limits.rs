@@ -227,7 +227,8 @@ async fn ipv4_and_ipv6_are_served_on_one_port() {
         let port = TcpListener::bind("[::]:0").await.unwrap().local_addr().unwrap().port();
         let listen = vec![SocketAddr::from(([0; 4], port)), SocketAddr::from(([0; 16], port))];
         let (config, agents) = (ApiConfig { listen, ..config() }, server.agents.clone());
-        second = Api::start(config, server.replica().clone(), agents, &identity, Registry::default()).ok();
+        second =
+            Api::start(config, server.replica().clone(), agents, &identity.load().unwrap(), Registry::default()).ok();
         second.is_some()
     })
     .await;
@@ -246,7 +247,7 @@ async fn port_in_use_is_reported() {
     let listen = vec![server.address];
     let identity = TlsIdentity::self_signed(vec!["localhost".into()]).unwrap();
     let (config, agents) = (ApiConfig { listen, ..config() }, server.agents.clone());
-    let second = Api::start(config, server.replica().clone(), agents, &identity, Registry::default());
+    let second = Api::start(config, server.replica().clone(), agents, &identity.load().unwrap(), Registry::default());
     assert!(matches!(second, Err(StartError::Listen { address, .. }) if address == server.address));
     server.stop().await;
 }

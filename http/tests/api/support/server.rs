@@ -230,7 +230,7 @@ impl Server {
         let identity = TlsIdentity::self_signed(vec!["localhost".into()]).unwrap();
         let agents = Arc::<ScriptedAgents>::default();
         let replica = replicas.local.clone();
-        let api = Api::start(config, replica, agents.clone(), &identity, Registry::default()).unwrap();
+        let api = Api::start(config, replica, agents.clone(), &identity.load().unwrap(), Registry::default()).unwrap();
         let address = api.addresses().next().unwrap();
         Self {
             api: Some(api),
@@ -249,7 +249,7 @@ impl Server {
         let config = ApiConfig { node_name: "node02".parse().unwrap(), ..config };
         let identity = TlsIdentity::self_signed(vec!["localhost".into()]).unwrap();
         let replica = self.replicas.other.clone().expect("the cluster has two nodes");
-        Api::start(config, replica, self.agents.clone(), &identity, Registry::default()).unwrap()
+        Api::start(config, replica, self.agents.clone(), &identity.load().unwrap(), Registry::default()).unwrap()
     }
 
     /// Returns the replica of this node.

@@ -4,6 +4,7 @@ use std::path::Path;
 
 use muster_gateway::v4::GatewayConfig;
 use muster_http::{EnrollmentCertificate, LogLevel, ManagerSettings, SecretText};
+use muster_net::Reloadable;
 use tracing_subscriber::filter::LevelFilter;
 
 use crate::config::{Config, LogFormat};
@@ -12,7 +13,7 @@ use crate::config::{Config, LogFormat};
 pub(crate) fn of(
     config: &Config,
     agents: &GatewayConfig,
-    certificate: Option<EnrollmentCertificate>,
+    certificate: Reloadable<Option<EnrollmentCertificate>>,
 ) -> ManagerSettings {
     let GatewayConfig { enrollment, channel, .. } = agents;
     let password = enrollment.password.as_ref().map(|password| SecretText::from(password.reveal()));

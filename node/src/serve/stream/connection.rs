@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use muster_http::{Record, RecordPosition};
+use muster_net::Reloadable;
 use rustls::pki_types::ServerName;
 use rustls::{CertificateError, ClientConfig, ClientConnection, Stream};
 use socket2::SockRef;
@@ -40,7 +41,7 @@ const CLOSE_TIMEOUT: Duration = Duration::from_millis(500);
 /// Connections as the target of a stream.
 pub(super) struct ConnectionTarget {
     address: String,
-    tls: Option<Arc<ClientConfig>>,
+    tls: Option<Reloadable<Arc<ClientConfig>>>,
     syslog: Syslog,
     connection: Option<Connection>,
     /// Records of the open connection.
@@ -50,14 +51,14 @@ pub(super) struct ConnectionTarget {
 }
 
 impl ConnectionTarget {
-    pub(super) fn new(address: String, tls: Option<Arc<ClientConfig>>, syslog: Syslog) -> Self {
+    pub(super) fn new(address: String, tls: Option<Reloadable<Arc<ClientConfig>>>, syslog: Syslog) -> Self {
         Self { address, tls, syslog, connection: None, sent: None, sent_before: None }
     }
 }
 
 impl Target for ConnectionTarget {
     fn open(&mut self, after: Option<RecordPosition>) -> io::Result<Option<RecordPosition>> {
-        let connection = Connection::open(&self.address, self.tls.clone());
+        let connection = Connection::open(&self.address, self.tls.as_ref().map(Reloadable::get));
         self.connection = Some(connection.map_err(|error| at_target(&self.address, &error))?);
         self.sent = Some(SentRecords::new(after, self.sent_before, Instant::now()));
         Ok(after)

@@ -65,7 +65,7 @@ impl Site {
         adapt(&mut config);
         let mut registry = Registry::default();
         let replica = self.replicas.node(number).clone();
-        let gateway = Gateway::start(config, replica, &mut registry, self.tls.server()).unwrap();
+        let gateway = Gateway::start(config, replica, &mut registry, self.tls.server().into()).unwrap();
         self.gateways.insert(number - 1, (gateway, registry));
     }
 

@@ -209,6 +209,8 @@ fn gateway(
     let mut metrics = Registry::default();
     let packages = Arc::new(Packages::new(shared.upgrades));
     let events = Arc::new(EventForwarder::start(&shared.events, &mut metrics).unwrap());
-    let gateway = HttpsGateway::start(config, replica.clone(), &mut metrics, &tls.identity, packages, events).unwrap();
+    let verifier = config.enrollment.verifier.as_ref().map(|verifier| verifier.get());
+    let tls = tls.identity.load(verifier.as_ref()).unwrap().into();
+    let gateway = HttpsGateway::start(config, replica.clone(), &mut metrics, tls, packages, events).unwrap();
     (gateway, metrics)
 }

@@ -17,7 +17,7 @@ fn at(id: &str) -> Option<RecordPosition> {
 
 fn target(listener: &TcpListener, tls: Option<Arc<ClientConfig>>) -> ConnectionTarget {
     let address = listener.local_addr().unwrap().to_string();
-    ConnectionTarget::new(address, tls, Syslog::new(RecordKind::Audit, "node-1".to_owned()))
+    ConnectionTarget::new(address, tls.map(Reloadable::from), Syslog::new(RecordKind::Audit, "node-1".to_owned()))
 }
 
 /// Reads a message after its length.

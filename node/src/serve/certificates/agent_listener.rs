@@ -10,7 +10,7 @@ use muster_wazuh::v5::DEFAULT_PREFIX;
 use x509_parser::extensions::GeneralName;
 use x509_parser::parse_x509_certificate;
 
-use super::certificate_expiry::ends;
+use super::expiry::ends;
 
 /// Largest number of names of a certificate that are reported to the cluster.
 const MAX_HOSTS: usize = 256;

@@ -2,10 +2,10 @@
 
 use std::path::{Path, PathBuf};
 
-use super::tls;
 use crate::certs::Pair;
 use crate::config::TlsFiles;
 use crate::failure::Failure;
+use crate::serve::tls;
 
 /// Certificates that were already read. Several keys of the configuration can name the same file.
 #[derive(Default)]

@@ -16,11 +16,12 @@ pub(super) fn expiry(chains: &[(&'static str, Option<&str>)]) -> Vec<(&'static s
 }
 
 /// Returns the configuration key of the certificate with this name.
-pub(super) fn setting(name: &str) -> String {
+pub(in crate::serve) fn setting(name: &str) -> String {
     match name {
         "ca" => "peers.ca".to_owned(),
         "agent_ca" => "enrollment.ssl_agent_ca".to_owned(),
         "https_agents_ca" => "https_agents.ca".to_owned(),
+        "stream_ca" => "stream.ca".to_owned(),
         name => format!("{name}.certificate"),
     }
 }
