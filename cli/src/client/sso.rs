@@ -12,7 +12,7 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use clap::Args;
 use muster_api::client::Refusal;
-use muster_api::sso::{FinishSsoLogin, GetLoginMethods, LoginMethods, SsoFinish, SsoStart, StartSsoLogin};
+use muster_api::security::sso::{FinishSsoLogin, GetLoginMethods, LoginMethods, SsoFinish, SsoStart, StartSsoLogin};
 use reqwest::{StatusCode, Url};
 use sha2::{Digest, Sha256};
 
