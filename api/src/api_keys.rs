@@ -18,7 +18,7 @@ operations! {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct NewApiKey {
-    /// Name, unique among the keys of the user: 1 to 64 letters, digits, `.`, `_` and `-`.
+    /// Name, unique among the keys of the user: 1 to 64 letters, digits, `.`, `_`, `%` and `-`.
     pub name: String,
     /// Time until the key expires, such as `12h` or `90d`, at most `365d`. Default: `30d`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -31,9 +31,9 @@ pub struct NewApiKey {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ApiKeyPermission {
-    /// Actions, such as `agent:read`. In a new key, `agent:*`, `*:read` and `*:*` stand for all that match today.
+    /// Actions, such as `agent:read`. `agent:*`, `*:read` and `*:*` stand for all actions that match.
     pub actions: Vec<String>,
-    /// Resources as in policies, such as `agent:group:web`, at most 64. An empty list stands for all.
+    /// Resources as in policies, such as `agent:group:web`. An empty list stands for all.
     #[serde(default)]
     pub resources: Vec<String>,
 }

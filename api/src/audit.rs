@@ -130,6 +130,9 @@ pub struct AuditDetails {
     /// IP address of the client.
     #[schemars(extend("nullable" = true))]
     pub address: Option<String>,
+    /// API key that the request used. Missing for other requests.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub api_key: Option<AuditApiKey>,
     /// The first objects of the request.
     pub objects: Vec<AuditObject>,
     /// Number of further objects.
@@ -168,6 +171,15 @@ keywords! {
     }
 }
 
+/// The API key of a request.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct AuditApiKey {
+    /// Id of the key.
+    pub id: String,
+    /// Name of the key.
+    pub name: String,
+}
+
 /// An object that an audit record names.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct AuditObject {
@@ -204,6 +216,8 @@ keywords! {
         File = "file",
         /// An enrollment token.
         Token = "token",
+        /// An API key.
+        ApiKey = "api_key",
     }
 }
 

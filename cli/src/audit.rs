@@ -28,7 +28,10 @@ const SUGGESTED_FROM: u32 = 1_000;
 
 const COLUMNS: [Column<AuditRecord>; 8] = [
     ("AT", |record| cell(&record.at)),
-    ("USER", |record| cell(&record.user)),
+    ("USER", |record| match record.details.as_ref().and_then(|details| details.api_key.as_ref()) {
+        Some(key) => cell(&format!("{} (key {})", record.user, key.name)),
+        None => cell(&record.user),
+    }),
     ("CHANGE", |record| cell(&record.change)),
     ("TARGET", |record| cell(&record.target)),
     ("REFUSED", |record| cell(&record.refused)),

@@ -61,7 +61,8 @@ impl ClusterArgs {
     ///
     /// Returns `None` if no node responds, or without a valid token of `muster login`: a login needs a majority.
     pub(crate) async fn read_stale<T: DeserializeOwned>(&self, request: Request<T>) -> Option<T> {
-        let access = self.access().ok().filter(|access| access.saved.is_some())?;
+        let access =
+            self.access().ok().filter(|access| access.saved.is_some() || access.credentials.token.is_some())?;
         new_client(access).ok()?.read_stale(request).await
     }
 
@@ -130,9 +131,10 @@ pub(crate) async fn end_login(saved: SavedLogin) -> anyhow::Result<()> {
     new_client(access)?.with_token(saved.token).end_login().await
 }
 
-/// Creates a client, with the token of the saved login if there is one.
+/// Creates a client, with `MUSTER_TOKEN` or the token of the saved login if there is one.
 fn new_client(Access { nodes, ca, credentials, saved }: Access) -> anyhow::Result<Client> {
-    let token = saved.as_ref().map(|saved| saved.token.clone());
+    let token = credentials.token.as_ref().map(|token| token.reveal().to_owned());
+    let token = token.or_else(|| saved.as_ref().map(|saved| saved.token.clone()));
     let client = Client::new(nodes, &ca.pem, ca.source, Session::new(credentials, saved))?;
     Ok(if let Some(token) = token { client.with_token(token) } else { client })
 }

@@ -1,5 +1,6 @@
 //! `muster security`: security settings of a running cluster. The modules have the commands for permissions.
 
+pub mod api_keys;
 pub(crate) mod directory;
 pub(crate) mod links;
 pub mod mappings;
@@ -43,7 +44,7 @@ pub enum SecurityCommand {
     Configure(ConfigureArgs),
     /// Resets the lifetime of tokens to that in the configuration of the nodes, and the RBAC mode to white.
     Reset(ConfirmedArgs),
-    /// Revokes the tokens of all users. Everybody has to log in again.
+    /// Revokes the tokens of all users. Everybody has to log in again. API keys stay valid.
     RevokeTokens(ConfirmedArgs),
 }
 

@@ -101,6 +101,7 @@ impl Control {
             Change::MarkSent(mark) => self.mark_sent(mark, context),
             Change::Receipts(receipts) => self.receipts(receipts, context),
             Change::RevokeTokens(user) => self.revoke_tokens(user, context),
+            Change::ApiKey(change) => self.change_api_key(change, context),
             Change::EndLogin(end) => self.end_login(end, context),
             Change::ImportAgents(import) => self.import_batch(import, context),
             Change::Authored(authored) => self.apply_change(&authored.change, context),

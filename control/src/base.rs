@@ -35,8 +35,8 @@ pub use ids::{
 };
 pub(crate) use journaled_map::JournaledMap;
 pub use refusal::{
-    ConfigRefusal, EnrollmentTokenRefusal, GroupRuleRefusal, MigrationRefusal, QuotaRefusal, Refusal, RulesetRefusal,
-    SecurityRefusal, VersionRefusal, WindowRefusal,
+    ApiKeyRefusal, ConfigRefusal, EnrollmentTokenRefusal, GroupRuleRefusal, MigrationRefusal, QuotaRefusal, Refusal,
+    RulesetRefusal, SecurityRefusal, VersionRefusal, WindowRefusal,
 };
 pub use selector::{AgentSet, Selector};
 pub use shared::Shared;

@@ -342,6 +342,7 @@ impl Control {
     /// Returns the id that stands for this key of this author.
     pub(crate) fn within_author(&self, key: IdempotencyKey, context: &ApplyContext) -> ChangeId {
         let user = context.permissions.user().and_then(|name| self.user(name)).map(|user| user.id);
+        let key = context.permissions.api_key().map_or(key, |api_key| key.of_api_key(api_key.created_in));
         key.within(user, context.run_as.as_deref())
     }
 

@@ -56,12 +56,12 @@ pub use audit::{
     NotAnAuditObject, RequestOrigin, SelectorKind, SubjectKind,
 };
 pub use base::{
-    Action, AgentId, AgentName, AgentSet, AgentVersion, AlertText, BeforeAfter, ChangeId, ClientKey, CommandId,
-    CommitImport, ConfigRefusal, EnrollmentTokenId, EnrollmentTokenRefusal, Epoch, FeatureLevel, Generation, GroupName,
-    GroupRuleRefusal, IdempotencyKey, InvalidText, LogIndex, MessageCounter, MigrationRefusal, Millis, NodeId,
-    NodeName, NotAVersion, NotAnAgentId, NotAnEnrollmentTokenId, ObjectName, PaddedAgentId, PolicyId, QuotaRefusal,
-    Refusal, RegisteredAddress, ResponseName, RoleId, RuleId, RuleText, RulesetRefusal, SecurityRefusal, Selector,
-    Shared, ShortText, Timestamp, UserId, UserName, VersionNumber, VersionRefusal, WindowRefusal,
+    Action, AgentId, AgentName, AgentSet, AgentVersion, AlertText, ApiKeyRefusal, BeforeAfter, ChangeId, ClientKey,
+    CommandId, CommitImport, ConfigRefusal, EnrollmentTokenId, EnrollmentTokenRefusal, Epoch, FeatureLevel, Generation,
+    GroupName, GroupRuleRefusal, IdempotencyKey, InvalidText, LogIndex, MessageCounter, MigrationRefusal, Millis,
+    NodeId, NodeName, NotAVersion, NotAnAgentId, NotAnEnrollmentTokenId, ObjectName, PaddedAgentId, PolicyId,
+    QuotaRefusal, Refusal, RegisteredAddress, ResponseName, RoleId, RuleId, RuleText, RulesetRefusal, SecurityRefusal,
+    Selector, Shared, ShortText, Timestamp, UserId, UserName, VersionNumber, VersionRefusal, WindowRefusal,
 };
 pub use cluster::{
     AR_CONF, DrainNode, InitializeCluster, MaintainNodes, MaintenanceStep, NewUser, Node, NodeRestart, NodeSystem,
@@ -113,9 +113,10 @@ pub use ruleset::{
     RulesetHost, RulesetPath, RulesetRecord, RulesetResult, RulesetTrial, TrialReport, Verdict, list_entry,
 };
 pub use security::{
-    Author, Configure, EndLogin, EndedLogin, FileKind, ImportSecurity, ImportedPolicy, ImportedRole, ImportedRule,
-    ImportedUser, LoginId, Mode, ObjectId, PerObject, Permissions, Policy, PolicyBody, Reconfigure, RefusedObject,
-    Rehash, Resource, Role, Rule, Scope, Security, SecurityChange, SecurityObject, SigningKey, User, UserAccess,
+    ApiKey, ApiKeyChange, ApiKeyHash, ApiKeyId, ApiKeyLabel, Author, Configure, EndLogin, EndedLogin, FileKind,
+    ImportSecurity, ImportedPolicy, ImportedRole, ImportedRule, ImportedUser, KeyGrant, KeyGrants, LoginId, Mode,
+    NewApiKey, NotAnApiKeyId, ObjectId, PerObject, Permissions, Policy, PolicyBody, Reconfigure, RefusedObject, Rehash,
+    Resource, Role, Rule, Scope, Security, SecurityChange, SecurityObject, SigningKey, User, UserAccess,
 };
 pub use session::{
     CloseCause, CloseSession, CloseSessions, KeepaliveTimes, LivenessUpdate, OVERDUE_AFTER, OpenSession, OpenSessions,

@@ -1,11 +1,13 @@
 //! Users, roles, policies and rules, and the permissions that follow from them (`docs/reference/wazuh-api.md`, section 1.14).
 
+mod api_key;
 pub(crate) mod apply;
 mod author;
 mod change;
 mod coverage;
 mod defaults;
 mod import;
+mod key_grants;
 mod login;
 mod outcome;
 mod permission_cache;
@@ -24,11 +26,13 @@ use minicbor::{Decode, Encode};
 
 use crate::base::{Millis, PolicyId, Refusal, RoleId, RuleId, Shared, Timestamp, UserId, UserName};
 
+pub use api_key::{ApiKey, ApiKeyChange, ApiKeyHash, ApiKeyId, ApiKeyLabel, NewApiKey, NotAnApiKeyId};
 pub use author::Author;
 pub use change::{Configure, Reconfigure, Rehash, SecurityChange};
 use coverage::PolicyCoverage;
 pub(crate) use coverage::WorkBudget;
 pub use import::{ImportSecurity, ImportedPolicy, ImportedRole, ImportedRule, ImportedUser};
+pub use key_grants::{KeyGrant, KeyGrants};
 pub(crate) use login::EndedLogins;
 pub use login::{EndLogin, EndedLogin, LoginId};
 pub use outcome::{ObjectId, PerObject, RefusedObject, SecurityObject};
@@ -73,6 +77,7 @@ pub struct Security {
     pub(crate) roles: OrdMap<RoleId, Role>,
     pub(crate) policies: OrdMap<PolicyId, Shared<Policy>>,
     pub(crate) rules: OrdMap<RuleId, Rule>,
+    pub(crate) api_keys: OrdMap<ApiKeyId, Shared<ApiKey>>,
     cache: PermissionCache,
 }
 
@@ -143,6 +148,7 @@ impl Security {
             roles: OrdMap::new(),
             policies: OrdMap::new(),
             rules: OrdMap::new(),
+            api_keys: OrdMap::new(),
             cache: PermissionCache::default(),
         }
     }
@@ -210,12 +216,15 @@ impl Security {
         self.rules.get(&id)
     }
 
-    /// Returns the present permissions of the token's user.
+    /// Returns the present permissions of the token's user, or of the API key. It does not check the expiry.
     ///
     /// # Errors
     ///
     /// [`Refusal::InvalidToken`] if the token is revoked or its user does not exist.
     pub fn permissions_of(&self, author: &Author) -> Result<Permissions, Refusal> {
+        if let Some(key) = &author.api_key {
+            return self.permissions_of_key(key.id); // revocations of tokens do not apply
+        }
         let user = self.users.get(&author.user).ok_or(Refusal::InvalidToken)?;
         let is_revoked = |revoked: Timestamp| author.token_issued_at.as_secs() <= revoked.as_secs();
         if self.last_revocation(user, author.run_as.as_deref()).is_some_and(is_revoked) {

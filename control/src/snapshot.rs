@@ -22,7 +22,7 @@ use crate::maintenance_window::GroupSchedule;
 use crate::notification::NotificationRecord;
 use crate::retention::RetentionRecord;
 use crate::ruleset::RulesetRecord;
-use crate::security::{EndedLogin, Policy, Role, Rule, Security, SecurityHead, SigningKey, User};
+use crate::security::{ApiKey, EndedLogin, Policy, Role, Rule, Security, SecurityHead, SigningKey, User};
 
 /// One part of the state.
 ///
@@ -120,6 +120,9 @@ pub enum Record {
     /// The maintenance windows of a group.
     #[n(36)]
     Windows(#[n(0)] GroupSchedule),
+    /// An API key.
+    #[n(37)]
+    ApiKey(#[n(0)] Shared<ApiKey>),
 }
 
 /// See [`Record::Head`].
@@ -240,6 +243,7 @@ impl Control {
             .chain(self.security.rules.values().cloned().map(Record::Rule))
             .chain(self.security.roles.values().cloned().map(Record::Role))
             .chain(self.security.users.values().cloned().map(Record::User))
+            .chain(self.security.api_keys.values().cloned().map(Record::ApiKey))
             .chain(self.ended_logins.records().map(Record::EndedLogin))
             .chain(self.nodes.values().cloned().map(Record::Node))
             .chain(self.groups.values().cloned().map(Record::Group))
@@ -360,6 +364,7 @@ impl Restore {
             Record::Rule(rule) => _ = control.security.rules.insert(rule.id, rule),
             Record::Role(role) => _ = control.security.roles.insert(role.id, role),
             Record::User(user) => _ = control.security.users.insert(user.name.clone(), user),
+            Record::ApiKey(key) => _ = control.security.api_keys.insert(key.label.id, key),
             Record::EndedLogin(ended) => control.ended_logins.insert(ended),
             Record::Node(node) => {
                 if let Some(due) = node.lease_until {

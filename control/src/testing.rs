@@ -69,7 +69,7 @@ impl Script {
     pub(crate) fn author(&self, name: &str) -> Author {
         let user = name.parse().expect("a user name");
         let (token_issued_at, key_set_at) = (self.control.clock(), self.control.signing_key_set_at());
-        Author { user, token_issued_at, run_as: None, key_set_at }
+        Author { user, token_issued_at, run_as: None, key_set_at, api_key: None }
     }
 
     /// Applies a change of a user, with a token of the next second.

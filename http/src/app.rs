@@ -14,6 +14,7 @@ use tokio_util::sync::CancellationToken;
 use crate::agent_index::IndexCache;
 use crate::agent_query::{AgentQueryClient, AgentQueryError, ComponentQuery};
 use crate::audit_reporter::AuditReporter;
+use crate::auth::api_key::KeyUses;
 use crate::auth::password::{HashError, PasswordClient, Passwords};
 use crate::auth::token::Tokens;
 use crate::config::ApiConfig;
@@ -78,6 +79,7 @@ pub(crate) struct App {
     agents: Arc<dyn AgentQueryClient>,
     pub(crate) audit: Arc<AuditReporter>,
     pub(crate) tokens: Tokens,
+    pub(crate) key_uses: KeyUses,
     pub(crate) passwords: Passwords,
     pub(crate) throttle: LoginThrottle,
     pub(crate) rate: RateLimit,
@@ -110,6 +112,7 @@ impl App {
         Ok(Self {
             audit: Arc::new(AuditReporter::new(replica.clone())),
             tokens: Tokens::new(config.token_lifetime),
+            key_uses: KeyUses::default(),
             passwords: Passwords::new(config.logins_at_once).map_err(StartError::Passwords)?,
             throttle: LoginThrottle::new(LoginLimits {
                 per_user: config.failed_logins,

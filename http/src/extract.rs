@@ -1,5 +1,6 @@
 //! Axum extractors that need the shared state: caller, permissions and body. Also the proposals of changes.
 
+mod api_key;
 pub(crate) mod audit;
 pub(crate) mod body;
 pub(crate) mod propose;

@@ -17,6 +17,7 @@ use muster_cli::login::{LoginArgs, LogoutArgs};
 use muster_cli::problems::ProblemsArgs;
 use muster_cli::ruleset::RulesetCommand;
 use muster_cli::security::SecurityCommand;
+use muster_cli::security::api_keys::ApiKeysCommand;
 use muster_cli::security::mappings::MappingsCommand;
 use muster_cli::security::policies::PoliciesCommand;
 use muster_cli::security::roles::RolesCommand;
@@ -146,6 +147,9 @@ pub(crate) enum Command {
     /// Shows and changes the users of the API.
     #[command(subcommand)]
     Users(UsersCommand),
+    /// Creates, lists and revokes API keys for scripts: see docs/operations/api-keys.md.
+    #[command(subcommand)]
+    ApiKeys(ApiKeysCommand),
     /// Shows and changes roles, which give policies to users.
     #[command(subcommand)]
     Roles(RolesCommand),

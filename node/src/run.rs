@@ -71,6 +71,7 @@ fn run(command: Command) -> Result<(), Failure> {
             Command::RoleMappings(command) => security::mappings::run(&command).await.map_err(Failure::of_request),
             Command::Agents(command) => agents::run(&command).await.map_err(Failure::of_request),
             Command::Commands(command) => commands::run(&command).await.map_err(Failure::of_request),
+            Command::ApiKeys(command) => security::api_keys::run(&command).await.map_err(Failure::of_request),
             Command::Users(command) => users::run(&command).await.map_err(Failure::of_request),
             Command::Audit(args) => audit::run(&args).await.map_err(Failure::from),
             Command::Events(args) => events::run(&args).await.map_err(Failure::of_request),

@@ -42,7 +42,8 @@ pub struct ClusterArgs {
     #[arg(long, value_name = "FILE")]
     pub(crate) ca: Option<PathBuf>,
     /// Name of the API user. Default: the user of `muster login`, or wazuh with --ca. Changes of the cluster need an
-    /// administrator.
+    /// administrator. Without --user and --password-file, an API key in the environment variable MUSTER_TOKEN replaces
+    /// the user.
     #[arg(long, value_name = "NAME")]
     pub(crate) user: Option<String>,
     /// File with the password of the user. Either its first line is the password, or it is the passwords.toml that a
@@ -85,6 +86,30 @@ impl ClusterArgs {
     /// # Errors
     /// Fails if a file is unreadable, or without both `--ca` and `muster login`.
     pub(super) fn access(&self) -> anyhow::Result<Access> {
+        let mut access = self.access_of_user()?;
+        if let Some(token) = self.token()? {
+            (access.credentials.token, access.saved) = (Some(token), None);
+        }
+        Ok(access)
+    }
+
+    /// Returns the token in `MUSTER_TOKEN`, unless an option names other credentials.
+    ///
+    /// # Errors
+    /// Fails if the variable is set, but has no token. A script with a missing secret must not use a stored login.
+    pub(crate) fn token(&self) -> anyhow::Result<Option<Secret>> {
+        let is_used = self.user.is_none() && self.password_file.is_none();
+        let Some(value) = std::env::var_os("MUSTER_TOKEN").filter(|_| is_used) else { return Ok(None) };
+        let value = value.to_string_lossy();
+        let token = value.trim_start_matches('\u{feff}').trim();
+        if token.is_empty() || !token.bytes().all(|byte| byte.is_ascii_graphic()) {
+            let message = "MUSTER_TOKEN is empty, or has more than one word: set it to an API key, or unset it";
+            return Err(UsageError(message.to_owned()).into());
+        }
+        Ok(Some(Secret::new(token.to_owned())))
+    }
+
+    fn access_of_user(&self) -> anyhow::Result<Access> {
         if let Some(file) = &self.ca {
             if self.context.is_some() {
                 return Err(UsageError("--ca ignores all stored logins: remove it, or --context".to_owned()).into());
@@ -131,11 +156,13 @@ pub(super) struct Credentials {
     other_node: Option<String>,
     /// The password, after its first use.
     password: Option<Secret>,
+    /// Value of `MUSTER_TOKEN`. It replaces the user and the password.
+    pub(super) token: Option<Secret>,
 }
 
 impl Credentials {
     fn new(user: &str, password_file: Option<PathBuf>) -> Self {
-        Self { user: user.to_owned(), password_file, other_node: None, password: None }
+        Self { user: user.to_owned(), password_file, other_node: None, password: None, token: None }
     }
 
     /// Returns the password from the file, the environment or the terminal.
@@ -143,6 +170,11 @@ impl Credentials {
     /// # Errors
     /// Fails if the file has no password for the user, or if there is no source.
     pub(super) fn password(&mut self) -> anyhow::Result<Secret> {
+        if self.token.is_some() {
+            let message =
+                "the cluster refused MUSTER_TOKEN: it has expired, was revoked, or belongs to another cluster";
+            return Err(UsageError(message.to_owned()).into());
+        }
         if let Some(password) = &self.password {
             return Ok(password.clone());
         }

@@ -22,8 +22,9 @@ pub async fn run(CommonArgs { output, cluster }: &CommonArgs) -> anyhow::Result<
         None => "none, because --ca is set".to_owned(),
     };
     let nodes = client.nodes();
-    let rows =
-        [("user", cell(&me.username)), ("roles", cell(&roles)), ("context", context), ("nodes", nodes.join(", "))];
+    let has_token = cluster.token()?.is_some();
+    let user = format!("{}{}", cell(&me.username), if has_token { ", by MUSTER_TOKEN" } else { "" });
+    let rows = [("user", user), ("roles", cell(&roles)), ("context", context), ("nodes", nodes.join(", "))];
     let text = aligned(&rows.map(|(name, value)| [name.to_owned(), value]));
     let (context, selected_by) = selected.unzip();
     let value =

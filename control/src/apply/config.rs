@@ -84,7 +84,10 @@ impl Control {
         let mut of_author = ApplyContext::new(context.index, context.now);
         (of_author.run_as, of_author.address) = (held.run_as.clone(), trial.address.clone());
         if let Some(author) = &trial.author {
-            let permissions = self.security.permissions_with(author, held.run_as.as_deref());
+            let permissions = match &trial.api_key {
+                Some(key) => self.security.permissions_of_key_at(key.id, context.now),
+                None => self.security.permissions_with(author, held.run_as.as_deref()),
+            };
             of_author.permissions = permissions.map_err(|refusal| refusal.to_string())?;
         }
         self.after_steps(&held.steps, &of_author).map_err(|RefusedStep { step, refusal }| {

@@ -55,7 +55,8 @@ impl Control {
         outcome: &Outcome,
         context: &ApplyContext,
     ) -> Option<AuditReport> {
-        let report = AuditReport::of_change(&author.user, origin.as_ref(), (change, outcome), [before, self]);
+        let mut report = AuditReport::of_change(&author.user, origin.as_ref(), (change, outcome), [before, self]);
+        report.facts.api_key = author.api_key.clone();
         let has_record = report.refusal != Some(Refusal::InvalidToken)
             && context.outcome_index == context.index
             && !is_open(change, report.refusal)

@@ -63,6 +63,10 @@ impl AuditRecord {
     fn write_chained(&self, AuditDetails { sequence, previous, facts, .. }: &AuditDetails, json: &mut Json) {
         json.raw(r#"{"action":"#).text(facts.action.as_str());
         json.raw(r#","address":"#).optional(facts.address.as_ref());
+        if let Some(key) = &facts.api_key {
+            json.raw(r#","api_key":{"id":"#).text(&key.id.to_string());
+            json.raw(r#","name":"#).text(key.name.as_str()).raw("}");
+        }
         json.raw(r#","at":"#).time(self.at);
         json.raw(r#","change":"#).text(self.change.as_str());
         json.raw(r#","count":"#).number(facts.count);

@@ -4,6 +4,7 @@ use std::str::FromStr;
 
 use crate::audit::{AuditRecord, AuditSubject, SubjectKind as Kind};
 use crate::base::{AgentId, CommandId, LogIndex, ShortText};
+use crate::security::ApiKeyLabel;
 
 /// Object that audit records name. Its text is a kind with an id or a name, such as `agent 001` or `role readonly`.
 ///
@@ -55,6 +56,7 @@ impl FromStr for AuditObject {
             "policy" => (Kind::Policy, number, name),
             "rule" => (Kind::Rule, number, name),
             "file" => (Kind::File, None, name),
+            "api_key" => (Kind::ApiKey, name.clone(), name),
             "token" => (Kind::Token, name, None),
             "command" if number.is_some() => (Kind::Command, number, None),
             "node" if number.is_some() => (Kind::Node, number, None),
@@ -66,14 +68,17 @@ impl FromStr for AuditObject {
 }
 
 impl AuditObject {
-    /// Returns whether a record names the object.
+    /// Returns whether a record names the object. That includes the API key of its request.
     pub fn is_in(&self, record: &AuditRecord) -> bool {
         let Some(facts) = record.facts() else {
             return self.is_named_by(record.index, record.change.as_str(), record.target.as_str());
         };
         let agent = self.id.as_ref().filter(|_| self.kind == Kind::Agent).and_then(|id| id.parse::<AgentId>().ok());
         let has_agent = |(first, last): &(AgentId, AgentId)| agent.is_some_and(|id| (*first..=*last).contains(&id));
-        facts.objects.iter().any(|object| self.is(object)) || facts.more_agents.iter().any(has_agent)
+        let is_key = |key: &ApiKeyLabel| self.is(&AuditSubject::with_id(Kind::ApiKey, key.id, Some(key.name.as_str())));
+        facts.objects.iter().any(|object| self.is(object))
+            || facts.api_key.as_ref().is_some_and(is_key)
+            || facts.more_agents.iter().any(has_agent)
     }
 
     fn is(&self, object: &AuditSubject) -> bool {

@@ -4,6 +4,7 @@ use minicbor::{Decode, Encode};
 
 use crate::audit::AuditHash;
 use crate::base::{AgentId, LogIndex, Refusal, ShortText, Timestamp, UserName};
+use crate::security::ApiKeyLabel;
 
 /// One request of a user of the API or of an analysis daemon, or the count of several ones.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -122,6 +123,9 @@ pub struct AuditFacts {
     /// Time of the first of these requests, if it was before the entry of the record.
     #[n(9)]
     pub since: Option<Timestamp>,
+    /// API key that the request used.
+    #[n(10)]
+    pub api_key: Option<ApiKeyLabel>,
 }
 
 /// An object that a record names.
@@ -215,6 +219,8 @@ words! {
         8 File = "file",
         /// An enrollment token.
         9 Token = "token",
+        /// An API key.
+        10 ApiKey = "api_key",
     }
 }
 

@@ -74,6 +74,7 @@ impl AuditReport {
             selector: None,
             count: 1,
             since: None,
+            api_key: None,
         };
         Self { user, is_run_as: false, change: action, target, refusal: None, kind, facts }
     }
@@ -109,10 +110,11 @@ impl AuditReport {
         self.with_result(AuditResult::Unchanged, UNCHANGED)
     }
 
-    /// Returns whether both have the same user, action and result. One record can then count both.
+    /// Returns whether both have the same user, API key, action and result. One record can then count both.
     pub fn is_like(&self, other: &Self) -> bool {
         (&self.user, self.is_run_as, &self.facts.action, self.facts.result)
             == (&other.user, other.is_run_as, &other.facts.action, other.facts.result)
+            && self.facts.api_key == other.facts.api_key
     }
 
     /// Adds the requests of a report that [is like](Self::is_like) this one. Fields in which they differ become empty.

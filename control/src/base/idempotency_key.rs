@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use minicbor::{Decode, Encode};
 use sha2::{Digest as _, Sha256};
 
-use crate::base::{ChangeId, RoleId, UserId};
+use crate::base::{ChangeId, LogIndex, RoleId, UserId};
 
 /// Name that a client gives to a request: 16 bytes of a hash of the client's text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
@@ -16,6 +16,14 @@ impl IdempotencyKey {
     /// Returns the key for this text.
     pub fn of(text: &str) -> Self {
         Self(head(Sha256::digest(text.as_bytes()).as_slice()))
+    }
+
+    /// Returns the key in the scope of the API key that this entry has created. It gets no outcome of its owner or of
+    /// another API key.
+    pub(crate) fn of_api_key(self, created_in: LogIndex) -> Self {
+        // No text contains the byte 0xff, so no client can name the result.
+        let hash = Sha256::new().chain_update([0xff]).chain_update(self.0).chain_update(created_in.get().to_be_bytes());
+        Self(head(hash.finalize().as_slice()))
     }
 
     /// Returns the key in the scope of one user, and of the roles in the token of a `run_as` login. Different users

@@ -1,5 +1,6 @@
 //! Reasons why a change, or a part of it, was refused.
 
+mod api_key;
 mod config;
 mod enrollment_token;
 mod group_rule;
@@ -14,6 +15,7 @@ use minicbor::{Decode, Encode};
 
 use crate::base::{Action, AgentId};
 
+pub use api_key::ApiKeyRefusal;
 pub use config::ConfigRefusal;
 pub use enrollment_token::EnrollmentTokenRefusal;
 pub use group_rule::GroupRuleRefusal;
@@ -323,6 +325,10 @@ pub enum Refusal {
     #[n(76)]
     #[error(transparent)]
     Config(#[n(0)] ConfigRefusal),
+    /// Refusal about an API key.
+    #[n(77)]
+    #[error(transparent)]
+    ApiKey(#[n(0)] ApiKeyRefusal),
 }
 
 #[cfg(test)]

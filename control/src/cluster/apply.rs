@@ -199,7 +199,7 @@ mod tests {
             let security = script.control.security();
             let user = security.user(&wazuh).expect("one of the first users");
             let token_issued_at = Timestamp::from_secs(security.first_second(user, None, script.control.clock()));
-            Author { user: wazuh.clone(), token_issued_at, run_as: None, key_set_at: None }
+            Author { user: wazuh.clone(), token_issued_at, run_as: None, key_set_at: None, api_key: None }
         };
         let mut issued = fresh(&script);
         let revoke_all = Change::Security(SecurityChange::RevokeAll);

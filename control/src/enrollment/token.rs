@@ -5,6 +5,7 @@ use std::fmt;
 use minicbor::{Decode, Encode};
 
 use crate::base::{EnrollmentTokenId, EnrollmentTokenRefusal, LogIndex, Millis, RoleId, Timestamp, UserName};
+use crate::security::ApiKeyId;
 
 /// Secret part of an enrollment token. Its debug output is `[secret]`.
 #[derive(Clone, Copy, PartialEq, Eq, Encode, Decode)]
@@ -52,6 +53,9 @@ pub struct TokenAuthor {
     /// Roles of a `run_as` login. It is `None` if the user's own roles apply.
     #[n(1)]
     pub run_as: Option<Vec<RoleId>>,
+    /// API key that has created the token. The token ends with it.
+    #[n(2)]
+    pub api_key: Option<ApiKeyId>,
 }
 
 /// Values of a new enrollment token.

@@ -91,7 +91,7 @@ mod tests {
 
     fn author(name: &str) -> Author {
         let user = name.parse().expect("a user name");
-        Author { user, token_issued_at: Timestamp::from_millis(1_000), run_as: None, key_set_at: None }
+        Author { user, token_issued_at: Timestamp::from_millis(1_000), run_as: None, key_set_at: None, api_key: None }
     }
 
     #[test]

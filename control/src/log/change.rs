@@ -23,7 +23,7 @@ use crate::maintenance_window::WindowChange;
 use crate::notification::NotifyChange;
 use crate::retention::RetentionChange;
 use crate::ruleset::RulesetChange;
-use crate::security::{EndLogin, SecurityChange};
+use crate::security::{ApiKeyChange, EndLogin, SecurityChange};
 use crate::session::{CloseSessions, OpenSessions, RecordLiveness, RecordPolls};
 
 /// A proposal to the log.
@@ -182,6 +182,9 @@ pub enum Change {
     /// Applies a plan of the configuration: all of it, or nothing.
     #[n(60)]
     ApplyConfig(#[n(0)] ApplyConfig),
+    /// Creates or revokes an API key, or records its use.
+    #[n(61)]
+    ApiKey(#[n(0)] ApiKeyChange),
 }
 
 impl Change {
@@ -257,6 +260,9 @@ impl Change {
             Self::SetGroupRule(SetGroupRule { rule: None, .. }) => "remove_group_rule",
             Self::MaintenanceWindows(_) => "maintenance_windows",
             Self::ApplyConfig(_) => "apply_config",
+            Self::ApiKey(ApiKeyChange::Create(_)) => "create_api_key",
+            Self::ApiKey(ApiKeyChange::Revoke(_)) => "revoke_api_key",
+            Self::ApiKey(ApiKeyChange::Used(_)) => "use_api_key",
             Self::Ruleset(RulesetChange::Propose(_)) => "change_ruleset",
             Self::Ruleset(RulesetChange::Judge(_)) => "judge_ruleset",
             Self::Ruleset(RulesetChange::Report(_)) => "report_ruleset",

@@ -80,7 +80,8 @@ mod tests {
             assert!(Change::from_bytes(&nested).is_err(), "{depth} keys");
         }
         let user = "wazuh".parse().expect("a user name");
-        let author = Author { user, token_issued_at: Timestamp::from_millis(1), run_as: None, key_set_at: None };
+        let author =
+            Author { user, token_issued_at: Timestamp::from_millis(1), run_as: None, key_set_at: None, api_key: None };
         let authored = idempotent.with_author(author).to_bytes();
         assert!(Change::from_bytes(&authored).is_ok(), "a change with an author can contain a key");
         assert!(Change::from_bytes(&[head, &authored[..]].concat()).is_err());

@@ -12,6 +12,10 @@ impl Change {
     /// Returns the feature level that the log must have before it may contain this change.
     pub fn needs(&self) -> FeatureLevel {
         match self {
+            Self::ApiKey(_) => FeatureLevel::V0_3,
+            Self::Authored(authored) if authored.author.api_key.is_some() => {
+                authored.change.needs().max(FeatureLevel::V0_3)
+            }
             _ if self.extended_name().is_some() => FeatureLevel::LIMITS_AND_AUDIT,
             Self::Authored(authored) if authored.login.is_some() || authored.origin.is_some() => {
                 authored.change.needs().max(FeatureLevel::LIMITS_AND_AUDIT)

@@ -49,6 +49,7 @@ impl Control {
             change: context.index,
             author: context.permissions.user().cloned(),
             is_run_as: context.run_as.is_some(),
+            api_key: context.permissions.api_key_label(),
             address: context.address.clone(),
             is_strict: propose.is_strict,
             hosts: Vec::new(),
@@ -143,7 +144,14 @@ impl Control {
         if self.ruleset.results.len() >= Ruleset::RESULTS_LIMIT {
             self.ruleset.results.pop_front();
         }
-        let result = RulesetResult { change: trial.change, author: trial.author, refusal, host, messages };
+        let result = RulesetResult {
+            change: trial.change,
+            author: trial.author,
+            refusal,
+            host,
+            messages,
+            api_key: trial.api_key,
+        };
         self.ruleset.results.push_back(Shared::new(result));
     }
 

@@ -5,6 +5,7 @@ use minicbor::{Decode, Encode};
 use crate::base::{LogIndex, Millis, NodeId, NodeName, RulesetRefusal, Shared, ShortText, Timestamp, UserName};
 use crate::config::HeldSteps;
 use crate::ruleset::{Ruleset, RulesetEdit, RulesetFiles};
+use crate::security::ApiKeyLabel;
 
 /// A change that waits for the verdict of a host.
 #[derive(Clone, Debug, Encode, Decode)]
@@ -36,6 +37,9 @@ pub struct RulesetTrial {
     /// Steps that take effect together with the edits: see [`ApplyConfig`](crate::ApplyConfig).
     #[n(8)]
     pub(crate) held: Option<HeldSteps>,
+    /// API key of the author.
+    #[n(9)]
+    pub api_key: Option<ApiKeyLabel>,
     /// The edits, with whole files. In a snapshot, each one is a record.
     #[cbor(skip)]
     pub edits: Shared<Vec<RulesetEdit>>,
@@ -113,4 +117,7 @@ pub struct RulesetResult {
     /// Warnings, or the reasons for the refusal.
     #[n(4)]
     pub messages: Vec<ShortText>,
+    /// API key of the author.
+    #[n(5)]
+    pub api_key: Option<ApiKeyLabel>,
 }

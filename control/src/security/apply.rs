@@ -1,6 +1,7 @@
 //! Changes of users, roles, policies and rules, and the token revocations that follow (`docs/reference/wazuh-api.md`, sections
 //! 1.2 and 2.20).
 
+mod api_keys;
 pub(crate) mod authorization;
 mod import;
 mod links;

@@ -3,6 +3,7 @@
 use minicbor::{Decode, Encode};
 
 use crate::base::{LogIndex, RoleId, Timestamp, UserName};
+use crate::security::ApiKeyLabel;
 
 /// A user that a valid token identifies.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -20,4 +21,7 @@ pub struct Author {
     /// [`Control::signing_key_set_at`](crate::Control::signing_key_set_at).
     #[n(3)]
     pub key_set_at: Option<LogIndex>,
+    /// The API key, if the token is one. It alone decides on the permissions.
+    #[n(4)]
+    pub api_key: Option<ApiKeyLabel>,
 }

@@ -10,7 +10,7 @@ use std::cell::Cell;
 use std::collections::BTreeMap;
 
 use crate::base::Action;
-use crate::security::{FileKind, Mode, Pattern, PolicyBody, ResourceKind};
+use crate::security::{FileKind, KeyGrants, Mode, Pattern, PolicyBody, ResourceKind};
 
 /// Limit for the work of all checks in one log entry: less than 0.1 s. Usual policies need a few hundred units for a
 /// check. If nothing is left, permissions count as exceeding. Results of log entries depend on this number.
@@ -31,7 +31,7 @@ impl Default for WorkBudget {
 impl WorkBudget {
     /// Takes this much work and returns `true`. If less is left, it takes all of it and returns `false`, so that later
     /// checks end at once.
-    fn take(&self, work: usize) -> bool {
+    pub(super) fn take(&self, work: usize) -> bool {
         let left = self.0.get().checked_sub(work);
         self.0.set(left.unwrap_or_default());
         left.is_some()
@@ -107,6 +107,13 @@ impl<'a> PolicyCoverage<'a> {
             let theirs = side(theirs, others.get(action).unwrap_or(&none));
             contains(ours, theirs, budget)
         })
+    }
+
+    /// Returns whether the grants of an API key contain these permissions. Returns `false` in doubt, and so in black
+    /// mode.
+    pub(crate) fn is_within(&self, grants: &KeyGrants, budget: &WorkBudget) -> bool {
+        let mut allowing = self.policies.iter().filter(|(_, allows)| *allows);
+        self.mode == Mode::White && allowing.all(|(policy, _)| grants.contain(policy, budget))
     }
 
     fn allows_unmentioned(&self, action: Action) -> bool {

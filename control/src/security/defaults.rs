@@ -220,7 +220,8 @@ mod tests {
         let agents = |role: u64, action| {
             let user = format!("user-{role}").parse().expect("a user name");
             let token_issued_at = crate::base::Timestamp::from_millis(1_000);
-            let author = crate::security::Author { user, token_issued_at, run_as: None, key_set_at: None };
+            let author =
+                crate::security::Author { user, token_issued_at, run_as: None, key_set_at: None, api_key: None };
             let permissions = security.permissions_of(&author).expect("a valid token");
             let may = |own| permissions.authorize(own, Resource::Nothing).is_ok();
             assert_eq!(may(Action::AgentImport), may(Action::ClusterSnapshot));

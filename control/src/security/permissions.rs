@@ -3,8 +3,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::base::{Action, Refusal, Shared, UserName};
-use crate::security::{Mode, Policy, PolicyCoverage, Resource, RolePermissions, Scope, User, WorkBudget};
+use crate::base::{Action, Refusal, Shared, ShortText, UserName};
+use crate::security::{
+    ApiKey, ApiKeyLabel, Mode, Policy, PolicyCoverage, Resource, RolePermissions, Scope, User, WorkBudget,
+};
 
 /// Permissions of a caller: its policies in order, and the default for everything that they do not mention.
 #[derive(Clone, Debug, Default)]
@@ -15,6 +17,8 @@ struct Caller {
     user: UserName,
     speaks_as_reserved: bool,
     roles: Arc<RolePermissions>,
+    /// Limits the permissions of the roles.
+    api_key: Option<Shared<ApiKey>>,
 }
 
 impl Permissions {
@@ -26,7 +30,22 @@ impl Permissions {
     /// Returns the permissions of a user, or those of a `run_as` login through this user.
     pub(super) fn new(user: &User, run_as: bool, roles: Arc<RolePermissions>) -> Self {
         let speaks_as_reserved = user.id.is_reserved() && !run_as;
-        Self(Some(Caller { user: user.name.clone(), speaks_as_reserved, roles }))
+        Self(Some(Caller { user: user.name.clone(), speaks_as_reserved, roles, api_key: None }))
+    }
+
+    /// Returns the part of these permissions that an API key of the user has.
+    pub(super) fn limited_to(self, key: Shared<ApiKey>) -> Self {
+        Self(self.0.map(|caller| Caller { speaks_as_reserved: false, api_key: Some(key), ..caller }))
+    }
+
+    /// Returns the API key of the caller. What a user may do with its own objects, its key may not.
+    pub fn api_key(&self) -> Option<&ApiKey> {
+        self.0.as_ref()?.api_key.as_deref()
+    }
+
+    /// Returns id and name of [`Permissions::api_key`].
+    pub(crate) fn api_key_label(&self) -> Option<ApiKeyLabel> {
+        self.api_key().map(|key| key.label.clone())
     }
 
     /// Returns the user, or `None` for the cluster itself.
@@ -35,14 +54,15 @@ impl Permissions {
     }
 
     /// Returns whether the caller is a reserved user or the cluster itself. A `run_as` login through a reserved user is
-    /// neither.
+    /// neither, and nor is an API key.
     pub(crate) fn is_reserved(&self) -> bool {
         self.0.as_ref().is_none_or(|caller| caller.speaks_as_reserved)
     }
 
-    /// Returns whether the caller is the cluster itself, or an administrator without restrictions by later roles.
+    /// Returns whether the caller is the cluster itself, or an administrator without restrictions by later roles. An
+    /// API key is none.
     pub fn is_administrator(&self) -> bool {
-        self.0.as_ref().is_none_or(|caller| caller.roles.is_administrator)
+        self.0.as_ref().is_none_or(|caller| caller.roles.is_administrator && caller.api_key.is_none())
     }
 
     /// Returns whether the caller has no permission at all, like a user without roles. Returns `false` in doubt.
@@ -51,8 +71,8 @@ impl Permissions {
             && !self.policies().any(|policy| policy.body.allows())
     }
 
-    /// Returns whether the caller has all these permissions. Administrators have all permissions, including unknown
-    /// ones.
+    /// Returns whether the caller's roles have all these permissions. Administrators have all permissions, including
+    /// unknown ones. For an API key, see [`PolicyCoverage::is_within`] too.
     pub(crate) fn contain(&self, permissions: &PolicyCoverage<'_>, budget: &WorkBudget) -> bool {
         self.0.as_ref().is_none_or(|caller| {
             let policies = caller.roles.policies.iter().map(|policy| &policy.body);
@@ -63,7 +83,12 @@ impl Permissions {
 
     /// Returns the resources on which the caller may perform the action.
     pub fn scope(&self, action: Action) -> Scope {
-        self.0.as_ref().map_or_else(|| Scope::everything(action), |caller| caller.roles.scope(action).into_owned())
+        let Some(caller) = &self.0 else { return Scope::everything(action) };
+        caller.roles.scope(action).into_owned().limited_to(self.key_scope(action))
+    }
+
+    fn key_scope(&self, action: Action) -> Option<Scope> {
+        self.api_key()?.grants.scope(action)
     }
 
     /// Checks that the caller may perform an action on a resource.
@@ -72,12 +97,13 @@ impl Permissions {
     ///
     /// If the permission is missing.
     pub fn authorize(&self, action: Action, resource: Resource<'_>) -> Result<(), Refusal> {
-        self.0.as_ref().map_or(Ok(()), |caller| caller.roles.scope(action).authorize(resource))
+        self.0.as_ref().map_or(Ok(()), |caller| caller.roles.scope(action).authorize(resource))?;
+        self.key_scope(action).map_or(Ok(()), |scope| scope.authorize(resource))
     }
 
     /// Returns all actions and resources that the policies mention, and whether they are allowed. The last statement
     /// about a resource counts. A statement about all resources of a kind replaces all earlier statements about that
-    /// kind.
+    /// kind. For an API key, allowed resources are narrowed to those that it names.
     pub fn effective_policies(&self) -> BTreeMap<&str, BTreeMap<&str, bool>> {
         let mut actions: BTreeMap<&str, BTreeMap<&str, bool>> = BTreeMap::new();
         for policy in self.policies() {
@@ -87,6 +113,14 @@ impl Permissions {
                     set_effect(resources, resource.as_str(), policy.body.allows());
                 }
             }
+        }
+        if let Some(key) = self.api_key() {
+            actions.retain(|action, resources| {
+                if let Some(granted) = key.grants.resources(action) {
+                    narrow(resources, &granted);
+                }
+                resources.values().any(|allows| *allows)
+            });
         }
         actions
     }
@@ -100,6 +134,20 @@ impl Permissions {
     fn policies(&self) -> impl Iterator<Item = &Shared<Policy>> {
         self.0.iter().flat_map(|caller| &caller.roles.policies)
     }
+}
+
+/// Replaces the allowed resources by those of them that are granted, as far as their texts show it.
+fn narrow<'a>(resources: &mut BTreeMap<&'a str, bool>, granted: &[&'a ShortText]) {
+    let includes = |wide: &str, part: &str| {
+        wide == part
+            || wide.strip_suffix('*').is_some_and(|kind| part.starts_with(kind))
+            || (wide == "agent:id:*" && part.starts_with("agent:group:"))
+    };
+    let granted = || granted.iter().copied().map(ShortText::as_str);
+    let is_allowed = |part: &&str| resources.iter().any(|(wide, allows)| *allows && includes(wide, part));
+    let narrower: Vec<&str> = granted().filter(is_allowed).collect();
+    resources.retain(|part, allows| !*allows || granted().any(|wide| includes(wide, part)));
+    narrower.into_iter().for_each(|part| _ = resources.entry(part).or_insert(true));
 }
 
 fn set_effect<'a>(resources: &mut BTreeMap<&'a str, bool>, resource: &'a str, allows: bool) {

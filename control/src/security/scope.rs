@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::base::{Action, AgentId, Refusal};
+use crate::base::{Action, AgentId, Refusal, ShortText};
 use crate::security::{FileKind, Pattern, PolicyBody, Resource, ResourceKind, agent_called};
 
 /// Position of a statement, and whether it allows. If several statements match a resource, the last one counts.
@@ -28,6 +28,8 @@ pub struct Scope {
     others: Vec<(Decision, Vec<Pattern>)>,
     /// Position of the last denying and of the last allowing statement.
     last: [Option<usize>; 2],
+    /// Resources of an API key. The action is allowed only where both scopes allow it.
+    limit: Option<Box<Self>>,
 }
 
 impl Scope {
@@ -41,14 +43,30 @@ impl Scope {
             any_member: None,
             others: Vec::new(),
             last: [None; 2],
+            limit: None,
         }
     }
 
     /// Returns the scope that these policies, in order, define for the action.
     pub fn new<'a>(action: Action, base: bool, policies: impl Iterator<Item = &'a PolicyBody>) -> Self {
+        let statements =
+            policies.flat_map(|policy| policy.resources.iter().map(|resource| (resource, policy.allows())));
+        Self::of_statements(action, base, statements)
+    }
+
+    /// Returns the scope that allows the action on these resources, and on no others.
+    pub(super) fn only<'a>(action: Action, resources: impl Iterator<Item = &'a ShortText>) -> Self {
+        Self::of_statements(action, false, resources.map(|resource| (resource, true)))
+    }
+
+    /// Returns the intersection with the resources of an API key. `None` stands for all resources.
+    pub(super) fn limited_to(self, limit: Option<Self>) -> Self {
+        Self { limit: limit.map(Box::new), ..self }
+    }
+
+    fn of_statements<'a>(action: Action, base: bool, statements: impl Iterator<Item = (&'a ShortText, bool)>) -> Self {
         let mut scope = Self { base, ..Self::everything(action) };
-        let decision = policies.flat_map(|policy| policy.resources.iter().map(|resource| (resource, policy.allows())));
-        for (place, (resource, allows)) in decision.enumerate() {
+        for (place, (resource, allows)) in statements.enumerate() {
             let parts: Option<Vec<Pattern>> = resource.as_str().split('&').map(Pattern::parse).collect();
             // No operation uses a resource with an unknown part.
             if let Some(parts) = parts {
@@ -97,7 +115,7 @@ impl Scope {
                 last = Some(*decision);
             }
         }
-        last.map_or(self.base, |(_, allows)| allows)
+        last.map_or(self.base, |(_, allows)| allows) && self.limit.as_ref().is_none_or(|limit| limit.allows(resource))
     }
 
     /// Returns an error if the action is not allowed on this resource.
@@ -107,12 +125,23 @@ impl Scope {
 
     /// Returns whether the action is allowed on an agent whose id is invalid.
     pub fn allows_unknown_agent(&self) -> bool {
-        self.all.get(&ResourceKind::Agent).map_or(self.base, |(_, allows)| *allows)
+        self.allows_unknown(ResourceKind::Agent)
     }
 
     /// Returns whether the action is allowed on a node whose name is invalid.
     pub fn allows_unknown_node(&self) -> bool {
-        self.all.get(&ResourceKind::Node).map_or(self.base, |(_, allows)| *allows)
+        self.allows_unknown(ResourceKind::Node)
+    }
+
+    fn allows_unknown(&self, kind: ResourceKind) -> bool {
+        self.all.get(&kind).map_or(self.base, |(_, allows)| *allows)
+            && self.limit.as_ref().is_none_or(|limit| limit.allows_unknown(kind))
+    }
+
+    /// Returns whether neither the mode nor any statement allows the action.
+    pub(super) fn is_empty(&self) -> bool {
+        let [_, allowed] = self.last;
+        !self.base && allowed.is_none()
     }
 
     /// Returns whether the action is allowed on all agents, so that no single check is necessary. Returns `false` in
@@ -123,7 +152,9 @@ impl Scope {
 
     /// Returns whether the result for an agent can depend on its id, and not only on its groups.
     pub fn names_agents(&self) -> bool {
-        !self.agents.is_empty() || !self.others.is_empty()
+        !self.agents.is_empty()
+            || !self.others.is_empty()
+            || self.limit.as_ref().is_some_and(|limit| limit.names_agents())
     }
 
     /// Returns whether the action is allowed on all groups, existing or not. Returns `false` in doubt.
@@ -137,6 +168,9 @@ impl Scope {
     }
 
     fn has_all(&self, kind: ResourceKind) -> bool {
+        if self.limit.as_ref().is_some_and(|limit| !limit.has_all(kind)) {
+            return false;
+        }
         let [denied, _] = self.last;
         match self.all.get(&kind) {
             Some((place, true)) => denied.is_none_or(|denied| denied < *place),
@@ -148,6 +182,9 @@ impl Scope {
     /// Returns whether the action is allowed on no agent, so that no single check is necessary. Returns `false` in
     /// doubt.
     pub fn has_no_agent(&self) -> bool {
+        if self.limit.as_ref().is_some_and(|limit| limit.has_no_agent()) {
+            return true;
+        }
         let [_, allowed] = self.last;
         match self.all.get(&ResourceKind::Agent) {
             Some((place, false)) => allowed.is_none_or(|allowed| allowed < *place),

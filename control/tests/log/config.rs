@@ -76,7 +76,7 @@ fn action() -> impl Strategy<Value = Action> {
 fn author(log: &Log) -> Author {
     let user = log.control.users().next().expect("the first user").name.clone();
     let token_issued_at = log.now.plus(Millis::from_secs(3_600));
-    Author { user, token_issued_at, run_as: None, key_set_at: log.control.signing_key_set_at() }
+    Author { user, token_issued_at, run_as: None, key_set_at: log.control.signing_key_set_at(), api_key: None }
 }
 
 fn fingerprint(control: &Control) -> ConfigFingerprint {

@@ -248,6 +248,7 @@ fn security_hardening() -> Vec<Change> {
         token_issued_at: Timestamp::from_millis(1_700_000_000_000),
         run_as: None,
         key_set_at: Some(LogIndex::new(40)),
+        api_key: None,
     };
     vec![
         replace(ReplacementCause::Exposed),
@@ -375,6 +376,7 @@ fn changes() -> Vec<Change> {
             token_issued_at: Timestamp::from_millis(1_700_000_000_000),
             run_as: None,
             key_set_at: None,
+            api_key: None,
         }),
         Change::EnrollAgent(enrollment()),
         Change::EnrollAgents(EnrollAgents { enrollments: vec![enrollment(), enrollment()] }),

@@ -270,7 +270,7 @@ fn path(pick: u8) -> FilePath {
 /// Returns an author whose token was issued now. If tokens are revoked, it is invalid for the rest of the second.
 fn author(log: &Log) -> Author {
     let user = "wazuh".parse().expect("a valid user name");
-    Author { user, token_issued_at: log.now, run_as: None, key_set_at: log.control.signing_key_set_at() }
+    Author { user, token_issued_at: log.now, run_as: None, key_set_at: log.control.signing_key_set_at(), api_key: None }
 }
 
 pub(crate) fn initialize(log: &mut Log) {

@@ -101,6 +101,7 @@ fn powerless(log: &mut Log) -> impl Fn(&Log) -> Author + use<> {
         token_issued_at: log.now.plus(Millis::from_secs(60)),
         run_as: None,
         key_set_at: log.control.signing_key_set_at(),
+        api_key: None,
     }
 }
 

@@ -14,6 +14,7 @@ use std::time::Duration;
 use muster_control::{Control, LogIndex, Permissions, Security, SigningKey, User, UserName};
 use rcgen::{KeyPair, PKCS_ECDSA_P256_SHA256};
 
+use crate::auth::api_key::ApiKeyToken;
 use crate::response::problem::Problem;
 use claims::{AUDIENCE, ISSUER};
 pub(crate) use claims::{Claims, RunAs};
@@ -71,6 +72,7 @@ impl Tokens {
             auth_time: None,
             login_id: Some(rand::random::<u64>() >> 11), // 53 bits, so that every JSON parser reads it exactly
             key_set_at: control.signing_key_set_at(),
+            api_key: None,
         };
         self.sign(control, &claims)
     }
@@ -95,6 +97,10 @@ impl Tokens {
 
     /// Returns the user of a token that is valid in this state at `now`.
     pub(crate) fn user(&self, token: &str, control: &Control, now: u64) -> Option<UserName> {
+        if let Some(token) = ApiKeyToken::parse(token) {
+            let key = token.find(control.security()).filter(|key| now < key.expires_at.as_secs());
+            return key.map(|key| key.owner.clone());
+        }
         let claims = self.verify(control, token, now).ok()?;
         self.admit(&claims, control).ok()?;
         claims.user().ok()
@@ -106,6 +112,9 @@ impl Tokens {
     /// # Errors
     /// If the token is not valid any more.
     pub(crate) fn admit(&self, claims: &Claims, control: &Control) -> Result<Permissions, Problem> {
+        if claims.api_key.is_some() {
+            return control.security().permissions_of(&claims.author()?).map_err(|_| invalid());
+        }
         if claims.key_set_at != control.signing_key_set_at() {
             return Err(invalid()); // A former key signed the token.
         }

@@ -59,6 +59,7 @@ pub(super) fn report(
 ) -> AuditReport {
     let mut report = AuditReport::new(kind, author.user.clone(), action, target);
     (report.is_run_as, report.facts.address) = (author.run_as.is_some(), address.cloned());
+    report.facts.api_key = author.api_key.clone();
     report
 }
 

@@ -11,6 +11,7 @@ use muster_control::{
 use muster_raft::View;
 
 use crate::app::App;
+use crate::auth::api_key::ApiKeyToken;
 use crate::auth::header::bearer;
 use crate::auth::token::{Claims, may_have_later_key};
 use crate::extract::audit;
@@ -29,7 +30,7 @@ use crate::server::open_request::OpenRequest;
 /// The extractor checks the signature of the token first, because this needs no read. Then it reads the state and
 /// checks the token against it. Therefore every node rejects a revoked token as soon as the revocation is acknowledged.
 /// A stale read uses the local state, for tokens too. Operations that return secrets therefore call
-/// [`ReadContext::require_linearizable`].
+/// [`ReadContext::require_linearizable`]. A read with an API key is never stale.
 pub(crate) struct ReadContext {
     /// State view that the request reads.
     pub(crate) view: View,
@@ -129,12 +130,12 @@ impl ReadContext {
 
     async fn admit(parts: &Parts, app: &App) -> Result<Self, Problem> {
         let token = bearer(&parts.headers)?;
-        let known = app.replica().view();
+        let (known, api_key) = (app.replica().view(), ApiKeyToken::parse(token));
         let verify = |view: &View| app.tokens.verify(&view.control, token, app.replica().now().as_secs());
-        let claims = match verify(&known) {
+        let claims = match api_key.is_none().then(|| verify(&known)) {
             // This node may not have the key yet, because the cluster was initialized or the key was replaced.
-            Err(_) if may_have_later_key(token, &known.control) => None,
-            verified => Some(verified?),
+            Some(Err(_)) if may_have_later_key(token, &known.control) => None,
+            verified => verified.transpose()?,
         };
         let consistency = consistency(&parts.headers, &parts.method)?;
         if matches!(consistency, Consistency::Pin | Consistency::Pinned(_))
@@ -142,10 +143,14 @@ impl ReadContext {
         {
             return Err(Problem::schema("header 'muster-revision' is not supported for paths below /security"));
         }
-        // The state of this node cannot verify the token, so it cannot serve a stale read either.
-        let needs_newest = claims.is_none() && known.control.signing_key().is_some();
-        let view = app.read(if needs_newest { Consistency::Linearizable } else { consistency }).await?;
-        let claims = claims.map_or_else(|| verify(&view), Ok).map_err(|problem| problem.at(view.index))?;
+        let (claims, view) = if let Some(api_key) = api_key {
+            app.authenticate_key(&api_key).await?
+        } else {
+            // The state of this node cannot verify the token, so it cannot serve a stale read either.
+            let needs_newest = claims.is_none() && known.control.signing_key().is_some();
+            let view = app.read(if needs_newest { Consistency::Linearizable } else { consistency }).await?;
+            (claims.map_or_else(|| verify(&view), Ok).map_err(|problem| problem.at(view.index))?, view)
+        };
         let caller = Self::new(app, &claims, view, consistency)?;
         match consistency {
             Consistency::Linearizable | Consistency::Stale => Ok(caller),

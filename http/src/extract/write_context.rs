@@ -11,6 +11,7 @@ use muster_control::{
 use muster_raft::View;
 
 use crate::app::App;
+use crate::auth::api_key::ApiKeyToken;
 use crate::auth::header::bearer;
 use crate::auth::token::{Claims, may_have_later_key};
 use crate::extract::audit;
@@ -149,15 +150,10 @@ impl WriteContext {
         let token = bearer(&parts.headers)?;
         consistency(&parts.headers, &parts.method)?;
         let request_key = request_key(&parts.headers)?;
-        let mut view = app.replica().view();
-        let verify = |view: &View| app.tokens.verify(&view.control, token, app.replica().now().as_secs());
-        let mut claims = verify(&view);
-        if claims.is_err() && may_have_later_key(token, &view.control) {
-            // This node may not have the key yet, because the cluster was initialized or the key was replaced.
-            view = newest_view(app).await?;
-            claims = verify(&view);
-        }
-        let claims = claims.map_err(|problem| problem.before_change().at(view.index))?;
+        let (claims, view) = match ApiKeyToken::parse(token) {
+            Some(api_key) => app.authenticate_key(&api_key).await.map_err(Problem::before_change)?,
+            None => verify_token(app, token).await?,
+        };
         let path = parts.uri.path();
         let line = match parts.uri.query() {
             _ if request_key.is_none() || path.starts_with("/v1/") => String::new(),
@@ -165,6 +161,10 @@ impl WriteContext {
         };
         let origin = audit::origin(parts);
         let writer = Self { author: claims.author()?, claims, key: request_key, line, identity: None, origin };
+        if writer.author.api_key.is_some() {
+            OpenRequest::admit(&parts.extensions, &writer.author, app.tokens.admit(&writer.claims, &view.control)?)?;
+            return Ok(writer);
+        }
         let security = view.control.security();
         if !app.tokens.is_of_now(&writer.claims, security) {
             // The validity of the token may have changed, and this node may not know it yet.
@@ -172,7 +172,7 @@ impl WriteContext {
         }
         // A token that is revoked here is revoked on all nodes. A token that is valid here may have been revoked since,
         // and users and roles may be newer than this state. The state machine checks both when it applies the change.
-        let Author { user, token_issued_at, run_as, key_set_at: _ } = &writer.author;
+        let Author { user, token_issued_at, run_as, .. } = &writer.author;
         let revoked = security.user(user).and_then(|user| security.last_revocation(user, run_as.as_deref()));
         if revoked.is_some_and(|revoked| token_issued_at.as_secs() <= revoked.as_secs()) {
             return Err(Problem::invalid_token().at(view.index));
@@ -185,6 +185,19 @@ impl WriteContext {
         OpenRequest::admit(&parts.extensions, &writer.author, permissions)?;
         Ok(writer)
     }
+}
+
+/// Returns the claims of a signed token, and the state that has verified it.
+async fn verify_token(app: &App, token: &str) -> Result<(Arc<Claims>, View), Problem> {
+    let mut view = app.replica().view();
+    let verify = |view: &View| app.tokens.verify(&view.control, token, app.replica().now().as_secs());
+    let mut claims = verify(&view);
+    if claims.is_err() && may_have_later_key(token, &view.control) {
+        // This node may not have the key yet, because the cluster was initialized or the key was replaced.
+        view = newest_view(app).await?;
+        claims = verify(&view);
+    }
+    Ok((claims.map_err(|problem| problem.before_change().at(view.index))?, view))
 }
 
 /// Reads the current state before a change. Few writes need it, so the box keeps its future out of all others.

@@ -351,6 +351,7 @@ impl From<Refusal> for ErrorCode {
             | Refusal::RetentionPaused
             | Refusal::UnknownRetention
             | Refusal::ImportIncomplete
+            | Refusal::ApiKey(_)
             | Refusal::Config(_)
             | Refusal::Version(_)
             | Refusal::Window(_)

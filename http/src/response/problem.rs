@@ -96,6 +96,11 @@ impl Problem {
         Self::new(ProblemKind::Denied, Some(ErrorCode::Denied), Refusal::Denied(action).to_string())
     }
 
+    /// The caller may not do this, for another reason than a missing permission for the operation.
+    pub(crate) fn forbidden(detail: impl Into<String>) -> Self {
+        Self::new(ProblemKind::Denied, Some(ErrorCode::Denied), detail)
+    }
+
     /// The client's address is blocked.
     pub(crate) fn blocked() -> Self {
         Self::new(ProblemKind::Denied, Some(ErrorCode::Blocked), ErrorCode::Blocked.message())

@@ -1,5 +1,6 @@
 //! `/security`: users, roles, policies, rules and their links.
 
+pub(super) mod api_keys;
 pub(crate) mod audit;
 pub(super) mod audit_retention;
 mod catalog;

@@ -88,7 +88,8 @@ impl Control {
     pub(super) fn record_step(&mut self, before: &Self, result: (&Change, &Outcome), context: &ApplyContext) {
         let Some(user) = context.permissions.user() else { return };
         let origin = RequestOrigin { address: context.address.clone(), query: None };
-        let report = AuditReport::of_change(user, Some(&origin), result, [before, self]);
+        let mut report = AuditReport::of_change(user, Some(&origin), result, [before, self]);
+        report.facts.api_key = context.permissions.api_key_label();
         self.record(AuditReport { is_run_as: context.run_as.is_some(), ..report }, context);
     }
 

@@ -79,6 +79,7 @@ impl AuditObject {
             | SubjectKind::Policy
             | SubjectKind::Rule
             | SubjectKind::File
+            | SubjectKind::ApiKey
             | SubjectKind::Token => None,
         };
         match known {

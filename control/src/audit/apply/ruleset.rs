@@ -40,6 +40,7 @@ impl AuditReport {
         let report = Self::new(AuditKind::Change, trial.author.clone()?, change, &target);
         let mut report = Self { is_run_as: trial.is_run_as, ..report };
         report.facts.address = trial.address.clone();
+        report.facts.api_key = trial.api_key.clone();
         report.facts.add_edits(&trial.edits);
         // Edits that leave all files as they are need no host.
         Some(if refusal.is_none() && trial.hosts.is_empty() {

@@ -12,7 +12,7 @@ use crate::group_version::NewFiles;
 use crate::log::Change;
 use crate::maintenance_window::WindowMode;
 use crate::ruleset::RulesetChange;
-use crate::security::{ObjectId, SecurityChange};
+use crate::security::{ApiKeyChange, KeyGrant, NewApiKey, ObjectId, SecurityChange};
 
 /// Number of items of a list that the target names. For the others it contains only their number.
 const NAMED: usize = 16;
@@ -56,6 +56,8 @@ pub(in crate::audit) fn described(change: &Change, names: Names<'_>) -> (&'stati
             format!("{word} {}", control.command)
         }
         Change::RevokeTokens(user) => user.to_string(),
+        Change::ApiKey(ApiKeyChange::Create(new)) => api_key_text(new),
+        Change::ApiKey(ApiKeyChange::Revoke(id) | ApiKeyChange::Used(id)) => id.to_string(),
         Change::EndLogin(end) => end.user.to_string(),
         Change::DrainNode(DrainNode { node, drains: true }) => format!("node {node}"),
         Change::DrainNode(DrainNode { node, drains: false }) => format!("node {node}, not any more"),
@@ -182,6 +184,15 @@ pub(super) fn command_text(issue: &IssueCommand, selector: &Selector) -> String 
         (None, None) => String::new(),
     };
     format!("{}{what}: {targets}", issue.kind.as_str())
+}
+
+fn api_key_text(new: &NewApiKey) -> String {
+    let grant = |grant: &KeyGrant| match &grant.resources[..] {
+        [] => listed(&grant.actions),
+        resources => format!("{} on {}", listed(&grant.actions), listed(resources)),
+    };
+    let grants: Vec<_> = new.grants.0.iter().map(grant).collect();
+    format!("{} for {}: {}", new.label.name, new.lifetime.to_short_text(), grants.join("; "))
 }
 
 fn agents(set: &AgentSet) -> String {

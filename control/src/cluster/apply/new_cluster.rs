@@ -47,6 +47,11 @@ impl Control {
         self.removed_nodes = OrdMap::new();
         self.update_ar_conf();
         self.ruleset.hosts = OrdMap::new();
+        if !self.security.api_keys.is_empty() {
+            // The former cluster may have revoked any of them after this state was saved.
+            self.security.api_keys.clear();
+            self.revoke_orphaned_tokens(self.clock);
+        }
         self.staging = Staging::default();
         self.notifications = Notifications::default();
         // A node of the new cluster may have the same id as one of the former cluster, but never had these agents.

@@ -38,16 +38,18 @@ impl Control {
         }
         self.check_token_quota(&context.permissions)?;
         let user = context.permissions.user().filter(|_| self.has_shares());
+        let (key, expires_at) = (context.permissions.api_key(), context.now.plus(new.valid_for));
+        let api_key = key.map(|key| key.label.id);
         let token = EnrollmentToken {
             id: new.id,
             secret: new.secret,
             created_in: context.index,
             created_at: context.now,
-            expires_at: context.now.plus(new.valid_for),
+            expires_at: key.map_or(expires_at, |key| expires_at.min(key.expires_at)),
             max_uses: new.max_uses,
             uses: 0,
             revoked_at: None,
-            author: user.map(|user| TokenAuthor { user: user.clone(), run_as: context.run_as.clone() }),
+            author: user.map(|user| TokenAuthor { user: user.clone(), run_as: context.run_as.clone(), api_key }),
         };
         self.enrollment_tokens.insert(new.id, token);
         Ok(())
@@ -67,7 +69,10 @@ impl Control {
         let valid = || self.enrollment_tokens.values().filter(|token| now < token.ends_at());
         let mut gone: BTreeSet<&TokenAuthor> = valid().filter_map(|token| token.author.as_ref()).collect();
         gone.retain(|author| {
-            let permissions = self.security.permissions_with(&author.user, author.run_as.as_deref());
+            let permissions = match author.api_key {
+                Some(key) => self.security.permissions_of_key(key),
+                None => self.security.permissions_with(&author.user, author.run_as.as_deref()),
+            };
             permissions.and_then(|permissions| permissions.authorize(Action::AgentCreate, Resource::Nothing)).is_err()
         });
         let orphaned = valid().filter(|token| token.author.as_ref().is_some_and(|author| gone.contains(author)));

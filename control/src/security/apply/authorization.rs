@@ -1,7 +1,7 @@
 //! Authorization of the author of a change.
 
 use crate::audit::AuditChange;
-use crate::base::{Action, Refusal};
+use crate::base::{Action, ApiKeyRefusal, Refusal};
 use crate::cluster::{MaintainNodes, MaintenanceStep, ReplacementCause};
 use crate::control::{ApplyContext, Control};
 use crate::group_version::{ChangeGroupFiles, RequireStaging};
@@ -9,21 +9,28 @@ use crate::import::ImportPart;
 use crate::log::{Authored, Change};
 use crate::maintenance_window::WindowChange;
 use crate::ruleset::RulesetChange;
-use crate::security::{Permissions, Resource};
+use crate::security::{ApiKeyChange, Permissions, Resource};
 
 impl Control {
     /// Checks the author at the log index of the change. Therefore a revocation that was acknowledged earlier applies,
     /// whichever node proposed the change.
     pub(crate) fn authorize_author(&self, authored: &Authored) -> Result<Permissions, Refusal> {
+        let permissions = match &authored.author.api_key {
+            Some(key) => self.security.permissions_of_key_at(key.id, self.clock)?,
+            None => self.permissions_of_login(authored)?,
+        };
+        authorize_change(&permissions, &authored.change)?;
+        Ok(permissions)
+    }
+
+    fn permissions_of_login(&self, authored: &Authored) -> Result<Permissions, Refusal> {
         if authored.author.key_set_at != self.key_set_at {
             return Err(Refusal::InvalidToken); // a former key signed the token, so its time of issue proves nothing
         }
         if authored.login.is_some_and(|login| self.has_ended(&authored.author.user, login)) {
             return Err(Refusal::InvalidToken);
         }
-        let permissions = self.security.permissions_of(&authored.author)?;
-        authorize_change(&permissions, &authored.change)?;
-        Ok(permissions)
+        self.security.permissions_of(&authored.author)
     }
 
     /// Checks the author of a change, and puts it into the context.
@@ -50,6 +57,9 @@ pub(crate) fn authorize_change(permissions: &Permissions, change: &Change) -> Re
         Change::ChangeGroupFiles(ChangeGroupFiles { group, .. })
         | Change::RequireStaging(RequireStaging { group, .. }) => {
             permissions.authorize(Action::GroupUpdateConfig, Resource::Group(group))
+        }
+        Change::RevokeTokens(_) | Change::EndLogin(_) if permissions.api_key().is_some() => {
+            Err(ApiKeyRefusal::NoLogin.into())
         }
         Change::RevokeTokens(user) if permissions.user() == Some(user) => Ok(()),
         Change::EndLogin(end) if permissions.user() == Some(&end.user) => Ok(()),
@@ -94,6 +104,7 @@ pub(crate) fn authorize_change(permissions: &Permissions, change: &Change) -> Re
         | Change::ApplyConfig(_)
         | Change::MaintenanceWindows(WindowChange::Set(_) | WindowChange::Remove(_))
         | Change::UndoGroupChange(_)
+        | Change::ApiKey(ApiKeyChange::Create(_) | ApiKeyChange::Revoke(_))
         | Change::Security(_) => Ok(()),
         Change::Tick
         | Change::InitializeCluster(_)
@@ -109,6 +120,7 @@ pub(crate) fn authorize_change(permissions: &Permissions, change: &Change) -> Re
         | Change::Notify(_)
         | Change::Audit(AuditChange::Report(_))
         | Change::RecordPolls(_)
+        | Change::ApiKey(ApiKeyChange::Used(_))
         | Change::EnrollHttpsAgent(_)
         | Change::MaintenanceWindows(WindowChange::RefreshZone(_))
         | Change::Ruleset(RulesetChange::Judge(_) | RulesetChange::Report(_))

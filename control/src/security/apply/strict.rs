@@ -2,6 +2,8 @@
 //!
 //! Without them, the permission to change users is enough to become an administrator: by a new password, an additional
 //! role, a policy or a rule. If permissions are not strict, all functions here return without a check.
+//!
+//! The grants of an API key are always compared, so that it cannot make a credential that is wider than itself.
 
 use crate::base::{FeatureLevel, PolicyId, Refusal, RoleId, RuleId, SecurityRefusal};
 use crate::control::ApplyContext;
@@ -16,12 +18,21 @@ impl Security {
         }
     }
 
+    fn is_strict_for(&self, context: &ApplyContext) -> bool {
+        self.has_strict_permissions() || context.permissions.api_key().is_some()
+    }
+
+    fn caller_has(&self, permissions: &PolicyCoverage<'_>, context: &ApplyContext) -> bool {
+        context.permissions.api_key().is_none_or(|key| permissions.is_within(&key.grants, &context.budget))
+            && (!self.has_strict_permissions() || context.permissions.contain(permissions, &context.budget))
+    }
+
     /// Checks that the caller has all permissions that a user has, or can get by a `run_as` login. Callers may change
-    /// their own user.
+    /// their own user, but an API key never changes its owner.
     pub(super) fn authorize_user(&self, user: &User, context: &ApplyContext) -> Result<(), Refusal> {
         let is_caller = context.run_as.is_none() && context.permissions.user() == Some(&user.name);
         if is_caller {
-            return Ok(());
+            return contained(context.permissions.api_key().is_none());
         }
         self.authorize_access(&user.access.roles, user.access.allow_run_as, context)
     }
@@ -34,7 +45,7 @@ impl Security {
         run_as: bool,
         context: &ApplyContext,
     ) -> Result<(), Refusal> {
-        if !self.has_strict_permissions() {
+        if !self.is_strict_for(context) {
             return Ok(());
         }
         let has_rule = |role: &&Role| role.rules.iter().any(|rule| !rule.is_reserved());
@@ -42,7 +53,7 @@ impl Security {
         let mut sets = std::iter::once(roles.to_vec()).chain(by_rules.map(|role| vec![role]));
         let is_contained = |roles: Vec<RoleId>| {
             let policies = self.policies_of(&roles).map(|policy| &policy.body);
-            context.permissions.contain(&PolicyCoverage::new(self.head.mode, policies), &context.budget)
+            self.caller_has(&PolicyCoverage::new(self.head.mode, policies), context)
         };
         contained(sets.all(is_contained))
     }
@@ -68,9 +79,9 @@ impl Security {
         let bodies = || ids.iter().filter_map(|id| self.policy(*id)).map(|policy| &policy.body);
         self.authorize_mentioned(bodies(), context)?;
         // In black mode, a role without policies has permissions too.
-        let is_fine = !self.has_strict_permissions()
+        let is_fine = !self.is_strict_for(context)
             || self.head.mode == Mode::White
-            || context.permissions.contain(&PolicyCoverage::new(Mode::Black, bodies()), &context.budget);
+            || self.caller_has(&PolicyCoverage::new(Mode::Black, bodies()), context);
         contained(is_fine)
     }
 
@@ -80,10 +91,7 @@ impl Security {
         policies: impl Iterator<Item = &'a PolicyBody>,
         context: &ApplyContext,
     ) -> Result<(), Refusal> {
-        contained(
-            !self.has_strict_permissions()
-                || context.permissions.contain(&PolicyCoverage::mentioned(policies), &context.budget),
-        )
+        contained(!self.is_strict_for(context) || self.caller_has(&PolicyCoverage::mentioned(policies), context))
     }
 
     /// Checks that the caller has all permissions of an object.
@@ -98,10 +106,8 @@ impl Security {
 
     /// Checks a change of the mode: in black mode, all users have the permissions that no policy denies.
     pub(super) fn authorize_mode(&self, mode: Mode, context: &ApplyContext) -> Result<(), Refusal> {
-        let is_same = !self.has_strict_permissions() || mode == self.head.mode;
-        contained(
-            is_same || context.permissions.contain(&PolicyCoverage::new(mode, std::iter::empty()), &context.budget),
-        )
+        let is_same = !self.is_strict_for(context) || mode == self.head.mode;
+        contained(is_same || self.caller_has(&PolicyCoverage::new(mode, std::iter::empty()), context))
     }
 
     /// Turns strict permissions on or off. Only administrators may turn them off, because that gives permissions to

@@ -81,6 +81,7 @@ impl Security {
             let until = self.reach(context.now, |user| gone.contains(&user.id));
             self.head.removed_until = self.head.removed_until.max(Some(until));
         }
+        self.remove_api_keys(|key| gone.contains(&key.owner_id));
         for id in gone {
             self.users.remove(&names[&id]);
         }

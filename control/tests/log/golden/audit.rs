@@ -18,7 +18,8 @@ pub(super) fn changes() -> Vec<Change> {
     (facts.address, facts.since, facts.count) = (address.clone(), Some(Timestamp::from_millis(5)), 3);
     (facts.more_objects, facts.more_agents) = (2, vec![(AgentId::new(8), AgentId::new(9))]);
     facts.selector = Some(AuditSelector { kind: SelectorKind::Group, query: query.clone() });
-    let author = Author { user, token_issued_at: Timestamp::from_millis(1_000), run_as: None, key_set_at: None };
+    let author =
+        Author { user, token_issued_at: Timestamp::from_millis(1_000), run_as: None, key_set_at: None, api_key: None };
     let changes = vec![
         Change::Audit(AuditChange::Report(vec![report])),
         Change::Audit(AuditChange::Keep(AuditRetention { days: 365, mebibytes: 256 })),

@@ -81,6 +81,7 @@ pub(super) fn changes() -> Vec<Change> {
         token_issued_at: Timestamp::from_millis(1_700_000_000_000),
         run_as: Some(vec![RoleId::ADMINISTRATOR]),
         key_set_at: None,
+        api_key: None,
     };
     let among = RemoveAgents {
         agents: AgentSet::Among(vec![muster_control::AgentId::new(7)]),

@@ -2,7 +2,7 @@
 
 use blake2::digest::consts::U16;
 use blake2::{Blake2b, Digest as _};
-use muster_control::{Author, Control, LogIndex, LoginId, RoleId, Timestamp, UserName};
+use muster_control::{ApiKey, ApiKeyLabel, Author, Control, LogIndex, LoginId, RoleId, Timestamp, UserName};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
@@ -15,7 +15,7 @@ pub(super) const ISSUER: &str = "wazuh";
 pub(super) const AUDIENCE: &str = "Wazuh API REST";
 
 /// Claims of a token.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Claims {
     pub(super) iss: String,
     pub(super) aud: String,
@@ -42,6 +42,9 @@ pub(crate) struct Claims {
     /// adds it.
     #[serde(skip)]
     pub(super) key_set_at: Option<LogIndex>,
+    /// The API key that these claims stand for. Such claims are never signed.
+    #[serde(skip)]
+    pub(super) api_key: Option<ApiKeyLabel>,
 }
 
 /// Authorization context of a `run_as` login.
@@ -61,6 +64,12 @@ impl RunAs {
 }
 
 impl Claims {
+    /// Returns the claims of an API key whose secret was checked.
+    pub(crate) fn of_api_key(key: &ApiKey) -> Self {
+        let (nbf, exp) = (key.created_at.as_secs(), key.expires_at.as_secs());
+        Self { nbf, exp, sub: key.owner.to_string(), api_key: Some(key.label.clone()), ..Self::default() }
+    }
+
     /// Returns the user name.
     ///
     /// # Errors
@@ -76,7 +85,13 @@ impl Claims {
     pub(crate) fn author(&self) -> Result<Author, Problem> {
         let token_issued_at = Timestamp::from_millis(self.nbf.saturating_mul(1000));
         let run_as = self.run_as.then(|| self.roles());
-        Ok(Author { user: self.user()?, token_issued_at, run_as, key_set_at: self.key_set_at })
+        Ok(Author {
+            user: self.user()?,
+            token_issued_at,
+            run_as,
+            key_set_at: self.key_set_at,
+            api_key: self.api_key.clone(),
+        })
     }
 
     /// Returns the id of the login. For a token without one, the second of the login stands for it.
@@ -84,8 +99,11 @@ impl Claims {
         LoginId::new(self.login_id.or(self.auth_time).unwrap_or(self.nbf))
     }
 
-    /// Returns whether the user has ended the login.
+    /// Returns whether the user has ended the login, or the API key is revoked.
     pub(crate) fn has_ended(&self, control: &Control) -> bool {
+        if let Some(key) = &self.api_key {
+            return control.security().api_key(key.id).is_none();
+        }
         self.user().is_ok_and(|user| control.has_ended(&user, self.login()))
     }
 

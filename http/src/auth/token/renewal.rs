@@ -17,6 +17,9 @@ impl Tokens {
     /// # Errors
     /// If the login is too old or a `run_as` login, or if the cluster has no signing key.
     pub(crate) fn renew(&self, control: &Control, claims: &Claims, now: u64) -> Result<String, Problem> {
+        if claims.api_key.is_some() {
+            return Err(Problem::not_renewable("an API key cannot be renewed, or exchanged for a token"));
+        }
         if claims.run_as {
             return Err(Problem::not_renewable("a run_as login cannot be renewed: log in again"));
         }

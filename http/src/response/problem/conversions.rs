@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use muster_control::{
-    ConfigRefusal, EnrollmentTokenRefusal, LogIndex, QuotaRefusal, Refusal, RulesetRefusal, SecurityRefusal,
-    VersionRefusal, WindowRefusal,
+    ApiKeyRefusal, ConfigRefusal, EnrollmentTokenRefusal, LogIndex, QuotaRefusal, Refusal, RulesetRefusal,
+    SecurityRefusal, VersionRefusal, WindowRefusal,
 };
 use muster_raft::{MembersError, NotApplied, ProposeError, ReadError};
 
@@ -73,6 +73,11 @@ impl Problem {
             Refusal::GroupRule(_) => ProblemKind::Refused,
             Refusal::Ruleset(_) => ProblemKind::Refused,
             Refusal::InvalidToken => return Self::invalid_token().at(index),
+            Refusal::ApiKey(ApiKeyRefusal::Unknown) => return Self::nothing_there("no API key has this id").at(index),
+            Refusal::ApiKey(ApiKeyRefusal::NeedsPassword | ApiKeyRefusal::NoLogin) => {
+                return Self::forbidden(refusal.to_string()).at(index);
+            }
+            Refusal::ApiKey(_) => return Self::conflict(refusal.to_string()).at(index),
             Refusal::UnknownCommand => return Self::unknown_command().at(index),
             Refusal::UnknownRetention => return Self::nothing_there("there is no such retention policy").at(index),
             Refusal::EnrollmentToken(EnrollmentTokenRefusal::Unknown) => {

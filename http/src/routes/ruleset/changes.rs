@@ -96,8 +96,14 @@ pub(in crate::routes) async fn show(
 ) -> Result<ApiResponse<RulesetChangeInfo>, Problem> {
     let (change, View { index, control }) = (LogIndex::new(change), &caller.view);
     let trial = control.ruleset().trial().filter(|trial| trial.change == change);
-    let author = trial.map(|trial| &trial.author).or(control.ruleset().result(change).map(|result| &result.author));
-    let is_readable = author.is_some_and(|author| author.as_ref() == Some(&caller.author().user)) || reads_all(&caller);
+    let author = trial.map(|trial| (&trial.author, &trial.api_key));
+    let author = author.or(control.ruleset().result(change).map(|result| (&result.author, &result.api_key)));
+    let own = caller.author();
+    // An API key is the author only of the changes that it has made itself.
+    let is_author = author.is_some_and(|(user, api_key)| {
+        user.as_ref() == Some(&own.user) && (own.api_key.is_none() || own.api_key == *api_key)
+    });
+    let is_readable = is_author || reads_all(&caller);
     let unknown =
         || Problem::nothing_there("no change of the ruleset has this id, or it is not one of the last 32").at(*index);
     ApiResponse::new(*index, &info(control, change).filter(|_| is_readable).ok_or_else(unknown)?)

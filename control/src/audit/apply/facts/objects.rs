@@ -11,7 +11,7 @@ use crate::group_version::{FileEdit, NewFiles, NewVersion};
 use crate::log::{Change, Outcome};
 use crate::retention::RetentionChange;
 use crate::ruleset::{RulesetChange, RulesetEdit};
-use crate::security::{ObjectId, SecurityChange, SecurityObject};
+use crate::security::{ApiKeyChange, ObjectId, SecurityChange, SecurityObject};
 
 /// Largest number of objects with a name in one record.
 const NAMED: usize = 32;
@@ -151,6 +151,14 @@ impl Transition<'_> {
                 Some(user) => names.object(ObjectId::User(user.id)),
                 None => AuditSubject::named(SubjectKind::User, name.as_str()),
             }),
+            Change::ApiKey(ApiKeyChange::Create(new)) => {
+                facts.add_one(AuditSubject::with_id(SubjectKind::ApiKey, new.label.id, Some(new.label.name.as_str())));
+            }
+            Change::ApiKey(ApiKeyChange::Revoke(id)) => {
+                let key = self.before.security().api_key(*id);
+                facts.add_one(AuditSubject::with_id(SubjectKind::ApiKey, id, key.map(|key| key.label.name.as_str())));
+                facts.add(key, |key| names.object(ObjectId::User(key.owner_id)));
+            }
             Change::DrainNode(drain) => facts.add_one(names.node(drain.node)),
             Change::MaintainNodes(maintain) => facts.add(&maintain.nodes, |id| names.node(*id)),
             Change::Retention(RetentionChange::Set(policy)) => facts.add(&policy.group, group),

@@ -261,7 +261,7 @@ proptest! {
                 let by_rules = by_rules.filter(|_| user.access.allow_run_as).map(|role| Some(vec![role.id]));
                 for run_as in std::iter::once(None).chain(by_rules) {
                     let token_issued_at = crate::base::Timestamp::from_secs(u64::from(u32::MAX));
-                    let author = Author { user: user.name.clone(), token_issued_at, run_as: run_as.clone(), key_set_at: None };
+                    let author = Author { user: user.name.clone(), token_issued_at, run_as: run_as.clone(), key_set_at: None, api_key: None };
                     let permissions = security.permissions_of(&author).expect("a token from a later time");
                     prop_assert!(!gains(&permissions), "{} for {run_as:?} after {change:?}", user.name);
                 }

@@ -1,0 +1,41 @@
+//! Refusals about API keys.
+
+use minicbor::{Decode, Encode};
+
+use crate::base::Refusal;
+
+/// Reason for a refusal about an API key. Never alter the messages: audit records contain them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode, thiserror::Error)]
+#[cbor(index_only)]
+pub enum ApiKeyRefusal {
+    /// No key has this id.
+    #[n(0)]
+    #[error("no API key has this id")]
+    Unknown,
+    /// Another key of the user has this name, or any key has this id.
+    #[n(1)]
+    #[error("the user has an API key with this name: revoke it, or choose another name")]
+    Exists,
+    /// The user has reached its limit.
+    #[n(2)]
+    #[error("a user can have 50 API keys, including expired ones: revoke some")]
+    TooManyOfUser,
+    /// The cluster has reached its limit.
+    #[n(3)]
+    #[error("a cluster can have 10000 API keys, including expired ones: revoke some")]
+    TooMany,
+    /// The author is an API key, or its roles do not come from its own user.
+    #[n(4)]
+    #[error("only a login with a password can create API keys, not an API key, run_as or single sign-on")]
+    NeedsPassword,
+    /// An API key has requested a logout.
+    #[n(5)]
+    #[error("an API key has no login that it could end: revoke the key instead")]
+    NoLogin,
+}
+
+impl From<ApiKeyRefusal> for Refusal {
+    fn from(refusal: ApiKeyRefusal) -> Self {
+        Self::ApiKey(refusal)
+    }
+}
