@@ -9,7 +9,7 @@ Object.defineProperty(globalThis, "crypto", { value: webcrypto });
 test("the challenge matches the example of RFC 7636", async () => {
     equal(await challengeOf("dBjftJeZ4CVP-mB92K27uhbUJU1p1r_wW1gFWFOEjXk"), "E9Melhoa2OwvFrEMTJguCHaoeK1t8URWbuGJSstw-cM");
     equal(/^[\w-]{43}$/.test(newVerifier()), true);
-    equal(newVerifier() === newVerifier(), false);
+    equal(new Set([newVerifier(), newVerifier()]).size, 2);
 });
 
 test("a response has a code, or names its error", () => {
