@@ -8,6 +8,7 @@
 //!     --nocapture console::
 //! ```
 
+mod access;
 mod first_agent;
 mod journey;
 

@@ -1,5 +1,7 @@
 //! The commands for daily work at a terminal.
 
+mod sso;
+
 use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
