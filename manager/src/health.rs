@@ -30,6 +30,8 @@ pub enum Interface {
     Router,
     /// Rules, decoders and lists.
     Ruleset,
+    /// The sockets of a Wazuh 5.0 manager, for state, reports and active responses.
+    Manager5,
 }
 
 impl Interface {
@@ -45,6 +47,7 @@ impl Interface {
             Self::Groups => "groups",
             Self::Router => "router",
             Self::Ruleset => "ruleset",
+            Self::Manager5 => "manager_5",
         }
     }
 }

@@ -4,6 +4,7 @@ mod configuration;
 mod delivery;
 mod evidence;
 mod fallback;
+mod package_download;
 mod rollout;
 mod task_offer;
 mod triggered_response;

@@ -171,6 +171,10 @@ pub enum Evidence {
     /// The agent reported a failed upgrade, with this reason.
     #[n(9)]
     NotUpgraded(#[n(0)] ShortText),
+    /// A node is about to send the last byte of a package to an agent without a connection. It needs
+    /// [`FeatureLevel::V0_3`](crate::FeatureLevel::V0_3).
+    #[n(23)]
+    Downloaded,
 }
 
 /// State of the agent's process, from `agent getstate`.

@@ -115,6 +115,10 @@ pub struct SendRecord {
     /// [`FeatureLevel::LIMITS_AND_AUDIT`](crate::FeatureLevel::LIMITS_AND_AUDIT).
     #[n(12)]
     pub(crate) undecided_at: Option<LogIndex>,
+    /// Whether an agent without a connection may have the whole package of its upgrade. It is `None` if nodes do not
+    /// report this. It needs [`FeatureLevel::V0_3`](crate::FeatureLevel::V0_3).
+    #[n(13)]
+    pub(crate) is_downloaded: Option<bool>,
 }
 
 impl SendRecord {

@@ -82,6 +82,9 @@ impl Change {
             Self::MarkSent(mark) if mark.sends.iter().any(|send| send.heard.is_some()) => {
                 FeatureLevel::WAZUH_COMPATIBILITY
             }
+            Self::Receipts(receipts) if receipts.receipts.iter().any(|one| one.evidence == Evidence::Downloaded) => {
+                FeatureLevel::V0_3
+            }
             Self::Receipts(receipts) if receipts.receipts.iter().any(|receipt| has_numbers(&receipt.evidence)) => {
                 FeatureLevel::WAZUH_COMPATIBILITY
             }

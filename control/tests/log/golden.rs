@@ -17,6 +17,7 @@ mod new_agents;
 mod node_maintenance;
 mod notifications;
 mod overview;
+mod package_downloads;
 mod polling;
 mod ruleset;
 mod security;
@@ -446,6 +447,7 @@ fn changes_written_by_earlier_versions_keep_their_meaning() {
         (new_agents::GOLDEN, new_agents::changes()),
         (notifications::GOLDEN, notifications::changes()),
         (overview::GOLDEN, overview::changes()),
+        (package_downloads::GOLDEN, package_downloads::changes()),
         (polling::GOLDEN, polling::changes()),
         (ruleset::GOLDEN, ruleset::changes()),
         (security::GOLDEN, security::changes()),

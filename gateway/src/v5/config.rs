@@ -51,6 +51,38 @@ pub struct HttpsGatewayConfig {
     pub max_downloads: usize,
     /// Forwarding of events to the engine.
     pub engine: EngineConfig,
+    /// Name of the cluster. Agents put it into their state, and a manager accepts only its own. Default: `wazuh`.
+    pub cluster_name: String,
+    /// Wazuh 5.0 manager beside the node. With `None`, the node drops the state and the reports of agents. Default: none.
+    pub manager: Option<ManagerConfig>,
+}
+
+/// A Wazuh 5.0 manager beside the node.
+#[derive(Clone, Debug)]
+pub struct ManagerConfig {
+    /// Directory with its Unix sockets.
+    pub sockets: PathBuf,
+    /// Directory for its active responses that wait for agents.
+    pub task_directory: PathBuf,
+    /// Timeout for its response to a session with state. Default: 20 s.
+    pub state_within: Duration,
+    /// Memory for state and reports that wait for it, in bytes. Default: 256 MiB.
+    pub state_bytes: usize,
+    /// Largest number of sessions and reports that wait for it. Default: 256.
+    pub max_requests: usize,
+}
+
+impl ManagerConfig {
+    /// Returns the default settings for these directories.
+    pub fn new(sockets: PathBuf, task_directory: PathBuf) -> Self {
+        Self {
+            sockets,
+            task_directory,
+            state_within: Duration::from_secs(20),
+            state_bytes: 256 << 20,
+            max_requests: 256,
+        }
+    }
 }
 
 /// Forwarding of events to the engine of a Wazuh 5.0 manager.
@@ -127,6 +159,8 @@ impl HttpsGatewayConfig {
             enrollment: EnrollmentRules::default(),
             max_downloads: 16,
             engine: EngineConfig { socket: None, backlog: 64 << 20, spool: None },
+            cluster_name: "wazuh".to_owned(),
+            manager: None,
         }
     }
 }

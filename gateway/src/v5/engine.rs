@@ -3,8 +3,7 @@
 //! Requests of agents never wait for the engine. Batches wait in a spool (`docs/operations/events.md`). If it is full,
 //! the loudest agents keep their events.
 //!
-//! Wazuh also forwards state and reports, to another socket of the engine, with `Content-Length` and `Connection:
-//! close`. In the header line for a 4.x agent, it leaves out the groups.
+//! Wazuh also forwards events of 4.x agents. In their header line, it leaves out the groups.
 
 use std::io;
 use std::path::{Path, PathBuf};

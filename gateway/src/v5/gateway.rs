@@ -21,6 +21,7 @@ use crate::v5::delivery_recorder::DeliveryRecorder;
 use crate::v5::download_slots::DownloadSlots;
 use crate::v5::engine::Engine;
 use crate::v5::events::Events;
+use crate::v5::manager::Manager;
 use crate::v5::metrics::Metrics;
 use crate::v5::poll_recorder::PollRecorder;
 use crate::v5::server::Server;
@@ -58,6 +59,7 @@ pub struct HttpsGateway {
     recorders: Vec<JoinHandle<()>>,
     stop_recording: CancellationToken,
     engine: Option<Engine>,
+    manager: Option<Arc<Manager>>,
     address: SocketAddr,
 }
 
@@ -94,16 +96,21 @@ impl HttpsGateway {
         let (recorder, stop) = (Arc::clone(&deliveries), stop_recording.clone());
         recorders.push(tokio::spawn(async move { recorder.run(stop).await }));
         recorders.extend(engine_writer.map(tokio::spawn));
+        let manager = config.manager.as_ref().map(|config| Arc::new(Manager::open(config)));
+        recorders.extend(manager.clone().map(|manager| tokio::spawn(manager.run(stop_recording.clone()))));
         let slots = DownloadSlots::new(config.max_downloads);
         let tasks = Arc::new(Tasks::new(replica.clone(), deliveries, packages, slots, config.read_within));
         let (polled, offered) = (Arc::clone(&polls), Arc::clone(&tasks));
         let space = AgentShares::new(config.agent_event_bytes, config.event_bytes);
         let events = Events::new(replica.clone(), polled, offered, forwarder, engine.clone(), space, metrics.clone());
         let service = Service::new(config.clone(), replica, tls.clone(), polls, tasks, events, metrics.clone());
+        let service = service.with_manager(manager.clone());
         let server = Arc::new(Server::new(config, tls, service, metrics));
         let listening = tokio::spawn(Arc::clone(&server).listen(socket));
         tracing::info!(%address, "listening for Wazuh 5.x agents");
-        Ok(Self { server, listening, recorders, stop_recording, engine, address })
+        let state = if manager.is_some() { "passed to the manager" } else { "dropped" };
+        tracing::warn!(state, "support for Wazuh 5.x agents is experimental");
+        Ok(Self { server, listening, recorders, stop_recording, engine, manager, address })
     }
 
     /// Returns the address of the listener.
@@ -115,6 +122,11 @@ impl HttpsGateway {
     /// minutes, or cannot be written.
     pub fn spool_fault(&self) -> Option<String> {
         self.engine.as_ref()?.fault()
+    }
+
+    /// Returns whether the Wazuh 5.0 manager works, if the node has one. A fault has cause, effect and remedy.
+    pub fn manager_status(&self) -> Option<Result<(), String>> {
+        Some(self.manager.as_ref()?.fault().map_or(Ok(()), Err))
     }
 
     /// Closes the port, waits for open requests, and reports them to the log and to the receiver of events. It takes at

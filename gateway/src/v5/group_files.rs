@@ -8,8 +8,8 @@
 use std::sync::Arc;
 
 use muster_control::{
-    Agent, AgentInfo, Bundle, Control, FILES_OVERDUE_AFTER, GroupName, GroupVersion, Millis, RefusedFiles, Shared,
-    ShortText, Timestamp, VersionState,
+    Agent, AgentInfo, Bundle, Control, GroupName, GroupVersion, Millis, RefusedFiles, Shared, ShortText, Timestamp,
+    VersionState,
 };
 use muster_raft::{Replica, SharedReads};
 use muster_wazuh::v5::RequestError;
@@ -67,14 +67,12 @@ impl GroupFiles {
         Ok(bundle)
     }
 
-    /// Returns whether the events of an agent may contain a refusal, because its files have changed lately. A
-    /// refusal of a staged version must never be missed, also if it is late or this node is behind.
+    /// Returns whether the events of an agent may contain a refusal, because it has downloaded files. The time of
+    /// the change says nothing: an agent that was asleep downloads its files late. If this node is behind, it may not know
+    /// the download.
     pub(crate) fn expects_refusal(&self, caller: &Caller) -> bool {
         let Caller { agent, view } = caller;
-        let is_recent = |since: Timestamp| self.replica.now().since(since) < FILES_OVERDUE_AFTER;
-        view.control.has_staged_versions()
-            || (agent.info.merged_sum.is_some() && view.control.files_due_since(agent).is_some_and(is_recent))
-            || !self.replica.status().is_ready()
+        view.control.has_staged_versions() || agent.info.merged_sum.is_some() || !self.replica.status().is_ready()
     }
 
     /// Records that an agent refused this part of the files that it downloaded last.

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::convert::Infallible;
 use std::pin::Pin;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 
 use hyper::body::{Body, Bytes, Frame, SizeHint};
 
@@ -11,15 +11,30 @@ use hyper::body::{Body, Bytes, Frame, SizeHint};
 const CHUNK_BYTES: usize = 64 << 10;
 
 /// Body in pieces. The pieces of group files are shared with the state.
-#[derive(Debug, Default)]
+#[derive(Default)]
 pub(crate) struct Pieces {
     /// Pieces with at least one byte.
     pieces: VecDeque<Bytes>,
+    ending: Option<Ending>,
+}
+
+/// Last bytes of a body, which need a permit.
+struct Ending {
+    bytes: Bytes,
+    is_permitted: Pin<Box<dyn Future<Output = bool> + Send>>,
+}
+
+impl Pieces {
+    /// Adds bytes that are sent only if `is_permitted`, which starts after all other pieces. Otherwise the body is
+    /// shorter than its stated length, and the connection breaks.
+    pub(crate) fn ending_if(self, bytes: Bytes, is_permitted: impl Future<Output = bool> + Send + 'static) -> Self {
+        Self { ending: Some(Ending { bytes, is_permitted: Box::pin(is_permitted) }), ..self }
+    }
 }
 
 impl FromIterator<Bytes> for Pieces {
     fn from_iter<I: IntoIterator<Item = Bytes>>(pieces: I) -> Self {
-        Self { pieces: pieces.into_iter().filter(|piece| !piece.is_empty()).collect() }
+        Self { pieces: pieces.into_iter().filter(|piece| !piece.is_empty()).collect(), ending: None }
     }
 }
 
@@ -27,7 +42,17 @@ impl Body for Pieces {
     type Data = Bytes;
     type Error = Infallible;
 
-    fn poll_frame(mut self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, Infallible>>> {
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, Infallible>>> {
+        if self.pieces.is_empty()
+            && let Some(ending) = &mut self.ending
+        {
+            let is_permitted = ready!(ending.is_permitted.as_mut().poll(context));
+            let ending = self.ending.take().filter(|_| is_permitted);
+            return Poll::Ready(ending.map(|ending| Ok(Frame::data(ending.bytes))));
+        }
         let Some(first) = self.pieces.front_mut() else { return Poll::Ready(None) };
         let chunk = first.split_to(first.len().min(CHUNK_BYTES));
         if first.is_empty() {
@@ -37,11 +62,12 @@ impl Body for Pieces {
     }
 
     fn is_end_stream(&self) -> bool {
-        self.pieces.is_empty()
+        self.pieces.is_empty() && self.ending.is_none()
     }
 
     fn size_hint(&self) -> SizeHint {
-        SizeHint::with_exact(self.pieces.iter().map(|piece| piece.len() as u64).sum())
+        let ending = self.ending.iter().map(|ending| &ending.bytes);
+        SizeHint::with_exact(self.pieces.iter().chain(ending).map(|piece| piece.len() as u64).sum())
     }
 }
 
@@ -66,5 +92,14 @@ mod tests {
             sent.extend_from_slice(&chunk);
         }
         assert_eq!(sent, whole);
+    }
+
+    #[tokio::test]
+    async fn ending_is_sent_only_with_its_permit() {
+        for (is_permitted, expected) in [(true, "ab"), (false, "a")] {
+            let body = Pieces::from_iter([Bytes::from("a")]).ending_if("b".into(), async move { is_permitted });
+            assert_eq!(body.size_hint().exact(), Some(2));
+            assert_eq!(crate::v5::request_body::read(body, 2).await, Ok(expected.into()));
+        }
     }
 }

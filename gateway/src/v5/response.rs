@@ -32,7 +32,12 @@ pub(crate) fn json(status: StatusCode, body: &Value) -> Response<Pieces> {
 
 /// Returns the files of an agent.
 pub(crate) fn files(pieces: Vec<FileContent>) -> Response<Pieces> {
-    let mut response = Response::new(pieces.into_iter().map(Bytes::from_owner).collect::<Pieces>());
+    binary(pieces.into_iter().map(Bytes::from_owner).collect())
+}
+
+/// Returns a download.
+pub(crate) fn binary(body: Pieces) -> Response<Pieces> {
+    let mut response = Response::new(body);
     response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/octet-stream"));
     response
 }

@@ -26,6 +26,7 @@ use crate::v5::config::{HttpsGatewayConfig, NEWEST_AGENT};
 use crate::v5::enrollment::{EnrollmentRefusal, Registrar};
 use crate::v5::events::Events;
 use crate::v5::group_files::{GroupFiles, groups};
+use crate::v5::manager::Manager;
 use crate::v5::metrics::Metrics;
 use crate::v5::pieces::Pieces;
 use crate::v5::poll_recorder::PollRecorder;
@@ -53,6 +54,7 @@ pub(crate) struct Service {
     polls: Arc<PollRecorder>,
     tasks: Arc<Tasks>,
     events: Events,
+    manager: Option<Arc<Manager>>,
     metrics: Metrics,
 }
 
@@ -73,7 +75,7 @@ impl Service {
             refusals: RefusalThrottle::default(),
             authenticator: Authenticator::new(replica.clone(), config.read_within),
             registrar: Registrar::new(replica.clone(), &config),
-            settings: Settings::new(replica.cluster_id().as_str()),
+            settings: Settings::new(&config.cluster_name),
             files: events.files(),
             config,
             replica,
@@ -81,8 +83,14 @@ impl Service {
             polls,
             tasks,
             events,
+            manager: None,
             metrics,
         }
+    }
+
+    /// Sets the manager that gets the state and the reports of agents.
+    pub(crate) fn with_manager(self, manager: Option<Arc<Manager>>) -> Self {
+        Self { manager, ..self }
     }
 
     /// Returns whether the cluster state marks this node as draining.
@@ -204,15 +212,21 @@ impl Service {
         body: Incoming,
         caller: &Caller,
     ) -> Result<Response<Pieces>, RequestError> {
-        match route {
-            Route::Control => self.control(&message(route, headers, body).await?, caller).await,
-            Route::Download => self.download(&message(route, headers, body).await?, caller).await,
-            Route::Events => {
+        let agent = caller.agent.id;
+        match (route, &self.manager) {
+            (Route::Control, _) => self.control(&message(route, headers, body).await?, caller).await,
+            (Route::Download, _) => self.download(&message(route, headers, body).await?, caller).await,
+            (Route::State, Some(manager)) => manager.state.session(agent, headers, body).await,
+            (Route::ConfigReport | Route::StatisticsReport, Some(manager)) => {
+                manager.state.report(route, agent, headers, body).await
+            }
+            (Route::Scan, Some(manager)) => manager.feed.scan(agent, &message(route, headers, body).await?).await,
+            (Route::Events, _) => {
                 self.events.accept(headers, body, caller).await?;
                 Ok(response::empty(StatusCode::ACCEPTED))
             }
             _ => {
-                // This node has no analysis. If it refused the data, agents would collect it and lose newer events.
+                // This node has no manager. If it refused the data, agents would collect it and lose newer events.
                 request_body::discard(body).await?;
                 let is_state = route == Route::State;
                 let response = if is_state { json!({ "status": "ok" }) } else { json!({}) };
@@ -236,7 +250,14 @@ impl Service {
                 let hash = self.files.hash(caller).await;
                 let tasks = self.tasks.for_agent(caller).await;
                 let (settings, config_hash) = (&self.settings, hash.as_deref());
-                NotifyResponse { groups: &groups, config_hash, settings, tasks: &tasks }.to_json()
+                let response = NotifyResponse { groups: &groups, config_hash, settings, tasks: &tasks };
+                match &self.manager {
+                    Some(manager) => {
+                        let responses = manager.responses.for_agent(caller.agent.id).await;
+                        response.to_json_with(manager.feed.offset(), responses)
+                    }
+                    None => response.to_json(),
+                }
             }
             ControlMessage::Shutdown => {
                 self.polls.add(caller, PollKind::Shutdown, None);
@@ -254,10 +275,7 @@ impl Service {
                 Ok(response::files(self.files.download(caller).await?.pieces()))
             }
             Download::Config(_) => Err(RequestError::Forbidden),
-            Download::Package(name) => {
-                let content = self.tasks.download(&name, caller).await?;
-                Ok(response::bytes(StatusCode::OK, "application/octet-stream", content))
-            }
+            Download::Package(name) => Ok(response::binary(self.tasks.download(&name, caller).await?)),
         }
     }
 }

@@ -1,11 +1,11 @@
 //! Commands in the responses to agents (`docs/internals/agent-protocol-5.md`, section 6).
 
 mod active_response;
+mod package_body;
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use hyper::body::Bytes;
 use muster_control::{
     Agent, Command, CommandId, CommandKind, Control, Evidence, Receipt, Release, ShortText, TaskOffer, Upgrade,
 };
@@ -19,6 +19,7 @@ use crate::v5::authentication::Caller;
 use crate::v5::delivery_recorder::DeliveryRecorder;
 use crate::v5::download_slots::DownloadSlots;
 use crate::v5::package_check::checked;
+use crate::v5::pieces::Pieces;
 
 /// Offers commands to agents.
 pub(crate) struct Tasks {
@@ -178,7 +179,7 @@ impl Tasks {
     ///
     /// # Errors
     /// [`RequestError::Forbidden`] for other files. [`RequestError::Unavailable`] if this node has no such package.
-    pub(crate) async fn download(&self, name: &str, caller: &Caller) -> Result<Bytes, RequestError> {
+    pub(crate) async fn download(&self, name: &str, caller: &Caller) -> Result<Pieces, RequestError> {
         let offer = offered_upgrade(caller).ok_or(RequestError::Forbidden)?;
         let command = caller.view.control.command(offer.command);
         let upgrade = command.and_then(|command| command.head.upgrade.as_ref()).ok_or(RequestError::Forbidden)?;
@@ -186,7 +187,12 @@ impl Tasks {
         match self.packages.get(upgrade, &info).await.and_then(checked) {
             // A node of an earlier version may have offered the package under another of its names.
             Ok(package) if package.name == name || upgrade.has_package_named(name, &info) => {
-                Ok(self.slots.download(offer.agent, package.content.clone()))
+                let content = self.slots.download(offer.agent, package.content.clone());
+                Ok(if caller.view.control.awaits_download(offer.agent) {
+                    package_body::recorded(self.replica.clone(), &offer, content)
+                } else {
+                    Pieces::from_iter([content])
+                })
             }
             Ok(_) => Err(RequestError::Forbidden),
             Err(reason) => {

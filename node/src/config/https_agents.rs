@@ -19,6 +19,7 @@ pub(crate) struct RawHttpsAgents {
     pub(crate) ca: Option<PathBuf>,
     pub(crate) prefix: String,
     pub(crate) max_connections: usize,
+    pub(crate) manager_sockets: Option<PathBuf>,
 }
 
 impl Default for RawHttpsAgents {
@@ -32,6 +33,7 @@ impl Default for RawHttpsAgents {
             ca: None,
             prefix: config.prefix,
             max_connections: config.max_connections,
+            manager_sockets: None,
         }
     }
 }

@@ -92,6 +92,15 @@ fn v5_listener_is_off_and_uses_the_node_certificate_by_default() {
 }
 
 #[test]
+fn v5_listener_gets_the_cluster_name_and_the_manager() {
+    let named = MINIMAL.replace("id = \"muster\"", "id = \"muster\"\nname = \"prod\"");
+    let text = format!("{named}[https_agents]\nlisten = \"0.0.0.0:1517\"\nmanager_sockets = \"sockets\"");
+    let gateway = parse(&text).unwrap().https_agents.unwrap().gateway;
+    assert_eq!(gateway.cluster_name, "prod");
+    assert_eq!(gateway.manager.unwrap().sockets, Path::new("/etc/muster/sockets"));
+}
+
+#[test]
 fn a_stream_has_a_file_or_a_syslog_receiver_as_its_target() {
     let target = |text: &str| parse(&format!("{MINIMAL}[stream]\naudit = \"{text}\"")).unwrap().stream.audit.unwrap();
     assert_eq!(target("audit.json"), StreamTarget::File("/etc/muster/audit.json".into()));
@@ -186,6 +195,7 @@ fn a_value_out_of_range_is_named() {
         ("[channel]\nprotocol = []", "channel.protocol = []"),
         ("[https_agents]\nca = \"x\"", "https_agents.certificate = missing"),
         ("[https_agents]\nprefix = \"wazuh\"", "https_agents.prefix = \"wazuh\""),
+        ("[https_agents]\nmanager_sockets = \"/run/vd-http.sock\"", "expected the directory of the sockets"),
         ("[https_agents]\nmax_connections = 0", "https_agents.max_connections = 0"),
         ("[channel]\nconnection_overtake_time = \"61m\"", "channel.connection_overtake_time = 61m"),
         ("[channel]\nudp_backlog = \"1KiB\"", "channel.udp_backlog = 1KiB"),

@@ -74,6 +74,9 @@ impl ManagerHost {
                 let fault = spool_fault.or_else(|| https_gateway?.spool_fault());
                 self.health.report(Interface::Spool, fault.map_or(Ok(()), Err));
             }
+            if let Some(status) = https_gateway.and_then(HttpsGateway::manager_status) {
+                self.health.report(Interface::Manager5, status);
+            }
             for (kind, interface) in sockets {
                 let of_kind = gateway.socket_statuses().iter().filter(|socket| socket.kind == kind);
                 if let Some(result) = of_kind.map(SocketStatus::result).reduce(Result::and) {

@@ -145,6 +145,12 @@ impl NotifyResponse<'_> {
     /// Without files, the hash is an empty text. Any other text would make the agent wait for files, and collect
     /// nothing until then.
     pub fn to_json(&self) -> Value {
+        // With the offset 0, the agent never asks for a vulnerability scan.
+        self.to_json_with(0, Vec::new())
+    }
+
+    /// Returns the JSON of the response, with the offset of the vulnerability feed and the tasks of a manager.
+    pub fn to_json_with(&self, feed_offset: u64, manager_tasks: Vec<Value>) -> Value {
         json!({
             "agent": {
                 "groups": names(self.groups),
@@ -154,9 +160,8 @@ impl NotifyResponse<'_> {
             // The agent requests the authority again only if this number grows.
             "ca_generation": 0,
             "settings_hash": self.settings.hash(),
-            "tasks": self.tasks.iter().map(Task::to_json).collect::<Vec<_>>(),
-            // With this value, the agent never asks for a vulnerability scan.
-            "vd_feed_offset": 0,
+            "tasks": self.tasks.iter().map(Task::to_json).chain(manager_tasks).collect::<Vec<_>>(),
+            "vd_feed_offset": feed_offset,
         })
     }
 }

@@ -132,6 +132,7 @@ impl Control {
             heard: send.heard,
             survived_at: None,
             undecided_at: None,
+            is_downloaded: None,
         };
         let fallback_reason = self.commands.change_head(send.agent, context.now, |head| {
             if is_counted {

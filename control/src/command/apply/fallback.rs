@@ -128,6 +128,9 @@ impl Control {
 
     /// Handles the timeout for evidence.
     pub(super) fn no_evidence(&mut self, agent: AgentId, context: &mut ApplyContext) {
+        if self.awaits_download(agent) {
+            return self.not_downloaded(agent, context);
+        }
         if self.awaits_proof(agent, context.now) {
             return self.change_sent(agent, |sent| sent.prove_by = context.now.plus(AWAIT_STEP));
         }

@@ -75,7 +75,9 @@ impl Control {
             heard: None,
             survived_at: None,
             undecided_at: None,
+            is_downloaded: None,
         };
+        let sent = self.watch_download(offer.kind, sent, context);
         self.commands.change_head(send.agent, context.now, |head| {
             (head.attempts, head.sending) = (offer.attempt, SendState::Sent(sent));
         });
@@ -199,7 +201,8 @@ impl Control {
         since().is_some_and(|since| at.since(since) >= OFFERED_FOR)
     }
 
-    /// Handles what a node knows about an upgrade: it has no package, or the agent reported the result.
+    /// Handles what a node knows about an upgrade: it has no package, it sends the package, or the agent reported the
+    /// result.
     pub(super) fn task_receipt(&mut self, receipt: &Receipt, context: &mut ApplyContext) -> Result<(), Refusal> {
         let agent = self.agents.get(receipt.agent).filter(|agent| agent.epoch == receipt.epoch);
         let startup_at = agent.ok_or(Refusal::StaleEpoch)?.startup_at;
@@ -213,6 +216,7 @@ impl Control {
         let sent = self.commands.head(receipt.agent).filter(is_named).and_then(DeliveryQueueItem::sent);
         let has_restarted = startup_at >= sent.ok_or(Refusal::NoOpenDelivery)?.index;
         let (stage, reason) = match &receipt.evidence {
+            Evidence::Downloaded => return self.downloaded(receipt.agent, context),
             // Without this condition, it may be the repeated report about an earlier upgrade.
             Evidence::Upgraded if has_restarted => (Stage::Confirmed, Reason::Upgraded),
             Evidence::NotUpgraded(text) => (Stage::Failed, Reason::UpgradeFailed(text.clone())),

@@ -134,3 +134,14 @@ async fn failed_download_is_offered_again_and_restarts_the_soak() {
     }
     assert!(soaks[0] < soaks[1], "{soaks:?}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn refusal_is_recorded_without_a_receiver_of_events() {
+    let site = Site::start().await;
+    let agent = configured(&site, "web-01").await;
+    assert_eq!(site.post(&agent, "stateless", &batch(&agent, &[REFUSAL])).await.status, 202);
+    assert_eq!(recorded(&site, &agent), (false, Some("localfile".to_owned())));
+    configure(&site, STAGED, None).await;
+    expect_download(&site, &agent, STAGED).await;
+    assert_eq!(recorded(&site, &agent), (true, None));
+}

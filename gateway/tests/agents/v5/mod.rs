@@ -9,6 +9,7 @@ mod events;
 mod group_files;
 mod limits;
 mod liveness;
+mod manager;
 mod quorum;
 mod requests;
 mod upgrades;

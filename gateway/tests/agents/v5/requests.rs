@@ -35,7 +35,7 @@ async fn a_registered_agent_starts_notifies_and_stops() {
     let agent = site.register("web-01").await;
     let startup = site.post(&agent, "control", STARTUP).await;
     assert_eq!((startup.status, &startup.json()["agent"]), (200, &json!({ "groups": ["default"] })));
-    assert_eq!(startup.json()["cluster"]["name"], "test");
+    assert_eq!(startup.json()["cluster"]["name"], "wazuh", "the name of the cluster, not its id");
     let notify = site.post(&agent, "control", NOTIFY).await;
     assert_eq!((notify.status, &notify.json()["tasks"]), (200, &json!([])));
     let shutdown = site.post(&agent, "control", r#"{"type":"shutdown"}"#).await;

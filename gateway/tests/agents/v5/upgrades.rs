@@ -7,9 +7,10 @@ use muster_control::{
 };
 use muster_gateway::packages::UpgradeConfig;
 use serde_json::{Value, json};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use crate::support::until;
-use crate::support::v5::{Identity, Reply, SharedConfig, Site};
+use crate::support::v5::{Identity, Reply, Request, SharedConfig, Site};
 
 const NAME: &str = "wazuh_agent_v5.0.1_linux_amd64.deb.wpk";
 const NOTIFY: &str = r#"{"type":"notify","agent":{"version":"v5.0.0"},
@@ -95,4 +96,24 @@ async fn an_upgrade_without_a_package_fails_and_names_the_node() {
         panic!("no reason")
     };
     assert!(reason.as_str().contains(&format!(": package linux/deb/amd64/{NAME} not found")), "{reason}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_a_complete_download_is_recorded() {
+    // The package is larger than the buffers of the connection.
+    let (directory, size) = (tempfile::tempdir().unwrap(), 24 << 20);
+    let (site, agent, _) = upgrading(directory.path(), Some(vec![1; size])).await;
+    until_task(&site, &agent).await;
+    let body = json!({ "resource_type": "wpk", "resource_id": NAME }).to_string();
+    let request = Request::post("/wazuh-manager/download", &agent.token(site.replica()), body.as_bytes());
+    let mut stream = site.tls.connect(site.address()).await;
+    stream.write_all(&request.encode()).await.unwrap();
+    let mut start = [0; 4_096];
+    stream.read_exact(&mut start).await.unwrap();
+    assert!(start.starts_with(b"HTTP/1.1 200"));
+    drop(stream);
+    site.until_counted("muster_https_agent_connections_closed_total{cause=\"broken\"}").await;
+    assert!(site.replica().read().await.unwrap().control.awaits_download(agent.id));
+    assert_eq!(download(&site, &agent, NAME).await.body.len(), size);
+    assert!(!site.replica().read().await.unwrap().control.awaits_download(agent.id));
 }

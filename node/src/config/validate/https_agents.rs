@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use muster_gateway::v5::{EngineConfig, HttpsGatewayConfig};
+use muster_gateway::v5::{EngineConfig, HttpsGatewayConfig, ManagerConfig};
 
 use super::{at_least, balancers, bytes, resolve, resolve_option, spool, tls, value};
 use crate::config::TlsFiles;
@@ -28,6 +28,7 @@ pub(super) fn config(config: &RawConfig, base: &Path) -> Result<Option<HttpsAgen
     let max_connections = at_least("https_agents.max_connections", raw.max_connections, 1)?;
     let balancers = balancers("https_agents.balancers", &raw.balancers)?;
     let engine = engine(config, base)?;
+    let manager = manager(config, base)?;
     let max_downloads = config.upgrades.at_once;
     let Some(listen) = raw.listen else { return Ok(None) };
     let (tls, authority) = match own {
@@ -45,9 +46,22 @@ pub(super) fn config(config: &RawConfig, base: &Path) -> Result<Option<HttpsAgen
         max_connections,
         max_downloads,
         engine,
+        cluster_name: config.cluster.name.clone(),
+        manager,
         ..HttpsGatewayConfig::new(listen)
     };
     Ok(Some(HttpsAgentsConfig { gateway, tls, authority }))
+}
+
+/// Returns the Wazuh 5.0 manager beside the node, if there is one.
+fn manager(config: &RawConfig, base: &Path) -> Result<Option<ManagerConfig>, ConfigError> {
+    const KEY: &str = "https_agents.manager_sockets";
+    let Some(sockets) = resolve_option(KEY, &config.https_agents.manager_sockets, base)? else { return Ok(None) };
+    if sockets.extension().is_some_and(|extension| extension == "sock") {
+        return Err(value(KEY, sockets.display(), "expected the directory of the sockets, not one of them"));
+    }
+    let tasks = resolve("node.data_dir", &config.node.data_dir, base)?.join("spool/tasks");
+    Ok(Some(ManagerConfig::new(sockets, tasks)))
 }
 
 /// Checks that the sockets of the two kinds of managers have different paths: they use different protocols.

@@ -3,6 +3,7 @@
 use super::*;
 use crate::agent::{AgentInfo, OperatingSystem, PerAgent, Status};
 use crate::base::{FeatureLevel, Selector, Shared};
+use crate::command::apply::package_download::{DOWNLOAD_WITHIN, MAX_ATTEMPTS, RETRY_DELAY};
 use crate::command::{Delivery, DeliveryQueue, IssueCommand, PackageFile, Receipts, Release, RollOut, RolloutPlan};
 use crate::log::{Change, Outcome};
 use crate::session::PollKind;
@@ -330,4 +331,52 @@ fn upgrade_fails_on_agent_error_or_missing_package() {
     start_up(&mut script, agent, "Wazuh v5.0.0");
     assert_eq!(receipt(&mut script, agent, command, Evidence::Upgraded), Ok(()));
     assert_eq!(end(&script, command, agent), (Stage::Confirmed, Some(Reason::Upgraded)));
+}
+
+/// Returns an agent whose upgrade is offered in a cluster that records downloads.
+fn downloading() -> (Script, AgentId, CommandId) {
+    let [release, _] = packages();
+    let (mut script, agent, command) = upgrading(release);
+    script.apply(Change::RaiseLevel(FeatureLevel::V0_3));
+    permit(&mut script, agent, command);
+    (script, agent, command)
+}
+
+#[test]
+fn failed_download_gets_new_attempts_and_then_fails() {
+    let (mut script, agent, command) = downloading();
+    for attempt in 2..=MAX_ATTEMPTS {
+        script.keep_leases(DOWNLOAD_WITHIN.get() + 1_000);
+        assert_eq!(end(&script, command, agent), (Stage::Queued, Some(Reason::NotReceived)));
+        assert_eq!(script.control.task_offer(agent), None, "the agent may still try the previous task");
+        script.keep_leases(RETRY_DELAY.get());
+        poll(&mut script, agent, PollKind::Notify);
+        permit(&mut script, agent, command);
+        assert_eq!(script.control.task_offer(agent).map(|offer| offer.attempt), Some(attempt));
+        let late = receipt(&mut script, agent, command, Evidence::Downloaded);
+        assert_eq!(late, Err(Refusal::NoOpenDelivery), "the download of the first attempt must not end");
+    }
+    script.keep_leases(DOWNLOAD_WITHIN.get() + 1_000);
+    let reason = Reason::UpgradeFailed(ShortText::truncated("the agent did not download the package"));
+    assert_eq!(end(&script, command, agent), (Stage::Failed, Some(reason)));
+}
+
+#[test]
+fn package_that_may_be_downloaded_gets_no_new_attempt() {
+    let (mut recorded, agent, command) = downloading();
+    for _ in 0..2 {
+        assert_eq!(receipt(&mut recorded, agent, command, Evidence::Downloaded), Ok(()));
+    }
+    // A node of an earlier version reports no download.
+    let [release, _] = packages();
+    let (mut earlier, other, first) = upgrading(release);
+    permit(&mut earlier, other, first);
+    earlier.apply(Change::RaiseLevel(FeatureLevel::V0_3));
+    for (mut script, agent, command) in [(recorded, agent, command), (earlier, other, first)] {
+        script.keep_leases(2 * DOWNLOAD_WITHIN.get());
+        assert_eq!(end(&script, command, agent), (Stage::Sent, None));
+        poll(&mut script, agent, PollKind::Notify);
+        script.keep_leases(2 * DOWNLOAD_WITHIN.get());
+        assert_eq!(end(&script, command, agent), (Stage::Unproven, Some(Reason::NoEvidence)));
+    }
 }

@@ -90,6 +90,10 @@ impl Site {
         self.gateway.spool_fault()
     }
 
+    pub(crate) fn manager_status(&self) -> Option<Result<(), String>> {
+        self.gateway.manager_status()
+    }
+
     pub(crate) fn replica(&self) -> &Replica {
         self.replicas.node(1)
     }
