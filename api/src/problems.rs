@@ -93,6 +93,12 @@ keywords! {
         ExpiringCertificate = "expiring_certificate",
         /// A node refuses changed certificate files, and still uses the previous ones.
         RefusedCertificate = "refused_certificate",
+        /// The last attempt of a node to write a scheduled backup has failed.
+        FailedBackup = "failed_backup",
+        /// The newest backup of a node is older than its interval.
+        OldBackup = "old_backup",
+        /// A node with scheduled backups has none.
+        MissingBackup = "missing_backup",
         /// Agents reject the `agent.conf` of a group.
         RejectedFile = "rejected_file",
         /// Failures have stopped a command.

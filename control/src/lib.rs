@@ -102,10 +102,10 @@ pub use maintenance_window::{
     WindowMode, ZoneOffsets, ZoneTransition,
 };
 pub use notification::{
-    AgentListener, CertificateFact, ConditionKey, InterfaceFault, LowDiskSpace, NewNotification, NodeFacts,
-    Notification, NotificationKind, NotificationReceiver, NotificationRecord, NotificationText, Notifications,
-    NotifyChange, OpenEnrollment, ReceiverFailure, RecordNotification, RecordRecipients, RefusedCertificate,
-    ReportConditions, ReportedCondition,
+    AgentListener, BackupFailure, BackupStatus, CertificateFact, ConditionKey, InterfaceFault, LowDiskSpace,
+    NewNotification, NodeFacts, Notification, NotificationKind, NotificationReceiver, NotificationRecord,
+    NotificationText, Notifications, NotifyChange, OpenEnrollment, ReceiverFailure, RecordNotification,
+    RecordRecipients, RefusedCertificate, ReportBackups, ReportConditions, ReportedCondition,
 };
 pub use retention::{Expiry, Retention, RetentionChange, RetentionPolicy, RetentionRecord, RetentionState};
 pub use ruleset::{

@@ -5,6 +5,7 @@
 
 mod agent_listener;
 mod apply;
+mod backup;
 mod change;
 
 use imbl::OrdMap;
@@ -13,6 +14,7 @@ use minicbor::{Decode, Encode};
 use crate::base::{LogIndex, Millis, NodeId, Shared, ShortText, Timestamp};
 
 pub use agent_listener::AgentListener;
+pub use backup::{BackupFailure, BackupStatus, ReportBackups};
 pub use change::{NewNotification, NotifyChange, RecordNotification, RecordRecipients, ReportConditions};
 
 /// Largest number of stored notifications. The oldest ones are removed first.
@@ -304,6 +306,7 @@ pub struct Notifications {
     /// Receivers that accept nothing, by name.
     failures: OrdMap<ShortText, ReceiverFailure>,
     nodes: OrdMap<NodeId, Shared<NodeFacts>>,
+    backups: OrdMap<NodeId, Shared<ReportBackups>>,
 }
 
 /// One record of [`Notifications`] in a snapshot.
@@ -324,6 +327,9 @@ pub enum NotificationRecord {
     /// Facts of a node.
     #[n(4)]
     Node(#[n(0)] Shared<NodeFacts>),
+    /// Backups of a node.
+    #[n(5)]
+    Backups(#[n(0)] Shared<ReportBackups>),
 }
 
 impl Notifications {
@@ -360,6 +366,11 @@ impl Notifications {
     /// Returns the facts that a node has reported.
     pub fn node(&self, node: NodeId) -> Option<&NodeFacts> {
         self.nodes.get(&node).map(|facts| &**facts)
+    }
+
+    /// Returns the state of a node's scheduled backups, if it writes any.
+    pub fn backups(&self, node: NodeId) -> Option<&BackupStatus> {
+        self.backups.get(&node)?.status.as_ref()
     }
 
     /// Stores which conditions are reported now, and the notification that reports them.
@@ -424,9 +435,15 @@ impl Notifications {
         self.nodes.insert(facts.node, facts.clone());
     }
 
+    /// Stores the state of a node's backups.
+    pub(crate) fn set_backups(&mut self, report: &Shared<ReportBackups>) {
+        self.backups.insert(report.node, report.clone());
+    }
+
     /// Removes the facts of a node that left the cluster.
     pub(crate) fn remove_node(&mut self, node: NodeId) {
         self.nodes.remove(&node);
+        self.backups.remove(&node);
     }
 
     /// Returns the records for a snapshot. There are none before the first change of this kind, so that earlier
@@ -440,6 +457,7 @@ impl Notifications {
             .chain(self.stored.values().cloned().map(NotificationRecord::Notification))
             .chain(failures.map(|(name, failure)| NotificationRecord::Failure(name, failure)))
             .chain(self.nodes.values().cloned().map(NotificationRecord::Node))
+            .chain(self.backups.values().cloned().map(NotificationRecord::Backups))
     }
 
     /// Adds a record of a snapshot.
@@ -458,6 +476,7 @@ impl Notifications {
             NotificationRecord::Node(facts) => {
                 self.nodes.insert(facts.node, facts);
             }
+            NotificationRecord::Backups(report) => self.set_backups(&report),
         }
     }
 }

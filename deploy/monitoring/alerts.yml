@@ -192,6 +192,16 @@ groups:
         annotations:
           summary: The target of the stream {{ $labels.stream }} of {{ $labels.job }} accepts no records.
 
+      # A failed backup is late too, and a missing one has the time 0. A node that is not ready has an alert of its own.
+      - alert: MusterBackupOld
+        expr: |
+          time() - muster_backup_last_success_timestamp_seconds > muster_backup_interval_seconds + 600
+          unless on (job, instance) muster:node_ready == 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The backup of node {{ $labels.instance }} is missing, has failed or is late.
+
       # Only the leader sends. Between two attempts, it waits for up to 10 minutes.
       - alert: MusterNotificationsNotSent
         expr: |

@@ -14,6 +14,7 @@ BEFORE, DURING, AFTER = 70, 35, 25
 NODES = ("1", "2", "3")
 GONE = "_"
 DAY = 86_400
+BACKUP = "muster_backup_last_success_timestamp_seconds"
 
 
 def healthy():
@@ -46,6 +47,7 @@ def healthy():
             'muster_notifications_total{receiver="chat", result="success"}': 0,
             'muster_notifications_total{receiver="chat", result="failure"}': 0,
             "muster_agents_without_bundle": 0,
+            "muster_backup_interval_seconds": 600,
             "muster_agent_key_contests_total": 0,
             # Agents send marks, and without an analysis daemon every event is dropped. Neither is a fault.
             'muster_agent_events_dropped_total{cause="mark"}': "0+60",
@@ -54,6 +56,8 @@ def healthy():
             'muster_analysis_answers_dropped_total{cause="elsewhere"}': "0+5",
         }.items():
             metrics[name, node] = [value, value, value]
+        # The time of the newest backup survives a restart.
+        metrics[BACKUP, node] = [f"{60 * minute}+60" for minute in (0, BEFORE, BEFORE + DURING)]
     return metrics
 
 
@@ -96,6 +100,7 @@ def link_lost(metrics):
     change(metrics, "muster_raft_ready", 0, nodes="1")
     change(metrics, 'muster_raft_not_ready{reason="no_leader"}', 1, nodes="1")
     change(metrics, 'muster_stream_up{stream="audit"}', 0, nodes="1")
+    metrics[BACKUP, "1"][1] = 60 * BEFORE
     # Its active responses expire.
     change(metrics, 'muster_analysis_answers_dropped_total{cause="expired"}', "1+4", 130, nodes="1")
 
@@ -207,6 +212,11 @@ def receiver_interrupted(metrics):
     change(metrics, 'muster_notifications_total{receiver="chat", result="success"}', accepted, 1, nodes="3")
 
 
+def backup_at(during):
+    """Sets the time of a node's newest backup during the fault."""
+    return lambda metrics: change(metrics, BACKUP, during, metrics[BACKUP, "2"][2], nodes="2")
+
+
 def counter(name, first, last, nodes="2"):
     return lambda metrics: change(metrics, name, first, last, nodes=nodes)
 
@@ -284,6 +294,9 @@ FAULTS = [
         counter('muster_manager_interface_up{interface="responses"}', [(0, 2), (1, DURING - 2)], 1),
         {},
     ),
+    ("the backups of a node fail", backup_at(60 * BEFORE), {"MusterBackupOld": 1}),
+    ("a node has no backup", backup_at(0), {"MusterBackupOld": 1}),
+    ("a backup is a few minutes late", backup_at([(60 * BEFORE, 18), (60 * (BEFORE + 18), DURING - 18)]), {}),
     ("a receiver refuses all notifications", receiver_refuses, {"MusterNotificationsNotSent": 1}),
     ("a receiver is gone for a few minutes", receiver_interrupted, {}),
     ("agents refuse their files", counter("muster_agents_without_bundle", 4, 4), {"MusterGroupFilesNotApplied": 1}),
@@ -294,7 +307,7 @@ def values(phases):
     """Converts the three phases to the notation of promtool, with one value per minute. A phase may be a list of values,
     each with its number of minutes."""
     parts = []
-    for value, minutes in zip(phases, (BEFORE, DURING, AFTER)):
+    for value, minutes in zip(phases, (BEFORE, DURING, AFTER), strict=True):
         if value == GONE:
             # Prometheus marks a series as stale when its target does not respond.
             parts.append(f"stale _x{minutes - 1}")

@@ -4,3 +4,4 @@ for directory in /etc/muster /var/lib/muster /var/log/muster; do
     [ ! -d "$directory" ] || find "$directory" -xdev -mindepth 1 -delete || true
     rmdir "$directory" 2>/dev/null || true
 done
+rmdir /var/lib/muster-backups 2>/dev/null || true # backups stay

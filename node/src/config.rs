@@ -1,5 +1,6 @@
 //! Reads and validates the configuration, before the node opens a port or a data file.
 
+mod backup;
 mod error;
 mod https_agents;
 mod log_targets;
@@ -25,6 +26,7 @@ use muster_manager::Home;
 use muster_raft::{ClusterId, MemberConfig, Tuning};
 use tracing_subscriber::filter::Targets;
 
+pub(crate) use backup::BackupConfig;
 pub use error::ConfigError;
 pub(crate) use https_agents::HttpsAgentsConfig;
 pub(crate) use log_targets::earlier_log_target;
@@ -56,6 +58,8 @@ pub struct Config {
     pub manager: Option<Home>,
     /// Copies of the audit log and of all events for other systems.
     pub stream: StreamConfig,
+    /// Scheduled backups. `None`: the node writes none.
+    pub(crate) backup: Option<BackupConfig>,
     /// Wazuh manager for requests that muster does not support. `None`: the node returns its own values.
     pub upstream: Option<UpstreamSource>,
     /// Notifications by webhook and mail.

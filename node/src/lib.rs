@@ -6,6 +6,7 @@
 #[macro_use]
 extern crate muster_cli; // print macros that escape control characters
 
+mod backup;
 mod certs;
 mod cli;
 mod completion;
@@ -24,6 +25,7 @@ mod password_generator;
 mod run;
 mod serve;
 mod snapshot;
+mod snapshot_file;
 mod usage;
 
 pub use certs::{Authority, CertError, Pair};

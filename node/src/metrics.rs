@@ -1,9 +1,13 @@
 //! Metrics of the node itself: its streams and certificates.
 
+use std::time::Duration;
+
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
+
+use crate::backup::BackupMetrics;
 
 const STREAM_UP: &str = "muster_stream_up";
 const STREAM_RECORDS: &str = "muster_stream_records";
@@ -88,6 +92,7 @@ pub fn sample_metrics() -> String {
     muster_gateway::sample_metrics(&mut registry);
     muster_manager::sample_metrics(&mut registry);
     muster_notify::sample_metrics(&mut registry);
+    BackupMetrics::register(&mut registry, Duration::ZERO);
     let streams = StreamMetrics::default();
     streams.register(&mut registry);
     streams.set_up("audit", true);

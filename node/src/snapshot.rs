@@ -1,14 +1,12 @@
 //! `muster snapshot`: saves the state of a cluster, and starts a new cluster from it.
 
-use std::fs;
-use std::fs::{File, OpenOptions};
+use std::fs::File;
 use std::io;
-use std::io::{BufReader, BufWriter, Write};
-use std::os::unix::fs::OpenOptionsExt;
+use std::io::BufWriter;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use anyhow::{Context, bail};
+use anyhow::Context;
 use clap::{Args, Subcommand};
 use muster_api::ApiTimestamp;
 use muster_cli::ClusterArgs;
@@ -20,6 +18,8 @@ use serde_json::json;
 use crate::config::Config;
 use crate::failure::{Exit, Failure};
 use crate::new_passwords::NewPasswords;
+use crate::snapshot_file;
+use crate::snapshot_file::{Identities, Recipients, SnapshotFileError, Unfinished};
 
 /// File name for standard input or output. Containers without a shell need it.
 const STREAM: &str = "-";
@@ -45,10 +45,21 @@ pub(crate) enum SnapshotCommand {
 pub(crate) struct SaveArgs {
     /// New file. An existing file is not overwritten.
     file: PathBuf,
+    /// Encrypt the file to this public key of age-keygen (age1...). The option can be repeated.
+    #[arg(long = "recipient", value_name = "KEY")]
+    recipients: Vec<String>,
     #[command(flatten)]
     output: ResultOutput,
     #[command(flatten)]
     cluster: ClusterArgs,
+}
+
+/// Option of the commands that read a snapshot.
+#[derive(Debug, Args)]
+struct IdentityArgs {
+    /// File of age-keygen with a private key, for an encrypted snapshot.
+    #[arg(long, value_name = "FILE")]
+    identity: Option<PathBuf>,
 }
 
 /// Arguments of `muster snapshot inspect`.
@@ -56,6 +67,8 @@ pub(crate) struct SaveArgs {
 pub(crate) struct InspectArgs {
     /// Snapshot file, or - for standard input.
     file: PathBuf,
+    #[command(flatten)]
+    identity: IdentityArgs,
     #[command(flatten)]
     output: ResultOutput,
 }
@@ -65,6 +78,8 @@ pub(crate) struct InspectArgs {
 pub(crate) struct RestoreArgs {
     /// Snapshot file, or - for standard input.
     file: PathBuf,
+    #[command(flatten)]
+    identity: IdentityArgs,
     /// Configuration file of the node. Its data directory must be empty. cluster.id must be a new id.
     #[arg(long, value_name = "FILE")]
     config: PathBuf,
@@ -95,19 +110,22 @@ pub(crate) struct SalvageArgs {
 /// Fails if the file is missing, exists already, or contains no complete snapshot.
 pub(crate) async fn run(command: &SnapshotCommand) -> Result<(), Failure> {
     match command {
-        SnapshotCommand::Save(args) => save(args).await.map_err(|error| Failure::new(Exit::Other, error)),
+        SnapshotCommand::Save(args) => {
+            let recipients = Recipients::parse(&args.recipients).map_err(|error| Failure::new(Exit::Usage, error))?;
+            save(args, recipients.as_ref()).await.map_err(|error| Failure::new(Exit::Other, error))
+        }
         SnapshotCommand::Inspect(args) => {
-            describe(&read(&args.file)?, args.output).map_err(|error| Failure::new(Exit::Other, error))
+            describe(&read(&args.file, &args.identity)?, args.output).map_err(|error| Failure::new(Exit::Other, error))
         }
         SnapshotCommand::Restore(args) => restore(args).await,
         SnapshotCommand::Salvage(args) => salvage(args).await,
     }
 }
 
-async fn save(args: &SaveArgs) -> anyhow::Result<()> {
-    let mut file = Unfinished::create(&args.file)?;
-    download(&args.cluster, &mut file.into, &file.path).await?;
-    describe(&file.keep(&args.file)?, args.output)
+async fn save(args: &SaveArgs, recipients: Option<&Recipients>) -> anyhow::Result<()> {
+    let mut file = Unfinished::create(&args.file, recipients)?;
+    download(&args.cluster, &mut file, &args.file).await?;
+    describe(&file.keep()?, args.output)
 }
 
 async fn salvage(args: &SalvageArgs) -> Result<(), Failure> {
@@ -122,10 +140,10 @@ async fn salvage(args: &SalvageArgs) -> Result<(), Failure> {
         eprintln!("{}", description(&saved, &hex::encode(saved.view.state_hash())));
         return Ok(());
     }
-    let mut file = Unfinished::create(&args.file).map_err(other)?;
+    let mut file = Unfinished::create(&args.file, None).map_err(other)?;
     let saved = SavedState::salvage(&config.node.replica_dir()).await?;
-    let written = saved.write(&mut file.into).with_context(|| format!("cannot write {}", file.path.display()));
-    written.and_then(|()| describe(&file.keep(&args.file)?, args.output)).map_err(other)
+    let written = saved.write(&mut file).with_context(|| format!("cannot write {}", args.file.display()));
+    written.and_then(|()| describe(&file.keep()?, args.output)).map_err(other)
 }
 
 async fn restore(args: &RestoreArgs) -> Result<(), Failure> {
@@ -134,7 +152,7 @@ async fn restore(args: &RestoreArgs) -> Result<(), Failure> {
         let why = "cluster.join = true: a node that starts a new cluster cannot join one; remove the key, and list all nodes in cluster.members";
         return Err(Failure::message(Exit::Usage, why));
     }
-    let mut saved = read(&args.file)?;
+    let mut saved = read(&args.file, &args.identity)?;
     if args.new_passwords {
         muster_raft::check_restore(&saved, &config.node.replica_dir(), &config.cluster_id)?;
         let passwords = NewPasswords::create(&config.users).await?;
@@ -165,25 +183,18 @@ fn agents(saved: &SavedState) -> usize {
     saved.view.control.agents().len()
 }
 
-fn read(path: &Path) -> Result<SavedState, Failure> {
-    let saved = if path == Path::new(STREAM) {
-        SavedState::read(io::stdin().lock())
+fn read(path: &Path, identity: &IdentityArgs) -> Result<SavedState, Failure> {
+    let usage = |error| Failure::new(Exit::Usage, error);
+    let identities = identity.identity.as_deref().map(Identities::read).transpose().map_err(usage)?;
+    let (name, saved) = if path == Path::new(STREAM) {
+        ("standard input".to_owned(), snapshot_file::read(io::stdin().lock(), identities.as_ref()))
     } else {
-        let file = File::open(path).with_context(|| format!("cannot read {}", path.display()));
-        let file = file.map_err(|error| Failure::new(Exit::Usage, error))?;
-        SavedState::read(BufReader::with_capacity(1 << 20, file))
+        let file = File::open(path).with_context(|| format!("cannot read {}", path.display())).map_err(usage)?;
+        (path.display().to_string(), snapshot_file::read(file, identities.as_ref()))
     };
     saved.map_err(|error| {
-        let path = path.display();
-        Failure::message(
-            Exit::Data,
-            match error.kind() {
-                io::ErrorKind::InvalidData | io::ErrorKind::UnexpectedEof => {
-                    format!("{path} is not a complete snapshot: {error}; use another file, nothing was changed")
-                }
-                _ => format!("cannot read {path}: {error}; nothing was changed"),
-            },
-        )
+        let exit = if matches!(error, SnapshotFileError::NoIdentity) { Exit::Usage } else { Exit::Data };
+        Failure::message(exit, format!("{name} {error}; nothing was changed"))
     })
 }
 
@@ -217,53 +228,4 @@ fn timestamp_text(seconds: u64) -> String {
     let at = i64::try_from(seconds).ok().and_then(|seconds| time::OffsetDateTime::from_unix_timestamp(seconds).ok());
     let format = time::macros::format_description!("[year]-[month]-[day] [hour]:[minute]:[second] UTC");
     at.and_then(|at| at.format(format).ok()).unwrap_or_else(|| format!("second {seconds}"))
-}
-
-/// File that gets its final name after it is complete. If it stays incomplete, it is deleted.
-struct Unfinished {
-    into: BufWriter<File>,
-    path: PathBuf,
-    is_kept: bool,
-}
-
-impl Unfinished {
-    fn create(path: &Path) -> anyhow::Result<Self> {
-        match fs::symlink_metadata(path) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-            Err(error) => return Err(error).with_context(|| format!("cannot check whether {} exists", path.display())),
-            Ok(_) => {
-                bail!(
-                    "{} exists, and snapshots are not overwritten; move the file or choose another name",
-                    path.display()
-                )
-            }
-        }
-        let mut unfinished = path.as_os_str().to_owned();
-        unfinished.push(".unfinished");
-        let path = PathBuf::from(unfinished);
-        fs::remove_file(&path).ok(); // file of an interrupted run; if it cannot be deleted, the next call fails
-        let file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&path);
-        let file = file.with_context(|| format!("cannot write {}", path.display()))?;
-        Ok(Self { into: BufWriter::new(file), path, is_kept: false })
-    }
-
-    /// Verifies the written snapshot, renames the file, and returns its content.
-    fn keep(mut self, path: &Path) -> anyhow::Result<SavedState> {
-        self.into.flush().and_then(|()| self.into.get_ref().sync_all())?;
-        let saved = SavedState::read(BufReader::with_capacity(1 << 20, File::open(&self.path)?));
-        let saved = saved.context("the received snapshot is incomplete; run the command again")?;
-        fs::rename(&self.path, path).with_context(|| format!("cannot write {}", path.display()))?;
-        self.is_kept = true;
-        let directory = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
-        File::open(directory)?.sync_all()?;
-        Ok(saved)
-    }
-}
-
-impl Drop for Unfinished {
-    fn drop(&mut self) {
-        if !self.is_kept {
-            fs::remove_file(&self.path).ok(); // a remaining file does not have the name of a snapshot
-        }
-    }
 }

@@ -64,6 +64,7 @@ impl Change {
                 FeatureLevel::V0_3
             }
             Self::Notify(NotifyChange::Node(facts)) if facts.faults.is_some() => FeatureLevel::MANAGER_HOSTS,
+            Self::Notify(NotifyChange::Backups(_)) => FeatureLevel::V0_3,
             Self::Notify(_) => FeatureLevel::FLEET_MAINTENANCE,
             Self::RenewLease(renew) if renew.events.is_some() => FeatureLevel::V0_3,
             Self::RenewLease(renew) if renew.responses.is_some() => FeatureLevel::WAZUH_COMPATIBILITY,

@@ -12,7 +12,10 @@ impl Control {
             NotifyChange::RecordRecipients(record) => self.notifications.record_recipients(record),
             // A node may report late, after its removal.
             NotifyChange::Node(facts) if self.nodes.contains_key(&facts.node) => self.notifications.set_node(facts),
-            NotifyChange::Node(_) => {}
+            NotifyChange::Backups(report) if self.nodes.contains_key(&report.node) => {
+                self.notifications.set_backups(report)
+            }
+            NotifyChange::Node(_) | NotifyChange::Backups(_) => {}
         }
         Outcome::Done
     }

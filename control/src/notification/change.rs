@@ -3,7 +3,9 @@
 use minicbor::{Decode, Encode};
 
 use crate::base::{LogIndex, Shared, ShortText};
-use crate::notification::{ConditionKey, NodeFacts, NotificationText, ReceiverFailure, ReportedCondition};
+use crate::notification::{
+    ConditionKey, NodeFacts, NotificationText, ReceiverFailure, ReportBackups, ReportedCondition,
+};
 
 /// See [`Change::Notify`](crate::Change::Notify).
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -20,6 +22,9 @@ pub enum NotifyChange {
     /// Stores which recipients have accepted a mail, while others have to get it later.
     #[n(3)]
     RecordRecipients(#[n(0)] RecordRecipients),
+    /// Stores the state of a node's scheduled backups. It needs [`FeatureLevel::V0_3`](crate::FeatureLevel::V0_3).
+    #[n(4)]
+    Backups(#[n(0)] Shared<ReportBackups>),
 }
 
 /// See [`NotifyChange::Report`].

@@ -123,7 +123,12 @@ fn a_snapshot_contains_all_that_the_next_leader_needs() {
             open_enrollment: None,
         };
         script.apply(Change::Notify(NotifyChange::Node(Shared::new(facts))));
+        let status =
+            BackupStatus { interval: Millis::new(1), since: Timestamp::default(), newest: None, failure: None };
+        let report = ReportBackups { node: node(number), status: Some(status) };
+        script.apply(Change::Notify(NotifyChange::Backups(Shared::new(report))));
     }
+    assert_eq!([1, 9].map(|number| script.control.notifications().backups(node(number)).is_some()), [true, false]);
     assert!(script.control.notifications().node(node(9)).is_none(), "node 9 is no member");
     script.apply(report(LogIndex::default(), condition(2, 7)));
     let failure = ReceiverFailure { since: script.control.clock(), error: label("timeout") };

@@ -4,6 +4,7 @@
 //! line.
 
 mod audit;
+mod backups;
 mod config;
 mod extended_names;
 mod group_rules;
@@ -436,6 +437,7 @@ fn changes_written_by_earlier_versions_keep_their_meaning() {
     let files = [
         (GOLDEN, changes()),
         (audit::GOLDEN, audit::changes()),
+        (backups::GOLDEN, backups::changes()),
         (config::GOLDEN, config::changes()),
         (extended_names::GOLDEN, extended_names::changes()),
         (group_rules::GOLDEN, group_rules::changes()),

@@ -1,5 +1,6 @@
 //! `GET /v1/problems`: conditions that need the attention of an operator.
 
+mod backups;
 mod certificates;
 mod flapping;
 mod open_enrollment;
@@ -59,6 +60,7 @@ pub(super) async fn problems(
             .chain(certificates::refused(control, &scopes))
             .chain(open_enrollment::open_enrollment(control, &scopes))
             .chain(manager_interfaces(control, &scopes))
+            .chain(backups::backups(control, &scopes))
             .chain(rejected_files(control, &scopes))
             .chain(rolled_back::rolled_back_changes(control, &scopes))
             .chain(stopped_commands(control, &scopes))

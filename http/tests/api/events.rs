@@ -2,6 +2,7 @@
 
 mod audit;
 mod audit_log;
+mod backups;
 mod notifications;
 mod overview;
 mod records;

@@ -13,6 +13,7 @@ use muster_http::ApiConfig;
 use muster_raft::Tuning;
 use serde::{Deserialize, Serialize};
 
+use super::backup::RawBackup;
 use super::https_agents::RawHttpsAgents;
 use super::stream::RawStream;
 use super::unit::{DurationValue, Size};
@@ -44,6 +45,8 @@ pub(crate) struct RawConfig {
     pub(crate) events: RawEvents,
     #[serde(default)]
     pub(crate) stream: RawStream,
+    #[serde(default)]
+    pub(crate) backup: RawBackup,
     #[serde(default)]
     pub(crate) upgrades: RawUpgrades,
     #[serde(default)]

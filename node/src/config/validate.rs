@@ -1,5 +1,6 @@
 //! Validates the configuration file and converts it to [`Config`]. It opens no files and resolves no host names.
 
+mod backup;
 mod https_agents;
 mod notify;
 mod stream;
@@ -82,6 +83,7 @@ impl RawConfig {
             enrollment: enrollment_files(&self.enrollment, base)?,
             https_agents: https_agents::config(&self, base)?,
             stream: stream::config(&self.stream, base)?,
+            backup: backup::config(&self.backup, base)?,
             upstream: upstream::source(&self.upstream, base)?,
             notify: notify::source(&self.notify, self.raft.disk_reserve, self.agents.seen_interval, base)?,
             users: UsersConfig {

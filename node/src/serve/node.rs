@@ -21,6 +21,7 @@ use super::lease::Lease;
 use super::manager::ManagerHost;
 use super::stream::Streams;
 use super::{cluster_init, manager, port_check};
+use crate::backup::Backups;
 use crate::config::Config;
 use crate::failure::{Exit, Failure};
 
@@ -46,6 +47,7 @@ pub(super) struct Node {
     certificates: Certificates,
     lease: Lease,
     streams: Streams,
+    backups: Backups,
     host: ManagerHost,
     notifier: Notifier,
     gateway: Gateway,
@@ -92,6 +94,7 @@ impl Node {
             certificates.register_metrics(&mut registry);
             let host = ManagerHost::start(config, &mut agents, kept_socket, &replica, &mut registry);
             let notifier = Notifier::start(notify, host.health.subscribe(), &replica, &mut registry)?;
+            let backups = Backups::start(config, &replica, &mut registry);
             let gateway = Gateway::start(agents, replica.clone(), &mut registry, tls.enrollment.clone())?;
             let (packages, events) = (gateway.packages(), gateway.event_forwarder());
             lease.report_events(events.received());
@@ -111,7 +114,7 @@ impl Node {
                 }
             };
             match rest.await {
-                Ok((https_gateway, api)) => Ok((streams, host, notifier, gateway, https_gateway, api)),
+                Ok((https_gateway, api)) => Ok((streams, backups, host, notifier, gateway, https_gateway, api)),
                 Err(failure) => {
                     gateway.stop(config.node.stop_within).await;
                     Err(failure)
@@ -119,7 +122,7 @@ impl Node {
             }
         };
         match opened.await {
-            Ok((streams, host, notifier, gateway, https_gateway, api)) => {
+            Ok((streams, backups, host, notifier, gateway, https_gateway, api)) => {
                 tracing::info!(node_id = %config.node.id, "serving");
                 let stop_within = config.node.stop_within;
                 Ok(Some(Self {
@@ -127,6 +130,7 @@ impl Node {
                     certificates,
                     lease,
                     streams,
+                    backups,
                     host,
                     notifier,
                     gateway,
@@ -159,6 +163,7 @@ impl Node {
     /// error that occurs while they move.
     pub(super) async fn stop(mut self, has_failed: bool, stop: &CancellationToken) -> Option<Failure> {
         self.replica.announce_stop();
+        self.backups.stop();
         let reserve = self.stop_within / RESERVED_SHARE;
         let (mut deadline, mut failure) = (Instant::now() + self.stop_within, None);
         // Agents without a connection send their next request to another node.

@@ -1,5 +1,6 @@
 //! Replication: faults of nodes, disks and links, membership, and new versions of the nodes.
 
+mod backups;
 mod bad_input;
 mod clocks;
 mod durability;

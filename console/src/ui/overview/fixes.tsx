@@ -44,6 +44,13 @@ export function Fix(props: { problem: ClusterProblem }): JSX.Element {
             return <Steps action="Test the host" title={`Test the manager of ${node}`} steps={[
                 ["On its host, test each interface. The output names the fix.", "sudo muster manager check"],
             ]} />;
+        case "failed_backup":
+        case "old_backup":
+        case "missing_backup":
+            return <Steps action="Repair it" title={`Repair the backups of ${node}`} steps={[
+                ["On its host, read the log, and check the space and the owner of backup.directory. The node tries again within a minute.", "sudo journalctl -u muster -g backup -n 20"],
+                ["Until then, save a snapshot by hand.", "muster snapshot save backup.age --recipient PUBLIC_KEY"],
+            ]} />;
         case "rejected_file":
             return open("Edit agent.conf", ["groups", group ?? ""]);
         case "stopped_command":

@@ -1,0 +1,51 @@
+//! What a node reports about its scheduled backups.
+
+use minicbor::{Decode, Encode};
+
+use crate::base::{Millis, NodeId, ShortText, Timestamp};
+
+/// See [`NotifyChange::Backups`](crate::NotifyChange::Backups).
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct ReportBackups {
+    /// The node.
+    #[n(0)]
+    pub node: NodeId,
+    /// State of its backups. `None` if it no longer writes any.
+    #[n(1)]
+    pub status: Option<BackupStatus>,
+}
+
+/// State of the scheduled backups of one node. All times are those of the cluster clock.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct BackupStatus {
+    /// Interval between two backups.
+    #[n(0)]
+    pub interval: Millis,
+    /// Time of the node's first report.
+    #[n(1)]
+    pub since: Timestamp,
+    /// Time of the newest verified backup. `None` if the directory has none.
+    #[n(2)]
+    pub newest: Option<Timestamp>,
+    /// Set if the last attempt has failed.
+    #[n(3)]
+    pub failure: Option<BackupFailure>,
+}
+
+/// Failed attempts to write a backup.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct BackupFailure {
+    /// Time of the first failed attempt.
+    #[n(0)]
+    pub since: Timestamp,
+    /// Cause of the last one.
+    #[n(1)]
+    pub error: ShortText,
+}
+
+impl BackupStatus {
+    /// Returns the time at which the next backup is due.
+    pub fn due_at(&self) -> Timestamp {
+        self.newest.map_or(self.since, |newest| newest.plus(self.interval))
+    }
+}

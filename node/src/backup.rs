@@ -1,0 +1,49 @@
+//! Scheduled backups (`docs/operations/backups.md`).
+//!
+//! One task writes them, and another one reports their state to the cluster. So a disk that does not respond cannot
+//! hide that a backup is late.
+
+mod directory;
+mod metrics;
+mod report;
+mod schedule;
+
+use muster_raft::Replica;
+use prometheus_client::registry::Registry;
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+
+use crate::config::Config;
+use directory::BackupDirectory;
+pub(crate) use metrics::BackupMetrics;
+use schedule::Schedule;
+
+/// The tasks for backups on one node.
+pub(crate) struct Backups(JoinSet<()>);
+
+impl Backups {
+    /// Starts the tasks. An unusable directory is a problem of the cluster, and does not prevent the start. A node
+    /// without backups only withdraws its earlier report.
+    pub(crate) fn start(config: &Config, replica: &Replica, registry: &mut Registry) -> Self {
+        let mut tasks = JoinSet::new();
+        let Some(backup) = &config.backup else {
+            tasks.spawn(report::withdraw(replica.clone()));
+            return Self(tasks);
+        };
+        if backup.recipients.is_none() {
+            tracing::warn!(fix = "set backup.recipients", "backups are not encrypted, they contain all agent keys");
+        }
+        let (progress, reported) = watch::channel(None);
+        let directory = BackupDirectory::new(backup.clone(), &config.cluster_id, config.node.id)
+            .sparing(config.node.data_dir.clone(), config.peers.tuning.disk_reserve_bytes);
+        let metrics = BackupMetrics::register(registry, backup.interval);
+        tasks.spawn(Schedule::new(replica.clone(), directory, backup.interval, metrics).run(progress));
+        tasks.spawn(report::run(replica.clone(), backup.interval.into(), reported));
+        Self(tasks)
+    }
+
+    /// Ends the tasks, and does not wait for a running backup. The next start deletes its file and repeats it.
+    pub(crate) fn stop(&mut self) {
+        self.0.abort_all();
+    }
+}

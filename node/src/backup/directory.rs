@@ -1,0 +1,202 @@
+//! The backups of one node in a directory, which may also have other files. All functions block.
+//!
+//! A backup gets its name only after its verification, and the name has its time. So the directory is all that the
+//! schedule needs after a restart.
+
+use std::fs;
+use std::os::unix::fs::MetadataExt;
+use std::path::PathBuf;
+
+use anyhow::{Context, ensure};
+use muster_cli::private_files::create_dir;
+use muster_control::{Millis, NodeId, Timestamp};
+use muster_raft::{ClusterId, SavedState};
+use time::format_description::BorrowedFormatItem;
+use time::macros::format_description;
+use time::{OffsetDateTime, PrimitiveDateTime};
+
+use crate::config::BackupConfig;
+use crate::snapshot_file::{UNFINISHED, Unfinished};
+
+const TIME: &[BorrowedFormatItem<'_>] = format_description!("[year][month][day]T[hour][minute][second]Z");
+const CLEAR: &str = ".snapshot";
+const ENCRYPTED: &str = ".snapshot.age";
+
+/// Time by which a backup may be ahead of the clock. A later one is from a wrong clock, and must not delay the next one.
+const CLOCK_TOLERANCE: Millis = Millis::from_secs(60);
+
+/// A file of this node.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct BackupFile {
+    pub(super) path: PathBuf,
+    /// Time before which the backup has all acknowledged changes.
+    pub(super) at: Timestamp,
+    pub(super) bytes: u64,
+    is_encrypted: bool,
+    is_finished: bool,
+}
+
+pub(super) struct BackupDirectory {
+    config: BackupConfig,
+    /// Start of the names of this node's files. With the cluster id, a restored cluster keeps the backups of the old one.
+    prefix: String,
+    /// Data directory of the node, and the free bytes that it needs.
+    reserve: Option<(PathBuf, u64)>,
+}
+
+impl BackupDirectory {
+    pub(super) fn new(config: BackupConfig, cluster: &ClusterId, node: NodeId) -> Self {
+        Self { config, prefix: format!("{cluster}-node-{node}-"), reserve: None }
+    }
+
+    /// Leaves `reserve_bytes` free if the backups are on the file system of `data_dir`.
+    pub(super) fn sparing(self, data_dir: PathBuf, reserve_bytes: u64) -> Self {
+        Self { reserve: Some((data_dir, reserve_bytes)), ..self }
+    }
+
+    /// Returns the newest backup. After encryption was turned on or off, the earlier backups do not count.
+    pub(super) fn newest(&self, now: Timestamp) -> anyhow::Result<Option<BackupFile>> {
+        let is_encrypted = self.config.recipients.is_some();
+        let counts = |file: &BackupFile| {
+            file.is_finished && file.is_encrypted == is_encrypted && file.at <= now.plus(CLOCK_TOLERANCE)
+        };
+        Ok(self.files()?.into_iter().rfind(counts))
+    }
+
+    /// Writes and verifies a backup. If this fails, all earlier backups stay.
+    pub(super) fn write(&self, saved: &SavedState, at: Timestamp) -> anyhow::Result<BackupFile> {
+        let files = self.files()?;
+        files.iter().filter(|file| !file.is_finished).try_for_each(delete)?;
+        self.check_space(files.iter().rfind(|file| file.is_finished).map_or(0, |file| file.bytes))?;
+        let time = OffsetDateTime::from_unix_timestamp(at.as_secs().try_into()?)?.format(TIME)?;
+        let is_encrypted = self.config.recipients.is_some();
+        let extension = if is_encrypted { ENCRYPTED } else { CLEAR };
+        let path = self.config.directory.join(format!("{}{time}{extension}", self.prefix));
+        let mut file = Unfinished::create(&path, self.config.recipients.as_ref())?;
+        saved.write(&mut file).with_context(|| format!("cannot write {}", path.display()))?;
+        file.keep()?;
+        let bytes = fs::metadata(&path).with_context(|| format!("cannot read {}", path.display()))?.len();
+        Ok(BackupFile { path, at: Timestamp::from_secs(at.as_secs()), bytes, is_encrypted, is_finished: true })
+    }
+
+    /// Deletes the backups before `verified` that exceed `backup.keep`.
+    pub(super) fn prune(&self, verified: &BackupFile) -> anyhow::Result<()> {
+        let files = self.files()?;
+        let older = files.iter().rev().filter(|file| file.is_finished && file.at <= verified.at);
+        older.filter(|file| file.path != verified.path).skip(self.config.keep - 1).try_for_each(delete)
+    }
+
+    /// Returns the files of this node, the oldest first. Creates a missing directory.
+    fn files(&self) -> anyhow::Result<Vec<BackupFile>> {
+        let directory = &self.config.directory;
+        let list = || -> std::io::Result<_> {
+            create_dir(directory)?;
+            let mut files = Vec::new();
+            for entry in fs::read_dir(directory)? {
+                files.extend(self.own_file(&entry?));
+            }
+            files.sort_by_key(|file| file.at);
+            Ok(files)
+        };
+        list().with_context(|| format!("cannot use backup.directory = {}", directory.display()))
+    }
+
+    fn own_file(&self, entry: &fs::DirEntry) -> Option<BackupFile> {
+        let name = entry.file_name();
+        let name = name.to_str()?.strip_prefix(&self.prefix)?;
+        let (name, is_finished) = name.strip_suffix(UNFINISHED).map_or((name, true), |name| (name, false));
+        let is_encrypted = name.ends_with(ENCRYPTED);
+        let time = name.strip_suffix(if is_encrypted { ENCRYPTED } else { CLEAR })?;
+        let seconds = PrimitiveDateTime::parse(time, TIME).ok()?.assume_utc().unix_timestamp();
+        let bytes = entry.metadata().ok().filter(fs::Metadata::is_file)?.len();
+        let at = Timestamp::from_secs(seconds.try_into().ok()?);
+        Some(BackupFile { path: entry.path(), at, bytes, is_encrypted, is_finished })
+    }
+
+    /// Checks that a backup of twice the previous size leaves the reserve of the log. Below it, the node is not ready.
+    fn check_space(&self, previous_bytes: u64) -> anyhow::Result<()> {
+        let Some((data_dir, reserve_bytes)) = &self.reserve else { return Ok(()) };
+        let directory = &self.config.directory;
+        if fs::metadata(data_dir)?.dev() != fs::metadata(directory)?.dev() {
+            return Ok(());
+        }
+        let space = rustix::fs::statvfs(directory)?;
+        ensure!(
+            space.f_bavail.saturating_mul(space.f_frsize) >= reserve_bytes.saturating_add(2 * previous_bytes),
+            "a backup in {} would use the space of raft.disk_reserve; free some space, or use another disk",
+            directory.display()
+        );
+        Ok(())
+    }
+}
+
+fn delete(file: &BackupFile) -> anyhow::Result<()> {
+    fs::remove_file(&file.path).with_context(|| format!("cannot delete {}", file.path.display()))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+    use std::time::Duration;
+
+    use super::*;
+    use crate::snapshot_file::Recipients;
+    use crate::snapshot_file::tests::{RECIPIENT, saved};
+
+    fn backups(directory: &Path, recipients: &[String]) -> BackupDirectory {
+        let (directory, recipients) = (directory.to_owned(), Recipients::parse(recipients).unwrap());
+        let config = BackupConfig { directory, interval: Duration::from_secs(1), keep: 2, recipients };
+        BackupDirectory::new(config, &"prod".parse().unwrap(), NodeId::new(1))
+    }
+
+    fn names(directory: &Path) -> Vec<String> {
+        let entries = fs::read_dir(directory).unwrap();
+        let mut names: Vec<_> = entries.map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect();
+        names.sort_unstable();
+        names
+    }
+
+    #[test]
+    fn retention_deletes_only_older_backups_of_this_node() {
+        let directory = tempfile::tempdir().unwrap();
+        let mut kept = vec![
+            "old-node-1-19700101T000001Z.snapshot",
+            "prod-node-1-19700101T000001Z.snapshot.copy",
+            "prod-node-1-20990101T000000Z.snapshot",
+            "prod-node-1-before-upgrade.snapshot",
+            "prod-node-11-19700101T000001Z.snapshot",
+            "prod-node-2-19700101T000001Z.snapshot.unfinished",
+        ];
+        let deleted = ["prod-node-1-19700101T000001Z.snapshot.age", "prod-node-1-19700101T000002Z.snapshot.unfinished"];
+        kept.iter().chain(&deleted).for_each(|name| fs::write(directory.path().join(name), "").unwrap());
+        let backups = backups(directory.path(), &[]);
+        for second in [10, 20, 30] {
+            backups.prune(&backups.write(&saved(), Timestamp::from_secs(second)).unwrap()).unwrap();
+        }
+        kept.extend(["prod-node-1-19700101T000020Z.snapshot", "prod-node-1-19700101T000030Z.snapshot"]);
+        kept.sort_unstable();
+        assert_eq!(names(directory.path()), kept);
+    }
+
+    #[test]
+    fn future_unfinished_or_clear_backup_delays_no_other() {
+        let directory = tempfile::tempdir().unwrap();
+        let (backups, now) = (backups(directory.path(), &[RECIPIENT.to_owned()]), Timestamp::from_secs(50));
+        for name in
+            ["20990101T000000Z.snapshot.age", "19700101T000040Z.snapshot", "19700101T000040Z.snapshot.age.unfinished"]
+        {
+            fs::write(directory.path().join(format!("prod-node-1-{name}")), "").unwrap();
+        }
+        assert_eq!(backups.newest(now).unwrap(), None);
+        let written = backups.write(&saved(), Timestamp::from_millis(30_500)).unwrap();
+        assert_eq!(backups.newest(now).unwrap(), Some(written));
+    }
+
+    #[test]
+    fn backup_leaves_the_reserve_of_the_log() {
+        let directory = tempfile::tempdir().unwrap();
+        let backups = backups(directory.path(), &[]).sparing(directory.path().to_owned(), u64::MAX);
+        let error = backups.write(&saved(), Timestamp::from_secs(1)).unwrap_err().to_string();
+        assert!(error.contains("raft.disk_reserve") && names(directory.path()).is_empty(), "{error}");
+    }
+}

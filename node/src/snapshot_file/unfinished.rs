@@ -1,0 +1,103 @@
+//! A snapshot file while it is written.
+
+use std::fs;
+use std::fs::{File, OpenOptions};
+use std::io;
+use std::io::{BufWriter, Write};
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::{Path, PathBuf};
+
+use age::stream::StreamWriter;
+use anyhow::{Context, anyhow, bail};
+use muster_raft::SavedState;
+use rustix::fs::{Advice, fadvise};
+
+use super::{Identities, Recipients};
+
+/// End of the name of a file that is not verified yet.
+pub(crate) const UNFINISHED: &str = ".unfinished";
+
+/// File with mode 0600 that gets its final name after it is complete and verified. Otherwise it is deleted.
+pub(crate) struct Unfinished {
+    sink: Sink,
+    temporary: Temporary,
+    path: PathBuf,
+}
+
+enum Sink {
+    Clear(BufWriter<File>),
+    /// With the one-time key for the verification.
+    Encrypted(Box<StreamWriter<BufWriter<File>>>, Identities),
+}
+
+/// Path of a file that is deleted with this value, unless it was renamed.
+struct Temporary(PathBuf);
+
+impl Unfinished {
+    /// Starts a file that will be named `path`. With `recipients`, only encrypted bytes reach the disk.
+    pub(crate) fn create(path: &Path, recipients: Option<&Recipients>) -> anyhow::Result<Self> {
+        let name = path.display();
+        match fs::symlink_metadata(path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+            Err(error) => return Err(error).with_context(|| format!("cannot check whether {name} exists")),
+            Ok(_) => bail!("{name} exists, and snapshots are not overwritten; move the file or choose another name"),
+        }
+        let mut temporary = path.as_os_str().to_owned();
+        temporary.push(UNFINISHED);
+        let temporary = PathBuf::from(temporary);
+        fs::remove_file(&temporary).ok(); // file of an interrupted run; if it cannot be deleted, the next call fails
+        let file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&temporary);
+        let file = BufWriter::new(file.with_context(|| format!("cannot write {name}"))?);
+        let temporary = Temporary(temporary);
+        let sink = match recipients.map(Recipients::encryptor).transpose()? {
+            None => Sink::Clear(file),
+            Some((encryptor, one_time)) => {
+                let stream = encryptor.wrap_output(file).with_context(|| format!("cannot write {name}"))?;
+                Sink::Encrypted(Box::new(stream), one_time)
+            }
+        };
+        Ok(Self { sink, temporary, path: path.to_owned() })
+    }
+
+    /// Syncs the file, reads it again, gives it its name, and syncs the directory. Returns the state that was read.
+    pub(crate) fn keep(self) -> anyhow::Result<SavedState> {
+        let Self { sink, temporary, path } = self;
+        let cannot_write = || format!("cannot write {}", path.display());
+        let (mut file, one_time) = match sink {
+            Sink::Clear(file) => (file, None),
+            Sink::Encrypted(stream, one_time) => (stream.finish().with_context(cannot_write)?, Some(one_time)),
+        };
+        file.flush().and_then(|()| file.get_ref().sync_all()).with_context(cannot_write)?;
+        // The verification should read the disk, not the page cache. A file system may ignore the advice.
+        fadvise(file.get_ref(), 0, None, Advice::DontNeed).ok();
+        let written = File::open(&temporary.0).with_context(cannot_write)?;
+        let saved = super::read(written, one_time.as_ref())
+            .map_err(|error| anyhow!("{} failed its verification and was not kept: it {error}", path.display()))?;
+        fs::rename(&temporary.0, &path).with_context(cannot_write)?;
+        let directory = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
+        File::open(directory).and_then(|directory| directory.sync_all()).with_context(cannot_write)?;
+        Ok(saved)
+    }
+}
+
+impl Write for Unfinished {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        match &mut self.sink {
+            Sink::Clear(file) => file.write(bytes),
+            Sink::Encrypted(stream, _) => stream.write(bytes),
+        }
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        match &mut self.sink {
+            Sink::Clear(file) => file.flush(),
+            Sink::Encrypted(stream, _) => stream.flush(),
+        }
+    }
+}
+
+impl Drop for Temporary {
+    fn drop(&mut self) {
+        fs::remove_file(&self.0).ok(); // a remaining file does not have the name of a snapshot
+    }
+}

@@ -1,0 +1,170 @@
+//! Runs the commands of the runbook's restore. `machines.sh` has the stand-ins for SSH and systemd.
+
+use std::fs;
+use std::os::unix::fs::{PermissionsExt, symlink};
+use std::path::{Path, PathBuf};
+use std::process::{Output, Stdio};
+
+use muster_node::Authority;
+use muster_simulator::Agent;
+use muster_tests::{Cluster, MachineLock, Nodes, PASSWORD, QUICK, Settings, enroll, fleet_config, until};
+use serde_json::json;
+use tokio::io::{AsyncBufReadExt, BufReader};
+use tokio::process::Command;
+use toml::{Table, Value};
+
+use super::{DEADLINE, files, with_backups};
+use crate::PROGRAM;
+use crate::manager::import::expect_exit;
+
+const RUNBOOK: &str = include_str!("../../../../../docs/operations/runbook.md");
+const MACHINES: &str = include_str!("machines.sh");
+
+/// Returns the commands of a section of the runbook, with loopback addresses in place of its examples.
+fn commands(heading: &str) -> String {
+    let (_, section) = RUNBOOK.split_once(heading).expect("the runbook has the section");
+    let (section, _) = section.split_once("\n##").expect("another section follows");
+    let blocks = section.split("```sh\n").skip(1).filter_map(|block| block.split("```").next());
+    blocks.collect::<String>().replace("192.0.2.", "127.0.0.")
+}
+
+async fn run(work: &Path, program: &str, arguments: &[&str]) -> Output {
+    let mut command = Command::new(program);
+    command.args(arguments).current_dir(work).env("MUSTER_PASSWORD", PASSWORD).stdin(Stdio::null());
+    command.output().await.expect("the program is installed")
+}
+
+/// Prepares nodes like those of the installation: each has its own address, and certificates with its id in their names.
+fn install(recipient: &str) -> Cluster {
+    let settings = with_backups(Settings::new(), "1s").with("backup.recipients", vec![recipient]);
+    let cluster = Cluster::prepare(PROGRAM, settings);
+    let authority = Authority::keep(cluster.directory(), "tests".parse().expect("the id is valid"));
+    let authority = authority.expect("the authority exists");
+    let host = |number: usize| format!("127.0.0.{}", number + 1);
+    let peer = |number: usize| format!("{}:{}", host(number), cluster.node(number).layout().peers.port());
+    let member = |number: usize| {
+        let keys = [("id", Value::from(number as i64 + 1)), ("address", peer(number).into())];
+        Table::from_iter(keys.map(|(key, value)| (key.to_owned(), value)))
+    };
+    for (number, layout) in cluster.layouts().enumerate() {
+        let pair = authority.issue(layout.id(), &[host(number)]).expect("the certificate can be created");
+        pair.save(&layout.dir, &layout.name()).expect("the directory is writable");
+        cluster.configure(number, None, |settings| {
+            settings
+                .with("cluster.members", (0..3).map(|number| Value::Table(member(number))).collect::<Vec<_>>())
+                .with("peers.listen", peer(number))
+                .with("peers.certificate", format!("{}.pem", layout.name()))
+                .with("peers.key", format!("{}.key", layout.name()))
+                .with("node.data_dir", format!("../data-{}", number + 1))
+                .with("backup.directory", format!("../data-{}-backups", number + 1))
+        });
+    }
+    cluster
+}
+
+/// Runs commands in Bash, and starts or stops the nodes for `systemctl`.
+async fn operate(cluster: &mut Cluster, work: &Path, commands: &str) {
+    fs::create_dir(work.join("bin")).expect("the directory is writable");
+    symlink(PROGRAM, work.join("bin/muster")).expect("the directory is writable");
+    let mut bash = Command::new("bash");
+    bash.arg("-c").arg(format!("{MACHINES}\n{commands}")).current_dir(work).env("MACHINES", cluster.directory());
+    let bash = bash.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::piped()).kill_on_drop(true).spawn();
+    let mut bash = bash.expect("Bash starts");
+    let mut lines = BufReader::new(bash.stderr.take().expect("the stream is piped")).lines();
+    while let Some(line) = lines.next_line().await.expect("the output is text") {
+        let Some((node, action)) = line.strip_prefix("systemctl on node ").and_then(|rest| rest.split_once(": "))
+        else {
+            panic!("a command of the runbook printed an error: {line}");
+        };
+        let node = cluster.node_mut(node.parse::<usize>().expect("the id is a number") - 1);
+        match action {
+            "stop muster" if node.runs() => node.terminate().await,
+            "stop muster" => {}
+            "start --no-block muster" => node.start(),
+            _ => panic!("no stand-in for systemctl {action}"),
+        }
+        tokio::fs::write(cluster.directory().join("done"), "\n").await.expect("the pipe is open");
+    }
+    assert!(bash.wait().await.expect("Bash ends").success(), "a command of the runbook failed");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn encrypted_backup_restores_a_cluster_by_the_runbook() {
+    let _lock = MachineLock::shared().await;
+    let work = tempfile::tempdir().expect("the directory is accessible");
+    let work = work.path();
+    expect_exit(&run(work, "age-keygen", &["-o", "backup.key"]).await, 0);
+    let recipient = expect_exit(&run(work, "age-keygen", &["-y", "backup.key"]).await, 0);
+    let mut cluster = install(recipient.trim());
+    (0..3).for_each(|number| cluster.node_mut(number).start());
+    cluster.ready().await;
+    let identity = enroll(&cluster, "kept", 1).await.remove(0);
+    for (path, body) in [
+        ("/security/users", json!({ "username": "operator", "password": PASSWORD })),
+        ("/security/users/100/roles?role_ids=1", json!({})),
+        ("/groups", json!({ "group_id": "kept" })),
+    ] {
+        cluster.api(0).post(path, body).await.expect("the node responds").success();
+    }
+    let backups = cluster.directory().join("data-1-backups");
+    let newest = until("a backup has all changes", DEADLINE, async || {
+        let file = files(&backups).pop().ok_or_else(|| "no backup".to_owned())?.display().to_string();
+        let summary =
+            expect_exit(&run(work, PROGRAM, &["snapshot", "inspect", &file, "--identity=backup.key"]).await, 0);
+        if summary.contains("1 agents, 2 groups, 3 users") { Ok(file) } else { Err(summary) }
+    })
+    .await;
+    assert_eq!(fs::metadata(&newest).expect("the file exists").permissions().mode() & 0o777, 0o600);
+    let without_key = run(work, PROGRAM, &["snapshot", "inspect", &newest]).await;
+    expect_exit(&without_key, 64);
+    assert!(String::from_utf8_lossy(&without_key.stderr).contains("is encrypted: name the file"), "{without_key:?}");
+
+    // Two nodes lose their data. The third one still runs.
+    for number in 0..2 {
+        cluster.node_mut(number).kill().await;
+        let data = cluster.directory().join(format!("data-{}", number + 1));
+        fs::remove_dir_all(&data).and_then(|()| fs::create_dir(&data)).expect("the directory is writable");
+    }
+    let commands = commands("### Restore with packages");
+    tokio::time::timeout(DEADLINE, operate(&mut cluster, work, &commands)).await.expect("the commands end in time");
+    cluster.ready().await;
+
+    let path = format!("/agents?agents_list={}&status=active", identity.id);
+    let _agent = Agent::start(fleet_config(&cluster, QUICK), identity, 0, None);
+    let operator = cluster.api(2).of_user("operator");
+    until("the previous user sees the previous agent as active", DEADLINE, async || {
+        let response = operator.get(&path).await.map_err(|error| format!("{error:?}"))?;
+        if response.body["data"]["total_affected_items"] == 1 { Ok(()) } else { Err(format!("{response:?}")) }
+    })
+    .await;
+    assert!(operator.texts("/groups", "name").await.contains("kept"));
+    until("the new cluster writes backups", DEADLINE, async || {
+        let found = files(&backups);
+        let is_new = |file: &PathBuf| file.to_string_lossy().contains("/muster-2-node-1-");
+        if found.iter().any(is_new) { Ok(()) } else { Err(format!("{found:?}")) }
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn snapshot_saved_for_a_recipient_restores_with_its_key() {
+    let _lock = MachineLock::shared().await;
+    let work = tempfile::tempdir().expect("the directory is accessible");
+    let work = work.path();
+    expect_exit(&run(work, "age-keygen", &["-o", "key"]).await, 0);
+    let recipient = expect_exit(&run(work, "age-keygen", &["-y", "key"]).await, 0);
+    let mut cluster = Cluster::start(PROGRAM, Settings::new().single()).await;
+    enroll(&cluster, "kept", 2).await;
+    let api = format!("--api=https://{}", cluster.node(0).layout().api);
+    let ca = format!("--ca={}", cluster.server_certificate().display());
+    expect_exit(&run(work, PROGRAM, &["snapshot", "save", "file", "--recipient", &recipient, &api, &ca]).await, 0);
+    expect_exit(&run(work, "age", &["--decrypt", "--identity", "key", "-o", "clear", "file"]).await, 0);
+
+    cluster.node_mut(0).kill().await;
+    cluster.node(0).wipe();
+    cluster.reinitialize("after");
+    let config = format!("--config={}", cluster.node(0).layout().config().display());
+    expect_exit(&run(work, PROGRAM, &["snapshot", "restore", "file", &config]).await, 64);
+    let restored = run(work, PROGRAM, &["snapshot", "restore", "file", "--identity=key", &config]).await;
+    assert!(expect_exit(&restored, 0).contains("new cluster after with 2 agents"));
+}
