@@ -46,7 +46,7 @@ journey(async (page) => {
     await page.type("Name", "monitor");
     await page.choose("Permissions", "*:read");
     const monitor = await create(page);
-    await hasRow(page, "monitor", "actions, read only");
+    await hasRow(page, "monitor", "read only");
 
     await expectStatus(page, report, "/agents/summary/status", 200);
     await expectStatus(page, report, "/v1/cluster", 403);

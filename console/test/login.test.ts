@@ -1,7 +1,7 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { webcrypto } from "node:crypto";
 import { test } from "node:test";
-import { actionsInShort, permissionOf } from "../src/lib/settings/api_keys";
+import { actionsInWords, permissionOf } from "../src/lib/settings/api_keys";
 import { challengeOf, codeOf, isResponse, newVerifier } from "../src/lib/sso";
 
 Object.defineProperty(globalThis, "crypto", { value: webcrypto });
@@ -31,9 +31,7 @@ test("a key gets only the visible choices of the form", () => {
     deepEqual(permissionOf("*:read", ["agent:delete"], "agent:group:web"), { actions: ["*:read"], resources: [] });
 });
 
-test("long lists of actions show whether they only read", () => {
-    const reads = ["agent", "group", "cluster", "rules", "lists"].map((kind) => `${kind}:read`);
-    equal(actionsInShort(reads.slice(1)), undefined);
-    equal(actionsInShort(reads), "5 actions, read only");
-    equal(actionsInShort([...reads, "agent:delete"]), "6 actions");
+test("a key is called read only if it has no other action", () => {
+    equal(actionsInWords(["*:read"]), "read only");
+    equal(actionsInWords(["*:read", "agent:delete"]), "*:read, agent:delete");
 });

@@ -5,6 +5,7 @@ use muster_api::client::{Frontend, Hint};
 use super::SavedLogin;
 use super::cluster_args::Credentials;
 use super::outage_notice::OutageNotice;
+use super::sso::is_sso_user;
 use crate::input::{UsageError, password_file};
 
 /// Credentials and notices of one command.
@@ -34,8 +35,12 @@ impl Frontend for Session {
     }
 
     fn password(&mut self) -> anyhow::Result<String> {
-        if super::sso::is_sso_user(&self.credentials.user) {
-            let message = format!("the login of {} has ended, run `muster login --sso` again", self.credentials.user);
+        let user = &self.credentials.user;
+        if is_sso_user(user) && self.credentials.token.is_none() {
+            let message = match self.saved {
+                Some(_) => format!("the login of {user} has ended, run `muster login --sso` again"),
+                None => format!("{user} has no password: set --user, or run `muster login --sso` for this node"),
+            };
             return Err(UsageError(message).into());
         }
         let password = self.credentials.password().map_err(|error| match &self.saved {

@@ -6,7 +6,7 @@ import { change, get } from "../../api/client";
 import { can } from "../../api/permissions";
 import type { Actions, ApiKey, ApiKeyPermission } from "../../api/schema";
 import { session } from "../../api/session";
-import { actionsInShort, permissionOf, type Scope } from "../../lib/settings/api_keys";
+import { actionsInWords, permissionOf, type Scope } from "../../lib/settings/api_keys";
 import { typedList, typedTime, unmatchedActions } from "../../lib/settings/inputs";
 import { isSsoUser } from "../../lib/sso";
 import { ago, local } from "../../lib/time";
@@ -86,10 +86,9 @@ function row(apiKey: ApiKey): JSX.Element {
 }
 
 function permission({ actions, resources = [] }: ApiKeyPermission): JSX.Element {
-    const short = actionsInShort(actions);
     return (
         <div>
-            {short ? <details class="more"><summary>{short}</summary>{actions.join(", ")}</details> : actions.join(", ")}
+            {actionsInWords(actions)}
             {resources.length > 0 ? <div class="quiet">on {resources.join(", ")}</div> : null}
         </div>
     );
@@ -127,7 +126,7 @@ function chosenActions({ values, set, text }: Inputs<Values>, catalog: Actions):
 
 async function create({ name, lifetime, scope, actions, resources }: Values): Promise<JSX.Element> {
     const json = { name: name.trim(), lifetime: typedTime(lifetime), permissions: [permissionOf(scope, actions, resources)] };
-    const created = await change("POST /v1/api-keys", { json, isSentOnce: true }).finally(reload);
+    const created = await change("POST /v1/api-keys", { json }).finally(reload);
     return (
         <div>
             <p class="why">Copy the key now. You cannot see it again. Anyone who has it can act in your name, until {local(created.key.expires_at)}.</p>
