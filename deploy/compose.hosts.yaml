@@ -30,7 +30,7 @@ services:
       - "${MUSTER_BIND:-0.0.0.0}:1514:1514/udp"
       - "${MUSTER_BIND:-0.0.0.0}:1515:1515"
       - "${MUSTER_BIND:-0.0.0.0}:1516:1516"
-      # For agents of Wazuh 5.x, if the node serves them: see docs/guide/agents-5.md.
+      # For agents of Wazuh 5.x (experimental), if the node serves them: see docs/guide/agents-5.md.
       # - "${MUSTER_BIND:-0.0.0.0}:1517:1517"
     extra_hosts:
       - "node-1:${NODE_1:?set the address of node 1 in .env}"

@@ -8,7 +8,7 @@
 # Node 1 uses ports 55000 (API), 1514 (agents) and 1515 (enrollment) of this machine. Nodes 2 and 3 use the same ports plus 10 and
 # 20. In the network of the containers, their names are node-1, node-2 and node-3. docs/operations/runbook.md describes operation.
 #
-# Port 1517 is for agents of Wazuh 5.x. Uncomment its lines if the nodes serve them: see docs/guide/agents-5.md.
+# Port 1517 is for agents of Wazuh 5.x (experimental). Uncomment its lines if the nodes serve them: see docs/guide/agents-5.md.
 #
 # You can set MUSTER_BIND, MUSTER_MEMORY, MUSTER_CPUS and MUSTER_IMAGE in .env.
 

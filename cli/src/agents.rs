@@ -41,7 +41,7 @@ pub enum AgentsCommand {
     Upgrade(rollout::UpgradeArgs),
     /// Upgrades agents with a custom package. `muster commands list` shows the progress.
     UpgradeCustom(change::CustomUpgradeArgs),
-    /// Moves agents from 4.x to Wazuh 5.x, and shows the progress. Ctrl-C ends only the display.
+    /// Moves agents from 4.x to Wazuh 5.x (experimental), and shows the progress. Ctrl-C ends only the display.
     ///
     /// Agents that cannot move stay as they are. `--dry-run` lists them with the reasons. Without `--canary`, 5 agents
     /// move first. Without `--stop-after-failures`, the command stops when 5% of the agents have failed.
@@ -71,7 +71,7 @@ pub enum AgentsCommand {
     /// Shows and changes the policies that remove agents which have been gone for a long time.
     #[command(subcommand)]
     Retention(retention::RetentionCommand),
-    /// Creates, lists and revokes enrollment tokens for agents of Wazuh 5.x.
+    /// Creates, lists and revokes enrollment tokens for agents of Wazuh 5.x (experimental).
     #[command(subcommand)]
     Tokens(tokens::TokensCommand),
     /// Shows when agents connect and disconnect, until Ctrl-C.

@@ -88,8 +88,8 @@ pub struct Targets {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct UpgradeTo {
-    /// Version such as `v4.14.9`. Default: the version of the manager. For a version of Wazuh 5.x, the response lists
-    /// the agents that could not use the cluster afterwards, and the command leaves them out.
+    /// Version such as `v4.14.9`. Default: the version of the manager. Wazuh 5.x is experimental. For it,
+    /// the response lists the agents that could not use the cluster afterwards, and the command leaves them out.
     pub version: Option<String>,
     /// Also upgrades agents that already have the version, and accepts a 4.x version newer than that of the manager.
     #[serde(default)]

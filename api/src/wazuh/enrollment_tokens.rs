@@ -6,13 +6,13 @@ use serde::{Deserialize, Serialize};
 use crate::{ApiTimestamp, Confirmation, Items, Object};
 
 operations! {
-    /// Lists the tokens with which agents of Wazuh 5.x enroll.
+    /// Lists the tokens with which agents of Wazuh 5.x enroll (experimental).
     ListEnrollmentTokens: GET "/agents/enrollment-tokens" -> Items<EnrollmentToken> { actions: &["agent:create"] };
-    /// Creates a token with which agents of Wazuh 5.x enroll.
+    /// Creates a token with which agents of Wazuh 5.x enroll (experimental).
     CreateEnrollmentToken: POST "/agents/enrollment-tokens" with NewToken -> Object<NewEnrollmentToken> {
         actions: &["agent:create"],
     };
-    /// Revokes an enrollment token. Its agents stay registered.
+    /// Revokes an enrollment token (experimental). Its agents stay registered.
     RevokeEnrollmentToken(token_id): DELETE "/agents/enrollment-tokens/{token_id}" -> Confirmation {
         actions: &["agent:create"],
     };

@@ -19,7 +19,7 @@ const COLUMNS: [Column<EnrollmentToken>; 7] = [
     ("CREATED BY", |token| cell(&token.created_by)),
 ];
 
-/// Creates, lists and revokes enrollment tokens for agents of Wazuh 5.x.
+/// Creates, lists and revokes enrollment tokens for agents of Wazuh 5.x (experimental).
 #[derive(Debug, Subcommand)]
 pub enum TokensCommand {
     /// Creates a token, and prints it for the installers of agents.

@@ -112,7 +112,7 @@ export class AddAgentPage extends Component<object, State> {
                 <div>{added.warnings.map((warning) => <p key={warning} class="why">{warning}</p>)}</div>
                 <div>{this.password(added)}</div>
                 <CopyBlock text={added.command} label="command" />
-                <p class="quiet">Agents of Wazuh 5.x use an <a href={link(["settings", "tokens"])}>enrollment token</a> instead.</p>
+                <p class="quiet">Agents of Wazuh 5.x (experimental) use an <a href={link(["settings", "tokens"])}>enrollment token</a> instead.</p>
             </div>
         );
     }

@@ -84,7 +84,7 @@ async function countPolling(signal: AbortSignal): Promise<number> {
 function polling(agents: number): JSX.Element | null {
     if (agents === 0) return null;
     const list = <a href={link(["agents"], { status: "active", q: POLLING })}>{plural(agents, "active agent")} of Wazuh 5.x</a>;
-    return <p class="preview">Not in these numbers: {list}. Such agents use any node.</p>;
+    return <p class="preview">Not in these numbers: {list}. Such agents use any node. Their support is experimental.</p>;
 }
 
 function advice({ members, hasLeader, changing }: Cluster): JSX.Element | null {

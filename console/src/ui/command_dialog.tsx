@@ -121,7 +121,7 @@ export class CommandDialog extends Component<Props, State> {
                 <form onSubmit={(event) => void this.send(event)}>
                     <div class="fields">
                         {number("Share of the agents in %", "10 selects every tenth connected agent", "share")}
-                        {kind === "upgrade" ? number("Version", "Such as v4.14.9. Empty: the version of the manager", "version") : null}
+                        {kind === "upgrade" ? number("Version", "Such as v4.14.9. Empty: the version of the manager. 5.x is experimental", "version") : null}
                         {number("Canary agents", "They go first. If one fails, the command stops", "canary")}
                         {number("At the same time", "Largest number of agents. Empty: no limit", "maxInFlight")}
                         {number("Stop after failures", "A number, or a share such as 5%", "stopAfter")}

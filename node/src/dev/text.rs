@@ -58,7 +58,7 @@ fn last_line(log: &Path) -> Option<String> {
 fn greeting(layout: &Layout, agents: usize) -> String {
     let nodes: Vec<_> = layout.nodes().collect();
     let mut text = String::from(
-        "\nThe cluster is ready.\n\n  node  API                      agents           enrollment       agents 5.x\n",
+        "\nThe cluster is ready.\n\n  node  API                      agents           enrollment       agents 5.x (experimental)\n",
     );
     for node in &nodes {
         let [api, channel, enrollment, https] = [node.api, node.channel, node.enrollment, node.https_agents];

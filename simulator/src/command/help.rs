@@ -13,7 +13,7 @@ Behaviour of an agent:
 
   From version 5.0 on, an agent uses port 1517 only. It sends an HTTPS request every ten seconds, each to the next node,
   as through a load balancer. The responses contain its commands. An earlier agent that is upgraded to 5.0 continues there
-  with its id and key.
+  with its id and key. Support for Wazuh 5.x is experimental: no official agent has confirmed this behaviour.
 
   Agents of all versions reject an agent.conf that is invalid, or that contains <!-- simulated agents reject this -->.
   They store it, report the rejection, and neither reload nor restart.";

@@ -88,7 +88,7 @@ export class TokensPage extends Component<object, { changes: number }> {
         const empty = <EmptyState icon={key} title="No enrollment tokens" text="Create a token, and give it to the installer of Wazuh 5.x agents. Agents of Wazuh 4.x use the enrollment password instead." />;
         return (
             <div>
-                <PageHeader title="Enrollment tokens" about="A token lets new Wazuh 5.x agents enroll, and tells them which cluster to trust.">
+                <PageHeader title="Enrollment tokens" about="Experimental. A token lets new Wazuh 5.x agents enroll, and tells them which cluster to trust.">
                     <FormButton<Values>
                         label="New token"
                         class="primary"

@@ -29,6 +29,7 @@ export function FactsPanel({ agent, facts }: Props): JSX.Element {
         ["May connect from", agent.registerIP === "any" ? "any address" : agent.registerIP],
         ["System", [agent.os?.name, agent.os?.version, agent.os?.arch].filter(Boolean).join(" ") || "unknown"],
         ["Version", agent.version ?? "unknown"],
+        ["Support", isServedByAnyNode(agent) ? "experimental for Wazuh 5.x" : undefined],
         ["Registered", <Time at={agent.dateAdd} />],
     ];
     return (

@@ -42,7 +42,9 @@ export function Fix(props: { problem: ClusterProblem }): JSX.Element {
             ]} />;
         case "manager_interface":
             return <Steps action="Test the host" title={`Test the manager of ${node}`} steps={[
-                ["On its host, test each interface. The output names the fix.", "sudo muster manager check"],
+                props.problem.detail.includes("Wazuh 5.0 manager")
+                    ? ["On its host, check the manager, and read which requests of the node fail.", "sudo systemctl status wazuh-manager\nsudo journalctl -u muster -n 50"]
+                    : ["On its host, test each interface. The output names the fix.", "sudo muster manager check"],
             ]} />;
         case "failed_backup":
         case "old_backup":

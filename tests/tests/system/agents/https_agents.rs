@@ -65,3 +65,18 @@ async fn v5_agents_enroll_restart_and_reenroll_after_removal() {
     assert!(!known.contains(removed), "{removed} in {known:?}");
     assert_eq!(fleet.stats().get(Count::Reenrolled), 1);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn absent_v5_manager_is_a_problem() {
+    let _lock = MachineLock::shared().await;
+    let settings = Settings::new().single().with_https_agents().with("https_agents.manager_sockets", "no-manager");
+    let cluster = Cluster::start(PROGRAM, settings).await;
+    until("the manager is a problem", DEADLINE, async || {
+        let response = cluster.any().get("/v1/problems").await.map_err(|error| format!("{error:?}"))?;
+        let problems = response.body.to_string();
+        let is_named = problems.contains("manager_interface") && problems.contains("https_agents.manager_sockets.");
+        if is_named { Ok(()) } else { Err(problems) }
+    })
+    .await;
+    assert!(cluster.node(0).log().contains("support for Wazuh 5.x agents is experimental"));
+}
