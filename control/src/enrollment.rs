@@ -9,4 +9,7 @@ mod token;
 pub use change::{ApproveEnrollment, EnrollAgent, EnrollAgents, Force, RemoveAgents, RenameAgent};
 pub use https_change::{EnrollHttpsAgent, EnrollmentCredential};
 pub use outcome::{Enrolled, EnrollmentOutcome};
-pub use token::{EnrollmentToken, EnrollmentTokenChange, EnrollmentTokenSecret, NewEnrollmentToken, TokenAuthor};
+pub use token::{
+    EnrollmentToken, EnrollmentTokenChange, EnrollmentTokenSecret, NewEnrollmentToken, TokenAuthor, TokenDetails,
+    TokenSelection,
+};

@@ -79,7 +79,7 @@ pub use control::Control;
 pub use enrollment::{
     ApproveEnrollment, EnrollAgent, EnrollAgents, EnrollHttpsAgent, Enrolled, EnrollmentCredential, EnrollmentOutcome,
     EnrollmentToken, EnrollmentTokenChange, EnrollmentTokenSecret, Force, NewEnrollmentToken, RemoveAgents,
-    RenameAgent, TokenAuthor,
+    RenameAgent, TokenAuthor, TokenDetails, TokenSelection,
 };
 pub use fleet_history::{Bucket, EventReport, FleetHistory, HistoryRange, HistoryRecord, LastRenewal, Mark, MarkKind};
 pub use group::{

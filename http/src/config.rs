@@ -8,8 +8,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use muster_control::{AgentVersion, EnrollmentTokenId, EnrollmentTokenSecret, NodeName};
+use muster_control::{AgentVersion, NodeName};
 use muster_net::{Balancer, Reloadable};
+use muster_wazuh::v5::EnrollmentToken;
 use tokio_util::sync::CancellationToken;
 
 use crate::node_origin::NodeOrigin;
@@ -103,11 +104,12 @@ pub struct MissingPackage {
 
 /// Writes enrollment tokens as the lines that operators give to the installers of agents.
 pub trait EnrollmentLineWriter: Debug + Send + Sync {
-    /// Returns the line for agents that reach the cluster at `address`.
+    /// Returns a token without a credential, for agents that reach the cluster at `address`. `prefix` replaces that of
+    /// the listener. With `embeds_authority`, the token has the certificate of the authority instead of its pin.
     ///
     /// # Errors
     /// With the reason, if agents could not use the address.
-    fn write(&self, address: &str, id: EnrollmentTokenId, secret: EnrollmentTokenSecret) -> Result<String, String>;
+    fn write(&self, address: &str, prefix: Option<&str>, embeds_authority: bool) -> Result<EnrollmentToken, String>;
 }
 
 /// Restarts the process that the API runs in.

@@ -65,6 +65,7 @@ fn operations() -> Routes {
         .add(wazuh::agents::InsertAgentByName, agents::registration::insert_quick)
         .add(wazuh::enrollment_tokens::ListEnrollmentTokens, agents::enrollment_tokens::list)
         .add(wazuh::enrollment_tokens::CreateEnrollmentToken, agents::enrollment_tokens::create)
+        .add(wazuh::enrollment_tokens::RemoveEnrollmentTokens, agents::enrollment_tokens::remove)
         .add(wazuh::enrollment_tokens::RevokeEnrollmentToken, agents::enrollment_tokens::revoke)
         .add(wazuh::agents::GetAgentKey, agents::key)
         .add(wazuh::agent_queries::GetAgentConfiguration, agents::runtime_info::configuration)

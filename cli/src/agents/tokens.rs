@@ -85,8 +85,12 @@ pub(super) async fn run(command: &TokensCommand) -> anyhow::Result<()> {
 
 async fn create(args: &CreateArgs) -> anyhow::Result<()> {
     let mut client = args.cluster.log_in().await?;
-    let body =
-        NewToken { address: args.address.clone(), valid_for: Some(args.valid_for.clone()), max_uses: args.max_uses };
+    let body = NewToken {
+        address: args.address.clone(),
+        valid_for: Some(args.valid_for.clone()),
+        max_uses: args.max_uses,
+        ..NewToken::default()
+    };
     let created = client.send_once(CreateEnrollmentToken::request(&body)).await?.data;
     eprintln!("created the token {}, valid for {}", created.id, args.valid_for);
     args.output.print(&created, &format!("{}\n", created.token))

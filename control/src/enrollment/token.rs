@@ -4,7 +4,9 @@ use std::fmt;
 
 use minicbor::{Decode, Encode};
 
-use crate::base::{EnrollmentTokenId, EnrollmentTokenRefusal, LogIndex, Millis, RoleId, Timestamp, UserName};
+use crate::base::{
+    EnrollmentTokenId, EnrollmentTokenRefusal, LogIndex, Millis, RoleId, ShortText, Timestamp, UserName,
+};
 use crate::security::ApiKeyId;
 
 /// Secret part of an enrollment token. Its debug output is `[secret]`.
@@ -42,6 +44,35 @@ pub struct EnrollmentToken {
     /// Creator of the token. Tokens from before [`LIMITS_AND_AUDIT`](crate::FeatureLevel::LIMITS_AND_AUDIT) have none.
     #[n(8)]
     pub author: Option<TokenAuthor>,
+    /// Facts for lists. Tokens from before [`V0_3`](crate::FeatureLevel::V0_3) have none.
+    #[n(9)]
+    pub details: Option<TokenDetails>,
+}
+
+/// Facts about an enrollment token that only lists show. No enrollment depends on them.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct TokenDetails {
+    /// Address in the line for installers: `host[:port][/prefix]`.
+    #[n(0)]
+    pub address: ShortText,
+    /// Note of the author.
+    #[n(1)]
+    pub description: Option<ShortText>,
+    /// Whether the line contains the secret. Otherwise no response has ever contained it.
+    #[n(2)]
+    pub has_credential: bool,
+}
+
+/// Enrollment tokens that a removal selects.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[cbor(index_only)]
+pub enum TokenSelection {
+    /// Tokens that have expired, were revoked or are used up.
+    #[n(0)]
+    Unusable,
+    /// All tokens.
+    #[n(1)]
+    All,
 }
 
 /// Creator of an enrollment token. The token ends when its creator may not register agents any more.
@@ -84,6 +115,12 @@ pub enum EnrollmentTokenChange {
     /// Revokes the token with this id. Its agents stay registered.
     #[n(1)]
     Revoke(#[n(0)] EnrollmentTokenId),
+    /// Creates a token with facts for lists.
+    #[n(12)]
+    CreateWithDetails(#[n(0)] NewEnrollmentToken, #[n(1)] TokenDetails),
+    /// Removes tokens. Their agents stay registered.
+    #[n(13)]
+    Remove(#[n(0)] TokenSelection),
 }
 
 impl EnrollmentTokenSecret {
@@ -131,14 +168,23 @@ impl EnrollmentToken {
 impl fmt::Display for EnrollmentTokenChange {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Create(NewEnrollmentToken { id, valid_for, max_uses, .. }) => {
-                write!(f, "{id}: valid for {}, ", valid_for.to_short_text())?;
-                match max_uses {
-                    Some(max_uses) => write!(f, "{max_uses} uses"),
-                    None => f.write_str("any number of uses"),
-                }
-            }
+            Self::Create(new) => write!(f, "{new}"),
+            Self::CreateWithDetails(new, details) if details.has_credential => write!(f, "{new}"),
+            Self::CreateWithDetails(new, _) => write!(f, "{}: without a credential", new.id),
             Self::Revoke(id) => write!(f, "{id}: revoked"),
+            Self::Remove(TokenSelection::Unusable) => f.write_str("unusable tokens"),
+            Self::Remove(TokenSelection::All) => f.write_str("all tokens"),
+        }
+    }
+}
+
+/// Writes the token for the audit log. Never alter these words: they are part of the state.
+impl fmt::Display for NewEnrollmentToken {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}: valid for {}, ", self.id, self.valid_for.to_short_text())?;
+        match self.max_uses {
+            Some(max_uses) => write!(f, "{max_uses} uses"),
+            None => f.write_str("any number of uses"),
         }
     }
 }

@@ -3,7 +3,7 @@
 use minicbor::{Decode, Encode};
 
 use crate::agent::PerAgent;
-use crate::base::Refusal;
+use crate::base::{EnrollmentTokenId, Refusal};
 use crate::command::{Issued, IssuedUnderKey};
 use crate::enrollment::{Enrolled, EnrollmentOutcome};
 use crate::group::PerGroup;
@@ -51,6 +51,9 @@ pub enum Outcome {
     /// The version of a group that has the requested files.
     #[n(11)]
     Version(#[n(0)] NewVersion),
+    /// Ids of the enrollment tokens that were removed.
+    #[n(22)]
+    RemovedEnrollmentTokens(#[n(0)] Vec<EnrollmentTokenId>),
 }
 
 impl Outcome {
@@ -76,6 +79,7 @@ impl Outcome {
             Self::Issued(issued) => issued.targets.len() + issued.refused.len(),
             Self::IssuedUnderKey(issued) => issued.refused.len(),
             Self::Enrollments(results) => results.len(),
+            Self::RemovedEnrollmentTokens(ids) => ids.len(),
             Self::Security(result) => result.done.len() + result.refused.len(),
             Self::Imported(result) => result.agents.len() + result.objects.len(),
         }

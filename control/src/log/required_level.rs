@@ -2,6 +2,7 @@
 
 use crate::base::FeatureLevel;
 use crate::command::{Evidence, RollOut, RolloutAction};
+use crate::enrollment::EnrollmentTokenChange;
 use crate::import::ImportPart;
 use crate::log::Change;
 use crate::notification::{NotificationKind, NotifyChange, ReportConditions};
@@ -95,6 +96,9 @@ impl Change {
             Self::EnrollAgent(enroll) if enroll.keeps_registration.is_some() => FeatureLevel::FLEET_MAINTENANCE,
             Self::EnrollAgents(enroll) if enroll.enrollments.iter().any(|one| one.keeps_registration.is_some()) => {
                 FeatureLevel::FLEET_MAINTENANCE
+            }
+            Self::EnrollmentToken(EnrollmentTokenChange::CreateWithDetails(..) | EnrollmentTokenChange::Remove(_)) => {
+                FeatureLevel::V0_3
             }
             Self::RenameAgent(_) | Self::ApproveEnrollment(_) | Self::Retention(_) => FeatureLevel::FLEET_MAINTENANCE,
             Self::UndoGroupChange(_) | Self::RecordPolls(_) | Self::EnrollHttpsAgent(_) | Self::EnrollmentToken(_) => {

@@ -6,6 +6,7 @@
 mod audit;
 mod backups;
 mod config;
+mod enrollment_tokens;
 mod extended_names;
 mod group_rules;
 mod group_versions;
@@ -450,6 +451,7 @@ fn changes_written_by_earlier_versions_keep_their_meaning() {
         (notifications::GOLDEN, notifications::changes()),
         (overview::GOLDEN, overview::changes()),
         (package_downloads::GOLDEN, package_downloads::changes()),
+        (enrollment_tokens::GOLDEN, enrollment_tokens::changes()),
         (polling::GOLDEN, polling::changes()),
         (ruleset::GOLDEN, ruleset::changes()),
         (security::GOLDEN, security::changes()),

@@ -3,7 +3,8 @@
 
 use std::fmt;
 
-use muster_control::{EnrollmentTokenId, EnrollmentTokenSecret};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use muster_net::{IdentityError, stand_in};
 use muster_wazuh::v5::{Authority, DEFAULT_PORT, DEFAULT_PREFIX, EnrollmentToken};
 use ring::digest::{SHA256, digest};
@@ -20,6 +21,8 @@ pub struct EnrollmentLines {
     certificate: CertificateDer<'static>,
     /// Hash of the authority's public key.
     pin: [u8; 32],
+    /// Certificate of the authority, in PEM.
+    authority_pem: String,
     prefix: String,
 }
 
@@ -42,35 +45,41 @@ impl EnrollmentLines {
     /// If a certificate cannot be used.
     pub fn new(tls: &TlsIdentity, prefix: &str) -> Result<Option<Self>, TlsError> {
         let Some(authority) = tls.signer()? else { return Ok(None) };
+        let authority_pem = pem(&authority);
         let authority = stand_in(&authority);
         let authority = ParsedCertificate::try_from(&authority).map_err(|_| IdentityError::Damaged)?;
         let pin = sha256(&authority.subject_public_key_info());
-        Ok(Some(Self { certificate: stand_in(&tls.leaf()?), pin, prefix: prefix.to_owned() }))
+        Ok(Some(Self { certificate: stand_in(&tls.leaf()?), pin, authority_pem, prefix: prefix.to_owned() }))
     }
 
-    /// Returns the line for agents that reach the cluster at `address`.
+    /// Returns a token without a credential, for agents that reach the cluster at `address`. `prefix` replaces that of
+    /// the listener. With `embeds_authority`, the token has the certificate of the authority instead of its pin.
     ///
     /// # Errors
     /// If the agents could not use the address.
     pub fn write(
         &self,
         address: &str,
-        id: EnrollmentTokenId,
-        secret: EnrollmentTokenSecret,
-    ) -> Result<String, AddressError> {
+        prefix: Option<&str>,
+        embeds_authority: bool,
+    ) -> Result<EnrollmentToken, AddressError> {
         let (host, port) = split(address).ok_or(AddressError::Invalid)?;
         let name = host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host);
         let name = ServerName::try_from(name).map_err(|_| AddressError::Invalid)?;
         let certificate = ParsedCertificate::try_from(&self.certificate).expect("TLS uses the certificate");
         verify_server_name(&certificate, &name).map_err(|_| AddressError::NotInCertificate)?;
         let port = if port == DEFAULT_PORT { String::new() } else { format!(":{port}") };
-        let prefix = match self.prefix.as_str() {
+        let prefix = match prefix.unwrap_or(&self.prefix) {
             DEFAULT_PREFIX => "",
             "" => "/",
             other => other,
         };
-        let (address, authority) = (format!("{host}{port}{prefix}"), Authority::Pin(self.pin));
-        Ok(EnrollmentToken { address, authority, credential: Some((id, secret)) }.to_string())
+        let authority = if embeds_authority {
+            Authority::Certificate(self.authority_pem.clone())
+        } else {
+            Authority::Pin(self.pin)
+        };
+        Ok(EnrollmentToken { address: format!("{host}{port}{prefix}"), authority, credential: None })
     }
 }
 
@@ -78,6 +87,12 @@ impl fmt::Debug for EnrollmentLines {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("EnrollmentLines").field("prefix", &self.prefix).finish_non_exhaustive()
     }
+}
+
+/// Returns a certificate in PEM. A line has 48 bytes, which are 64 characters.
+fn pem(certificate: &[u8]) -> String {
+    let lines: Vec<_> = certificate.chunks(48).map(|line| STANDARD.encode(line)).collect();
+    format!("-----BEGIN CERTIFICATE-----\n{}\n-----END CERTIFICATE-----\n", lines.join("\n"))
 }
 
 fn sha256(bytes: &[u8]) -> [u8; 32] {
@@ -124,18 +139,18 @@ mod tests {
     }
 
     fn write(lines: &EnrollmentLines, address: &str) -> Result<EnrollmentToken, AddressError> {
-        let (id, secret) = (EnrollmentTokenId::new([1; 16]), EnrollmentTokenSecret::new([2; 16]));
-        lines.write(address, id, secret).map(|line| line.parse().unwrap())
+        lines.write(address, None, false)
     }
 
     #[test]
-    fn enrollment_line_has_address_authority_and_secret() {
+    fn enrollment_line_has_the_pin_or_the_authority() {
         let (tls, public_key) = identity(&["muster.example.com"]);
         let lines = EnrollmentLines::new(&tls, DEFAULT_PREFIX).unwrap().unwrap();
         let token = write(&lines, "muster.example.com").unwrap();
         assert_eq!(token.authority, Authority::Pin(sha256(&public_key)));
-        let credential = (EnrollmentTokenId::new([1; 16]), EnrollmentTokenSecret::new([2; 16]));
-        assert_eq!(token.credential, Some(credential));
+        let token = lines.write("muster.example.com", Some("/edge"), true).unwrap();
+        assert_eq!(token.authority, Authority::Certificate(tls.authority_pem.unwrap()));
+        assert_eq!(token.address, "muster.example.com/edge");
     }
 
     #[test]

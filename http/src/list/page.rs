@@ -39,6 +39,14 @@ impl Page {
     /// # Errors
     /// If a value is not a number in its range.
     pub(crate) fn take(query: &mut Query, overflow: Overflow) -> Result<Self, Problem> {
+        Self::take_with_default(query, overflow, DEFAULT_LIMIT)
+    }
+
+    /// Like [`Page::take`], for a list with its own default of `limit`.
+    ///
+    /// # Errors
+    /// Those of [`Page::take`].
+    pub(crate) fn take_with_default(query: &mut Query, overflow: Overflow, default: usize) -> Result<Self, Problem> {
         let offset = query.parsed("offset", format::NUMBER, |text| match (text.parse::<i64>(), overflow) {
             (Ok(offset), _) => Ok(usize::try_from(offset).unwrap_or(usize::MAX)),
             (Err(_), Overflow::Empty) => Ok(usize::MAX),
@@ -50,7 +58,7 @@ impl Page {
             Ok(limit @ 1..=MAX_LIMIT) => Ok(limit),
             _ => Err(Problem::schema(format!("query parameter 'limit' must be 1 to {MAX_LIMIT}"))),
         })?;
-        Ok(Self { offset: offset.unwrap_or(0), limit: limit.unwrap_or(DEFAULT_LIMIT) })
+        Ok(Self { offset: offset.unwrap_or(0), limit: limit.unwrap_or(default) })
     }
 
     /// Returns the items of the page.

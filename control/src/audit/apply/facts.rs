@@ -109,6 +109,7 @@ impl Transition<'_> {
                 before.files.get(&put.group, &put.path) == after.files.get(&put.group, &put.path)
                     && before.staged_version(&put.group) == after.staged_version(&put.group)
             }
+            (_, Outcome::RemovedEnrollmentTokens(ids)) => ids.is_empty(),
             (_, Outcome::Version(version)) => !version.is_new,
             (Change::RequireStaging(require), _) => before.required_staging(&require.group) == require.plan,
             (Change::RenameAgent(rename), _) => {
@@ -191,6 +192,7 @@ fn action(change: &Change) -> Option<&'static str> {
         Change::MaintenanceWindows(WindowChange::Set(_)) => "set_maintenance_windows",
         Change::MaintenanceWindows(WindowChange::Remove(_)) => "remove_maintenance_windows",
         Change::EnrollmentToken(EnrollmentTokenChange::Revoke(_)) => "revoke_enrollment_token",
+        Change::EnrollmentToken(EnrollmentTokenChange::Remove(_)) => "remove_enrollment_tokens",
         Change::EnrollmentToken(_) => "create_enrollment_token",
         _ => return None,
     })

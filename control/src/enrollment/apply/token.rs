@@ -1,10 +1,12 @@
-//! Creates, revokes and counts enrollment tokens (`docs/internals/agent-protocol-5.md`, section 2.5).
+//! Creates, revokes, removes and counts enrollment tokens (`docs/internals/agent-protocol-5.md`, section 2.5).
 
 use std::collections::BTreeSet;
 
 use crate::base::{Action, EnrollmentTokenId, EnrollmentTokenRefusal, Millis, Refusal, Timestamp};
 use crate::control::{ApplyContext, Control};
-use crate::enrollment::{EnrollmentToken, EnrollmentTokenChange, NewEnrollmentToken, TokenAuthor};
+use crate::enrollment::{
+    EnrollmentToken, EnrollmentTokenChange, NewEnrollmentToken, TokenAuthor, TokenDetails, TokenSelection,
+};
 use crate::log::Outcome;
 use crate::security::Resource;
 
@@ -21,13 +23,22 @@ impl Control {
         context: &ApplyContext,
     ) -> Outcome {
         let changed = match change {
-            EnrollmentTokenChange::Create(new) => self.create_enrollment_token(new, context),
+            EnrollmentTokenChange::Create(new) => self.create_enrollment_token(new, None, context),
+            EnrollmentTokenChange::CreateWithDetails(new, details) => {
+                self.create_enrollment_token(new, Some(details), context)
+            }
+            EnrollmentTokenChange::Remove(selection) => return self.remove_enrollment_tokens(*selection, context.now),
             EnrollmentTokenChange::Revoke(id) => self.revoke_enrollment_token(*id, context.now).map_err(Refusal::from),
         };
         changed.into()
     }
 
-    fn create_enrollment_token(&mut self, new: &NewEnrollmentToken, context: &ApplyContext) -> Result<(), Refusal> {
+    fn create_enrollment_token(
+        &mut self,
+        new: &NewEnrollmentToken,
+        details: Option<&TokenDetails>,
+        context: &ApplyContext,
+    ) -> Result<(), Refusal> {
         let is_over = |token: &&EnrollmentToken| context.now.since(token.ends_at()) >= KEPT_FOR;
         let over: Vec<_> = self.enrollment_tokens.values().filter(is_over).map(|token| token.id).collect();
         for id in &over {
@@ -50,6 +61,7 @@ impl Control {
             uses: 0,
             revoked_at: None,
             author: user.map(|user| TokenAuthor { user: user.clone(), run_as: context.run_as.clone(), api_key }),
+            details: details.cloned(),
         };
         self.enrollment_tokens.insert(new.id, token);
         Ok(())
@@ -59,6 +71,15 @@ impl Control {
         let token = self.enrollment_tokens.get_mut(&id).ok_or(EnrollmentTokenRefusal::Unknown)?;
         token.revoked_at.get_or_insert(now);
         Ok(())
+    }
+
+    fn remove_enrollment_tokens(&mut self, selection: TokenSelection, now: Timestamp) -> Outcome {
+        let is_selected = |token: &&EnrollmentToken| selection == TokenSelection::All || token.check(now).is_err();
+        let removed: Vec<_> = self.enrollment_tokens.values().filter(is_selected).map(|token| token.id).collect();
+        for id in &removed {
+            self.enrollment_tokens.remove(id);
+        }
+        Outcome::RemovedEnrollmentTokens(removed)
     }
 
     /// Revokes the tokens whose author was removed, or may not register agents any more. Every change of users or
@@ -186,6 +207,26 @@ mod tests {
         script.pass(8 * DAY);
         assert_eq!(script.apply(create(1_000, 1)), Outcome::Done);
         assert_eq!(script.control.enrollment_tokens().count(), 1);
+    }
+
+    #[test]
+    fn removal_of_unusable_tokens_keeps_the_valid_ones() {
+        let mut script = script();
+        let remove = |selection| Change::EnrollmentToken(EnrollmentTokenChange::Remove(selection));
+        assert_eq!(remove(TokenSelection::All).needs(), FeatureLevel::V0_3);
+        script.apply(Change::RaiseLevel(FeatureLevel::V0_3));
+        for (number, days) in [(1, 1), (2, 30), (3, 30), (4, 30)] {
+            assert_eq!(script.apply(create(number, days)), Outcome::Done);
+        }
+        script.apply(revoke(2));
+        script.control.enrollment_tokens[&id(3)].max_uses = Some(1);
+        script.control.count_enrollment(id(3));
+        script.pass(2 * DAY);
+        let removed = |numbers: &[u16]| Outcome::RemovedEnrollmentTokens(numbers.iter().copied().map(id).collect());
+        assert_eq!(script.apply_by("wazuh", remove(TokenSelection::Unusable)), removed(&[1, 2, 3]));
+        assert_eq!(state(&script, 4), Ok(()));
+        assert_eq!(script.apply_by("wazuh", remove(TokenSelection::All)), removed(&[4]));
+        assert_eq!(state(&script, 4), Err(EnrollmentTokenRefusal::Unknown));
     }
 
     fn state(script: &Script, number: u16) -> Result<(), EnrollmentTokenRefusal> {

@@ -129,6 +129,7 @@ async fn user_without_permissions_reads_and_changes_nothing() {
         "GET /v1/history",
         "GET /v1/agents/001/history",
         "GET /agents/enrollment-tokens",
+        "DELETE /agents/enrollment-tokens",
         "DELETE /agents/enrollment-tokens/AAEAAAAAAAAAAAAAAAAAAA",
         "GET /v1/agents/001/deliveries",
         "GET /tasks/status",

@@ -3,10 +3,11 @@
 use std::sync::Arc;
 
 use anyhow::Context;
-use muster_control::{AgentListener, EnrollmentTokenId, EnrollmentTokenSecret, Shared};
+use muster_control::{AgentListener, Shared};
 use muster_gateway::v5::{EnrollmentLines, ListenerTls, StartError};
 use muster_http::{ApiTls, EnrollmentCertificate, EnrollmentLineWriter, TlsIdentity};
 use muster_net::{AgentVerifier, Reloadable};
+use muster_wazuh::v5::EnrollmentToken;
 use rustls::pki_types::CertificateDer;
 use rustls::{ClientConfig, ServerConfig};
 
@@ -146,7 +147,7 @@ fn enrollment_tls(pair: &Pair, verifier: Option<AgentVerifier>) -> anyhow::Resul
 struct Lines(EnrollmentLines);
 
 impl EnrollmentLineWriter for Lines {
-    fn write(&self, address: &str, id: EnrollmentTokenId, secret: EnrollmentTokenSecret) -> Result<String, String> {
-        self.0.write(address, id, secret).map_err(|error| error.to_string())
+    fn write(&self, address: &str, prefix: Option<&str>, embeds_authority: bool) -> Result<EnrollmentToken, String> {
+        self.0.write(address, prefix, embeds_authority).map_err(|error| error.to_string())
     }
 }

@@ -163,11 +163,18 @@ impl Transition<'_> {
             Change::MaintainNodes(maintain) => facts.add(&maintain.nodes, |id| names.node(*id)),
             Change::Retention(RetentionChange::Set(policy)) => facts.add(&policy.group, group),
             Change::Retention(RetentionChange::Remove(name) | RetentionChange::Confirm(name)) => facts.add(name, group),
-            Change::EnrollmentToken(EnrollmentTokenChange::Create(new)) => {
+            Change::EnrollmentToken(
+                EnrollmentTokenChange::Create(new) | EnrollmentTokenChange::CreateWithDetails(new, _),
+            ) => {
                 facts.add_one(AuditSubject::with_id(SubjectKind::Token, new.id, None));
             }
             Change::EnrollmentToken(EnrollmentTokenChange::Revoke(id)) => {
                 facts.add_one(AuditSubject::with_id(SubjectKind::Token, id, None));
+            }
+            Change::EnrollmentToken(EnrollmentTokenChange::Remove(_)) => {
+                if let Outcome::RemovedEnrollmentTokens(ids) = self.outcome {
+                    facts.add(ids, |id| AuditSubject::with_id(SubjectKind::Token, id, None));
+                }
             }
             Change::Ruleset(RulesetChange::Propose(propose)) => facts.add_edits(&propose.edits),
             _ => {}
