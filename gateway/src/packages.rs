@@ -3,11 +3,11 @@
 use std::collections::HashMap;
 use std::path::{Component, Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use bytes::{Bytes, BytesMut};
 use muster_control::{AgentInfo, Upgrade};
-use muster_net::Reloadable;
+use muster_net::{Reloadable, retry_after};
 use reqwest::{Method, Response, StatusCode};
 use sha1::{Digest as _, Sha1};
 use tokio::sync::watch;
@@ -70,6 +70,8 @@ pub struct Packages {
 struct Sources {
     directory: Option<PathBuf>,
     repository: Option<String>,
+    /// End of the time in which the repository wants no request.
+    suspended_until: Mutex<Option<Instant>>,
 }
 
 /// A package that an agent needed.
@@ -116,7 +118,7 @@ impl Packages {
     /// Creates an instance that uses these sources.
     pub fn new(config: UpgradeConfig) -> Self {
         let UpgradeConfig { directory, repository, authority, .. } = config;
-        let sources = Arc::new(Sources { directory, repository });
+        let sources = Arc::new(Sources { directory, repository, suspended_until: Mutex::default() });
         Self { sources, authority, known: Arc::default(), loading: Mutex::default() }
     }
 
@@ -287,11 +289,22 @@ impl Sources {
         let Some(repository) = self.repository.as_ref().filter(|_| is_release) else {
             return Err(format!("package {path} not found in upgrades.directory of the agent's node"));
         };
+        let suspended_until = || self.suspended_until.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(left) = suspended_until().and_then(|end| end.checked_duration_since(Instant::now())) {
+            let seconds = left.as_secs() + 1;
+            return Err(format!("{path} of upgrades.repository: the server accepts requests again in {seconds} s"));
+        }
         let url = format!("{}/{path}", repository.trim_end_matches('/'));
         let failed = |error| repository_error(path, error);
         let client =
             reqwest::Client::builder().connect_timeout(IDLE_TIMEOUT).read_timeout(IDLE_TIMEOUT).timeout(FETCH_TIMEOUT);
-        client.build().map_err(failed)?.request(method, &url).send().await.map_err(failed)
+        let response = client.build().map_err(failed)?.request(method, &url).send().await.map_err(failed)?;
+        let status = response.status().as_u16();
+        if let Some(delay) = retry_after(status, |name| response.headers().get(name)?.to_str().ok(), SystemTime::now())
+        {
+            *suspended_until() = Some(Instant::now() + delay);
+        }
+        Ok(response)
     }
 
     async fn fetch(&self, path: &str, is_release: bool) -> Result<Bytes, String> {
@@ -378,7 +391,7 @@ mod tests {
     #[tokio::test]
     async fn error_of_the_repository_does_not_prove_that_a_package_is_missing() {
         let _ = tokio_rustls::rustls::crypto::ring::default_provider().install_default();
-        for (status, is_certain) in [(404, true), (403, false), (503, false)] {
+        for (status, is_certain) in [(404, true), (403, false), (429, false), (503, false)] {
             let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
             let repository = Some(format!("http://{}", listener.local_addr().unwrap()));
             let packages = Packages::new(UpgradeConfig { repository, ..UpgradeConfig::default() });
@@ -388,12 +401,15 @@ mod tests {
                 while !head.ends_with("\r\n\r\n") {
                     assert_ne!(stream.read_line(&mut head).await.unwrap(), 0);
                 }
-                stream.write_all(format!("HTTP/1.1 {status} No\r\n\r\n").as_bytes()).await.unwrap();
+                stream.write_all(format!("HTTP/1.1 {status} No\r\nretry-after: 600\r\n\r\n").as_bytes()).await.unwrap();
             });
             let missing = packages.check(&["a.wpk".to_owned()]).await.unwrap_err();
             assert_eq!(missing.is_certain, is_certain, "{missing:?}");
             assert!(missing.reason.contains(&status.to_string()), "{missing:?}");
             server.await.unwrap();
+            let again = packages.check(&["a.wpk".to_owned()]).await.unwrap_err();
+            let waits = again.reason.contains("accepts requests again in");
+            assert_eq!((waits, again.is_certain), ([429, 503].contains(&status), false), "Retry-After: {again:?}");
         }
     }
 

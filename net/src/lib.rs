@@ -18,6 +18,7 @@ pub mod host;
 mod identity;
 mod log_throttle;
 mod reloadable;
+mod retry_after;
 mod server_verifier;
 mod stand_in;
 #[cfg(test)]
@@ -32,5 +33,6 @@ pub use connection_limit::{ConnectionLimit, ConnectionPermit, client_network};
 pub use identity::{Identity, IdentityError};
 pub use log_throttle::LogThrottle;
 pub use reloadable::Reloadable;
+pub use retry_after::retry_after;
 pub use server_verifier::ServerVerifier;
 pub use stand_in::stand_in;

@@ -120,6 +120,17 @@ pub struct WebhookConfig {
     pub secret: Option<String>,
     /// Certificates in PEM that the node trusts. `None`: those of the system.
     pub certificates_pem: Option<String>,
+    /// Proxy for all requests. `None`: the node connects directly, whatever its environment says.
+    pub proxy: Option<ProxyConfig>,
+}
+
+/// An HTTP proxy that opens tunnels with `CONNECT`.
+#[derive(Clone)]
+pub struct ProxyConfig {
+    /// URL that begins with `http://`, without a login. Errors contain it.
+    pub url: String,
+    /// User name and password. `None`: no login.
+    pub login: Option<(String, String)>,
 }
 
 impl fmt::Debug for WebhookConfig {
@@ -153,6 +164,8 @@ pub struct MailConfig {
     pub certificates_pem: Option<String>,
     /// User name and password. `None`: no login.
     pub login: Option<(String, String)>,
+    /// Host name or IP address for `EHLO`. `None`: the name of this host, or else its address.
+    pub ehlo_name: Option<String>,
     /// Address of the sender.
     pub from: String,
     /// Addresses of the recipients.

@@ -28,7 +28,8 @@ mod text;
 mod time_format;
 
 pub use config::{
-    Limits, MailConfig, MailEncryption, NotifyConfig, ReceiverAddress, ReceiverConfig, WebhookConfig, WebhookFormat,
+    Limits, MailConfig, MailEncryption, NotifyConfig, ProxyConfig, ReceiverAddress, ReceiverConfig, WebhookConfig,
+    WebhookFormat,
 };
 pub use metrics::sample_metrics;
 pub use notifier::{Notifier, check_receivers, send_test};

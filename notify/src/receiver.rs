@@ -1,11 +1,14 @@
 //! Sends messages to one receiver.
 
+mod ehlo_name;
 mod mail;
 mod smtp_session;
+mod subject;
 mod webhook;
 
 use std::collections::BTreeSet;
 use std::error::Error;
+use std::time::Duration;
 use std::{io, iter};
 
 use muster_control::{ShortText, Timestamp};
@@ -32,11 +35,13 @@ pub(crate) struct SendError {
     /// Beginning of the response. It may repeat the URL, which can contain a secret, so it is only for the operator who
     /// tests the receiver.
     pub(crate) response: String,
+    /// Time for which the receiver wants no further message.
+    pub(crate) retry_after: Option<Duration>,
 }
 
 impl SendError {
     fn new(reason: impl Into<String>) -> Self {
-        Self { reason: reason.into(), response: String::new() }
+        Self { reason: reason.into(), response: String::new(), retry_after: None }
     }
 }
 

@@ -5,6 +5,9 @@
 //! of the receiver gets lost, the notification is sent again with the same id.
 //!
 //! If a mail server refuses some recipients for now, only they get the mail later. The log contains the others.
+//!
+//! If a webhook responds with `Retry-After`, it gets nothing for this time. Each receiver has its own task, so the others do
+//! not wait. The log does not contain this time: a new leader sends one request to learn it.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::{Duration, Instant};
@@ -37,6 +40,8 @@ pub(crate) struct Sender {
     receiver: Receiver,
     metrics: Metrics,
     delay: RetryDelay,
+    /// End of the time in which the receiver wants no request, not even for a new notification.
+    suspended_until: Option<Instant>,
     /// Newest notification of the last attempt. A newer one does not wait for the end of the delay.
     newest: LogIndex,
     /// Notifications that the receiver has accepted, but the log does not contain this yet.
@@ -48,7 +53,7 @@ pub(crate) struct Sender {
 impl Sender {
     pub(crate) fn new(replica: Replica, receiver: Receiver, metrics: Metrics) -> Self {
         let (delay, newest, unrecorded) = (RetryDelay::default(), LogIndex::default(), BTreeSet::new());
-        Self { replica, receiver, metrics, delay, newest, unrecorded, reached: BTreeMap::new() }
+        Self { replica, receiver, metrics, delay, suspended_until: None, newest, unrecorded, reached: BTreeMap::new() }
     }
 
     /// Runs until `stop` is cancelled. It does not interrupt an attempt, because its result has to be recorded.
@@ -66,6 +71,9 @@ impl Sender {
             }
             if !leads(&self.replica) {
                 self.delay = RetryDelay::default();
+                continue;
+            }
+            if self.suspended_until.is_some_and(|end| Instant::now() < end) {
                 continue;
             }
             let newest = self.waiting(&self.replica.view().control).last().map(|waiting| waiting.id);
@@ -90,7 +98,7 @@ impl Sender {
         let Ok(view) = self.replica.read().await else { return };
         let known = view.control.notifications().failure(self.receiver.name()).cloned();
         let mut failure: Option<ReceiverFailure> = None;
-        let mut is_refused_for_now = false;
+        let (mut is_refused_for_now, mut has_progress) = (false, false);
         let waiting = self.waiting(&view.control);
         self.reached.retain(|id, _| waiting.iter().any(|notification| notification.id == *id));
         self.newest = waiting.last().map_or(self.newest, |newest| newest.id);
@@ -107,6 +115,7 @@ impl Sender {
                 Ok(_) => {
                     self.unrecorded.insert(notification.id);
                     self.record(failure.clone()).await;
+                    has_progress = true;
                 }
                 Err(error) => {
                     let new = || ReceiverFailure {
@@ -114,6 +123,14 @@ impl Sender {
                         error: ShortText::truncated(&error.to_string()),
                     };
                     failure.get_or_insert_with(|| known.clone().unwrap_or_else(new));
+                    if let Some(retry_after) = error.retry_after {
+                        self.suspended_until = Some(Instant::now() + retry_after);
+                        // A receiver that only limits its rate gets the next notification as soon as it allows.
+                        if has_progress {
+                            self.delay = RetryDelay::default();
+                        }
+                        break;
+                    }
                 }
             }
         }
@@ -151,6 +168,7 @@ impl Sender {
                 );
             }
             Err(error) => {
+                let retry_in = retry_in.max(error.retry_after.unwrap_or_default());
                 tracing::warn!(receiver, id = message.id, %error, ?retry_in, "notification not sent");
             }
         }

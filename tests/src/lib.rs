@@ -44,5 +44,6 @@ pub use machine::pseudo_terminal::PseudoTerminal;
 pub use machine::root::require_root;
 pub use measurements::report_duration;
 pub use receivers::mail::MailReceiver;
+pub use receivers::tinyproxy::Tinyproxy;
 pub use receivers::webhook::{WebhookReceiver, WebhookRequest};
 pub use until::until;

@@ -2,4 +2,5 @@
 
 pub(crate) mod certificate;
 pub(crate) mod mail;
+pub(crate) mod tinyproxy;
 pub(crate) mod webhook;

@@ -23,7 +23,7 @@ impl NotifySource {
     pub(crate) fn files(&self) -> impl Iterator<Item = &PathBuf> {
         let webhooks = self.webhooks.iter().flat_map(|webhook| {
             let url = if let WebhookUrl::InFile(path) = &webhook.url { Some(path) } else { None };
-            url.into_iter().chain(&webhook.secret)
+            url.into_iter().chain(&webhook.secret).chain(webhook.proxy_login.as_ref().map(|(_, password)| password))
         });
         let login = self.mail.iter().filter_map(|mail| mail.login.as_ref());
         webhooks.chain(login.map(|(_, password)| password))
@@ -43,6 +43,10 @@ pub struct WebhookSource {
     pub secret: Option<PathBuf>,
     /// PEM file with the certificates that the node trusts. `None`: those of the system.
     pub ca: Option<PathBuf>,
+    /// URL of the HTTP proxy, without a login. `None`: no proxy.
+    pub proxy: Option<String>,
+    /// User name for the proxy, and the file with the password. `None`: no login.
+    pub proxy_login: Option<(String, PathBuf)>,
     /// Kinds of notifications that the receiver gets. Empty: all.
     pub kinds: Vec<NotificationKind>,
     /// Timeout for one notification.
@@ -78,6 +82,8 @@ pub struct MailSource {
     pub ca: Option<PathBuf>,
     /// User name, and the file with the password. `None`: no login.
     pub login: Option<(String, PathBuf)>,
+    /// Host name or IP address for `EHLO`. `None`: that of this host.
+    pub ehlo_name: Option<String>,
     /// Address of the sender.
     pub from: String,
     /// Addresses of the recipients.

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use muster_cli::input::password_file;
-use muster_notify::{MailConfig, NotifyConfig, ReceiverAddress, ReceiverConfig, WebhookConfig};
+use muster_notify::{MailConfig, NotifyConfig, ProxyConfig, ReceiverAddress, ReceiverConfig, WebhookConfig};
 
 use super::certificates::Certificates;
 use super::tls::{certificates, of_file};
@@ -43,11 +43,13 @@ fn webhook(source: &WebhookSource) -> Result<ReceiverConfig, Failure> {
         }
     };
     let secret = source.secret.as_ref().map(|path| of_file(&key("secret_file"), path, password_file::read(path)));
+    let login = login(&key("proxy_password_file"), &source.proxy_login)?;
     let config = WebhookConfig {
         url,
         format: source.format,
         secret: secret.transpose()?.map(|secret| secret.reveal().to_owned()),
         certificates_pem: pem(&key("ca"), &source.ca)?,
+        proxy: source.proxy.clone().map(|url| ProxyConfig { url, login }),
     };
     Ok(ReceiverConfig {
         name: source.name.clone(),
@@ -58,16 +60,13 @@ fn webhook(source: &WebhookSource) -> Result<ReceiverConfig, Failure> {
 }
 
 fn mail(source: &MailSource) -> Result<ReceiverConfig, Failure> {
-    let login = |(user, path): &(String, PathBuf)| -> Result<_, Failure> {
-        let password = of_file("notify.mail.password_file", path, password_file::read(path))?;
-        Ok((user.clone(), password.reveal().to_owned()))
-    };
     let config = MailConfig {
         host: source.host.clone(),
         port: source.port,
         encryption: source.encryption,
         certificates_pem: pem("notify.mail.ca", &source.ca)?,
-        login: source.login.as_ref().map(login).transpose()?,
+        login: login("notify.mail.password_file", &source.login)?,
+        ehlo_name: source.ehlo_name.clone(),
         from: source.from.clone(),
         to: source.to.clone(),
     };
@@ -77,6 +76,12 @@ fn mail(source: &MailSource) -> Result<ReceiverConfig, Failure> {
         timeout: source.timeout,
         address: ReceiverAddress::Mail(config),
     })
+}
+
+/// Returns the user name and the password of a login. `key` is that of the file with the password.
+fn login(key: &str, source: &Option<(String, PathBuf)>) -> Result<Option<(String, String)>, Failure> {
+    let Some((user, path)) = source else { return Ok(None) };
+    Ok(Some((user.clone(), of_file(key, path, password_file::read(path))?.reveal().to_owned())))
 }
 
 fn pem(key: &str, path: &Option<PathBuf>) -> Result<Option<String>, Failure> {

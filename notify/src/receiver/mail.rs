@@ -12,7 +12,7 @@ use muster_control::{ShortText, Timestamp};
 use tokio::time::timeout;
 
 use super::smtp_session::{MailServer, transfer};
-use super::{Accepted, SendError, chain};
+use super::{Accepted, SendError, chain, ehlo_name, subject};
 use crate::config::{MailConfig, MailEncryption};
 use crate::message::Message;
 use crate::time_format;
@@ -32,7 +32,7 @@ impl Mail {
     /// Creates the client. It does not connect yet.
     ///
     /// # Errors
-    /// If an address or a certificate is invalid, or if there are no recipients.
+    /// If an address, a name or a certificate is invalid, or if there are no recipients.
     pub(super) fn new(config: &MailConfig, timeout: Duration) -> Result<Self, String> {
         let address = |text: &String| text.parse::<Address>().map_err(|error| format!("{text}: {error}"));
         let from = address(&config.from)?;
@@ -46,7 +46,8 @@ impl Mail {
             MailEncryption::None => Tls::None,
         };
         let login = config.login.as_ref().map(|(user, password)| Credentials::new(user.clone(), password.clone()));
-        let server = MailServer { host: config.host.clone(), port: config.port, tls, login, timeout };
+        let ehlo_name = config.ehlo_name.as_deref().map(ehlo_name::parse).transpose()?.or_else(ehlo_name::of_host);
+        let server = MailServer { host: config.host.clone(), port: config.port, tls, ehlo_name, login, timeout };
         Ok(Self { server, from, to, timeout })
     }
 
@@ -97,16 +98,12 @@ impl Mail {
     fn text_of(&self, message: &Message, now: Timestamp) -> String {
         let to: Vec<_> = self.to.iter().map(ToString::to_string).collect();
         let lines = message.lines();
-        let subject: String = lines[0]
-            .chars()
-            .map(|letter| if letter.is_ascii() && !letter.is_control() { letter } else { '?' })
-            .collect();
         let body = STANDARD.encode(lines.join("\r\n")).into_bytes();
         let body = body.chunks(LINE_LENGTH).map(|line| String::from_utf8_lossy(line).into_owned());
         let head = [
             format!("From: {}", self.from),
             format!("To: {}", to.join(",\r\n ")),
-            format!("Subject: {subject}"),
+            subject::header(&lines[0]),
             format!("Date: {}", time_format::mail(now)),
             format!("Message-ID: <{}@{}>", message.id, self.from.domain()),
             "Auto-Submitted: auto-generated".to_owned(),
@@ -181,6 +178,7 @@ mod tests {
             encryption: MailEncryption::None,
             certificates_pem: None,
             login: None,
+            ehlo_name: None,
             from: "muster@example.com".to_owned(),
             to: to.iter().map(|to| (*to).to_owned()).collect(),
         };
@@ -230,6 +228,26 @@ mod tests {
         assert_eq!(attempt(&mail, false, &mut reached).await.1, ["<later@example.com>"]);
     }
 
+    #[tokio::test]
+    async fn ehlo_has_the_name_or_else_the_local_address() {
+        let (listener, mut mail) = server_and_mail(&["a@example.com"]).await;
+        assert_eq!(mail.server.ehlo_name, ehlo_name::of_host());
+        for name in [Some("node-1.example.com"), None] {
+            mail.server.ehlo_name = name.map(|name| ehlo_name::parse(name).unwrap());
+            let greeting = async {
+                let (stream, client) = listener.accept().await.unwrap();
+                let (mut stream, mut line) = (BufReader::new(stream), String::new());
+                stream.write_all(b"220 test\r\n").await.unwrap();
+                stream.read_line(&mut line).await.unwrap();
+                stream.write_all(b"250 fine\r\n").await.unwrap();
+                (line, format!("[{}]", client.ip()))
+            };
+            let (connection, (line, literal)) = tokio::join!(mail.server.connect(), greeting);
+            assert!(connection.is_ok());
+            assert_eq!(line, format!("EHLO {}\r\n", name.unwrap_or(&literal)));
+        }
+    }
+
     #[test]
     fn a_mail_has_the_text_and_a_stable_id() {
         let config = MailConfig {
@@ -238,6 +256,7 @@ mod tests {
             encryption: MailEncryption::None,
             certificates_pem: None,
             login: None,
+            ehlo_name: None,
             from: "muster@example.com".to_owned(),
             to: vec!["a@example.com".to_owned(), "b@example.com".to_owned()],
         };
@@ -258,7 +277,10 @@ mod tests {
         assert!(body.ends_with("\r\n") && body.lines().all(|line| line.len() <= LINE_LENGTH), "{body}");
         let body = STANDARD.decode(body.replace("\r\n", "")).unwrap();
         assert_eq!(String::from_utf8(body).unwrap(), message.lines().join("\r\n"));
-        for wrong in [MailConfig { to: vec![], ..config.clone() }, MailConfig { from: "x".to_owned(), ..config }] {
+        let injected = MailConfig { to: vec!["\"a\r\nBcc: b\"@example.com".to_owned()], ..config.clone() };
+        for wrong in
+            [injected, MailConfig { to: vec![], ..config.clone() }, MailConfig { from: "x".to_owned(), ..config }]
+        {
             assert!(Mail::new(&wrong, Duration::from_secs(1)).is_err(), "{wrong:?}");
         }
     }

@@ -3,6 +3,7 @@
 //! The transport of lettre does not return which recipients the server refused. So this module sends the commands
 //! itself, over a connection of lettre.
 
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use lettre::Address;
@@ -12,14 +13,17 @@ use lettre::transport::smtp::client::{AsyncSmtpConnection, Tls};
 use lettre::transport::smtp::commands::{Data, Mail, Rcpt};
 use lettre::transport::smtp::extension::{ClientId, MailBodyParameter, MailParameter};
 use lettre::transport::smtp::response::{Category, Response, Severity};
+use tokio::net::lookup_host;
 
-use super::{SendError, chain};
+use super::{SendError, chain, ehlo_name};
 
 /// A mail server, and how to connect to it.
 pub(super) struct MailServer {
     pub(super) host: String,
     pub(super) port: u16,
     pub(super) tls: Tls,
+    /// Name of this node for `EHLO`. `None`: the local address of the connection.
+    pub(super) ehlo_name: Option<ClientId>,
     /// User name and password. `None`: no login.
     pub(super) login: Option<Credentials>,
     /// Timeout for each step of the connection.
@@ -29,13 +33,7 @@ pub(super) struct MailServer {
 impl MailServer {
     /// Connects to the server and logs in.
     pub(super) async fn connect(&self) -> Result<AsyncSmtpConnection, SendError> {
-        let (address, name) = ((self.host.clone(), self.port), ClientId::default());
-        let tls = match &self.tls {
-            Tls::Wrapper(parameters) => Some(parameters.clone()),
-            _ => None,
-        };
-        let connection = AsyncSmtpConnection::connect_tokio1(address, Some(self.timeout), &name, tls, None);
-        let mut connection = connection.await.map_err(failed)?;
+        let (mut connection, name) = self.greet_first().await?;
         if let Tls::Required(parameters) = &self.tls {
             connection.starttls(parameters.clone(), &name).await.map_err(failed)?;
         }
@@ -43,6 +41,35 @@ impl MailServer {
             connection.auth(DEFAULT_MECHANISMS, login).await.map_err(failed)?;
         }
         Ok(connection)
+    }
+
+    /// Greets the server at the first of its addresses that works.
+    async fn greet_first(&self) -> Result<(AsyncSmtpConnection, ClientId), SendError> {
+        let addresses = lookup_host((self.host.as_str(), self.port)).await;
+        let mut errors = Vec::new();
+        for address in addresses.map_err(|error| SendError::new(format!("{}: {error}", self.host)))? {
+            match self.greet(address).await {
+                Ok(greeted) => return Ok(greeted),
+                // A refusal of the server is more useful than an unreachable further address, so all are reported.
+                Err(error) if !errors.contains(&error) => errors.push(error),
+                Err(_) => {}
+            }
+        }
+        Err(SendError::new(errors.join("; ")))
+    }
+
+    /// Connects and sends `EHLO`. Returns the connection and the name that it has sent.
+    async fn greet(&self, address: SocketAddr) -> Result<(AsyncSmtpConnection, ClientId), String> {
+        let name = match &self.ehlo_name {
+            Some(name) => name.clone(),
+            None => ehlo_name::literal(ehlo_name::local_address(address).await.map_err(|error| chain(&error))?),
+        };
+        let tls = match &self.tls {
+            Tls::Wrapper(parameters) => Some(parameters.clone()),
+            _ => None,
+        };
+        let connection = AsyncSmtpConnection::connect_tokio1(address, Some(self.timeout), &name, tls, None).await;
+        Ok((connection.map_err(|error| chain(&error))?, name))
     }
 }
 

@@ -1,13 +1,16 @@
 //! Webhooks: `POST` requests over HTTPS.
 
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use muster_control::Timestamp;
-use muster_net::{Authorities, ServerVerifier};
-use reqwest::{Client, Response, Url, header, redirect};
+use muster_net::{Authorities, ServerVerifier, retry_after};
+use reqwest::header::HeaderValue;
+use reqwest::{Client, Proxy, Response, Url, header, redirect};
 
 use super::{SendError, chain};
-use crate::config::{WebhookConfig, WebhookFormat};
+use crate::config::{ProxyConfig, WebhookConfig, WebhookFormat};
 use crate::message::Message;
 use crate::signature;
 use crate::signature::SigningSecret;
@@ -21,6 +24,8 @@ pub(super) struct Webhook {
     url: Url,
     format: WebhookFormat,
     secret: Option<SigningSecret>,
+    /// URL of the proxy, for errors.
+    proxy: Option<String>,
 }
 
 impl Webhook {
@@ -36,6 +41,9 @@ impl Webhook {
             .redirect(redirect::Policy::none())
             .user_agent(concat!("muster/", env!("CARGO_PKG_VERSION")))
             .timeout(timeout);
+        if let Some(config) = &config.proxy {
+            client = client.proxy(proxy(config)?);
+        }
         if let Some(pem) = &config.certificates_pem {
             let verifier = ServerVerifier::new(Authorities::from_pem(pem).map_err(|error| chain(&error))?);
             client = client.tls_backend_preconfigured(verifier.client_config().with_no_client_auth());
@@ -45,6 +53,7 @@ impl Webhook {
             url: url.ok_or("the URL must begin with https://")?,
             format: config.format,
             secret: config.secret.as_deref().map(SigningSecret::new),
+            proxy: config.proxy.as_ref().map(|proxy| proxy.url.clone()),
         })
     }
 
@@ -58,15 +67,35 @@ impl Webhook {
         if let Some(secret) = &self.secret {
             request = request.header(signature::HEADER, secret.sign(now, &body));
         }
-        let response = request.body(body).send().await.map_err(|error| SendError::new(chain(&error.without_url())))?;
+        let response = request.body(body).send().await.map_err(|error| self.failed(error))?;
         let status = response.status();
+        let retry_after =
+            retry_after(status.as_u16(), |name| response.headers().get(name)?.to_str().ok(), SystemTime::now());
         let response = beginning(response).await;
         if status.is_success() {
             return Ok(format!("{status} {response}").trim_end().to_owned());
         }
         let redirected = if status.is_redirection() { ", redirects are not followed" } else { "" };
-        Err(SendError { reason: format!("status {status}{redirected}"), response })
+        Err(SendError { reason: format!("status {status}{redirected}"), response, retry_after })
     }
+
+    fn failed(&self, error: reqwest::Error) -> SendError {
+        let reason = chain(&error.without_url());
+        match &self.proxy {
+            Some(proxy) => SendError::new(format!("through the proxy {proxy}: {reason}")),
+            None => SendError::new(reason),
+        }
+    }
+}
+
+fn proxy(config: &ProxyConfig) -> Result<Proxy, String> {
+    let proxy = Proxy::https(&config.url).map_err(|error| format!("proxy: {}", chain(&error)))?;
+    let Some((user, password)) = &config.login else { return Ok(proxy) };
+    // `Proxy::basic_auth` passes the password through a URL, which changes one with a percent sign.
+    let login = format!("Basic {}", STANDARD.encode(format!("{user}:{password}")));
+    let mut login = HeaderValue::from_str(&login).expect("base64 is valid in a header");
+    login.set_sensitive(true);
+    Ok(proxy.custom_http_auth(login))
 }
 
 /// Returns the beginning of a response on one line. An incomplete response does not matter.

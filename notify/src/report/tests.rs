@@ -11,6 +11,7 @@ fn receiver(name: &str, kinds: &[NotificationKind]) -> ReceiverConfig {
         encryption: MailEncryption::None,
         certificates_pem: None,
         login: None,
+        ehlo_name: None,
         from: "a@example.com".to_owned(),
         to: vec!["b@example.com".to_owned()],
     });

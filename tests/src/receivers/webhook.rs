@@ -6,6 +6,7 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU16, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Instant;
 
 use serde_json::Value;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
@@ -24,6 +25,8 @@ pub struct WebhookRequest {
     pub body: Vec<u8>,
     /// Status of the response.
     pub status: u16,
+    /// Time of the arrival.
+    pub at: Instant,
 }
 
 impl WebhookRequest {
@@ -50,6 +53,8 @@ pub struct WebhookReceiver {
 struct Shared {
     requests: Mutex<Vec<WebhookRequest>>,
     status: AtomicU16,
+    /// Value of `Retry-After` for the next response, which then has the status 429.
+    retry_after: Mutex<Option<u64>>,
 }
 
 impl WebhookReceiver {
@@ -61,7 +66,8 @@ impl WebhookReceiver {
         let certificate = TestCertificate::new();
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port is free");
         let address = listener.local_addr().expect("the socket is bound");
-        let shared = Arc::new(Shared { requests: Mutex::default(), status: AtomicU16::new(200) });
+        let shared =
+            Arc::new(Shared { requests: Mutex::default(), status: AtomicU16::new(200), retry_after: Mutex::default() });
         let (acceptor, served) = (certificate.acceptor(), Arc::clone(&shared));
         let task = tokio::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
@@ -92,6 +98,11 @@ impl WebhookReceiver {
         self.shared.status.store(status, Ordering::SeqCst);
     }
 
+    /// Refuses the next request with 429, and asks the client to wait for this number of seconds.
+    pub fn limit_next_request(&self, seconds: u64) {
+        *self.shared.retry_after.lock().unwrap_or_else(PoisonError::into_inner) = Some(seconds);
+    }
+
     /// Returns all requests, in the order of their arrival.
     pub fn requests(&self) -> Vec<WebhookRequest> {
         self.shared.requests.lock().unwrap_or_else(PoisonError::into_inner).clone()
@@ -116,10 +127,14 @@ async fn handle(stream: TcpStream, acceptor: &TlsAcceptor, shared: &Shared) -> i
     let length = headers.get("content-length").and_then(|length| length.parse().ok()).unwrap_or_default();
     let mut body = vec![0; length];
     stream.read_exact(&mut body).await?;
-    let status = shared.status.load(Ordering::SeqCst);
-    let request = WebhookRequest { headers, body, status };
+    let retry_after = shared.retry_after.lock().unwrap_or_else(PoisonError::into_inner).take();
+    let (status, retry_after) = match retry_after {
+        Some(seconds) => (429, format!("retry-after: {seconds}\r\n")),
+        None => (shared.status.load(Ordering::SeqCst), String::new()),
+    };
+    let request = WebhookRequest { headers, body, status, at: Instant::now() };
     shared.requests.lock().unwrap_or_else(PoisonError::into_inner).push(request);
-    let response = format!("HTTP/1.1 {status} Test\r\ncontent-length: 0\r\nconnection: close\r\n\r\n");
+    let response = format!("HTTP/1.1 {status} Test\r\n{retry_after}content-length: 0\r\nconnection: close\r\n\r\n");
     stream.write_all(response.as_bytes()).await?;
     stream.shutdown().await
 }

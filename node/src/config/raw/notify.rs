@@ -38,6 +38,9 @@ pub(crate) struct RawWebhook {
     pub(crate) format: RawWebhookFormat,
     pub(crate) secret_file: Option<PathBuf>,
     pub(crate) ca: Option<PathBuf>,
+    pub(crate) proxy: Option<String>,
+    pub(crate) proxy_user: Option<String>,
+    pub(crate) proxy_password_file: Option<PathBuf>,
     #[serde(default)]
     pub(crate) kinds: Vec<String>,
     #[serde(default = "ten_seconds")]
@@ -67,6 +70,7 @@ pub(crate) struct RawMail {
     pub(crate) ca: Option<PathBuf>,
     pub(crate) user: Option<String>,
     pub(crate) password_file: Option<PathBuf>,
+    pub(crate) ehlo_name: Option<String>,
     pub(crate) from: String,
     pub(crate) to: Vec<String>,
     #[serde(default)]

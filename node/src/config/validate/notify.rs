@@ -1,11 +1,11 @@
 //! Checks the keys of notifications.
 
 use std::collections::BTreeSet;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use muster_control::{GroupName, NotificationKind};
-use muster_net::host::host_and_port;
+use muster_net::host::{self, host_and_port};
 use muster_notify::{Limits, MailEncryption, WebhookFormat};
 use reqwest::Url;
 
@@ -127,9 +127,39 @@ fn webhook(raw: &RawWebhook, base: &Path) -> Result<WebhookSource, ConfigError> 
         format,
         secret: resolve_option("notify.webhooks.secret_file", &raw.secret_file, base)?,
         ca: resolve_option("notify.webhooks.ca", &raw.ca, base)?,
+        proxy: raw.proxy.as_deref().map(proxy).transpose()?,
+        proxy_login: proxy_login(raw, base)?,
         kinds: kinds("notify.webhooks.kinds", &raw.kinds)?,
         timeout: positive("notify.webhooks.timeout", raw.timeout.0)?,
     })
+}
+
+/// Checks the URL of a proxy. A wrong one may contain a password, so errors do not show it.
+fn proxy(text: &str) -> Result<String, ConfigError> {
+    let wrong = |rule: &str| value("notify.webhooks.proxy", "[not shown]", rule);
+    if text.contains('@') {
+        return Err(wrong("must not contain a login, set proxy_user and proxy_password_file"));
+    }
+    let is_proxy = |url: &Url| {
+        let has_host = url.host_str().is_some_and(|name| host::host(name).is_ok());
+        url.scheme() == "http" && has_host && url.path() == "/" && url.query().is_none() && url.fragment().is_none()
+    };
+    let url = Url::parse(text).ok().filter(is_proxy).ok_or_else(|| wrong("expected http://HOST:PORT"))?;
+    Ok(url.origin().ascii_serialization())
+}
+
+fn proxy_login(raw: &RawWebhook, base: &Path) -> Result<Option<(String, PathBuf)>, ConfigError> {
+    let (user_key, file_key) = ("notify.webhooks.proxy_user", "notify.webhooks.proxy_password_file");
+    match (&raw.proxy_user, &raw.proxy_password_file) {
+        (None, None) => Ok(None),
+        _ if raw.proxy.is_none() => {
+            Err(value("notify.webhooks.proxy", "missing", "required with a login for the proxy"))
+        }
+        (Some(user), _) if user.contains(':') => Err(value(user_key, "[not shown]", "must not contain a colon")),
+        (Some(user), Some(file)) => Ok(Some((user.clone(), resolve(file_key, file, base)?))),
+        (Some(_), None) => Err(value(file_key, "missing", "required with proxy_user")),
+        (None, Some(_)) => Err(value(user_key, "missing", "required with proxy_password_file")),
+    }
 }
 
 fn is_url(text: &str) -> bool {
@@ -164,12 +194,16 @@ fn mail(raw: &RawMail, base: &Path) -> Result<MailSource, ConfigError> {
     if raw.to.is_empty() {
         return Err(value("notify.mail.to", "[]", "expected at least one mail address"));
     }
+    let ehlo_name = |name: &str| {
+        host::host(name).map_err(|rule| value("notify.mail.ehlo_name", format!("{name:?}"), rule.to_string()))
+    };
     Ok(MailSource {
         host: host.trim_matches(['[', ']']).to_owned(),
         port: parse("notify.mail.server", port)?,
         encryption,
         ca: resolve_option("notify.mail.ca", &raw.ca, base)?,
         login,
+        ehlo_name: raw.ehlo_name.as_deref().map(ehlo_name).transpose()?,
         from: raw.from.clone(),
         to: raw.to.clone(),
         kinds: kinds("notify.mail.kinds", &raw.kinds)?,
@@ -184,4 +218,34 @@ fn kinds(key: &'static str, names: &[String]) -> Result<Vec<NotificationKind>, C
         kind.ok_or_else(|| value(key, format!("{name:?}"), format!("expected one of {}", known.join(", "))))
     };
     names.iter().map(named).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn checked(keys: &str) -> Result<WebhookSource, String> {
+        let raw = toml::from_str(&format!("name = 'a'\nurl = 'https://a'\nformat = 'slack'\n{keys}")).unwrap();
+        webhook(&raw, Path::new("/etc/muster")).map_err(|error| error.to_string())
+    }
+
+    #[test]
+    fn wrong_proxy_is_refused_without_showing_its_password() {
+        let source = checked("proxy = 'http://[::1]:3128/'\nproxy_user = 'u'\nproxy_password_file = 'p'").unwrap();
+        assert_eq!(source.proxy.as_deref(), Some("http://[::1]:3128"));
+        assert_eq!(source.proxy_login, Some(("u".to_owned(), "/etc/muster/p".into())));
+        for (keys, expected) in [
+            ("proxy = 'http://u:hidden@proxy:3128'", "set proxy_user and proxy_password_file"),
+            ("proxy = 'proxy:3128'", "expected http://HOST:PORT"),
+            ("proxy = 'socks5://proxy:1080'", "expected http://HOST:PORT"),
+            ("proxy = 'http://proxy/hidden.pac'", "expected http://HOST:PORT"),
+            ("proxy = 'http://proxy'\nproxy_user = 'u:hidden'", "colon"),
+            ("proxy = 'http://proxy'\nproxy_user = 'u'", "required with proxy_user"),
+            ("proxy = 'http://proxy'\nproxy_password_file = 'p'", "required with proxy_password_file"),
+            ("proxy_user = 'u'\nproxy_password_file = 'p'", "required with a login"),
+        ] {
+            let error = checked(keys).unwrap_err();
+            assert!(error.contains(expected) && !error.contains("hidden"), "{keys}: {error}");
+        }
+    }
 }

@@ -8,7 +8,8 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use muster_simulator::{AgentConfig, Fleet};
 use muster_tests::{
-    Cluster, MachineLock, MailReceiver, NodeLayout, QUICK, Settings, WebhookReceiver, WebhookRequest, enroll, until,
+    Cluster, MachineLock, MailReceiver, NodeLayout, QUICK, Settings, Tinyproxy, WebhookReceiver, WebhookRequest,
+    enroll, until,
 };
 use ring::hmac;
 use tokio::time::timeout;
@@ -19,25 +20,28 @@ use crate::PROGRAM;
 const DEADLINE: Duration = Duration::from_secs(60);
 const SECRET: &str = "secret of the receiver";
 
-/// Returns settings with short delays, and with this webhook. A busy machine must not delay a node for so long that it
-/// counts as lost.
-fn settings(receiver: &WebhookReceiver) -> Settings {
-    let mut webhook = toml! {
-        name = "operations"
-    };
+fn webhook(name: &str, receiver: &WebhookReceiver) -> Table {
+    let mut webhook = Table::new();
     for (key, value) in [
+        ("name", name.to_owned()),
         ("url", receiver.url()),
         ("secret_file", receiver.secret_file(SECRET).display().to_string()),
         ("ca", receiver.certificate().display().to_string()),
     ] {
         webhook.insert(key.to_owned(), value.into());
     }
+    webhook
+}
+
+/// Returns settings with short delays, and with this webhook. A busy machine must not delay a node for so long that it
+/// counts as lost.
+fn settings(receiver: &WebhookReceiver) -> Settings {
     Settings::new()
         .with_late_elections()
         .with("node.session_lease", "6s")
         .with("notify.node_lost_after", "1s")
         .with("notify.disk_space", "0B")
-        .with("notify.webhooks", Value::Array(vec![Value::Table(webhook)]))
+        .with("notify.webhooks", Value::Array(vec![Value::Table(webhook("operations", receiver))]))
 }
 
 fn mail(receiver: &MailReceiver) -> Table {
@@ -211,5 +215,66 @@ async fn low_disk_space_and_expiring_certificates_are_reported() {
             if names.all(|name| bodies.contains(&format!("\"{name}: "))) { Ok(()) } else { Err(bodies) }
         })
         .await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn webhook_uses_its_proxy_and_waits_for_retry_after() {
+    const PASSWORD: &str = "password-of-the-proxy";
+    const RETRY_AFTER: u64 = 4;
+    let _lock = MachineLock::shared().await;
+    let proxy = Tinyproxy::start("muster", PASSWORD).await;
+    let (proxied, denied) = (WebhookReceiver::start().await, WebhookReceiver::start().await);
+    let (waiting, direct) = (WebhookReceiver::start().await, WebhookReceiver::start().await);
+    proxied.limit_next_request(RETRY_AFTER);
+    waiting.limit_next_request(600);
+    let through_proxy = |mut webhook: Table, user: &str| {
+        webhook.insert("proxy".to_owned(), proxy.url().into());
+        webhook.insert("proxy_user".to_owned(), user.into());
+        webhook.insert("proxy_password_file".to_owned(), proxy.password_file().display().to_string().into());
+        webhook
+    };
+    let webhooks = vec![
+        webhook("waiting", &waiting),
+        through_proxy(webhook("proxied", &proxied), "muster"),
+        through_proxy(webhook("denied", &denied), "unknown"),
+        webhook("direct", &direct),
+    ];
+    // These limits cause two notifications.
+    let settings = Settings::new()
+        .single()
+        .with("notify.disk_space", "1000000000GiB")
+        .with("notify.certificate_expiry", "4000d")
+        .with("notify.agents_wait", "1s")
+        .with("notify.webhooks", webhooks);
+    let cluster = Cluster::start(PROGRAM, settings).await;
+    for receiver in [&direct, &proxied] {
+        until("the receiver has accepted both notifications", DEADLINE, async || {
+            let accepted = receiver.requests().into_iter().filter(|request| request.status == 200);
+            let kinds: BTreeSet<_> = accepted.map(|request| request.text("kind")).collect();
+            let has_both = kinds.contains("low_disk_space") && kinds.contains("expiring_certificate");
+            if has_both { Ok(()) } else { Err(format!("{kinds:?}")) }
+        })
+        .await;
+    }
+
+    let requests = proxied.requests();
+    assert_eq!((requests[0].status, requests[0].text("id")), (429, requests[1].text("id")));
+    assert!(requests[1].at - requests[0].at >= Duration::from_secs(RETRY_AFTER), "{requests:?}");
+    assert!(requests.iter().all(|request| !request.headers.contains_key("proxy-authorization")), "{requests:?}");
+    assert_signed(&requests[1]);
+    assert!(proxy.tunnels_to(&proxied.url()) >= requests.len());
+    assert_eq!(proxy.tunnels_to(&direct.url()), 0);
+    assert_eq!(waiting.requests().len(), 1, "no other notification is sent in the meantime");
+
+    let refusal = format!("through the proxy {}", proxy.url());
+    let log = until("the node reports the refusal of the proxy", DEADLINE, async || {
+        let log = cluster.node(0).log();
+        if log.contains(&refusal) { Ok(log) } else { Err(log) }
+    })
+    .await;
+    assert!(denied.requests().is_empty(), "the node does not connect without the proxy");
+    for secret in [PASSWORD.to_owned(), STANDARD.encode(format!("unknown:{PASSWORD}"))] {
+        assert!(!log.contains(&secret), "{log}");
     }
 }
