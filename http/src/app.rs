@@ -16,14 +16,17 @@ use crate::agent_query::{AgentQueryClient, AgentQueryError, ComponentQuery};
 use crate::audit_reporter::AuditReporter;
 use crate::auth::api_key::KeyUses;
 use crate::auth::password::{HashError, PasswordClient, Passwords};
+use crate::auth::sso::Provider;
 use crate::auth::token::Tokens;
 use crate::config::ApiConfig;
 use crate::fair_queue::{FairQueue, Turn};
 use crate::limits::current_user;
 use crate::limits::login_throttle::{LoginLimits, LoginThrottle};
+use crate::limits::provider_pace::ProviderPace;
 use crate::limits::rate_limit::RateLimit;
 use crate::limits::shares::Shares;
 use crate::metrics::Metrics;
+use crate::node_origin::NodeOrigin;
 use crate::pinned_views::PinnedViews;
 use crate::request::consistency::Consistency;
 use crate::response::problem::Problem;
@@ -70,6 +73,9 @@ pub enum StartError {
     /// The configuration of the upstream manager is invalid.
     #[error("invalid upstream configuration")]
     Upstream(#[source] UpstreamError),
+    /// The configuration of single sign-on is invalid.
+    #[error("invalid section [api.oidc]: {0}")]
+    Oidc(String),
 }
 
 /// State that all request handlers of a node share.
@@ -82,6 +88,9 @@ pub(crate) struct App {
     pub(crate) key_uses: KeyUses,
     pub(crate) passwords: Passwords,
     pub(crate) throttle: LoginThrottle,
+    /// Identity provider for single sign-on.
+    pub(crate) sso: Option<Provider>,
+    pub(crate) provider_pace: ProviderPace,
     pub(crate) rate: RateLimit,
     pub(crate) pinned_views: PinnedViews,
     pub(crate) agent_index: Arc<IndexCache>,
@@ -119,6 +128,8 @@ impl App {
                 per_address: config.failed_logins_per_address,
                 block: config.login_block,
             }),
+            sso: config.oidc.as_ref().map(Provider::new).transpose().map_err(StartError::Oidc)?,
+            provider_pace: ProviderPace::default(),
             rate: RateLimit::new(config.requests_per_minute),
             pinned_views: PinnedViews::default(),
             agent_index: Arc::default(),
@@ -142,6 +153,17 @@ impl App {
 
     pub(crate) fn replica(&self) -> &Replica {
         &self.replica
+    }
+
+    /// Returns the addresses of the nodes for browsers: those of the configuration, or those that the nodes have
+    /// registered.
+    pub(crate) fn console_origins(&self) -> Vec<NodeOrigin> {
+        if !self.config.console_nodes.is_empty() {
+            return self.config.console_nodes.clone();
+        }
+        let port = self.config.listen.first().map_or(55000, SocketAddr::port);
+        let view = self.replica.view();
+        view.control.nodes().filter_map(|node| NodeOrigin::of(node.address.as_str(), port)).collect()
     }
 
     /// Returns a state view with the requested consistency.

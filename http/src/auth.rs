@@ -5,4 +5,5 @@ pub(crate) mod header;
 pub(crate) mod password;
 pub(crate) mod role_mapping;
 pub(crate) mod signing_key;
+pub(crate) mod sso;
 pub(crate) mod token;

@@ -1,6 +1,7 @@
 //! Configuration of the API.
 
 mod manager_settings;
+mod oidc;
 
 use std::fmt::Debug;
 use std::net::SocketAddr;
@@ -18,6 +19,7 @@ use crate::process_log::ProcessLog;
 use crate::upstream::UpstreamConfig;
 
 pub use manager_settings::{EnrollmentCertificate, ManagerSettings, SecretText};
+pub use oidc::OidcConfig;
 
 /// Settings of the API of one node. If Wazuh has the same setting, muster uses the same default.
 #[derive(Clone, Debug)]
@@ -73,6 +75,8 @@ pub struct ApiConfig {
     /// Addresses at which browsers reach the nodes. If a node fails, its web console continues with another one. Default:
     /// the addresses that the nodes have registered, with the port of this node.
     pub console_nodes: Vec<NodeOrigin>,
+    /// Single sign-on. Default: none.
+    pub oidc: Option<OidcConfig>,
     /// Upstream manager for requests that muster does not support. Default: none; the node returns its own values.
     pub upstream: Option<UpstreamConfig>,
     /// Other settings of this node that clients can read. Default: those of a node with a default configuration.
@@ -155,6 +159,7 @@ impl ApiConfig {
             write_timeout: Duration::from_secs(30),
             max_watchers: 1024,
             console_nodes: Vec::new(),
+            oidc: None,
             upstream: None,
             manager: ManagerSettings::default(),
             log: ProcessLog::default(),

@@ -54,7 +54,7 @@ pub use app::StartError;
 pub use auth::password::{HashError, hash_password};
 pub use auth::token::{SigningKeyError, generate_signing_key};
 pub use config::{
-    ApiConfig, EnrollmentCertificate, EnrollmentLineWriter, ManagerSettings, MissingPackage, PackageCheck,
+    ApiConfig, EnrollmentCertificate, EnrollmentLineWriter, ManagerSettings, MissingPackage, OidcConfig, PackageCheck,
     RestartHandler, SecretText,
 };
 pub use metrics::sample_metrics;

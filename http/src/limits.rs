@@ -3,6 +3,7 @@
 pub(crate) mod client_counters;
 pub(crate) mod current_user;
 pub(crate) mod login_throttle;
+pub(crate) mod provider_pace;
 pub(crate) mod rate_limit;
 pub(crate) mod request_memory;
 pub(crate) mod shares;

@@ -5,6 +5,7 @@ mod error;
 mod https_agents;
 mod log_targets;
 mod notify;
+mod oidc;
 mod raw;
 mod relations;
 mod stream;
@@ -31,6 +32,7 @@ pub use error::ConfigError;
 pub(crate) use https_agents::HttpsAgentsConfig;
 pub(crate) use log_targets::earlier_log_target;
 pub(crate) use notify::{MailSource, NotifySource, WebhookSource, WebhookUrl};
+use oidc::OidcSource;
 pub(crate) use raw::LogFormat;
 use raw::RawConfig;
 pub(crate) use stream::{DatagramAddress, StreamConfig, StreamTarget, StreamTls};
@@ -48,6 +50,8 @@ pub struct Config {
     pub api: ApiConfig,
     /// Certificate of the HTTP API. `None`: the node creates one.
     pub api_tls: Option<TlsFiles>,
+    /// Single sign-on. `None`: it is off.
+    pub(crate) oidc: Option<OidcSource>,
     /// Enrollment and the secure channel for agents.
     pub gateway: GatewayConfig,
     /// Files of the enrollment server.

@@ -132,7 +132,9 @@ impl From<muster_notify::ReceiverError> for Failure {
 impl From<muster_http::StartError> for Failure {
     fn from(error: muster_http::StartError) -> Self {
         let exit = match &error {
-            muster_http::StartError::Tls(_) | muster_http::StartError::Upstream(_) => Exit::Usage,
+            muster_http::StartError::Tls(_)
+            | muster_http::StartError::Upstream(_)
+            | muster_http::StartError::Oidc(_) => Exit::Usage,
             muster_http::StartError::Listen { .. } => Exit::Port,
             muster_http::StartError::Passwords(_) => Exit::Other,
         };

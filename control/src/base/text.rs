@@ -160,7 +160,10 @@ const ENROLLMENT: &str = "enrollment@";
 /// Prefix of the names in audit records that have no other author.
 const AUDIT: &str = "audit@";
 
-/// Prefixes of all names that the cluster gives.
+/// Prefix of the names of people who log in with single sign-on.
+const SSO: &str = "sso/";
+
+/// Prefixes of all names that the cluster gives to others than users.
 const RESERVED: [&str; 4] = [ANALYSIS_DAEMON, RETENTION, ENROLLMENT, AUDIT];
 
 fn is_word(byte: u8) -> bool {
@@ -209,6 +212,17 @@ impl UserName {
         let mut name = format!("{ENROLLMENT}{agent}");
         name.truncate(64); // agent names are ASCII
         Self(name.into())
+    }
+
+    /// Returns the name for a person with this name at the identity provider, or `None` if it is not a valid user name.
+    /// The API accepts no other user with such a name.
+    pub fn of_sso(person: &str) -> Option<Self> {
+        format!("{SSO}{person}").parse().ok()
+    }
+
+    /// Returns whether the name is reserved for people who log in with single sign-on.
+    pub fn is_of_sso(&self) -> bool {
+        self.0.starts_with(SSO)
     }
 
     /// Returns the name in an audit record that has no other author, such as `audit@cluster`. The API accepts no user

@@ -27,6 +27,7 @@ impl Control {
                 revision: context.index,
                 access: UserAccess::default(),
                 password_imported_at: None,
+                sso_subject: None,
             };
             if users.insert(new.name.clone(), user).is_some() {
                 return Outcome::Refused(Refusal::UserExists);

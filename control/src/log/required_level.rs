@@ -31,6 +31,7 @@ impl Change {
             // A cluster has this level only after the change, so other proposals of it are refused. The leader checks
             // the members instead.
             Self::RaiseLevel(level) => *level,
+            Self::Security(SecurityChange::AddSsoUser(..)) => FeatureLevel::V0_3,
             Self::Security(SecurityChange::SetStrictPermissions(_)) => FeatureLevel::SECURITY_HARDENING,
             Self::RollOut(roll_out) if roll_out.plan.windows.is_some() => FeatureLevel::V0_3,
             Self::ControlRollout(control) if control.action == RolloutAction::OverrideWindows => FeatureLevel::V0_3,

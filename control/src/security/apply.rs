@@ -10,6 +10,7 @@ mod objects;
 mod policies;
 mod roles;
 mod rules;
+mod sso;
 mod strict;
 mod users;
 
@@ -43,6 +44,7 @@ impl Control {
             SecurityChange::SetRunAs(user, allow) => security.set_run_as(*user, *allow, context).map(one),
             SecurityChange::RemoveUsers(users) => security.remove_users(users.as_deref(), context),
             SecurityChange::Rehash(rehash) => return security.rehash(rehash, context).into(),
+            SecurityChange::AddSsoUser(name, subject) => return security.add_sso_user(name, subject, context).into(),
             SecurityChange::CreateRole(name) => security.create_role(name, context).map(one),
             SecurityChange::RenameRole(role, name) => security.rename_role(*role, name, context).map(one),
             SecurityChange::RemoveRoles(roles) => security.remove_roles(roles.as_deref(), context),

@@ -84,6 +84,9 @@ pub enum SecurityChange {
     /// Turns [strict permissions](crate::Security::has_strict_permissions) on or off.
     #[n(25)]
     SetStrictPermissions(#[n(0)] bool),
+    /// Adds the user of a person with this [subject](crate::User::sso_subject), at the first single sign-on.
+    #[n(32)]
+    AddSsoUser(#[n(0)] UserName, #[n(1)] ShortText),
 }
 
 /// See [`SecurityChange::Rehash`].

@@ -213,8 +213,16 @@ mod tests {
             let (id, password_hash) = (crate::base::UserId::new(role), ShortText::truncated(""));
             let (revoked_at, revision) = (None, LogIndex::default());
             let password_imported_at = None;
-            let user =
-                User { id, name: name.clone(), password_hash, revoked_at, revision, access, password_imported_at };
+            let user = User {
+                id,
+                name: name.clone(),
+                password_hash,
+                revoked_at,
+                revision,
+                access,
+                password_imported_at,
+                sso_subject: None,
+            };
             security.users.insert(name, user);
         }
         let agents = |role: u64, action| {

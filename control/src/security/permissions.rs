@@ -195,6 +195,7 @@ mod tests {
             revision,
             access: UserAccess { roles: vec![], allow_run_as: false },
             password_imported_at: None,
+            sso_subject: None,
         };
         let roles = RolePermissions::new(Mode::White, resources.iter().map(policy).collect(), false);
         Permissions::new(&user, false, Arc::new(roles))

@@ -29,6 +29,9 @@ pub struct User {
     /// later change of the password.
     #[n(6)]
     pub password_imported_at: Option<Timestamp>,
+    /// Issuer and subject of a person who logs in with single sign-on. Such a user has no password.
+    #[n(7)]
+    pub sso_subject: Option<ShortText>,
 }
 
 /// Roles and login settings of a user. The default is that of an administrator: it applies to the first users, and to

@@ -24,6 +24,7 @@ mod polling;
 mod ruleset;
 mod security;
 mod sessions;
+mod sso;
 mod windows;
 
 use muster_control::{
@@ -456,6 +457,7 @@ fn changes_written_by_earlier_versions_keep_their_meaning() {
         (ruleset::GOLDEN, ruleset::changes()),
         (security::GOLDEN, security::changes()),
         (sessions::GOLDEN, sessions::changes()),
+        (sso::GOLDEN, sso::changes()),
         (maintenance::GOLDEN, maintenance::changes()),
         (node_maintenance::GOLDEN, node_maintenance::changes()),
         (windows::GOLDEN, windows::changes()),

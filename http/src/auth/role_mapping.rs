@@ -1,4 +1,4 @@
-//! Rules that give roles to `run_as` logins (`docs/reference/wazuh-api.md`, section 1.14).
+//! Rules that give roles to `run_as` logins and to single sign-on (`docs/reference/wazuh-api.md`, section 1.14).
 //!
 //! [`muster_wazuh::role_rule`] defines the syntax.
 
@@ -34,9 +34,30 @@ pub(crate) fn roles_for(
     context: &Map<String, Value>,
     until: Instant,
 ) -> Result<Vec<RoleId>, OutOfTime> {
+    roles_by(security, |rule| is_for(rule, user.id), context, until)
+}
+
+/// Like [`roles_for`], for the claims of an ID token. The reserved rules do not apply.
+///
+/// # Errors
+/// If the evaluation does not end before `until`.
+pub(crate) fn roles_for_person(
+    security: &Security,
+    claims: &Map<String, Value>,
+    until: Instant,
+) -> Result<Vec<RoleId>, OutOfTime> {
+    roles_by(security, |rule| !rule.is_reserved(), claims, until)
+}
+
+fn roles_by(
+    security: &Security,
+    applies: impl Fn(RuleId) -> bool,
+    context: &Map<String, Value>,
+    until: Instant,
+) -> Result<Vec<RoleId>, OutOfTime> {
     let (mut judged, mut roles) = (BTreeMap::new(), Vec::new());
     for role in security.roles() {
-        for rule in role.rules.iter().filter(|id| is_for(**id, user.id)).filter_map(|id| security.rule(*id)) {
+        for rule in role.rules.iter().filter(|id| applies(**id)).filter_map(|id| security.rule(*id)) {
             let is_met = match judged.get(&rule.id) {
                 Some(is_met) => *is_met,
                 None => is_met(rule, context, &EvaluationBudget::new(until))?,

@@ -390,7 +390,7 @@ impl From<SecurityRefusal> for ErrorCode {
             SecurityRefusal::UnknownRule => Self::UnknownRule,
             SecurityRefusal::RoleExists | SecurityRefusal::RuleExists => Self::RoleTaken,
             SecurityRefusal::PolicyExists => Self::PolicyTaken,
-            SecurityRefusal::Reserved => Self::Reserved,
+            SecurityRefusal::Reserved | SecurityRefusal::SsoUser => Self::Reserved,
             SecurityRefusal::ReservedUser => Self::ReservedUser,
             SecurityRefusal::OwnAccount => Self::OwnAccount,
             SecurityRefusal::ReservedPassword => Self::ReservedPassword,

@@ -186,6 +186,16 @@ impl Problem {
         Self::new(ProblemKind::Denied, Some(ErrorCode::RunAsRefused), ErrorCode::RunAsRefused.message())
     }
 
+    /// The identity provider has not confirmed a login.
+    pub(crate) fn sso_failed(detail: String) -> Self {
+        Self { detail, ..Self::no_token() }
+    }
+
+    /// A person that the identity provider has confirmed may not log in.
+    pub(crate) fn sso_denied(detail: String) -> Self {
+        Self::new(ProblemKind::Denied, None, detail)
+    }
+
     /// The token cannot be renewed.
     pub(crate) fn not_renewable(detail: &'static str) -> Self {
         Self::new(ProblemKind::Denied, None, detail)

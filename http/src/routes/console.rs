@@ -24,13 +24,13 @@ use bundle::BundleFile;
 pub(crate) async fn handle(State(app): State<Arc<App>>, request: Request, next: Next) -> Response {
     if matches!(*request.method(), Method::GET | Method::HEAD) {
         if request.uri().path() == "/" && wants_page(request.headers()) {
-            return page(&nodes(&app), request.headers());
+            return page(&app.console_origins(), request.headers());
         }
         if let Some(file) = request.uri().path().strip_prefix("/console/").and_then(BundleFile::find) {
             return served(file, request.headers(), "public, max-age=31536000, immutable");
         }
     }
-    let origin = match cross_origin::origin(request.headers(), || nodes(&app)) {
+    let origin = match cross_origin::origin(request.headers(), || app.console_origins()) {
         Some(origin) if cross_origin::is_preflight(&request) => return cross_origin::preflight(origin),
         origin => origin,
     };
@@ -47,17 +47,6 @@ fn wants_page(headers: &HeaderMap) -> bool {
     let mut types =
         accepted.flat_map(|value| value.split(',')).map(|item| item.split(';').next().unwrap_or(item).trim());
     !headers.contains_key(header::AUTHORIZATION) && types.any(|media_type| media_type.eq_ignore_ascii_case("text/html"))
-}
-
-/// Returns the addresses of the nodes for browsers: those of the configuration, or those that the nodes have registered.
-fn nodes(app: &App) -> Vec<NodeOrigin> {
-    let config = app.config();
-    if !config.console_nodes.is_empty() {
-        return config.console_nodes.clone();
-    }
-    let port = config.listen.first().map_or(55000, std::net::SocketAddr::port);
-    let view = app.replica().view();
-    view.control.nodes().filter_map(|node| NodeOrigin::of(node.address.as_str(), port)).collect()
 }
 
 fn page(nodes: &[NodeOrigin], headers: &HeaderMap) -> Response {

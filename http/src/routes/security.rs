@@ -20,6 +20,7 @@ mod roles;
 pub(crate) mod rule_json;
 mod rules;
 pub(crate) mod signing_key;
+pub(super) mod sso;
 pub(crate) mod strict_permissions;
 mod users;
 
@@ -90,7 +91,8 @@ fn is_of_object(refusal: Refusal) -> bool {
     match refusal {
         Refusal::UserExists | Refusal::UnknownUser => true,
         Refusal::Security(refusal) => {
-            ![SecurityRefusal::ReservedPassword, SecurityRefusal::MorePermissions].contains(&refusal)
+            ![SecurityRefusal::ReservedPassword, SecurityRefusal::MorePermissions, SecurityRefusal::SsoUser]
+                .contains(&refusal)
         }
         _ => false,
     }

@@ -15,6 +15,7 @@ use serde::{Deserialize, Serialize};
 
 use super::backup::RawBackup;
 use super::https_agents::RawHttpsAgents;
+use super::oidc::RawOidc;
 use super::stream::RawStream;
 use super::unit::{DurationValue, Size};
 pub(crate) use agents::{Protocol, RawAgents, RawChannel, RawEnrollment, RawEvents, RawUpgrades};
@@ -156,6 +157,7 @@ pub(crate) struct RawApi {
     pub(crate) write_timeout: DurationValue,
     pub(crate) max_watchers: usize,
     pub(crate) console_nodes: Vec<String>,
+    pub(crate) oidc: Option<RawOidc>,
 }
 
 /// Wazuh manager for requests that muster does not support.
@@ -263,6 +265,7 @@ impl Default for RawApi {
             write_timeout: DurationValue(api.write_timeout),
             max_watchers: api.max_watchers,
             console_nodes: api.console_nodes.iter().map(ToString::to_string).collect(),
+            oidc: None,
         }
     }
 }

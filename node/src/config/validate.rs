@@ -3,6 +3,7 @@
 mod backup;
 mod https_agents;
 mod notify;
+mod oidc;
 mod stream;
 mod upstream;
 
@@ -78,6 +79,7 @@ impl RawConfig {
             },
             api: api(&self, name.clone())?,
             api_tls: tls("api.certificate", "api.key", &self.api.certificate, &self.api.key, base)?,
+            oidc: self.api.oidc.as_ref().map(|raw| oidc::source(raw, base)).transpose()?,
             gateway: gateway(&self, name, manager.as_ref(), base)?,
             manager,
             enrollment: enrollment_files(&self.enrollment, base)?,
@@ -200,6 +202,7 @@ fn api(raw: &RawConfig, node_name: NodeName) -> Result<ApiConfig, ConfigError> {
             .iter()
             .map(|text| parse("api.console_nodes", text))
             .collect::<Result<_, _>>()?,
+        oidc: None,                                          // read from files at startup
         upstream: None,                                      // read from files at startup
         manager: ManagerSettings::default(),                 // read from files at startup
         log: ProcessLog::default(),                          // replaced when the log starts

@@ -89,6 +89,8 @@ impl Host {
             config.enrollment.password.as_ref(),
             https.and_then(|agents| agents.authority.as_ref()),
             stream.map(|tls| &tls.ca),
+            config.oidc.as_ref().and_then(|oidc| oidc.ca_file.as_ref()),
+            config.oidc.as_ref().and_then(|oidc| oidc.client_secret_file.as_ref()),
             config.upstream.as_ref().map(|upstream| &upstream.ca),
             config.upstream.as_ref().and_then(|upstream| match &upstream.password {
                 UpstreamPassword::InFile(path) => Some(path),

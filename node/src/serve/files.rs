@@ -2,7 +2,7 @@
 
 use muster_cli::private_files::create_dir;
 use muster_gateway::v4::GatewayConfig;
-use muster_http::UpstreamConfig;
+use muster_http::{OidcConfig, UpstreamConfig};
 use muster_notify::{NotifyConfig, ReceiverConfig};
 use muster_raft::{PeerTls, ReplicaConfig};
 
@@ -18,6 +18,7 @@ pub(super) struct Files {
     pub(super) agents: GatewayConfig,
     pub(super) https_agents: Option<HttpsAgents>,
     pub(super) upstream: Option<UpstreamConfig>,
+    pub(super) oidc: Option<OidcConfig>,
     pub(super) certificates: Certificates,
     pub(super) notify: NotifyConfig,
     pub(super) replica: ReplicaConfig,
@@ -39,7 +40,7 @@ impl Files {
     /// # Errors
     /// Returns the first error.
     pub(super) fn read(config: &Config) -> Result<Self, Failure> {
-        let NamedFiles { mut certificates, mut agents, upstream, receivers } = NamedFiles::read(config)?;
+        let NamedFiles { mut certificates, mut agents, upstream, oidc, receivers } = NamedFiles::read(config)?;
         // The other nodes may have more authorities than this one. So this does not prevent the start.
         if let Err(error) = certificates.check_authority(config) {
             tracing::warn!(error = format!("{error:#}"), "other nodes may refuse the certificate of this node");
@@ -54,6 +55,7 @@ impl Files {
             https_agents: HttpsAgents::new(config.https_agents.as_ref(), &agents.enrollment, certificates.ports()),
             agents,
             upstream,
+            oidc,
             notify: notify::config(config, receivers, &certificates),
             certificates,
             replica,
@@ -66,6 +68,7 @@ struct NamedFiles {
     certificates: NamedCertificates,
     agents: GatewayConfig,
     upstream: Option<UpstreamConfig>,
+    oidc: Option<OidcConfig>,
     receivers: Vec<ReceiverConfig>,
 }
 
@@ -76,8 +79,9 @@ impl NamedFiles {
         agents.host_name = host_name().unwrap_or(agents.host_name);
         agents.enrollment.password = enrollment::password(&config.enrollment)?.or(agents.enrollment.password);
         let upstream = config.upstream.as_ref().map(upstream::config).transpose()?;
+        let oidc = config.oidc.as_ref().map(|source| source.read()).transpose()?;
         let receivers = notify::receivers(config)?;
-        Ok(Self { certificates, agents, upstream, receivers })
+        Ok(Self { certificates, agents, upstream, oidc, receivers })
     }
 }
 

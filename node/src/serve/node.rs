@@ -71,11 +71,12 @@ impl Node {
         stop: &CancellationToken,
     ) -> Result<Option<Self>, Failure> {
         port_check::check(config)?;
-        let Files { mut agents, https_agents, upstream, mut certificates, notify, replica } = Files::read(config)?;
+        let Files { mut agents, https_agents, upstream, oidc, mut certificates, notify, replica } =
+            Files::read(config)?;
         let tls = certificates.ports().clone();
         let manager = manager::settings::of(config, &agents, tls.enrollment_certificate.clone());
         let enrollment_lines = tls.enrollment_lines.clone();
-        let api = ApiConfig { upstream, manager, log, restart_handler, enrollment_lines, ..config.api.clone() };
+        let api = ApiConfig { upstream, oidc, manager, log, restart_handler, enrollment_lines, ..config.api.clone() };
         let replica = match Replica::start_until(replica, stop.clone()).await {
             Err(StartError::Stopped) => return Ok(None),
             replica => replica?,

@@ -124,7 +124,7 @@ fn security(change: &SecurityChange, names: Names<'_>) -> (&'static str, String)
     let policy = |id: &PolicyId| names.word(ObjectId::Policy(*id));
     let rule = |id: &RuleId| names.word(ObjectId::Rule(*id));
     match change {
-        SecurityChange::CreateUser(name, _) => ("create_user", name.to_string()),
+        SecurityChange::CreateUser(name, _) | SecurityChange::AddSsoUser(name, _) => ("create_user", name.to_string()),
         SecurityChange::SetPassword(id, _) => ("set_password", user(id)),
         SecurityChange::SetRunAs(id, may) => ("set_run_as", format!("{} {may}", user(id))),
         SecurityChange::RemoveUsers(users) => ("remove_users", named_or_all(users.as_deref(), user)),

@@ -94,4 +94,8 @@ pub enum SecurityRefusal {
     #[n(22)]
     #[error("it has permissions that the caller does not have, or would get them")]
     MorePermissions,
+    /// The user is that of a person who logs in with single sign-on.
+    #[n(29)]
+    #[error("a user of single sign-on has no password, and gets its roles from the role mappings")]
+    SsoUser,
 }

@@ -212,6 +212,7 @@ impl Importer<'_> {
             revision: self.index,
             access: UserAccess::clone(access),
             password_imported_at: None,
+            sso_subject: None,
         };
         let object = self.next.user_object(&user);
         self.next.users.insert(name.clone(), user);

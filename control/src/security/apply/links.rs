@@ -52,6 +52,7 @@ impl Security {
 
     fn roles_of(&self, id: UserId) -> Result<Vec<RoleId>, Refusal> {
         let user = self.user_with_id(id).ok_or(Refusal::UnknownUser)?;
+        self.check_is_local(id)?;
         if id.is_reserved() { Err(SecurityRefusal::Reserved.into()) } else { Ok(user.access.roles.clone()) }
     }
 

@@ -27,6 +27,7 @@ impl Security {
             revision: context.index,
             access: UserAccess { roles: Vec::new(), allow_run_as: false },
             password_imported_at: None,
+            sso_subject: None,
         };
         let object = self.user_object(&user);
         self.users.insert(name.clone(), user);
@@ -39,6 +40,7 @@ impl Security {
             return Err(SecurityRefusal::ReservedPassword.into());
         }
         self.authorize_object(ObjectId::User(id), context)?;
+        self.check_is_local(id)?;
         self.change_user(id, context, |user| user.password_hash = hash.clone())
     }
 

@@ -1,5 +1,7 @@
 //! Renewal of tokens, so that a login can last longer than one token.
 
+use std::time::Duration;
+
 use muster_control::Control;
 
 use super::{Claims, Tokens};
@@ -23,9 +25,35 @@ impl Tokens {
         if claims.run_as {
             return Err(Problem::not_renewable("a run_as login cannot be renewed: log in again"));
         }
+        self.renew_within(control, claims, now, LOGIN_LIFETIME, "the login is older than 12 h: log in again")
+    }
+
+    /// Like [`Tokens::renew`], for single sign-on. The roles stay those of the login, for its `lifetime`.
+    ///
+    /// # Errors
+    /// If the login is too old, or if the cluster has no signing key.
+    pub(crate) fn renew_sso(
+        &self,
+        control: &Control,
+        claims: &Claims,
+        now: u64,
+        lifetime: Duration,
+    ) -> Result<String, Problem> {
+        let too_old = "the login is older than api.oidc.login_lifetime: log in again";
+        self.renew_within(control, claims, now, lifetime.as_secs(), too_old)
+    }
+
+    fn renew_within(
+        &self,
+        control: &Control,
+        claims: &Claims,
+        now: u64,
+        login_lifetime: u64,
+        too_old: &'static str,
+    ) -> Result<String, Problem> {
         let since = claims.auth_time.unwrap_or(claims.nbf);
-        if now.saturating_sub(since) >= LOGIN_LIFETIME {
-            return Err(Problem::not_renewable("the login is older than 12 h: log in again"));
+        if now.saturating_sub(since) >= login_lifetime {
+            return Err(Problem::not_renewable(too_old));
         }
         // A token can be valid from a later second than now, right after a revocation.
         let nbf = now.max(claims.nbf);
@@ -36,8 +64,6 @@ impl Tokens {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use muster_control::{Change, ChangeId, Entry, InitializeCluster, NewUser, RoleId, ShortText, Timestamp};
     use serde_json::Map;
 

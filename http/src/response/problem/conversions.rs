@@ -62,6 +62,7 @@ impl Problem {
                 | SecurityRefusal::Differs
                 | SecurityRefusal::DanglingLink,
             ) => ProblemKind::Internal,
+            Refusal::Security(SecurityRefusal::SsoUser) => return Self::schema(refusal.to_string()).at(index),
             Refusal::Security(_) => ProblemKind::Refused,
             Refusal::TooManyDeliveries | Refusal::TooManyRollouts | Refusal::StagingFull => ProblemKind::NotApplied,
             Refusal::Quota(QuotaRefusal::Deliveries) => ProblemKind::NotApplied,

@@ -9,7 +9,7 @@ use muster_api::import::{
 use muster_api::security::ObjectKind;
 use muster_control::{
     ImportSecurity, ImportedPolicy, ImportedRole, ImportedRule, ImportedUser, InvalidText, ObjectId, PolicyBody,
-    PolicyId, RefusedObject, RoleId, RuleId, UserAccess, UserId,
+    PolicyId, RefusedObject, RoleId, RuleId, UserAccess, UserId, UserName,
 };
 use muster_wazuh::password_hash::is_supported_hash;
 
@@ -86,10 +86,14 @@ fn imported_user(user: &UserImport) -> Result<ImportedUser, String> {
         let theirs = "pbkdf2:sha256 with at most 2000000 iterations, or scrypt with at most 64 MiB and 4 passes";
         return Err(format!("the password hash must be {ours}, {theirs}"));
     }
+    let name: UserName = text(&user.username)?;
+    if name.is_of_sso() {
+        return Err("names that begin with sso/ are reserved for single sign-on".to_owned());
+    }
     let roles = user.roles.iter().copied().map(RoleId::new).collect();
     Ok(ImportedUser {
         id: UserId::new(user.id),
-        name: text(&user.username)?,
+        name,
         password_hash: text(&user.password_hash)?,
         access: UserAccess { roles, allow_run_as: user.allow_run_as },
     })

@@ -250,7 +250,7 @@ async fn check_password<'a>(
     let (_, password) = credentials.ok_or_else(wrong)?;
     let client =
         PasswordClient::Login(login.address(), name.clone().filter(|_| app.throttle.knows(&login, Instant::now())));
-    let user = name.and_then(|name| control.user(&name));
+    let user = name.and_then(|name| control.user(&name)).filter(|user| may_use_password(app, user));
     let imported = ImportedWork::of_all(control.users().map(|user| &user.password_hash));
     let verdict = app.passwords.verify(client, password, user.map(|user| &user.password_hash), imported);
     match tokio::time::timeout(app.config().request_timeout, verdict).await {
@@ -272,6 +272,13 @@ async fn check_password<'a>(
             Err(Problem::unavailable("too many logins in progress"))
         }
     }
+}
+
+/// Returns whether the user may log in with a password. Others count as unknown, so a response does not confirm their
+/// password.
+fn may_use_password(app: &App, user: &User) -> bool {
+    let listed = app.config().oidc.as_ref().and_then(|oidc| oidc.password_users.as_ref());
+    user.sso_subject.is_none() && listed.is_none_or(|names| names.contains(&user.name))
 }
 
 /// Proposes a stronger hash of the same password, without waiting for the result. If the change is lost, the next login

@@ -1,0 +1,79 @@
+//! The section `[api.oidc]`: single sign-on.
+
+use std::fmt::Display;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use muster_cli::input::{password_file, pem};
+use muster_http::OidcConfig;
+use serde::{Deserialize, Serialize};
+
+use super::error::ConfigError;
+use super::unit::DurationValue;
+
+/// The section as serde reads it.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+#[serde(default, deny_unknown_fields)]
+pub(crate) struct RawOidc {
+    pub(crate) issuer: String,
+    pub(crate) client_id: String,
+    pub(crate) client_secret_file: Option<PathBuf>,
+    pub(crate) ca_file: Option<PathBuf>,
+    pub(crate) name: String,
+    pub(crate) scopes: Vec<String>,
+    pub(crate) user_claim: String,
+    pub(crate) login_lifetime: DurationValue,
+    pub(crate) password_users: Option<Vec<String>>,
+}
+
+impl Default for RawOidc {
+    fn default() -> Self {
+        Self {
+            issuer: String::new(),
+            client_id: String::new(),
+            client_secret_file: None,
+            ca_file: None,
+            name: "single sign-on".to_owned(),
+            scopes: vec!["profile".to_owned(), "email".to_owned()],
+            user_claim: "preferred_username".to_owned(),
+            login_lifetime: DurationValue(Duration::from_secs(8 * 3_600)),
+            password_users: None,
+        }
+    }
+}
+
+/// Settings of single sign-on, and the files that complete them.
+#[derive(Clone, Debug)]
+pub(crate) struct OidcSource {
+    /// Settings without the content of the files.
+    pub(crate) settings: OidcConfig,
+    /// File with the secret of the client.
+    pub(crate) client_secret_file: Option<PathBuf>,
+    /// File with the certificates that the node trusts for the provider.
+    pub(crate) ca_file: Option<PathBuf>,
+}
+
+impl OidcSource {
+    /// Returns the settings with the content of the files.
+    ///
+    /// # Errors
+    /// Fails if a file is unreadable, or has no secret or no certificate.
+    pub(crate) fn read(&self) -> Result<OidcConfig, ConfigError> {
+        let secret = read("api.oidc.client_secret_file", self.client_secret_file.as_deref(), password_file::read)?;
+        Ok(OidcConfig {
+            client_secret: secret.map(|secret| secret.reveal().trim().into()),
+            certificates_pem: read("api.oidc.ca_file", self.ca_file.as_deref(), pem::certificates)?,
+            ..self.settings.clone()
+        })
+    }
+}
+
+fn read<T, E: Display>(
+    key: &'static str,
+    path: Option<&Path>,
+    parse: fn(&Path) -> Result<T, E>,
+) -> Result<Option<T>, ConfigError> {
+    let Some(path) = path else { return Ok(None) };
+    let invalid = |error: E| ConfigError::Value { key, value: path.display().to_string(), rule: error.to_string() };
+    parse(path).map(Some).map_err(invalid)
+}
