@@ -15,7 +15,10 @@ use crate::command::{
 use crate::control::Control;
 use crate::enrollment::{EnrollAgent, RemoveAgents};
 use crate::log::{Change, Dispatch, Entry, Event, Outcome};
-use crate::security::{Author, PerObject, PolicyBody, SecurityChange, SecurityObject, SigningKey};
+use crate::security::{
+    ApiKeyChange, ApiKeyHash, ApiKeyId, ApiKeyLabel, Author, KeyGrant, KeyGrants, NewApiKey, PerObject, PolicyBody,
+    SecurityChange, SecurityObject, SigningKey,
+};
 use crate::session::{
     CloseCause, CloseSession, CloseSessions, LivenessUpdate, OpenSession, OpenSessions, Poll, PollKind, RecordLiveness,
     RecordPolls, SessionOutcome,
@@ -77,6 +80,29 @@ impl Script {
         self.pass(1_000);
         let author = self.author(name);
         self.apply(change.with_author(author))
+    }
+
+    /// Returns a new API key for one day. Each grant has actions and resources.
+    pub(crate) fn new_api_key(&self, grants: &[(&[&str], &[&str])]) -> NewApiKey {
+        let texts = |texts: &[&str]| texts.iter().map(|text| ShortText::truncated(text)).collect();
+        let grants =
+            grants.iter().map(|(actions, resources)| KeyGrant { actions: texts(actions), resources: texts(resources) });
+        let number = self.control.index().get();
+        let label = ApiKeyLabel { id: ApiKeyId::new(number), name: format!("key-{number}").parse().expect("a name") };
+        NewApiKey {
+            label,
+            hash: ApiKeyHash::of(&[1; 32]),
+            grants: KeyGrants(grants.collect()),
+            lifetime: Millis::from_secs(86_400),
+        }
+    }
+
+    /// Creates an API key of a user, and returns the author of its changes.
+    pub(crate) fn api_key(&mut self, user: &str, grants: &[(&[&str], &[&str])]) -> Author {
+        let new = self.new_api_key(grants);
+        let api_key = Some(new.label.clone());
+        assert_eq!(self.apply_by(user, Change::ApiKey(ApiKeyChange::Create(new))), Outcome::Done);
+        Author { api_key, ..self.author(user) }
     }
 
     /// Applies a change of users or permissions as `wazuh`.

@@ -3,6 +3,7 @@
 //! A line of `changes.txt` has a name and the bytes in hex. Add a line when a change gets a new form. Never change a
 //! line.
 
+mod api_keys;
 mod audit;
 mod backups;
 mod config;
@@ -438,6 +439,7 @@ fn unhex(text: &str) -> Vec<u8> {
 fn changes_written_by_earlier_versions_keep_their_meaning() {
     let files = [
         (GOLDEN, changes()),
+        (api_keys::GOLDEN, api_keys::changes()),
         (audit::GOLDEN, audit::changes()),
         (backups::GOLDEN, backups::changes()),
         (config::GOLDEN, config::changes()),

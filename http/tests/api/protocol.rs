@@ -4,5 +4,5 @@ mod all_operations;
 mod balancers;
 mod conventions;
 pub(crate) mod limits;
-mod openapi;
+pub(crate) mod openapi;
 pub(crate) mod shares;

@@ -1,5 +1,6 @@
 //! Logins, tokens and permissions, and the users, roles, policies and rules behind them.
 
+mod api_keys;
 mod links;
 mod lists;
 pub(crate) mod login;

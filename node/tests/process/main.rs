@@ -1,5 +1,6 @@
 //! Tests of the program: exit codes, output and files.
 
+mod api_keys;
 mod certificates;
 mod command_line;
 mod completion;

@@ -17,6 +17,7 @@ impl User<'_> {
         command
             .env_remove("MUSTER_PASSWORD")
             .env_remove("MUSTER_CONTEXT")
+            .env_remove("MUSTER_TOKEN")
             .current_dir(self.0.directory.path())
             .stdin(Stdio::null());
         command

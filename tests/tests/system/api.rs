@@ -1,5 +1,6 @@
 //! The API and its clients, and what a cluster sends to other systems.
 
+mod api_keys;
 mod clients;
 mod config;
 mod console;

@@ -255,6 +255,19 @@ fn permission_that_ends_during_the_trial_counts() {
 }
 
 #[test]
+fn api_key_that_is_revoked_during_the_trial_counts() {
+    let mut script = cluster_with_host();
+    let key = script.api_key("wazuh", &[(&["*:*"], &[])]);
+    let change = plan(&script, vec![create("web")], rule_file());
+    assert_eq!(script.apply(change.with_author(key.clone())), Outcome::Done);
+    let change = script.control.index();
+    script.apply_by("wazuh", Change::ApiKey(crate::ApiKeyChange::Revoke(key.api_key.as_ref().unwrap().id)));
+    let refusal = judge(&mut script, change, Verdict::Accepted);
+    assert_eq!((refusal, effects(&script)), (Some(RulesetRefusal::PlanRefused), [false; 2]));
+    assert_eq!(script.control.audit_log()[0].facts().unwrap().api_key, key.api_key);
+}
+
+#[test]
 fn cluster_without_hosts_takes_the_ruleset_untried() {
     let mut script = cluster();
     let change = plan(&script, vec![create("web")], rule_file());

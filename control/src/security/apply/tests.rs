@@ -1,3 +1,4 @@
+mod api_keys;
 mod import;
 mod objects;
 mod strict;

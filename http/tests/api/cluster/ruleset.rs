@@ -156,6 +156,21 @@ async fn change_in_parts_has_a_result_and_hosts_have_a_state() {
 }
 
 #[tokio::test]
+async fn api_key_sees_only_its_own_change_of_the_ruleset() {
+    let server = start().await;
+    let (_, author) = server.api_key("author", "1d", json!({"actions": ["lists:update"]})).await;
+    let (_, other) = server.api_key("other", "1d", json!({"actions": ["lists:update"]})).await;
+    let body = json!(RulesetEdits { edits: vec![FileEdit::new(EditAction::Create, "lists/a", Some("a".as_bytes()))] });
+    let started = server.send_json_as(&author, "POST /v1/ruleset/changes", body).await;
+    let line = format!("GET /v1/ruleset/changes/{}", started.json()["change"]);
+    let statuses = async || [server.send_as(&author, &line).await.status, server.send_as(&other, &line).await.status];
+    assert_eq!(statuses().await, [200, 404]);
+    judge(&server, Verdict::Accepted, &[]).await;
+    assert_eq!(statuses().await, [200, 404]);
+    server.stop().await;
+}
+
+#[tokio::test]
 async fn caller_without_permissions_sees_and_changes_nothing() {
     let mut server = start().await;
     tried(&server, "PUT /rules/files/a.xml", RULE, Verdict::Accepted, &[]).await;

@@ -322,6 +322,30 @@ async fn revoked_token_ends_the_watch() {
 }
 
 #[tokio::test]
+async fn watch_ends_with_its_api_key() {
+    let server = Server::quiet(config()).await;
+    let watch = async |token: &str| {
+        let mut watch = Watch::of(server.bare("GET", "/v1/watch").bearer_auth(token)).await;
+        assert_eq!(watch.next().await.name, "start");
+        watch
+    };
+    let (id, token) = server.api_key("revoked", "1d", json!({"actions": ["group:read"]})).await;
+    let mut revoked = watch(&token).await;
+    let (_, token) = server.api_key("expiring", "10s", json!({"actions": ["cluster:status"]})).await;
+    let mut expiring = watch(&token).await;
+    server.never_connected("hidden").await;
+    server.group("web").await;
+    assert_eq!(revoked.next().await.data["name"], "web");
+    assert_eq!(server.send(&format!("DELETE /v1/api-keys/{id}")).await.status, 200);
+    assert_eq!(revoked.next().await.data, json!({"reason": "token_revoked"}));
+    assert_eq!(revoked.block().await, None);
+    assert_eq!(expiring.next().await.data, json!({"reason": "token_expired"}));
+    assert_eq!(server.send_as(&token, "GET /cluster/status").await.status, 401);
+    assert_eq!(server.send("GET /v1/api-keys").await.json()["items"][0]["expired"], true);
+    server.stop().await;
+}
+
+#[tokio::test]
 async fn invalid_watch_requests_are_refused() {
     let server = Server::quiet(config()).await;
     for query in [

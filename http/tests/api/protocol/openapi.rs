@@ -12,7 +12,7 @@ use crate::support::openapi_conformance::{DOCUMENT, paths_of};
 use crate::support::server::{ApiResponse, Server, USER, config};
 
 /// Returns the path with example values for its variables.
-fn filled_in(path: &str, methods: &Value) -> String {
+pub(crate) fn filled_in(path: &str, methods: &Value) -> String {
     let parameters =
         methods.as_object().unwrap().values().flat_map(|operation| operation["parameters"].as_array().unwrap());
     let variables = parameters.filter(|parameter| parameter["in"] == "path");

@@ -94,11 +94,22 @@ async fn denials_have_the_format_of_wazuh() {
 #[tokio::test]
 async fn user_without_permissions_reads_and_changes_nothing() {
     let server = Server::start().await;
+    let token = server.user_with("nobody", &[]).await;
+    assert_powerless(server, token).await;
+}
+
+#[tokio::test]
+async fn api_key_reads_and_changes_nothing_outside_its_grants() {
+    let server = Server::start().await;
+    let (_, key) = server.api_key("of-admin", "1d", json!({"actions": ["mitre:read"]})).await;
+    assert_powerless(server, key).await;
+}
+
+async fn assert_powerless(server: Server, token: String) {
     let agent = server.silent("agent1", 1).await;
     server.group("web").await;
     server.assign(agent, "web").await;
     server.send("PUT /agents/restart").await;
-    let token = server.user_with("nobody", &[]).await;
     for line in [
         "GET /agents/001/key",
         "GET /agents?agents_list=001",
