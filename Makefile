@@ -42,9 +42,10 @@ quick: ## Runs the library tests of the crates with changes against HEAD, or of 
 	@tools/install-prerequisites
 	tools/with-rocksdb tools/test --quick $(CRATE)
 
-slow: ## Runs the other tests: random faults, races, containers and the console in a browser.
+slow: ## Runs the other tests: random faults, races, containers, the console in a browser, and the Helm chart in Kubernetes.
 	@tools/install-prerequisites --python --faults --console
 	tools/with-rocksdb tools/test --slow
+	tools/chart kubernetes
 
 # It selects the workspace, so that cargo does not compile the dependencies again with other features.
 upgrade: ## Tests a rolling upgrade from the last release, which it builds first.

@@ -21,11 +21,14 @@ cluster:
   # Id of the cluster. It is part of all certificates.
   id: muster
 
-# Secret with the certificates: ca.pem, server.pem, server.key, and POD.pem and POD.key for each pod.
+# Secret with the certificates: ca.pem, server.pem, server.key, and POD.pem and POD.key for each pod. Every pod has all of its files
+# in /etc/muster, so it must not contain ca.key.
 certificates:
   secret: muster-certificates
-  # Further files of this secret that `config` names, such as [webhook.secret]. Each node has them in /etc/muster: see README.md.
-  files: []
+
+# Names of further Secrets, with files that `config` names, such as the client secret for single sign-on. Every pod has all of their
+# files in /etc/muster.
+extraSecrets: []
 
 users:
   # First passwords of the API users wazuh and wazuh-wui. Required. They have no effect after the cluster exists.
@@ -44,27 +47,49 @@ enrollment:
 #       backlog = "128MiB"
 #     https_agents: |
 #       listen = "0.0.0.0:1517"
-# The last one also opens port 1517 for agents of Wazuh 5.x: see docs/guide/agents-5.md.
+# The last one also opens port 1517 for agents of Wazuh 5.x. This support is experimental: see docs/guide/agents-5.md.
 config: {}
 
 storage:
   # Size of the volume of each node. Use local or fast block storage that honours sync requests. A node that forwards
-  # events uses up to events.spool_size (1GiB) of it for each receiver.
+  # events uses up to events.spool_size (1GiB) of it for each receiver. To change it later, see README.md.
   size: 10Gi
   # Default: the default storage class of the Kubernetes cluster.
   className: ""
+
+# Scheduled backups: see docs/operations/backups.md. Set `size` or `volume` to switch them on.
+backup:
+  # Size and storage class of a further volume for each node.
+  size: ""
+  className: ""
+  # One volume for all nodes, which all machines can write to. Example: { persistentVolumeClaim: { claimName: muster-backups } }
+  volume: {}
+  interval: 6h
+  # Number of backups that each node retains.
+  keep: 28
+  # Public keys from age-keygen. Without one, a backup contains all agent keys in clear.
+  recipients: []
+
+# How changed settings or a new image reach the pods. rolling: one pod after the other restarts. manual: a pod changes when you
+# delete it.
+restart: rolling
 
 resources:
   requests: { cpu: "1", memory: 2Gi }
   limits: { memory: 2Gi }
 
-# Ports 1514 (TCP and UDP) and 1515 for agents, and 1517 if `config` has a section https_agents.
+# Ports 1514 (TCP and UDP) and 1515 for agents, and 1517 if `config` has a section https_agents (Wazuh 5.x, experimental).
 agentService:
   # ClusterIP, NodePort or LoadBalancer.
   type: ClusterIP
   # Local: nodes see the addresses of the agents, which limits and address checks need.
   externalTrafficPolicy: Local
   annotations: {}
+  # Service of the UDP port. shared: RELEASE-agents. separate: RELEASE-agents-udp, because some providers refuse a load balancer
+  # with TCP and UDP. none: no service. auto: separate for a new LoadBalancer, else shared; an existing Service keeps its ports.
+  udp: auto
+  # Annotations of RELEASE-agents-udp. Default: `annotations`.
+  udpAnnotations: {}
 
 # Port 55000 for API clients and browsers.
 apiService:

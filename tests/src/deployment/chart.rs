@@ -22,11 +22,11 @@ const KNOWN_FIELDS: [(&str, &[&str]); 4] = [
     (
         "",
         &[
+            "affinity",
             "automountServiceAccountToken",
             "containers",
             "securityContext",
             "terminationGracePeriodSeconds",
-            "topologySpreadConstraints",
             "volumes",
         ],
     ),
@@ -126,14 +126,16 @@ impl Chart {
             items(&container["env"]).map(|variable| variable_of(pod, variable)).collect();
         arguments.extend(variables.iter().map(|(name, value)| format!("--env={name}={value}")));
         for mount in items(&container["volumeMounts"]) {
-            let part = mount["subPathExpr"].as_str().unwrap_or_default().to_owned();
-            let part = variables.iter().fold(part, |part, (name, value)| part.replace(&format!("$({name})"), value));
-            let source = volumes.join(string(&mount["name"])).join(part);
+            assert!(mount["subPath"].is_null() && mount["subPathExpr"].is_null(), "{mount} misses changed files");
+            let source = volumes.join(string(&mount["name"]));
             let mode = if mount["readOnly"] == true { "ro" } else { "rw" };
             arguments.push(format!("--volume={}:{}:{mode}", source.display(), string(&mount["mountPath"])));
         }
         arguments.push(string(&container["image"]).to_owned());
-        arguments.extend(items(&container["args"]).map(|argument| string(argument).to_owned()));
+        // Kubernetes expands variables in the arguments, but not in a hook.
+        let expand = |text: String, (name, value): &(&str, &str)| text.replace(&format!("$({name})"), value);
+        let texts = items(&container["args"]).map(|argument| string(argument).to_owned());
+        arguments.extend(texts.map(|text| variables.iter().fold(text, expand)));
         arguments
     }
 

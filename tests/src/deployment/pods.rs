@@ -21,6 +21,9 @@ use crate::machine::root::require_root;
 /// Number of pods, which is the default of the chart.
 const PODS: usize = 3;
 
+/// Name of the secret with the certificates, which is the default of the chart.
+const CERTIFICATES: &str = "muster-certificates";
+
 /// Containers with the host names, users, files, arguments, probes and hooks of the chart's pods. When it is dropped,
 /// it removes everything that it created.
 #[derive(Debug)]
@@ -54,6 +57,7 @@ impl Pods {
             "image": { "repository": name, "tag": "first" },
             "users": { "wazuhPassword": PASSWORD, "wazuhWuiPassword": PASSWORD },
             "enrollment": { "password": PASSWORD },
+            "backup": { "size": "1Gi" },
             "config": { "api": "requests_per_minute = 0" }, // tests send more requests than the default limit allows
         });
         let values_file = directory.path().join("values.json");
@@ -78,16 +82,43 @@ impl Pods {
         docker::build_image(&self.image, program);
         let secrets = self.directory.path().join("secrets");
         fs::create_dir(&secrets).expect("the directory is writable");
-        let hosts: Vec<String> = (0..PODS).map(|number| self.address(number).to_string()).collect();
-        self.chart.create_secrets(program, &hosts.join(","), &secrets);
-        let certificate = secrets.join("muster-certificates/server.pem");
-        let certificate = fs::read_to_string(certificate).expect("the instructions create the certificate");
-        self.clients = Api::of((0..PODS).map(|number| SocketAddr::from((self.address(number), 55_000))), &certificate);
+        self.chart.create_secrets(program, &self.hosts(), &secrets);
+        self.trust_server_certificate();
         run(Command::new("docker").args(["network", "create", &self.name]));
         for number in 0..PODS {
             self.chart.create_volumes(&secrets, &self.directory.path().join(Chart::pod(number)));
             self.create(number);
         }
+    }
+
+    /// Puts a new server certificate into the secret, and updates the files of the running pods. The clients then trust
+    /// only this certificate.
+    ///
+    /// # Panics
+    /// If the program creates no certificate.
+    pub fn replace_server_certificate(&mut self, program: &str) {
+        let secrets = self.directory.path().join("secrets");
+        let certificates = secrets.join(CERTIFICATES);
+        for file in ["server.pem", "server.key"] {
+            fs::remove_file(certificates.join(file)).expect("the instructions create the file");
+        }
+        run(Command::new(program).args(["certs", "server", "--host", &self.hosts(), "--dir"]).arg(certificates));
+        for number in 0..PODS {
+            self.chart.project_secrets(&secrets, &self.directory.path().join(Chart::pod(number)));
+        }
+        self.trust_server_certificate();
+    }
+
+    fn trust_server_certificate(&mut self) {
+        let certificate = self.directory.path().join("secrets").join(CERTIFICATES).join("server.pem");
+        let certificate = fs::read_to_string(certificate).expect("the instructions create the certificate");
+        self.clients = Api::of((0..PODS).map(|number| SocketAddr::from((self.address(number), 55_000))), &certificate);
+    }
+
+    /// Returns whether the volume for the backups of a pod contains one.
+    pub fn has_backup(&self, number: usize) -> bool {
+        let files = fs::read_dir(self.directory.path().join(Chart::pod(number)).join("backups/muster"));
+        files.into_iter().flatten().flatten().any(|file| file.path().extension().is_some_and(|end| end == "snapshot"))
     }
 
     /// Creates the container of a pod. The pod keeps its volumes.
@@ -159,6 +190,11 @@ impl Pods {
     /// Returns the addresses on this machine that forward to a port of the pods.
     pub fn addresses(&self, port: u16) -> Vec<String> {
         (0..PODS).map(|number| format!("{}:{port}", self.address(number))).collect()
+    }
+
+    /// Returns the addresses of all pods, separated by commas.
+    fn hosts(&self) -> String {
+        (0..PODS).map(|number| self.address(number).to_string()).collect::<Vec<_>>().join(",")
     }
 
     fn address(&self, number: usize) -> Ipv4Addr {

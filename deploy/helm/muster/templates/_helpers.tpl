@@ -16,6 +16,33 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- end }}
 {{- end }}
 
+{{/* Not empty if the nodes have a volume for backups. */}}
+{{- define "muster.hasBackups" -}}
+{{ if or (.Values.backup).size (.Values.backup).volume }}true{{ end }}
+{{- end }}
+
+{{/* Section [backup] of muster.toml. The node creates the directory, because the root of the volume is not its own. */}}
+{{- define "muster.backup" -}}
+{{- if include "muster.hasBackups" . }}
+
+[backup]
+directory = "/var/backups/muster"
+{{- with .Values.backup.interval }}
+interval = {{ toJson . }}
+{{- end }}
+{{- if not (kindIs "invalid" .Values.backup.keep) }}
+keep = {{ int .Values.backup.keep }}
+{{- end }}
+recipients = {{ .Values.backup.recipients | default list | toJson }}
+{{- end }}
+{{- end }}
+
+{{/* muster.toml of one node, in which peer.pem and peer.key stand for the files of its pod. */}}
+{{- define "muster.nodeToml" -}}
+{{- $files := printf "${1}%s-%d.${2}" .root.Release.Name .ordinal -}}
+{{ regexReplaceAll `(= *["'](?:/etc/muster/)?)peer\.((?:pem|key)["'])` (include "muster.toml" .) $files }}
+{{- end }}
+
 {{/* muster.toml of one node. TOML reads strings in JSON format. */}}
 {{- define "muster.toml" -}}
 {{- $root := .root -}}
@@ -63,6 +90,7 @@ password = {{ required "set enrollment.password: the password that new agents ne
 [users]
 wazuh_password = {{ required "set users.wazuhPassword: the first password of the API user wazuh" $values.users.wazuhPassword | toJson }}
 wazuh_wui_password = {{ required "set users.wazuhWuiPassword: the first password of the API user wazuh-wui" $values.users.wazuhWuiPassword | toJson }}
+{{- include "muster.backup" $root }}
 {{- range $section, $text := omit $values.config "node" "cluster" "peers" "api" "enrollment" "users" }}
 
 [{{ $section }}]

@@ -1,17 +1,31 @@
-{{- $ids := dict }}
-{{- range .Values.nodes }}
-{{- if hasKey $ids (toString .id) }}
-{{- fail (printf "two nodes have the id %v: each node needs an id of its own" .id) }}
-{{- end }}
-{{- $_ := set $ids (toString .id) true }}
-{{- end }}
 apiVersion: v1
 kind: Secret
 metadata:
-  name: {{ .Release.Name }}-config
+  name: {{ .Release.Name }}-settings
   labels: {{- include "muster.labels" . | nindent 4 }}
 stringData:
 {{- range $ordinal, $node := .Values.nodes }}
   {{ $.Release.Name }}-{{ $ordinal }}.toml: |
-    {{- include "muster.toml" (dict "root" $ "node" $node "ordinal" $ordinal) | nindent 4 }}
+    {{- include "muster.nodeToml" (dict "root" $ "node" $node "ordinal" $ordinal) | nindent 4 }}
+{{- end }}
+  # Default file of `muster health` and `muster notify test`, which need only settings that all nodes share. The stop hook cannot
+  # name the file of its pod, because Kubernetes expands no variables in a hook.
+  muster.toml: |
+    {{- include "muster.nodeToml" (dict "root" $ "node" (first .Values.nodes) "ordinal" 0) | nindent 4 }}
+
+{{- /* Pods of chart 0.2.0 lose their files if their Secret changes. It stays as it is while one of them exists. */}}
+{{- $name := printf "%s-config" .Release.Name }}
+{{- $isUsed := false }}
+{{- range $ordinal, $_ := .Values.nodes }}
+{{- $pod := lookup "v1" "Pod" $.Release.Namespace (printf "%s-%d" $.Release.Name $ordinal) }}
+{{- $isUsed = or $isUsed (contains "subPathExpr" (toJson $pod.spec)) }}
+{{- end }}
+{{- with and $isUsed (lookup "v1" "Secret" .Release.Namespace $name) }}
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  name: {{ $name }}
+  labels: {{- include "muster.labels" $ | nindent 4 }}
+data: {{- toYaml .data | nindent 2 }}
 {{- end }}

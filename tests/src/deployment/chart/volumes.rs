@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::fs::Permissions;
-use std::os::unix::fs::{PermissionsExt as _, chown};
+use std::os::unix::fs::{PermissionsExt as _, chown, symlink};
 use std::path::Path;
 use std::process::Command;
 
@@ -57,19 +57,40 @@ impl Chart {
             fs::create_dir_all(&volume).expect("the directory is writable");
             set_owner(&volume, group, VOLUME_MODE);
         }
+        self.project_secrets(secrets, directory);
+    }
+
+    /// Writes the files of the secrets into the volumes of a pod, as the kubelet does: into a new directory, to which
+    /// the link `..data` then points. It deletes the previous directory.
+    ///
+    /// # Panics
+    /// If this process is not root, or a secret is missing.
+    pub(crate) fn project_secrets(&self, secrets: &Path, directory: &Path) {
+        let group = number(&self.pod_spec()["securityContext"]["fsGroup"]);
         for volume in items(&self.pod_spec()["volumes"]) {
-            let (name, projected) = (string(&volume["name"]), &volume["projected"]);
-            let mode = number(&projected["defaultMode"]);
+            let (root, projected) = (directory.join(string(&volume["name"])), &volume["projected"]);
+            let version = format!("..{:08x}", rand::random::<u32>());
+            fs::create_dir_all(root.join(&version)).expect("the directory is writable");
+            set_owner(&root, group, 0o755);
+            set_owner(&root.join(&version), group, 0o755);
             for secret in items(&projected["sources"]).map(|source| &source["secret"]) {
-                for item in items(&secret["items"]) {
-                    let source = secrets.join(string(&secret["name"])).join(string(&item["key"]));
-                    let target = directory.join(name).join(string(&item["path"]));
-                    let parent = target.parent().expect("the file is in a volume");
-                    fs::create_dir_all(parent).expect("the directory is writable");
-                    set_owner(parent, group, 0o755);
-                    fs::copy(&source, &target).unwrap_or_else(|error| panic!("{}: {error}", source.display()));
-                    set_owner(&target, group, mode);
+                assert!(secret["items"].is_null(), "this module projects only whole secrets: {secret}");
+                for file in fs::read_dir(secrets.join(string(&secret["name"]))).expect("the secret exists") {
+                    let file = file.expect("the secret is readable");
+                    let name = file.file_name();
+                    let target = root.join(&version).join(&name);
+                    fs::copy(file.path(), &target).expect("the directory is writable");
+                    set_owner(&target, group, number(&projected["defaultMode"]));
+                    if !root.join(&name).is_symlink() {
+                        symlink(Path::new("..data").join(&name), root.join(&name)).expect("the directory is writable");
+                    }
                 }
+            }
+            let previous = fs::read_link(root.join("..data"));
+            symlink(&version, root.join("..data_tmp")).expect("the directory is writable");
+            fs::rename(root.join("..data_tmp"), root.join("..data")).expect("the directory is writable");
+            if let Ok(previous) = previous {
+                fs::remove_dir_all(root.join(previous)).expect("the directory is writable");
             }
         }
     }

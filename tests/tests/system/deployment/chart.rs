@@ -37,7 +37,7 @@ mod slow {
         #[tokio::test(flavor = "multi_thread")]
         async fn pods_pass_probes_and_accept_writes_during_restarts() {
             let _lock = MachineLock::shared().await;
-            let pods = Pods::start(PROGRAM);
+            let mut pods = Pods::start(PROGRAM);
             for number in 0..3 {
                 until_up(&pods, number).await;
             }
@@ -59,6 +59,16 @@ mod slow {
             [1, 2].into_iter().for_each(|number| pods.start_again(number));
             for number in 0..3 {
                 until_up(&pods, number).await;
+            }
+
+            // A changed secret reaches the running nodes. The hook below still finds its configuration.
+            pods.replace_server_certificate(PROGRAM);
+            for (number, client) in pods.clients().iter().enumerate() {
+                until("the node has the new certificate and a backup", DEADLINE, async || {
+                    client.get("/agents?limit=1").await.map_err(|error| format!("{error:?}"))?;
+                    if pods.has_backup(number) { Ok(()) } else { Err("the volume has no backup".to_owned()) }
+                })
+                .await;
             }
 
             // The hook waits until the agents of the killed pods, and later those of the restarted one, are connected again.

@@ -1,0 +1,113 @@
+{{/* Refuses values that cannot work. With `--reuse-values`, the values of later charts are missing. */}}
+{{- define "muster.checkValues" -}}
+{{- $ids := dict }}
+{{- range required "set nodes: at least one node with an id" (.Values.nodes | default nil) }}
+  {{- if hasKey $ids (toString .id) }}
+    {{- fail (printf "two nodes have the id %v: each node needs an id of its own" .id) }}
+  {{- end }}
+  {{- $_ := set $ids (toString .id) true }}
+{{- end }}
+{{- range list
+  (list "spread" .Values.spread "DoNotSchedule" "ScheduleAnyway")
+  (list "restart" (.Values.restart | default "rolling") "rolling" "manual")
+  (list "agentService.udp" (ternary .Values.agentService.udp "auto" (hasKey .Values.agentService "udp")) "auto" "shared" "separate" "none")
+}}
+  {{- if not (has (index . 1) (slice . 2)) }}
+    {{- fail (printf "%s is %v: set it to one of %s" (first .) (index . 1) (slice . 2 | join ", ")) }}
+  {{- end }}
+{{- end }}
+{{- if and (.Values.backup).size (.Values.backup).volume }}
+  {{- fail "backup.size and backup.volume are both set: set only one" }}
+{{- end }}
+{{- if and (include "muster.hasBackups" .) .Values.config.backup }}
+  {{- fail "config.backup repeats the section that the chart writes: set backup.interval, backup.keep and backup.recipients" }}
+{{- end }}
+{{- if and (.Values.backup).recipients (not (include "muster.hasBackups" .)) }}
+  {{- fail "backup.recipients is set, but backups have no volume: set backup.size or backup.volume" }}
+{{- end }}
+{{- end }}
+
+{{/* Refuses an upgrade that would harm the running release. With `helm template`, `lookup` finds nothing, and all checks pass. */}}
+{{- define "muster.checkRelease" -}}
+{{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name }}
+{{- if $set }}
+  {{- include "muster.checkClaims" (dict "root" . "current" $set.spec.volumeClaimTemplates) }}
+{{- end }}
+{{- include "muster.checkPods" (dict "root" . "count" (max (len .Values.nodes) (($set.spec).replicas | default 0))) }}
+{{- if hasKey ((lookup "v1" "Secret" .Release.Namespace .Values.certificates.secret).data | default dict) "ca.key" }}
+  {{- fail (printf "the Secret %s contains ca.key, which every pod could read: store this key elsewhere" .Values.certificates.secret) }}
+{{- end }}
+{{- end }}
+
+{{/* Refuses to stop a ready pod while another one is down, and to stop a pod that may find no machine. */}}
+{{- define "muster.checkPods" -}}
+{{- $root := .root }}
+{{- $checksum := include "muster.checksum" $root }}
+{{- $isRolling := ne (toString $root.Values.restart) "manual" }}
+{{- $down := list }}
+{{- $removed := list }}
+{{- $restarts := false }}
+{{- $machines := dict }}
+{{- range $ordinal := until (int .count) }}
+  {{- $name := printf "%s-%d" $root.Release.Name $ordinal }}
+  {{- $pod := lookup "v1" "Pod" $root.Release.Namespace $name }}
+  {{- $isReady := false }}
+  {{- range ($pod.status).conditions }}
+    {{- if and (eq .type "Ready") (eq .status "True") (not $pod.metadata.deletionTimestamp) }}
+      {{- $isReady = true }}
+    {{- end }}
+  {{- end }}
+  {{- /* Kubernetes tries to add the volume to the running pod, fails, and then creates no pod with a higher number. */}}
+  {{- if and $pod $isRolling ($root.Values.backup).size (not (contains (printf `"backups-%s"` $name) (toJson $pod.spec.volumes))) }}
+    {{- fail (printf "%s has no volume for backup.size, and a rolling update cannot add one. Add `--set restart=manual`, and delete one pod after the other, %s first. When all pods are ready, upgrade with `--set restart=rolling`." $name $name) }}
+  {{- end }}
+  {{- if ge $ordinal (len $root.Values.nodes) }}
+    {{- if $isReady }}
+      {{- $removed = append $removed $name }}
+    {{- end }}
+  {{- else if not $isReady }}
+    {{- $down = append $down $name }}
+  {{- else if and $isRolling (ne (dig "metadata" "annotations" "checksum/config" "" $pod) $checksum) }}
+    {{- $restarts = true }}
+    {{- /* Kubernetes starts with the last pod, and waits only for those that it has passed. */}}
+    {{- if $down }}
+      {{- fail (printf "%s is not ready, and this upgrade would restart %s: the cluster could lose its majority. Repair the pod first. If the upgrade is the repair, add `--set restart=manual`, and delete the unready pod. When all pods are ready, upgrade with `--set restart=rolling`." (first $down) $name) }}
+    {{- end }}
+    {{- $other := get $machines $pod.spec.nodeName }}
+    {{- if and $other (eq $root.Values.spread "DoNotSchedule") }}
+      {{- fail (printf "%s and %s run on the machine %s, and after this upgrade each needs its own. Add machines, and delete one pod at a time so that it moves. Or set spread=ScheduleAnyway." $other $name $pod.spec.nodeName) }}
+    {{- end }}
+    {{- $_ := set $machines $pod.spec.nodeName $name }}
+  {{- end }}
+{{- end }}
+{{- if and $removed (or (rest $removed) $down $restarts) }}
+  {{- fail (printf "this upgrade would delete the ready pod %s while another pod is down: the cluster could lose its majority. Run `muster cluster remove` for each node before you delete it from `nodes`." (last $removed)) }}
+{{- end }}
+{{- end }}
+
+{{/* Explains the steps for a change of the volumes, which Kubernetes refuses in a StatefulSet. */}}
+{{- define "muster.checkClaims" -}}
+{{- $root := .root }}
+{{- $wanted := include "muster.claims" $root | fromYamlArray }}
+{{- if ne (include "muster.claimFacts" .current) (include "muster.claimFacts" $wanted) }}
+  {{- $texts := list }}
+  {{- range list .current $wanted }}
+    {{- $claims := list }}
+    {{- range . }}
+      {{- $claims = append $claims (printf "%s %v of class %s" .metadata.name .spec.resources.requests.storage (.spec.storageClassName | default "(default)")) }}
+    {{- end }}
+    {{- $texts = append $texts (join ", " $claims) }}
+  {{- end }}
+  {{- fail (printf "Kubernetes cannot change storage.size, storage.className, backup.size or backup.className in a StatefulSet. It has [%s], and the values have [%s]. Run `kubectl -n %s delete statefulset %s --cascade=orphan`, which stops no pod, and upgrade again. Existing volumes do not change by this: see \"Change the volumes\" in the README of the chart." (first $texts) (last $texts) $root.Release.Namespace $root.Release.Name) }}
+{{- end }}
+{{- end }}
+
+{{/* Names, classes and sizes of claims. The sizes are in bytes, because Kubernetes stores 1.5Gi as 1536Mi. */}}
+{{- define "muster.claimFacts" -}}
+{{- $units := dict "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "P" 1e15 "Ki" 0x400 "Mi" 0x100000 "Gi" 0x40000000 "Ti" 0x10000000000 "Pi" 0x4000000000000 "m" 1e-3 }}
+{{- range . }}
+  {{- $size := toString .spec.resources.requests.storage }}
+  {{- $unit := regexFind "[A-Za-z]+$" $size }}
+  {{- printf "%s %s %.0f;" .metadata.name (.spec.storageClassName | default "") (mulf (trimSuffix $unit $size) (get $units $unit | default 1)) }}
+{{- end }}
+{{- end }}
