@@ -109,6 +109,12 @@ impl Api {
         Self { keeps_token: true, ..self.clone() }
     }
 
+    /// Returns a client of the same node that uses only this token.
+    #[must_use]
+    pub fn with_token(&self, token: &str) -> Self {
+        Self { token: Arc::new(Mutex::new(Some(token.to_owned()))), ..self.keeping_token() }
+    }
+
     /// Sends a `GET` request.
     ///
     /// # Errors
@@ -173,6 +179,14 @@ impl Api {
     /// If there is no response.
     pub async fn probe(&self, path: &str) -> Result<ApiResponse, RequestError> {
         self.send(self.http.get(format!("{}{path}", self.base))).await
+    }
+
+    /// Sends a `POST` request with a JSON body, and without a token.
+    ///
+    /// # Errors
+    /// If there is no response.
+    pub async fn post_without_token(&self, path: &str, body: Value) -> Result<ApiResponse, RequestError> {
+        self.send(self.http.post(format!("{}{path}", self.base)).json(&body)).await
     }
 
     async fn send_request(

@@ -11,6 +11,7 @@ mod notifications;
 mod permissions;
 mod revocation;
 mod rsyslog;
+mod single_sign_on;
 mod streams;
 mod terminal;
 mod watch;
