@@ -89,7 +89,7 @@ for host in node-1 node-2 node-3; do
     mkdir -p "$place"
     node=$(sed -n 's/^id = \([0-9]*\)$/\1/p' "$place/muster.toml" 2>/dev/null || echo "${host#node-}")
     certify "$node" "$host"
-    # Nodes trust two authorities while you replace one of them: see docs/operations/runbook.md.
+    # Nodes trust two authorities while you replace one of them: see docs/operations/certificates.md.
     cat "secrets/$authority"/ca*.pem > "$place/ca.pem"
     cp secrets/server.pem secrets/server.key "$place"
     cp "secrets/$authority/node-$node.pem" "$place/peer.pem"

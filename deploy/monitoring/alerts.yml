@@ -107,6 +107,14 @@ groups:
         annotations:
           summary: A certificate of {{ $labels.job }} expires in {{ $value | humanizeDuration }}.
 
+      # Nodes often share a file, so the alert counts for the cluster.
+      - alert: MusterCertificateRefused
+        expr: max by (job) (muster_certificate_refused) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: A node of {{ $labels.job }} refuses changed certificate files. Its next start may fail.
+
       # A node that has just joined reads the whole history at once. Therefore the lowest value of all ready nodes counts.
       # A slow disk has an alert of its own.
       - alert: MusterLeaderUnstable

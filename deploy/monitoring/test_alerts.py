@@ -36,6 +36,7 @@ def healthy():
             "muster_clock_ahead_seconds": 0,
             'muster_certificate_expiry_timestamp_seconds{certificate="api"}': 3650 * DAY,
             'muster_certificate_expiry_timestamp_seconds{certificate="peers"}': 3650 * DAY,
+            'muster_certificate_refused{certificate="api"}': 0,
             'muster_agents{status="active"}': 940,
             'muster_agents{status="disconnected"}': 50,
             'muster_agents{status="never_connected"}': 10,
@@ -278,6 +279,11 @@ FAULTS = [
         "a certificate expires next week",
         counter('muster_certificate_expiry_timestamp_seconds{certificate="api"}', 7 * DAY, 3650 * DAY),
         {"MusterCertificateExpires": 1},
+    ),
+    (
+        "the key of a new certificate is missing",
+        counter('muster_certificate_refused{certificate="api"}', 1, 0),
+        {"MusterCertificateRefused": 1},
     ),
     (
         "a syslog receiver is gone",

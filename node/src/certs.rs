@@ -8,12 +8,14 @@
 mod authority;
 mod command;
 mod pair;
+mod renewal;
 
 use std::path::Path;
 
 pub use authority::Authority;
 pub(crate) use command::{CertsCommand, run};
 pub use pair::Pair;
+pub(crate) use pair::hosts;
 
 /// Error when a certificate is created, read or saved.
 #[derive(Debug, thiserror::Error)]

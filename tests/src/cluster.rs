@@ -183,6 +183,15 @@ impl Cluster {
         self.directory().join("server.pem")
     }
 
+    /// Replaces the clients with ones that also accept this certificate of the API, in PEM.
+    ///
+    /// # Panics
+    /// If the present certificate cannot be read.
+    pub fn trust(&mut self, certificate: &str) {
+        let present = std::fs::read_to_string(self.server_certificate()).expect("the certificate is readable");
+        self.clients = Api::of(self.layouts().map(|layout| layout.api), &(present + certificate));
+    }
+
     /// Rewrites the configuration of one node, with changed settings or for another cluster.
     pub fn configure(&self, number: usize, cluster_id: Option<&str>, change: impl FnOnce(Settings) -> Settings) {
         let layouts: Vec<NodeLayout> = self.layouts().cloned().collect();

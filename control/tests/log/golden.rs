@@ -6,6 +6,7 @@
 mod api_keys;
 mod audit;
 mod backups;
+mod certificates;
 mod config;
 mod enrollment_tokens;
 mod extended_names;
@@ -442,6 +443,7 @@ fn changes_written_by_earlier_versions_keep_their_meaning() {
         (api_keys::GOLDEN, api_keys::changes()),
         (audit::GOLDEN, audit::changes()),
         (backups::GOLDEN, backups::changes()),
+        (certificates::GOLDEN, certificates::changes()),
         (config::GOLDEN, config::changes()),
         (extended_names::GOLDEN, extended_names::changes()),
         (group_rules::GOLDEN, group_rules::changes()),

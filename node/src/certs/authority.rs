@@ -36,25 +36,28 @@ impl Authority {
     /// # Errors
     /// Fails if only one of the files exists, or the files can neither be read nor created.
     pub fn keep(directory: &Path, cluster: ClusterId) -> Result<Self, CertError> {
-        match Pair::load(directory, NAME)? {
-            Some(pair) => {
-                let key = KeyPair::from_pem(&pair.key)?;
-                // Signed certificates contain only the name and the key of the authority. Therefore `ca.pem` is not
-                // parsed.
-                let issuer = Issuer::new(authority_params(&cluster)?, key);
-                Ok(Self { cluster, issuer, pair })
-            }
-            None => {
-                // The key may sign certificates of a running cluster, so it is never replaced.
-                let [missing, present] = ["pem", "key"].map(|extension| directory.join(NAME).with_extension(extension));
-                if present.exists() {
-                    return Err(CertError::IncompletePair { present, missing });
-                }
-                let authority = Self::create(cluster)?;
-                authority.pair.save(directory, NAME)?;
-                Ok(authority)
-            }
+        if let Some(authority) = Self::load(directory, cluster.clone())? {
+            return Ok(authority);
         }
+        // The key may sign certificates of a running cluster, so it is never replaced.
+        let [missing, present] = ["pem", "key"].map(|extension| directory.join(NAME).with_extension(extension));
+        if present.exists() {
+            return Err(CertError::IncompletePair { present, missing });
+        }
+        let authority = Self::create(cluster)?;
+        authority.pair.save(directory, NAME)?;
+        Ok(authority)
+    }
+
+    /// Loads `ca.pem` and `ca.key` from `directory`. Returns `None` if `ca.pem` is missing.
+    ///
+    /// # Errors
+    /// Fails if only the key is missing, or a file cannot be read.
+    pub(super) fn load(directory: &Path, cluster: ClusterId) -> Result<Option<Self>, CertError> {
+        let Some(pair) = Pair::load(directory, NAME)? else { return Ok(None) };
+        // Signed certificates contain only the name and the key of the authority. Therefore `ca.pem` is not parsed.
+        let issuer = Issuer::new(authority_params(&cluster)?, KeyPair::from_pem(&pair.key)?);
+        Ok(Some(Self { cluster, issuer, pair }))
     }
 
     /// Returns the certificate in PEM format. All nodes trust it.

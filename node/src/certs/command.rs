@@ -1,7 +1,8 @@
-//! `muster certs`: creates the certificates of a cluster.
+//! `muster certs`: creates and renews the certificates of a cluster.
 
 use std::path::PathBuf;
 
+use anyhow::Context;
 use clap::{Args, Subcommand};
 use muster_cli::input::exposed_file::warn_if_exposed;
 use muster_cli::output::ResultOutput;
@@ -9,6 +10,7 @@ use muster_control::NodeId;
 use muster_net::host::certificate_host;
 use serde_json::json;
 
+use super::renewal::{Renewal, files_in};
 use super::{Authority, CertError, keep_self_signed};
 use crate::failure::{Exit, Failure};
 
@@ -21,6 +23,27 @@ pub(crate) enum CertsCommand {
     Node(NodeArgs),
     /// Creates a self-signed certificate for agents and clients, which all nodes can use: server.pem and server.key.
     Server(ServerArgs),
+    /// Renews certificates of nodes in their files, with new keys. Running nodes reload them.
+    ///
+    /// Each new certificate has the cluster, the node and the hosts of the previous one. Each file is replaced atomically,
+    /// and keeps its owner and mode.
+    Renew(RenewArgs),
+}
+
+/// Arguments of `muster certs renew`.
+#[derive(Debug, Args)]
+pub(crate) struct RenewArgs {
+    /// Certificates of nodes. The key of NAME.pem is NAME.key. Default: all files node-ID.pem in the directory.
+    #[arg(value_name = "FILE")]
+    files: Vec<PathBuf>,
+    /// Directory with the files of the authority.
+    #[arg(long, value_name = "DIRECTORY", default_value = ".")]
+    dir: PathBuf,
+    /// Renew also certificates that another authority has signed. All nodes must trust the new one already.
+    #[arg(long)]
+    new_authority: bool,
+    #[command(flatten)]
+    output: ResultOutput,
 }
 
 /// Arguments of `muster certs server`.
@@ -75,6 +98,7 @@ pub(crate) struct NodeArgs {
 pub(crate) fn run(command: &CertsCommand) -> Result<(), Failure> {
     let failed = |error: CertError| Failure::new(Exit::Other, error);
     let (output, certificate) = match command {
+        CertsCommand::Renew(args) => return renew(args).map_err(|error| Failure::new(Exit::Other, error)),
         CertsCommand::Authority(args) => {
             Authority::keep(&args.dir, args.cluster.clone()).map_err(failed)?;
             warn_if_exposed(&args.dir.join("ca.key"));
@@ -106,4 +130,23 @@ pub(crate) fn run(command: &CertsCommand) -> Result<(), Failure> {
     let key = certificate.with_extension("key");
     let files = json!({ "certificate": certificate.to_string_lossy(), "key": key.to_string_lossy() });
     output.print(&files, &format!("{}\n", certificate.display())).map_err(|error| Failure::new(Exit::Other, error))
+}
+
+/// Renews certificates. It writes no file before all new certificates are issued.
+fn renew(args: &RenewArgs) -> anyhow::Result<()> {
+    let files = if args.files.is_empty() { files_in(&args.dir)? } else { args.files.clone() };
+    let prepare = |file: &PathBuf| {
+        Renewal::prepare(file, &args.dir, args.new_authority)
+            .with_context(|| format!("cannot renew {}", file.display()))
+    };
+    let renewals = files.iter().map(prepare).collect::<anyhow::Result<Vec<_>>>()?;
+    warn_if_exposed(&args.dir.join("ca.key"));
+    let (mut renewed, mut text) = (Vec::new(), String::new());
+    for renewal in &renewals {
+        renewal.write().with_context(|| format!("renewed {} of {} certificates", renewed.len(), renewals.len()))?;
+        let (certificate, key) = (renewal.certificate.to_string_lossy(), renewal.key.to_string_lossy());
+        renewed.push(json!({ "node": renewal.node.get(), "certificate": certificate, "key": key }));
+        text += &format!("{certificate}\n");
+    }
+    Ok(args.output.print(&json!({ "renewed": renewed }), &text)?)
 }

@@ -1,6 +1,7 @@
 //! A certificate and its private key.
 
 use std::fmt;
+use std::net::IpAddr;
 use std::path::Path;
 
 use muster_cli::input::pem;
@@ -10,6 +11,8 @@ use rcgen::{CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpos
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName};
 use time::{Duration, OffsetDateTime};
+use x509_parser::extensions::GeneralName;
+use x509_parser::parse_x509_certificate;
 
 use super::CertError;
 
@@ -107,6 +110,23 @@ pub(super) fn params(hosts: &[String], common_name: &str) -> Result<CertificateP
     params.not_after = now + Duration::days(3650);
     params.use_authority_key_identifier_extension = true;
     Ok(params)
+}
+
+/// Returns the host names and IP addresses that a certificate names.
+pub(crate) fn hosts(certificate: &[u8]) -> Vec<String> {
+    let Ok((_, certificate)) = parse_x509_certificate(certificate) else { return Vec::new() };
+    let Ok(Some(names)) = certificate.subject_alternative_name() else { return Vec::new() };
+    let host = |name: &GeneralName<'_>| match name {
+        GeneralName::DNSName(name) => Some((*name).to_owned()),
+        GeneralName::IPAddress(bytes) => address(bytes).map(|address| address.to_string()),
+        _ => None,
+    };
+    names.value.general_names.iter().filter_map(host).collect()
+}
+
+fn address(bytes: &[u8]) -> Option<IpAddr> {
+    let version_4 = <[u8; 4]>::try_from(bytes).map(IpAddr::from);
+    version_4.or_else(|_| <[u8; 16]>::try_from(bytes).map(IpAddr::from)).ok()
 }
 
 fn read(path: &Path) -> Result<Option<String>, CertError> {

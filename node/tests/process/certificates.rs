@@ -226,6 +226,41 @@ fn an_expired_certificate_is_reported_with_its_date() {
 }
 
 #[test]
+fn authorities_of_agents_and_expiry_follow_a_reload() {
+    let site = Site::new();
+    let install = |from: &str, to: &str| std::fs::write(site.path(to), read(&site.path(from))).expect("it is writable");
+    install("namesake.pem", "agents-ca.pem");
+    install("expiring.pem", "api.pem");
+    let _node =
+        site.start(&[("enrollment", "ssl_agent_ca = \"agents-ca.pem\""), ("api", &pair("api.pem", "host.key"))]);
+    let problems = |is_expected: &dyn Fn(&str) -> bool| {
+        wait_for("the expected problems", || {
+            let output = site.client(&["problems"], "root.pem");
+            (output.status.success() && is_expected(&String::from_utf8_lossy(&output.stdout))).then_some(())
+        });
+    };
+    let agent = "-cert version-1.pem -key host.key";
+    assert!(!site.enrolls_on_1515("web-01", agent));
+    assert_eq!(site.enroll_on_1517("web-02", agent), "403");
+
+    install("root.pem", "agents-ca.pem");
+    install("expired.pem", "api.pem");
+    problems(&|text| text.contains("api.certificate expired on") && text.contains("api.certificate expires at"));
+    assert!(site.enrolls_on_1515("web-01", agent));
+    assert_eq!(site.enroll_on_1517("web-02", agent), "200");
+
+    let expiry = || {
+        let metrics = site.send(API, "", "GET /metrics HTTP/1.0\r\n\r\n");
+        let series = "muster_certificate_expiry_timestamp_seconds{certificate=\"api\"} ";
+        metrics.lines().find_map(|line| line.strip_prefix(series)?.parse::<i64>().ok()).expect("the metric exists")
+    };
+    let before = expiry();
+    install("version-1.pem", "api.pem");
+    problems(&|text| !text.contains("api.certificate"));
+    assert!(expiry() > before + 300 * 86_400);
+}
+
+#[test]
 fn the_log_names_a_proxy_header_and_an_unexpected_password() {
     let site = Site(Single::new());
     let _node = site.start(&[]);

@@ -33,7 +33,11 @@ export function Fix(props: { problem: ClusterProblem }): JSX.Element {
             ]} />;
         case "expiring_certificate":
             return <Steps action="Renew it" title={`Renew the certificate of ${node}`} steps={[
-                ["On its host, replace the files of the certificate and its key. Then check them, and restart the node.", CHECK_AND_RESTART],
+                ["On its host, replace the files of the certificate and its key. The node reloads them. This command renews a certificate between nodes.", "muster certs renew --dir AUTHORITY_DIRECTORY /etc/muster/node-ID.pem"],
+            ]} />;
+        case "refused_certificate":
+            return <Steps action="Correct it" title={`Correct the certificate files of ${node}`} steps={[
+                ["On its host, correct the files or put the previous ones back. The node tries them again by itself. Do not restart it before.", "sudo journalctl -u muster --grep 'certificate not reloaded'"],
             ]} />;
         case "open_enrollment":
             return <Steps action="Set a password" title="Require a password for enrollment" steps={[

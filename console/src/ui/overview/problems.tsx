@@ -72,7 +72,7 @@ function target({ agent, group, command, node, interface: name }: ClusterProblem
 function row(problem: ClusterProblem): JSX.Element {
     const { kind, node, group, command, agent, severity, since, detail } = problem;
     return (
-        <li key={[kind, node, problem.interface, group, command, agent, kind === "expiring_certificate" && detail].join()}>
+        <li key={[kind, node, problem.interface, group, command, agent, kind.endsWith("_certificate") && detail].join()}>
             <Badge state={severity ?? "problem"} tone={severity === "critical" ? "bad" : "warn"} />
             <p>{target(problem) ? <a href={target(problem)}>{detail}</a> : detail}</p>
             <span class="quiet">{since ? <time dateTime={since} title={`Since ${local(since)}`}>for {duration(Math.max(1000, Date.now() - Date.parse(since)))}</time> : null}</span>

@@ -1,16 +1,14 @@
 //! Certificate of the listener for agents of Wazuh 5.x, as agents check it during an upgrade from 4.x
 //! (`docs/internals/agent-protocol-5.md`, sections 1.1 and 7).
 
-use std::net::IpAddr;
-
 use muster_cli::input::pem;
 use muster_control::{AgentListener, ShortText, Timestamp};
 use muster_gateway::v5::TlsIdentity;
 use muster_wazuh::v5::DEFAULT_PREFIX;
-use x509_parser::extensions::GeneralName;
 use x509_parser::parse_x509_certificate;
 
 use super::expiry::ends;
+use crate::certs;
 
 /// Largest number of names of a certificate that are reported to the cluster.
 const MAX_HOSTS: usize = 256;
@@ -58,20 +56,7 @@ pub(super) fn facts(tls: &TlsIdentity, prefix: &str) -> AgentListener {
 
 /// Returns the host names and IP addresses that a certificate names.
 pub(super) fn hosts(certificate: &[u8]) -> Vec<ShortText> {
-    let Ok((_, certificate)) = parse_x509_certificate(certificate) else { return Vec::new() };
-    let Ok(Some(names)) = certificate.subject_alternative_name() else { return Vec::new() };
-    let host = |name: &GeneralName<'_>| match name {
-        GeneralName::DNSName(name) => Some((*name).to_owned()),
-        GeneralName::IPAddress(bytes) => address(bytes).map(|address| address.to_string()),
-        _ => None,
-    };
-    let hosts = names.value.general_names.iter().filter_map(host).take(MAX_HOSTS);
-    hosts.map(|host| ShortText::truncated(&host)).collect()
-}
-
-fn address(bytes: &[u8]) -> Option<IpAddr> {
-    let version_4 = <[u8; 4]>::try_from(bytes).map(IpAddr::from);
-    version_4.or_else(|_| <[u8; 16]>::try_from(bytes).map(IpAddr::from)).ok()
+    certs::hosts(certificate).iter().take(MAX_HOSTS).map(|host| ShortText::truncated(host)).collect()
 }
 
 #[cfg(test)]
