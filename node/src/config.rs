@@ -35,7 +35,7 @@ pub(crate) use notify::{MailSource, NotifySource, WebhookSource, WebhookUrl};
 use oidc::OidcSource;
 pub(crate) use raw::LogFormat;
 use raw::RawConfig;
-pub(crate) use stream::{DatagramAddress, StreamConfig, StreamTarget, StreamTls};
+pub(crate) use stream::{DatagramAddress, StreamConfig, StreamTarget};
 
 /// Configuration of one node.
 #[derive(Clone, Debug)]
