@@ -131,7 +131,9 @@ class Release:
             self._set_ready(name, True)
         if stopping or starting or len(pods) != spec["replicas"] or status.get("readyReplicas", 0) != len(ready):
             return False
-        if not all(name in scheduled or self._has_no_machine(pod) for name, pod in pods.items()):
+        # The scheduler can also refuse a pod for a moment, until it sees that the previous one is gone.
+        is_full = len(scheduled) >= self._machines
+        if not all(name in scheduled or (is_full and self._has_no_machine(pod)) for name, pod in pods.items()):
             return False
         if spec["updateStrategy"]["type"] == "OnDelete":
             return True
