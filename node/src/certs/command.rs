@@ -148,5 +148,5 @@ fn renew(args: &RenewArgs) -> anyhow::Result<()> {
         renewed.push(json!({ "node": renewal.node.get(), "certificate": certificate, "key": key }));
         text += &format!("{certificate}\n");
     }
-    Ok(args.output.print(&json!({ "renewed": renewed }), &text)?)
+    args.output.print(&json!({ "renewed": renewed }), &text)
 }
