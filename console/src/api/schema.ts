@@ -233,10 +233,36 @@ export interface ApiConfiguration {
     node_name: string;
 }
 
+export interface ApiKey {
+    created_at: string;
+    expired: boolean;
+    expires_at: string;
+    id: string;
+    last_used_at: string | null;
+    name: string;
+    owner: string;
+    permissions: ApiKeyPermission[];
+}
+
+export interface ApiKeyPermission {
+    actions: string[];
+    resources: string[];
+}
+
+export interface ApiKeys {
+    index: number;
+    items: ApiKey[];
+}
+
 export interface Audit {
     deeds: AuditRecord[];
     index: number;
     total: number;
+}
+
+export interface AuditApiKey {
+    id: string;
+    name: string;
 }
 
 export interface AuditChain {
@@ -250,7 +276,7 @@ export interface AuditChain {
 
 export interface AuditObject {
     id: string | null;
-    kind: "agent" | "group" | "user" | "command" | "node" | "role" | "policy" | "rule" | "file" | "token";
+    kind: "agent" | "group" | "user" | "command" | "node" | "role" | "policy" | "rule" | "file" | "token" | "api_key";
     name: string | null;
     skipped: boolean;
 }
@@ -258,6 +284,7 @@ export interface AuditObject {
 export interface AuditRecord {
     action?: string;
     address?: string | null;
+    api_key?: AuditApiKey;
     at: string;
     change: string;
     count?: number;
@@ -339,7 +366,7 @@ export interface ClusterProblem {
     detail: string;
     group?: string;
     interface?: string;
-    kind: "lost_node" | "restored_node" | "expiring_certificate" | "rejected_file" | "stopped_command" | "rolled_back_change" | "refused_files" | "key_conflict" | "flapping_agent" | "paused_retention" | "manager_interface" | "outstanding_files" | "open_enrollment";
+    kind: "lost_node" | "restored_node" | "expiring_certificate" | "refused_certificate" | "failed_backup" | "old_backup" | "missing_backup" | "rejected_file" | "stopped_command" | "rolled_back_change" | "refused_files" | "key_conflict" | "flapping_agent" | "paused_retention" | "manager_interface" | "outstanding_files" | "open_enrollment";
     node?: string;
     severity: "critical" | "warning" | null;
     since: string | null;
@@ -492,6 +519,12 @@ export interface Confirmation {
     warnings?: string[];
 }
 
+export interface CreatedApiKey {
+    index: number;
+    key: ApiKey;
+    token: string;
+}
+
 export interface Delivery {
     agent: string;
     answer?: string;
@@ -535,11 +568,17 @@ export interface DueAgent {
 export type Effects = Record<string, "allow" | "deny">;
 
 export interface EnrollmentToken {
+    address: string | null;
+    created?: string;
     created_at: string;
     created_by: string | null;
+    credential?: boolean;
+    description: string | null;
+    expires?: string;
     expires_at: string;
     id: string;
     max_uses: number | null;
+    revoked?: boolean;
     state: "valid" | "expired" | "revoked" | "used_up";
     uses: number;
 }
@@ -823,6 +862,11 @@ export interface LogLine {
     timestamp?: string;
 }
 
+export interface LoginMethods {
+    password_is_restricted: boolean;
+    sso: SsoMethod | null;
+}
+
 export interface MaintenanceWindows {
     groups: GroupWindows[];
     index: number;
@@ -851,7 +895,10 @@ export interface MyPolicies {
 }
 
 export interface NewEnrollmentToken {
+    address?: string;
+    expires?: string;
     id: string;
+    pin_hex?: string;
     token: string;
 }
 
@@ -1125,6 +1172,21 @@ export interface SessionRemoved {
     removed: boolean;
 }
 
+export interface SsoAuthorization {
+    authorization_url: string;
+    state: string;
+}
+
+export interface SsoMethod {
+    name: string;
+}
+
+export interface SsoToken {
+    index: number;
+    token: string;
+    user: string;
+}
+
 export interface StagingPlan {
     canary: number;
     finish_within_seconds: number;
@@ -1235,6 +1297,7 @@ export interface Responses {
     "DELETE /agents": { data: { affected_items: string[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
     "GET /agents": { data: { affected_items: Agent[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
     "POST /agents": { data: AgentKey; error: number };
+    "DELETE /agents/enrollment-tokens": { data: { affected_items: string[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
     "GET /agents/enrollment-tokens": { data: { affected_items: EnrollmentToken[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
     "POST /agents/enrollment-tokens": { data: NewEnrollmentToken; error: number };
     "DELETE /agents/enrollment-tokens/{token_id}": Confirmation;
@@ -1466,6 +1529,9 @@ export interface Responses {
     "GET /v1/agents/{agent_id}/group-files": AgentGroupFiles;
     "GET /v1/agents/{agent_id}/history": AgentHistory;
     "PUT /v1/agents/{agent_id}/name": Confirmation;
+    "GET /v1/api-keys": ApiKeys;
+    "POST /v1/api-keys": CreatedApiKey;
+    "DELETE /v1/api-keys/{key_id}": Confirmation;
     "GET /v1/audit": Audit;
     "GET /v1/audit/chain": AuditChain;
     "GET /v1/audit/retention": AuditRetention;
@@ -1517,6 +1583,9 @@ export interface Responses {
     "POST /v1/import/security": SecurityImport;
     "DELETE /v1/imports/{import}": Confirmation;
     "POST /v1/imports/{import}": ImportCommit;
+    "GET /v1/login": LoginMethods;
+    "POST /v1/login/sso/finish": SsoToken;
+    "POST /v1/login/sso/start": SsoAuthorization;
     "GET /v1/maintenance-windows": MaintenanceWindows;
     "GET /v1/notifications": Notifications;
     "GET /v1/problems": Problems;
