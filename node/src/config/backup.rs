@@ -35,3 +35,16 @@ pub(crate) struct BackupConfig {
     /// `None`: the backups are not encrypted.
     pub(crate) recipients: Option<Recipients>,
 }
+
+#[cfg(test)]
+mod tests {
+    const UNIT: &str = include_str!("../../../deploy/packages/muster.service");
+    const PAGE: &str = include_str!("../../../docs/operations/backups.md");
+
+    #[test]
+    fn packaged_node_may_write_the_documented_backups() {
+        let (_, rest) = PAGE.split_once("\ndirectory = \"/var/lib/").unwrap();
+        let (name, _) = rest.split_once('"').unwrap();
+        assert!(UNIT.contains(&format!("\nStateDirectory={name}\n")), "{name}");
+    }
+}
