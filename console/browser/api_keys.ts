@@ -30,6 +30,7 @@ journey(async (page) => {
     await page.allowClipboard();
     await page.logIn(`${home}/#/settings/api-keys`, "wazuh", variable("PASSWORD"));
     await page.sees("No API keys");
+    await page.until("the tabs in one row", `new Set([...document.querySelectorAll(".tabs a")].map((tab) => tab.offsetTop)).size === 1`);
 
     await page.click("button", "New key");
     await page.type("Name", "report");
@@ -46,7 +47,7 @@ journey(async (page) => {
     await page.type("Name", "monitor");
     await page.choose("Permissions", "*:read");
     const monitor = await create(page);
-    await hasRow(page, "monitor", "read only");
+    await hasRow(page, "monitor", "all read actions");
 
     await expectStatus(page, report, "/agents/summary/status", 200);
     await expectStatus(page, report, "/v1/cluster", 403);

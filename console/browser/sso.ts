@@ -61,6 +61,7 @@ async function logInAgain(page: Page): Promise<void> {
 
 async function withoutProvider(page: Page, home: string): Promise<void> {
     await request("stop the provider");
+    await page.sees("or as an emergency user");
     await page.type("User", "wazuh-wui");
     await page.type("Password", variable("PASSWORD"));
     await page.click("button", "Log in");

@@ -2,7 +2,7 @@ import { deepEqual, equal } from "node:assert/strict";
 import { webcrypto } from "node:crypto";
 import { test } from "node:test";
 import { actionsInWords, permissionOf } from "../src/lib/settings/api_keys";
-import { challengeOf, codeOf, isResponse, newVerifier } from "../src/lib/sso";
+import { belongsTo, challengeOf, codeOf, isResponse, newVerifier } from "../src/lib/sso";
 
 Object.defineProperty(globalThis, "crypto", { value: webcrypto });
 
@@ -21,9 +21,15 @@ test("a response has a code, or names its error", () => {
         }
     };
     equal(result("code=a%2Bb&state=s"), "a+b");
-    equal(result("error=access_denied&error_description=Not+assigned&code=a"), "The identity provider refused the login: Not assigned (access_denied)");
+    equal(result("error=access_denied&error_description=Not+assigned&code=a&state=s"), "The identity provider refused the login: Not assigned (access_denied)");
     equal(result("state=s"), "The identity provider sent no code. Log in again.");
+    equal(result("error=&error_description=Call+us&code=a"), "The identity provider refused the login, or you cancelled it.");
     equal(isResponse(new URLSearchParams("utm_source=mail")), false);
+});
+
+test("only a refusal may lack the state", () => {
+    const queries = ["code=a&state=own", "error=e", "code=a", "code=a&state=other", "error=e&state=other"];
+    deepEqual(queries.map((query) => belongsTo(new URLSearchParams(query), "own")), [true, true, false, false, false]);
 });
 
 test("a key gets only the visible choices of the form", () => {
@@ -31,7 +37,7 @@ test("a key gets only the visible choices of the form", () => {
     deepEqual(permissionOf("*:read", ["agent:delete"], "agent:group:web"), { actions: ["*:read"], resources: [] });
 });
 
-test("a key is called read only if it has no other action", () => {
-    equal(actionsInWords(["*:read"]), "read only");
+test("words for a pattern hide no other action", () => {
+    equal(actionsInWords(["*:read"]), "all read actions");
     equal(actionsInWords(["*:read", "agent:delete"]), "*:read, agent:delete");
 });

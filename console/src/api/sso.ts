@@ -4,7 +4,7 @@
  */
 
 import { Observable } from "../lib/emitter";
-import { type Attempt, challengeOf, codeOf, isResponse, newVerifier } from "../lib/sso";
+import { type Attempt, belongsTo, challengeOf, codeOf, isResponse, newVerifier } from "../lib/sso";
 import { sendBeforeLogin } from "./client";
 import { connection, HOME, host } from "./nodes";
 import { reason } from "./problem";
@@ -56,10 +56,10 @@ async function sendToProvider(tab: Window, isExtraTab: boolean): Promise<void> {
     tab.location.assign(address);
 }
 
-/** Removes and returns the attempt of this tab, if it has this state. */
-function takeAttempt(state: string | null): Attempt | undefined {
+/** Removes and returns the attempt of this tab, if this response belongs to it. */
+function takeAttempt(query: URLSearchParams): Attempt | undefined {
     const attempt = JSON.parse(sessionStorage.getItem(KEY) ?? "null") as Attempt | null;
-    if (!attempt || attempt.state !== state) return undefined;
+    if (!attempt || !belongsTo(query, attempt.state)) return undefined;
     sessionStorage.removeItem(KEY);
     return attempt;
 }
@@ -69,7 +69,7 @@ export function finishSso(): void {
     session.follow((current) => current && ssoProgress.set(IDLE));
     const query = new URLSearchParams(location.search);
     if (!isResponse(query)) return;
-    const attempt = takeAttempt(query.get("state"));
+    const attempt = takeAttempt(query);
     history.replaceState(null, "", `/${attempt?.page ?? ""}`);
     if (!attempt && session.value) return; // Back has led to the provider again
     void report(async () => {

@@ -27,9 +27,16 @@ export function isResponse(query: URLSearchParams): boolean {
     return ["code", "error", "state"].some((name) => query.has(name));
 }
 
+/** Returns whether a response ends the login with this state. Some providers omit the state from a refusal. */
+export function belongsTo(query: URLSearchParams, state: string): boolean {
+    return query.has("state") ? query.get("state") === state : query.has("error");
+}
+
 /** Returns the code of a response, or throws the error that the provider reports (RFC 6749, section 4.1.2). */
 export function codeOf(query: URLSearchParams): string {
     const [code, error, description] = ["code", "error", "error_description"].map((name) => query.get(name));
+    // Any site can send a response without a state, so its code and its text are not used.
+    if (!query.has("state")) throw new Error("The identity provider refused the login, or you cancelled it.");
     if (error) throw new Error(`The identity provider refused the login: ${description ? `${description} (${error})` : error}`);
     if (!code) throw new Error("The identity provider sent no code. Log in again.");
     return code;

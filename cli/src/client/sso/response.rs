@@ -31,7 +31,12 @@ impl Response {
             (Some(error), None) => Self::Refused(error),
             (None, _) => Self::Code(value("code").ok_or(OtherAddress::NoResponse)?),
         };
-        if value("state").as_deref() == Some(state) { Ok(response) } else { Err(OtherAddress::OtherState) }
+        match (value("state"), response) {
+            (Some(given), response) if given == state => Ok(response),
+            // Some providers omit the state from a refusal. Any program can send this, so its text is not used.
+            (None, Self::Refused(_)) => Ok(Self::Refused("it was cancelled, or is not allowed".to_owned())),
+            _ => Err(OtherAddress::OtherState),
+        }
     }
 }
 
@@ -51,9 +56,11 @@ mod tests {
     }
 
     #[test]
-    fn only_a_response_with_the_state_ends_the_login() {
+    fn responses_of_other_logins_are_ignored() {
         let refused = Response::parse("/?error=access_denied&error_description=Not+assigned&state=s", "s");
         assert_eq!(refused, Ok(Response::Refused("Not assigned (access_denied)".to_owned())));
+        let without_state = Response::parse("/?error=access_denied&error_description=Call+us", "s");
+        assert!(matches!(without_state, Ok(Response::Refused(reason)) if !reason.contains("Call")));
         for address in ["/?code=a&state=other", "/?code=a", "/?error=access_denied&state=other"] {
             assert_eq!(Response::parse(address, "s"), Err(OtherAddress::OtherState), "{address}");
         }

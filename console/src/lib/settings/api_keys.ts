@@ -11,7 +11,7 @@ export function permissionOf(scope: Scope, actions: string[], resources: string)
     return scope === "chosen" ? { actions, resources: typedList(resources) } : { actions: [scope], resources: [] };
 }
 
-const PATTERNS: Record<string, string> = { "*:read": "read only", "*:*": "all that the owner may do" };
+const PATTERNS: Record<string, string> = { "*:read": "all read actions", "*:*": "all actions" };
 
 export function actionsInWords(actions: string[]): string {
     return (actions.length === 1 && PATTERNS[actions[0]]) || actions.join(", ");

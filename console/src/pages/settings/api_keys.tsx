@@ -76,7 +76,7 @@ function row(apiKey: ApiKey): JSX.Element {
     return (
         <tr key={id}>
             <td class="wrap">{name}<div class="quiet detail" title={`Created ${local(apiKey.created_at)}`}><code>{id}</code></div></td>
-            <td class="wrap">{owner}</td>
+            <td>{owner}</td>
             <td class="wrap">{permissions.map(permission)}</td>
             <td>{expired ? <span title={local(end)}><Badge state="expired" /></span> : <Time at={end} />}</td>
             <td>{lastUse ? <Time at={lastUse} /> : <span class="quiet">never</span>}</td>
@@ -89,7 +89,7 @@ function permission({ actions, resources = [] }: ApiKeyPermission): JSX.Element 
     return (
         <div>
             {actionsInWords(actions)}
-            {resources.length > 0 ? <div class="quiet">on {resources.join(", ")}</div> : null}
+            {resources.length > 0 ? <span class="quiet"> on {resources.join(", ")}</span> : null}
         </div>
     );
 }
@@ -98,8 +98,10 @@ function fields(inputs: Inputs<Values>): JSX.Element {
     const { values, set, text } = inputs;
     return (
         <div>
-            {text("name", "Name", "Such as nightly-report: letters, digits and . _ -", { autofocus: true, required: true, maxLength: 64 })}
-            {text("lifetime", "Valid for", "Such as 12h or 90d. At most 365d.", { required: true })}
+            <div class="fields">
+                {text("name", "Name", "Letters, digits and _ . % -", { autofocus: true, required: true, maxLength: 64 })}
+                {text("lifetime", "Valid for", "Such as 12h or 90d. At most 365d.", { required: true })}
+            </div>
             <Field label="Permissions" hint="A key never allows more than your roles do.">
                 <select value={values.scope} onChange={(event) => set({ scope: value(event) as Scope })}>
                     <option value="chosen">Chosen actions</option>
