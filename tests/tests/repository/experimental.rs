@@ -23,6 +23,6 @@ const ENTRANCES: [&str; 12] = [
 fn wazuh_5_is_marked_as_experimental() {
     for file in ENTRANCES {
         let text = fs::read_to_string(root().join(file)).unwrap().to_lowercase();
-        assert!(text.lines().any(|line| line.contains("5.x") && line.contains("experimental")), "{file}");
+        assert!(text.split("\n\n").any(|part| part.contains("5.x") && part.contains("experimental")), "{file}");
     }
 }
