@@ -85,14 +85,7 @@ async fn single(provider: &IdentityProvider, settings: Settings, more: &str) -> 
 async fn login_starts_on_one_node_and_ends_on_another() {
     let _lock = MachineLock::shared().await;
     let provider = IdentityProvider::start_confidential().await;
-    let mut cluster = Cluster::prepare(PROGRAM, provider.configure(Settings::new().with_late_elections(), ""));
-    // The feature level stays low while the version of one member is unknown.
-    (0..2).for_each(|number| cluster.node_mut(number).start());
-    cluster.ready().await;
-    assert_refused(&start(cluster.api(0), &new_verifier()).await, 409, "after all nodes run");
-    assert_refused(&finish(cluster.api(0), "code", &new_verifier()).await, 409, "after all nodes run");
-    cluster.node_mut(2).start();
-    cluster.ready().await;
+    let cluster = Cluster::start(PROGRAM, provider.configure(Settings::new().with_late_elections(), "")).await;
     cluster.at_newest_level().await;
     let [first, second, third] = [0, 1, 2].map(|number| cluster.api(number));
 
@@ -116,7 +109,6 @@ async fn login_starts_on_one_node_and_ends_on_another() {
     })
     .await;
     assert_eq!(audit(first, "user=wazuh&action=create_group").await, Vec::<Value>::new());
-    assert!(!json!(audit(first, "action=login").await).to_string().contains("after all nodes run"));
 
     map_group(second, "soc", ADMINISTRATOR).await;
     assert_eq!(status(&person).await, 401, "a change of the rules revokes the token");

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use muster_control::FeatureLevel;
 use muster_simulator::Agent;
+use muster_tests::identity_provider::IdentityProvider;
 use muster_tests::{Cluster, MachineLock, PASSWORD, QUICK, Settings, enroll, fleet_config, until};
 use serde_json::json;
 use tokio::process::Command;
@@ -95,6 +96,8 @@ mod needs_last_release {
             identities.into_iter().map(|identity| Agent::start(config.clone(), identity, 0, None)).collect();
         let writers = Writers::start(&cluster, "while-versions-differ");
         let has_new_level = RELEASED < FeatureLevel::NEWEST;
+        let provider = IdentityProvider::start().await;
+        cluster.configure(0, None, |settings| provider.configure(settings, ""));
         for number in 0..cluster.size() {
             restart_all(cluster.api((number + 1) % 3), &agents, None).await;
             cluster.node_mut(number).stop().await;
@@ -115,6 +118,11 @@ mod needs_last_release {
                 let records = audit(&cluster, 0, "audited").await;
                 assert_eq!(records.lines().count(), 1, "{records}");
                 assert_eq!(audit(&cluster, 1, "audited").await, records);
+                if RELEASED < FeatureLevel::V0_3 {
+                    let body = json!({"redirect_uri": "", "code": "", "code_verifier": ""});
+                    let login = cluster.api(0).post_without_token("/v1/login/sso/finish", body).await;
+                    assert_eq!(login.expect("the node responds").status, 409, "single sign-on waits for all nodes");
+                }
             }
             if number == 1 {
                 // The next leader has the previous version, the two voters have this one.
