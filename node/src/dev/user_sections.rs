@@ -31,9 +31,13 @@ pub(super) fn user_sections(previous: &str, written: &str) -> String {
 }
 
 /// Returns the first part of the name if this line begins a section: `notify` for `[[notify.webhooks]]`.
+/// `[api.oidc]` counts as a section of its own, because `muster dev` writes `[api]`.
 fn section(line: &str) -> Option<&str> {
     let name = line.trim_start().strip_prefix('[')?;
     let name = name.strip_prefix('[').unwrap_or(name).trim_start();
+    if name.starts_with("api.oidc") {
+        return Some("api.oidc");
+    }
     let end = name.find([']', '.', ' ', '\t'])?;
     Some(name[..end].trim_matches(['"', '\'']))
 }
@@ -53,5 +57,6 @@ mod tests {
         let between = written.replace("[api]", &format!("{added}\n[api]"));
         assert_eq!(user_sections(&between, written), added.trim_end_matches("\n\n# [upstream]"));
         assert_eq!(user_sections("[api.x]\na = 1\n[\"node\"]\n# more\nb = 2\n", written), "", "replaced");
+        assert_eq!(user_sections("[api]\na = 1\n[api.oidc]\nb = 2\n", written), "[api.oidc]\nb = 2");
     }
 }
