@@ -15,7 +15,6 @@ mod operation;
 
 pub mod add_command;
 pub mod agents;
-pub mod api_keys;
 pub mod audit;
 pub mod client;
 pub mod cluster;
@@ -50,7 +49,7 @@ pub fn declarations() -> impl Iterator<Item = &'static Declaration> {
     let own = [
         add_command::OPERATIONS,
         agents::OPERATIONS,
-        api_keys::OPERATIONS,
+        security::api_keys::OPERATIONS,
         audit::OPERATIONS,
         cluster::OPERATIONS,
         commands::OPERATIONS,

@@ -1,5 +1,6 @@
 //! Operations for tokens and for the security settings that only muster has.
 
+pub mod api_keys;
 pub mod sso;
 
 use schemars::JsonSchema;

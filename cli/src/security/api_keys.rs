@@ -2,8 +2,8 @@
 
 use anyhow::bail;
 use clap::{Args, Subcommand};
-use muster_api::api_keys::{ApiKey, ApiKeyPermission, CreateApiKey, ListApiKeys, NewApiKey, RevokeApiKey};
 use muster_api::received_field;
+use muster_api::security::api_keys::{ApiKey, ApiKeyPermission, CreateApiKey, ListApiKeys, NewApiKey, RevokeApiKey};
 
 use crate::client::{ClusterArgs, CommonArgs};
 use crate::output::{Column, ListOutput, cell};

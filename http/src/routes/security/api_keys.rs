@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::sync::Arc;
 
 use axum::extract::State;
-use muster_api::api_keys::{self as api, ApiKeyPermission, ApiKeys, CreatedApiKey};
+use muster_api::security::api_keys::{self as api, ApiKeyPermission, ApiKeys, CreatedApiKey};
 use muster_api::{ApiTimestamp, Confirmation, timeframe_with_unit};
 use muster_control::{
     Action, ApiKey, ApiKeyChange, ApiKeyId, ApiKeyLabel, Change, KeyGrant, KeyGrants, Millis, NewApiKey, NotAnApiKeyId,
