@@ -1,14 +1,15 @@
 //! The backups of one node in a directory, which may also have other files. All functions block.
 //!
-//! A backup gets its name only after its verification, and the name has its time. So the directory is all that the
-//! schedule needs after a restart.
+//! A backup gets its name only after its verification, and the name has its time. So the schedule finds the newest one
+//! after a restart.
 
 use std::fs;
+use std::io::ErrorKind;
 use std::os::unix::fs::MetadataExt;
 use std::path::PathBuf;
 
 use anyhow::{Context, ensure};
-use muster_cli::private_files::create_dir;
+use muster_cli::private_files::{create_dir, write_private};
 use muster_control::{Millis, NodeId, Timestamp};
 use muster_raft::{ClusterId, SavedState};
 use time::format_description::BorrowedFormatItem;
@@ -21,6 +22,9 @@ use crate::snapshot_file::{UNFINISHED, Unfinished};
 const TIME: &[BorrowedFormatItem<'_>] = format_description!("[year][month][day]T[hour][minute][second]Z");
 const CLEAR: &str = ".snapshot";
 const ENCRYPTED: &str = ".snapshot.age";
+
+/// File in the data directory with the Unix time of its first backup.
+const FIRST_BACKUP: &str = "first-backup";
 
 /// Time by which a backup may be ahead of the clock. A later one is from a wrong clock, and must not delay the next one.
 const CLOCK_TOLERANCE: Millis = Millis::from_secs(60);
@@ -40,18 +44,20 @@ pub(super) struct BackupDirectory {
     config: BackupConfig,
     /// Start of the names of this node's files. With the cluster id, a restored cluster keeps the backups of the old one.
     prefix: String,
-    /// Data directory of the node, and the free bytes that it needs.
-    reserve: Option<(PathBuf, u64)>,
+    data_dir: PathBuf,
+    /// Bytes that stay free if the backups are on the file system of `data_dir`.
+    reserve_bytes: u64,
 }
 
 impl BackupDirectory {
-    pub(super) fn new(config: BackupConfig, cluster: &ClusterId, node: NodeId) -> Self {
-        Self { config, prefix: format!("{cluster}-node-{node}-"), reserve: None }
-    }
-
-    /// Leaves `reserve_bytes` free if the backups are on the file system of `data_dir`.
-    pub(super) fn sparing(self, data_dir: PathBuf, reserve_bytes: u64) -> Self {
-        Self { reserve: Some((data_dir, reserve_bytes)), ..self }
+    pub(super) fn new(
+        config: BackupConfig,
+        cluster: &ClusterId,
+        node: NodeId,
+        data_dir: PathBuf,
+        reserve_bytes: u64,
+    ) -> Self {
+        Self { config, prefix: format!("{cluster}-node-{node}-"), data_dir, reserve_bytes }
     }
 
     /// Returns the newest backup. After encryption was turned on or off, the earlier backups do not count.
@@ -68,6 +74,7 @@ impl BackupDirectory {
         let files = self.files()?;
         files.iter().filter(|file| !file.is_finished).try_for_each(delete)?;
         self.check_space(files.iter().rfind(|file| file.is_finished).map_or(0, |file| file.bytes))?;
+        self.first_backup(at)?;
         let time = OffsetDateTime::from_unix_timestamp(at.as_secs().try_into()?)?.format(TIME)?;
         let is_encrypted = self.config.recipients.is_some();
         let extension = if is_encrypted { ENCRYPTED } else { CLEAR };
@@ -80,10 +87,30 @@ impl BackupDirectory {
     }
 
     /// Deletes the backups before `verified` that exceed `backup.keep`.
+    ///
+    /// Those of an earlier data directory stay. After the loss of all data, a cluster may start empty with the same id,
+    /// and they are then the only copy.
     pub(super) fn prune(&self, verified: &BackupFile) -> anyhow::Result<()> {
-        let files = self.files()?;
-        let older = files.iter().rev().filter(|file| file.is_finished && file.at <= verified.at);
+        let (files, own) = (self.files()?, self.first_backup(verified.at)?..=verified.at);
+        let older = files.iter().rev().filter(|file| file.is_finished && own.contains(&file.at));
         older.filter(|file| file.path != verified.path).skip(self.config.keep - 1).try_for_each(delete)
+    }
+
+    /// Returns the time of the first backup of this data directory. Stores `at` if there was no earlier one.
+    fn first_backup(&self, at: Timestamp) -> anyhow::Result<Timestamp> {
+        let path = self.data_dir.join(FIRST_BACKUP);
+        let stored = match fs::read(&path) {
+            Ok(bytes) => String::from_utf8_lossy(&bytes).trim().parse::<u64>().ok(),
+            Err(error) if error.kind() == ErrorKind::NotFound => None,
+            Err(error) => return Err(error).with_context(|| format!("cannot read {}", path.display())),
+        };
+        // A later time is from a wrong clock, and would prevent all deletions.
+        let first = stored.map_or(at.as_secs(), |stored| stored.min(at.as_secs()));
+        if stored != Some(first) {
+            let written = write_private(&path, format!("{first}\n").as_bytes());
+            written.with_context(|| format!("cannot write {}", path.display()))?;
+        }
+        Ok(Timestamp::from_secs(first))
     }
 
     /// Returns the files of this node, the oldest first. Creates a missing directory.
@@ -115,14 +142,13 @@ impl BackupDirectory {
 
     /// Checks that a backup of twice the previous size leaves the reserve of the log. Below it, the node is not ready.
     fn check_space(&self, previous_bytes: u64) -> anyhow::Result<()> {
-        let Some((data_dir, reserve_bytes)) = &self.reserve else { return Ok(()) };
         let directory = &self.config.directory;
-        if fs::metadata(data_dir)?.dev() != fs::metadata(directory)?.dev() {
+        if fs::metadata(&self.data_dir)?.dev() != fs::metadata(directory)?.dev() {
             return Ok(());
         }
         let space = rustix::fs::statvfs(directory)?;
         ensure!(
-            space.f_bavail.saturating_mul(space.f_frsize) >= reserve_bytes.saturating_add(2 * previous_bytes),
+            space.f_bavail.saturating_mul(space.f_frsize) >= self.reserve_bytes.saturating_add(2 * previous_bytes),
             "a backup in {} would use the space of raft.disk_reserve; free some space, or use another disk",
             directory.display()
         );
@@ -143,10 +169,10 @@ mod tests {
     use crate::snapshot_file::Recipients;
     use crate::snapshot_file::tests::{RECIPIENT, saved};
 
-    fn backups(directory: &Path, recipients: &[String]) -> BackupDirectory {
+    fn backups(directory: &Path, data_dir: &Path, recipients: &[String]) -> BackupDirectory {
         let (directory, recipients) = (directory.to_owned(), Recipients::parse(recipients).unwrap());
         let config = BackupConfig { directory, interval: Duration::from_secs(1), keep: 2, recipients };
-        BackupDirectory::new(config, &"prod".parse().unwrap(), NodeId::new(1))
+        BackupDirectory::new(config, &"prod".parse().unwrap(), NodeId::new(1), data_dir.to_owned(), 0)
     }
 
     fn names(directory: &Path) -> Vec<String> {
@@ -158,18 +184,18 @@ mod tests {
 
     #[test]
     fn retention_deletes_only_older_backups_of_this_node() {
-        let directory = tempfile::tempdir().unwrap();
+        let (directory, data) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
         let mut kept = vec![
-            "old-node-1-19700101T000001Z.snapshot",
-            "prod-node-1-19700101T000001Z.snapshot.copy",
+            "old-node-1-19700101T000011Z.snapshot",
+            "prod-node-1-19700101T000011Z.snapshot.copy",
             "prod-node-1-20990101T000000Z.snapshot",
             "prod-node-1-before-upgrade.snapshot",
-            "prod-node-11-19700101T000001Z.snapshot",
+            "prod-node-11-19700101T000011Z.snapshot",
             "prod-node-2-19700101T000001Z.snapshot.unfinished",
         ];
-        let deleted = ["prod-node-1-19700101T000001Z.snapshot.age", "prod-node-1-19700101T000002Z.snapshot.unfinished"];
+        let deleted = ["prod-node-1-19700101T000011Z.snapshot.age", "prod-node-1-19700101T000002Z.snapshot.unfinished"];
         kept.iter().chain(&deleted).for_each(|name| fs::write(directory.path().join(name), "").unwrap());
-        let backups = backups(directory.path(), &[]);
+        let backups = backups(directory.path(), data.path(), &[]);
         for second in [10, 20, 30] {
             backups.prune(&backups.write(&saved(), Timestamp::from_secs(second)).unwrap()).unwrap();
         }
@@ -179,9 +205,37 @@ mod tests {
     }
 
     #[test]
-    fn future_unfinished_or_clear_backup_delays_no_other() {
+    fn empty_cluster_with_the_same_id_keeps_the_earlier_backups() {
         let directory = tempfile::tempdir().unwrap();
-        let (backups, now) = (backups(directory.path(), &[RECIPIENT.to_owned()]), Timestamp::from_secs(50));
+        for seconds in [[10, 11, 12], [20, 21, 22]] {
+            let data = tempfile::tempdir().unwrap();
+            for second in seconds {
+                let restarted = backups(directory.path(), data.path(), &[]);
+                restarted.prune(&restarted.write(&saved(), Timestamp::from_secs(second)).unwrap()).unwrap();
+            }
+        }
+        let kept = [11, 12, 21, 22].map(|second| format!("prod-node-1-19700101T0000{second}Z.snapshot"));
+        assert_eq!(names(directory.path()), kept);
+    }
+
+    #[test]
+    fn damaged_or_future_time_of_the_first_backup_does_not_end_the_retention() {
+        for stored in ["", "4000000000\n"] {
+            let (directory, data) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+            fs::write(data.path().join(FIRST_BACKUP), stored).unwrap();
+            let backups = backups(directory.path(), data.path(), &[]);
+            for second in [10, 20, 30] {
+                backups.prune(&backups.write(&saved(), Timestamp::from_secs(second)).unwrap()).unwrap();
+            }
+            assert_eq!(names(directory.path()).len(), 2, "{stored}");
+        }
+    }
+
+    #[test]
+    fn future_unfinished_or_clear_backup_delays_no_other() {
+        let (directory, data) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let (backups, now) =
+            (backups(directory.path(), data.path(), &[RECIPIENT.to_owned()]), Timestamp::from_secs(50));
         for name in
             ["20990101T000000Z.snapshot.age", "19700101T000040Z.snapshot", "19700101T000040Z.snapshot.age.unfinished"]
         {
@@ -194,8 +248,8 @@ mod tests {
 
     #[test]
     fn backup_leaves_the_reserve_of_the_log() {
-        let directory = tempfile::tempdir().unwrap();
-        let backups = backups(directory.path(), &[]).sparing(directory.path().to_owned(), u64::MAX);
+        let (directory, data) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let backups = BackupDirectory { reserve_bytes: u64::MAX, ..backups(directory.path(), data.path(), &[]) };
         let error = backups.write(&saved(), Timestamp::from_secs(1)).unwrap_err().to_string();
         assert!(error.contains("raft.disk_reserve") && names(directory.path()).is_empty(), "{error}");
     }
