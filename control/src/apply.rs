@@ -143,6 +143,9 @@ impl Control {
     /// linearizable view, a node can then respond without an entry.
     pub fn without_effect(&self, change: &Change) -> Option<(Outcome, AuditReport)> {
         let Change::Authored(authored) = change else { return None };
+        if change.needs() > self.feature_level() {
+            return None; // its report may have words that earlier versions cannot read
+        }
         let (mut after, mut context) = (self.clone(), ApplyContext::new(self.index.next(), self.clock));
         let outcome = match after.set_author(authored, &mut context) {
             Ok(()) => after.apply_change(change, &mut context),

@@ -85,12 +85,6 @@ impl Api {
         Self { user: name.into(), token: Arc::default(), ..self.clone() }
     }
 
-    /// Returns a client of the same node that sends this token, and never logs in.
-    #[must_use]
-    pub fn with_bearer(&self, token: &str) -> Self {
-        Self { token: Arc::new(Mutex::new(Some(token.to_owned()))), keeps_token: true, ..self.clone() }
-    }
-
     /// Returns a client of another node for the same user, with the same token.
     #[must_use]
     pub fn at(&self, other: &Self) -> Self {

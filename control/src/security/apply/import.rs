@@ -20,7 +20,12 @@ impl Security {
             return PerObject { refused: result.refused, ..PerObject::default() };
         }
         let denied = result.done.iter().filter_map(|object| {
-            let refusal = next.authorize_object(object.id(), context).err()?;
+            let is_first_user = matches!(object.id(), ObjectId::User(id) if id.is_reserved());
+            let refusal = if is_first_user && context.permissions.api_key().is_some() {
+                SecurityRefusal::ReservedPassword.into()
+            } else {
+                next.authorize_object(object.id(), context).err()?
+            };
             Some(RefusedObject { object: object.id(), refusal })
         });
         let denied: Vec<_> = denied.collect();

@@ -3,7 +3,8 @@
 //! Without them, the permission to change users is enough to become an administrator: by a new password, an additional
 //! role, a policy or a rule. If permissions are not strict, all functions here return without a check.
 //!
-//! The grants of an API key are always compared, so that it cannot make a credential that is wider than itself.
+//! An API key is always checked, with its grants and the roles of its owner, so that it cannot make a credential that is
+//! wider than itself.
 
 use crate::base::{FeatureLevel, PolicyId, Refusal, RoleId, RuleId, SecurityRefusal};
 use crate::control::ApplyContext;
@@ -24,7 +25,7 @@ impl Security {
 
     fn caller_has(&self, permissions: &PolicyCoverage<'_>, context: &ApplyContext) -> bool {
         context.permissions.api_key().is_none_or(|key| permissions.is_within(&key.grants, &context.budget))
-            && (!self.has_strict_permissions() || context.permissions.contain(permissions, &context.budget))
+            && context.permissions.contain(permissions, &context.budget)
     }
 
     /// Checks that the caller has all permissions that a user has, or can get by a `run_as` login. Callers may change

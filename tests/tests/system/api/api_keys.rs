@@ -17,9 +17,15 @@ async fn create(cluster: &Cluster, node: usize, name: &str) -> (String, Api) {
     cluster.node(behind).pause().await;
     let created = cluster.api(node).post("/v1/api-keys", body).await.expect("the node responds").success();
     cluster.node(behind).resume().await;
-    let key = cluster.api(behind).with_bearer(created["token"].as_str().expect("a token"));
+    let key = cluster.api(behind).with_token(created["token"].as_str().expect("a token"));
     for number in (0..cluster.size()).map(|offset| (behind + offset) % cluster.size()) {
-        key.at(cluster.api(number)).stale().get("/groups").await.expect("the node responds").success();
+        // A node that catches up may exceed the short request timeout, but it may not refuse the key.
+        until("the node accepts the key", DEADLINE, async || {
+            let response = key.at(cluster.api(number)).stale().get("/groups").await.expect("the node responds");
+            assert!([200, 503].contains(&response.status), "a new key got {response:?}");
+            if response.status == 200 { Ok(()) } else { Err(format!("{response:?}")) }
+        })
+        .await;
     }
     (format!("/v1/api-keys/{}", created["key"]["id"].as_str().expect("an id")), key)
 }

@@ -5,7 +5,9 @@ use crate::base::{
 };
 use crate::enrollment::{EnrollmentTokenChange, EnrollmentTokenSecret, NewEnrollmentToken};
 use crate::log::{Change, Outcome};
-use crate::security::{ApiKeyChange, ApiKeyId, Author, Resource, SecurityChange, SigningKey};
+use crate::security::{
+    ApiKeyChange, ApiKeyId, Author, ImportSecurity, ImportedUser, Resource, SecurityChange, SigningKey,
+};
 use crate::snapshot::{Record, Restore};
 use crate::testing::Script;
 
@@ -138,6 +140,52 @@ fn key_makes_no_wider_credential() {
         let first = secure(&of_first, SecurityChange::SetPassword(UserId::new(1), hash()));
         assert_eq!(first, refused(SecurityRefusal::ReservedPassword));
     }
+}
+
+#[test]
+fn key_makes_no_credential_that_is_wider_than_its_owner() {
+    let mut script = cluster();
+    assert_eq!(script.apply_by("wazuh", Change::Security(SecurityChange::SetStrictPermissions(false))), Outcome::Done);
+    script.user_with("helpdesk", &[("allow", &["security:update"], &["user:id:*"])]);
+    let (admin, empty) = (script.user("admin"), script.user("empty"));
+    script.secure(SecurityChange::LinkRoles(admin, vec![RoleId::ADMINISTRATOR], None)).unwrap();
+    script.pass(5_000);
+    let key = script.api_key("helpdesk", ALL);
+    let set = |user| Change::Security(SecurityChange::SetPassword(user, ShortText::truncated("$argon2id$new")));
+    assert_eq!(by(&mut script, &key, set(admin)), refused(SecurityRefusal::MorePermissions));
+    assert!(matches!(by(&mut script, &key, set(empty)), Outcome::Security(result) if result.count == 1));
+}
+
+#[test]
+fn key_imports_no_password_of_a_first_user() {
+    let mut script = cluster();
+    let admin = script.user("admin");
+    script.secure(SecurityChange::LinkRoles(admin, vec![RoleId::ADMINISTRATOR], None)).unwrap();
+    script.pass(5_000);
+    let key = script.api_key("admin", ALL);
+    let first = script.control.security().user_with_id(UserId::new(1)).unwrap().clone();
+    let password_hash = ShortText::truncated("$known$");
+    let users = vec![ImportedUser { id: first.id, name: first.name, password_hash, access: first.access }];
+    let (roles, policies, rules) = (vec![], vec![], vec![]);
+    let import = ImportSecurity { users, roles, policies, rules, skip_conflicts: false, reserved_passwords: true };
+    let import = SecurityChange::Import(import);
+    let Outcome::Security(result) = by(&mut script, &key, Change::Security(import.clone())) else {
+        panic!("an import has a result for each object")
+    };
+    assert_eq!((result.count, result.refused[0].refusal), (0, SecurityRefusal::ReservedPassword.into()));
+    assert_eq!(script.secure_by("admin", import).unwrap().count, 1);
+}
+
+#[test]
+fn attempt_on_a_key_is_not_reported_to_earlier_versions() {
+    let mut script = Script::initialized();
+    script.apply(Change::RaiseLevel(FeatureLevel::LIMITS_AND_AUDIT));
+    script.user("idle");
+    script.pass(5_000);
+    let attempt = Change::ApiKey(ApiKeyChange::Revoke(ApiKeyId::new(1))).with_author(script.author("idle"));
+    assert!(script.control.without_effect(&attempt).is_none());
+    script.apply(Change::RaiseLevel(FeatureLevel::V0_3));
+    assert!(script.control.without_effect(&attempt).is_some());
 }
 
 #[test]
