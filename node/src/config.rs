@@ -32,7 +32,7 @@ pub use error::ConfigError;
 pub(crate) use https_agents::HttpsAgentsConfig;
 pub(crate) use log_targets::earlier_log_target;
 pub(crate) use notify::{MailSource, NotifySource, WebhookSource, WebhookUrl};
-use oidc::OidcSource;
+pub(crate) use oidc::OidcSource;
 pub(crate) use raw::LogFormat;
 use raw::RawConfig;
 pub(crate) use stream::{DatagramAddress, StreamConfig, StreamTarget};

@@ -27,7 +27,7 @@ use crate::config::OidcConfig;
 use crate::response::problem::Problem;
 use discovery::Discovery;
 pub(crate) use person::Person;
-use transport::{Transport, describe};
+use transport::{Transport, describe, proxy};
 
 /// A client with the endpoints that discovery has returned.
 type Client =
@@ -67,10 +67,11 @@ impl Provider {
     /// Creates the client. It does not connect yet, so the node starts while the provider is down.
     ///
     /// # Errors
-    /// With the reason, if the issuer or the certificates are invalid.
+    /// With the reason, if the issuer, the certificates or the proxy are invalid.
     pub(crate) fn new(config: &OidcConfig) -> Result<Self, String> {
         let issuer = IssuerUrl::new(config.issuer.clone()).map_err(|error| describe(&error))?;
-        let transport = Transport::new(issuer.url(), config.certificates_pem.as_deref())?;
+        let proxy = config.proxy.as_deref().map(|url| proxy(url, config.proxy_login.as_ref())).transpose()?;
+        let transport = Transport::new(issuer.url(), config.certificates_pem.as_deref(), proxy)?;
         Ok(Self { config: config.clone(), discovery: Discovery::new(issuer, transport.clone()), transport })
     }
 

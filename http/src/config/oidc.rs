@@ -17,6 +17,10 @@ pub struct OidcConfig {
     pub client_secret: Option<SecretText>,
     /// Certificates that the node trusts for the provider, in PEM. `None`: those of the system.
     pub certificates_pem: Option<String>,
+    /// URL of an HTTP proxy that opens tunnels to the provider, without a login. `None`: the node connects directly.
+    pub proxy: Option<String>,
+    /// User name and password for the proxy. `None`: no login.
+    pub proxy_login: Option<(String, SecretText)>,
     /// Name of the provider that clients show.
     pub name: String,
     /// Scopes besides `openid`.

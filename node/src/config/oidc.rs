@@ -19,6 +19,9 @@ pub(crate) struct RawOidc {
     pub(crate) client_id: String,
     pub(crate) client_secret_file: Option<PathBuf>,
     pub(crate) ca_file: Option<PathBuf>,
+    pub(crate) proxy: Option<String>,
+    pub(crate) proxy_user: Option<String>,
+    pub(crate) proxy_password_file: Option<PathBuf>,
     pub(crate) name: String,
     pub(crate) scopes: Vec<String>,
     pub(crate) user_claim: String,
@@ -33,6 +36,9 @@ impl Default for RawOidc {
             client_id: String::new(),
             client_secret_file: None,
             ca_file: None,
+            proxy: None,
+            proxy_user: None,
+            proxy_password_file: None,
             name: "single sign-on".to_owned(),
             scopes: vec!["profile".to_owned(), "email".to_owned()],
             user_claim: "preferred_username".to_owned(),
@@ -51,16 +57,26 @@ pub(crate) struct OidcSource {
     pub(crate) client_secret_file: Option<PathBuf>,
     /// File with the certificates that the node trusts for the provider.
     pub(crate) ca_file: Option<PathBuf>,
+    /// User name for the proxy, and the file with the password.
+    pub(crate) proxy_login: Option<(String, PathBuf)>,
 }
 
 impl OidcSource {
+    /// Returns the files that contain secrets.
+    pub(crate) fn secret_files(&self) -> impl Iterator<Item = &PathBuf> {
+        self.client_secret_file.iter().chain(self.proxy_login.as_ref().map(|(_, password)| password))
+    }
+
     /// Returns the settings with the content of the files.
     ///
     /// # Errors
     /// Fails if a file is unreadable, or has no secret or no certificate.
     pub(crate) fn read(&self) -> Result<OidcConfig, ConfigError> {
         let secret = read("api.oidc.client_secret_file", self.client_secret_file.as_deref(), password_file::read)?;
+        let (user, file) = self.proxy_login.clone().unzip();
+        let password = read("api.oidc.proxy_password_file", file.as_deref(), password_file::read)?;
         Ok(OidcConfig {
+            proxy_login: user.zip(password.map(|password| password.reveal().into())),
             client_secret: secret.map(|secret| secret.reveal().trim().into()),
             certificates_pem: read("api.oidc.ca_file", self.ca_file.as_deref(), pem::certificates)?,
             ..self.settings.clone()

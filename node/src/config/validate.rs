@@ -4,6 +4,7 @@ mod backup;
 mod https_agents;
 mod notify;
 mod oidc;
+mod proxy;
 mod stream;
 mod upstream;
 

@@ -8,7 +8,7 @@ use muster_cli::input::UsageError;
 use muster_manager::Home;
 use muster_manager::setup::{Account, Identity, Permissions, Ports};
 
-use crate::config::{Config, UpstreamPassword};
+use crate::config::{Config, OidcSource, UpstreamPassword};
 
 /// Directory of a manager from the packages of Wazuh.
 const DEFAULT_HOME: &str = "/var/ossec";
@@ -90,7 +90,6 @@ impl Host {
             https.and_then(|agents| agents.authority.as_ref()),
             stream.map(|tls| &tls.ca),
             config.oidc.as_ref().and_then(|oidc| oidc.ca_file.as_ref()),
-            config.oidc.as_ref().and_then(|oidc| oidc.client_secret_file.as_ref()),
             config.upstream.as_ref().map(|upstream| &upstream.ca),
             config.upstream.as_ref().and_then(|upstream| match &upstream.password {
                 UpstreamPassword::InFile(path) => Some(path),
@@ -101,6 +100,7 @@ impl Host {
         let authorities = authorities.chain(config.notify.mail.iter().map(|mail| &mail.ca)).flatten();
         let files = pairs.into_iter().flatten().flat_map(|pair| [&pair.certificate, &pair.key]);
         let files = files.chain(singles.into_iter().flatten()).chain(config.notify.files()).chain(authorities);
+        let files = files.chain(config.oidc.iter().flat_map(OidcSource::secret_files));
         Permissions::new(account, &self.home, &self.path, files.cloned().collect(), &config.node.data_dir)
     }
 }

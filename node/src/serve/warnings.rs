@@ -44,7 +44,7 @@ impl Warning {
             _ => None,
         };
         private.extend(upstream.cloned());
-        private.extend(config.oidc.as_ref().and_then(|oidc| oidc.client_secret_file.clone()));
+        private.extend(config.oidc.iter().flat_map(|oidc| oidc.secret_files().cloned()));
         private.extend(config.notify.files().cloned());
         if has_password(config) {
             private.push(path.to_owned());

@@ -13,7 +13,7 @@ use crate::{Ports, until};
 /// A tinyproxy that requires a login. It ends when it is dropped.
 #[derive(Debug)]
 pub struct Tinyproxy {
-    _process: Child,
+    process: Child,
     ports: Ports,
     directory: TempDir,
 }
@@ -38,7 +38,15 @@ impl Tinyproxy {
             TcpStream::connect(address).await.map_err(|error| error.to_string())
         })
         .await;
-        Self { _process: process, ports, directory }
+        Self { process, ports, directory }
+    }
+
+    /// Ends the process. The port stays reserved.
+    ///
+    /// # Panics
+    /// If the process has ended before.
+    pub async fn stop(&mut self) {
+        self.process.kill().await.expect("the process runs");
     }
 
     /// Returns the URL of the proxy.

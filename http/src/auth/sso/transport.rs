@@ -3,10 +3,15 @@
 use std::error::Error;
 use std::time::Duration;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use futures_util::future::BoxFuture;
 use muster_net::{Authorities, ServerVerifier};
 use openidconnect::{AsyncHttpClient, HttpRequest, HttpResponse};
-use reqwest::{Client, Request, StatusCode, Url, redirect};
+use reqwest::header::HeaderValue;
+use reqwest::{Client, Proxy, Request, StatusCode, Url, redirect};
+
+use crate::config::SecretText;
 
 /// Timeout for one request, including the body of the response.
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -24,6 +29,8 @@ pub(super) enum TransportError {
     Insecure(String),
     #[error(transparent)]
     Request(#[from] reqwest::Error),
+    #[error("through api.oidc.proxy")]
+    ThroughProxy(#[source] reqwest::Error),
     #[error("status {0}")]
     Status(StatusCode),
     #[error("the response is larger than {MAX_RESPONSE} bytes")]
@@ -35,6 +42,7 @@ pub(super) enum TransportError {
 pub(super) struct Transport {
     client: Client,
     issuer: Url,
+    has_proxy: bool,
 }
 
 impl Transport {
@@ -42,17 +50,21 @@ impl Transport {
     ///
     /// # Errors
     /// With the reason, if there are no valid certificates.
-    pub(super) fn new(issuer: &Url, certificates_pem: Option<&str>) -> Result<Self, String> {
+    pub(super) fn new(issuer: &Url, certificates_pem: Option<&str>, proxy: Option<Proxy>) -> Result<Self, String> {
         let mut client = Client::builder()
             .no_proxy()
             .redirect(redirect::Policy::none())
             .user_agent(concat!("muster/", env!("CARGO_PKG_VERSION")))
             .timeout(TIMEOUT);
+        let has_proxy = proxy.is_some();
+        if let Some(proxy) = proxy {
+            client = client.proxy(proxy);
+        }
         if let Some(pem) = certificates_pem {
             let verifier = ServerVerifier::new(Authorities::from_pem(pem).map_err(|error| describe(&error))?);
             client = client.tls_backend_preconfigured(verifier.client_config().with_no_client_auth());
         }
-        Ok(Self { client: client.build().map_err(|error| describe(&error))?, issuer: issuer.clone() })
+        Ok(Self { client: client.build().map_err(|error| describe(&error))?, issuer: issuer.clone(), has_proxy })
     }
 
     /// Checks that an endpoint uses TLS. The exception is the host and port of an issuer without TLS.
@@ -67,7 +79,9 @@ impl Transport {
     async fn send(&self, request: HttpRequest) -> Result<HttpResponse, TransportError> {
         let request = Request::try_from(request)?;
         self.check(request.url())?;
-        let mut received = self.client.execute(request).await?;
+        let is_tunnel = self.has_proxy && request.url().scheme() == "https";
+        let failed = if is_tunnel { TransportError::ThroughProxy } else { TransportError::Request };
+        let mut received = self.client.execute(request).await.map_err(failed)?;
         if received.status().is_server_error() || received.status() == StatusCode::TOO_MANY_REQUESTS {
             return Err(TransportError::Status(received.status()));
         }
@@ -91,6 +105,20 @@ impl<'c> AsyncHttpClient<'c> for Transport {
     fn call(&'c self, request: HttpRequest) -> Self::Future {
         Box::pin(self.send(request))
     }
+}
+
+/// Returns a proxy for all requests with TLS.
+///
+/// # Errors
+/// With the reason, if the URL is invalid.
+pub(super) fn proxy(url: &str, login: Option<&(String, SecretText)>) -> Result<Proxy, String> {
+    let proxy = Proxy::https(url).map_err(|error| describe(&error))?;
+    let Some((user, password)) = login else { return Ok(proxy) };
+    // `Proxy::basic_auth` passes the password through a URL, which changes one with a percent sign.
+    let login = format!("Basic {}", STANDARD.encode(format!("{user}:{}", password.reveal())));
+    let mut login = HeaderValue::from_str(&login).expect("base64 is valid in a header");
+    login.set_sensitive(true);
+    Ok(proxy.custom_http_auth(login))
 }
 
 /// Returns an error with its causes as one short line. Parts of it can come from the provider.
@@ -123,7 +151,7 @@ mod tests {
 
     fn transport(issuer: &str) -> Transport {
         let _ = tokio_rustls::rustls::crypto::ring::default_provider().install_default();
-        Transport::new(&issuer.parse().unwrap(), None).unwrap()
+        Transport::new(&issuer.parse().unwrap(), None, None).unwrap()
     }
 
     #[tokio::test]

@@ -1,7 +1,7 @@
 //! Checks the keys of notifications.
 
 use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
 
 use muster_control::{GroupName, NotificationKind};
@@ -9,11 +9,15 @@ use muster_net::host::{self, host_and_port};
 use muster_notify::{Limits, MailEncryption, WebhookFormat};
 use reqwest::Url;
 
+use super::proxy::ProxyKeys;
 use super::{parse, positive, resolve, resolve_option, value};
 use crate::config::error::ConfigError;
 use crate::config::raw::{RawMail, RawMailEncryption, RawNotify, RawWebhook, RawWebhookFormat};
 use crate::config::unit::{DurationValue, Size};
 use crate::config::{MailSource, NotifySource, WebhookSource, WebhookUrl};
+
+const PROXY: ProxyKeys =
+    ProxyKeys(["notify.webhooks.proxy", "notify.webhooks.proxy_user", "notify.webhooks.proxy_password_file"]);
 
 /// Shortest limit for silent agents. Agents send a message every 10 to 20 s.
 const MIN_SILENT_AFTER: DurationValue = DurationValue(Duration::from_secs(60));
@@ -127,39 +131,16 @@ fn webhook(raw: &RawWebhook, base: &Path) -> Result<WebhookSource, ConfigError> 
         format,
         secret: resolve_option("notify.webhooks.secret_file", &raw.secret_file, base)?,
         ca: resolve_option("notify.webhooks.ca", &raw.ca, base)?,
-        proxy: raw.proxy.as_deref().map(proxy).transpose()?,
-        proxy_login: proxy_login(raw, base)?,
+        proxy: PROXY.url(raw.proxy.as_deref())?,
+        proxy_login: PROXY.login(
+            raw.proxy.as_deref(),
+            raw.proxy_user.as_deref(),
+            raw.proxy_password_file.as_deref(),
+            base,
+        )?,
         kinds: kinds("notify.webhooks.kinds", &raw.kinds)?,
         timeout: positive("notify.webhooks.timeout", raw.timeout.0)?,
     })
-}
-
-/// Checks the URL of a proxy. A wrong one may contain a password, so errors do not show it.
-fn proxy(text: &str) -> Result<String, ConfigError> {
-    let wrong = |rule: &str| value("notify.webhooks.proxy", "[not shown]", rule);
-    if text.contains('@') {
-        return Err(wrong("must not contain a login, set proxy_user and proxy_password_file"));
-    }
-    let is_proxy = |url: &Url| {
-        let has_host = url.host_str().is_some_and(|name| host::host(name).is_ok());
-        url.scheme() == "http" && has_host && url.path() == "/" && url.query().is_none() && url.fragment().is_none()
-    };
-    let url = Url::parse(text).ok().filter(is_proxy).ok_or_else(|| wrong("expected http://HOST:PORT"))?;
-    Ok(url.origin().ascii_serialization())
-}
-
-fn proxy_login(raw: &RawWebhook, base: &Path) -> Result<Option<(String, PathBuf)>, ConfigError> {
-    let (user_key, file_key) = ("notify.webhooks.proxy_user", "notify.webhooks.proxy_password_file");
-    match (&raw.proxy_user, &raw.proxy_password_file) {
-        (None, None) => Ok(None),
-        _ if raw.proxy.is_none() => {
-            Err(value("notify.webhooks.proxy", "missing", "required with a login for the proxy"))
-        }
-        (Some(user), _) if user.contains(':') => Err(value(user_key, "[not shown]", "must not contain a colon")),
-        (Some(user), Some(file)) => Ok(Some((user.clone(), resolve(file_key, file, base)?))),
-        (Some(_), None) => Err(value(file_key, "missing", "required with proxy_user")),
-        (None, Some(_)) => Err(value(user_key, "missing", "required with proxy_password_file")),
-    }
 }
 
 fn is_url(text: &str) -> bool {

@@ -7,12 +7,15 @@ use muster_control::UserName;
 use muster_http::OidcConfig;
 use reqwest::Url;
 
+use super::proxy::ProxyKeys;
 use super::{parse, resolve_option, value};
 use crate::config::error::ConfigError;
 use crate::config::oidc::{OidcSource, RawOidc};
 
 /// Longest time for which any login can be renewed.
 const MAX_LOGIN_LIFETIME: Duration = Duration::from_secs(12 * 3_600);
+
+const PROXY: ProxyKeys = ProxyKeys(["api.oidc.proxy", "api.oidc.proxy_user", "api.oidc.proxy_password_file"]);
 
 pub(super) fn source(raw: &RawOidc, base: &Path) -> Result<OidcSource, ConfigError> {
     if raw.login_lifetime.0 > MAX_LOGIN_LIFETIME {
@@ -24,6 +27,8 @@ pub(super) fn source(raw: &RawOidc, base: &Path) -> Result<OidcSource, ConfigErr
         client_id: word("api.oidc.client_id", &raw.client_id)?,
         client_secret: None,
         certificates_pem: None,
+        proxy: PROXY.url(raw.proxy.as_deref())?,
+        proxy_login: None,
         name: raw.name.clone(),
         scopes: scopes.collect::<Result<_, _>>()?,
         user_claim: word("api.oidc.user_claim", &raw.user_claim)?,
@@ -34,6 +39,12 @@ pub(super) fn source(raw: &RawOidc, base: &Path) -> Result<OidcSource, ConfigErr
         settings,
         client_secret_file: resolve_option("api.oidc.client_secret_file", &raw.client_secret_file, base)?,
         ca_file: resolve_option("api.oidc.ca_file", &raw.ca_file, base)?,
+        proxy_login: PROXY.login(
+            raw.proxy.as_deref(),
+            raw.proxy_user.as_deref(),
+            raw.proxy_password_file.as_deref(),
+            base,
+        )?,
     })
 }
 
@@ -59,7 +70,11 @@ fn password_users(names: &[String]) -> Result<Vec<UserName>, ConfigError> {
     if names.is_empty() {
         return Err(value(key, "[]", "expected at least one user, who can log in while the provider is down"));
     }
-    names.iter().map(|name| parse(key, name)).collect()
+    let names: Vec<UserName> = names.iter().map(|name| parse(key, name)).collect::<Result<_, _>>()?;
+    if let Some(name) = names.iter().find(|name| name.is_of_sso()) {
+        return Err(value(key, format!("{:?}", name.as_str()), "a user of single sign-on has no password"));
+    }
+    Ok(names)
 }
 
 fn word(key: &'static str, text: &str) -> Result<String, ConfigError> {
@@ -89,8 +104,16 @@ mod tests {
             ("https://a.example", "scopes = [\"profile email\"]", "scopes"),
             ("https://a.example", "login_lifetime = \"13h\"", "login_lifetime"),
             ("https://a.example", "password_users = []", "password_users"),
+            ("https://a.example", "password_users = ['sso/alice']", "password_users"),
             ("https://a.example", "ca_file = \"ca.pem\"", "ca_file"),
             ("https://a.example", "client_secret_file = \"secret\"", "client_secret_file"),
+            ("https://a.example", "proxy = 'b:3128'", "proxy"),
+            ("https://a.example", "proxy = 'http://b'\nproxy_password_file = 'p'", "proxy_user"),
+            (
+                "https://a.example",
+                "proxy = 'http://b'\nproxy_user = 'u'\nproxy_password_file = 'p'",
+                "proxy_password_file",
+            ),
         ] {
             let error = check(issuer, more).and_then(|source| source.read()).unwrap_err().to_string();
             assert!(error.starts_with(&format!("api.oidc.{key} = ")), "{error}");

@@ -5,7 +5,7 @@ use std::time::Duration;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use muster_tests::identity_provider::{IdentityProvider, map_group};
-use muster_tests::{Api, ApiResponse, Cluster, MachineLock, PASSWORD, Settings, until};
+use muster_tests::{Api, ApiResponse, Cluster, MachineLock, PASSWORD, Settings, Tinyproxy, until};
 use ring::digest::{SHA256, digest};
 use serde_json::{Value, json};
 
@@ -229,4 +229,20 @@ async fn clients_cause_few_requests_to_the_provider() {
     }
     assert_eq!((provider.requests(DISCOVERY).await, provider.requests("/oauth2/token").await), (discoveries, 3));
     assert_eq!(status(&api.of_user("wazuh")).await, 200, "passwords have their own limit");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn node_reaches_the_provider_only_through_its_proxy() {
+    let _lock = MachineLock::shared().await;
+    let provider = IdentityProvider::start_confidential().await;
+    let mut proxy = Tinyproxy::start("muster", "secret").await;
+    let (url, file) = (proxy.url(), proxy.password_file());
+    let keys = format!("proxy = {url:?}\nproxy_user = 'muster'\nproxy_password_file = {file:?}");
+    let cluster = single(&provider, Settings::new(), &keys).await;
+    let api = cluster.api(0);
+    assert_eq!(status(&client(api, log_in(api, &provider, "alice").await)).await, 200);
+
+    let (code, verifier) = authorize(api, &provider, "alice").await;
+    proxy.stop().await;
+    assert_refused(&finish(api, &code, &verifier).await, 503, "through api.oidc.proxy");
 }
