@@ -4,15 +4,21 @@ use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use hyper::StatusCode;
 use muster_control::AgentId;
+use tokio::time::Instant;
 
 use super::socket::Failure;
 use crate::limits::RefusalThrottle;
 
 /// Failures without a success between them that make a fault.
 const FAULT_AFTER: usize = 3;
+
+/// Time without a success in which status 503 does not count. A manager that works sends it when it is busy, for
+/// example when all agents request a scan after an update of the feed.
+const BUSY_FOR: Duration = Duration::from_secs(60);
 
 /// Kind of request. Each kind fails and recovers by itself. The first kind with a fault is reported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -44,6 +50,7 @@ impl Purpose {
 
 /// The failures since the last success.
 struct Streak {
+    since: Instant,
     count: usize,
     /// The newest failure, and how often it came in a row.
     newest: (Failure, usize),
@@ -78,8 +85,11 @@ impl Faults {
             tracing::warn!(agent_id = %agent, request, %failure, suppressed, "request to the Wazuh 5.0 manager failed");
         }
         let mut streaks = self.streaks();
-        let first = Streak { count: 0, newest: (failure, 0), agent: None, reported: None };
+        let first = Streak { since: Instant::now(), count: 0, newest: (failure, 0), agent: None, reported: None };
         let streak = streaks.entry(purpose).or_insert(first);
+        if failure == Failure::Status(StatusCode::SERVICE_UNAVAILABLE) && streak.since.elapsed() < BUSY_FOR {
+            return;
+        }
         // One agent that repeats an invalid body says nothing about the manager.
         let is_about_body = matches!(failure, Failure::Status(StatusCode::BAD_REQUEST | StatusCode::PAYLOAD_TOO_LARGE));
         if is_about_body && purpose != Purpose::Responses && agent.is_some() && streak.agent == agent {
@@ -128,13 +138,27 @@ mod tests {
         assert!(faults.first().unwrap().contains("status 400"));
     }
 
+    #[tokio::test(start_paused = true)]
+    async fn busy_manager_is_a_fault_only_without_any_success() {
+        let faults = Faults::new(Path::new("/sockets"));
+        let refuse_all = || (1..100).for_each(|agent| fail(&faults, agent, StatusCode::SERVICE_UNAVAILABLE));
+        refuse_all();
+        tokio::time::advance(BUSY_FOR).await;
+        faults.record(Purpose::State, None, None);
+        refuse_all();
+        assert_eq!(faults.first(), None);
+        tokio::time::advance(BUSY_FOR).await;
+        refuse_all();
+        assert!(faults.first().unwrap().contains("status 503"));
+    }
+
     #[test]
     fn fault_keeps_its_cause_until_another_one_lasts() {
         let faults = Faults::new(Path::new("/sockets"));
-        (0..3).for_each(|_| fail(&faults, 1, StatusCode::SERVICE_UNAVAILABLE));
+        (0..3).for_each(|_| fail(&faults, 1, StatusCode::INTERNAL_SERVER_ERROR));
         (0..2).for_each(|_| fail(&faults, 1, StatusCode::FORBIDDEN));
         faults.record(Purpose::Probe, None, None);
-        assert!(faults.first().unwrap().contains("status 503"));
+        assert!(faults.first().unwrap().contains("status 500"));
         fail(&faults, 1, StatusCode::FORBIDDEN);
         assert!(faults.first().unwrap().contains("cluster.name"));
         faults.record(Purpose::State, None, None);
