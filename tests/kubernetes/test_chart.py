@@ -116,6 +116,9 @@ class ChartTest(unittest.TestCase):
         self.assertEqual((config["node"]["id"], files.read(config["peers"]["certificate"])), (2, "second"))
         self.assertIn("[api]", files.read("muster.toml"), "the stop hook reads this file")
 
+        release.create_secret("further", {"ca.key": "secret"})
+        with self.assertRaisesRegex(Refused, "further contains ca.key"):
+            release.helm(CHART, extraSecrets=["further"])
         release.patch("secrets/muster-certificates", {"stringData": {"ca.key": "secret"}})
         with self.assertRaisesRegex(Refused, "contains ca.key"):
             release.helm(CHART)

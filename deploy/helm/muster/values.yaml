@@ -3,7 +3,7 @@
 image:
   # Build the image with `make image`, and push it to a registry that the cluster can read. Required.
   repository: ""
-  # Default: appVersion of the chart.
+  # Default: latest. Use a new tag for each build: with the same tag, no pod restarts, and a machine keeps the image that it has.
   tag: ""
   pullPolicy: IfNotPresent
   # Names of secrets with the login for the registry.

@@ -34,8 +34,10 @@
   {{- include "muster.checkClaims" (dict "root" . "current" $set.spec.volumeClaimTemplates) }}
 {{- end }}
 {{- include "muster.checkPods" (dict "root" . "count" (max (len .Values.nodes) (($set.spec).replicas | default 0))) }}
-{{- if hasKey ((lookup "v1" "Secret" .Release.Namespace .Values.certificates.secret).data | default dict) "ca.key" }}
-  {{- fail (printf "the Secret %s contains ca.key, which every pod could read: store this key elsewhere" .Values.certificates.secret) }}
+{{- range append (.Values.extraSecrets | default list) .Values.certificates.secret }}
+  {{- if hasKey ((lookup "v1" "Secret" $.Release.Namespace .).data | default dict) "ca.key" }}
+    {{- fail (printf "the Secret %s contains ca.key, which every pod could read: store this key elsewhere" .) }}
+  {{- end }}
 {{- end }}
 {{- end }}
 
