@@ -2,6 +2,7 @@
 //!
 //! Tests with fail points are in the program `faults`, because a fail point affects all replicas of a process.
 
+mod certificates;
 mod disk_full;
 mod links;
 mod membership;
