@@ -14,7 +14,7 @@ ssh() {
 
 # Asks the test, which owns the processes, and waits for it.
 systemctl() {
-    echo "systemctl on node $NODE: $*" >&2
+    echo "systemctl on node ${NODE:?}: $*" >&2
     cat "$MACHINES/done" >/dev/null
 }
 
