@@ -77,6 +77,7 @@ const PARAMETERS: &[(&str, &str)] = &[
     ("instead_of", "Id of the voter to replace."),
     ("ip", "Return only agents with this IP address."),
     ("keep", "Reject the request if the file exists with other content."),
+    ("key_id", "Id of an API key."),
     ("kind", "Return only commands of this kind."),
     ("kinds", "Return only changes of these kinds of objects."),
     (
@@ -84,7 +85,7 @@ const PARAMETERS: &[(&str, &str)] = &[
         "Return only agents with this label: `key=value`, or `key` for any value. If it is repeated, they need all.",
     ),
     ("level", "Return only log lines of this level."),
-    ("limit", "Maximum number of items to return. Default: 500."),
+    ("limit", "Maximum number of items to return. Default: 500; for enrollment tokens, all."),
     ("manager", "Return only agents that report to this node."),
     ("module", "Return only tasks of this module."),
     ("name", "Return only agents with this name. For a new agent: its name. Default: the host name."),
