@@ -1,5 +1,7 @@
 //! Random plans of the configuration, between the other changes of a history.
 
+use std::collections::BTreeSet;
+
 use muster_control::{
     ApplyConfig, Author, Change, ChangeGroupFiles, ConfigFingerprint, ConfigPart, ConfigStep, ConfigSteps, Control,
     Entry, FeatureLevel, FileContent, FileEdit, GroupName, HostState, Millis, NewFiles, ObjectName, Outcome,
@@ -62,9 +64,26 @@ fn config_step() -> impl Strategy<Value = ConfigStep> {
     })
 }
 
+/// A plan is the difference between two configurations. So it never creates a group that it has removed, and sets the
+/// staging of a group at most once. The invariants see only the states before and after a plan, and rely on this.
+fn config_steps() -> impl Strategy<Value = Vec<ConfigStep>> {
+    prop::collection::vec(config_step(), 0..5).prop_map(|mut list| {
+        let (mut removed, mut staged) = (BTreeSet::new(), BTreeSet::new());
+        list.retain(|step| match step {
+            ConfigStep::RemoveGroup(group) => {
+                removed.insert(group.clone());
+                true
+            }
+            ConfigStep::CreateGroup(group) => !removed.contains(group),
+            ConfigStep::RequireStaging(require) => staged.insert(require.group.clone()),
+            _ => true,
+        });
+        list
+    })
+}
+
 fn action() -> impl Strategy<Value = Action> {
-    let plan =
-        (prop::collection::vec(config_step(), 0..5), prop::option::weighted(0.3, 0..3_u8), prop::bool::weighted(0.1));
+    let plan = (config_steps(), prop::option::weighted(0.3, 0..3_u8), prop::bool::weighted(0.1));
     prop_oneof![
         2 => plan.prop_map(|(list, rule, is_old)| Action::Apply { list, rule, is_old }),
         1 => ruleset_step().prop_map(Action::Ruleset),

@@ -223,7 +223,9 @@ fn invariant_required_staging_is_not_bypassed(before: &Control, control: &Contro
     let number = control.current_version(group);
     assert!(number > before.current_version(group), "{group} has changed without a version");
     let command = control.group_version(group, number).as_ref().and_then(GroupVersion::command);
-    assert!(command.is_some() || before.required_staging(group).is_none(), "{group} has changed without a rollout");
+    // A plan can end the requirement, and then change the files in the same entry.
+    let is_required = before.required_staging(group).is_some() && control.required_staging(group).is_some();
+    assert!(command.is_some() || !is_required, "{group} has changed without a rollout");
     if let Some(command) = command.and_then(|id| control.command(id)) {
         assert!(command.is_finished() && !matches!(command.head.state, RolloutState::Stopped(_)));
         assert!(command.count(Stage::Confirmed) > 0 || command.failures() == 0);
