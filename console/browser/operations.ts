@@ -6,6 +6,7 @@ import { visit } from "./pages";
 import { journey, variable } from "./runner";
 
 async function search(page: Page, text: string, first: string): Promise<void> {
+    await page.until("the end of the last dialog", `!document.querySelector("dialog[open]")`);
     await page.key("k", { control: true });
     await page.type("Page, action, agent or group", text);
     await page.until(`the entry ${first}`, `document.getElementById(document.activeElement.getAttribute("aria-activedescendant"))?.innerText.startsWith("${first}")`);
@@ -22,6 +23,10 @@ async function usePalette(page: Page): Promise<void> {
     await opens("#/groups/default");
     await search(page, "restart default", "Restart group default");
     await page.key("Enter");
+    await page.until("Cancel at the edge, where the action cannot push it away", `(() => {
+        const [footer, cancel] = document.querySelectorAll("dialog[open] footer, dialog[open] footer button");
+        return cancel.innerText === "Cancel" && cancel.getBoundingClientRect().left === footer.getBoundingClientRect().left;
+    })()`);
     await page.click("button", "Cancel");
     await search(page, "", "Overview");
     await page.key("ArrowDown");

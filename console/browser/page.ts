@@ -166,10 +166,10 @@ export class Page {
         }
     }
 
-    /** Clicks on the element that was found last. Returns whether another one was in its place. */
+    /** Clicks on the element that was found last. Returns whether it got no click. A disabled button in its place sends no event. */
     private async misses({ x, y }: Place): Promise<boolean> {
         await this.evaluate(`(() => {
-            const guard = (window.clickGuard = { hasMissed: false, aborter: new AbortController() });
+            const guard = (window.clickGuard = { hasMissed: true, aborter: new AbortController() });
             addEventListener("click", (event) => {
                 guard.hasMissed = !isAimedAt(event.target);
                 if (guard.hasMissed) {
