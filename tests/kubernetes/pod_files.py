@@ -2,15 +2,28 @@
 
 The kubelet writes the files of Secrets into a new directory, points the link `..data` to it, and deletes the previous one
 (pkg/volume/util/atomic_writer.go). A mount stays on the directory that its path meant at the start of the container. So does an
-open directory, which takes the place of the mount here.
+open directory, which takes the place of the node's mount here. The other containers run as processes, with links for their mounts.
 """
 
+import contextlib
 import os
 import shutil
+import subprocess
 import tempfile
+from collections.abc import Iterator
 from pathlib import Path
 
+from control_plane import DEADLINE, Object
 from release import Release
+
+# `cp` of the containers, with the pause of `PodFiles.pause_after`.
+CP = """#!/bin/sh
+command -p cp "$@" || exit
+case "$*" in *"/$(cat "$VOLUMES/pause-after" 2>/dev/null) "*)
+    touch "$VOLUMES/paused"
+    while [ -e "$VOLUMES/paused" ]; do sleep 0.05; done
+esac
+"""
 
 
 class PodFiles:
@@ -18,40 +31,104 @@ class PodFiles:
 
     def __init__(self, release: Release, pod: str) -> None:
         spec = release.objects("pods")[pod]["spec"]
-        container = spec["containers"][0]
-        mount = next(mount for mount in container["volumeMounts"] if mount["mountPath"] == "/etc/muster")
-        volume = next(volume for volume in spec["volumes"] if volume["name"] == mount["name"])
+        node, *sidecars = spec["containers"]
+        mount = next(mount for mount in node["volumeMounts"] if mount["mountPath"] == "/etc/muster")
         # Name of the file that the node starts with.
-        self.config: str = container["args"][-1].replace("$(POD_NAME)", pod).removeprefix("/etc/muster/")
-        self._release = release
-        self._secrets = [source["secret"] for source in volume["projected"]["sources"]]
-        self._volume = Path(tempfile.mkdtemp(dir=release.plane.directory))
-        self._files: dict[str, bytes] = {}
+        self.config: str = node["args"][-1].replace("$(POD_NAME)", pod).removeprefix("/etc/muster/")
+        self._release, self._pod = release, pod
+        self._volumes = Path(tempfile.mkdtemp(dir=release.plane.directory))
+        for volume in spec["volumes"]:
+            (self._volumes / volume["name"]).mkdir()
+        (self._volumes / "bin").mkdir()
+        (self._volumes / "bin/cp").write_text(CP)
+        (self._volumes / "bin/cp").chmod(0o755)
+        self._sources = {volume["name"]: volume["projected"]["sources"] for volume in spec["volumes"] if "projected" in volume}
+        self._files: dict[str, dict[str, bytes]] = {}
         self.refresh()
+        for container in spec.get("initContainers", []):
+            if self._start(container).wait(DEADLINE) != 0:
+                raise RuntimeError(f"the init container {container['name']} has failed")
         part = mount.get("subPathExpr", mount.get("subPath", "")).replace("$(POD_NAME)", pod)
-        self._mount = os.open(self._volume / part, os.O_DIRECTORY)
+        self._mount = os.open(self._volumes / mount["name"] / part, os.O_DIRECTORY)
+        self._sidecars = [self._start(container) for container in sidecars]
+        # Tests start with sidecars that have nothing to do.
+        logs = [self._volumes / f"{container['name']}.log" for container in sidecars]
+        try:
+            release.plane.until("the sidecars have copied the files", lambda: all("files copied" in log.read_text() for log in logs))
+        except BaseException:
+            self.stop()
+            raise
+
+    def stop(self) -> list[int]:
+        """Sends SIGTERM to the sidecars, and returns their exit codes."""
+        self.pause_after("")
+        (self._volumes / "paused").unlink(missing_ok=True)
+        try:
+            for sidecar in self._sidecars:
+                sidecar.terminate()
+            return [sidecar.wait(DEADLINE) for sidecar in self._sidecars]
+        finally:
+            for sidecar in self._sidecars:
+                sidecar.kill()
 
     def refresh(self) -> None:
-        """Writes the files again if one of them has changed."""
-        files: dict[str, bytes] = {}
-        for secret in self._secrets:
-            data = self._release.secret(secret["name"])
-            files |= {item["path"]: data[item["key"]] for item in secret["items"]} if "items" in secret else data
-        if files == self._files:
-            return
-        self._files = files
-        link, new = self._volume / "..data", Path(tempfile.mkdtemp(prefix="..", dir=self._volume))
-        if link.exists():
-            shutil.rmtree(link.resolve())
-            link.unlink()
-        link.symlink_to(new.name)
-        for path, content in files.items():
-            (new / path).parent.mkdir(exist_ok=True)
-            (new / path).write_bytes(content)
-            top = self._volume / Path(path).parts[0]
-            if not top.is_symlink():
-                top.symlink_to(f"..data/{top.name}")
+        """Writes each volume of Secrets again if one of its files has changed."""
+        for name, sources in self._sources.items():
+            files: dict[str, bytes] = {}
+            for secret in (source["secret"] for source in sources):
+                data = self._release.secret(secret["name"])
+                files |= {item["path"]: data[item["key"]] for item in secret["items"]} if "items" in secret else data
+            if files != self._files.get(name):
+                self._files[name] = files
+                self._project(self._volumes / name, files)
+
+    def pause_after(self, name: str) -> None:
+        """Stops the sidecar each time that it has copied this file of a Secret, until `while_paused` ends."""
+        (self._volumes / "pause-after").write_text(name)
+
+    @contextlib.contextmanager
+    def while_paused(self) -> Iterator[None]:
+        paused = self._volumes / "paused"
+        try:
+            self._release.plane.until("the sidecar is paused", paused.exists)
+            yield
+        finally:
+            paused.unlink(missing_ok=True)
 
     def read(self, name: str) -> str:
         with open(os.open(name, os.O_RDONLY, dir_fd=self._mount)) as file:
             return file.read()
+
+    def names(self) -> set[str]:
+        return set(os.listdir(self._mount))
+
+    def contents(self) -> list[str]:
+        """Returns the content of each file, also in subdirectories."""
+        return [self.read(f"{folder}/{name}") for folder, _, names, _ in os.fwalk(dir_fd=self._mount) for name in names]
+
+    @staticmethod
+    def _project(volume: Path, files: dict[str, bytes]) -> None:
+        link, new = volume / "..data", Path(tempfile.mkdtemp(prefix="..", dir=volume))
+        for path, content in files.items():
+            (new / path).parent.mkdir(exist_ok=True)
+            (new / path).write_bytes(content)
+            (new / path).chmod(0o440)
+            top = volume / Path(path).parts[0]
+            if not top.is_symlink():
+                top.symlink_to(f"..data/{top.name}")
+        previous = link.resolve() if link.exists() else None
+        (volume / "..data_tmp").symlink_to(new.name)
+        (volume / "..data_tmp").replace(link)
+        if previous:
+            shutil.rmtree(previous)
+
+    def _start(self, container: Object) -> subprocess.Popen[bytes]:
+        root = Path(tempfile.mkdtemp(dir=self._volumes))
+        for mount in container["volumeMounts"]:
+            path = root / mount["mountPath"].lstrip("/")
+            path.parent.mkdir(parents=True, exist_ok=True)
+            path.symlink_to(self._volumes / mount["name"])
+        arguments = [f"{root}{text}" if text.startswith("/") else text.replace("$(POD_NAME)", self._pod) for text in container["args"]]
+        environment = {"PATH": f"{self._volumes}/bin:{os.environ['PATH']}", "VOLUMES": str(self._volumes)}
+        with (self._volumes / f"{container['name']}.log").open("w") as log:
+            return subprocess.Popen(container["command"] + arguments, env=environment, stdout=log)

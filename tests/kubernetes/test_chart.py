@@ -16,6 +16,7 @@ EARLIER_CHART = Path(os.environ["EARLIER_CHART"])
 
 NEW_IMAGE = {"repository": "registry.example.com/muster", "tag": "2"}
 THREE_NODES: list[Object] = [{"id": 1}, {"id": 2}, {"id": 3}]
+NODE_FILES = {"ca.pem", "muster.toml", "peer.key", "peer.pem", "server.key", "server.pem"}
 SEPARATE_BALANCERS = {"muster-agents": ["1514/TCP", "1515/TCP"], "muster-agents-udp": ["1514/UDP"]}
 # Each pod stops once, while the two others are ready.
 SAFE_RESTART = [(pod, [other for other in PODS if other != pod]) for pod in reversed(PODS)]
@@ -47,6 +48,11 @@ class ChartTest(unittest.TestCase):
         release.helm(chart, **values)
         release.settle()
         return release
+
+    def files(self, release: Release, pod: str) -> PodFiles:
+        files = PodFiles(release, pod)
+        self.addCleanup(files.stop)
+        return files
 
     def test_upgrade_stops_no_pod_while_another_is_down(self) -> None:
         release = self.install()
@@ -99,7 +105,12 @@ class ChartTest(unittest.TestCase):
         self.assertEqual(release.take_stops(), [("muster-4", [*PODS, "muster-3"])])
         with self.assertRaisesRegex(Refused, "muster cluster remove"):
             release.helm(CHART, nodes=THREE_NODES, image=NEW_IMAGE)
+        files = self.files(release, "muster-3")
         release.helm(CHART, nodes=THREE_NODES)
+        release.patch("secrets/muster-certificates", {"data": {"muster-3.key": None}})
+        files.refresh()
+        self.plane.until("the pod has lost its key", lambda: "peer.key" not in files.names())
+        self.assertIn("id = 4", files.read("muster.toml"), "the stop hook of the leaving pod reads this file")
         self.assertEqual(release.take_stops(), [("muster-3", PODS)])
 
         # A lost volume: its pod is down while it gets a new id.
@@ -107,21 +118,56 @@ class ChartTest(unittest.TestCase):
         release.helm(CHART, nodes=[{"id": 1}, {"id": 6, "join": True}, {"id": 3}])
         self.assertEqual(release.take_stops(), [])
 
-    def test_changed_secret_reaches_a_running_pod(self) -> None:
+    def test_node_reads_no_key_of_another_node(self) -> None:
         release = self.install()
-        files = PodFiles(release, "muster-1")
-        release.patch("secrets/muster-certificates", {"stringData": {"muster-1.pem": "second"}})
-        files.refresh()
-        config = tomllib.loads(files.read(files.config))
-        self.assertEqual((config["node"]["id"], files.read(config["peers"]["certificate"])), (2, "second"))
-        self.assertIn("[api]", files.read("muster.toml"), "the stop hook reads this file")
+        keys = ["ca.key", "node-1.key", "muster-0.key.old", "muster-10.key", *(f"{pod}.key" for pod in PODS)]
+        release.patch("secrets/muster-certificates", {"stringData": {name: f"private {name}" for name in keys}})
+        for pod in PODS:
+            files = self.files(release, pod)
+            self.assertEqual([text for text in files.contents() if text.startswith("private")], [f"private {pod}.key"])
+            self.assertEqual(files.names(), NODE_FILES)
+            self.assertEqual(files.stop(), [0], "the pod does not wait for its grace period")
 
+        release.helm(CHART)
         release.create_secret("further", {"ca.key": "secret"})
         with self.assertRaisesRegex(Refused, "further contains ca.key"):
             release.helm(CHART, extraSecrets=["further"])
-        release.patch("secrets/muster-certificates", {"stringData": {"ca.key": "secret"}})
-        with self.assertRaisesRegex(Refused, "contains ca.key"):
-            release.helm(CHART)
+
+    def test_changed_secret_reaches_a_running_pod(self) -> None:
+        release = self.install()
+        release.create_secret("further", {"old.secret": "first", ".hidden": "first", "server.key": "not used"})
+        release.helm(CHART, extraSecrets=["further"])
+        release.settle()
+        files = self.files(release, "muster-1")
+        self.assertEqual(files.names(), NODE_FILES | {"old.secret", ".hidden"})
+
+        release.patch("secrets/further", {"data": {"old.secret": None, ".hidden": None}, "stringData": {"-new": "second"}})
+        files.refresh()
+        self.plane.until("the node has the new list of files", lambda: files.names() == NODE_FILES | {"-new"})
+        release.patch("secrets/muster-certificates", {"stringData": {"muster-1.pem": "second", "muster-1.key": "second"}})
+        files.refresh()
+        config = tomllib.loads(files.read(files.config))
+        pair = config["peers"]["certificate"], config["peers"]["key"]
+        self.plane.until("the node has the new pair", lambda: all(files.read(name) == "second" for name in pair))
+        self.assertEqual((config["node"]["id"], files.read("server.key")), (2, "first"))
+        self.assertIn("[api]", files.read("muster.toml"), "the stop hook reads this file")
+
+    def test_change_during_a_copy_mixes_no_versions(self) -> None:
+        release = self.install()
+        files = self.files(release, "muster-1")
+
+        def change(text: str) -> None:
+            release.patch("secrets/muster-certificates", {"stringData": {"muster-1.pem": text, "muster-1.key": text}})
+            files.refresh()
+
+        # One copy reads the second certificate and the third key. At the pause of the next copy, it has ended.
+        files.pause_after("muster-1.pem")
+        change("second")
+        with files.while_paused():
+            change("third")
+        with files.while_paused():
+            self.assertEqual((files.read("peer.pem"), files.read("peer.key")), ("first", "first"))
+        self.plane.until("the node has the third pair", lambda: files.read("peer.pem") == files.read("peer.key") == "third")
 
     def test_load_balancer_has_one_protocol(self) -> None:
         release = self.install(agentService={"type": "LoadBalancer", "annotations": {"internal": "true"}})
@@ -155,7 +201,7 @@ class ChartTest(unittest.TestCase):
         release.helm(CHART, restart="rolling")
         self.assertEqual(release.take_stops(), sorted(SAFE_RESTART))
         self.assertLessEqual({f"backups-{pod}" for pod in PODS}, set(release.objects("persistentvolumeclaims")))
-        files = PodFiles(release, "muster-0")
+        files = self.files(release, "muster-0")
         expected = {"directory": "/var/backups/muster", "interval": "6h", "keep": 3, "recipients": ["age1example"]}
         self.assertEqual(tomllib.loads(files.read(files.config))["backup"], expected)
         self.assertEqual(files.read("oidc.secret"), "word")
@@ -167,16 +213,16 @@ class ChartTest(unittest.TestCase):
             certificates={"files": ["muster-4.key"]},
             config={"https_agents": 'listen = "0.0.0.0:1517"\ncertificate = "peer.pem"\nkey = "/etc/muster/peer.key"'},
         )
-        earlier_files, earlier_ports = PodFiles(release, "muster-0"), ports(release)
+        earlier_files, earlier_ports = self.files(release, "muster-0"), ports(release)
         release.helm(CHART, "--reuse-values")
         earlier_files.refresh()
         self.assertIn("peer.pem", earlier_files.read("muster.toml"), "the stop hook of an earlier pod reads this file")
         self.assertEqual(release.take_stops(), SAFE_RESTART)
         self.assertEqual(ports(release), earlier_ports, "agents with UDP keep their address")
-        files = PodFiles(release, "muster-1")
+        files = self.files(release, "muster-1")
         listener = tomllib.loads(files.read(files.config))["https_agents"]
-        self.assertEqual((listener["certificate"], listener["key"]), ("muster-1.pem", "/etc/muster/muster-1.key"))
-        self.assertEqual(files.read("muster-4.key"), "first")
+        self.assertEqual((listener["certificate"], listener["key"]), ("peer.pem", "/etc/muster/peer.key"))
+        self.assertEqual(files.names(), NODE_FILES | {"muster-4.key"})
 
         release.helm(CHART, "--reset-values")
         self.assertEqual(release.take_stops(), [])

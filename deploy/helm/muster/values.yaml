@@ -6,7 +6,7 @@ image:
   # Default: latest. Use a new tag for each build: with the same tag, no pod restarts, and a machine keeps the image that it has.
   tag: ""
   pullPolicy: IfNotPresent
-  # Names of secrets with the login for the registry.
+  # Names of secrets with the logins for the registries.
   pullSecrets: []
 
 # Nodes, in the order of the pods: the first one is RELEASE-0. Use an odd number. An id belongs to one volume for the life of the
@@ -21,14 +21,23 @@ cluster:
   # Id of the cluster. It is part of all certificates.
   id: muster
 
-# Secret with the certificates: ca.pem, server.pem, server.key, and POD.pem and POD.key for each pod. Every pod has all of its files
-# in /etc/muster, so it must not contain ca.key.
+# Secret with the certificates: ca.pem, server.pem, server.key, and POD.pem and POD.key for each pod. A node has the first three in
+# /etc/muster, and its own pair as peer.pem and peer.key.
 certificates:
   secret: muster-certificates
+  # Further files of this Secret that every node gets.
+  files: []
 
-# Names of further Secrets, with files that `config` names, such as the client secret for single sign-on. Every pod has all of their
+# Names of further Secrets, with files that `config` names, such as the client secret for single sign-on. Every node has all of their
 # files in /etc/muster.
 extraSecrets: []
+
+# Containers that copy the files of a node from the Secrets. They can read the keys of all nodes.
+copier:
+  # Image with BusyBox, or with sh and coreutils, also with a digest. Default: docker.io/library/busybox:1.37.0.
+  image: ""
+  # Default: 50m CPU and 32Mi memory, as requests and as limits.
+  resources: {}
 
 users:
   # First passwords of the API users wazuh and wazuh-wui. Required. They have no effect after the cluster exists.

@@ -18,13 +18,14 @@ use crate::machine::commands::{ROOT, run};
 const RELEASE: &str = "muster";
 
 /// Known fields of objects in the specification of a pod. Some of them have no effect on a single machine.
-const KNOWN_FIELDS: [(&str, &[&str]); 4] = [
+const KNOWN_FIELDS: [(&str, &[&str]); 7] = [
     (
         "",
         &[
             "affinity",
             "automountServiceAccountToken",
             "containers",
+            "initContainers",
             "securityContext",
             "terminationGracePeriodSeconds",
             "volumes",
@@ -39,7 +40,6 @@ const KNOWN_FIELDS: [(&str, &[&str]); 4] = [
         "/containers/0",
         &[
             "args",
-            "env",
             "image",
             "imagePullPolicy",
             "lifecycle",
@@ -54,7 +54,25 @@ const KNOWN_FIELDS: [(&str, &[&str]); 4] = [
         ],
     ),
     ("/containers/0/securityContext", &["allowPrivilegeEscalation", "capabilities", "readOnlyRootFilesystem"]),
+    ("/containers/1", COPIER_FIELDS),
+    ("/initContainers/0", COPIER_FIELDS),
+    ("/volumes/0", &["emptyDir", "name"]),
 ];
+
+/// Known fields of the containers that copy files. `tools/chart` checks that they have the node's security context.
+const COPIER_FIELDS: &[&str] =
+    &["args", "command", "env", "image", "imagePullPolicy", "name", "resources", "securityContext", "volumeMounts"];
+
+/// Container of a pod.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Container {
+    /// Copies the files of the node before its start.
+    Init,
+    /// Runs the node.
+    Node,
+    /// Copies changed files.
+    Sidecar,
+}
 
 /// Kubernetes objects of the chart.
 #[derive(Debug)]
@@ -72,7 +90,8 @@ impl Chart {
         let rendered = run(command.current_dir(ROOT).args(["render", RELEASE, "--values"]).arg(values));
         let objects = rendered.lines().map(|object| serde_json::from_str::<Value>(object).expect("the object is JSON"));
         let chart = Self { objects: objects.collect() };
-        assert_eq!(items(&chart.pod_spec()["containers"]).count(), 1, "this module starts one container for each pod");
+        let counts = ["initContainers", "containers"].map(|list| items(&chart.pod_spec()[list]).count());
+        assert_eq!(counts, [1, 2], "this module starts an init container, a node and a sidecar for each pod");
         for (path, known) in KNOWN_FIELDS {
             let object = chart.pod_spec().pointer(path).and_then(Value::as_object).expect("the object exists");
             let unknown: Vec<&String> = object.keys().filter(|field| !known.contains(&field.as_str())).collect();
@@ -104,9 +123,13 @@ impl Chart {
             .map(|port| (number(&port["containerPort"]), port["protocol"].as_str().unwrap_or("TCP").to_lowercase()))
     }
 
-    /// Returns the arguments of `docker run` for a pod, without its network. Its volumes are in this directory.
-    pub(crate) fn arguments(&self, pod: &str, volumes: &Path) -> Vec<String> {
-        let container = self.container();
+    /// Returns the arguments of `docker run` for a container, without its network. The volumes are in this directory.
+    pub(crate) fn arguments(&self, pod: &str, container: Container, volumes: &Path) -> Vec<String> {
+        let container = match container {
+            Container::Init => &self.pod_spec()["initContainers"][0],
+            Container::Node => self.container(),
+            Container::Sidecar => &self.pod_spec()["containers"][1],
+        };
         let (pod_context, context) = (&self.pod_spec()["securityContext"], &container["securityContext"]);
         let mut arguments = vec![
             format!("--hostname={pod}"),
@@ -131,10 +154,12 @@ impl Chart {
             let mode = if mount["readOnly"] == true { "ro" } else { "rw" };
             arguments.push(format!("--volume={}:{}:{mode}", source.display(), string(&mount["mountPath"])));
         }
+        let mut command = items(&container["command"]);
+        arguments.extend(command.next().map(|program| format!("--entrypoint={}", string(program))));
         arguments.push(string(&container["image"]).to_owned());
         // Kubernetes expands variables in the arguments, but not in a hook.
         let expand = |text: String, (name, value): &(&str, &str)| text.replace(&format!("$({name})"), value);
-        let texts = items(&container["args"]).map(|argument| string(argument).to_owned());
+        let texts = command.chain(items(&container["args"])).map(|argument| string(argument).to_owned());
         arguments.extend(texts.map(|text| variables.iter().fold(text, expand)));
         arguments
     }

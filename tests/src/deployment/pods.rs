@@ -1,8 +1,9 @@
 //! The pods of the Helm chart, as containers on this machine.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::net::{Ipv4Addr, SocketAddr};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Instant;
 
@@ -13,9 +14,9 @@ use tempfile::TempDir;
 
 use crate::clients::api::Api;
 use crate::cluster::node_layout::PASSWORD;
-use crate::deployment::chart::Chart;
+use crate::deployment::chart::{Chart, Container};
 use crate::deployment::docker;
-use crate::machine::commands::{clean_up, run};
+use crate::machine::commands::{clean_up, run, text};
 use crate::machine::root::require_root;
 
 /// Number of pods, which is the default of the chart.
@@ -32,6 +33,8 @@ pub struct Pods {
     /// Name of the network. The names of the containers and of the image start with it.
     name: String,
     image: String,
+    /// Image of the containers that copy files.
+    copier_image: String,
     chart: Chart,
     /// Start of the addresses on this machine that forward to the pods.
     subnet: [u8; 3],
@@ -55,6 +58,7 @@ impl Pods {
         let directory = tempfile::Builder::new().prefix("muster-test-").tempdir().expect("the directory is accessible");
         let values = json!({
             "image": { "repository": name, "tag": "first" },
+            "copier": { "image": format!("{name}:copier") },
             "users": { "wazuhPassword": PASSWORD, "wazuhWuiPassword": PASSWORD },
             "enrollment": { "password": PASSWORD },
             "backup": { "size": "1Gi" },
@@ -67,6 +71,7 @@ impl Pods {
         let mut pods = Self {
             directory,
             image: format!("{name}:first"),
+            copier_image: format!("{name}:copier"),
             name,
             chart,
             // The range 127.0.0.0/8 is loopback. A random part of it has the ports of the chart free.
@@ -80,29 +85,31 @@ impl Pods {
 
     fn install(&mut self, program: &Path) {
         docker::build_image(&self.image, program);
+        docker::build_busybox_image(&self.copier_image, &self.directory.path().join("busybox"));
         let secrets = self.directory.path().join("secrets");
         fs::create_dir(&secrets).expect("the directory is writable");
         self.chart.create_secrets(program, &self.hosts(), &secrets);
         self.trust_server_certificate();
         run(Command::new("docker").args(["network", "create", &self.name]));
         for number in 0..PODS {
-            self.chart.create_volumes(&secrets, &self.directory.path().join(Chart::pod(number)));
             self.create(number);
         }
     }
 
-    /// Puts a new server certificate into the secret, and updates the files of the running pods. The clients then trust
-    /// only this certificate.
+    /// Puts new certificates and keys into the secret, and updates its volumes in the running pods. The clients then
+    /// trust only the new server certificate.
     ///
     /// # Panics
     /// If the program creates no certificate.
-    pub fn replace_server_certificate(&mut self, program: &str) {
+    pub fn replace_certificates(&mut self, program: &str) {
         let secrets = self.directory.path().join("secrets");
         let certificates = secrets.join(CERTIFICATES);
         for file in ["server.pem", "server.key"] {
             fs::remove_file(certificates.join(file)).expect("the instructions create the file");
         }
-        run(Command::new(program).args(["certs", "server", "--host", &self.hosts(), "--dir"]).arg(certificates));
+        run(Command::new(program).args(["certs", "server", "--host", &self.hosts(), "--dir"]).arg(&certificates));
+        let nodes = (0..PODS).map(|number| certificates.join(Chart::pod(number)).with_extension("pem"));
+        run(Command::new(program).args(["certs", "renew", "--dir", "certs"]).args(nodes).current_dir(&secrets));
         for number in 0..PODS {
             self.chart.project_secrets(&secrets, &self.directory.path().join(Chart::pod(number)));
         }
@@ -121,34 +128,78 @@ impl Pods {
         files.into_iter().flatten().flatten().any(|file| file.path().extension().is_some_and(|end| end == "snapshot"))
     }
 
-    /// Creates the container of a pod. The pod keeps its volumes.
+    /// Returns the private key of a pod in the secret.
     ///
     /// # Panics
-    /// If the container does not start.
+    /// If there is no such pod.
+    pub fn key(&self, number: usize) -> String {
+        let file = self.directory.path().join("secrets").join(CERTIFICATES).join(Chart::pod(number));
+        fs::read_to_string(file.with_extension("key")).expect("the instructions create the key")
+    }
+
+    /// Returns all files in the volumes of a running node that contain a private key in PEM, by their paths in the
+    /// container. It reads them through the mounts of the node's process.
+    ///
+    /// # Panics
+    /// If the node does not run.
+    pub fn readable_keys(&self, number: usize) -> BTreeMap<PathBuf, String> {
+        let format = "{{.State.Pid}}{{range .Mounts}} {{.Destination}}{{end}}";
+        let facts = run(Command::new("docker").args(["inspect", "--format", format, &self.container(number)]));
+        let (process, mounts) = facts.split_once(' ').expect("the container has volumes");
+        let mut open: Vec<PathBuf> = mounts.split_whitespace().map(PathBuf::from).collect();
+        let mut keys = BTreeMap::new();
+        while let Some(path) = open.pop() {
+            let from_here = format!("/proc/{process}/root{}", path.display());
+            if let Ok(entries) = fs::read_dir(&from_here) {
+                open.extend(entries.flatten().map(|entry| path.join(entry.file_name())));
+            } else if let Ok(content) = fs::read_to_string(&from_here)
+                && content.contains("PRIVATE KEY-----")
+            {
+                keys.insert(path, content);
+            }
+        }
+        keys
+    }
+
+    /// Creates the containers of a pod. The pod keeps the volumes of its claims.
+    ///
+    /// # Panics
+    /// If a container does not start.
     pub fn create(&self, number: usize) {
         let (pod, address) = (Chart::pod(number), self.address(number));
+        let volumes = self.directory.path().join(&pod);
+        self.chart.create_volumes(&self.directory.path().join("secrets"), &volumes);
+        let arguments = |container| self.chart.arguments(&pod, container, &volumes);
+        run(Command::new("docker").args(["run", "--rm", "--network=none"]).args(arguments(Container::Init)));
         let mut command = Command::new("docker");
         command.args(["run", "--detach", "--no-healthcheck", "--name", &self.container(number)]);
         command.args(["--network", &self.name]);
         command.args(self.chart.host_names(&pod).map(|name| format!("--network-alias={name}")));
         let ports = self.chart.ports();
         command.args(ports.map(|(port, protocol)| format!("--publish={address}:{port}:{port}/{protocol}")));
-        run(command.args(self.chart.arguments(&pod, &self.directory.path().join(&pod))));
+        run(command.args(arguments(Container::Node)));
+        let options = ["run", "--detach", "--network=none", "--name", &self.sidecar(number)];
+        run(Command::new("docker").args(options).args(arguments(Container::Sidecar)));
     }
 
-    /// Deletes the container of a pod as Kubernetes does: it runs the `preStop` hook and then sends SIGTERM. Both share
-    /// the grace period.
+    /// Deletes a pod as Kubernetes does. The sidecar gets SIGTERM at once, and the node after its `preStop` hook. All
+    /// share the grace period.
     ///
     /// # Panics
-    /// If the hook fails, or the node does not stop within the grace period.
+    /// If the hook fails, or a container does not stop within the grace period.
     pub fn delete(&self, number: usize) {
-        let (container, start) = (self.container(number), Instant::now());
-        run(Command::new("docker").args(["exec", &container]).args(self.chart.pre_stop()));
-        let left = self.chart.grace_period().saturating_sub(start.elapsed()).as_secs().to_string();
-        run(Command::new("docker").args(["stop", "-t", &left, &container]));
-        let code = run(Command::new("docker").args(["inspect", "--format", "{{.State.ExitCode}}", &container]));
-        assert_eq!(code.trim(), "0", "{container} did not stop in order");
-        run(Command::new("docker").args(["rm", &container]));
+        let start = Instant::now();
+        let stop = |container: &str| {
+            let left = self.chart.grace_period().saturating_sub(start.elapsed()).as_secs().to_string();
+            run(Command::new("docker").args(["stop", "-t", &left, container]));
+            let code = run(Command::new("docker").args(["inspect", "--format", "{{.State.ExitCode}}", container]));
+            assert_eq!(code.trim(), "0", "{container} did not stop in order");
+            run(Command::new("docker").args(["rm", container]));
+        };
+        stop(&self.sidecar(number));
+        run(Command::new("docker").args(["exec", &self.container(number)]).args(self.chart.pre_stop()));
+        stop(&self.container(number));
+        self.chart.clear_volumes(&self.directory.path().join(Chart::pod(number)));
     }
 
     /// Kills the process of a pod.
@@ -182,6 +233,14 @@ impl Pods {
         Err(format!("{probe}: {status} {}", response.text().await.unwrap_or_default()))
     }
 
+    /// Returns the log of the node in a pod.
+    ///
+    /// # Panics
+    /// If Docker does not start.
+    pub fn log(&self, number: usize) -> String {
+        text(&Command::new("docker").args(["logs", &self.container(number)]).output().expect("Docker is installed"))
+    }
+
     /// Returns a client for each pod.
     pub fn clients(&self) -> &[Api] {
         &self.clients
@@ -205,11 +264,16 @@ impl Pods {
     fn container(&self, number: usize) -> String {
         format!("{}-{}", self.name, Chart::pod(number))
     }
+
+    fn sidecar(&self, number: usize) -> String {
+        format!("{}-sidecar", self.container(number))
+    }
 }
 
 impl Drop for Pods {
     fn drop(&mut self) {
-        let containers: Vec<String> = (0..PODS).map(|number| self.container(number)).collect();
+        let containers: Vec<String> =
+            (0..PODS).flat_map(|number| [self.container(number), self.sidecar(number)]).collect();
         if std::thread::panicking() {
             for container in &containers {
                 docker::keep_log(container, Command::new("docker").args(["logs", container]), self.directory.path());
@@ -219,6 +283,6 @@ impl Drop for Pods {
         }
         clean_up(Command::new("docker").args(["rm", "--force"]).args(&containers));
         clean_up(Command::new("docker").args(["network", "rm", &self.name]));
-        clean_up(Command::new("docker").args(["image", "rm", "--force", &self.image]));
+        clean_up(Command::new("docker").args(["image", "rm", "--force", &self.image, &self.copier_image]));
     }
 }

@@ -16,6 +16,9 @@
     {{- fail (printf "%s is %v: set it to one of %s" (first .) (index . 1) (slice . 2 | join ", ")) }}
   {{- end }}
 {{- end }}
+{{- if has .Values.certificates.secret (.Values.extraSecrets | default list) }}
+  {{- fail "extraSecrets contains certificates.secret, so every node could read the keys of the others: list the files in certificates.files" }}
+{{- end }}
 {{- if and (.Values.backup).size (.Values.backup).volume }}
   {{- fail "backup.size and backup.volume are both set: set only one" }}
 {{- end }}
@@ -34,9 +37,9 @@
   {{- include "muster.checkClaims" (dict "root" . "current" $set.spec.volumeClaimTemplates) }}
 {{- end }}
 {{- include "muster.checkPods" (dict "root" . "count" (max (len .Values.nodes) (($set.spec).replicas | default 0))) }}
-{{- range append (.Values.extraSecrets | default list) .Values.certificates.secret }}
+{{- range .Values.extraSecrets }}
   {{- if hasKey ((lookup "v1" "Secret" $.Release.Namespace .).data | default dict) "ca.key" }}
-    {{- fail (printf "the Secret %s contains ca.key, which every pod could read: store this key elsewhere" .) }}
+    {{- fail (printf "the Secret %s contains ca.key, which every node could read: store this key elsewhere" .) }}
   {{- end }}
 {{- end }}
 {{- end }}

@@ -37,12 +37,6 @@ recipients = {{ .Values.backup.recipients | default list | toJson }}
 {{- end }}
 {{- end }}
 
-{{/* muster.toml of one node, in which peer.pem and peer.key stand for the files of its pod. */}}
-{{- define "muster.nodeToml" -}}
-{{- $files := printf "${1}%s-%d.${2}" .root.Release.Name .ordinal -}}
-{{ regexReplaceAll `(= *["'](?:/etc/muster/)?)peer\.((?:pem|key)["'])` (include "muster.toml" .) $files }}
-{{- end }}
-
 {{/* muster.toml of one node. TOML reads strings in JSON format. */}}
 {{- define "muster.toml" -}}
 {{- $root := .root -}}

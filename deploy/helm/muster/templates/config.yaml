@@ -6,12 +6,8 @@ metadata:
 stringData:
 {{- range $ordinal, $node := .Values.nodes }}
   {{ $.Release.Name }}-{{ $ordinal }}.toml: |
-    {{- include "muster.nodeToml" (dict "root" $ "node" $node "ordinal" $ordinal) | nindent 4 }}
+    {{- include "muster.toml" (dict "root" $ "node" $node "ordinal" $ordinal) | nindent 4 }}
 {{- end }}
-  # Default file of `muster health` and `muster notify test`, which need only settings that all nodes share. The stop hook cannot
-  # name the file of its pod, because Kubernetes expands no variables in a hook.
-  muster.toml: |
-    {{- include "muster.nodeToml" (dict "root" $ "node" (first .Values.nodes) "ordinal" 0) | nindent 4 }}
 
 {{- /* Pods of chart 0.2.0 lose their files if their Secret changes. It stays as it is while one of them exists. */}}
 {{- $name := printf "%s-config" .Release.Name }}

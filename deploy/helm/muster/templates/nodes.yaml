@@ -1,3 +1,38 @@
+{{/* Security context of each container. */}}
+{{- define "muster.containerSecurity" -}}
+allowPrivilegeEscalation: false
+readOnlyRootFilesystem: true
+capabilities: { drop: [ALL] }
+{{- end }}
+
+{{/*
+Container that copies the files of its pod from the Secrets. The node cannot mount only these files itself: all pods have the same
+volumes, and a subPath stays on the directory that the kubelet deletes when a Secret changes. The image of muster has no shell.
+*/}}
+{{- define "muster.copier" -}}
+{{- $values := .root.Values -}}
+{{- $resources := dict "cpu" "50m" "memory" "32Mi" -}}
+image: {{ ($values.copier).image | default "docker.io/library/busybox:1.37.0" | quote }}
+imagePullPolicy: IfNotPresent
+command:
+  - sh
+  - -c
+  - | {{- regexReplaceAll `(?m)^ *(#.*)?\n` (.root.Files.Get "copy-files.sh" | replace "\r" "") "" | trim | nindent 4 }}
+  - copy-files.sh
+args: {{ concat (list .mode "/secrets" "/files" "$(POD_NAME)") ($values.certificates.files | default list) | toStrings | toJson }}
+env:
+  - name: POD_NAME
+    valueFrom: { fieldRef: { fieldPath: metadata.name } }
+securityContext: {{- include "muster.containerSecurity" . | nindent 2 }}
+resources: {{ ($values.copier).resources | default (dict "requests" $resources "limits" $resources) | toJson }}
+volumeMounts:
+  - { name: files, mountPath: /files }
+  - { name: secrets, mountPath: /secrets/nodes, readOnly: true }
+  {{- if $values.extraSecrets }}
+  - { name: extra-secrets, mountPath: /secrets/extra, readOnly: true }
+  {{- end }}
+{{- end }}
+
 {{/* Specification of the pods. Each change of it restarts all nodes, so it must not depend on `nodes`. */}}
 {{- define "muster.pod" -}}
 automountServiceAccountToken: false
@@ -38,22 +73,19 @@ nodeSelector: {{- toYaml . | nindent 2 }}
 {{- with .Values.tolerations }}
 tolerations: {{- toYaml . | nindent 2 }}
 {{- end }}
+initContainers:
+  - name: copy-files
+    {{- include "muster.copier" (dict "root" . "mode" "once") | nindent 4 }}
 containers:
   - name: muster
     image: "{{ required "set image.repository: the place of the image that `make image` built" .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
     imagePullPolicy: {{ .Values.image.pullPolicy }}
-    args: [serve, --config, "/etc/muster/$(POD_NAME).toml"]
+    args: [serve, --config, /etc/muster/muster.toml]
     # Before a node stops, the agents of the one that restarted before it are connected again.
     lifecycle:
       preStop:
         exec: { command: [muster, health, --await-agents, 3m] }
-    env:
-      - name: POD_NAME
-        valueFrom: { fieldRef: { fieldPath: metadata.name } }
-    securityContext:
-      allowPrivilegeEscalation: false
-      readOnlyRootFilesystem: true
-      capabilities: { drop: [ALL] }
+    securityContext: {{- include "muster.containerSecurity" . | nindent 6 }}
     ports:
       - { name: agents-tcp, containerPort: 1514, protocol: TCP }
       - { name: agents-udp, containerPort: 1514, protocol: UDP }
@@ -82,23 +114,34 @@ containers:
     resources: {{- toYaml .Values.resources | nindent 6 }}
     volumeMounts:
       - { name: data, mountPath: /var/lib/muster }
-      # No subPath: it would stay on the directory that the kubelet deletes when a Secret changes.
       - { name: files, mountPath: /etc/muster, readOnly: true }
       {{- if include "muster.hasBackups" . }}
       - { name: backups, mountPath: /var/backups }
       {{- end }}
+  # A sidecar among the init containers would need Kubernetes 1.29. This one stops before the node, and the files stay.
+  - name: update-files
+    {{- include "muster.copier" (dict "root" . "mode" "watch") | nindent 4 }}
 volumes:
+  # In memory, so that no key reaches the disk of the machine.
   - name: files
+    emptyDir: { medium: Memory }
+  - name: secrets
     projected:
-      # The files belong to root and the fsGroup. A node warns about a key that other users can read.
       defaultMode: 0440
-      # No list of files: it would change with `nodes`. If two Secrets have the same file, the later one wins.
+      # No list of files: it would change with `nodes`.
       sources:
-        {{- range .Values.extraSecrets }}
-        - secret: { name: {{ . | quote }} }
-        {{- end }}
         - secret: { name: {{ .Values.certificates.secret | quote }} }
         - secret: { name: {{ .Release.Name }}-settings }
+  {{- with .Values.extraSecrets }}
+  - name: extra-secrets
+    projected:
+      defaultMode: 0440
+      # If two Secrets have the same file, the later one wins.
+      sources:
+        {{- range . }}
+        - secret: { name: {{ . | quote }} }
+        {{- end }}
+  {{- end }}
   {{- with (.Values.backup).volume }}
   - name: backups
     {{- toYaml . | nindent 4 }}
@@ -158,5 +201,6 @@ spec:
       labels: {{- include "muster.selector" . | nindent 8 }}
       annotations:
         checksum/config: {{ include "muster.checksum" . }}
+        kubectl.kubernetes.io/default-container: muster
     spec: {{- include "muster.pod" . | nindent 6 }}
   volumeClaimTemplates: {{- include "muster.claims" . | trim | nindent 4 }}

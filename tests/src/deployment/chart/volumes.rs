@@ -6,6 +6,8 @@ use std::os::unix::fs::{PermissionsExt as _, chown, symlink};
 use std::path::Path;
 use std::process::Command;
 
+use serde_json::Value;
+
 use super::{Chart, items, number, string};
 use crate::machine::commands::run;
 
@@ -52,12 +54,23 @@ impl Chart {
     /// If this process is not root, or a secret has no such key.
     pub(crate) fn create_volumes(&self, secrets: &Path, directory: &Path) {
         let group = number(&self.pod_spec()["securityContext"]["fsGroup"]);
-        for claim in items(&self.stateful_set()["volumeClaimTemplates"]) {
-            let volume = directory.join(string(&claim["metadata"]["name"]));
+        let claims = items(&self.stateful_set()["volumeClaimTemplates"]).map(|claim| &claim["metadata"]);
+        for volume in claims.chain(self.volumes("emptyDir")) {
+            let volume = directory.join(string(&volume["name"]));
             fs::create_dir_all(&volume).expect("the directory is writable");
             set_owner(&volume, group, VOLUME_MODE);
         }
         self.project_secrets(secrets, directory);
+    }
+
+    /// Deletes the files that Kubernetes deletes with a pod.
+    ///
+    /// # Panics
+    /// If the pod has no volumes in `directory`.
+    pub(crate) fn clear_volumes(&self, directory: &Path) {
+        for volume in self.volumes("emptyDir") {
+            fs::remove_dir_all(directory.join(string(&volume["name"]))).expect("the directory is writable");
+        }
     }
 
     /// Writes the files of the secrets into the volumes of a pod, as the kubelet does: into a new directory, to which
@@ -67,7 +80,7 @@ impl Chart {
     /// If this process is not root, or a secret is missing.
     pub(crate) fn project_secrets(&self, secrets: &Path, directory: &Path) {
         let group = number(&self.pod_spec()["securityContext"]["fsGroup"]);
-        for volume in items(&self.pod_spec()["volumes"]) {
+        for volume in self.volumes("projected") {
             let (root, projected) = (directory.join(string(&volume["name"])), &volume["projected"]);
             let version = format!("..{:08x}", rand::random::<u32>());
             fs::create_dir_all(root.join(&version)).expect("the directory is writable");
@@ -93,6 +106,10 @@ impl Chart {
                 fs::remove_dir_all(root.join(previous)).expect("the directory is writable");
             }
         }
+    }
+
+    fn volumes(&self, kind: &str) -> impl Iterator<Item = &Value> {
+        items(&self.pod_spec()["volumes"]).filter(move |volume| volume[kind].is_object())
     }
 }
 

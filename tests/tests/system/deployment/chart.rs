@@ -1,5 +1,6 @@
 //! The Helm chart in `deploy/helm/muster`.
 
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -30,6 +31,30 @@ async fn until_agents_connected(pods: &Pods) {
     .await;
 }
 
+/// Waits until each node has the key that the secret has for it. Its only other key is that of the server.
+async fn until_only_own_keys(pods: &Pods) {
+    let expected = ["/etc/muster/peer.key", "/etc/muster/server.key"].map(Path::new);
+    for number in 0..3 {
+        until("the node has only its own keys", DEADLINE, async || {
+            let keys = pods.readable_keys(number);
+            let is_right = keys.keys().eq(expected) && keys[expected[0]] == pods.key(number);
+            if is_right { Ok(()) } else { Err(format!("node {number} has other keys in {:?}", keys.keys())) }
+        })
+        .await;
+    }
+}
+
+/// Waits until the log of each node has a line with all of these texts.
+async fn until_logged(pods: &Pods, texts: &[&str]) {
+    for number in 0..3 {
+        until("the log has the line", DEADLINE, async || {
+            let has_line = pods.log(number).lines().any(|line| texts.iter().all(|text| line.contains(text)));
+            if has_line { Ok(()) } else { Err(format!("node {number} has not logged {texts:?}")) }
+        })
+        .await;
+    }
+}
+
 mod slow {
     mod needs_docker_helm_and_root {
         use super::super::*;
@@ -41,6 +66,7 @@ mod slow {
             for number in 0..3 {
                 until_up(&pods, number).await;
             }
+            until_only_own_keys(&pods).await;
             let enroller = Enroller::new(pods.addresses(1515)).with_password(Some(PASSWORD.to_owned()));
             let identities = enroll_with(&enroller, "agent", AGENTS).await;
             let names: Vec<String> = identities.iter().map(|identity| identity.name.to_string()).collect();
@@ -62,13 +88,23 @@ mod slow {
             }
 
             // A changed secret reaches the running nodes. The hook below still finds its configuration.
-            pods.replace_server_certificate(PROGRAM);
+            pods.replace_certificates(PROGRAM);
+            until_only_own_keys(&pods).await;
             for (number, client) in pods.clients().iter().enumerate() {
                 until("the node has the new certificate and a backup", DEADLINE, async || {
                     client.get("/agents?limit=1").await.map_err(|error| format!("{error:?}"))?;
                     if pods.has_backup(number) { Ok(()) } else { Err("the volume has no backup".to_owned()) }
                 })
                 .await;
+            }
+            until_logged(&pods, &["certificate reloaded", "peers"]).await;
+
+            // A restart by the API reads the changed files in the same container.
+            let response = pods.clients()[0].put("/cluster/restart").await.expect("the node responds");
+            assert_eq!(response.status, 202, "{response:?}");
+            until_logged(&pods, &["restarting the process"]).await;
+            for number in 0..3 {
+                until_up(&pods, number).await;
             }
 
             // The hook waits until the agents of the killed pods, and later those of the restarted one, are connected again.
