@@ -203,7 +203,7 @@ impl Config {
         let raw: RawConfig = toml::from_str(text).map_err(|error| ConfigError::Syntax {
             path: path.to_owned(),
             line: line_of(text, error.span().map_or(0, |span| span.start)),
-            message: error.message().replace('\n', ", "),
+            message: without_value(error.message()).replace('\n', ", "),
         })?;
         raw.validate(path.parent().unwrap_or(Path::new("")))
     }
@@ -217,6 +217,14 @@ impl Config {
     pub fn effective_line(&self) -> String {
         serde_json::to_string(&self.effective).expect("the configuration has text keys only")
     }
+}
+
+/// Removes the value from a message about a wrong type. It may be a password or a key, and the message reaches the log.
+fn without_value(message: &str) -> String {
+    let parts = message.strip_prefix("invalid type: ").and_then(|rest| rest.rsplit_once(", expected "));
+    let Some((found, expected)) = parts else { return message.to_owned() };
+    let kind = found.split(['"', '`']).next().unwrap_or_default().trim_end();
+    format!("invalid type: {kind}, expected {expected}")
 }
 
 fn line_of(text: &str, position: usize) -> usize {

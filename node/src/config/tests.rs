@@ -152,6 +152,18 @@ fn a_missing_key_is_named() {
 }
 
 #[test]
+fn a_value_of_the_wrong_type_is_not_shown() {
+    for (more, end) in [
+        ("[backup]\nrecipients = \"AGE-SECRET-KEY-1, expected X\"", "invalid type: string, expected a sequence"),
+        ("[backup]\nrecipients = 83749261", "invalid type: integer, expected a sequence"),
+        ("[backup]\nrecipients = [[\"x\"]]", "invalid type: sequence, expected a string"),
+    ] {
+        let message = error(more);
+        assert!(message.contains(": line ") && message.ends_with(end), "{more}: {message}");
+    }
+}
+
+#[test]
 fn conflicting_keys_are_named_with_their_values() {
     for (more, keys) in [
         ("[raft]\nheartbeat = \"1s\"", ["raft.heartbeat = 2500ms", "raft.election_min = 300ms"]),
