@@ -5,6 +5,7 @@ use clap::{ArgGroup, Args, Subcommand};
 use muster_api::wazuh::security::{
     ChangeRule, ChangedRule, CreateRule, LinkRules, ListRules, NewRule, RemoveRules, Rule, UnlinkRules,
 };
+use muster_wazuh::role_rule::is_readable_rule;
 use serde_json::{Map, Value};
 
 use super::directory::{Directory, find, read_all};
@@ -116,6 +117,7 @@ async fn create(args: &CreateArgs) -> anyhow::Result<()> {
     let request = CreateRule::request(&NewRule { name: args.name.clone(), rule: args.rule.clone() });
     let id = objects::create(&mut client, request, |mapping| mapping.id).await?;
     link(&mut client, id, &roles, &[]).await.context("the mapping was created, but lacks roles")?;
+    warn_if_invalid(&args.rule);
     report(&args.common, "created", id, &args.name)
 }
 
@@ -135,7 +137,15 @@ async fn change(args: &ChangeArgs) -> anyhow::Result<()> {
         items::affected(client.send_once(request).await?)?;
     }
     link(&mut client, id, &wanted, &present).await?;
+    args.rule.iter().for_each(warn_if_invalid);
     report(&args.common, "changed", id, args.name.as_ref().unwrap_or(&args.mapping))
+}
+
+/// The API accepts any object as a rule, as Wazuh does.
+fn warn_if_invalid(rule: &Conditions) {
+    if !is_readable_rule(rule) {
+        eprintln!("warning: the rule is not valid, so it never matches: check its keys, such as MATCH and FIND");
+    }
 }
 
 /// Adds the wanted roles that a mapping lacks.

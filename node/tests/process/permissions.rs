@@ -40,7 +40,11 @@ fn a_user_gets_the_permissions_of_its_roles_in_their_order() {
 
     let role = user.json("roles rename maker builder")["id"].clone();
     user.json(r#"role-mappings create ops --rule {"FIND":{"team":"ops"}} --role readonly"#);
-    user.json(r#"role-mappings change ops --rule {"FIND":{"team":"dev"}} --role builder"#);
+    let misspelt = user.error(r#"role-mappings change ops --rule {"FNID":{"team":"dev"}}"#, 0);
+    assert!(misspelt.contains("warning: the rule is not valid"), "{misspelt}");
+    assert!(
+        !user.error(r#"role-mappings change ops --rule {"FIND":{"team":"dev"}} --role builder"#, 0).contains("rule")
+    );
     let mapping = named(&user, "role-mappings", "ops");
     assert_eq!((&mapping["roles"], &mapping["rule"]["FIND"]["team"]), (&json!([role]), &json!("dev")));
     user.json("users run-as alice on");
