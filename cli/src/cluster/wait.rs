@@ -71,7 +71,7 @@ async fn until_complete(
             left.retain(|node| only.is_none_or(|only| *node == only.to_string()));
             let left = left.join(", ");
             let cause = missing.as_ref().map(|missing| format!("{missing}; ")).unwrap_or_default();
-            ensure!(left.is_empty(), "not restarted: node {left}; {cause}the log of the leader has the reason");
+            ensure!(left.is_empty(), "not restarted: node {left}; {cause}its log or that of the leader has the reason");
         }
         if let Some(missing) = missing {
             complete_since = None;
