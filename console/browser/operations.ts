@@ -13,14 +13,16 @@ async function search(page: Page, text: string, first: string): Promise<void> {
 }
 
 async function usePalette(page: Page): Promise<void> {
-    const opens = (address: string) => page.until(address, `location.hash === "${address}" && !document.querySelector("dialog[open]")`);
+    // The address changes before the page does.
+    const opens = (address: string, title: string) =>
+        page.until(address, `location.hash === "${address}" && document.title.startsWith("${title}") && !document.querySelector("dialog[open]")`);
     await search(page, "001", "web");
     await checkLook(page, "palette");
     await page.key("Enter");
-    await opens("#/agents/001");
+    await opens("#/agents/001", "001");
     await search(page, "DEFAU", "default");
     await page.key("Enter");
-    await opens("#/groups/default");
+    await opens("#/groups/default", "default");
     await search(page, "restart default", "Restart group default");
     await page.key("Enter");
     await page.until("Cancel at the edge, where the action cannot push it away", `(() => {
@@ -31,11 +33,19 @@ async function usePalette(page: Page): Promise<void> {
     await search(page, "", "Overview");
     await page.key("ArrowDown");
     await page.key("Enter");
-    await opens("#/agents");
+    await opens("#/agents", "Agents");
     await search(page, "rebal", "Rebalance agents");
     await page.key("Enter");
     await page.click("button", "Rebalance");
     await page.sees("move some of them to the others");
+}
+
+/** The key arrives after the address has changed, and before the browser reports this. */
+async function openPaletteEarly(page: Page): Promise<void> {
+    await page.evaluate(`(location.hash = "#/commands", dispatchEvent(new KeyboardEvent("keydown", { key: "k", ctrlKey: true })))`);
+    await page.until("the palette on the next page", `document.title.startsWith("Commands") && document.querySelector("dialog.palette[open]") !== null`);
+    await page.evaluate("history.back()");
+    await page.until("the former page without the palette", `!document.title.startsWith("Commands") && !document.querySelector("dialog[open]")`);
 }
 
 async function usePhone(page: Page): Promise<void> {
@@ -103,6 +113,7 @@ async function replaceKeyAndNode(page: Page): Promise<void> {
 
 journey(async (page) => {
     await page.logIn(variable("NODES").split(" ")[0], "wazuh", variable("PASSWORD"));
+    await openPaletteEarly(page);
     await usePalette(page);
     await usePhone(page);
     if (page.errors.length > 0) throw new Error(`errors in the browser:\n${page.errors.join("\n")}`);

@@ -29,11 +29,12 @@ interface State {
     /** Name of the user, also after the login has expired. */
     user: string;
     isExpired: boolean;
-    hasPalette: boolean;
+    /** Address at which the palette was opened. `null` while it is closed. */
+    paletteAt: string | null;
 }
 
 export class Shell extends Component<{}, State> {
-    state: State = { route: parseRoute(location.hash), visit: 0, user: session.value?.user ?? "", isExpired: false, hasPalette: false };
+    state: State = { route: parseRoute(location.hash), visit: 0, user: session.value?.user ?? "", isExpired: false, paletteAt: null };
 
     componentDidMount(): void {
         window.addEventListener("hashchange", () => this.open());
@@ -51,14 +52,16 @@ export class Shell extends Component<{}, State> {
     private togglePalette(event: KeyboardEvent): void {
         if (!(event.ctrlKey || event.metaKey) || event.altKey || event.shiftKey || event.key.toLowerCase() !== "k" || !session.value) return;
         event.preventDefault();
-        if (!document.querySelector("dialog[open]:not(.palette)")) this.setState({ hasPalette: !this.state.hasPalette });
+        if (!document.querySelector("dialog[open]:not(.palette)")) this.setState({ paletteAt: this.state.paletteAt === null ? location.hash : null });
     }
 
     private open(): void {
         const route = parseRoute(location.hash);
         const isOther = route.path.join("/") !== this.state.route.path.join("/");
         const position = leave();
-        this.setState({ route, visit: this.state.visit + 1, hasPalette: false }, () => {
+        // A key can overtake the event of the new address. A palette that it opened stays.
+        const paletteAt = this.state.paletteAt === location.hash ? location.hash : null;
+        this.setState({ route, visit: this.state.visit + 1, paletteAt }, () => {
             if (!isOther) return;
             // Screen readers continue at the new page.
             if (!focusField()) document.getElementById("main")?.focus();
@@ -67,7 +70,7 @@ export class Shell extends Component<{}, State> {
     }
 
     render(): JSX.Element {
-        const { route, visit, user, isExpired, hasPalette } = this.state;
+        const { route, visit, user, isExpired, paletteAt } = this.state;
         if (!user) return <div class="shell outside"><Banner /><LoginPage /></div>;
         const found = findPage(route.path);
         document.title = `${found?.name || found?.page.title || "Not found"} · muster`;
@@ -75,7 +78,7 @@ export class Shell extends Component<{}, State> {
         return (
             <div class="shell">
                 <a class="skip" href="#main" onClick={skip}>Skip to the content</a>
-                <Navigation user={user} current={current} openPalette={() => this.setState({ hasPalette: true })} />
+                <Navigation user={user} current={current} openPalette={() => this.setState({ paletteAt: location.hash })} />
                 <div class="content">
                     {isExpired ? <div /> : <Banner />}
                     <main id="main" tabIndex={-1}>
@@ -84,7 +87,7 @@ export class Shell extends Component<{}, State> {
                     </main>
                 </div>
                 <Notices />
-                <div>{hasPalette ? <Palette close={() => this.setState({ hasPalette: false })} /> : null}</div>
+                <div>{paletteAt === null ? null : <Palette close={() => this.setState({ paletteAt: null })} />}</div>
                 <div><ConfirmationHost key={user} /></div>
                 {isExpired ? <Dialog title="Your login has ended. Log in to continue."><Banner /><LoginForm user={user} /></Dialog> : null}
             </div>
