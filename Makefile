@@ -68,7 +68,7 @@ seeds: ## Runs simulated clusters with random faults for FOR (3600) seconds, wit
 		cargo test --locked --package muster-raft --package muster-features --lib -- --nocapture simulation::slow::
 
 # tools/bench lists the variables.
-bench: ## Measures speed and size against the targets, etcd and commit d365d96. BENCH_ONLY=targets selects the main figures, BENCH=quick checks that it runs.
+bench: ## Measures speed and size against the targets, etcd and the last release. BENCH_ONLY=targets selects the main figures, BENCH=quick checks that it runs.
 	@tools/install-prerequisites
 	tools/bench
 

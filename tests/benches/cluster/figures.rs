@@ -58,7 +58,7 @@ struct Figure {
     count: usize,
     values: Values,
     aim: Aim,
-    /// The same value with commit d365d96.
+    /// The same value with the last release.
     previous: Option<f64>,
 }
 
@@ -97,7 +97,7 @@ impl Table {
         self.compared(what, count, value, None, aim);
     }
 
-    /// Adds a value, with its ratio to that of commit d365d96 if this was measured.
+    /// Adds a value, with its ratio to that of the last release if this was measured.
     pub(crate) fn compared(
         &mut self,
         what: impl Into<String>,
@@ -166,7 +166,12 @@ impl fmt::Display for Figure {
         };
         match (&self.values, self.previous) {
             (Values::One(value), Some(previous)) => {
-                write!(f, "{verdict:<7}  {:.2} times d365d96, which has {}", value / previous, number(previous))
+                write!(
+                    f,
+                    "{verdict:<7}  {:.2} times the last release, which has {}",
+                    value / previous,
+                    number(previous)
+                )
             }
             _ => f.write_str(verdict),
         }

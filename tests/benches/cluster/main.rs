@@ -1,4 +1,4 @@
-//! Performance of node processes on this machine, compared with targets, with etcd and with commit d365d96.
+//! Performance of node processes on this machine, compared with targets, with etcd and with the last release.
 //!
 //! Run it with `make bench`; `tools/bench` lists the variables. `BENCH_ONLY` selects parts by their names in [`measure`].
 //!

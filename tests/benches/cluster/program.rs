@@ -4,6 +4,7 @@ use std::env;
 use std::path::PathBuf;
 
 use muster_control::FeatureLevel;
+use muster_tests::RELEASED_LEVEL;
 
 /// The measured program. It becomes the one in `BENCH_PROGRAM`, if this variable is set.
 pub(crate) const PROGRAM: &str = env!("CARGO_BIN_EXE_muster-under-test");
@@ -23,19 +24,14 @@ impl Program {
         Self { name: "muster", path: PROGRAM.into(), level: FeatureLevel::NEWEST }
     }
 
-    /// Returns the measured program, and then commit d365d96 if its build is known.
+    /// Returns the measured program, and then the last release if its build is known.
     pub(crate) fn all() -> Vec<Self> {
         [Self::current()].into_iter().chain(Self::previous()).collect()
     }
 
-    /// Returns whether this is the measured program.
-    pub(crate) fn is_current(&self) -> bool {
-        self.name == Self::current().name
-    }
-
-    /// Returns commit d365d96, if `MUSTER_PREVIOUS` has the path of its build.
+    /// Returns the last release, if `MUSTER_PREVIOUS` has the path of its build.
     pub(crate) fn previous() -> Option<Self> {
         let path = env::var_os("MUSTER_PREVIOUS").filter(|path| !path.is_empty())?;
-        Some(Self { name: "d365d96", path: path.into(), level: FeatureLevel::FLEET_MAINTENANCE })
+        Some(Self { name: "the last release", path: path.into(), level: RELEASED_LEVEL })
     }
 }

@@ -47,7 +47,7 @@ impl Site {
         Self::of(&Program::current(), Settings::new()).await
     }
 
-    /// Starts a cluster of this program, with further settings. Commit d365d96 refuses keys that it does not know.
+    /// Starts a cluster of this program, with further settings. The last release refuses keys that it does not know.
     ///
     /// # Errors
     /// If the login fails.

@@ -1,5 +1,5 @@
 //! The parts that `docs/reference/performance.md` reports. Each starts its own clusters, and compares the program with
-//! commit d365d96 if its build is known.
+//! the last release if its build is known.
 
 pub(crate) mod comparison;
 mod etcd;

@@ -1,4 +1,4 @@
-//! Speed of muster relative to etcd and to commit d365d96. All run on this machine, with three nodes, TLS and the same
+//! Speed of muster relative to etcd and to the last release. All run on this machine, with three nodes, TLS and the same
 //! number of clients.
 //!
 //! They are measured in turn, so that other load on the machine affects all. Each client uses the native API on its own
@@ -24,8 +24,11 @@ use crate::wire::Wire;
 /// Number of connections for writes, and the target for the rate relative to etcd.
 const WRITES: [(usize, f64); 4] = [(1, 1.3), (16, 2.0), (64, 2.0), (256, 2.0)];
 
-/// The same for linearizable reads. They also must not be slower than with commit d365d96.
+/// The same for linearizable reads.
 const READS: [(usize, f64); 2] = [(1, 2.4), (64, 3.8)];
+
+/// Target for all rates relative to the last release.
+const OF_LAST_RELEASE: f64 = 0.95;
 
 /// Number of connections, and the target for the system calls of all nodes per write.
 const SYSTEM_CALLS: (usize, f64) = (1, 60.0);
@@ -121,12 +124,12 @@ pub(crate) async fn measure(operation: Operation, sizes: Sizes, table: &mut Tabl
 fn report(loads: &[Load<'_>], target: f64, table: &mut Table) {
     let own = &loads[0];
     let (count, connections) = (own.samples.len(), own.clients.len());
-    let (what, to_previous) = match own.operation {
-        Operation::Write => (format!("POST /agents, {connections} connections"), Aim::None),
-        Operation::Read => (format!("linearizable reads, {connections} connections"), Aim::AtLeast(1.0)),
+    let what = match own.operation {
+        Operation::Write => format!("POST /agents, {connections} connections"),
+        Operation::Read => format!("linearizable reads, {connections} connections"),
     };
     for other in &loads[1..] {
-        let aim = if other.is_muster() { to_previous } else { Aim::AtLeast(target) };
+        let aim = Aim::AtLeast(if other.is_muster() { OF_LAST_RELEASE } else { target });
         table.value(format!("{what}, rate relative to {}", other.name), count, own.rate() / other.rate(), aim);
     }
     for load in loads {

@@ -24,9 +24,9 @@ const BYTES: usize = 300;
 /// Number of agents that send events.
 const SENDERS: usize = 500;
 
-/// Events in one packet, events per second, and the target for the CPU time relative to commit d365d96. That commit needs
-/// 0.7 and 0.44 times the CPU time of wazuh-remoted 4.14.7, so the targets stand for 0.5 and 0.33 times.
-const LOADS: [(usize, u32, f64); 2] = [(1, 5_000, 0.71), (16, 30_000, 0.75)];
+/// Events in one packet, events per second, and the target for the CPU time relative to the last release. That needs
+/// 0.51 and 0.38 times the CPU time of wazuh-remoted 4.14.7, so the targets stand for 0.5 and 0.33 times.
+const LOADS: [(usize, u32, f64); 2] = [(1, 5_000, 0.97), (16, 30_000, 0.86)];
 
 /// Distinct events of each agent: a multiple of the events in a packet. They are encrypted before the measurement, because
 /// encryption costs more than decryption. A node accepts a repeated event on a TCP connection.
@@ -85,7 +85,12 @@ pub(crate) async fn measure(sizes: Sizes, table: &mut Table) -> anyhow::Result<(
         let (what, previous) = (format!("events, {per_packet} per packet, {rate} per second"), micros.get(1).copied());
         table.compared(format!("{what}: CPU per event, in us"), events, micros[0], previous, Aim::None);
         if let Some(previous) = previous {
-            table.value(format!("{what}: CPU relative to d365d96"), events, micros[0] / previous, Aim::AtMost(target));
+            table.value(
+                format!("{what}: CPU relative to the last release"),
+                events,
+                micros[0] / previous,
+                Aim::AtMost(target),
+            );
         }
     }
     Ok(())
@@ -94,7 +99,7 @@ pub(crate) async fn measure(sizes: Sizes, table: &mut Table) -> anyhow::Result<(
 impl Host {
     async fn start(program: &Program, installation: &Installation, messages: &[Messages]) -> anyhow::Result<Self> {
         let manager = Manager::start(BYTES)?;
-        let site = Site::of(program, manager.settings(program)?).await?;
+        let site = Site::of(program, manager.settings()?).await?;
         installation.import(&site, 0).await?;
         let channel = site.channels().into_iter().next().context("there is no channel address")?;
         let mut agents = Vec::new();

@@ -14,8 +14,6 @@ use tokio::io::AsyncWriteExt;
 use tokio::net::UnixListener;
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::program::Program;
-
 /// Queues whose usage the analysis daemon reports.
 const QUEUES: [&str; 5] = ["others", "eventchannel", "processed", "alerts", "archives"];
 
@@ -51,18 +49,13 @@ impl Manager {
         Ok(Self { home, received, _statistics: AbortOnDropHandle::new(statistics), _directory: directory })
     }
 
-    /// Returns the settings of a node beside this manager. The spool is on by default. Commit d365d96 has neither the
-    /// spool nor the interfaces.
+    /// Returns the settings of a node beside this manager. The spool is on by default.
     ///
     /// # Errors
     /// If the path of the directory is not UTF-8.
-    pub(super) fn settings(&self, program: &Program) -> anyhow::Result<Settings> {
-        let (key, path) = if program.is_current() {
-            ("manager.home", self.home.path().to_owned())
-        } else {
-            ("events.socket", self.home.events_socket())
-        };
-        Ok(Settings::new().single().with(key, path.to_str().context("the temporary directory is not UTF-8")?))
+    pub(super) fn settings(&self) -> anyhow::Result<Settings> {
+        let home = self.home.path().to_str().context("the temporary directory is not UTF-8")?;
+        Ok(Settings::new().single().with("manager.home", home))
     }
 
     /// Returns the number of events so far.

@@ -17,9 +17,6 @@ use crate::site::Site;
 use crate::sizes::Sizes;
 use crate::wire::Wire;
 
-/// Agents in one import of commit d365d96. It refuses an import above 256 MiB, which is about 600,000 agents.
-const PREVIOUS_IMPORT: usize = 250_000;
-
 /// Delay between two writes of the second client.
 const WRITE_DELAY: Duration = Duration::from_millis(20);
 
@@ -55,18 +52,16 @@ const NEXT_CONTAINS: Row = ("the console's further searches, in ms", Aim::AtMost
 const FIRST_SEARCH: Row = ("first request with search=, in ms", Aim::AtMost(100.0));
 const NEXT_SEARCH: Row = ("further requests with search=, in ms", Aim::AtMost(100.0));
 
-/// Measures commit d365d96 first, so that each row of the program can be printed at once.
+/// Measures the last release first, so that each row of the program can be printed at once.
 ///
 /// # Errors
 /// If a request to the measured program fails.
 pub(crate) async fn measure(sizes: Sizes, table: &mut Table) -> anyhow::Result<()> {
     let (agents, mut previous) = (sizes.million, Vec::new());
-    if let Some(program) = Program::previous() {
-        let parts = agents.div_ceil(PREVIOUS_IMPORT);
-        table.missing("import of d365d96", format!("it refuses more than 256 MiB, so it imports {parts} parts"));
-        if let Err(error) = of_program(&program, sizes, &mut |(what, _), value| previous.push((what, value))).await {
-            table.missing(format!("{agents} agents with d365d96"), format!("{error:#}"));
-        }
+    if let Some(program) = Program::previous()
+        && let Err(error) = of_program(&program, sizes, &mut |(what, _), value| previous.push((what, value))).await
+    {
+        table.missing(format!("{agents} agents with {}", program.name), format!("{error:#}"));
     }
     let mut report = |(what, aim): Row, value| {
         let previous = previous.iter().find(|(name, _)| *name == what).map(|(_, value)| *value);
@@ -78,10 +73,7 @@ pub(crate) async fn measure(sizes: Sizes, table: &mut Table) -> anyhow::Result<(
 async fn of_program(program: &Program, sizes: Sizes, report: &mut impl FnMut(Row, f64)) -> anyhow::Result<()> {
     let agents = sizes.million;
     let mut site = Site::of(program, Settings::new().with_late_elections()).await?;
-    let part = if program.is_current() { agents } else { PREVIOUS_IMPORT };
-    let parts =
-        (1..=agents).step_by(part).map(|first| Installation::with_database(first..=agents.min(first + part - 1)));
-    let parts: Vec<Installation> = parts.collect::<anyhow::Result<_>>()?;
+    let installation = Installation::with_database(1..=agents)?;
     sleep(SETTLE).await;
     let idle = site.memory()?;
     let per_agent = |site: &Site, node: usize| anyhow::Ok((site.memory()?[node] - idle[node]) / agents as f64);
@@ -92,9 +84,7 @@ async fn of_program(program: &Program, sizes: Sizes, report: &mut impl FnMut(Row
     let is_over = Cell::new(false);
     let import = async {
         let began = Instant::now();
-        for part in &parts {
-            part.import(&site, leader).await?;
-        }
+        installation.import(&site, leader).await?;
         is_over.set(true);
         anyhow::Ok(began.elapsed())
     };
@@ -102,7 +92,7 @@ async fn of_program(program: &Program, sizes: Sizes, report: &mut impl FnMut(Row
     report(IMPORT, import.as_secs_f64());
     report(WAIT, wait.as_secs_f64());
     report(START_AFTER_IMPORT, restart(&mut site, restarted).await);
-    drop(parts);
+    drop(installation);
     sleep(SETTLE).await;
     report(MEMORY_AFTER_IMPORT, per_agent(&site, leader)?.max(per_agent(&site, follower)?));
     report(START, restart(&mut site, restarted).await);
@@ -119,9 +109,7 @@ async fn of_program(program: &Program, sizes: Sizes, report: &mut impl FnMut(Row
             format!("{PAGE}&{parameter}={}", name.split('.').next().unwrap_or_default())
         }
     };
-    // The console of d365d96 uses `search`.
-    let console = if program.is_current() { CONTAINS } else { "search" };
-    let (first, next) = time_lists(&mut wire, search(console), 1).await?;
+    let (first, next) = time_lists(&mut wire, search(CONTAINS), 1).await?;
     report(FIRST_CONTAINS, first);
     report(NEXT_CONTAINS, next);
     report(MEMORY_AFTER_SEARCH, per_agent(&site, restarted)?);
@@ -130,11 +118,8 @@ async fn of_program(program: &Program, sizes: Sizes, report: &mut impl FnMut(Row
     report(FIRST_SEARCH, first);
     report(NEXT_SEARCH, next);
 
-    // d365d96 takes a snapshot only after 256 MiB of log. These changes would need too long for that.
-    if program.is_current() {
-        fill_log(&site, restarted, sizes).await?;
-        report(START_WITH_LOG, restart(&mut site, restarted).await);
-    }
+    fill_log(&site, restarted, sizes).await?;
+    report(START_WITH_LOG, restart(&mut site, restarted).await);
     Ok(())
 }
 

@@ -6,8 +6,7 @@ use std::time::Duration;
 
 use muster_control::FeatureLevel;
 use muster_simulator::Agent;
-use muster_tests::identity_provider::IdentityProvider;
-use muster_tests::{Cluster, MachineLock, PASSWORD, QUICK, Settings, enroll, fleet_config, until};
+use muster_tests::{Cluster, MachineLock, PASSWORD, QUICK, RELEASED_LEVEL, Settings, enroll, fleet_config, until};
 use serde_json::json;
 use tokio::process::Command;
 
@@ -18,9 +17,6 @@ use crate::load::Writers;
 const DEADLINE: Duration = Duration::from_secs(60);
 
 const AGENTS: usize = 10;
-
-/// Newest feature level of the last release.
-const RELEASED: FeatureLevel = FeatureLevel::FLEET_MAINTENANCE;
 
 /// Returns the path of the last release, which `tools/previous` builds.
 pub(crate) fn previous() -> PathBuf {
@@ -88,16 +84,14 @@ mod needs_last_release {
         let previous = previous();
         let _lock = MachineLock::shared().await;
         let mut cluster = Cluster::start(&previous, Settings::new().with_group_files().with_late_elections()).await;
-        until_level(&cluster, RELEASED).await;
+        until_level(&cluster, RELEASED_LEVEL).await;
         let identities = enroll(&cluster, "agent", AGENTS).await;
         let names: Vec<_> = identities.iter().map(|identity| identity.name.to_string()).collect();
         let config = fleet_config(&cluster, QUICK);
         let agents: Vec<Agent> =
             identities.into_iter().map(|identity| Agent::start(config.clone(), identity, 0, None)).collect();
         let writers = Writers::start(&cluster, "while-versions-differ");
-        let has_new_level = RELEASED < FeatureLevel::NEWEST;
-        let provider = IdentityProvider::start().await;
-        cluster.configure(0, None, |settings| provider.configure(settings, ""));
+        let has_new_level = RELEASED_LEVEL < FeatureLevel::NEWEST;
         for number in 0..cluster.size() {
             restart_all(cluster.api((number + 1) % 3), &agents, None).await;
             cluster.node_mut(number).stop().await;
@@ -118,11 +112,6 @@ mod needs_last_release {
                 let records = audit(&cluster, 0, "audited").await;
                 assert_eq!(records.lines().count(), 1, "{records}");
                 assert_eq!(audit(&cluster, 1, "audited").await, records);
-                if RELEASED < FeatureLevel::V0_3 {
-                    let body = json!({"redirect_uri": "", "code": "", "code_verifier": ""});
-                    let login = cluster.api(0).post_without_token("/v1/login/sso/finish", body).await;
-                    assert_eq!(login.expect("the node responds").status, 409, "single sign-on waits for all nodes");
-                }
             }
             if number == 1 {
                 // The next leader has the previous version, the two voters have this one.
@@ -139,7 +128,7 @@ mod needs_last_release {
                     if outdated == expected { Ok(()) } else { Err(raft_status.to_string()) }
                 })
                 .await;
-                assert_eq!(level(&cluster, number).await, Ok(RELEASED.get().into()));
+                assert_eq!(level(&cluster, number).await, Ok(RELEASED_LEVEL.get().into()));
             }
         }
         until_level(&cluster, FeatureLevel::NEWEST).await;
