@@ -109,7 +109,7 @@ mod tests {
     fn a_member_is_found_by_id_or_name() {
         let node = |id: u64, name: &str| {
             json!({ "node_id": id, "peer_address": "a:1", "voter": true, "leader": false, "name": name,
-                    "address": "a", "version": "0.2.0", "generation": 1, "started_at": "2026-01-01T00:00:00Z" })
+                    "address": "a", "version": "0.3.0", "generation": 1, "started_at": "2026-01-01T00:00:00Z" })
         };
         let members: Vec<ClusterMember> = serde_json::from_value(json!([node(1, "3"), node(2, "berlin")])).unwrap();
         let id = |typed| member(&members, typed).map(|member| member.node_id).map_err(|error| error.to_string());

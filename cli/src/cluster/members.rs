@@ -107,7 +107,7 @@ the feature level stays 3 until all nodes are reachable and upgraded
 
     fn members(returning: u32, third: &str) -> Members {
         let common = r#""peer_address": "192.0.2.1:1516", "voter": true, "leader": false, "lag": 0,
-            "last_contact_ms": 40, "name": "node", "address": "192.0.2.1", "version": "0.2.0",
+            "last_contact_ms": 40, "name": "node", "address": "192.0.2.1", "version": "0.3.0",
             "started_at": "2026-01-01T00:00:00Z", "lease_until": "2026-01-01T00:00:00Z""#;
         let text = format!(
             r#"{{"set_at": 7, "leader": 1, "feature_level": 3, "changing": false, "returning_agents": {returning},

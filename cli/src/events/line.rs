@@ -140,9 +140,9 @@ mod tests {
             ("group", json!({ "name": "web", "count": 3 }), "group web: agents 3"),
             (
                 "node",
-                json!({ "node_id": 2, "name": "node-2", "version": "0.2.0", "lease_until": null,
+                json!({ "node_id": 2, "name": "node-2", "version": "0.3.0", "lease_until": null,
                     "address": "192.0.2.2", "generation": 1, "started_at": at }),
-                "node 2 node-2: does not run, or the others cannot reach it, version 0.2.0",
+                "node 2 node-2: does not run, or the others cannot reach it, version 0.3.0",
             ),
             (
                 "security",

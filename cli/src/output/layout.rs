@@ -156,7 +156,7 @@ ID   GROUPS             STATUS
 
     #[test]
     fn hidden_columns_are_counted_and_the_last_one_stays() {
-        let rows = [["2", "node-2", "192.0.2.2:1516", "voter", "0.2.0", "silent"]];
+        let rows = [["2", "node-2", "192.0.2.2:1516", "voter", "0.3.0", "silent"]];
         assert_eq!(table(&rows, 35), "2  node-2  192.0.2.2:1516  silent\n(--wide shows 2 more columns)\n");
     }
 

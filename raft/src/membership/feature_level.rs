@@ -132,7 +132,7 @@ mod tests {
             generation: Generation::new(1),
             lease: Millis::from_secs(10),
             address: ShortText::truncated("host"),
-            version: ShortText::truncated("0.2.0"),
+            version: ShortText::truncated("0.3.0"),
             system: None,
             responses: None,
             events: None,

@@ -9,7 +9,7 @@ stringData:
     {{- include "muster.toml" (dict "root" $ "node" $node "ordinal" $ordinal) | nindent 4 }}
 {{- end }}
 
-{{- /* Pods of chart 0.2.0 lose their files if their Secret changes. It stays as it is while one of them exists. */}}
+{{- /* Pods without copy containers lose their files if their Secret changes. It stays as it is while one of them exists. */}}
 {{- $name := printf "%s-config" .Release.Name }}
 {{- $isUsed := false }}
 {{- range $ordinal, $_ := .Values.nodes }}
