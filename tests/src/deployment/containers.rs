@@ -171,8 +171,8 @@ impl Containers {
     /// Replaces a node whose disk is lost by a node with another id, as in `docs/operations/runbook.md`.
     ///
     /// # Panics
-    /// If the cluster refuses the new node.
-    pub fn replace(&self, number: usize, old: u64, new: u64) {
+    /// If the cluster refuses the new node, or cannot reach it within 90 s.
+    pub async fn replace(&self, number: usize, old: u64, new: u64) {
         let (service, [old, new]) = (service(number), [old, new].map(|id| id.to_string()));
         self.compose(["rm", "--stop", "--force", &service]);
         run(Command::new("docker").args(["volume", "rm"]).arg(format!("{}_{service}", self.name)));
@@ -182,7 +182,18 @@ impl Containers {
         replacing.args(["cluster", "replace", "--old", &old, "--new", &new]);
         replacing.args(["--peer-address", &format!("{service}:1516"), "--ca", "secrets/server.pem"]);
         replacing.args(["--api", &format!("https://{}", self.port((number + 1) % 3, 55_000))]);
-        run(replacing.args(["--password-file", "secrets/password"]));
+        replacing.args(["--password-file", "secrets/password"]);
+        // Compose returns before the node listens, and a node that waits to be added has no API to probe.
+        until("the cluster reaches the new node", START, async || {
+            let output = replacing.output().expect("the program runs");
+            let message = text(&output);
+            if output.status.success() {
+                return Ok(());
+            }
+            assert!(message.contains("is not reachable at"), "{replacing:?}: {message}");
+            Err(message)
+        })
+        .await;
     }
 
     /// Returns the health status that the Docker engine reports for a node.

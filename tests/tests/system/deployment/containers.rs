@@ -93,7 +93,7 @@ mod slow {
             restart_all(containers.api(0), &agents, None).await;
 
             for (number, (old, new)) in (1..=3).zip(4..).enumerate() {
-                containers.replace(number, old, new);
+                containers.replace(number, old, new).await;
                 containers.node_ready(number).await;
             }
             restart_all(containers.api(0), &agents, None).await;
