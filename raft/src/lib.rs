@@ -22,6 +22,7 @@ mod fatal;
 mod golden;
 mod membership;
 mod node_rpc;
+mod opaque;
 mod peer;
 mod peer_service;
 mod proposer;

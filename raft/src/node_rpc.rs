@@ -20,6 +20,7 @@ use tokio_util::task::AbortOnDropHandle;
 
 use crate::counters::Counters;
 use crate::engine::monitor::RaftMonitor;
+use crate::opaque::Opaque;
 use crate::peer::Peers;
 use crate::proto;
 
@@ -96,8 +97,8 @@ pub trait NodeRpcHandler: Send + Sync + 'static {
 #[derive(Clone)]
 pub struct NodeRpc {
     topic: NodeRpcTopic,
-    monitor: RaftMonitor,
-    peers: Arc<Peers>,
+    monitor: Opaque<RaftMonitor>,
+    peers: Opaque<Arc<Peers>>,
     server: NodeRpcServer,
     in_flight: Arc<Semaphore>,
     counters: Arc<Counters>,
@@ -117,6 +118,7 @@ impl NodeRpc {
     ) -> Self {
         let in_flight = Arc::new(Semaphore::new(MAX_SENT));
         let (topic, runtime) = (NodeRpcTopic::Agents, Handle::current());
+        let (monitor, peers) = (Opaque::new(monitor), Opaque::new(peers));
         Self { topic, monitor, peers, server, in_flight, counters, runtime, stopping }
     }
 
@@ -159,15 +161,24 @@ impl NodeRpc {
             if node == self.monitor.me() {
                 return self.server.handle(self.topic as u32, request, deadline).await;
             }
-            let this = self.clone();
-            let task = self.runtime.spawn(async move { this.send(node, request, deadline).await });
-            AbortOnDropHandle::new(task).await.unwrap_or(Err(NodeRpcError::Stopped)) // the runtime ended
+            self.spawn_send(node, request, deadline).await.unwrap_or(Err(NodeRpcError::Stopped)) // the runtime ended
         };
         tokio::select! {
             biased;
             reply = reply => reply,
             () = self.stopping.cancelled() => Err(NodeRpcError::Stopped),
         }
+    }
+
+    /// This function is not async, so that only this crate compiles the task.
+    fn spawn_send(
+        &self,
+        node: NodeId,
+        request: Bytes,
+        deadline: Instant,
+    ) -> AbortOnDropHandle<Result<Bytes, NodeRpcError>> {
+        let this = self.clone();
+        AbortOnDropHandle::new(self.runtime.spawn(async move { this.send(node, request, deadline).await }))
     }
 
     async fn send(&self, node: NodeId, request: Bytes, deadline: Instant) -> Result<Bytes, NodeRpcError> {

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use futures_util::{Stream, StreamExt};
 use muster_control::{FeatureLevel, NodeId, NodeName};
 use openraft::async_runtime::WatchReceiver;
@@ -100,6 +101,70 @@ impl PeerService {
 fn respond(result: AppendResult, disk: &DiskSpace, guard: &RestoreGuard) -> Result<proto::AppendResponse, Status> {
     guard.check()?;
     Ok(proto::AppendResponse { positions: guard.positions(), ..append_response(result, disk.is_full()) })
+}
+
+/// The requests with streams. Inside the methods of an `async_trait`, the compiler needs many seconds to check them.
+impl PeerService {
+    fn append_stream(
+        &self,
+        request: Request<Streaming<proto::AppendRequest>>,
+    ) -> Result<ResponseStream<proto::AppendResponse>, Status> {
+        let caller = self.access.authorize_raft(&request)?;
+        let (store, guard) = (self.store_of(caller), self.access.guard.clone());
+        let mut is_first = true;
+        let decode = move |message: Result<proto::AppendRequest, Status>| {
+            // The leader sends a heartbeat if the stream ends without a response.
+            if std::mem::take(&mut is_first) && message.as_ref().is_ok_and(|first| guard.awaits_heartbeat(first)) {
+                return None;
+            }
+            decode_append(caller, store, &guard, message)
+        };
+        // The leader does not end this stream, so this node must do it before it can close its connections.
+        let requests = tokio_stream::StreamExt::map_while(request.into_inner(), decode)
+            .take_until(self.disconnecting.clone().cancelled_owned());
+        let (monitor, disk, guard) = (self.monitor.clone(), self.disk.clone(), self.access.guard.clone());
+        let responses = self.raft.stream_append(requests).map(move |result| {
+            let result = result.map_err(stopped)?;
+            if result.is_ok() {
+                monitor.leader_contact().heard_from(caller);
+            }
+            respond(result, &disk, &guard)
+        });
+        Ok(Box::pin(responses))
+    }
+
+    fn request_stream(
+        &self,
+        request: Request<Streaming<proto::PeerRequest>>,
+    ) -> Result<ResponseStream<proto::PeerResponse>, Status> {
+        fail::fail_point!("peer::requests", |_| Err(Status::unimplemented("injected")));
+        let caller = self.access.authorize_raft(&request)?;
+        let responses = self.requests.respond(caller, request.into_inner());
+        // The callers do not end these streams, so this node must do it before it can close its connections.
+        Ok(Box::pin(responses.take_until(self.disconnecting.clone().cancelled_owned())))
+    }
+
+    fn receive_and_install(
+        &self,
+        request: Request<Streaming<proto::SnapshotPart>>,
+    ) -> BoxFuture<'_, Result<proto::SnapshotResponse, Status>> {
+        Box::pin(async move {
+            let caller = self.access.authorize_raft(&request)?;
+            let Ok(_permit) = self.receiving.try_acquire() else {
+                return Err(Status::unavailable("another snapshot is being received"));
+            };
+            if self.disk.is_full() {
+                return Err(Status::unavailable("the disk is nearly full"));
+            }
+            let received = receive_snapshot(&self.snapshots, &self.fatal, request.into_inner()).await;
+            let (vote, snapshot) = received.inspect_err(|status| {
+                tracing::warn!(peer = %caller, %status, "receiving a snapshot failed");
+            })?;
+            let response = self.raft.install_full_snapshot(vote, snapshot).await.map_err(stopped)?;
+            self.access.guard.check()?;
+            Ok(proto::SnapshotResponse { vote: Some((&response.vote).into()) })
+        })
+    }
 }
 
 #[tonic::async_trait]
@@ -212,48 +277,14 @@ impl Peer for PeerService {
         &self,
         request: Request<Streaming<proto::AppendRequest>>,
     ) -> Result<Response<Self::AppendStream>, Status> {
-        let caller = self.access.authorize_raft(&request)?;
-        let (store, guard) = (self.store_of(caller), self.access.guard.clone());
-        let mut is_first = true;
-        let decode = move |message: Result<proto::AppendRequest, Status>| {
-            // The leader sends a heartbeat if the stream ends without a response.
-            if std::mem::take(&mut is_first) && message.as_ref().is_ok_and(|first| guard.awaits_heartbeat(first)) {
-                return None;
-            }
-            decode_append(caller, store, &guard, message)
-        };
-        // The leader does not end this stream, so this node must do it before it can close its connections.
-        let requests = tokio_stream::StreamExt::map_while(request.into_inner(), decode)
-            .take_until(self.disconnecting.clone().cancelled_owned());
-        let (monitor, disk, guard) = (self.monitor.clone(), self.disk.clone(), self.access.guard.clone());
-        let responses = self.raft.stream_append(requests).map(move |result| {
-            let result = result.map_err(stopped)?;
-            if result.is_ok() {
-                monitor.leader_contact().heard_from(caller);
-            }
-            respond(result, &disk, &guard)
-        });
-        Ok(Response::new(Box::pin(responses)))
+        self.append_stream(request).map(Response::new)
     }
 
     async fn install_snapshot(
         &self,
         request: Request<Streaming<proto::SnapshotPart>>,
     ) -> Result<Response<proto::SnapshotResponse>, Status> {
-        let caller = self.access.authorize_raft(&request)?;
-        let Ok(_permit) = self.receiving.try_acquire() else {
-            return Err(Status::unavailable("another snapshot is being received"));
-        };
-        if self.disk.is_full() {
-            return Err(Status::unavailable("the disk is nearly full"));
-        }
-        let received = receive_snapshot(&self.snapshots, &self.fatal, request.into_inner()).await;
-        let (vote, snapshot) = received.inspect_err(|status| {
-            tracing::warn!(peer = %caller, %status, "receiving a snapshot failed");
-        })?;
-        let response = self.raft.install_full_snapshot(vote, snapshot).await.map_err(stopped)?;
-        self.access.guard.check()?;
-        Ok(Response::new(proto::SnapshotResponse { vote: Some((&response.vote).into()) }))
+        self.receive_and_install(request).await.map(Response::new)
     }
 
     async fn propose(
@@ -270,11 +301,7 @@ impl Peer for PeerService {
         &self,
         request: Request<Streaming<proto::PeerRequest>>,
     ) -> Result<Response<Self::RequestsStream>, Status> {
-        fail::fail_point!("peer::requests", |_| Err(Status::unimplemented("injected")));
-        let caller = self.access.authorize_raft(&request)?;
-        let responses = self.requests.respond(caller, request.into_inner());
-        // The callers do not end these streams, so this node must do it before it can close its connections.
-        Ok(Response::new(Box::pin(responses.take_until(self.disconnecting.clone().cancelled_owned()))))
+        self.request_stream(request).map(Response::new)
     }
 
     async fn members(

@@ -13,6 +13,7 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use muster_control::{AgentId, Change, ChangeId, Event, Generation, LogIndex, NodeId, Timestamp};
 use tokio::runtime;
 use tokio::runtime::{Handle, Runtime};
@@ -25,6 +26,7 @@ use crate::counters::Counters;
 use crate::error::{Fatal, ProposeError, ReadError, StartError};
 use crate::membership::{Group, MembersChange, MembersError, MembersRequest};
 use crate::node_rpc::NodeRpc;
+use crate::opaque::Opaque;
 use crate::proposer::{Proposed, random_change_id};
 use crate::state_machine::change_feed::ChangeFeedReader;
 use crate::state_machine::notices::Notices;
@@ -49,7 +51,7 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 /// [`Replica::stop`] ends it in an orderly way. Dropping the last handle interrupts its work and blocks until its
 /// database is closed, which usually takes a few milliseconds.
 #[derive(Clone)]
-pub struct Replica(Arc<Inner>);
+pub struct Replica(Opaque<Inner>);
 
 struct Inner {
     parts: ReplicaParts,
@@ -131,7 +133,7 @@ impl Replica {
         let mut starting = Starting(Some(runtime));
         let started = spawn_start(&handle, config, stop).await;
         let parts = started.unwrap_or_else(|panic| Err(StartError::Consensus(panic.to_string())))?;
-        Ok(Self(Arc::new(Inner { parts, handle, runtime: Mutex::new(starting.0.take()) })))
+        Ok(Self(Opaque::new(Inner { parts, handle, runtime: Mutex::new(starting.0.take()) })))
     }
 
     /// Id of this node.
@@ -174,7 +176,9 @@ impl Replica {
     /// # Cancel safety
     /// As for [`Replica::propose`].
     pub async fn propose_as(&self, id: ChangeId, change: Change, deadline: Instant) -> Result<Proposed, ProposeError> {
-        Arc::clone(&self.0.parts.proposer).propose_to_the_end(id, change, deadline).await
+        // In a statement of its own, the borrow of the components is no part of the caller's future: see `Opaque`.
+        let proposing = Arc::clone(&self.0.parts.proposer).propose_to_the_end(id, change, deadline);
+        proposing.await
     }
 
     /// Returns a view that contains every change that any node reported as applied before this call.
@@ -189,11 +193,14 @@ impl Replica {
     ///
     /// # Errors
     /// At `deadline` at the latest.
-    pub async fn read_by(&self, deadline: Instant) -> Result<View, ReadError> {
-        let index = self.0.parts.reads.index(deadline).await?;
-        let view = self.view_at(index, deadline).await?;
-        self.0.parts.counters.reads_answered.increment();
-        Ok(view)
+    pub fn read_by(&self, deadline: Instant) -> BoxFuture<'_, Result<View, ReadError>> {
+        // The box hides the components from the caller's future: see `Opaque`.
+        Box::pin(async move {
+            let index = self.0.parts.reads.index(deadline).await?;
+            let view = self.view_at(index, deadline).await?;
+            self.0.parts.counters.reads_answered.increment();
+            Ok(view)
+        })
     }
 
     /// Returns the newest state that this node has applied. Other nodes may be ahead. Never waits.
@@ -222,15 +229,14 @@ impl Replica {
         if view.index >= index {
             return Ok(view);
         }
-        let parts = &self.0.parts;
-        let mut applied = parts.applied_state.applied();
+        let (mut applied, stopping) = (self.0.parts.applied_state.applied(), &self.0.parts.stopping);
         tokio::select! {
             reached = timeout_at(deadline, applied.wait_for(|applied| *applied >= index)) => match reached {
                 Ok(Ok(_)) => Ok(self.view()),
                 Ok(Err(_)) => Err(ReadError::Stopped),
                 Err(_) => Err(ReadError::NoQuorum),
             },
-            () = parts.stopping.cancelled() => Err(ReadError::Stopped),
+            () = stopping.cancelled() => Err(ReadError::Stopped),
         }
     }
 
@@ -294,9 +300,18 @@ impl Replica {
     }
 
     async fn request_members(&self, request: MembersRequest, deadline: Instant) -> Result<Group, MembersError> {
-        let membership = self.0.parts.membership.clone();
-        let sending = self.0.handle.spawn(async move { membership.send(&request, deadline).await });
+        let sending = self.spawn_members_request(request, deadline);
         sending.await.unwrap_or(Err(MembersError::Stopped)) // the runtime ended
+    }
+
+    /// This function is not async, so that only this crate compiles the task.
+    fn spawn_members_request(
+        &self,
+        request: MembersRequest,
+        deadline: Instant,
+    ) -> JoinHandle<Result<Group, MembersError>> {
+        let membership = self.0.parts.membership.clone();
+        self.0.handle.spawn(async move { membership.send(&request, deadline).await })
     }
 
     /// Returns the client for requests between nodes that do not enter the log.
@@ -324,9 +339,13 @@ impl Replica {
     ///
     /// When it returns, the data directory can be opened again. A second call does nothing.
     pub async fn stop(&self) {
-        let inner = Arc::clone(&self.0);
-        let stopping = self.0.handle.spawn(async move { inner.parts.stop().await });
-        stopping.await.ok(); // the runtime ended, so everything has stopped
+        self.spawn_stop().await.ok(); // the runtime ended, so everything has stopped
+    }
+
+    /// This function is not async, so that only this crate compiles the task.
+    fn spawn_stop(&self) -> JoinHandle<()> {
+        let inner = self.0.clone();
+        self.0.handle.spawn(async move { inner.parts.stop().await })
     }
 }
 

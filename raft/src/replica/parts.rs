@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
+use futures_util::FutureExt;
 use muster_control::Generation;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -61,7 +62,8 @@ pub(crate) struct ReplicaParts {
 impl ReplicaParts {
     /// Runs a task until the replica stops.
     pub(super) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
-        self.tasks.spawn(self.stopping.clone().run_until_cancelled_owned(task));
+        // With the box, the code of a task is compiled once for all of them.
+        self.tasks.spawn(self.stopping.clone().run_until_cancelled_owned(task.boxed()));
     }
 }
 
