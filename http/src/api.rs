@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use axum_server::tls_rustls::RustlsAcceptor;
 use axum_server::{Handle, Server};
+use futures_util::FutureExt;
 use muster_raft::{NodeRpc, NodeRpcHandler, NodeRpcTopic, Replica};
 use prometheus_client::registry::Registry;
 use socket2::SockRef;
@@ -89,13 +90,17 @@ impl Api {
             servers.push(Running { address, handle, task });
         }
         let replica = app.replica();
-        tokio::spawn(app.stopping.clone().run_until_cancelled_owned(replace_exposed(replica.clone())));
-        tokio::spawn(app.stopping.clone().run_until_cancelled_owned(refresh_zones(replica.clone())));
         let restarts = RollingRestart::new(replica.clone(), Arc::clone(&config.restart_handler));
-        tokio::spawn(app.stopping.clone().run_until_cancelled_owned(restarts.clone().run()));
-        tokio::spawn(app.stopping.clone().run_until_cancelled_owned(Arc::clone(&app.agent_index).run(replica.clone())));
         let audit = Arc::clone(&app.audit);
-        tokio::spawn(app.stopping.clone().run_until_cancelled_owned(async move { audit.run().await }));
+        for task in [
+            replace_exposed(replica.clone()).boxed(),
+            refresh_zones(replica.clone()).boxed(),
+            restarts.clone().run().boxed(),
+            Arc::clone(&app.agent_index).run(replica.clone()).boxed(),
+            async move { audit.run().await }.boxed(),
+        ] {
+            tokio::spawn(app.stopping.clone().run_until_cancelled_owned(task));
+        }
         let serve = |node_rpc: NodeRpc, handler: Arc<dyn NodeRpcHandler>| {
             node_rpc.set_handler(handler);
             node_rpc

@@ -1,5 +1,6 @@
 //! State that all request handlers of a node share: configuration, replica, tokens, limits and pinned views.
 
+use std::any::Any;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -51,6 +52,9 @@ const WATCH_SHARES: usize = 4;
 /// Number of requests to agents and to other nodes that one user has in progress. A node can send four times as many to
 /// other nodes. Further ones wait.
 const REMOTE_REQUESTS_OF_USER: usize = 64;
+
+/// Result of any scan.
+type ScanResult = Result<Box<dyn Any + Send>, Problem>;
 
 /// Reason why the API did not start.
 #[derive(Debug, thiserror::Error)]
@@ -218,12 +222,18 @@ impl App {
         if agents <= MAX_INLINE_SCAN {
             return read(&view);
         }
+        let found = self.scan_in_background(Box::new(move || Ok(Box::new(read(&view)?)))).await?;
+        Ok(*found.downcast().expect("the scan has returned this type"))
+    }
+
+    /// Runs a scan on a thread that may block. It is not generic, so that the task is compiled once for all scans.
+    async fn scan_in_background(&self, read: Box<dyn FnOnce() -> ScanResult + Send>) -> ScanResult {
         let Some(turn) = self.within(self.scans.turn(current_user::get())).await else {
             return Err(Problem::unavailable("too many large reads in progress"));
         };
         let found = tokio::task::spawn_blocking(move || {
             let _turn = turn; // Held until the scan ends, even if the client disconnects.
-            read(&view)
+            read()
         });
         found.await.unwrap_or_else(|error| Err(Problem::internal(&error)))
     }

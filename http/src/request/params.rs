@@ -161,12 +161,17 @@ pub(crate) struct PathParams<T>(pub(crate) T);
 impl<T: Segments, S: Send + Sync> FromRequestParts<S> for PathParams<T> {
     type Rejection = Problem;
 
-    async fn from_request_parts(parts: &mut Parts, state: &S) -> Result<Self, Problem> {
-        let raw = RawPathParams::from_request_parts(parts, state).await;
-        let raw = raw.map_err(|_| Problem::schema("the path is not UTF-8"))?;
-        let texts: Vec<&str> = raw.iter().map(|(_, text)| text).collect();
-        T::parse_all(&texts).map(Self)
+    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Problem> {
+        T::parse_all(&segment_texts(&raw_segments(parts).await?)).map(Self)
     }
+}
+
+async fn raw_segments(parts: &mut Parts) -> Result<RawPathParams, Problem> {
+    RawPathParams::from_request_parts(parts, &()).await.map_err(|_| Problem::schema("the path is not UTF-8"))
+}
+
+fn segment_texts(raw: &RawPathParams) -> Vec<&str> {
+    raw.iter().map(|(_, text)| text).collect()
 }
 
 impl<T: Segments> DescribeOperation for PathParams<T> {

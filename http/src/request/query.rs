@@ -39,13 +39,18 @@ impl Query {
     /// Returns the parameters that `take` reads. It calls `take` repeatedly: if `take` fails, the last parameter that
     /// it read is required, so the next call gets an example value for it.
     pub(crate) fn specs_of<T>(take: impl Fn(&mut Self) -> Result<T, Problem>) -> Vec<ParameterSpec> {
+        Self::specs_until(&|query| take(query).is_ok())
+    }
+
+    /// Implements [`Query::specs_of`] once for all operations. `is_accepted` returns whether no parameter is missing.
+    fn specs_until(is_accepted: &dyn Fn(&mut Self) -> bool) -> Vec<ParameterSpec> {
         let mut given: Vec<(String, String)> = Vec::new();
         loop {
             let mut query = Self { pairs: given.clone(), specs: Some(Vec::new()) };
-            let result = take(&mut query);
+            let is_complete = is_accepted(&mut query);
             let mut specs = query.specs.unwrap_or_default();
             let is_given = |spec: &ParameterSpec| given.iter().any(|(name, _)| *name == spec.name);
-            match specs.last().filter(|last| result.is_err() && !is_given(last)) {
+            match specs.last().filter(|last| !is_complete && !is_given(last)) {
                 Some(missing) => given.push((missing.name.clone(), schema::example(&missing.schema))),
                 None => {
                     specs.iter_mut().for_each(|spec| spec.is_required = is_given(spec));

@@ -11,14 +11,12 @@ use muster_api::wazuh::Anything;
 use muster_api::wazuh::about::{GetOpenApiDocument, GetOpenApiPage};
 use muster_api::{Declaration, Raw};
 
+use super::endpoint::{Describe, Endpoint, ResponseFuture};
 use super::{document, html_page};
 use crate::app::App;
 use crate::openapi::Operation;
 use crate::openapi::handler::{DocumentedHandler, Returns};
 use crate::response::api_response::ApiResponse;
-
-/// Describes an operation by the types of its handler.
-type Describe = fn(&mut Operation);
 
 /// A router, and the descriptions of its operations.
 #[derive(Default)]
@@ -48,8 +46,7 @@ impl Routes {
     pub(crate) fn add<O, H, T>(self, operation: O, handler: H) -> Self
     where
         O: muster_api::Operation,
-        H: Handler<T, Arc<App>> + DocumentedHandler<T, Output: Returns<O::Response>>,
-        T: 'static,
+        H: Handler<T, Arc<App>, Future = ResponseFuture> + DocumentedHandler<T, Output: Returns<O::Response>>,
     {
         self.add_at(O::DECLARATION.path, operation, handler)
     }
@@ -58,8 +55,7 @@ impl Routes {
     pub(crate) fn add_upstream<O, H, T>(self, operation: O, handler: H) -> Self
     where
         O: muster_api::Operation,
-        H: Handler<T, Arc<App>> + DocumentedHandler<T, Output: Returns<O::Response>>,
-        T: 'static,
+        H: Handler<T, Arc<App>, Future = ResponseFuture> + DocumentedHandler<T, Output: Returns<O::Response>>,
     {
         let mut routes = self.add(operation, handler);
         routes.registered.last_mut().expect("a route was added").is_of_upstream = true;
@@ -70,44 +66,38 @@ impl Routes {
     pub(crate) fn add_at<O, H, T>(self, path: &str, _: O, handler: H) -> Self
     where
         O: muster_api::Operation,
-        H: Handler<T, Arc<App>> + DocumentedHandler<T, Output: Returns<O::Response>>,
-        T: 'static,
+        H: Handler<T, Arc<App>, Future = ResponseFuture> + DocumentedHandler<T, Output: Returns<O::Response>>,
     {
-        self.register(O::DECLARATION.method, path, Some(O::DECLARATION), None, handler)
+        self.register(O::DECLARATION.method, path, Some(O::DECLARATION), None, Endpoint::new(handler))
     }
 
     /// Adds an operation that requires this part of Wazuh, which muster does not have.
     pub(crate) fn add_absent<H, T>(self, method: &'static str, path: &str, part: &'static str, handler: H) -> Self
     where
-        H: Handler<T, Arc<App>> + DocumentedHandler<T>,
-        T: 'static,
+        H: Handler<T, Arc<App>, Future = ResponseFuture> + DocumentedHandler<T>,
     {
-        self.register(method, path, None, Some(part), handler)
+        self.register(method, path, None, Some(part), Endpoint::new(handler))
     }
 
-    fn register<H, T>(
+    fn register(
         mut self,
         method: &'static str,
         path: &str,
         declaration: Option<Declaration>,
         part: Option<&'static str>,
-        handler: H,
-    ) -> Self
-    where
-        H: Handler<T, Arc<App>> + DocumentedHandler<T>,
-        T: 'static,
-    {
+        endpoint: Endpoint,
+    ) -> Self {
         let route = DocumentedRoute {
             method,
             path: path.to_owned(),
-            describe: H::document,
+            describe: endpoint.describe,
             declaration,
             part,
             is_of_upstream: false,
         };
         self.registered.push(route);
         let filter = method.parse::<Method>().ok().and_then(|method| MethodFilter::try_from(method).ok());
-        let methods = axum::routing::on(filter.expect("the method exists"), handler);
+        let methods = axum::routing::on(filter.expect("the method exists"), endpoint);
         Self { router: self.router.route(path, methods), ..self }
     }
 
