@@ -125,8 +125,9 @@ impl<F: Frontend> Client<F> {
     /// # Errors
     /// Fails if the node refuses the request, with a [`Refusal`], or if no node responds within 90 s.
     pub async fn send<T: DeserializeOwned>(&mut self, request: Request<T>) -> anyhow::Result<T> {
+        let request = request.with_response::<Raw>();
         let response = self.send_with_retries(&request, None, read).await?;
-        parse(&request, &response)
+        parse(request.target(), &response)
     }
 
     /// Sends a request that must take effect once. The cluster recognizes a repeated request by its idempotency key, so
@@ -143,7 +144,7 @@ impl<F: Frontend> Client<F> {
     /// # Errors
     /// The same as for [`Client::send`].
     pub async fn execute<T>(&mut self, request: Request<T>) -> anyhow::Result<()> {
-        self.send_with_retries(&request, None, read).await.map(drop)
+        self.text(request.with_response()).await.map(drop)
     }
 
     /// Sends a request like [`Client::send`], and returns the response as text.
@@ -157,10 +158,14 @@ impl<F: Frontend> Client<F> {
     /// Returns the response from the state of one node, which may be old. This works without a majority, but needs a
     /// valid token. Returns `None` if no node responds.
     pub async fn read_stale<T: DeserializeOwned>(&self, request: Request<T>) -> Option<T> {
+        serde_json::from_str(&self.read_stale_text(request.with_response()).await?).ok()
+    }
+
+    async fn read_stale_text(&self, request: Request<Raw>) -> Option<String> {
         let request = request.with_header("muster-consistency", "stale");
         for node in &self.nodes {
             if let Ok(response) = read(self.build(node, &request).bearer_auth(&self.token).send().await).await {
-                return serde_json::from_str(&response).ok();
+                return Some(response);
             }
         }
         None
@@ -175,9 +180,12 @@ impl<F: Frontend> Client<F> {
     }
 }
 
-fn parse<T: DeserializeOwned>(request: &Request<T>, response: &str) -> anyhow::Result<T> {
-    serde_json::from_str(response).with_context(|| {
-        let path = shorten(request.target());
-        format!("{path}: unexpected response, check that the node runs the same version of muster")
-    })
+fn parse<T: DeserializeOwned>(target: &str, response: &str) -> anyhow::Result<T> {
+    serde_json::from_str(response).map_err(|error| unexpected_response(target, error))
+}
+
+fn unexpected_response(target: &str, error: serde_json::Error) -> anyhow::Error {
+    let path = shorten(target);
+    anyhow::Error::new(error)
+        .context(format!("{path}: unexpected response, check that the node runs the same version of muster"))
 }

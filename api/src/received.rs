@@ -15,6 +15,11 @@ pub struct Received<T> {
 }
 
 impl<T> Received<T> {
+    /// Returns the JSON that the node sent.
+    pub fn json(&self) -> &Value {
+        &self.json
+    }
+
     /// Converts the typed value, and keeps the JSON.
     pub fn map<U>(self, convert: impl FnOnce(T) -> U) -> Received<U> {
         Received { value: convert(self.value), json: self.json }

@@ -45,16 +45,7 @@ pub struct Request<T> {
 impl<T> Request<T> {
     /// Creates a request, and replaces the variables of the path.
     pub(crate) fn new(method: &'static str, path: &str, variables: &[(&str, String)]) -> Self {
-        let segments = path.split('/').map(|segment| {
-            let Some(name) = segment.strip_prefix('{').and_then(|name| name.strip_suffix('}')) else {
-                return segment.to_owned();
-            };
-            let (name, encoded) = name.strip_prefix('*').map_or((name, SEGMENT), |name| (name, SEGMENTS));
-            let (_, value) = variables.iter().find(|(known, _)| *known == name).expect("the variable is declared");
-            utf8_percent_encode(value, encoded).to_string()
-        });
-        let target = segments.collect::<Vec<_>>().join("/");
-        Self { method, target, headers: Vec::new(), body: None, response: PhantomData }
+        Self { method, target: with_variables(path, variables), headers: Vec::new(), body: None, response: PhantomData }
     }
 
     /// Adds a query parameter.
@@ -98,6 +89,11 @@ impl<T> Request<T> {
 
     /// Keeps the JSON of the response beside its typed value.
     pub fn keep_json(self) -> Request<Received<T>> {
+        self.with_response()
+    }
+
+    /// Changes the type of the response. Code that only sends requests takes `Request<Raw>`, so it is compiled once.
+    pub(crate) fn with_response<R>(self) -> Request<R> {
         let Self { method, target, headers, body, .. } = self;
         Request { method, target, headers, body, response: PhantomData }
     }
@@ -121,6 +117,19 @@ impl<T> Request<T> {
     pub fn body(&self) -> Option<&[u8]> {
         self.body.as_deref()
     }
+}
+
+/// Replaces the variables of a path by their encoded values.
+fn with_variables(path: &str, variables: &[(&str, String)]) -> String {
+    let segments = path.split('/').map(|segment| {
+        let Some(name) = segment.strip_prefix('{').and_then(|name| name.strip_suffix('}')) else {
+            return segment.to_owned();
+        };
+        let (name, encoded) = name.strip_prefix('*').map_or((name, SEGMENT), |name| (name, SEGMENTS));
+        let (_, value) = variables.iter().find(|(known, _)| *known == name).expect("the variable is declared");
+        utf8_percent_encode(value, encoded).to_string()
+    });
+    segments.collect::<Vec<_>>().join("/")
 }
 
 #[cfg(test)]

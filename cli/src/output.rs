@@ -59,9 +59,16 @@ pub fn structured(value: &impl Serialize, format: Format) -> anyhow::Result<Stri
 
 /// Returns a table with a header.
 pub(crate) fn table<'a, T: 'a>(items: impl IntoIterator<Item = &'a T>, columns: &[Column<T>]) -> String {
-    let header = columns.iter().map(|(header, _)| (*header).to_owned()).collect();
     let row = |item: &T| columns.iter().map(|(_, cell)| cell(item)).collect();
-    let rows: Vec<Vec<String>> = std::iter::once(header).chain(items.into_iter().map(row)).collect();
+    with_headers(&headers(columns), items.into_iter().map(row).collect())
+}
+
+fn headers<T>(columns: &[Column<T>]) -> Vec<&'static str> {
+    columns.iter().map(|(header, _)| *header).collect()
+}
+
+fn with_headers(headers: &[&str], mut rows: Vec<Vec<String>>) -> String {
+    rows.insert(0, headers.iter().map(|header| (*header).to_owned()).collect());
     aligned(&rows)
 }
 

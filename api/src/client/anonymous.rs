@@ -19,7 +19,7 @@ impl<F: Frontend> Client<F> {
             match read(self.build(&node, &request).send().await).await {
                 Ok(response) => {
                     self.clear_errors();
-                    return parse(&request, &response);
+                    return parse(request.target(), &response);
                 }
                 Err(RequestError::Unauthorized(error) | RequestError::Permanent(error)) => {
                     return Err(error.context(node));

@@ -2,8 +2,6 @@
 
 use ::csv::{Terminator, WriterBuilder};
 
-use super::Column;
-
 /// Characters with which a formula begins, also in their full-width forms.
 const FORMULA: [char; 8] = ['=', '+', '-', '@', '\u{ff1d}', '\u{ff0b}', '\u{ff0d}', '\u{ff20}'];
 
@@ -11,16 +9,15 @@ const FORMULA: [char; 8] = ['=', '+', '-', '@', '\u{ff1d}', '\u{ff0b}', '\u{ff0d
 /// first.
 const SEPARATORS: [char; 4] = [';', '\t', '\r', '\n'];
 
-/// Returns the header and one line for each item. A value that a table shows as `-` is empty.
+/// Returns the header and one line for each row. A value that a table shows as `-` is empty.
 ///
 /// # Errors
 /// Fails if the writer refuses a line.
-pub(super) fn lines<'a, T: 'a>(items: impl Iterator<Item = &'a T>, columns: &[Column<T>]) -> anyhow::Result<String> {
+pub(super) fn lines(headers: &[&str], rows: impl Iterator<Item = Vec<String>>) -> anyhow::Result<String> {
     let mut writer = WriterBuilder::new().terminator(Terminator::CRLF).from_writer(Vec::new());
-    writer.write_record(columns.iter().map(|(header, _)| *header))?;
-    for item in items {
-        let cells = columns.iter().map(|(_, cell)| cell(item));
-        writer.write_record(cells.map(|cell| if cell == "-" { String::new() } else { without_formula(&cell) }))?;
+    writer.write_record(headers)?;
+    for row in rows {
+        writer.write_record(row.iter().map(|cell| if cell == "-" { String::new() } else { without_formula(cell) }))?;
     }
     Ok(String::from_utf8(writer.into_inner()?)?)
 }
@@ -49,10 +46,9 @@ mod tests {
 
     #[test]
     fn separators_and_quotes_are_quoted() {
-        type Row = (&'static str, Vec<&'static str>);
-        let rows: [Row; 2] = [("a\"b", vec!["web", "db"]), ("=1+1", vec![])];
-        let columns: [Column<Row>; 2] = [("NAME", |row| cell(row.0)), ("GROUPS", |row| cell(&row.1))];
-        assert_eq!(lines(rows.iter(), &columns).unwrap(), "NAME,GROUPS\r\n\"a\"\"b\",\"web,db\"\r\n'=1+1,\r\n");
+        let rows = [("a\"b", vec!["web", "db"]), ("=1+1", vec![])];
+        let rows = rows.iter().map(|(name, groups)| vec![cell(name), cell(groups)]);
+        assert_eq!(lines(&["NAME", "GROUPS"], rows).unwrap(), "NAME,GROUPS\r\n\"a\"\"b\",\"web,db\"\r\n'=1+1,\r\n");
     }
 
     #[test]

@@ -4,8 +4,9 @@ use std::cmp::Reverse;
 
 use clap::{Args, ValueEnum};
 use muster_api::Received;
+use serde_json::Value;
 
-use super::{Column, Format, csv, print, structured, table};
+use super::{Column, Format, csv, headers, print, structured, with_headers};
 use crate::input::{UsageError, duration, suggestion};
 
 /// Options of a command that prints a list.
@@ -51,37 +52,80 @@ impl ListOutput {
     /// Fails if `--sort` names an unknown column, or if standard output cannot be written.
     pub(crate) fn print<T>(
         &self,
-        mut items: Vec<Received<T>>,
+        items: Vec<Received<T>>,
         columns: &[Column<T>],
         name: fn(&T) -> String,
     ) -> anyhow::Result<()> {
-        self.sort(&mut items, columns)?;
-        let values = items.iter().map(|item| &item.value);
-        let text = match self.format {
-            ListFormat::Table => table(values, columns),
-            ListFormat::Csv => csv::lines(values, columns)?,
-            ListFormat::Name => values.map(|item| name(item) + "\n").collect(),
-            ListFormat::Json | ListFormat::Yaml => structured(&items, self.format())?,
-        };
-        Ok(print(&text)?)
+        Ok(print(&self.text(&Typed { items, columns, name })?)?)
     }
 
-    fn sort<T>(&self, items: &mut [Received<T>], columns: &[Column<T>]) -> Result<(), UsageError> {
+    fn text(&self, list: &dyn List) -> anyhow::Result<String> {
+        let (headers, order) = (list.headers(), self.order(list)?);
+        let cells = |row: &usize| (0..headers.len()).map(|column| list.cell(*row, column)).collect();
+        Ok(match self.format {
+            ListFormat::Table => with_headers(&headers, order.iter().map(cells).collect()),
+            ListFormat::Csv => csv::lines(&headers, order.iter().map(cells))?,
+            ListFormat::Name => order.iter().map(|row| list.name(*row) + "\n").collect(),
+            ListFormat::Json | ListFormat::Yaml => {
+                structured(&order.iter().map(|row| list.json(*row)).collect::<Vec<_>>(), self.format())?
+            }
+        })
+    }
+
+    /// Returns the numbers of the rows in the order of `--sort`.
+    fn order(&self, list: &dyn List) -> Result<Vec<usize>, UsageError> {
+        let mut rows: Vec<usize> = (0..list.rows()).collect();
         let option = |text: &str| text.trim().to_lowercase().replace([' ', '_'], "-");
-        let names: Vec<String> = columns.iter().map(|(header, _)| option(header.trim_end_matches(" %"))).collect();
+        let names: Vec<String> = list.headers().iter().map(|header| option(header.trim_end_matches(" %"))).collect();
         // Each sort is stable, so the last one decides first.
         for typed in self.sort.iter().rev() {
             let name = option(typed.strip_prefix('-').unwrap_or(typed));
             let position = names.iter().position(|known| *known == name);
-            let (_, cell) =
-                columns[position.ok_or_else(|| UsageError(suggestion::unknown("column", &name, &names)))?];
+            let column = position.ok_or_else(|| UsageError(suggestion::unknown("column", &name, &names)))?;
             if typed.starts_with('-') {
-                items.sort_by_cached_key(|item| Reverse(natural_key(&cell(&item.value))));
+                rows.sort_by_cached_key(|row| Reverse(natural_key(&list.cell(*row, column))));
             } else {
-                items.sort_by_cached_key(|item| natural_key(&cell(&item.value)));
+                rows.sort_by_cached_key(|row| natural_key(&list.cell(*row, column)));
             }
         }
-        Ok(())
+        Ok(rows)
+    }
+}
+
+/// A list of any type, so that sorting and formatting are compiled once.
+trait List {
+    fn headers(&self) -> Vec<&'static str>;
+    fn rows(&self) -> usize;
+    fn cell(&self, row: usize, column: usize) -> String;
+    fn name(&self, row: usize) -> String;
+    fn json(&self, row: usize) -> &Value;
+}
+
+struct Typed<'a, T> {
+    items: Vec<Received<T>>,
+    columns: &'a [Column<T>],
+    name: fn(&T) -> String,
+}
+
+impl<T> List for Typed<'_, T> {
+    fn headers(&self) -> Vec<&'static str> {
+        headers(self.columns)
+    }
+
+    fn rows(&self) -> usize {
+        self.items.len()
+    }
+
+    fn cell(&self, row: usize, column: usize) -> String {
+        (self.columns[column].1)(&self.items[row].value)
+    }
+
+    fn name(&self, row: usize) -> String {
+        (self.name)(&self.items[row].value)
+    }
+
+    fn json(&self, row: usize) -> &Value {
+        self.items[row].json()
     }
 }
 
@@ -111,10 +155,10 @@ mod tests {
 
     fn sorted(sort: &[&str]) -> Result<Vec<String>, String> {
         let rows = json!([["web-10", "v4.9.2"], ["Web-9", "v4.14.0"], ["db", "v4.9.2"]]);
-        let mut rows: Vec<Received<Row>> = serde_json::from_value(rows).unwrap();
+        let list = Typed { items: serde_json::from_value(rows).unwrap(), columns: &COLUMNS, name: |row| row.0.clone() };
         let output = ListOutput { sort: sort.iter().map(|name| (*name).to_owned()).collect(), ..ListOutput::default() };
-        output.sort(&mut rows, &COLUMNS).map_err(|error| error.to_string())?;
-        Ok(rows.into_iter().map(|row| row.value.0).collect())
+        let order = output.order(&list).map_err(|error| error.to_string())?;
+        Ok(order.into_iter().map(|row| list.name(row)).collect())
     }
 
     #[test]
