@@ -5,7 +5,7 @@ use std::sync::{Arc, LazyLock, Mutex};
 
 use jsonschema::Validator;
 use reqwest::{Method, Request};
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 
 use crate::support::server::ApiResponse;
 
@@ -81,13 +81,34 @@ fn resolved(value: &'static Value) -> &'static Value {
     pointer.map_or(value, |pointer| DOCUMENT.pointer(pointer).unwrap())
 }
 
+/// Adds the schemas of the document that a schema refers to, directly or through other schemas.
+fn add_referenced_schemas(schema: &Value, found: &mut Map<String, Value>) {
+    match schema {
+        Value::Array(items) => items.iter().for_each(|item| add_referenced_schemas(item, found)),
+        Value::Object(fields) => fields.values().for_each(|field| add_referenced_schemas(field, found)),
+        Value::String(text) => {
+            if let Some(name) = text.strip_prefix("#/components/schemas/")
+                && !found.contains_key(name)
+            {
+                let referenced = DOCUMENT["components"]["schemas"].get(name).expect("the document has the schema");
+                found.insert(name.to_owned(), referenced.clone());
+                add_referenced_schemas(referenced, found);
+            }
+        }
+        _ => {}
+    }
+}
+
 #[track_caller]
 fn conforms(schema: &Value, value: &Value, what: &str) {
     static KNOWN: Mutex<BTreeMap<String, Arc<Validator>>> = Mutex::new(BTreeMap::new());
     let validator = {
         let mut known = KNOWN.lock().unwrap();
         let validator = known.entry(schema.to_string()).or_insert_with(|| {
-            let schema = json!({"allOf": [schema], "components": {"schemas": DOCUMENT["components"]["schemas"]}});
+            // A validator with all schemas of the document takes much longer to build than most tests take to run.
+            let mut referenced = Map::new();
+            add_referenced_schemas(schema, &mut referenced);
+            let schema = json!({"allOf": [schema], "components": {"schemas": referenced}});
             Arc::new(jsonschema::validator_for(&schema).unwrap())
         });
         Arc::clone(validator)
