@@ -1,6 +1,7 @@
 //! Data that releases wrote, in `tests/fixtures`. Every later version has to open it.
 
 use std::fs;
+use std::os::unix::net::UnixDatagram;
 use std::path::{Path, PathBuf};
 
 use muster_control::{AgentId, FeatureLevel, NodeId};
@@ -8,7 +9,7 @@ use muster_raft::SavedState;
 use reqwest::Method;
 use serde_json::{Map, Value, json};
 
-use crate::program::{Single, read, run, signal, wait_for};
+use crate::program::{Single, TIMEOUT, read, run, signal, wait_for};
 use crate::simulate::Api;
 
 /// The files of one release.
@@ -24,6 +25,9 @@ const FORMAT_1: Fixture = Fixture { directory: "format-1", password: "Fixture-1-
 /// The release with the feature levels 1 to 4.
 const LEVEL_4: Fixture = Fixture { directory: "level-4", password: "Fixture-4-password" };
 
+/// The release with the feature levels up to 7.
+const LEVEL_7: Fixture = Fixture { directory: "level-7", password: "Fixture-7-password" };
+
 impl Fixture {
     fn path(&self, name: &str) -> PathBuf {
         Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures").join(self.directory).join(name)
@@ -31,19 +35,31 @@ impl Fixture {
 
     /// Copies the data directory, so that the fixture stays as it is.
     fn copy_data_to(&self, directory: &Path) {
-        for part in ["raft/log", "raft/snapshots"] {
-            fs::create_dir_all(directory.join(part)).expect("a directory");
-            for file in fs::read_dir(self.path("data").join(part)).into_iter().flatten() {
-                let file = file.expect("a file");
-                fs::copy(file.path(), directory.join(part).join(file.file_name())).expect("a copy");
-            }
-        }
+        copy_directory(&self.path("data"), directory);
         self.write_password(directory);
+    }
+
+    /// Returns the responses of the release, by path.
+    fn responses(&self) -> Map<String, Value> {
+        serde_json::from_str(&read(&self.path("responses.json"))).expect("JSON")
     }
 
     /// Writes the file from which `Api` reads the password.
     fn write_password(&self, directory: &Path) {
         fs::write(directory.join("passwords.toml"), format!("wazuh = \"{}\"\n", self.password)).expect("a file");
+    }
+}
+
+fn copy_directory(from: &Path, to: &Path) {
+    fs::create_dir_all(to).expect("a directory");
+    for entry in fs::read_dir(from).expect("a directory") {
+        let entry = entry.expect("an entry");
+        let (from, to) = (entry.path(), to.join(entry.file_name()));
+        if from.is_dir() {
+            copy_directory(&from, &to);
+        } else {
+            fs::copy(from, to).expect("a copy");
+        }
     }
 }
 
@@ -159,7 +175,7 @@ fn check_responses(single: &Single, ignored: &[&str]) {
     wait_for("newest feature level", || (level() == Some(FeatureLevel::NEWEST.get().into())).then_some(()));
     let synced = || api.request(Method::GET, "/agents/summary/status")["data"]["configuration"]["synced"].as_u64();
     wait_for("active responses of the node", || (synced() > Some(0)).then_some(()));
-    let recorded: Map<_, _> = serde_json::from_str(&read(&LEVEL_4.path("responses.json"))).expect("JSON");
+    let recorded = LEVEL_4.responses();
     assert_eq!(recorded.len(), 21);
     for (path, response) in &recorded {
         assert_contains(&api.request(Method::GET, path), response, ignored, path);
@@ -202,4 +218,73 @@ fn a_snapshot_of_level_4_is_read_without_a_loss() {
     // The release printed this checksum of all records. Nodes of both versions must agree on it.
     let hash = hex::encode(saved.view.state_hash());
     assert_eq!(hash, "64f2c78ca02aa902dac3594c86b993377bf5bf6ac430e674eec8b4b0dcd9f825");
+}
+
+/// Runs a command that must succeed, and returns its standard output.
+fn output_of(args: &[&str]) -> String {
+    let output = run(args);
+    assert!(output.status.success(), "{output:?}");
+    String::from_utf8(output.stdout).expect("UTF-8")
+}
+
+/// Compares the responses of the node with those of the release, except for the `ignored` keys.
+fn check_level_7_responses(single: &Single, recorded: &Map<String, Value>, ignored: &[&str]) {
+    single.serves();
+    let api = Api::of(single);
+    for (path, response) in recorded {
+        assert_contains(&api.request(Method::GET, path), response, ignored, path);
+    }
+}
+
+#[test]
+fn level_7_data_directory_opens_without_loss_and_its_spool_is_delivered() {
+    let single = Single::new();
+    LEVEL_7.copy_data_to(&single.data_dir());
+    single.certify("fixture");
+    let manager = UnixDatagram::bind(single.directory.path().join("queue")).expect("a socket");
+    manager.set_read_timeout(Some(TIMEOUT)).expect("a timeout");
+    let node = single.start(&single.config("fixture", "[events]\nsocket = \"queue\""));
+
+    let events = read(&LEVEL_7.path("events.txt"));
+    assert_eq!(events.lines().count(), 45);
+    let mut datagram = vec![0; 65_536];
+    for event in events.lines() {
+        let length = manager.recv(&mut datagram).expect("an event");
+        assert_eq!(String::from_utf8_lossy(&datagram[..length]), event);
+    }
+    let recorded = LEVEL_7.responses();
+    assert_eq!(recorded.len(), 23);
+    check_level_7_responses(&single, &recorded, &[]);
+    signal(node.child.id(), "TERM");
+    assert_eq!(node.ended(), (Some(0), String::new()));
+}
+
+/// The release printed this checksum of all records, also of those that the API does not show.
+#[test]
+fn snapshot_and_log_of_level_7_give_the_state_of_the_release() {
+    let single = Single::new();
+    LEVEL_7.copy_data_to(&single.data_dir());
+    single.certify("fixture");
+    let salvaged = single.directory.path().join("salvaged");
+    let salvaged = salvaged.to_str().expect("UTF-8");
+    output_of(&["snapshot", "salvage", salvaged, "--config", &single.config("fixture", "")]);
+    let inspected = output_of(&["snapshot", "inspect", salvaged]);
+    assert!(inspected.contains("0bd5992c7e4968951f625993d31a8c86e98962e3d5e8cdc110462037b50bb308"), "{inspected}");
+}
+
+#[test]
+fn an_encrypted_backup_of_level_7_starts_a_new_cluster() {
+    let single = Single::new();
+    let (backup, identity) = (LEVEL_7.path("backup.age"), LEVEL_7.path("backup.key"));
+    let (backup, identity) = (backup.to_str().expect("UTF-8"), identity.to_str().expect("UTF-8"));
+    let inspected = output_of(&["snapshot", "inspect", backup, "--identity", identity]);
+    assert!(inspected.contains("030d5a2fafacc106d7ecf92b1b79e85f4d97f6746181aabb9271f89053b10b39"), "{inspected}");
+
+    let config = single.config("one", "");
+    output_of(&["snapshot", "restore", backup, "--identity", identity, "--config", &config]);
+    LEVEL_7.write_password(&single.data_dir());
+    let _node = single.start(&config);
+    let mut recorded = LEVEL_7.responses();
+    recorded["/v1/api-keys"]["items"] = json!([]); // a restore revokes them
+    check_level_7_responses(&single, &recorded, &["node", "node_name"]); // the new cluster has other nodes
 }
