@@ -22,7 +22,6 @@ mod fatal;
 mod golden;
 mod membership;
 mod node_rpc;
-mod opaque;
 mod peer;
 mod peer_service;
 mod proposer;

@@ -20,9 +20,9 @@ use tokio_util::task::AbortOnDropHandle;
 
 use crate::counters::Counters;
 use crate::engine::monitor::RaftMonitor;
-use crate::opaque::Opaque;
 use crate::peer::Peers;
 use crate::proto;
+use crate::replica::opaque::Opaque;
 
 /// Size limit for a request and for a reply, in bytes.
 const BYTES_MAX: usize = 128 << 10;
