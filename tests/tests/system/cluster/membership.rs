@@ -32,9 +32,15 @@ pub(super) async fn muster_cluster(cluster: &Cluster, via: usize, arguments: &[&
     timeout(DEADLINE, command.output()).await.expect("the program ends within the timeout").expect("the program starts")
 }
 
-/// Runs `muster cluster` successfully, and returns its output.
+/// Runs `muster cluster` successfully, and returns its output. A new node may not listen yet, so the command is repeated
+/// while the cluster cannot reach it.
 pub(crate) async fn done(cluster: &Cluster, via: usize, arguments: &[&str]) -> String {
-    let output = muster_cluster(cluster, via, arguments).await;
+    let output = until("the cluster reaches the node", DEADLINE, async || {
+        let output = muster_cluster(cluster, via, arguments).await;
+        let message = String::from_utf8_lossy(&output.stderr).into_owned();
+        if message.contains("is not reachable at") { Err(message) } else { Ok(output) }
+    })
+    .await;
     assert!(output.status.success(), "{arguments:?}: {output:?}");
     String::from_utf8(output.stdout).expect("text")
 }
