@@ -24,8 +24,8 @@ const BYTES: usize = 300;
 /// Number of agents that send events.
 const SENDERS: usize = 500;
 
-/// Events in one packet, events per second, and the target for the CPU time relative to the last release. That needs
-/// 0.51 and 0.38 times the CPU time of wazuh-remoted 4.14.7, so the targets stand for 0.5 and 0.33 times.
+/// Events in one packet, events per second, and the target for the CPU time relative to the last release. That release
+/// needs 0.51 and 0.38 times the CPU time of wazuh-remoted 4.14.7, so the targets stand for 0.5 and 0.33 times.
 const LOADS: [(usize, u32, f64); 2] = [(1, 5_000, 0.97), (16, 30_000, 0.86)];
 
 /// Distinct events of each agent: a multiple of the events in a packet. They are encrypted before the measurement, because
