@@ -4,6 +4,8 @@
 //! a connection of their own, limits on size and number, and handlers that run on the runtime of their owner. Therefore
 //! they never delay votes, heartbeats or log entries.
 
+pub(crate) mod opaque;
+
 use std::collections::BTreeMap;
 use std::future::Future;
 use std::pin::Pin;
@@ -20,9 +22,9 @@ use tokio_util::task::AbortOnDropHandle;
 
 use crate::counters::Counters;
 use crate::engine::monitor::RaftMonitor;
+use crate::node_rpc::opaque::Opaque;
 use crate::peer::Peers;
 use crate::proto;
-use crate::replica::opaque::Opaque;
 
 /// Size limit for a request and for a reply, in bytes.
 const BYTES_MAX: usize = 128 << 10;

@@ -3,7 +3,6 @@
 mod assembly;
 mod certificates;
 mod current_status;
-pub(crate) mod opaque;
 pub(crate) mod openraft_config;
 mod parts;
 mod periodic_tasks;
@@ -27,8 +26,8 @@ use crate::counters::Counters;
 use crate::error::{Fatal, ProposeError, ReadError, StartError};
 use crate::membership::{Group, MembersChange, MembersError, MembersRequest};
 use crate::node_rpc::NodeRpc;
+use crate::node_rpc::opaque::Opaque;
 use crate::proposer::{Proposed, random_change_id};
-use crate::replica::opaque::Opaque;
 use crate::state_machine::change_feed::ChangeFeedReader;
 use crate::state_machine::notices::Notices;
 use crate::state_machine::view::View;
