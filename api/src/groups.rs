@@ -3,6 +3,7 @@
 pub mod merged;
 pub mod rule;
 pub mod staging;
+pub mod text_diff;
 pub mod versions;
 pub mod windows;
 

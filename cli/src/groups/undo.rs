@@ -1,14 +1,14 @@
 //! `muster groups changes` and `undo`: the last changes of group files and memberships.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, ensure};
 use clap::{ArgGroup, Args};
+use muster_api::groups::text_diff::unified_diff;
 use muster_api::groups::{GetPreviousGroupFile, GroupChange, ListGroupChanges, UndoGroupChange};
 use muster_api::wazuh::groups::GetGroupFile;
 use muster_api::{Received, received_field};
 use serde_json::json;
-use similar::TextDiff;
 
 use super::manage::{count_agents, group};
 use crate::client::{Client, ClusterArgs, CommonArgs, MAX_LIMIT, UNEXPECTED_RESPONSE, names};
@@ -121,8 +121,8 @@ fn difference(file: &str, present: &[u8], earlier: &[u8]) -> String {
     let (Ok(old), Ok(new)) = (std::str::from_utf8(present), std::str::from_utf8(earlier)) else {
         return format!("{file} is no text: {} bytes now, {} bytes after the undo\n", present.len(), earlier.len());
     };
-    let diff = TextDiff::configure().timeout(DIFF_TIMEOUT).diff_lines(old, new);
-    diff.unified_diff().header(&format!("{file} (now)"), &format!("{file} (after the undo)")).to_string()
+    let (old_name, new_name) = (format!("{file} (now)"), format!("{file} (after the undo)"));
+    unified_diff((&old_name, old), (&new_name, new), Instant::now() + DIFF_TIMEOUT)
 }
 
 /// Returns what a change did, such as `3 agents joined web, and left db`.

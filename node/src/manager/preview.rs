@@ -4,8 +4,7 @@
 
 use std::fmt::Write;
 
-use muster_manager::setup::{AccessChange, Account, Attributes, FileChange, Plan};
-use similar::{Algorithm, DiffTag, capture_diff_slices};
+use muster_manager::setup::{AccessChange, Account, Attributes, FileChange, Plan, changed_lines};
 
 /// Parts of the names of options whose values are not shown.
 const SECRET_NAMES: [&str; 5] = ["key", "password", "secret", "token", "url"];
@@ -31,15 +30,13 @@ fn file(change: &FileChange) -> String {
     }
     let [before, after] = [&change.before, &change.after].map(|bytes| bytes.as_deref().unwrap_or_default());
     let [before, after] = [before, after].map(String::from_utf8_lossy);
-    let [old, new] = [&before, &after].map(|text| text.lines().collect::<Vec<_>>());
+    let old: Vec<&str> = before.lines().collect();
+    let [old_bytes, new_bytes] = [&before, &after].map(|text| text.lines().map(str::as_bytes).collect::<Vec<_>>());
     let [old_shown, new_shown] = [&before, &after].map(|text| without_secrets(text));
-    for operation in capture_diff_slices(Algorithm::Patience, &old, &new) {
-        let (tag, removed, added) = operation.as_tag_tuple();
-        if tag != DiffTag::Equal {
-            let _ = writeln!(text, "@@ line {}{}", removed.start + 1, section(&old[..removed.start]));
-            old_shown[removed].iter().for_each(|line| _ = writeln!(text, "-{line}"));
-            new_shown[added].iter().for_each(|line| _ = writeln!(text, "+{line}"));
-        }
+    for (removed, added) in changed_lines(&old_bytes, &new_bytes) {
+        let _ = writeln!(text, "@@ line {}{}", removed.start + 1, section(&old[..removed.start]));
+        old_shown[removed].iter().for_each(|line| _ = writeln!(text, "-{line}"));
+        new_shown[added].iter().for_each(|line| _ = writeln!(text, "+{line}"));
     }
     text
 }

@@ -2,8 +2,8 @@
 
 use std::time::Instant;
 
+use muster_api::groups::text_diff::unified_diff;
 use muster_api::import::config::text_form;
-use similar::TextDiff;
 
 use super::file_check::holds_secret;
 
@@ -36,8 +36,8 @@ impl Differences {
         } else if is_large(old) || is_large(new) || self.bytes > PLAN_BYTES_LIMIT {
             "too large for a diff"
         } else if let (Some(old), Some(new)) = (as_text(old), as_text(new)) {
-            let diff = TextDiff::configure().deadline(self.deadline).diff_lines(old, new);
-            let text = diff.unified_diff().header(&format!("cluster/{file}"), &format!("directory/{file}")).to_string();
+            let (old_name, new_name) = (format!("cluster/{file}"), format!("directory/{file}"));
+            let text = unified_diff((&old_name, old), (&new_name, new), self.deadline);
             self.bytes += text.len();
             return text;
         } else {

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
+use muster_api::groups::text_diff::unified_diff;
 use muster_api::groups::versions::{DiffOmission, FileChangeKind, GroupFileDiff};
 use muster_control::{FileContent, FileDiff, FilePath};
-use similar::TextDiff;
 
 /// Largest file whose lines are compared, in bytes.
 const FILE_BYTES_LIMIT: usize = 1 << 20;
@@ -64,8 +64,7 @@ fn unified(file: &FileDiff, bytes_left: &mut usize, deadline: Instant) -> Result
     let (old, new) = (text(file.before.as_ref())?, text(file.after.as_ref())?);
     *bytes_left = bytes_left.checked_sub(old.len() + new.len()).ok_or(DiffOmission::TooLarge)?;
     let name = |side: &str, exists: bool| if exists { format!("{side}/{}", file.path) } else { "/dev/null".to_owned() };
-    let diff = TextDiff::configure().deadline(deadline).diff_lines(old, new);
-    Ok(diff.unified_diff().header(&name("a", file.before.is_some()), &name("b", file.after.is_some())).to_string())
+    Ok(unified_diff((&name("a", file.before.is_some()), old), (&name("b", file.after.is_some()), new), deadline))
 }
 
 /// Returns the text of a file whose lines may be compared. A missing file has no lines.

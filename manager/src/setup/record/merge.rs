@@ -5,7 +5,7 @@
 
 use std::ops::Range;
 
-use similar::{Algorithm, DiffTag, capture_diff_slices};
+use crate::setup::changed_lines::changed_lines;
 
 /// Returns `base` with the edits of both files. `None` if they change the same line in different ways.
 pub(super) fn merge(base: &[u8], one: &[u8], other: &[u8]) -> Option<Vec<u8>> {
@@ -25,9 +25,7 @@ pub(super) fn merge(base: &[u8], one: &[u8], other: &[u8]) -> Option<Vec<u8>> {
 
 /// Returns the lines of `base` that a file replaces, each time with their replacement.
 fn edits(base: &[&[u8]], file: &[&[u8]]) -> Vec<(Range<usize>, Vec<u8>)> {
-    let operations = capture_diff_slices(Algorithm::Patience, base, file);
-    let changes = operations.iter().map(|operation| operation.as_tag_tuple()).filter(|one| one.0 != DiffTag::Equal);
-    changes.map(|(_, old, new)| (old, file[new].concat())).collect()
+    changed_lines(base, file).into_iter().map(|(old, new)| (old, file[new].concat())).collect()
 }
 
 fn lines(bytes: &[u8]) -> Vec<&[u8]> {
