@@ -1,0 +1,40 @@
+//! Single sign-on during a rolling upgrade. The system tests cover logins with a real provider.
+
+use std::time::Duration;
+
+use fail::FailScenario;
+use muster_http::{ApiConfig, OidcConfig};
+use serde_json::json;
+
+use crate::support::replicas::free_address;
+use crate::support::server::{ApiResponse, Server, config, eventually};
+
+#[tokio::test]
+async fn single_sign_on_waits_until_all_nodes_are_upgraded() {
+    let _ = tokio_rustls::rustls::crypto::ring::default_provider().install_default();
+    let oidc = OidcConfig {
+        issuer: format!("http://{}", free_address()),
+        client_id: "muster".to_owned(),
+        client_secret: None,
+        certificates_pem: None,
+        proxy: None,
+        proxy_login: None,
+        name: "provider".to_owned(),
+        scopes: Vec::new(),
+        user_claim: "sub".to_owned(),
+        login_lifetime: Duration::from_secs(3600),
+        password_users: None,
+    };
+    // Other tests in this process only wait longer for their feature level.
+    let scenario = FailScenario::setup();
+    fail::cfg("members::level", "return").unwrap();
+    let server = Server::uninitialized(ApiConfig { oidc: Some(oidc), ..config() }, 1).await;
+    let body = json!({"redirect_uri": "", "code": "", "code_verifier": ""});
+    let finish = async || ApiResponse::of(server.bare("POST", "/v1/login/sso/finish").json(&body)).await;
+    let refused = finish().await;
+    assert_eq!(refused.status, 409, "{refused:?}");
+    assert!(refused.json()["detail"].to_string().contains("after all nodes run"), "{refused:?}");
+
+    scenario.teardown();
+    eventually("the node checks the request", async || finish().await.status == 400).await;
+}
