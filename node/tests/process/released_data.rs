@@ -167,12 +167,18 @@ fn level_4_config(single: &Single, cluster: &str) -> String {
     single.config(cluster, &format!("[events]\nanswers = \"ar\"\nactive_responses = {:?}", LEVEL_4.path("ar.conf")))
 }
 
-/// Waits for the newest feature level. Then compares the responses of the node with those of the release.
-fn check_responses(single: &Single, ignored: &[&str]) {
+/// Waits until the node has raised the feature level, which may change the data. Returns a client.
+fn at_newest_level(single: &Single) -> Api {
     single.serves();
     let api = Api::of(single);
     let level = || api.request(Method::GET, "/v1/cluster")["feature_level"].as_u64();
     wait_for("newest feature level", || (level() == Some(FeatureLevel::NEWEST.get().into())).then_some(()));
+    api
+}
+
+/// Compares the responses of the node with those of the release.
+fn check_responses(single: &Single, ignored: &[&str]) {
+    let api = at_newest_level(single);
     let synced = || api.request(Method::GET, "/agents/summary/status")["data"]["configuration"]["synced"].as_u64();
     wait_for("active responses of the node", || (synced() > Some(0)).then_some(()));
     let recorded = LEVEL_4.responses();
@@ -229,8 +235,7 @@ fn output_of(args: &[&str]) -> String {
 
 /// Compares the responses of the node with those of the release, except for the `ignored` keys.
 fn check_level_7_responses(single: &Single, recorded: &Map<String, Value>, ignored: &[&str]) {
-    single.serves();
-    let api = Api::of(single);
+    let api = at_newest_level(single);
     for (path, response) in recorded {
         assert_contains(&api.request(Method::GET, path), response, ignored, path);
     }
