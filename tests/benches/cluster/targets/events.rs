@@ -28,6 +28,9 @@ const SENDERS: usize = 500;
 /// needs 0.51 and 0.38 times the CPU time of wazuh-remoted 4.14.7, so the targets stand for 0.5 and 0.33 times.
 const LOADS: [(usize, u32, f64); 2] = [(1, 5_000, 0.97), (16, 30_000, 0.86)];
 
+/// Largest CPU time relative to the last release that does not count as a loss.
+const OF_LAST_RELEASE: f64 = 1.05;
+
 /// Distinct events of each agent: a multiple of the events in a packet. They are encrypted before the measurement, because
 /// encryption costs more than decryption. A node accepts a repeated event on a TCP connection.
 const DIFFERENT: usize = 32;
@@ -85,12 +88,10 @@ pub(crate) async fn measure(sizes: Sizes, table: &mut Table) -> anyhow::Result<(
         let (what, previous) = (format!("events, {per_packet} per packet, {rate} per second"), micros.get(1).copied());
         table.compared(format!("{what}: CPU per event, in us"), events, micros[0], previous, Aim::None);
         if let Some(previous) = previous {
-            table.value(
-                format!("{what}: CPU relative to the last release"),
-                events,
-                micros[0] / previous,
-                Aim::AtMost(target),
-            );
+            for (kind, limit) in [("no loss", OF_LAST_RELEASE), ("target", target)] {
+                let what = format!("{what}: CPU relative to the last release, {kind}");
+                table.value(what, events, micros[0] / previous, Aim::AtMost(limit));
+            }
         }
     }
     Ok(())
