@@ -54,7 +54,7 @@ pub enum EditAction {
     Append,
     /// Removes a file.
     Delete,
-    /// Declares that the cluster has all files of a folder. Hosts then remove their other files from it.
+    /// Declares that the cluster has all files of a folder. Hosts then report their other files in it as drift.
     TakeOver,
 }
 

@@ -107,9 +107,12 @@ impl Follower {
             self.try_change(ruleset, trial).await;
             return false;
         }
-        let (state, messages) = self.host.load(ruleset).await;
+        let (state, mut messages) = self.host.load(ruleset).await;
         let has_fault = state != HostState::Loaded && (state != HostState::Stopped || self.host.is_behind());
-        self.health.report(Interface::Ruleset, if has_fault { Err(fault(state, &messages)) } else { Ok(()) });
+        let drift = self.host.drift();
+        let problem = has_fault.then(|| fault(state, &messages)).or_else(|| drift.clone());
+        self.health.report(Interface::Ruleset, problem.map_or(Ok(()), Err));
+        messages.extend(drift);
         let report = RulesetHost { node, generation, revision: ruleset.revision(), state, messages: last(&messages) };
         let is_known = ruleset.host(node) == Some(&report)
             || self.replica.propose(Change::Ruleset(RulesetChange::Report(Shared::new(report)))).await.is_ok();

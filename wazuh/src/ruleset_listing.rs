@@ -8,6 +8,10 @@ use muster_control::{FileKind, RulesetFiles, RulesetPath};
 /// Largest number of entries that are read, far above the number of files that a cluster accepts.
 const MAX_ENTRIES: usize = 20 * RulesetFiles::COUNT_LIMIT;
 
+/// Ends of the names under which dpkg and RPM unpack a file, or keep another version of it.
+const PACKAGE_ENDS: [&str; 8] =
+    [".dpkg-bak", ".dpkg-dist", ".dpkg-new", ".dpkg-old", ".dpkg-tmp", ".rpmnew", ".rpmorig", ".rpmsave"];
+
 /// The folders have more than 100,000 entries.
 #[derive(Debug, thiserror::Error)]
 #[error("more than {MAX_ENTRIES} entries")]
@@ -58,10 +62,20 @@ impl Listing {
         match text.parse::<RulesetPath>() {
             Err(invalid) => self.left_out.push((text, invalid.to_string())),
             Ok(_) if name.to_str().is_none() => self.left_out.push((text, "the name is not UTF-8".to_owned())),
+            Ok(path) if is_of_package_manager(path.name()) => {
+                self.left_out.push((text, "this is a temporary file or a copy of dpkg or RPM".to_owned()));
+            }
             Ok(_) if kind.is_dir() => self.unread.push(text),
             Ok(path) if kind.is_file() => self.files.push(path),
             Ok(_) => self.left_out.push((text, "symbolic links and special files are not read".to_owned())),
         }
         Ok(())
     }
+}
+
+/// RPM unpacks a file as `NAME;ID`, where the id of its transaction has eight hexadecimal digits.
+fn is_of_package_manager(name: &str) -> bool {
+    let is_transaction = |id: &str| id.len() == 8 && id.bytes().all(|byte| byte.is_ascii_hexdigit());
+    PACKAGE_ENDS.iter().any(|end| name.ends_with(end))
+        || name.rsplit_once(';').is_some_and(|(_, id)| is_transaction(id))
 }

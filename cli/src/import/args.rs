@@ -38,8 +38,8 @@ pub struct ImportArgs {
     #[arg(long, value_name = "FILE", requires = "agents")]
     rbac_db: Option<PathBuf>,
     /// The manager's etc, or a copy with the folders rules, decoders and lists. The cluster takes over these folders:
-    /// each host gets their files, removes its other ones, and keeps copies of them. Hidden, temporary and compiled
-    /// files are skipped. Existing files in the cluster are never replaced.
+    /// each host gets their files, and reports its other ones as drift. Hidden, temporary and compiled files are
+    /// skipped. Existing files in the cluster are never replaced.
     #[arg(long, value_name = "DIRECTORY")]
     ruleset: Option<PathBuf>,
     /// Also import the passwords of wazuh and wazuh-wui, unless they are the manager's default passwords. Without this

@@ -68,7 +68,7 @@ fn overview(status: &RulesetStatus) -> String {
         .into_iter()
         .filter(|folder| !status.taken_over.iter().any(|it| it == folder));
     if let open @ [_, ..] = &open.collect::<Vec<_>>()[..] {
-        text += &format!("not taken over: {}. Each host keeps its other files there\n", open.join(", "));
+        text += &format!("not taken over: {}. Hosts do not report drift there\n", open.join(", "));
     }
     if status.hosts.is_empty() {
         return text + "no node runs beside a manager, or you may not read the nodes\n";

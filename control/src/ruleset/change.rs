@@ -53,7 +53,7 @@ pub enum RulesetEdit {
     /// Removes a file.
     #[n(3)]
     Delete(#[n(0)] RulesetPath),
-    /// Declares that the cluster has all files of a folder. From then on, hosts remove their other files from it.
+    /// Declares that the cluster has all files of a folder. From then on, hosts report their other files in it as drift.
     #[n(4)]
     TakeOver(#[n(0)] FileKind),
 }

@@ -72,7 +72,7 @@ impl RulesetFiles {
         self.taken_over.contains(&kind)
     }
 
-    /// Returns whether the cluster decides if this file exists. Otherwise a host keeps what it has.
+    /// Returns whether the cluster decides if this file should exist. Otherwise each host may have its own.
     pub fn governs(&self, path: &RulesetPath) -> bool {
         self.is_taken_over(path.kind()) || self.files.contains_key(path) || self.deleted.contains(path)
     }

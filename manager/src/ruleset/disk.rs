@@ -29,6 +29,9 @@ pub(super) struct HostRecord {
     known: BTreeMap<String, String>,
     /// Files of which analysisd may use another version.
     pub(super) unloaded: BTreeSet<String>,
+    /// Files that only this host has, in folders that the cluster has taken over.
+    #[serde(default)]
+    pub(super) drift: BTreeSet<String>,
     /// Warnings of the last reload.
     pub(super) warnings: Vec<String>,
     pub(super) refused: Option<RefusedRevision>,
@@ -72,7 +75,8 @@ impl Disk {
         let stored = fs::read(etc.join(OWN_FOLDER).join("record.json")).ok();
         let mut record: HostRecord = stored.and_then(|bytes| serde_json::from_slice(&bytes).ok()).unwrap_or_default();
         if record.cluster != cluster {
-            record = HostRecord { cluster: cluster.to_owned(), unloaded: record.unloaded, ..HostRecord::default() };
+            let HostRecord { unloaded, drift, .. } = record;
+            record = HostRecord { cluster: cluster.to_owned(), unloaded, drift, ..HostRecord::default() };
         }
         let journal = Journal::new(&etc, etc.join(OWN_FOLDER).join("undo"));
         Self { home, etc, journal, saved: record.clone(), record, checksums: BTreeMap::new() }
@@ -94,12 +98,28 @@ impl Disk {
         fs::read(self.etc.join("ossec.conf")).ok()
     }
 
+    /// Returns the local files that the ruleset does not have: those that the cluster has removed, and the drift.
+    ///
+    /// A package or an operator may have created any other file, so the node removes only what the cluster once had. The
+    /// state lists removed files only until it takes over their folder. After that, the record of this host tells.
+    fn extra_files(&self, files: &RulesetFiles) -> io::Result<(Vec<RulesetPath>, Vec<RulesetPath>)> {
+        let extra = list_files(&self.etc)?.into_iter().filter(|path| files.governs(path) && files.get(path).is_none());
+        Ok(extra.partition(|path| !files.is_taken_over(path.kind()) || self.record.known.contains_key(path.as_str())))
+    }
+
+    /// Updates the drift. analysisd still uses a file that an operator has deleted, so this needs a reload.
+    pub(super) fn note_drift(&mut self, files: &RulesetFiles) -> io::Result<()> {
+        let drift = self.extra_files(files)?.1.iter().map(ToString::to_string).collect();
+        let earlier = std::mem::replace(&mut self.record.drift, drift);
+        self.record.unloaded.extend(earlier.into_iter().filter(|path| !self.etc.join(path).exists()));
+        Ok(())
+    }
+
     /// Returns the files to remove, then those to write.
     pub(super) fn compare(&mut self, files: &RulesetFiles) -> io::Result<Vec<Difference>> {
-        let listed = list_files(&self.etc)?;
-        let extra = listed.iter().filter(|path| files.governs(path) && files.get(path).is_none());
+        let (removed, _) = self.extra_files(files)?;
         let mut differences = Vec::new();
-        for path in extra.chain(files.iter().map(|file| &file.path)) {
+        for path in removed.iter().chain(files.iter().map(|file| &file.path)) {
             let local = self.checksum(path)?;
             if local.as_deref() != files.get(path).map(RulesetFile::checksum) {
                 differences.push(Difference { path: path.clone(), local });
@@ -175,7 +195,10 @@ impl Disk {
 
     /// Closes the open write, if there is one. `warnings` are those of analysisd if it has loaded the files now.
     pub(super) fn keep(&mut self, files: &RulesetFiles, warnings: Option<Vec<String>>) -> io::Result<()> {
-        self.record.known = files.iter().map(|file| (file.path.to_string(), file.checksum().to_owned())).collect();
+        let known: BTreeMap<_, _> =
+            files.iter().map(|file| (file.path.to_string(), file.checksum().to_owned())).collect();
+        // A removed file stays known until the write is closed. After a crash, the undo brings it back.
+        self.record.known.extend(known.clone());
         match warnings {
             Some(warnings) => {
                 (self.record.warnings, self.record.refused) = (warnings, None);
@@ -184,7 +207,9 @@ impl Disk {
             None => self.record.unloaded.extend(self.journal.entries()?.into_iter().map(|entry| entry.path)),
         }
         self.save()?;
-        self.journal.end()
+        self.journal.end()?;
+        self.record.known = known;
+        self.save()
     }
 
     /// Restores the files of the open write, if there is one. Unless analysisd has refused them, it may use them.

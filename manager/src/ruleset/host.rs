@@ -1,10 +1,12 @@
 //! The steps of a trial and of a repair on this host. They do not use the log.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::sync::Arc;
 
 use muster_control::{
-    FileKind, HostState, LogIndex, Ruleset, RulesetEdit, RulesetFiles, RulesetRefusal, RulesetTrial, Verdict,
+    FileKind, HostState, LogIndex, Ruleset, RulesetEdit, RulesetFiles, RulesetPath, RulesetRefusal, RulesetTrial,
+    Verdict,
 };
 use tokio::sync::Mutex;
 
@@ -17,6 +19,9 @@ use crate::home::Home;
 /// Number of reloads of one revision during which analysisd may end. One can be a restart by an operator.
 const MAX_BROKEN_RELOADS: usize = 2;
 
+/// Number of files that the message about drift names.
+const SHOWN_DRIFT: usize = 3;
+
 /// The manager beside this node.
 pub(super) struct Host {
     home: Home,
@@ -26,12 +31,13 @@ pub(super) struct Host {
     /// Revisions whose reloads broke, since the last one that worked.
     broken: Vec<LogIndex>,
     is_behind: bool,
+    drift: BTreeSet<String>,
 }
 
 impl Host {
     pub(super) fn new(home: Home, cluster: &str) -> Self {
         let disk = Arc::new(Mutex::new(Disk::open(home.clone(), cluster)));
-        Self { home, disk, trial_warnings: Vec::new(), broken: Vec::new(), is_behind: false }
+        Self { home, disk, trial_warnings: Vec::new(), broken: Vec::new(), is_behind: false, drift: BTreeSet::new() }
     }
 
     /// Runs a function on a thread that may block. If the caller is cancelled, the next one waits for its end.
@@ -53,6 +59,23 @@ impl Host {
         self.is_behind
     }
 
+    /// Returns a message for the operator if the last [`Host::load`] found files that the cluster never had.
+    pub(super) fn drift(&self) -> Option<String> {
+        let shown: Vec<_> = self.drift.iter().take(SHOWN_DRIFT).map(|path| format!("etc/{path}")).collect();
+        let more = match self.drift.len() {
+            0 => return None,
+            count if count > SHOWN_DRIFT => format!(" and {} more", count - SHOWN_DRIFT),
+            _ => String::new(),
+        };
+        // The names stand last, because a long message is cut.
+        Some(format!(
+            "The ruleset has drifted: this host has files that the cluster does not have. To adopt them, run `muster \
+             import --ruleset {}` on the host. To remove them, delete them there with `rm`. Files: {}{more}.",
+            self.home.join("etc").display(),
+            shown.join(", "),
+        ))
+    }
+
     /// Makes the files equal to the ruleset, and reloads them if any has changed. Returns the state with its messages.
     pub(super) async fn load(&mut self, ruleset: &Ruleset) -> (HostState, Vec<String>) {
         match self.repair(ruleset).await {
@@ -69,6 +92,7 @@ impl Host {
                 let files = files.clone();
                 move |disk| {
                     disk.undo(false)?;
+                    disk.note_drift(&files)?;
                     let differences = disk.compare(&files)?;
                     if differences.is_empty() {
                         disk.note_local_edits(&files);
@@ -78,6 +102,7 @@ impl Host {
                 }
             })
             .await?;
+        self.drift = record.drift;
         self.is_behind = !differences.is_empty() || !record.unloaded.is_empty();
         if !self.is_behind {
             return Ok(
@@ -145,7 +170,7 @@ impl Host {
         let (present, trial) = (ruleset.files().clone(), trial.clone());
         let written = self.on_disk(move |disk| {
             disk.undo(false)?;
-            let checked = check_edits(disk, &present, &trial);
+            let checked = check_edits(disk, (&present, &files), &trial);
             if checked.is_ok() {
                 let differences = disk.compare(&files)?;
                 disk.write(&files, &differences)?;
@@ -183,7 +208,7 @@ impl Host {
 /// Checks what only a host knows: its own files and its `ossec.conf`. Returns warnings, or a refusal with its reason.
 fn check_edits(
     disk: &Disk,
-    present: &RulesetFiles,
+    (present, files): (&RulesetFiles, &RulesetFiles),
     trial: &RulesetTrial,
 ) -> Result<Vec<String>, (RulesetRefusal, String)> {
     let named = disk.ossec_conf().and_then(|conf| NamedFiles::new(&conf));
@@ -206,6 +231,14 @@ fn check_edits(
             }
             RulesetEdit::Append(..) | RulesetEdit::Delete(_) | RulesetEdit::TakeOver(_) => {}
         }
+    }
+    // analysisd only ignores a rule whose list is missing, but it does not start without a decoder or a parent.
+    let is_needed = |path: &RulesetPath| path.kind() != FileKind::Lists && files.get(path).is_none() && disk.has(path);
+    if let Some(path) = disk.record.drift.iter().filter_map(|path| path.parse().ok()).find(is_needed) {
+        warnings.push(format!(
+            "the host tried the change together with etc/{path}, which the cluster does not have; if the change depends \
+             on such a file, adopt it now, or the managers of the other hosts may not start"
+        ));
     }
     Ok(warnings)
 }

@@ -124,7 +124,7 @@ impl Site {
 }
 
 #[tokio::test]
-async fn local_files_stay_until_adoption_and_are_backed_up() {
+async fn only_files_that_the_cluster_once_had_are_removed() {
     let (mut site, analysisd) = Site::start();
     assert_eq!((site.load().await, analysisd.daemon().reloads), (HostState::Loaded, 0));
     assert_eq!(site.try_here(vec![write("rules/a.xml", "a ")]).await, (Verdict::Accepted, vec![]));
@@ -132,18 +132,49 @@ async fn local_files_stay_until_adoption_and_are_backed_up() {
     assert_eq!(analysisd.daemon().rules, "a local ");
     assert_eq!(fs::metadata(site.home.path().join("etc/rules/a.xml")).unwrap().permissions().mode() & 0o777, 0o660);
 
-    site.edit_locally("rules/local.xml~", "of an editor");
-    site.accept(vec![write("rules/a.xml", "b "), RulesetEdit::TakeOver(FileKind::Rules)]);
-    assert_eq!((site.load().await, analysisd.daemon().rules.clone()), (HostState::Loaded, "b ".to_owned()));
-    assert_eq!((site.copies("rules/local.xml"), site.copies("rules/a.xml")), (vec!["local ".to_owned()], vec![]));
-    assert!(site.read("lists/keys").is_some() && site.read("rules/local.xml~").is_some());
-
+    site.accept(vec![delete("rules/a.xml"), write("rules/b.xml", "b "), RulesetEdit::TakeOver(FileKind::Rules)]);
     site.restart("a");
-    assert_eq!((site.load().await, analysisd.daemon().reloads), (HostState::Loaded, 2));
+    assert_eq!((site.load().await, analysisd.daemon().rules.clone()), (HostState::Loaded, "b local ".to_owned()));
+    assert_eq!((site.read("rules/a.xml"), site.copies("rules/a.xml")), (None, vec![]));
+
     site.restart("restored");
-    site.accept(vec![delete("rules/a.xml"), delete("lists/keys")]);
+    site.accept(vec![delete("rules/b.xml"), delete("lists/keys")]);
     site.load().await;
-    assert_eq!((site.copies("rules/a.xml"), site.read("lists/keys.cdb")), (vec!["b ".to_owned()], None));
+    assert!(site.read("rules/b.xml").is_some(), "the restored cluster may never have had it");
+    assert_eq!((site.copies("lists/keys"), site.read("lists/keys.cdb")), (vec!["local:\n".to_owned()], None));
+}
+
+#[tokio::test]
+async fn drift_is_reported_until_it_is_adopted_or_deleted() {
+    let (mut site, analysisd) = Site::start();
+    site.load().await;
+    assert_eq!(site.host.drift(), None, "the cluster has not taken over any folder");
+    site.accept(FileKind::ALL.map(RulesetEdit::TakeOver).into());
+    assert_eq!(site.load().await, HostState::Loaded);
+    let drift = site.host.drift().unwrap();
+    assert!(drift.ends_with("Files: etc/lists/keys, etc/rules/local.xml."), "{drift}");
+    assert!(drift.contains(&format!("`muster import --ruleset {}/etc`", site.home.path().display())), "{drift}");
+
+    let (verdict, warnings) = site.try_here(vec![write("lists/keys", "local:\n")]).await;
+    assert!(verdict == Verdict::Accepted && warnings[0].contains("together with etc/rules/local.xml"), "{warnings:?}");
+    site.load().await;
+    assert!(site.host.drift().unwrap().ends_with("Files: etc/rules/local.xml."));
+    assert_eq!(analysisd.daemon().rules, "local ");
+    site.restart("a");
+    fs::remove_file(site.home.path().join("etc/rules/local.xml")).unwrap();
+    assert_eq!((site.load().await, site.host.drift()), (HostState::Loaded, None));
+    assert_eq!(analysisd.daemon().rules, "", "the deleted rule is no longer in use");
+}
+
+#[tokio::test]
+async fn files_of_editors_and_package_managers_are_no_drift() {
+    let (mut site, _analysisd) = Site::start();
+    let ends = ["~", ".dpkg-new", ".dpkg-tmp", ".dpkg-dist", ";695f3a0c", ".rpmnew", ".rpmsave"];
+    let paths = ends.map(|end| format!("rules/local.xml{end}"));
+    paths.iter().for_each(|path| site.edit_locally(path, "of another program"));
+    site.accept(vec![write("rules/local.xml", "cluster"), RulesetEdit::TakeOver(FileKind::Rules)]);
+    assert_eq!((site.load().await, site.host.drift()), (HostState::Loaded, None));
+    assert!(paths.iter().all(|path| site.read(path).is_some()));
 }
 
 #[tokio::test]
