@@ -18,7 +18,7 @@ use super::rbac_db::RbacDb;
 use super::rbac_plan::RbacImportPlan;
 use super::sqlite::DatabaseError;
 use crate::input::text_file::to_utf8;
-use crate::ruleset::folder::LocalRuleset;
+use crate::ruleset::folder::{LocalRuleset, OutsideLinks};
 
 /// Size limit for the key file, enough for some million agents.
 const MAX_FILE_BYTES: u64 = 256 << 20;
@@ -120,7 +120,8 @@ impl Sources {
         let files = paths.groups.as_deref().map(GroupDirectories::read).transpose()?;
         let plan = paths.client_keys.as_deref().map(|keys| agents(keys, &paths, files.as_ref())).transpose()?;
         let rbac = paths.rbac_db.as_deref().zip(plan.as_ref()).map(|(path, plan)| rbac(path, args, &paths, plan));
-        let ruleset = paths.ruleset.as_deref().map(LocalRuleset::read).transpose().map_err(SourceError::Ruleset)?;
+        let ruleset = paths.ruleset.as_deref().map(|etc| LocalRuleset::read(etc, OutsideLinks::OfRoot));
+        let ruleset = ruleset.transpose().map_err(SourceError::Ruleset)?;
         Ok(Self { rbac: rbac.transpose()?, plan, files, ruleset })
     }
 }

@@ -11,7 +11,7 @@ use muster_control::RulesetPath;
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
-use super::folder::LocalRuleset;
+use super::folder::{LocalRuleset, OutsideLinks};
 use super::plan::{Parts, RulesetPlan};
 use super::status;
 use super::status::{POLL_INTERVAL, printable};
@@ -41,7 +41,8 @@ pub struct PushArgs {
 /// # Errors
 /// Fails if the directory is unreadable, the cluster is unreachable, or the change is refused.
 pub(super) async fn run(args: &PushArgs) -> Result<(), Failure> {
-    let local = LocalRuleset::read(&args.directory).map_err(|error| Failure::new(Exit::Data, error))?;
+    let local =
+        LocalRuleset::read(&args.directory, OutsideLinks::Refused).map_err(|error| Failure::new(Exit::Data, error))?;
     let mut client = args.cluster.log_in().await.map_err(Failure::of_request)?;
     let plan = RulesetPlan::new(&local, &status::read(&mut client).await.map_err(Failure::of_request)?);
     args.output.note(&differences(&plan, args.delete)).map_err(Failure::of_request)?;
@@ -100,7 +101,7 @@ fn differences(plan: &RulesetPlan<'_>, deletes: bool) -> String {
     if deletes {
         text.extend(extra.iter().map(|path| format!("delete:  {path}\n")));
         text.extend(open_folders.iter().map(|kind| {
-            format!("take over: {}. Hosts remove their other files from this folder, and keep copies\n", kind.folder())
+            format!("take over: {}. Hosts report their other files in this folder as drift\n", kind.folder())
         }));
     }
     let others = match extra.len() {

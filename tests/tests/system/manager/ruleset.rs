@@ -3,6 +3,8 @@
 #[path = "../../../../manager/src/ruleset/substitute.rs"]
 mod substitute;
 
+mod package_upgrade;
+
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Output, Stdio};
@@ -172,7 +174,9 @@ async fn ruleset_is_imported_pulled_and_pushed() {
     let imported = expect_exit(&site.muster(&["import", "--manager"], &master).await, 0);
     assert!(imported.contains("1 registered") && imported.contains("lists: 2, 2 imported"), "{imported}");
     site.until_states(["loaded", "loaded"]).await;
-    assert_eq!((site.read(1, "rules/own.xml"), site.analysisd(0).daemon().reloads), (None, 0));
+    assert_eq!((site.read(1, "rules/own.xml"), site.analysisd(0).daemon().reloads), (Some("own ".to_owned()), 0));
+    let status = expect_exit(&site.muster(&["ruleset", "status"], Path::new("")).await, 0);
+    assert!(status.contains("Files: etc/rules/own.xml."), "{status}");
     let again = expect_exit(&site.muster(&["import", "--ruleset"], &master.join("etc")).await, 0);
     assert!(again.contains("0 imported, 2 unchanged"), "{again}");
 
@@ -205,6 +209,12 @@ async fn ruleset_is_imported_pulled_and_pushed() {
     expect_exit(&site.muster(&["ruleset", "pull"], &master.join("etc")).await, 1);
     expect_exit(&site.muster(&["ruleset", "pull", "--overwrite"], &master.join("etc")).await, 0);
     assert!(master.join("etc/rules/new #1.xml").exists());
+
+    fs::remove_file(work.join("lists/keys")).expect("a file");
+    std::os::unix::fs::symlink("../../master/etc/client.keys", work.join("lists/keys")).expect("a link");
+    let refused = site.muster(&["ruleset", "pull", "--overwrite"], &work).await;
+    assert!(String::from_utf8_lossy(&refused.stderr).contains("leads out of"), "{refused:?}");
+    assert!(fs::read_to_string(master.join("etc/client.keys")).expect("a file").starts_with("001 web"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
