@@ -30,6 +30,8 @@ pub enum Interface {
     Router,
     /// Rules, decoders and lists.
     Ruleset,
+    /// The passwords of the manager's own API, none of which may be a default one.
+    ApiPasswords,
     /// The sockets of a Wazuh 5.0 manager, for state, reports and active responses.
     Manager5,
 }
@@ -47,6 +49,7 @@ impl Interface {
             Self::Groups => "groups",
             Self::Router => "router",
             Self::Ruleset => "ruleset",
+            Self::ApiPasswords => "api_passwords",
             Self::Manager5 => "manager_5",
         }
     }

@@ -18,6 +18,7 @@ mod failure;
 mod free_memory;
 mod health;
 mod manager;
+mod manager_users;
 mod metrics;
 mod new_passwords;
 mod notify;

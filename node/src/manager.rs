@@ -4,6 +4,7 @@ mod check;
 mod config_file;
 mod host;
 mod manager_api;
+mod passwords;
 mod planning;
 mod preview;
 mod setup;
@@ -21,7 +22,7 @@ pub(crate) enum ManagerCommand {
     ///
     /// Run it as root. It shows all changes and asks before it writes any. The node gets the settings of the manager for
     /// agents, enrollment and the API. Keys that its configuration has already stay. The manager's own API moves to
-    /// another port on 127.0.0.1. A second run changes nothing.
+    /// another port on 127.0.0.1, and its default passwords are replaced. A second run changes nothing.
     ///
     /// The command starts and stops nothing. Copies of the files are in backup/muster-setup of the manager.
     Setup(SetupArgs),

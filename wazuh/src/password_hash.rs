@@ -1,10 +1,12 @@
-//! Password hashes that an import can contain: those of a Wazuh 4.x manager, and those of another muster cluster.
+//! Password hashes that an import can contain: those of a Wazuh 4.x manager, and those of another muster cluster. Also
+//! those that `muster manager setup` writes to a manager.
 
 mod pbkdf2;
 mod scrypt;
 
 use argon2::password_hash::phc::PasswordHash;
 use argon2::{ARGON2ID_IDENT, Params, Version};
+use rand::distr::{Alphanumeric, SampleString as _};
 
 pub use self::pbkdf2::Pbkdf2;
 pub use self::scrypt::{Scrypt, ScryptCost};
@@ -17,6 +19,12 @@ const MAX_PASSES: u32 = 10;
 
 /// Largest number of lanes of an imported hash.
 const MAX_LANES: u32 = 4;
+
+/// Length of the salts that a manager creates.
+const SALT_LENGTH: usize = 16;
+
+/// Text before the random part of a salt that marks the hashes of `muster manager setup`.
+const SETUP_MARK: &str = "muster";
 
 /// Hash in one of the formats of werkzeug, which Wazuh managers use.
 pub enum ImportedHash<'a> {
@@ -46,6 +54,25 @@ impl<'a> ImportedHash<'a> {
 /// one second.
 pub fn is_imported_password(hash: &str, password: &str) -> Option<bool> {
     ImportedHash::parse(hash).map(|hash| hash.is_of(password))
+}
+
+/// Returns a new hash as a Wazuh manager creates it.
+pub fn hash_for_manager(password: &str) -> String {
+    scrypt::create(&random_salt(), password)
+}
+
+/// Returns a hash for a manager that replaces one of a default password. [`is_from_setup`] recognizes it.
+pub fn hash_for_setup(password: &str) -> String {
+    scrypt::create(&format!("{SETUP_MARK}{}", random_salt()), password)
+}
+
+/// Returns whether `muster manager setup` has written this hash in place of a default password.
+pub fn is_from_setup(hash: &str) -> bool {
+    hash.split('$').nth(1).and_then(|salt| salt.strip_prefix(SETUP_MARK)).is_some_and(|rest| rest.len() == SALT_LENGTH)
+}
+
+fn random_salt() -> String {
+    Alphanumeric.sample_string(&mut rand::rng(), SALT_LENGTH)
 }
 
 /// Returns whether passwords can be checked against a hash: it has a known format and is not too expensive.

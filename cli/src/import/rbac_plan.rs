@@ -11,7 +11,7 @@ use muster_api::import::{
     IMPORT_OBJECTS_LIMIT, PolicyImport, PolicyText, RoleImport, RuleImport, SecurityImport, UserImport,
 };
 use muster_control::{Control, PolicyBody, PolicyId, RoleId, Security};
-use muster_wazuh::password_hash::{is_imported_password, is_supported_hash};
+use muster_wazuh::password_hash::{is_from_setup, is_imported_password, is_supported_hash};
 use muster_wazuh::role_rule::is_readable_rule;
 
 use super::rbac_db::RbacDb;
@@ -189,7 +189,9 @@ impl Making {
                     self.plan.remarks.push(format!("user {} keeps its password in the cluster", user.name));
                     continue;
                 }
-                if is_imported_password(&user.password_hash, &user.name) != Some(false) {
+                // Nobody knows the password with which `muster manager setup` has replaced a default one.
+                let hash = &user.password_hash;
+                if is_from_setup(hash) || is_imported_password(hash, &user.name) != Some(false) {
                     let why =
                         "default password, or a hash in an unsupported format; it keeps its password in the cluster";
                     self.plan.remarks.push(format!("user {} has the {why}", user.name));

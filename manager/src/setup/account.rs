@@ -1,9 +1,12 @@
 //! The user of the manager, as which the node runs.
 
+use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
-use super::{Attributes, SetupError};
+use rustix::thread::{Gid, Uid, set_thread_groups, set_thread_res_gid, set_thread_res_uid};
+
+use super::{Attributes, SetupError, links};
 use crate::home::Home;
 
 /// What the node does with a path.
@@ -81,17 +84,36 @@ impl Account {
         name("/etc/group", id)
     }
 
+    /// Runs a function with the permissions of this user if the process has those of root. Linux keeps them for each
+    /// thread, so the function gets a thread of its own.
+    ///
+    /// # Errors
+    /// If the thread cannot change its user.
+    pub fn run<T: Send>(&self, work: impl FnOnce() -> T + Send) -> io::Result<T> {
+        if self.user == 0 || !rustix::process::geteuid().is_root() {
+            return Ok(work());
+        }
+        let (user, group) = (Uid::from_raw(self.user), Gid::from_raw(self.group));
+        let as_user = || {
+            set_thread_groups(&self.other_groups.iter().copied().map(Gid::from_raw).collect::<Vec<_>>())?;
+            set_thread_res_gid(group, group, group)?;
+            set_thread_res_uid(user, user, user)?;
+            Ok(work())
+        };
+        std::thread::scope(|scope| scope.spawn(as_user).join()).unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+    }
+
     /// Returns the attributes of a new file that this user can only read.
     pub fn readable(&self) -> Attributes {
         Attributes { group: self.group, ..Attributes::own(0o640) }
     }
 
     /// Returns the path and those of its parents whose modes deny the access. Missing files deny nothing. Access control
-    /// lists are not read.
+    /// lists are not read. No result leads through a link of another user, because the setup changes these paths.
     pub fn obstacles(&self, path: &Path, access: Access) -> Vec<(PathBuf, Access)> {
-        let target = std::fs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
+        let target = links::resolve(path).unwrap_or_else(|_| path.to_owned());
         let parents = path.ancestors().skip(1).chain(target.ancestors().skip(1));
-        let mut steps: Vec<_> = parents.filter_map(|parent| parent.canonicalize().ok()).collect();
+        let mut steps: Vec<_> = parents.filter_map(|parent| links::resolve(parent).ok()).collect();
         steps.sort_unstable();
         steps.dedup();
         let steps = steps.into_iter().map(|parent| (parent, Access::Enter)).chain([(target, access)]);

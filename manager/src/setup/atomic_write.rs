@@ -1,9 +1,10 @@
 //! Replaces several files. A reader sees the old or the new content of each one, also after a power failure.
 
-use std::fs::{self, DirBuilder, File, OpenOptions};
+use std::ffi::OsStr;
 use std::io::{self, Write};
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
+
+use cap_std::fs::{OpenOptions, OpenOptionsExt as _};
 
 use super::error::read_optional;
 use super::{FileChange, SetupError, links};
@@ -24,7 +25,9 @@ pub(super) fn write_all(files: &[FileChange]) -> Result<(), SetupError> {
             result.inspect_err(|_| take_back(&files[..=done])).map_err(SetupError::file("replace", &file.path))
         })
     });
-    files.iter().for_each(|file| _ = fs::remove_file(temporary(&file.path)));
+    for FileChange { path, .. } in files {
+        let _ = links::open_folder(parent(path)).and_then(|folder| folder.remove_file(temporary(name(path))));
+    }
     result
 }
 
@@ -37,35 +40,40 @@ pub(super) fn take_back(files: &[FileChange]) {
 
 fn stage(file: &FileChange, content: Option<&[u8]>) -> io::Result<()> {
     let Some(content) = content else { return Ok(()) };
-    DirBuilder::new().recursive(true).mode(0o755).create(parent(&file.path))?;
-    let path = temporary(&file.path);
-    let _ = fs::remove_file(&path); // left from a crash
-    let mut output = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&path)?;
+    let (folder, name) = (links::create_folder(parent(&file.path), links::PARENT_MODE)?, temporary(name(&file.path)));
+    let _ = folder.remove_file(&name); // left from a crash
+    let mut output = folder.open_with(&name, OpenOptions::new().write(true).create_new(true).mode(0o600))?.into_std();
     output.write_all(content)?;
-    std::os::unix::fs::fchown(&output, Some(file.attributes.user), Some(file.attributes.group))?;
-    output.set_permissions(std::os::unix::fs::PermissionsExt::from_mode(file.attributes.mode))?;
+    file.attributes.give_to(&output)?;
     output.sync_all()
 }
 
 fn commit(path: &Path, has_content: bool) -> io::Result<()> {
+    let (folder, name) = (links::open_folder(parent(path))?, name(path));
     if has_content {
-        fs::rename(temporary(path), path)?;
+        folder.rename(temporary(name), &folder, name)?;
     } else {
-        fs::remove_file(path)?;
+        folder.remove_file(name)?;
     }
-    File::open(parent(path))?.sync_all()
+    folder.into_std_file().sync_all()
 }
 
 fn parent(path: &Path) -> &Path {
     path.parent().unwrap_or(path)
 }
 
-fn temporary(path: &Path) -> PathBuf {
-    path.with_added_extension("muster.tmp")
+fn name(path: &Path) -> &OsStr {
+    path.file_name().unwrap_or_default()
+}
+
+fn temporary(name: impl AsRef<Path>) -> PathBuf {
+    name.as_ref().with_added_extension("muster.tmp")
 }
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
     use crate::setup::{Attributes, Plan};
 

@@ -1,13 +1,11 @@
 //! Owner, group and mode of a file.
 
-use std::fs::Metadata;
+use std::fs::{File, Metadata};
 use std::io;
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::Path;
 
 use serde::{Deserialize, Serialize};
-
-use super::links;
 
 /// Owner, group and mode of a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -38,9 +36,13 @@ impl Attributes {
         Self { user: metadata.uid(), group: metadata.gid(), mode: metadata.mode() & 0o7777 }
     }
 
-    pub(super) fn write(self, path: &Path) -> io::Result<()> {
-        let file = links::open(path)?;
-        std::os::unix::fs::fchown(&file, Some(self.user), Some(self.group))?;
+    pub(super) fn give_to(self, file: &File) -> io::Result<()> {
+        std::os::unix::fs::fchown(file, Some(self.user), Some(self.group))?;
         file.set_permissions(PermissionsExt::from_mode(self.mode))
+    }
+
+    #[cfg(test)]
+    pub(super) fn write(self, path: &Path) -> io::Result<()> {
+        self.give_to(&File::open(path)?)
     }
 }

@@ -1,7 +1,10 @@
 //! Errors of the setup.
 
 use std::io;
+use std::io::Read as _;
 use std::path::{Path, PathBuf};
+
+use super::{Attributes, links};
 
 /// Reason why the setup cannot be planned or written.
 #[derive(Debug, thiserror::Error)]
@@ -46,7 +49,17 @@ fn hint(cause: &io::Error) -> &'static str {
 
 /// Reads a file. Returns `None` if it does not exist.
 pub(super) fn read_optional(path: &Path) -> Result<Option<Vec<u8>>, SetupError> {
-    match std::fs::read(path) {
+    Ok(read_with_attributes(path)?.map(|(content, _)| content))
+}
+
+/// Reads the content and the attributes of one and the same file. Returns `None` if it does not exist.
+pub(super) fn read_with_attributes(path: &Path) -> Result<Option<(Vec<u8>, Attributes)>, SetupError> {
+    let read = || -> io::Result<_> {
+        let (mut file, mut content) = (links::open(path)?, Vec::new());
+        file.read_to_end(&mut content)?;
+        Ok((content, Attributes::of(&file.metadata()?)))
+    };
+    match read() {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         result => result.map(Some).map_err(SetupError::file("read", path)),
     }

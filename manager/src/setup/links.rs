@@ -1,18 +1,25 @@
 //! Follows only links that an administrator has made.
 //!
 //! The setup runs as root, in folders that the user of the manager can write. A link of this user could lead it to any
-//! file of the host.
+//! file of the host, and can appear at any moment. So the setup opens a file or folder once, checks where it is, and then
+//! works only through that handle.
 
+use std::ffi::OsString;
 use std::fs::{self, File, OpenOptions};
 use std::io;
 use std::os::fd::AsRawFd;
-use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
+use std::os::unix::ffi::OsStringExt;
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::{self, Component, Path, PathBuf};
 
-use rustix::fs::OFlags;
+use cap_std::fs::{Dir, DirBuilder, DirBuilderExt as _};
+use rustix::fs::{Mode, OFlags};
 
 /// Number of links in one path, as in Linux.
 const MAX_LINKS: usize = 40;
+
+/// Mode of a new folder that only leads to other files.
+pub(super) const PARENT_MODE: u32 = 0o755;
 
 /// Returns the absolute path without links. The file need not exist.
 ///
@@ -37,6 +44,30 @@ pub(super) fn open(path: &Path) -> io::Result<File> {
     Ok(file)
 }
 
+/// Opens a folder like [`open`]. Links in it cannot lead out of it.
+///
+/// # Errors
+/// As for [`open`].
+pub(super) fn open_folder(path: &Path) -> io::Result<Dir> {
+    open(path).map(Dir::from_std_file)
+}
+
+/// Opens a folder like [`open_folder`], and creates it and its parents if they are missing.
+///
+/// # Errors
+/// As for [`open`], or if it cannot be created.
+pub(super) fn create_folder(path: &Path, mode: u32) -> io::Result<Dir> {
+    match (open_folder(path), path.parent().zip(path.file_name())) {
+        (Err(error), Some((parent, name))) if error.kind() == io::ErrorKind::NotFound => {
+            create_folder(parent, PARENT_MODE)?.create_dir_with(name, DirBuilder::new().mode(mode))?;
+            let folder = open_folder(path)?;
+            rustix::fs::fchmod(&folder, Mode::from_raw_mode(mode))?; // whatever the umask is
+            Ok(folder)
+        }
+        (opened, _) => opened,
+    }
+}
+
 fn follow(path: &Path, is_trusted: &impl Fn(u32) -> bool, links_left: usize) -> io::Result<PathBuf> {
     let mut resolved = PathBuf::new();
     for component in path.components() {
@@ -45,9 +76,9 @@ fn follow(path: &Path, is_trusted: &impl Fn(u32) -> bool, links_left: usize) -> 
             continue;
         }
         let next = resolved.join(component);
-        resolved = match fs::symlink_metadata(&next).ok().filter(fs::Metadata::is_symlink) {
+        resolved = match read_link(&next) {
             None => next,
-            Some(link) if !is_trusted(link.uid()) => {
+            Some((owner, _)) if !is_trusted(owner) => {
                 let remedy = "replace it with a file, or check its target and give it to root with chown -h";
                 return Err(io::Error::other(format!(
                     "{} is a link of another user than root; {remedy}",
@@ -55,10 +86,17 @@ fn follow(path: &Path, is_trusted: &impl Fn(u32) -> bool, links_left: usize) -> 
                 )));
             }
             Some(_) if links_left == 0 => return Err(rustix::io::Errno::LOOP.into()),
-            Some(_) => follow(&resolved.join(fs::read_link(&next)?), is_trusted, links_left - 1)?,
+            Some((_, target)) => follow(&resolved.join(target), is_trusted, links_left - 1)?,
         };
     }
     Ok(resolved)
+}
+
+/// Returns the owner and the target of one and the same link. `None` if the path is no link.
+fn read_link(path: &Path) -> Option<(u32, OsString)> {
+    let link = rustix::fs::open(path, OFlags::PATH | OFlags::NOFOLLOW | OFlags::CLOEXEC, Mode::empty()).ok()?;
+    let target = rustix::fs::readlinkat(&link, "", Vec::new()).ok()?;
+    Some((rustix::fs::fstat(&link).ok()?.st_uid, OsString::from_vec(target.into_bytes())))
 }
 
 #[cfg(test)]

@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 
 use muster_wazuh::agent_conf::Element;
 
+use super::error::read_optional;
 use super::xml_file::{XmlFile, value};
 use super::{Ports, Settings, SetupError};
 use crate::home::Home;
@@ -41,7 +42,7 @@ impl OssecConf {
     /// If the file is unreadable, or the manager would refuse it.
     pub fn read(home: &Home) -> Result<Self, SetupError> {
         let path = home.join("etc/ossec.conf");
-        Self::parse(home, std::fs::read(&path).map_err(SetupError::file("read", &path))?)
+        Self::parse(home, read_optional(&path)?.ok_or_else(|| SetupError::content(&path, "the file is missing"))?)
     }
 
     /// Parses the content of the file.

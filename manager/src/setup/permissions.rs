@@ -119,7 +119,7 @@ pub(super) fn check_data_dir(path: &Path) -> Result<(), SetupError> {
 }
 
 /// Returns the entries of a directory, without links.
-pub(super) fn children(directory: &Path) -> Vec<PathBuf> {
+fn children(directory: &Path) -> Vec<PathBuf> {
     let entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
     entries.map(|entry| entry.path()).filter(|path| !path.is_symlink()).collect()
 }

@@ -1,13 +1,13 @@
 //! Changes of files and permissions that are collected first, and then written together.
 
 use std::io;
-use std::os::unix::fs::lchown;
 use std::path::{Path, PathBuf};
 
+use cap_std::fs::Dir;
+use rustix::fs::{AtFlags, Gid, Uid, chownat};
 use serde::{Deserialize, Serialize};
 
-use super::error::read_optional;
-use super::permissions::children;
+use super::error::read_with_attributes;
 use super::{Attributes, SetupError, atomic_write, links};
 
 /// New content of a file.
@@ -29,8 +29,8 @@ impl FileChange {
     /// Reads a file. It keeps its attributes, and gets `attributes` only if it is new.
     pub(super) fn new(path: &Path, after: Option<Vec<u8>>, attributes: Attributes) -> Result<Self, SetupError> {
         let path = links::resolve(path).map_err(SetupError::file("write", path))?;
-        let attributes = Attributes::read(&path).unwrap_or(attributes);
-        Ok(Self { before: read_optional(&path)?, path, after, attributes, is_secret: false })
+        let (before, present) = read_with_attributes(&path)?.unzip();
+        Ok(Self { before, path, after, attributes: present.unwrap_or(attributes), is_secret: false })
     }
 }
 
@@ -43,24 +43,39 @@ pub struct AccessChange {
     pub before: Option<Attributes>,
     /// Its new attributes.
     pub after: Attributes,
-    /// Whether it is the data directory, whose content gets the new owner too.
+    /// Whether it is a directory of the node, whose content gets the new owner too.
     pub is_data_dir: bool,
 }
 
 impl AccessChange {
-    fn write(&self, attributes: Attributes) -> io::Result<()> {
+    /// Sets the attributes, if the file has one of the expected ones. Otherwise it is not the file of the plan.
+    fn write(&self, expected: &[Attributes], attributes: Attributes) -> io::Result<()> {
+        let file = match self.before {
+            None => links::create_folder(&self.path, attributes.mode)?.into_std_file(),
+            Some(_) => links::open(&self.path)?,
+        };
+        if self.before.is_some() && !expected.contains(&Attributes::of(&file.metadata()?)) {
+            return Err(io::Error::other("the file has just changed; run the command again"));
+        }
         if self.is_data_dir {
-            let directory = links::resolve(&self.path)?;
-            std::fs::create_dir_all(&directory)?;
-            let mut rest = children(&directory);
-            while let Some(path) = rest.pop() {
-                lchown(&path, Some(attributes.user), Some(attributes.group))?;
-                rest.extend(children(&path));
-            }
+            give_content(&Dir::from_std_file(file.try_clone()?), attributes)?;
         }
         // Last, so that another run repeats an interrupted change.
-        attributes.write(&self.path)
+        attributes.give_to(&file)
     }
+}
+
+/// Gives everything in a folder to another owner.
+fn give_content(folder: &Dir, owner: Attributes) -> io::Result<()> {
+    let (user, group) = (Some(Uid::from_raw(owner.user)), Some(Gid::from_raw(owner.group)));
+    for entry in folder.entries()? {
+        let entry = entry?;
+        chownat(folder, entry.file_name(), user, group, AtFlags::SYMLINK_NOFOLLOW)?;
+        if entry.file_type()?.is_dir() {
+            give_content(&entry.open_dir()?, owner)?;
+        }
+    }
+    Ok(())
 }
 
 /// All changes of one run.
@@ -104,14 +119,34 @@ impl Plan {
         let files: Vec<_> = copies.into_iter().chain(self.files.iter().cloned()).collect();
         atomic_write::write_all(&files)?;
         for (done, change) in self.access.iter().enumerate() {
-            if let Err(error) = change.write(change.after) {
+            if let Err(error) = change.write(change.before.as_slice(), change.after) {
                 for earlier in &self.access[..=done] {
-                    let _ = earlier.before.map(|before| earlier.write(before));
+                    let _ = earlier.before.map(|before| earlier.write(&[before, earlier.after], before));
                 }
                 atomic_write::take_back(&files);
                 return Err(SetupError::file("change the owner of", &change.path)(error));
             }
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use super::*;
+
+    #[test]
+    fn file_that_was_swapped_after_the_plan_keeps_its_mode() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("file");
+        fs::write(&path, "").unwrap();
+        Attributes::own(0o600).write(&path).unwrap();
+        let (before, after) = (Some(Attributes::own(0o4700)), Attributes::own(0o4740));
+        let change = AccessChange { path: path.clone(), before, after, is_data_dir: false };
+        let error = Plan { access: vec![change], ..Plan::default() }.apply(Vec::new()).unwrap_err();
+        assert!(error.to_string().contains("has just changed"), "{error}");
+        assert_eq!(Attributes::read(&path).unwrap().mode, 0o600);
     }
 }

@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 
 use super::error::read_optional;
 use super::permissions::check_data_dir;
-use super::{AccessChange, Attributes, FileChange, Plan, SetupError};
+use super::{AccessChange, Attributes, FileChange, Plan, SetupError, links};
 use crate::home::Home;
 use merge::merge;
 
@@ -28,6 +28,8 @@ const INDEX: &str = "changes.json";
 /// What earlier runs of the setup have changed.
 #[derive(Clone, Debug)]
 pub struct Record {
+    /// Directory of the manager, without links.
+    home: PathBuf,
     directory: PathBuf,
     index: Index,
 }
@@ -58,7 +60,8 @@ impl Record {
         let directory = home.join(DIRECTORY);
         let path = directory.join(INDEX);
         let index = read_optional(&path)?.map(|bytes| serde_json::from_slice(&bytes)).transpose();
-        Ok(Self { index: index.map_err(|error| SetupError::content(&path, error))?.unwrap_or_default(), directory })
+        let index = index.map_err(|error| SetupError::content(&path, error))?.unwrap_or_default();
+        Ok(Self { home: links::resolve(home.path()).map_err(SetupError::file("read", home.path()))?, directory, index })
     }
 
     /// Returns the directory of the copies.
@@ -115,6 +118,9 @@ impl Record {
         let mut plan = Plan::default();
         for saved in self.index.files.iter().rev() {
             let mut change = FileChange::new(&saved.path, None, saved.attributes)?;
+            if change.before.is_none() && !saved.path.starts_with(&self.home) {
+                continue; // a file of the node that went with its package
+            }
             change.is_secret = saved.is_secret;
             let is_edited = change.before.is_some() && change.before != Some(self.read_copy(saved, "after")?);
             let name = saved.path.display();

@@ -11,7 +11,7 @@ use muster_manager::setup::{Account, manager_version};
 use tokio::net::TcpStream;
 
 use super::host::{Host, HostArgs};
-use super::manager_api;
+use super::{manager_api, passwords};
 use crate::failure::{Exit, Failure};
 use crate::health::local_state;
 
@@ -63,6 +63,7 @@ async fn findings(host: &Host) -> anyhow::Result<Vec<Finding>> {
     if let Some(port) = upstream_port {
         findings.push(api(host, port).await);
     }
+    findings.push(passwords::check(home));
     findings.extend(check::node_sockets(home, &account, node.is_ok()).await);
     match node {
         Ok((metrics, reason)) => findings.extend(running_node(&metrics, reason)),

@@ -13,6 +13,9 @@ use crate::config::{Config, OidcSource, UpstreamPassword};
 /// Directory of a manager from the packages of Wazuh.
 const DEFAULT_HOME: &str = "/var/ossec";
 
+/// Configuration file of a node from the packages.
+const DEFAULT_CONFIG: &str = "/etc/muster/muster.toml";
+
 /// Options that name the node and the manager.
 #[derive(Debug, Args)]
 pub(super) struct HostArgs {
@@ -20,8 +23,23 @@ pub(super) struct HostArgs {
     #[arg(long, value_name = "DIRECTORY")]
     home: Option<PathBuf>,
     /// Configuration file of the node. It needs at least the sections node, cluster and peers.
-    #[arg(long, value_name = "FILE", default_value = "/etc/muster/muster.toml")]
+    #[arg(long, value_name = "FILE", default_value = DEFAULT_CONFIG)]
     config: PathBuf,
+}
+
+impl HostArgs {
+    /// Returns the manager, and the absolute path of the configuration file. The file may be missing, as after a purge of
+    /// the package, unless it is the only option: a mistake in its name must not select the default manager.
+    ///
+    /// # Errors
+    /// As for [`Host::load`].
+    pub(super) fn locate(&self) -> anyhow::Result<(Home, PathBuf)> {
+        if self.config.exists() || (self.home.is_none() && self.config != Path::new(DEFAULT_CONFIG)) {
+            return Host::load(self).map(|host| (host.home, host.path));
+        }
+        let home = absolute(self.home.as_deref().unwrap_or(Path::new(DEFAULT_HOME)))?;
+        Ok((Home::new(home), absolute(&self.config)?))
+    }
 }
 
 /// The configuration of a node, and its manager.
@@ -74,6 +92,11 @@ impl Host {
 
     /// Returns the access that the node needs as this user.
     pub(super) fn permissions(&self, account: Account) -> Permissions {
+        Permissions::new(account, &self.home, &self.path, self.files(), &self.config.node.data_dir)
+    }
+
+    /// Returns the files that the configuration names.
+    pub(super) fn files(&self) -> Vec<PathBuf> {
         let config = &self.config;
         let (https, stream) = (config.https_agents.as_ref(), config.stream.tls.as_ref());
         let pairs = [
@@ -100,7 +123,6 @@ impl Host {
         let authorities = authorities.chain(config.notify.mail.iter().map(|mail| &mail.ca)).flatten();
         let files = pairs.into_iter().flatten().flat_map(|pair| [&pair.certificate, &pair.key]);
         let files = files.chain(singles.into_iter().flatten()).chain(config.notify.files()).chain(authorities);
-        let files = files.chain(config.oidc.iter().flat_map(OidcSource::secret_files));
-        Permissions::new(account, &self.home, &self.path, files.cloned().collect(), &config.node.data_dir)
+        files.chain(config.oidc.iter().flat_map(OidcSource::secret_files)).cloned().collect()
     }
 }

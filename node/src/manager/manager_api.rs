@@ -1,24 +1,25 @@
 //! The manager's own API, to which the node forwards requests about the analysis.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail};
 use muster_cli::input::password_file;
 use muster_manager::Home;
 use muster_manager::setup::{Account, ApiYaml, Attributes, Plan, Setting, Settings};
-use muster_wazuh::password_hash::is_imported_password;
 use reqwest::Url;
-use rusqlite::{Connection, OpenFlags, OptionalExtension};
 
 use super::host::Host;
 use crate::certs::Pair;
 use crate::config::{Config, UpstreamPassword, UpstreamSource};
+use crate::manager_users::ManagerUsers;
 
 /// User that every manager has, with all permissions. Its first password is its name.
 const USER: &str = "wazuh-wui";
 
-/// File with the password of this user, beside the configuration of the node.
-const PASSWORD_FILE: &str = "manager-api.password";
+/// Returns the file with the password of this user, beside the configuration of the node.
+pub(super) fn password_path(host: &Host) -> PathBuf {
+    host.path.with_file_name("manager-api.password")
+}
 
 /// Returns the port of `upstream.url` if that is on this host.
 pub(super) fn upstream_port(config: &Config) -> Option<u16> {
@@ -26,7 +27,7 @@ pub(super) fn upstream_port(config: &Config) -> Option<u16> {
     url.port_or_known_default().filter(|_| matches!(url.host_str(), Some("127.0.0.1" | "localhost")))
 }
 
-/// Returns the section `[upstream]` for the API on this port, and plans its password file.
+/// Returns the section `[upstream]` for the API on this port.
 ///
 /// # Errors
 /// Fails if the user has to provide the password.
@@ -37,18 +38,19 @@ pub(super) fn upstream(
     account: &Account,
     plan: &mut Plan,
 ) -> anyhow::Result<Settings> {
-    let file = host.path.with_file_name(PASSWORD_FILE);
+    let (file, users) = (password_path(host), ManagerUsers::of(&host.home));
     let (name, fix) = (file.display(), format!("write the password of {USER} of this manager's API to"));
+    // In place of a default password, the user gets the one in the file: see `passwords`.
+    let has_default = users.accepts(USER, USER)? == Some(true);
     if file.exists() {
         let password = password_file::read(&file).with_context(|| name.to_string())?;
-        if is_password(&host.home, USER, password.reveal())? == Some(false) {
+        if !has_default && users.accepts(USER, password.reveal())? == Some(false) {
             bail!("wrong password: {fix} {name}");
         }
-    } else if is_password(&host.home, USER, USER)? == Some(false) {
+    } else if !has_default {
         bail!("the node needs a login for requests about the analysis: {fix} {name} (mode 0600), and run this again");
-    } else {
+    } else if !users.is_available() {
         plan.write_secret(&file, &format!("{USER}\n"), account.readable())?;
-        plan.notes.push(format!("{USER} of the manager's API has its default password; if you change it, edit {name}"));
     }
     let text = |path: &Path| path.to_string_lossy().into();
     let values = vec![
@@ -89,19 +91,5 @@ pub(super) fn accepts_login(home: &Home, upstream: &UpstreamSource) -> anyhow::R
         UpstreamPassword::Inline(password) => password.clone(),
         UpstreamPassword::InFile(path) => password_file::read(path).with_context(|| path.display().to_string())?,
     };
-    is_password(home, &upstream.user, password.reveal())
-}
-
-/// Compares a password with the database of the API, which need not run, and counts no failed login. Returns `None` for
-/// a hash in an unknown format.
-fn is_password(home: &Home, user: &str, password: &str) -> anyhow::Result<Option<bool>> {
-    let path = home.join("api/configuration/security/rbac.db");
-    if !path.exists() {
-        return Ok(Some(["wazuh", USER].contains(&user) && password == user)); // the first start creates these users
-    }
-    let hash = Connection::open_with_flags(&path, OpenFlags::SQLITE_OPEN_READ_ONLY).and_then(|database| {
-        database.query_row("SELECT password FROM users WHERE username = ?1", [user], |row| row.get(0)).optional()
-    });
-    let hash: Option<String> = hash.with_context(|| format!("cannot read {}", path.display()))?;
-    Ok(hash.map_or(Some(false), |hash| is_imported_password(&hash, password)))
+    ManagerUsers::of(home).accepts(&upstream.user, password.reveal())
 }

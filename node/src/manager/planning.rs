@@ -1,24 +1,30 @@
 //! Plans all changes of the setup. Nothing is written here.
 
-use std::path::Path;
+use std::path::{Component, Path, PathBuf};
 
-use anyhow::Context;
+use anyhow::{Context, bail, ensure};
 use muster_cli::input::{pem, text_file};
 use muster_manager::setup::{
-    Account, ApiYaml, Attributes, DropIn, InternalOptions, OssecConf, Plan, Settings, manager_version,
+    Access, Account, ApiYaml, DropIn, InternalOptions, OssecConf, Plan, Settings, manager_version,
 };
 use muster_wazuh::v4::enrollment::Password;
 
 use super::config_file::ConfigFile;
 use super::host::Host;
 use super::manager_api;
+use super::passwords::PasswordChanges;
 use crate::certs::Pair;
 use crate::config::TlsFiles;
 use crate::password_generator;
 
+/// Folders of the manager in which its user can replace or rename any file.
+const MANAGER_FOLDERS: [&str; 2] = ["etc", "api/configuration"];
+
 /// The changes of a setup.
 pub(super) struct Setup {
     pub(super) plan: Plan,
+    /// They are written after the plan, which has the password of the node.
+    pub(super) passwords: PasswordChanges,
     /// The user as which the node has to run.
     pub(super) account: Account,
     /// Whether systemd runs the node as this user.
@@ -34,7 +40,7 @@ pub(super) fn plan(host: &mut Host) -> anyhow::Result<Setup> {
     let version = manager_version(&home)?;
     let (conf, api, options) = (OssecConf::read(&home)?, ApiYaml::read(&home)?, InternalOptions::read(&home)?);
     let (account, mut plan) = (Account::of_manager(&home)?, Plan::default());
-    let has_moved = !conf.serves_agents();
+    let (has_moved, named_by_root) = (!conf.serves_agents(), host.files());
 
     let mut settings = Settings::default();
     if !version.starts_with("v4.14.") {
@@ -55,7 +61,7 @@ pub(super) fn plan(host: &mut Host) -> anyhow::Result<Setup> {
     let mut ports = host.ports();
     let present = Some(api.port()?).filter(|port| has_moved && !ports.is_taken(*port));
     let port = manager_api::upstream_port(&host.config).or(present);
-    anyhow::ensure!(!port.is_some_and(|port| ports.is_taken(port)), "upstream.url has a port of muster; change it");
+    ensure!(!port.is_some_and(|port| ports.is_taken(port)), "upstream.url has a port of muster; change it");
     let port = port.or_else(|| ports.choose_after(host.config.api.listen[0].port())).context("no port is free")?;
     ports.take(port);
     if host.config.upstream.is_none() {
@@ -63,15 +69,15 @@ pub(super) fn plan(host: &mut Host) -> anyhow::Result<Setup> {
         host.config = file.add(upstream, &mut plan.notes)?;
     }
     manager_api::keep_certificate(host, &api, &account, &mut plan)?;
+    check_new_paths(host, &account, &named_by_root)?;
     keep_enrollment_password(host, &account, &mut plan)?;
     check_certificates(host, &mut plan)?;
+    let passwords = PasswordChanges::for_setup(host, &account, &mut plan)?;
 
     // `ossec.conf` is the last file. If the setup is interrupted, the next run still finds the settings of the manager.
     plan.write(&host.path, file.into_bytes(), account.readable())?;
     let drop_in = DropIn::new(&host.path, &home, &host.config.node.data_dir, &account);
-    if let Some(DropIn { path, text }) = &drop_in {
-        plan.write(path, text.clone().into_bytes(), Attributes::own(0o644))?;
-    }
+    drop_in.iter().try_for_each(|drop_in| drop_in.plan(&mut plan))?;
     let (content, _) = conf.correct(host.identity(), ports)?;
     let contents = [(api.path(), api.correct(port)), (options.path(), options.correct()), (conf.path(), Some(content))];
     for (path, content) in contents {
@@ -79,7 +85,36 @@ pub(super) fn plan(host: &mut Host) -> anyhow::Result<Setup> {
     }
     host.permissions(account.clone()).plan(&mut plan)?;
     plan.notes.extend(renamed_cluster(host, &conf).into_iter().chain(open_enrollment(host)));
-    Ok(Setup { plan, account, has_unit: drop_in.is_some() })
+    Ok(Setup { plan, passwords, account, has_unit: drop_in.is_some() })
+}
+
+/// Checks the paths that the configuration has got from `ossec.conf` and `api.yaml`. The user of the manager can edit both
+/// files, so a path from there must not make the setup open a protected file to this user.
+fn check_new_paths(host: &Host, account: &Account, named_by_root: &[PathBuf]) -> anyhow::Result<()> {
+    let permissions = host.permissions(account.clone());
+    let folders =
+        MANAGER_FOLDERS.map(|name| host.home.join(name).canonicalize().unwrap_or_else(|_| host.home.join(name)));
+    let may_open = |path: &Path| folders.iter().any(|folder| path.starts_with(folder) || folder.starts_with(path));
+    let is_new = |path: &PathBuf| !named_by_root.contains(path) && *path != manager_api::password_path(host);
+    for path in host.files().into_iter().filter(is_new) {
+        let mut obstacles = account.obstacles(&path, Access::Read).into_iter().map(|(obstacle, _)| obstacle);
+        // With `..`, the way to the file could lead through any folder after the next rename.
+        ensure!(
+            !path.strip_prefix(host.home.path()).unwrap_or(&path).components().any(|part| part == Component::ParentDir),
+            "ossec.conf or api.yaml names {}: write this path without ..",
+            path.display()
+        );
+        if let Some(protected) = obstacles.find(|obstacle| permissions.is_own(obstacle) && !may_open(obstacle)) {
+            bail!(
+                "ossec.conf or api.yaml names {}, but the user {} has no access to {}, and the setup gives such access \
+                 only in etc and api/configuration; correct the path, or give the access yourself",
+                path.display(),
+                Account::user_name(account.user),
+                protected.display(),
+            );
+        }
+    }
+    Ok(())
 }
 
 /// Without `authd.pass`, authd uses a random password. A node needs the file.
@@ -102,8 +137,11 @@ fn check_certificates(host: &Host, plan: &mut Plan) -> anyhow::Result<()> {
     if let Some(path) = &config.enrollment.agent_ca {
         pem::certificates(path).with_context(|| format!("enrollment.ssl_agent_ca = {}", path.display()))?;
     }
+    let is_planned = |path: &Path| plan.files.iter().any(|file| file.path == path);
+    if let Some(path) = config.upstream.as_ref().map(|upstream| &upstream.ca).filter(|path| !is_planned(path)) {
+        pem::certificates(path).with_context(|| format!("upstream.ca = {}", path.display()))?;
+    }
     for (table, files) in [("enrollment", &config.enrollment.tls), ("api", &config.api_tls)] {
-        let is_planned = |path: &Path| plan.files.iter().any(|file| file.path == path);
         let Some(files) = files.as_ref().filter(|files| !is_planned(&files.certificate)) else { continue };
         let name = files.certificate.display();
         let context = || format!("muster cannot use {name}; set {table}.certificate and {table}.key to other files");

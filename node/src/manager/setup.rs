@@ -2,15 +2,16 @@
 
 use std::path::Path;
 
-use anyhow::bail;
+use anyhow::{Context, bail};
 use clap::Args;
 use muster_cli::output::ResultOutput;
 use muster_cli::terminal::confirm;
-use muster_manager::setup::{Account, OssecConf, Plan, Record};
+use muster_manager::setup::{Account, DropIn, OssecConf, Plan, Record};
 use serde_json::json;
 
 use super::config_file::ConfigFile;
 use super::host::{Host, HostArgs};
+use super::passwords::PasswordChanges;
 use super::planning::{self, Setup};
 use super::preview;
 use crate::failure::{Exit, Failure};
@@ -26,7 +27,8 @@ pub(crate) struct SetupArgs {
     /// Show the changes, and write nothing.
     #[arg(long)]
     dry_run: bool,
-    /// Take back all changes of the setup. Later edits of other lines stay.
+    /// Take back all changes of the setup. Later edits of other lines stay. The configuration file of the node may be
+    /// missing.
     #[arg(long)]
     undo: bool,
     /// With --undo: also restore a file in which lines of the setup were edited. The edited file is kept beside it.
@@ -39,81 +41,89 @@ pub(crate) struct SetupArgs {
 /// Runs the command.
 ///
 /// # Errors
-/// Fails if a step cannot be planned or written. Nothing has changed then.
+/// Fails if a step cannot be planned or written. Nothing has changed then, unless the error says so.
 pub(super) fn run(args: &SetupArgs) -> Result<(), Failure> {
-    let result = Host::load(&args.host).and_then(|host| if args.undo { undo(args, &host) } else { set_up(args, host) });
+    let result = if args.undo { undo(args) } else { set_up(args) };
     result.map_err(|error| Failure::new(Exit::Other, error))
 }
 
-fn set_up(args: &SetupArgs, mut host: Host) -> anyhow::Result<()> {
-    let Setup { plan, account, has_unit } = planning::plan(&mut host)?;
-    let record = Record::read(&host.home)?;
-    if plan.is_empty() {
-        return finish(
-            args,
-            &plan,
-            false,
-            &format!("{}This host is set up. Nothing was changed.\n", preview::text(&plan)),
-        );
+fn set_up(args: &SetupArgs) -> anyhow::Result<()> {
+    let mut host = Host::load(&args.host)?;
+    let Setup { plan, passwords, account, has_unit } = planning::plan(&mut host)?;
+    let (record, changes) = (Record::read(&host.home)?, Changes { args, plan, passwords });
+    if changes.plan.is_empty() && changes.passwords.users().is_empty() {
+        let text = format!("{}This host is set up. Nothing was changed.\n", preview::text(&changes.plan));
+        return changes.finish(false, &text);
     }
-    if !is_confirmed(args, &plan)? {
+    if !changes.are_confirmed()? {
         return Ok(());
     }
     let copies = record.directory().display().to_string();
-    record.set_up(&plan)?;
+    record.set_up(&changes.plan)?;
+    changes.passwords.write(&host.home).context(
+        "the files are set up, but the manager's API still has a default password; run this command again, if necessary \
+         after a start of the manager",
+    )?;
     let start = if has_unit {
-        "run `systemctl daemon-reload`, start muster".to_owned()
+        "run `systemctl daemon-reload`, start or restart muster".to_owned()
     } else {
-        format!("start muster as the user {}", Account::user_name(account.user))
+        format!("start or restart muster as the user {}", Account::user_name(account.user))
     };
-    finish(
-        args,
-        &plan,
-        true,
-        &format!(
-            "Done. Copies of the files are in {copies}.\n\
-         Next: stop the manager if it runs, {start}, start the manager, and run `muster manager check`.\n"
-        ),
-    )
+    let next = format!("stop the manager if it runs, {start}, start the manager, and run `muster manager check`");
+    changes.finish(true, &format!("Done. Copies of the files are in {copies}.\nNext: {next}.\n"))
 }
 
-fn undo(args: &SetupArgs, host: &Host) -> anyhow::Result<()> {
-    let record = Record::read(&host.home)?;
+fn undo(args: &SetupArgs) -> anyhow::Result<()> {
+    let (home, config) = args.host.locate()?;
+    let record = Record::read(&home)?;
     if record.is_empty() {
         bail!("nothing to undo: {} has no copies of a setup", record.directory().display());
     }
-    let config = host.path.canonicalize()?;
+    let resolved = config.canonicalize().ok();
     let is_valid = |path: &Path, content: &[u8]| match path.ends_with("ossec.conf") {
-        true => OssecConf::parse(&host.home, content.to_vec()).is_ok(),
-        false => path != config || ConfigFile::parse(content.to_vec(), path).is_ok(),
+        true => OssecConf::parse(&home, content.to_vec()).is_ok(),
+        false => Some(path) != resolved.as_deref() || ConfigFile::parse(content.to_vec(), path).is_ok(),
     };
-    let plan = record.plan_undo(args.force, is_valid)?;
-    if is_confirmed(args, &plan)? {
-        record.undo(&plan)?;
-        finish(
-            args,
-            &plan,
-            true,
-            "Done. Next: stop muster if it runs, and restart the manager. docs/operations/migration.md has the way back.\n",
-        )?;
+    let mut plan = record.plan_undo(args.force, is_valid)?;
+    DropIn::plan_undo(&config, &mut plan);
+    let passwords = PasswordChanges::for_undo(&home, &mut plan)?;
+    let changes = Changes { args, plan, passwords };
+    if !changes.are_confirmed()? {
+        return Ok(());
     }
-    Ok(())
+    // The passwords come first, because the command cannot be repeated after the record has gone.
+    changes.passwords.write(&home)?;
+    record.undo(&changes.plan).context("the undo is incomplete; run this command again")?;
+    let next = "stop muster if it runs, and restart the manager. docs/operations/migration.md has the way back";
+    changes.finish(true, &format!("Done. Next: {next}.\n"))
 }
 
-/// Shows the plan and asks. Returns `false` for a dry run.
-fn is_confirmed(args: &SetupArgs, plan: &Plan) -> anyhow::Result<bool> {
-    args.output.note(&preview::text(plan))?;
-    if args.dry_run {
-        finish(args, plan, false, "This was a dry run. Nothing was changed.\n")?;
-    } else if !args.yes {
-        confirm("make these changes")?;
-    }
-    Ok(!args.dry_run)
+/// What one run changes.
+struct Changes<'a> {
+    args: &'a SetupArgs,
+    plan: Plan,
+    passwords: PasswordChanges,
 }
 
-/// Prints the result. JSON names only the paths, because the files can contain secrets.
-fn finish(args: &SetupArgs, plan: &Plan, is_written: bool, text: &str) -> anyhow::Result<()> {
-    let files: Vec<_> = plan.files.iter().map(|change| change.path.to_string_lossy()).collect();
-    let access: Vec<_> = plan.access.iter().map(|change| change.path.to_string_lossy()).collect();
-    args.output.print(&json!({ "written": is_written, "files": files, "access": access, "notes": plan.notes }), text)
+impl Changes<'_> {
+    /// Shows the changes and asks. Returns `false` for a dry run.
+    fn are_confirmed(&self) -> anyhow::Result<bool> {
+        self.args.output.note(&preview::text(&self.plan))?;
+        if self.args.dry_run {
+            self.finish(false, "This was a dry run. Nothing was changed.\n")?;
+        } else if !self.args.yes {
+            confirm("make these changes")?;
+        }
+        Ok(!self.args.dry_run)
+    }
+
+    /// Prints the result. JSON names only the paths and users, because the files can contain secrets.
+    fn finish(&self, is_written: bool, text: &str) -> anyhow::Result<()> {
+        let files: Vec<_> = self.plan.files.iter().map(|change| change.path.to_string_lossy()).collect();
+        let access: Vec<_> = self.plan.access.iter().map(|change| change.path.to_string_lossy()).collect();
+        let (passwords, notes) = (self.passwords.users(), &self.plan.notes);
+        let result =
+            json!({ "written": is_written, "files": files, "access": access, "passwords": passwords, "notes": notes });
+        self.args.output.print(&result, text)
+    }
 }

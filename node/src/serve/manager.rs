@@ -1,5 +1,6 @@
 //! Connects the gateways with the Wazuh manager on this host.
 
+mod passwords;
 pub(super) mod settings;
 
 use std::convert::Infallible;
@@ -14,6 +15,7 @@ use muster_manager::router::Publisher;
 use muster_manager::{Health, Interface, Manager, ManagerConfig};
 use muster_raft::Replica;
 use prometheus_client::registry::Registry;
+use tokio::task::JoinSet;
 use tokio::time::sleep;
 
 use super::kept_socket::KeptSocket;
@@ -27,6 +29,8 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 pub(super) struct ManagerHost {
     pub(super) health: Health,
     manager: Option<Manager>,
+    /// The check of the manager's passwords. It ends when it is dropped.
+    _password_check: JoinSet<()>,
     events_socket: Option<PathBuf>,
     /// Whether the node may forward events, to the analysis daemon or to the engine of Wazuh 5.0.
     has_spool: bool,
@@ -47,11 +51,13 @@ impl ManagerHost {
             let (version, disconnection_time) = (gateway.manager_version, gateway.sessions.disconnection_time);
             Manager::start(&ManagerConfig { home, version, disconnection_time }, replica, &health, registry)
         });
+        let _password_check =
+            config.manager.iter().map(|home| passwords::watch(home.clone(), health.clone())).collect();
         gateway.socket_store = Some(kept_socket);
         gateway.events.observer = manager.as_ref().map(|manager| Arc::new(Inventory(manager.publisher())) as _);
         let events_socket = gateway.events.socket.clone();
         let has_spool = events_socket.is_some() || config.https_agents.is_some();
-        Self { health, manager, events_socket, has_spool }
+        Self { health, manager, _password_check, events_socket, has_spool }
     }
 
     /// Reports the faults of the gateways, until it is dropped.

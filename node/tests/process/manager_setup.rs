@@ -7,11 +7,17 @@ use std::path::{Path, PathBuf};
 use std::process::Output;
 
 use muster_node::{Config, Pair};
+use muster_wazuh::password_hash::{hash_for_manager, is_imported_password};
 use serde_json::Value;
 
-use crate::program::{Single, only_line, read, run};
+use crate::program::{Single, only_line, read, run, wait_for};
+use crate::simulate::Api;
 
 const KEY: &str = "c1u5terkey0000000000000000000000";
+
+const USERS: &str = "api/configuration/security/rbac.db";
+
+const DEFAULTS: [(&str, &str); 2] = [("wazuh", "wazuh"), ("wazuh-wui", "wazuh-wui")];
 
 const OSSEC_CONF: &str = "\
 <ossec_config>
@@ -79,6 +85,26 @@ impl Host {
         let findings: Vec<Value> = serde_json::from_slice(&output.stdout).expect("JSON");
         let text = |value: &Value| value.as_str().expect("a text").to_owned();
         findings.iter().filter(|one| one["ok"] == false).map(|one| (text(&one["check"]), text(&one["fix"]))).collect()
+    }
+
+    /// Creates the database of the manager's API with these users and passwords.
+    fn create_users(&self, users: &[(&str, &str)]) {
+        self.write(USERS, "");
+        let database = rusqlite::Connection::open(self.path(USERS)).expect("a database");
+        database.execute_batch("CREATE TABLE users (username, password)").expect("a table");
+        for (name, password) in users {
+            database
+                .execute("INSERT INTO users VALUES (?1, ?2)", [name, &*hash_for_manager(password)])
+                .expect("a user");
+        }
+    }
+
+    /// Returns whether the manager's API would accept a login.
+    fn accepts(&self, user: &str, password: &str) -> bool {
+        let database = rusqlite::Connection::open(self.path(USERS)).expect("a database");
+        let hash = database.query_row("SELECT password FROM users WHERE username = ?1", [user], |row| row.get(0));
+        let hash: String = hash.expect("a user");
+        is_imported_password(&hash, password).expect("a known format")
     }
 
     /// Returns content and mode of all files.
@@ -159,17 +185,83 @@ fn setup_changes_nothing_after_an_error() {
 #[test]
 fn setup_needs_a_changed_password_of_the_api() {
     let host = Host::new();
-    host.write("api/configuration/security/rbac.db", "");
-    // The hash is that of `changed`.
-    let hash = "pbkdf2:sha256:1$salt$e98e94eab74bb5104939f1b3945c45d8cde3f33be8c1a09c72c682bf1bdcf44f";
-    let rows = format!("CREATE TABLE users (username, password); INSERT INTO users VALUES ('wazuh-wui', '{hash}')");
-    let database = rusqlite::Connection::open(host.path("api/configuration/security/rbac.db")).expect("a database");
-    database.execute_batch(&rows).expect("a user");
+    host.create_users(&[("wazuh", "its own"), ("wazuh-wui", "changed")]);
     assert!(only_line(&host.run("setup", &["--yes"])).contains("write the password of wazuh-wui"));
     host.write("../manager-api.password", "wrong\n");
     assert!(only_line(&host.run("setup", &["--yes"])).contains("wrong password"));
     host.write("../manager-api.password", "changed\n");
     host.set_up(&["--yes"]);
+    host.set_up(&["--undo", "--yes"]);
+    assert!(host.accepts("wazuh", "its own") && host.accepts("wazuh-wui", "changed"));
+}
+
+#[test]
+fn setup_replaces_default_passwords_until_the_undo() {
+    // The file is missing, has the password of the master on a worker, or comes from the setup of release 0.3.0.
+    for written in [None, Some("of the master"), Some("wazuh-wui")] {
+        let host = Host::new();
+        host.create_users(&DEFAULTS);
+        written.inspect(|password| host.write("../manager-api.password", &format!("{password}\n")));
+        assert!(host.faults()["manager API passwords"].contains("muster manager setup"));
+
+        let printed = host.set_up(&["--yes"]);
+        let password = read(&host.path("../manager-api.password")).trim().to_owned();
+        assert!(host.accepts("wazuh-wui", &password) && !printed.contains(&password), "{printed}");
+        assert_eq!(password == "of the master", written == Some("of the master"));
+        assert!(!DEFAULTS.iter().any(|(user, password)| host.accepts(user, password)));
+        assert!(!host.faults().contains_key("manager API passwords"));
+        assert!(host.set_up(&["--yes"]).ends_with("Nothing was changed.\n"));
+
+        assert!(host.set_up(&["--undo", "--yes"]).contains("gets its default password back"));
+        assert!(DEFAULTS.iter().all(|(user, password)| host.accepts(user, password)));
+    }
+}
+
+#[test]
+fn default_password_of_the_manager_is_a_problem() {
+    let host = Host::new();
+    host.create_users(&[("wazuh", "wazuh"), ("wazuh-wui", "changed")]);
+    let _node = host.single.start(&host.single.config("one", "[manager]\nhome = \"ossec\""));
+    host.single.serves();
+    let api = Api::of(&host.single);
+    let is_problem = || api.request(reqwest::Method::GET, "/v1/problems").to_string().contains("password of wazuh, so");
+    wait_for("the problem", || is_problem().then_some(()));
+    let database = rusqlite::Connection::open(host.path(USERS)).expect("a database");
+    database.execute("UPDATE users SET password = ?1", [hash_for_manager("changed")]).expect("a change");
+    wait_for("the end of the problem", || (!is_problem()).then_some(()));
+}
+
+#[test]
+fn undo_works_after_the_files_of_the_node_are_purged() {
+    let host = Host::new();
+    let mut expected = host.files();
+    host.set_up(&["--yes"]);
+    fs::remove_file(&host.config).expect("a file");
+    fs::remove_file(host.path("../manager-api.password")).expect("a file");
+    host.set_up(&["--undo", "--yes"]);
+    expected.remove(Path::new(&host.config));
+    assert_eq!(host.files(), expected);
+}
+
+#[test]
+fn path_in_api_yaml_opens_no_protected_file() {
+    let host = Host::new();
+    // The owner of this folder is the user of the manager. Without root, that is this process.
+    _ = std::os::unix::fs::chown(host.path("queue/alerts"), Some(54321), Some(54321));
+    let pair = Pair::self_signed(&["other".to_owned()]).expect("a certificate");
+    for (name, content) in [("secrets/other.crt", &pair.certificate), ("secrets/other.key", &pair.key)] {
+        host.write(name, content);
+        fs::set_permissions(host.path(name), PermissionsExt::from_mode(0o200)).expect("a mode");
+    }
+    host.write("api/configuration/ssl/unused", "");
+    let absolute = host.path("secrets").display().to_string();
+    for (folder, cause) in [(&*absolute, "has no access to"), ("../../../secrets", "without ..")] {
+        let https = format!("https:\n  cert: {folder}/other.crt\n  key: {folder}/other.key\n");
+        host.write("api/configuration/api.yaml", &https);
+        let error = only_line(&host.run("setup", &["--yes"]));
+        assert!(error.contains(cause), "{error}");
+    }
+    assert_eq!(host.path("secrets/other.key").metadata().expect("a file").mode() & 0o777, 0o200);
 }
 
 #[test]

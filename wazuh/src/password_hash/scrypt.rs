@@ -16,6 +16,9 @@ const MAX_PASSES: u32 = 4;
 /// Length of a hash, in bytes.
 const LENGTH: usize = 64;
 
+/// Cost of the hashes that a manager creates.
+const MANAGER_COST: ScryptCost = ScryptCost { log_n: 15, block_size: 8, passes: 1 };
+
 /// Cost parameters `N`, `r` and `p` of a hash. They are within the limits above, so a check takes about half a second
 /// at most.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -64,12 +67,22 @@ impl<'a> Scrypt<'a> {
 
     /// Checks a password, in constant time.
     pub fn is_of(&self, password: &str) -> bool {
-        let ScryptCost { log_n, block_size, passes } = self.cost;
-        let params = Params::new(log_n, block_size, passes).expect("the cost is within the limits");
-        let mut hash = [0; LENGTH];
-        scrypt(password.as_bytes(), self.salt.as_bytes(), &params, &mut hash).expect("scrypt creates 64 bytes");
-        hash.ct_eq(&self.hash).into()
+        compute(self.cost, self.salt, password).ct_eq(&self.hash).into()
     }
+}
+
+/// Returns the hash that a manager would store for this salt.
+pub(super) fn create(salt: &str, password: &str) -> String {
+    let ScryptCost { log_n, block_size, passes } = MANAGER_COST;
+    let hash = hex::encode(compute(MANAGER_COST, salt, password));
+    format!("scrypt:{}:{block_size}:{passes}${salt}${hash}", 1_u32 << log_n)
+}
+
+fn compute(ScryptCost { log_n, block_size, passes }: ScryptCost, salt: &str, password: &str) -> [u8; LENGTH] {
+    let params = Params::new(log_n, block_size, passes).expect("the cost is within the limits");
+    let mut hash = [0; LENGTH];
+    scrypt(password.as_bytes(), salt.as_bytes(), &params, &mut hash).expect("scrypt creates 64 bytes");
+    hash
 }
 
 #[cfg(test)]
@@ -85,6 +98,11 @@ mod tests {
     fn a_hash_of_a_manager_matches_its_password_only() {
         let hash = Scrypt::parse(SAMPLE).unwrap();
         assert!(hash.is_of("Sommer-2026!") && !hash.is_of("sommer-2026!") && !hash.is_of(""));
+    }
+
+    #[test]
+    fn new_hash_is_the_one_that_python_creates() {
+        assert_eq!(create("Xq3vT7pLk9ZrW2bN", "Sommer-2026!"), SAMPLE);
     }
 
     #[test]

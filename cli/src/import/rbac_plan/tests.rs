@@ -129,6 +129,14 @@ fn reserved_passwords_are_imported_on_request_unless_default() {
 }
 
 #[test]
+fn password_from_the_setup_is_not_imported() {
+    let hash = muster_wazuh::password_hash::hash_for_setup("random");
+    let change = format!("UPDATE users SET password = '{hash}' WHERE id = 1");
+    let plan = Database::new(DATABASE).change(&change).plan(true).unwrap();
+    assert!(plan.import.users.iter().all(|user| user.id != 1));
+}
+
+#[test]
 fn unsupported_hash_does_not_block_other_users() {
     let strange = "UPDATE users SET password = 'md5$salt$00' WHERE id = 103";
     let plan = Database::new(DATABASE).change(strange).plan(false).unwrap();
