@@ -1,4 +1,4 @@
-# Restarts a running node after an upgrade, and waits until its ports are open. Nothing starts a stopped node.
+# Restarts a running node after an upgrade, and waits up to 30 s for its ports. Nothing starts a stopped node.
 if [ -d /run/systemd/system ]; then
     systemctl daemon-reload
     timeout 60 systemctl try-restart muster.service ||

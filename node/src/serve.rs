@@ -25,9 +25,12 @@ mod upstream;
 mod warnings;
 
 use std::path::PathBuf;
+use std::pin::pin;
 use std::sync::Arc;
+use std::time::Duration;
 
 use clap::Args;
+use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
 use crate::config::Config;
@@ -39,6 +42,9 @@ use node::Node;
 use self_restart::CheckedRestart;
 use service_state::ServiceState;
 use warnings::Warning;
+
+/// Time for which systemd waits for the ports. A node that has not joined its cluster yet may wait for ever.
+const BOOT_DELAY: Duration = Duration::from_secs(30);
 
 /// Arguments of `muster serve`.
 #[derive(Debug, Args)]
@@ -73,6 +79,7 @@ pub(crate) async fn run(args: &ServeArgs) -> Result<(), Failure> {
     warnings.iter().for_each(Warning::log);
     open_file_limit::take_all();
     free_memory::return_periodically();
+    service_state::feed_watchdog();
     let stop = signals::watch(args.stop_with_stdin)?;
     tracing::info!(
         node_id = %config.node.id,
@@ -88,7 +95,15 @@ pub(crate) async fn run(args: &ServeArgs) -> Result<(), Failure> {
     // A stop signal has priority over a restart.
     let restarts = || restart_requested.is_cancelled() && !stop.is_cancelled();
     let restart_handler = CheckedRestart { config: args.config.clone(), restart_requested: restart_requested.clone() };
-    let failure = match Node::start(&config, log, Arc::new(restart_handler), kept_socket.clone(), &stop).await? {
+    let mut starting = pin!(Node::start(&config, log, Arc::new(restart_handler), kept_socket.clone(), &stop));
+    let started = match timeout(BOOT_DELAY, &mut starting).await {
+        Ok(started) => started,
+        Err(_) => {
+            ServiceState::Waiting.report();
+            starting.await
+        }
+    };
+    let failure = match started? {
         None => None,
         Some(mut node) => {
             ServiceState::Ready.report();

@@ -8,15 +8,21 @@ use std::os::fd::BorrowedFd;
 use std::os::linux::net::SocketAddrExt as _;
 use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
+use std::time::Duration;
 
 use rustix::net::{SendAncillaryBuffer, SendAncillaryMessage, SendFlags, sendmsg};
 
 /// Environment variable with the address of the socket. systemd sets it for units with `Type=notify`.
 const SOCKET: &str = "NOTIFY_SOCKET";
 
+/// Number of keepalives within the timeout of the watchdog.
+const KEEPALIVES: u32 = 4;
+
 /// State of the node for systemd.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum ServiceState {
+    /// The ports for agents and clients are still closed, but the units after this one, and the boot, must not wait longer.
+    Waiting,
     /// The ports for agents and clients are open.
     Ready,
     /// The process stops the node and executes the program again. After [`Self::Stopping`], systemd would kill it.
@@ -29,14 +35,33 @@ impl ServiceState {
     /// Sends the state to systemd. Does nothing if systemd does not wait for it.
     pub(super) fn report(self) {
         let message = match self {
-            Self::Ready => "READY=1",
-            Self::Restarting => "RELOADING=1",
-            Self::Stopping => "STOPPING=1",
+            Self::Waiting => {
+                "READY=1\nSTATUS=Not serving yet: the node waits for its cluster. A new node needs `muster cluster add`."
+            }
+            Self::Ready => "READY=1\nSTATUS=The ports for agents and clients are open.",
+            Self::Restarting => "RELOADING=1\nSTATUS=Restarting.",
+            Self::Stopping => "STOPPING=1\nSTATUS=",
         };
         if let Err(error) = notify(message, None) {
             tracing::warn!(%error, "cannot report the state of the node to systemd");
         }
     }
+}
+
+/// Sends keepalives to the watchdog of systemd, if the unit has one. They come from a task of the runtime that serves agents
+/// and clients, so they stop if the process is frozen or all threads of that runtime are blocked.
+pub(super) fn feed_watchdog() {
+    let number = |name| std::env::var(name).ok()?.parse::<u64>().ok();
+    let is_watched = number("WATCHDOG_PID").is_none_or(|pid| pid == u64::from(std::process::id()));
+    let Some(timeout) = number("WATCHDOG_USEC").filter(|timeout| is_watched && *timeout > 0) else { return };
+    tokio::spawn(async move {
+        loop {
+            if let Err(error) = notify("WATCHDOG=1", None) {
+                tracing::warn!(%error, "cannot send a keepalive to the watchdog of systemd");
+            }
+            tokio::time::sleep(Duration::from_micros(timeout) / KEEPALIVES).await;
+        }
+    });
 }
 
 /// Sends a message of sd_notify(3) to systemd, with a file descriptor if there is one. Does nothing if systemd does not

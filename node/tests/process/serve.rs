@@ -165,23 +165,24 @@ fn systemd_is_notified_of_start_restart_and_stop() {
     let next = || {
         let mut message = [0; 64];
         let length = systemd.recv(&mut message).expect("a message in time");
-        String::from_utf8_lossy(&message[..length]).into_owned()
+        String::from_utf8_lossy(&message[..length]).lines().next().unwrap_or_default().to_owned()
     };
     let child = muster()
         .args(["serve", "--config", &single.config("one", "")])
         .env("NOTIFY_SOCKET", &path)
+        .env("WATCHDOG_USEC", "3600000000")
         .stdin(Stdio::null())
         .stdout(Stdio::null())
         .stderr(Stdio::piped())
         .spawn()
         .expect("the program starts");
     let node = Running { child };
-    assert_eq!(next(), "READY=1");
+    assert_eq!([next(), next()], ["WATCHDOG=1", "READY=1"]);
     for port in [0, 1, 2] {
         TcpStream::connect(("127.0.0.1", single.port(port))).expect("the port is open");
     }
     assert_eq!(Api::of(&single).request(Method::PUT, "/manager/restart")["error"], 0);
-    assert_eq!([next(), next()], ["RELOADING=1", "READY=1"]);
+    assert_eq!([next(), next(), next()], ["RELOADING=1", "WATCHDOG=1", "READY=1"]);
     signal(node.child.id(), "TERM");
     assert_eq!(next(), "STOPPING=1");
     assert_eq!(node.ended(), (Some(0), String::new()));
