@@ -10,7 +10,7 @@ use std::process::Command;
 use anyhow::{Context, ensure};
 use muster_manager::Home;
 use muster_manager::setup::Account;
-use muster_wazuh::password_hash::is_imported_password;
+use muster_wazuh::password_hash::{ImportedHash, is_imported_password};
 use rusqlite::{Connection, OpenFlags, OptionalExtension};
 
 /// Users that every manager has, with all permissions. The default password of each is its name.
@@ -94,6 +94,18 @@ impl ManagerUsers {
     pub(crate) fn with_default_password(&self) -> anyhow::Result<Vec<&'static str>> {
         let is_open = |user| self.accepts(user, user).map(|accepts| (accepts == Some(true)).then_some(user));
         FIRST_USERS.into_iter().map(is_open).filter_map(Result::transpose).collect()
+    }
+
+    /// Like [`Self::with_default_password`], but an empty result proves that no default password works.
+    ///
+    /// # Errors
+    /// Fails if the database is unreadable, or has a hash that cannot be checked.
+    pub(crate) fn check_default_passwords(&self) -> anyhow::Result<Vec<&'static str>> {
+        for user in FIRST_USERS {
+            let is_known = self.hash(user)?.is_none_or(|hash| ImportedHash::parse(&hash).is_some());
+            ensure!(is_known, "the password hash of {user} in {} has an unknown format", self.path.display());
+        }
+        self.with_default_password()
     }
 
     /// Replaces the password hash of a user. A running API uses it for the next login.

@@ -107,17 +107,12 @@ impl Disk {
         Ok(extra.partition(|path| !files.is_taken_over(path.kind()) || self.record.known.contains_key(path.as_str())))
     }
 
-    /// Updates the drift. analysisd still uses a file that an operator has deleted, so this needs a reload.
-    pub(super) fn note_drift(&mut self, files: &RulesetFiles) -> io::Result<()> {
-        let drift = self.extra_files(files)?.1.iter().map(ToString::to_string).collect();
-        let earlier = std::mem::replace(&mut self.record.drift, drift);
-        self.record.unloaded.extend(earlier.into_iter().filter(|path| !self.etc.join(path).exists()));
-        Ok(())
-    }
-
-    /// Returns the files to remove, then those to write.
+    /// Returns the files to remove, then those to write. It also updates the drift in the record.
     pub(super) fn compare(&mut self, files: &RulesetFiles) -> io::Result<Vec<Difference>> {
-        let (removed, _) = self.extra_files(files)?;
+        let (removed, drift) = self.extra_files(files)?;
+        let earlier = std::mem::replace(&mut self.record.drift, drift.iter().map(ToString::to_string).collect());
+        // analysisd still uses a file that an operator has deleted, so this needs a reload.
+        self.record.unloaded.extend(earlier.into_iter().filter(|path| !self.etc.join(path).exists()));
         let mut differences = Vec::new();
         for path in removed.iter().chain(files.iter().map(|file| &file.path)) {
             let local = self.checksum(path)?;

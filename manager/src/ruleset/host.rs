@@ -92,7 +92,6 @@ impl Host {
                 let files = files.clone();
                 move |disk| {
                     disk.undo(false)?;
-                    disk.note_drift(&files)?;
                     let differences = disk.compare(&files)?;
                     if differences.is_empty() {
                         disk.note_local_edits(&files);

@@ -153,3 +153,18 @@ fn entries(file: &str) -> Vec<(String, u32, String)> {
     };
     String::from_utf8_lossy(&std::fs::read(file).unwrap_or_default()).lines().filter_map(entry).collect()
 }
+
+#[cfg(test)]
+mod tests {
+    mod needs_root {
+        use crate::setup::Account;
+
+        #[test]
+        fn only_the_function_loses_the_permissions_of_root() {
+            let secret = tempfile::NamedTempFile::new().unwrap();
+            let refused = Account::new(54321, 54322).run(|| std::fs::read(secret.path())).unwrap();
+            assert_eq!(refused.unwrap_err().kind(), std::io::ErrorKind::PermissionDenied);
+            std::fs::read(secret.path()).unwrap();
+        }
+    }
+}

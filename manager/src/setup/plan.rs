@@ -65,13 +65,16 @@ impl AccessChange {
     }
 }
 
-/// Gives everything in a folder to another owner.
+/// Gives everything in a folder to another owner. Links keep theirs, because the owner decides whether the setup follows one.
 fn give_content(folder: &Dir, owner: Attributes) -> io::Result<()> {
     let (user, group) = (Some(Uid::from_raw(owner.user)), Some(Gid::from_raw(owner.group)));
     for entry in folder.entries()? {
         let entry = entry?;
-        chownat(folder, entry.file_name(), user, group, AtFlags::SYMLINK_NOFOLLOW)?;
-        if entry.file_type()?.is_dir() {
+        let kind = entry.file_type()?;
+        if !kind.is_symlink() {
+            chownat(folder, entry.file_name(), user, group, AtFlags::SYMLINK_NOFOLLOW)?;
+        }
+        if kind.is_dir() {
             give_content(&entry.open_dir()?, owner)?;
         }
     }
@@ -136,6 +139,26 @@ mod tests {
     use std::fs;
 
     use super::*;
+
+    mod needs_root {
+        use std::os::unix::fs::{MetadataExt as _, symlink};
+
+        use super::*;
+
+        #[test]
+        fn links_in_the_data_directory_keep_their_owner() {
+            let directory = tempfile::tempdir().unwrap();
+            let path = directory.path().to_owned();
+            fs::create_dir(path.join("raft")).unwrap();
+            fs::write(path.join("raft/file"), "").unwrap();
+            symlink("raft", path.join("link")).unwrap();
+            let (before, after) = (Attributes::read(&path).ok(), Attributes { user: 54321, group: 54321, mode: 0o700 });
+            let change = AccessChange { path: path.clone(), before, after, is_data_dir: true };
+            Plan { access: vec![change], ..Plan::default() }.apply(Vec::new()).unwrap();
+            let owners = ["raft/file", "link"].map(|name| path.join(name).symlink_metadata().unwrap().uid());
+            assert_eq!(owners, [54321, 0]);
+        }
+    }
 
     #[test]
     fn file_that_was_swapped_after_the_plan_keeps_its_mode() {

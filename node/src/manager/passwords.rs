@@ -108,12 +108,16 @@ pub(super) fn check(home: &Home) -> Finding {
         let detail = "the API has never run, and creates users with default passwords at its first start";
         return Finding::failed(check, detail, "start the manager, run `muster manager setup`, and restart muster");
     }
-    match users.with_default_password() {
+    match users.check_default_passwords() {
         Ok(open) if open.is_empty() => Finding::passed(check, "the API accepts no default password"),
         Ok(open) => {
             let detail = format!("the API accepts the default password of {}", open.join(" and "));
             Finding::failed(check, detail, "run `muster manager setup`, and restart muster")
         }
-        Err(error) => Finding::failed(check, format!("{error:#}"), "let the user of the manager read this file"),
+        Err(error) => Finding::failed(
+            check,
+            format!("{error:#}"),
+            "let the user of the manager read this file, or set the password again",
+        ),
     }
 }

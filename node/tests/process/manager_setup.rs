@@ -218,6 +218,16 @@ fn setup_replaces_default_passwords_until_the_undo() {
 }
 
 #[test]
+fn hash_in_an_unknown_format_fails_the_check() {
+    let host = Host::new();
+    host.create_users(&[("wazuh", "its own"), ("wazuh-wui", "changed")]);
+    assert!(!host.faults().contains_key("manager API passwords"));
+    let database = rusqlite::Connection::open(host.path(USERS)).expect("a database");
+    database.execute("UPDATE users SET password = 'md5$salt$00' WHERE username = 'wazuh'", []).expect("a change");
+    assert!(host.faults()["manager API passwords"].contains("set the password again"));
+}
+
+#[test]
 fn default_password_of_the_manager_is_a_problem() {
     let host = Host::new();
     host.create_users(&[("wazuh", "wazuh"), ("wazuh-wui", "changed")]);

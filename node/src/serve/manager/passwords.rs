@@ -20,7 +20,8 @@ pub(super) async fn watch(home: Home, health: Health) {
         let metadata = tokio::fs::metadata(users.path()).await.ok();
         let version = metadata.map(|file| (file.ino(), file.ctime(), file.ctime_nsec()));
         if version.is_some() && version != checked {
-            let open = spawn_blocking(move || users.with_default_password()).await.unwrap_or_else(|it| Err(it.into()));
+            let open =
+                spawn_blocking(move || users.check_default_passwords()).await.unwrap_or_else(|it| Err(it.into()));
             checked = version.filter(|_| open.is_ok());
             let result = match open {
                 Ok(open) if open.is_empty() => Ok(()),
