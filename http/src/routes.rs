@@ -17,6 +17,7 @@ mod probes;
 mod problems;
 pub(crate) mod proxy;
 mod read_scopes;
+mod relay;
 pub(crate) mod ruleset;
 mod security;
 pub(crate) mod watch;

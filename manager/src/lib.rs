@@ -6,6 +6,7 @@
 //! its faults to [`Health`]. Events and messages to agents are in the gateway.
 
 pub mod check;
+mod database;
 mod files;
 mod health;
 mod home;

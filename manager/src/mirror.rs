@@ -6,7 +6,6 @@
 //! removed, never what the cluster does not know.
 
 mod client_keys;
-mod database;
 mod group_folders;
 mod labels;
 mod row;

@@ -10,7 +10,6 @@ pub(crate) mod members;
 mod membership_audit;
 pub(crate) mod node_config;
 mod node_info;
-pub(crate) mod node_request;
 pub(crate) mod node_statistics;
 pub(crate) mod raft_status;
 mod reload;

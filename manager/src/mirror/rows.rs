@@ -10,9 +10,9 @@ use prometheus_client::registry::Registry;
 use serde::Deserialize;
 use tokio::time::Instant;
 
-use super::database::Database;
 use super::row;
 use super::row::Row;
+use crate::database::Database;
 use crate::health::{Health, Interface};
 use crate::metrics::RowMetrics;
 

@@ -21,7 +21,7 @@ const HTTP: [&[&str]; 10] = [
 ];
 
 /// Modules of `http/src/routes`, in the same order.
-const ROUTES: [&[&str]; 7] = [
+const ROUTES: [&[&str]; 8] = [
     &["config", "ruleset"],
     &["console", "history", "notifications", "overview", "problems", "watch", "proxy", "probes"],
     &["openapi"],
@@ -29,6 +29,7 @@ const ROUTES: [&[&str]; 7] = [
     &["add_command", "cluster", "commands", "import"],
     &["read_scopes"],
     &["agents", "security"],
+    &["relay"],
 ];
 
 /// Folders whose modules do not import each other in a cycle. `control` checks its subjects in a test of its own.

@@ -11,7 +11,6 @@ use muster_api::{ApiTimestamp, Items};
 use muster_control::{Action, Node, Resource, Timestamp};
 
 use super::api_info::plain;
-use super::node_info::is_up;
 use super::{NODES, NodesList, host, nodes_of, readable};
 use crate::app::App;
 use crate::extract::read_context::ReadContext;
@@ -19,6 +18,7 @@ use crate::request::params::Params;
 use crate::response::api_response::ApiResponse;
 use crate::response::envelope::FailedItems;
 use crate::response::problem::Problem;
+use crate::routes::relay::is_up;
 
 /// Returns the status of a worker that was last seen at this time.
 fn sync_status(seen_at: ApiTimestamp) -> SyncStatus {

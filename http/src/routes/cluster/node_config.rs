@@ -14,8 +14,6 @@ use muster_raft::NodeRpcError;
 use serde_json::json;
 use tokio::time::Instant;
 
-use super::node_info::is_up;
-use super::node_request::NodeRequest;
 use super::{NODES, NodesList, host, node_type, select_nodes};
 use crate::app::App;
 use crate::config::ApiConfig;
@@ -25,6 +23,8 @@ use crate::response::api_response::ApiResponse;
 use crate::response::envelope::FailedItems;
 use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
+use crate::routes::relay::is_up;
+use crate::routes::relay::node_request::NodeRequest;
 
 /// Returns the cluster settings of this node. The addresses of the nodes come from the state.
 pub(super) fn cluster_settings(app: &App, control: &Control) -> LocalConfiguration {

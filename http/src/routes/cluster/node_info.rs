@@ -16,6 +16,7 @@ use crate::response::api_response::ApiResponse;
 use crate::response::envelope::FailedItems;
 use crate::response::problem::Problem;
 use crate::routes::cluster::cluster_uuid;
+use crate::routes::relay::is_up;
 
 /// Wazuh's daemons. Those that muster replaces run as long as the node does. Some others are reported as running
 /// because Wazuh clients require them (`docs/reference/wazuh-api.md`, section 2.23).
@@ -47,11 +48,6 @@ enum Part {
     Expected,
     /// muster does not do its work, and clients do not require it.
     Absent,
-}
-
-/// Checks whether a node has a lease. Without a lease it has no sessions.
-pub(super) fn is_up(node: &Node) -> bool {
-    node.lease_until.is_some()
 }
 
 /// Returns the state of the daemons of a node.

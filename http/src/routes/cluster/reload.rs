@@ -9,8 +9,6 @@ use muster_api::wazuh::cluster::NodeReload;
 use muster_control::{Action, Resource};
 use serde_json::Value;
 
-use super::node_info::is_up;
-use super::node_request::{NodeRequest, deadline};
 use super::{NodesList, readable, select_nodes};
 use crate::app::App;
 use crate::extract::body::NoBody;
@@ -20,6 +18,8 @@ use crate::response::api_response::ApiResponse;
 use crate::response::envelope::{FailedItems, ResultMessages};
 use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
+use crate::routes::relay::is_up;
+use crate::routes::relay::node_request::{NodeRequest, deadline};
 
 /// Path of the request to one node.
 pub(crate) const RELOAD: &str = "/manager/analysisd/reload";

@@ -8,7 +8,6 @@ use muster_api::Items;
 use muster_control::{Action, Change, FeatureLevel, MaintainNodes, MaintenanceStep, Node, NodeId, Resource};
 use tokio::time::Instant;
 
-use super::node_info::is_up;
 use super::{readable, select_nodes};
 use crate::app::App;
 use crate::extract::body::NoBody;
@@ -21,6 +20,7 @@ use crate::response::envelope::{FailedItems, ResultMessages};
 use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
 use crate::routes::cluster::rolling_restart;
+use crate::routes::relay::is_up;
 
 const MESSAGES: ResultMessages = ResultMessages {
     all: "All selected nodes restart, one after the other",

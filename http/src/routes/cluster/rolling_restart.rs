@@ -22,8 +22,8 @@ use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
 
 use self::planner::{Orders, Step, next_step};
-use super::node_info::is_up;
 use crate::config::RestartHandler;
+use crate::routes::relay::is_up;
 
 pub(super) use self::planner::blocking_node;
 

@@ -8,7 +8,6 @@ use muster_api::wazuh::cluster::NodeSync;
 use muster_api::wazuh::manager::NodeValidation;
 use muster_control::{Action, HostState};
 
-use super::node_info::is_up;
 use super::{NODES, NodesList, select_nodes};
 use crate::app::App;
 use crate::extract::read_context::ReadContext;
@@ -17,6 +16,7 @@ use crate::response::api_response::ApiResponse;
 use crate::response::envelope::{FailedItems, ResultMessages};
 use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
+use crate::routes::relay::is_up;
 
 const VALIDATION: ResultMessages = ResultMessages {
     all: "Validation was successfully checked in all nodes",

@@ -27,8 +27,8 @@ use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
 use crate::routes::agents::runtime_info::manager_section;
 use crate::routes::cluster::node_config::{API_CONFIG, api_settings};
-use crate::routes::cluster::node_request::NodeRequest;
 use crate::routes::cluster::{manager_config, node_statistics};
+use crate::routes::relay::node_request::NodeRequest;
 use crate::upstream::{Upstream, UpstreamRequest};
 
 const CONFIGURATION: ResultMessages = ResultMessages {

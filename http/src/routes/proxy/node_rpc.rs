@@ -17,7 +17,7 @@ use super::reply_memory::{PART, ReplyMemory};
 use crate::app::App;
 use crate::limits::shares::Reservation;
 use crate::response::problem::{PROBLEM_JSON, Problem, RequestInfo};
-use crate::routes::cluster::node_request::{NodeMessage, NodeRequest, ReplyHead, joined, split};
+use crate::routes::relay::node_request::{NodeMessage, NodeRequest, ReplyHead, joined, split};
 use crate::upstream::Unmodified;
 
 /// Time after which a reply is removed if the other node does not request the next part.

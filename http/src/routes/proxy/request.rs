@@ -22,7 +22,7 @@ use crate::request::query::Query;
 use crate::response::api_response::ApiResponse;
 use crate::response::problem::Problem;
 use crate::routes::cluster;
-use crate::routes::cluster::node_request::NodeRequest;
+use crate::routes::relay::node_request::NodeRequest;
 use crate::routes::security::permission_catalog::Operation;
 
 /// Methods that the catalog contains.

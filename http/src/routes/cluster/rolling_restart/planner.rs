@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use muster_control::{Control, Generation, Millis, Node, NodeId, NodeRestart};
 use muster_raft::Member;
 
-use crate::routes::cluster::node_info::is_up;
+use crate::routes::relay::is_up;
 
 /// Time limit for the restart of one node, including the time in which its agents move to other nodes.
 const RESTART_TIMEOUT: Millis = Millis::from_secs(300);

@@ -20,27 +20,27 @@ const MAX_MESSAGE: usize = 65_535;
 const REPLY_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The text after `ok`, or the reason of a refusal.
-pub(super) type Reply = Result<String, String>;
+pub(crate) type Reply = Result<String, String>;
 
 /// A connection to wazuh-db. It must not be used after an error.
-pub(super) struct Database {
+pub(crate) struct Database {
     reader: BufReader<OwnedReadHalf>,
     writer: OwnedWriteHalf,
 }
 
 impl Database {
-    pub(super) async fn connect(socket: &Path) -> io::Result<Self> {
+    pub(crate) async fn connect(socket: &Path) -> io::Result<Self> {
         let (reader, writer) = UnixStream::connect(socket).await?.into_split();
         Ok(Self { reader: BufReader::new(reader), writer })
     }
 
     /// Returns whether wazuh-db has closed the connection.
-    pub(super) fn is_closed(&self) -> bool {
+    pub(crate) fn is_closed(&self) -> bool {
         !self.reader.get_ref().try_read(&mut [0]).is_err_and(|error| error.kind() == ErrorKind::WouldBlock)
     }
 
     /// Sends requests without waiting between them, and returns their replies in the same order.
-    pub(super) async fn send(&mut self, requests: &[String]) -> io::Result<Vec<Reply>> {
+    pub(crate) async fn send(&mut self, requests: &[String]) -> io::Result<Vec<Reply>> {
         let fits = |request: &&String| request.len() <= MAX_MESSAGE;
         let frames: Vec<_> = requests.iter().filter(fits).map(|request| sized::frame(request.as_bytes())).collect();
         let frames = frames.concat();
@@ -59,7 +59,7 @@ impl Database {
     }
 
     /// Returns the rows of a query of `global.db`. Returns `None` if they do not fit into a reply.
-    pub(super) async fn select<T: DeserializeOwned>(&mut self, query: &str) -> io::Result<Option<Vec<T>>> {
+    pub(crate) async fn select<T: DeserializeOwned>(&mut self, query: &str) -> io::Result<Option<Vec<T>>> {
         let reply = self.send(&[format!("global sql {query}")]).await?.remove(0).map_err(io::Error::other)?;
         match serde_json::from_str(&reply) {
             Ok(rows) => Ok(Some(rows)),
