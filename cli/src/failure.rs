@@ -42,6 +42,8 @@ pub(crate) struct RolledBack(pub(crate) String);
 pub struct Failure {
     exit: Exit,
     message: String,
+    /// Messages of another program, which follow on lines of their own.
+    details: Vec<String>,
 }
 
 impl Failure {
@@ -55,7 +57,7 @@ impl Failure {
         } else {
             exit
         };
-        Self { exit, message: format!("{cause:#}") }
+        Self { exit, message: format!("{cause:#}"), details: Vec::new() }
     }
 
     /// Creates the failure of a command that uses the API. The exit code shows whether the cluster can be used.
@@ -65,7 +67,12 @@ impl Failure {
 
     /// Creates a failure with this message.
     pub fn message(exit: Exit, message: impl fmt::Display) -> Self {
-        Self { exit, message: message.to_string() }
+        Self { exit, message: message.to_string(), details: Vec::new() }
+    }
+
+    /// Adds messages of another program, each on a line of its own.
+    pub(crate) fn with_details(self, details: Vec<String>) -> Self {
+        Self { details, ..self }
     }
 
     /// Returns the exit code of the process.
@@ -78,7 +85,8 @@ impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut lines = self.message.lines().map(str::trim).filter(|line| !line.is_empty());
         f.write_str(lines.next().unwrap_or("failed"))?;
-        lines.try_for_each(|line| write!(f, "; {line}"))
+        lines.try_for_each(|line| write!(f, "; {line}"))?;
+        self.details.iter().try_for_each(|detail| write!(f, "\n  {detail}"))
     }
 }
 
@@ -100,8 +108,9 @@ mod tests {
     }
 
     #[test]
-    fn a_failure_is_one_line() {
+    fn a_failure_is_one_line_and_its_details() {
         let failure = Failure::message(Exit::Usage, "first\n  second\n\nthird\n");
         assert_eq!(failure.to_string(), "first; second; third");
+        assert_eq!(failure.with_details(vec!["cause".to_owned()]).to_string(), "first; second; third\n  cause");
     }
 }

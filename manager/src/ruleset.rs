@@ -8,8 +8,10 @@ mod disk;
 mod file;
 mod host;
 mod journal;
+mod list_check;
 mod listing;
 mod named_files;
+mod refusal;
 mod replaced;
 #[cfg(test)]
 mod substitute;
@@ -112,20 +114,33 @@ impl Follower {
         let drift = self.host.drift();
         let problem = has_fault.then(|| fault(state, &messages)).or_else(|| drift.clone());
         self.health.report(Interface::Ruleset, problem.map_or(Ok(()), Err));
+        messages.truncate(MAX_MESSAGES - 1);
         messages.extend(drift);
-        let report = RulesetHost { node, generation, revision: ruleset.revision(), state, messages: last(&messages) };
-        let is_known = ruleset.host(node) == Some(&report)
-            || self.replica.propose(Change::Ruleset(RulesetChange::Report(Shared::new(report)))).await.is_ok();
+        let is_known = self.report(ruleset, state, &messages).await;
         // A failed write is not repeated at once: it may take the last free space of the manager each time.
         is_known && matches!(state, HostState::Loaded | HostState::Failed)
+    }
+
+    /// Proposes the state of this host, unless the cluster knows it. Returns whether it does now.
+    async fn report(&self, ruleset: &Ruleset, state: HostState, messages: &[String]) -> bool {
+        let (node, generation) = (self.replica.node_id(), self.replica.generation());
+        let report = RulesetHost { node, generation, revision: ruleset.revision(), state, messages: limited(messages) };
+        ruleset.host(node) == Some(&report)
+            || self.replica.propose(Change::Ruleset(RulesetChange::Report(Shared::new(report)))).await.is_ok()
     }
 
     async fn try_change(&mut self, ruleset: &Ruleset, trial: &RulesetTrial) {
         let (verdict, messages) = self.host.try_change(ruleset, trial).await;
         tracing::info!(change = %trial.change, ?verdict, "change of the ruleset tried");
         let report =
-            TrialReport { change: trial.change, node: self.replica.node_id(), verdict, messages: last(&messages) };
+            TrialReport { change: trial.change, node: self.replica.node_id(), verdict, messages: limited(&messages) };
         let is_accepted = timeout(VERDICT_TIMEOUT, self.propose_verdict(report)).await.unwrap_or(false);
+        if !is_accepted && self.host.may_use_trial() {
+            // The next round reports only after its reload, which may take minutes.
+            let why =
+                "wazuh-analysisd may use the files of a refused change until it has loaded the previous ones again";
+            self.report(ruleset, HostState::Stopped, &[why.to_owned()]).await;
+        }
         // Otherwise the next round undoes the write. If the cluster accepts the change later, it is written again.
         if verdict == Verdict::Accepted
             && is_accepted
@@ -151,9 +166,11 @@ impl Follower {
     }
 }
 
-/// Returns the last messages. The reason for a refusal is at the end.
-fn last(messages: &[String]) -> Vec<ShortText> {
-    messages[messages.len().saturating_sub(MAX_MESSAGES)..].iter().map(|text| ShortText::truncated(text)).collect()
+/// Returns the first messages, and the number of the others. The reason for a refusal comes first.
+fn limited(messages: &[String]) -> Vec<ShortText> {
+    let shown = if messages.len() > MAX_MESSAGES { MAX_MESSAGES - 1 } else { messages.len() };
+    let more = (shown < messages.len()).then(|| format!("{} more messages are left out", messages.len() - shown));
+    messages[..shown].iter().chain(&more).map(|text| ShortText::truncated(text)).collect()
 }
 
 fn fault(state: HostState, messages: &[String]) -> String {
@@ -164,6 +181,6 @@ fn fault(state: HostState, messages: &[String]) -> String {
         HostState::Failed => "Check the free space, and that the node may write to the etc folder of the manager",
         HostState::Loaded | HostState::Stopped => "Start the manager",
     };
-    let cause = messages.last().map_or("", String::as_str).trim_end_matches('.');
+    let cause = messages.first().map_or("", String::as_str).trim_end_matches('.');
     format!("The manager has not loaded the current rules, decoders and lists: {cause}. {remedy}.")
 }

@@ -86,11 +86,11 @@ pub(super) async fn apply(
 /// Returns the failure for a change that was refused.
 pub(crate) fn refusal(refused: RulesetChangeInfo) -> Failure {
     let (reason, details) = (refused.reason.unwrap_or_default(), refused.messages.iter().map(|text| printable(text)));
-    let details: String = details.map(|text| format!("\n  {text}")).collect();
-    match refused.host {
-        Some(host) => Failure::message(Exit::Data, format!("nothing was changed: {host}: {reason}{details}")),
-        None => Failure::message(Exit::Port, format!("nothing was changed: {reason}{details}")),
-    }
+    let failure = match refused.host {
+        Some(host) => Failure::message(Exit::Data, format!("nothing was changed: {host}: {reason}")),
+        None => Failure::message(Exit::Port, format!("nothing was changed: {reason}")),
+    };
+    failure.with_details(details.collect())
 }
 
 fn differences(plan: &RulesetPlan<'_>, deletes: bool) -> String {

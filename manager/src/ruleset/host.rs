@@ -13,7 +13,9 @@ use tokio::sync::Mutex;
 use super::analysisd;
 use super::analysisd::Reload;
 use super::disk::{Disk, RefusedRevision};
-use super::named_files::{NamedFiles, check_list};
+use super::list_check::check_list;
+use super::named_files::NamedFiles;
+use super::refusal::explained;
 use crate::home::Home;
 
 /// Number of reloads of one revision during which analysisd may end. One can be a restart by an operator.
@@ -31,13 +33,22 @@ pub(super) struct Host {
     /// Revisions whose reloads broke, since the last one that worked.
     broken: Vec<LogIndex>,
     is_behind: bool,
+    may_use_trial: bool,
     drift: BTreeSet<String>,
 }
 
 impl Host {
     pub(super) fn new(home: Home, cluster: &str) -> Self {
         let disk = Arc::new(Mutex::new(Disk::open(home.clone(), cluster)));
-        Self { home, disk, trial_warnings: Vec::new(), broken: Vec::new(), is_behind: false, drift: BTreeSet::new() }
+        Self {
+            home,
+            disk,
+            trial_warnings: Vec::new(),
+            broken: Vec::new(),
+            is_behind: false,
+            may_use_trial: false,
+            drift: BTreeSet::new(),
+        }
     }
 
     /// Runs a function on a thread that may block. If the caller is cancelled, the next one waits for its end.
@@ -57,6 +68,11 @@ impl Host {
     /// Returns whether the last [`Host::load`] left files that analysisd has not loaded.
     pub(super) fn is_behind(&self) -> bool {
         self.is_behind
+    }
+
+    /// Returns whether analysisd has loaded the files of the last trial, or may still do so.
+    pub(super) fn may_use_trial(&self) -> bool {
+        self.may_use_trial
     }
 
     /// Returns a message for the operator if the last [`Host::load`] found files that the cluster never had.
@@ -139,7 +155,7 @@ impl Host {
                 let result = (HostState::Loaded, warnings.clone());
                 return self.on_disk(move |disk| disk.keep(&files, Some(warnings)).map(|()| result)).await;
             }
-            Reload::Refused(reasons) => (reasons, true),
+            Reload::Refused(reasons) => (explained(reasons, &files), true),
             Reload::NotStarted(why) => (vec![why], true),
             Reload::Broken(why) => {
                 self.broken.push(revision);
@@ -164,9 +180,10 @@ impl Host {
     }
 
     async fn judge(&mut self, ruleset: &Ruleset, trial: &RulesetTrial) -> io::Result<(Verdict, Vec<String>)> {
+        self.may_use_trial = false;
         analysisd::ping(&self.home).await.map_err(io::Error::other)?;
         let files = ruleset.files_on_trial().ok_or_else(|| io::Error::other("the change is not on trial"))?;
-        let (present, trial) = (ruleset.files().clone(), trial.clone());
+        let (present, on_trial, trial) = (ruleset.files().clone(), files.clone(), trial.clone());
         let written = self.on_disk(move |disk| {
             disk.undo(false)?;
             let checked = check_edits(disk, (&present, &files), &trial);
@@ -181,12 +198,14 @@ impl Host {
             Err((refusal, reason)) => return Ok((Verdict::Refused(refusal), vec![reason])),
         };
         let invalid = Verdict::Refused(RulesetRefusal::Invalid);
-        let (verdict, messages, is_refused) = match analysisd::reload(&self.home).await {
+        let reload = analysisd::reload(&self.home).await;
+        self.may_use_trial = matches!(reload, Reload::Loaded(_) | Reload::Broken(_));
+        let (verdict, messages, is_refused) = match reload {
             Reload::Loaded(warnings) => {
                 self.trial_warnings.clone_from(&warnings);
                 return Ok((Verdict::Accepted, [own_warnings, warnings].concat()));
             }
-            Reload::Refused(reasons) => (invalid, reasons, true),
+            Reload::Refused(reasons) => (invalid, explained(reasons, &on_trial), true),
             // No other host may try it: files that end analysisd would end it on all hosts.
             Reload::Broken(why) => (invalid, vec![why], false),
             Reload::NotStarted(why) => (Verdict::Unable, vec![why], true),
@@ -202,6 +221,14 @@ impl Host {
         let warnings = std::mem::take(&mut self.trial_warnings);
         self.on_disk(move |disk| disk.keep(&files, Some(warnings))).await
     }
+}
+
+/// Returns whether a text is in UTF-16, with or without a byte order mark. analysisd reads nothing useful from it.
+fn is_utf16(content: &[u8]) -> bool {
+    matches!(
+        content,
+        [0xff, 0xfe, ..] | [0xfe, 0xff, ..] | [1..=0x7f, 0, 1..=0x7f, 0, ..] | [0, 1..=0x7f, 0, 1..=0x7f, ..]
+    )
 }
 
 /// Checks what only a host knows: its own files and its `ossec.conf`. Returns warnings, or a refusal with its reason.
@@ -221,12 +248,21 @@ fn check_edits(
                 return Err((RulesetRefusal::Missing, format!("the host has no etc/{path}")));
             }
             RulesetEdit::Create(path, content) | RulesetEdit::Replace(path, content) => {
+                if is_utf16(content) {
+                    return Err((
+                        RulesetRefusal::Invalid,
+                        format!("etc/{path} is encoded in UTF-16: save it as UTF-8"),
+                    ));
+                }
                 let is_list = path.kind() == FileKind::Lists;
+                let wrong_name = named.as_ref().and_then(|named| named.check_name(path));
                 match named.as_ref().and_then(|named| named.check(path)) {
                     Some(reason) if trial.is_strict && !is_list => return Err((RulesetRefusal::NotRead, reason)),
-                    warning => warnings.extend(warning),
+                    warning => warnings.extend(wrong_name.or(warning)),
                 }
-                warnings.extend(is_list.then(|| check_list(path, content)).flatten());
+                if is_list {
+                    warnings.extend(check_list(path, content));
+                }
             }
             RulesetEdit::Append(..) | RulesetEdit::Delete(_) | RulesetEdit::TakeOver(_) => {}
         }

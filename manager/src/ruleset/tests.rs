@@ -198,7 +198,7 @@ async fn local_edits_are_repaired_with_limited_copies() {
 async fn refused_change_leaves_no_file_and_no_compiled_list() {
     let (mut site, analysisd) = Site::start();
     let edits = vec![write("lists/keys", "new:\n"), write("rules/a.xml", BAD), delete("rules/local.xml")];
-    assert_eq!(site.try_here(edits).await, (INVALID, vec![REFUSAL.to_owned()]));
+    assert_eq!(site.try_here(edits).await, (INVALID, vec![format!("etc/rules/a.xml: {REFUSAL}")]));
     let files = ["lists/keys", "lists/keys.cdb", "rules/a.xml", "rules/local.xml"].map(|path| site.read(path));
     assert_eq!(files.each_ref().map(Option::as_deref), [Some("local:\n"), Some("local:\n"), None, Some("local ")]);
     assert_eq!((site.load().await, analysisd.daemon().reloads), (HostState::Loaded, 1), "it kept the previous rules");

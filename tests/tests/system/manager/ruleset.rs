@@ -97,10 +97,7 @@ async fn only_a_valid_change_reaches_a_host_that_was_down() {
 
     let (_, refused) = site.upload("c.xml", BAD).await;
     let error = &refused["data"]["failed_items"][0]["error"];
-    assert!(
-        error["code"] == 1113 && error["message"].as_str().is_some_and(|text| text.ends_with(REFUSAL)),
-        "{refused}"
-    );
+    assert!(error["code"] == 1113 && error["message"].as_str().is_some_and(|text| text.contains(REFUSAL)), "{refused}");
     assert_eq!((site.read(0, "rules/c.xml"), site.read(1, "rules/c.xml")), (None, None));
 
     site.cluster.node_mut(0).stop().await;
@@ -151,7 +148,8 @@ async fn leader_that_is_killed_in_a_trial_keeps_no_bad_file() {
     site.until_states(["down", "loaded"]).await;
     let path = format!("/v1/ruleset/changes/{}", started.body["change"]);
     let result = site.cluster.api(2).get(&path).await.expect("a response").body;
-    assert_eq!((&result["state"], &result["messages"]), (&json!("refused"), &json!([REFUSAL])), "{result}");
+    let cause = format!("etc/rules/local.xml: {REFUSAL}");
+    assert_eq!((&result["state"], &result["messages"]), (&json!("refused"), &json!([cause])), "{result}");
 
     site.cluster.node_mut(1).kill().await;
     site.cluster.node_mut(2).kill().await;
