@@ -109,6 +109,8 @@ async fn keepalives_survive_a_crash_of_all_nodes() {
         if fs::read(&files[2]).ok() == before { Err("the file is the same".to_owned()) } else { Ok(()) }
     })
     .await;
+    until("the owner stores its times", DEADLINE, async || fs::metadata(&files[0]).map_err(|error| error.to_string()))
+        .await;
     // The owner is last, so the agent connects to no other node.
     for node in [2, 1, 0] {
         cluster.node_mut(node).kill().await;
