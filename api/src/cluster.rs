@@ -188,6 +188,39 @@ pub struct RegisteredNode {
     /// Whether the node moves agents to other nodes, because it had too many.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub rebalancing: bool,
+    /// Latest ordered restart of the node's Wazuh manager.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub manager_restart: Option<ManagerRestartInfo>,
+}
+
+/// Restart of the Wazuh manager of a node.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct ManagerRestartInfo {
+    /// Its progress or result.
+    pub state: ManagerRestartStage,
+    /// Time at which it got this state.
+    pub since: ApiTimestamp,
+    /// Why it was refused or has failed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub reason: Option<String>,
+}
+
+keywords! {
+    /// Progress or result of the restart of a Wazuh manager.
+    ManagerRestartStage {
+        /// It waits for its turn.
+        Ordered = "ordered",
+        /// The manager has accepted its configuration, and restarts.
+        Restarting = "restarting",
+        /// The manager responds again, with a new analysis daemon.
+        Restarted = "restarted",
+        /// The manager was not restarted, for example because its configuration is invalid.
+        Refused = "refused",
+        /// The manager was not seen to return. It may be stopped.
+        Failed = "failed",
+        /// The manager was not restarted, because another restart was refused or has failed.
+        Cancelled = "cancelled",
+    }
 }
 
 /// Hash of the state of a node. Nodes with the same index must have the same hash.

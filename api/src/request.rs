@@ -39,13 +39,15 @@ pub struct Request<T> {
     target: String,
     headers: Vec<(&'static str, String)>,
     body: Option<Vec<u8>>,
+    is_repeatable: bool,
     response: PhantomData<fn() -> T>,
 }
 
 impl<T> Request<T> {
     /// Creates a request, and replaces the variables of the path.
     pub(crate) fn new(method: &'static str, path: &str, variables: &[(&str, String)]) -> Self {
-        Self { method, target: with_variables(path, variables), headers: Vec::new(), body: None, response: PhantomData }
+        let target = with_variables(path, variables);
+        Self { method, target, headers: Vec::new(), body: None, is_repeatable: true, response: PhantomData }
     }
 
     /// Adds a query parameter.
@@ -94,8 +96,18 @@ impl<T> Request<T> {
 
     /// Changes the type of the response. Code that only sends requests takes `Request<Raw>`, so it is compiled once.
     pub(crate) fn with_response<R>(self) -> Request<R> {
-        let Self { method, target, headers, body, .. } = self;
-        Request { method, target, headers, body, response: PhantomData }
+        let Self { method, target, headers, body, is_repeatable, .. } = self;
+        Request { method, target, headers, body, is_repeatable, response: PhantomData }
+    }
+
+    /// Forbids a second attempt after one that may have had its effect. Use it for a change that has no idempotency key,
+    /// such as one that goes to a Wazuh manager.
+    pub fn at_most_once(self) -> Self {
+        Self { is_repeatable: false, ..self }
+    }
+
+    pub(crate) fn is_repeatable(&self) -> bool {
+        self.is_repeatable
     }
 
     /// Returns the HTTP method.

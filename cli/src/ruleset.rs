@@ -50,7 +50,7 @@ pub async fn run(command: &RulesetCommand) -> Result<(), Failure> {
 }
 
 async fn reload(args: &CommonArgs) -> anyhow::Result<()> {
-    let result = args.cluster.log_in().await?.send(ReloadNodes::request()).await?.data;
+    let result = args.cluster.log_in().await?.send(ReloadNodes::request().at_most_once()).await?.data;
     let reloaded = result.affected_items.iter().map(|node| format!("{}: {}\n", node.name, node.msg));
     let failed = result.failed_items.iter().map(|failure| {
         let advice = failure.error.remediation.as_ref().map(|advice| format!(". {advice}"));

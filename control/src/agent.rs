@@ -5,6 +5,7 @@ mod agents;
 pub(crate) mod apply;
 mod bundle_stats;
 mod counters;
+mod departure;
 mod enrollment_state;
 mod free_ids;
 mod history;
@@ -37,6 +38,7 @@ pub use agents::Agents;
 use bundle_stats::BundleStats;
 pub(crate) use bundle_stats::GroupSetStats;
 pub use counters::Counters;
+pub use departure::Departure;
 pub use enrollment_state::{EnrollmentState, PreviousKey};
 pub(crate) use free_ids::FreeIds;
 pub use history::{History, Transition};
@@ -138,6 +140,9 @@ pub struct Agent {
     /// Number of [`Agent::automatic_groups`].
     #[n(23)]
     pub automatic_count: Option<NonZeroU8>,
+    /// Node that the agent has left, and to which it may have to return. It needs [`FeatureLevel::V0_4`].
+    #[n(24)]
+    pub departure: Option<Shared<Departure>>,
 }
 
 /// Identity of an agent.
@@ -314,6 +319,7 @@ impl Agent {
             polling: None,
             secrets: None,
             automatic_count: None,
+            departure: None,
         }
     }
 

@@ -21,7 +21,7 @@ impl Control {
     pub fn apply(&mut self, entry: &Entry) -> Applied {
         self.index = entry.index;
         self.clock = self.clock.max(entry.timestamp); // the clock of a new leader may be behind
-        let mut context = ApplyContext::new(entry.index, self.clock);
+        let mut context = ApplyContext::new(entry.index, self.clock, self.level);
         self.outcomes.build_index();
         self.idempotency_keys.build_index();
         self.audit.advance(context.index, context.now);
@@ -146,7 +146,7 @@ impl Control {
         if change.needs() > self.feature_level() {
             return None; // its report may have words that earlier versions cannot read
         }
-        let (mut after, mut context) = (self.clone(), ApplyContext::new(self.index.next(), self.clock));
+        let (mut after, mut context) = (self.clone(), ApplyContext::new(self.index.next(), self.clock, self.level));
         let outcome = match after.set_author(authored, &mut context) {
             Ok(()) => after.apply_change(change, &mut context),
             Err(refusal) => Outcome::Refused(refusal),

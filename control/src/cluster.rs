@@ -2,11 +2,13 @@
 
 mod apply;
 mod change;
+mod manager_restart;
 mod node;
 mod node_change;
 mod response_table;
 
 pub use change::{InitializeCluster, NewUser, ReplaceSigningKey, ReplacementCause};
+pub use manager_restart::{ManagerRestart, ManagerRestartState};
 pub use node::{Node, NodeRestart, NodeSystem, RemovedNode};
 pub use node_change::{DrainNode, MaintainNodes, MaintenanceStep, ReleaseLease, RenewLease};
 use response_table::ar_conf;

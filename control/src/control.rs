@@ -91,6 +91,8 @@ pub(crate) struct ApplyContext {
     /// Index of the entry that produced the outcome. It is an earlier one if an idempotency key was used before.
     pub(crate) outcome_index: LogIndex,
     pub(crate) now: Timestamp,
+    /// Feature level before the entry.
+    pub(crate) level: FeatureLevel,
     pub(crate) events: Vec<Event>,
     /// Commands to check at the end of the step: a delivery ended, an awaited agent connected, or the rollout starts or
     /// continues.
@@ -107,12 +109,13 @@ pub(crate) struct ApplyContext {
 
 impl ApplyContext {
     /// Returns a context without events, with the permissions of the cluster itself.
-    pub(crate) fn new(index: LogIndex, now: Timestamp) -> Self {
+    pub(crate) fn new(index: LogIndex, now: Timestamp, level: FeatureLevel) -> Self {
         let (events, concerned, permissions) = (Vec::new(), BTreeSet::new(), Permissions::of_the_cluster());
         Self {
             index,
             outcome_index: index,
             now,
+            level,
             events,
             concerned,
             permissions,

@@ -45,7 +45,7 @@ mod state_diff;
 mod testing;
 
 pub use agent::{
-    AddressPattern, Agent, AgentInfo, Agents, AnnouncedStop, CommonInfo, Counters, EnrollmentState, History,
+    AddressPattern, Agent, AgentInfo, Agents, AnnouncedStop, CommonInfo, Counters, Departure, EnrollmentState, History,
     InvalidAddress, KeyConflict, OperatingSystem, PerAgent, Polling, PreviousKey, ReenrollmentSecret,
     ReenrollmentSecrets, RefusedAgent, RefusedFiles, Session, Status, StatusCode, StoredInfo, Transition, Uname,
     key_hash, peer_host, wire_address,
@@ -64,8 +64,9 @@ pub use base::{
     Selector, Shared, ShortText, Timestamp, UserId, UserName, VersionNumber, VersionRefusal, WindowRefusal,
 };
 pub use cluster::{
-    AR_CONF, DrainNode, InitializeCluster, MaintainNodes, MaintenanceStep, NewUser, Node, NodeRestart, NodeSystem,
-    ReleaseLease, RemovedNode, RenewLease, ReplaceSigningKey, ReplacementCause, ResponseTable,
+    AR_CONF, DrainNode, InitializeCluster, MaintainNodes, MaintenanceStep, ManagerRestart, ManagerRestartState,
+    NewUser, Node, NodeRestart, NodeSystem, ReleaseLease, RemovedNode, RenewLease, ReplaceSigningKey, ReplacementCause,
+    ResponseTable,
 };
 pub use command::{
     ActiveResponse, Command, CommandHead, CommandKind, Configuration, ControlRollout, Deliveries, Delivery,

@@ -90,7 +90,7 @@ impl Api {
             servers.push(Running { address, handle, task });
         }
         let replica = app.replica();
-        let restarts = RollingRestart::new(replica.clone(), Arc::clone(&config.restart_handler));
+        let restarts = RollingRestart::new(Arc::clone(&app));
         let audit = Arc::clone(&app.audit);
         for task in [
             replace_exposed(replica.clone()).boxed(),

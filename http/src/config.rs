@@ -4,12 +4,13 @@ mod manager_settings;
 mod oidc;
 
 use std::fmt::Debug;
+use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use muster_control::{AgentVersion, NodeName};
+use muster_control::{AgentId, AgentVersion, NodeName};
 use muster_net::{Balancer, Reloadable};
 use muster_wazuh::v5::EnrollmentToken;
 use tokio_util::sync::CancellationToken;
@@ -89,6 +90,24 @@ pub struct ApiConfig {
     pub enrollment_lines: Reloadable<Option<Arc<dyn EnrollmentLineWriter>>>,
     /// Checks upgrade packages. Default: none, so upgrades through this node are not checked before they start.
     pub packages: Option<Arc<dyn PackageCheck>>,
+    /// Scan results of the manager on this host. Default: none, so this node cannot tell whether they are complete.
+    pub scans: Option<Arc<dyn ScanDatabase>>,
+}
+
+/// Finds the scan results that the manager on this host has.
+pub trait ScanDatabase: Debug + Send + Sync {
+    /// Returns what it has of one kind of an agent's results: `syscheck`, `rootcheck`, `sca`, `ciscat`, or the last
+    /// segment of a path below `/syscollector`.
+    fn stored<'a>(&'a self, agent: AgentId, results: &'a str) -> BoxFuture<'a, io::Result<StoredScan>>;
+}
+
+/// One kind of scan results of one agent, on one host.
+#[derive(Clone, Copy, Debug, Default, serde::Serialize, serde::Deserialize)]
+pub struct StoredScan {
+    /// Number of rows.
+    pub rows: u64,
+    /// Time at which they were last known to be complete, in seconds since the Unix epoch.
+    pub complete_at: Option<u64>,
 }
 
 /// Checks whether this node has upgrade packages.
@@ -166,6 +185,7 @@ impl ApiConfig {
             restart_handler: Arc::new(CancellationToken::new()),
             enrollment_lines: Reloadable::default(),
             packages: None,
+            scans: None,
         }
     }
 }

@@ -55,7 +55,7 @@ pub use auth::password::{HashError, hash_password};
 pub use auth::token::{SigningKeyError, generate_signing_key};
 pub use config::{
     ApiConfig, EnrollmentCertificate, EnrollmentLineWriter, ManagerSettings, MissingPackage, OidcConfig, PackageCheck,
-    RestartHandler, SecretText,
+    RestartHandler, ScanDatabase, SecretText, StoredScan,
 };
 pub use metrics::sample_metrics;
 pub use node_origin::{NodeOrigin, NotAnOrigin};

@@ -90,6 +90,8 @@ fn operations() -> Routes {
         .add(wazuh::upgrades::ListUpgradeResults, commands::upgrades::result)
         .add(wazuh::upgrades::ListTasks, commands::task_status::status)
         .add(wazuh::commands::RunActiveResponse, commands::active_response::run)
+        .add(wazuh::commands::RunSyscheck, commands::scans::syscheck)
+        .add(wazuh::commands::RunRootcheck, commands::scans::rootcheck)
         .add(wazuh::membership::AssignAgents, groups::membership::assign)
         .add(wazuh::membership::UnassignAgents, groups::membership::unassign)
         .add(wazuh::membership::LeaveGroups, groups::membership::leave)

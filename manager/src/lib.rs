@@ -2,8 +2,9 @@
 //! daemons. `docs/internals/manager-interfaces.md` describes them.
 //!
 //! [`Manager`] starts the parts. `mirror` writes agents and groups. [`router`] publishes inventory.
-//! [`ruleset`] writes rules, decoders and lists. [`setup`] prepares a host, and [`check`] tests it. Each part reports
-//! its faults to [`Health`]. Events and messages to agents are in the gateway.
+//! [`ruleset`] writes rules, decoders and lists. [`scans`] finds the results that a host has. [`setup`] prepares a
+//! host, and [`check`] tests it. Each part reports its faults to [`Health`].
+//! Events and messages to agents are in the gateway.
 
 pub mod check;
 mod database;
@@ -15,6 +16,7 @@ mod metrics;
 mod mirror;
 pub mod router;
 pub mod ruleset;
+pub mod scans;
 pub mod setup;
 pub mod sized;
 

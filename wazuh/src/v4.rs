@@ -41,7 +41,7 @@ pub use muster_control::{AddressPattern, AgentVersion, InvalidAddress, NotAVersi
 
 pub use agent_query::{AgentQuery, AgentQueryReply, InvalidQuery};
 pub use agent_state::AgentState;
-pub use analysis_reply::{AnalysisMessage, InvalidAnalysisMessage, Recipient};
+pub use analysis_reply::{AnalysisMessage, InvalidAnalysisMessage, Recipient, SCAN_REQUEST};
 pub use cipher::Cipher;
 pub use client_key_line::{ClientKeyLine, InvalidKeyLine};
 pub use counter::{Numbering, SenderCounter, SequenceNumber};

@@ -42,6 +42,12 @@ pub fn is_unavailable(error: &anyhow::Error) -> bool {
         || error.downcast_ref::<Refusal>().is_some_and(|refusal| refusal.status == StatusCode::SERVICE_UNAVAILABLE)
 }
 
+/// Returns whether a node may have processed a request that failed with a temporary error.
+pub(super) fn may_have_had_effect(error: &anyhow::Error) -> bool {
+    error.downcast_ref::<reqwest::Error>().is_some_and(|error| !error.is_connect())
+        || error.downcast_ref::<Refusal>().is_some_and(|refusal| refusal.status == StatusCode::GATEWAY_TIMEOUT)
+}
+
 /// Returns the reason in the body of an error response. A proxy may send a body without one.
 pub fn error_detail(body: &str) -> Option<String> {
     #[derive(Deserialize)]

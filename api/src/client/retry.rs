@@ -5,9 +5,12 @@ use std::time::{Duration, Instant};
 use reqwest::{Response, StatusCode};
 use tokio::time::sleep;
 
-use super::request_error::{RequestError, at, shorten};
+use super::request_error::{RequestError, at, may_have_had_effect, shorten};
 use super::{Client, ConnectionError, Frontend, Hint, REQUEST_TIMEOUT, RETRY_TIMEOUT, Refusal};
 use crate::Request;
+
+/// Timeout for a request that is not repeated. The node may wait this long for its Wazuh manager, and then has the reason.
+const SINGLE_ATTEMPT_TIMEOUT: Duration = Duration::from_secs(600);
 
 impl<F: Frontend> Client<F> {
     /// Repeats a request like [`Client::send_until`], for [`RETRY_TIMEOUT`].
@@ -30,11 +33,12 @@ impl<F: Frontend> Client<F> {
         read: impl AsyncFn(Result<Response, reqwest::Error>) -> Result<R, RequestError>,
     ) -> anyhow::Result<R> {
         let mut has_authenticated = false;
+        let timeout = timeout.unwrap_or(if request.is_repeatable() { REQUEST_TIMEOUT } else { SINGLE_ATTEMPT_TIMEOUT });
         loop {
             let attempt = self.build(&self.nodes[self.node], request).bearer_auth(&self.token);
             let attempt =
                 self.selection.iter().fold(attempt, |attempt, query| attempt.header("muster-selection", query));
-            match read(attempt.timeout(timeout.unwrap_or(REQUEST_TIMEOUT)).send().await).await {
+            match read(attempt.timeout(timeout).send().await).await {
                 Ok(response) => {
                     self.clear_errors();
                     self.frontend.available();
@@ -43,6 +47,10 @@ impl<F: Frontend> Client<F> {
                 Err(RequestError::Unauthorized(_)) if !has_authenticated => {
                     has_authenticated = true; // the token may have expired
                     self.authenticate(deadline).await?;
+                }
+                Err(RequestError::Temporary(error, _)) if !request.is_repeatable() && may_have_had_effect(&error) => {
+                    let place = shorten(request.target());
+                    return Err(error.context(format!("{place}: not sent again, check whether it had its effect")));
                 }
                 Err(RequestError::Temporary(error, delay)) => {
                     self.prepare_retry(deadline, request.target(), error, delay).await?;
@@ -143,5 +151,24 @@ mod tests {
         let sent = client.send_until(Instant::now(), &ListAgents::request(), None, respond).await;
         let error = sent.unwrap_err().to_string();
         assert_eq!(error, "node 1 runs, but the cluster has no majority: no answer from node 2, node 3");
+    }
+
+    #[tokio::test]
+    async fn single_attempt_is_repeated_only_if_it_had_no_effect() {
+        let _ = rustls::crypto::ring::default_provider().install_default();
+        let pem = rcgen::generate_simple_self_signed(["node".to_owned()]).unwrap().cert.pem();
+        let nodes = ["node 1", "node 2", "node 3"].map(str::to_owned).to_vec();
+        let mut client = Client::new(nodes, &pem, "the test".to_owned(), User).unwrap();
+        let requests = Cell::new(0);
+        let respond = async |_: Result<Response, reqwest::Error>| -> Result<(), RequestError> {
+            requests.set(requests.get() + 1);
+            let status =
+                if requests.get() == 1 { StatusCode::SERVICE_UNAVAILABLE } else { StatusCode::GATEWAY_TIMEOUT };
+            Err(RequestError::Temporary(Refusal { status, detail: "slow manager".to_owned() }.into(), Duration::ZERO))
+        };
+        let sent = client.send_with_retries(&ListAgents::request().at_most_once(), None, respond).await;
+        let error = format!("{:#}", sent.unwrap_err());
+        assert!(error.contains("not sent again") && error.ends_with("504: slow manager"), "{error}");
+        assert_eq!(requests.get(), 2);
     }
 }

@@ -29,12 +29,12 @@ operations! {
     GetNodeStatus(node_id): GET "/cluster/{node_id}/status" -> Items<NodeDaemons> { actions: &["cluster:read"] };
     /// Returns the version and the settings of a node.
     GetNodeInfo(node_id): GET "/cluster/{node_id}/info" -> Items<NodeInfo> { actions: &["cluster:read"] };
-    /// Restarts the listed nodes, or all, one after the other.
+    /// Restarts the listed nodes, or all, and their upstream managers, one after the other.
     RestartNodes: PUT "/cluster/restart" -> Items<String> {
         actions: &["cluster:read", "cluster:restart"],
         status: 202,
     };
-    /// Checks the configuration of the nodes.
+    /// Checks the configuration of the upstream managers of the nodes.
     ValidateNodes: GET "/cluster/configuration/validation" -> Items<NodeValidation> { actions: &["cluster:read"] };
     /// Returns the settings of a node in the format of a Wazuh manager.
     GetNodeConfiguration(node_id): GET "/cluster/{node_id}/configuration" -> Items<Anything> {

@@ -1,4 +1,4 @@
-//! Restarts, reconnects and active responses. The affected items are the ids of the agents.
+//! Restarts, reconnects, active responses and scans. The affected items are the ids of the agents.
 
 use crate::Items;
 
@@ -19,4 +19,8 @@ operations! {
     ReconnectAgents: PUT "/agents/reconnect" -> Items<String> { actions: &["agent:reconnect"] };
     /// Runs an active response on the listed agents, or on all active ones.
     RunActiveResponse: PUT "/active-response" -> Items<String> { actions: &["active-response:command"] };
+    /// Starts a scan for changed files on the listed agents, or on all active ones.
+    RunSyscheck: PUT "/syscheck" -> Items<String> { actions: &["syscheck:run"] };
+    /// Starts a scan for rootkits on the listed agents, or on all active ones.
+    RunRootcheck: PUT "/rootcheck" -> Items<String> { actions: &["rootcheck:run"] };
 }

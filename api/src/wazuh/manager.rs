@@ -27,11 +27,11 @@ operations! {
     GetManagerAnalysisStatistics: GET "/manager/stats/analysisd" -> Items<Anything> { actions: &["manager:read"] };
     /// Returns what this node received from agents, in short.
     GetManagerReceiverStatistics: GET "/manager/stats/remoted" -> Items<Anything> { actions: &["manager:read"] };
-    /// Lists the log lines of this node, newest first.
+    /// Lists the log lines of this node and its upstream manager, newest first.
     ListManagerLogs: GET "/manager/logs" -> Items<LogLine> { actions: &["manager:read"] };
     /// Counts the log lines of this node by tag and level.
     CountManagerLogs: GET "/manager/logs/summary" -> Items<LogCounts> { actions: &["manager:read"] };
-    /// Restarts this node.
+    /// Restarts this node and its upstream manager.
     RestartManager: PUT "/manager/restart" -> Items<String> {
         actions: &["manager:read", "manager:restart"],
         status: 202,
@@ -46,7 +46,7 @@ operations! {
     /// Returns the settings of this node for one component of a Wazuh manager.
     GetManagerSection(component, configuration):
         GET "/manager/configuration/{component}/{configuration}" -> Items<Anything> { actions: &["manager:read"] };
-    /// Checks the configuration of this node.
+    /// Checks the configuration of the upstream manager of this node.
     ValidateManager: GET "/manager/configuration/validation" -> Items<NodeValidation> { actions: &["manager:read"] };
     /// Reloads the ruleset of the upstream manager.
     ReloadManager: PUT "/manager/analysisd/reload" -> Items<Anything> { actions: &["manager:read", "manager:restart"] };
@@ -90,6 +90,12 @@ pub enum DaemonState {
     Running,
     /// The daemon does not run.
     Stopped,
+    /// The daemon has crashed, or could not start.
+    Failed,
+    /// The daemon is starting.
+    Starting,
+    /// The manager is restarting.
+    Restarting,
 }
 
 /// Node with a valid configuration.
@@ -168,7 +174,7 @@ pub struct LogLine {
     /// Text of the line.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub description: Option<String>,
-    /// Level: `error`, `warning`, `info`, `debug` or `debug2`.
+    /// Level: `critical`, `error`, `warning`, `info`, `debug` or `debug2`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub level: Option<String>,
     /// Part of the node that wrote the line.
@@ -189,7 +195,7 @@ pub struct LogCounts(pub BTreeMap<String, LevelCounts>);
 pub struct LevelCounts {
     /// All lines.
     pub all: usize,
-    /// Always 0.
+    /// Lines with the level `critical`. Only a Wazuh manager writes them.
     pub critical: usize,
     /// Lines with the level `debug` or `debug2`.
     pub debug: usize,

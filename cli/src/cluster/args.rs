@@ -44,11 +44,11 @@ pub enum ClusterCommand {
     /// Replaces the key that signs the tokens of the API, for example after a disk or an old backup was stolen. All
     /// tokens become invalid, so all users have to log in again.
     ReplaceSigningKey(CommonArgs),
-    /// Lists the last lines of the log of a node, newest first.
+    /// Lists the last log lines of a node and of its manager, newest first.
     Logs(LogsArgs),
     /// Shows which daemons of the manager run on the host of a node.
     Daemons(DaemonsArgs),
-    /// Shows what a node has received from agents since its start, or the statistics of its upstream manager.
+    /// Shows what a node has received from agents since its start, and the statistics of its upstream manager.
     Stats(DaemonsArgs),
     /// Checks the configuration of all nodes and their managers.
     CheckConfig(CommonArgs),
@@ -154,6 +154,10 @@ pub struct RestartArgs {
     /// Id or name of the only node to restart.
     #[arg(long, value_name = "NODE", value_parser = node)]
     pub(super) node: Option<String>,
+    /// Restart the Wazuh managers first, one after the other, so that they read ossec.conf again. Nothing restarts if a
+    /// manager rejects its configuration.
+    #[arg(long)]
+    pub(super) managers: bool,
     /// Do not ask for a confirmation at a terminal.
     #[arg(short = 'y', long)]
     pub(super) yes: bool,

@@ -34,7 +34,7 @@ pub struct LogsArgs {
     #[arg(long, value_name = "NODE", value_parser = node)]
     node: String,
     /// Only lines of this level.
-    #[arg(long, value_parser = ["error", "warning", "info", "debug"])]
+    #[arg(long, value_parser = ["critical", "error", "warning", "info", "debug"])]
     level: Option<String>,
     /// Largest number of lines.
     #[arg(long, value_name = "N", default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=500))]
@@ -98,13 +98,22 @@ pub(super) async fn logs(args: &LogsArgs) -> anyhow::Result<()> {
     let mut client = args.cluster.log_in().await?;
     let request = ListNodeLogs::request(name(&mut client, &args.node).await?).with_parameter("limit", args.limit);
     let request = request.with_optional_parameter("level", args.level.as_ref()).keep_json();
-    args.output.print(items::affected_with_json(client.send(request).await?)?, &LINES, |line| cell(&line.description))
+    let mut response = client.send(request).await?;
+    // The lines of the node are useful also if those of its manager are missing.
+    if !response.value.data.affected_items.is_empty() {
+        for failure in response.value.data.failed_items.drain(..) {
+            eprintln!("warning: {}", items::describe(&failure));
+        }
+    }
+    args.output.print(items::affected_with_json(response)?, &LINES, |line| cell(&line.description))
 }
 
 pub(super) async fn daemons(args: &DaemonsArgs) -> anyhow::Result<()> {
     let mut client = args.common.cluster.log_in().await?;
     let request = GetNodeStatus::request(name(&mut client, &args.node).await?);
-    let daemons = items::affected(client.send(request).await?)?.pop().map(|daemons| daemons.0).unwrap_or_default();
+    let response = client.send(request).await?;
+    eprintln!("{}", cell(&response.message));
+    let daemons = items::affected(response)?.pop().map(|daemons| daemons.0).unwrap_or_default();
     let rows = daemons.iter().map(|(name, state)| [cell(name), cell(state)]);
     let rows: Vec<_> = std::iter::once(["DAEMON", "STATE"].map(str::to_owned)).chain(rows).collect();
     args.common.output.print(&daemons, &aligned(&rows))
@@ -133,12 +142,12 @@ pub(super) async fn put_config(args: &PutConfigArgs) -> anyhow::Result<()> {
     let mut client = args.common.cluster.log_in().await?;
     let node = name(&mut client, &args.node).await?;
     confirm_unless(args.yes, &format!("replace ossec.conf of the manager of {node}"))?;
-    let request = SetNodeConfiguration::request(&node).with_body("application/octet-stream", content);
+    let request = SetNodeConfiguration::request(&node).with_body("application/octet-stream", content).at_most_once();
     if let Some(failure) = client.send(request).await?.data.failed_items.first() {
         let next_step = failure.error.remediation.as_ref().map(|text| format!(". {text}")).unwrap_or_default();
         bail!("{}{next_step}", items::describe(failure));
     }
-    let text = format!("written: ossec.conf of {node}; its manager reads it at the next start\n");
+    let text = format!("written: ossec.conf of {node}; `muster cluster restart --managers` applies it\n");
     args.common.output.print(&json!({ "node": node, "path": "ossec.conf" }), &text)
 }
 

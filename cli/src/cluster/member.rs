@@ -1,6 +1,6 @@
 //! State of one member of a cluster, and its row in a table.
 
-use muster_api::cluster::ClusterMember;
+use muster_api::cluster::{ClusterMember, ManagerRestartInfo, ManagerRestartStage};
 
 /// Number of log entries that a learner may lack before a promotion. The leader makes the final decision.
 const MAX_LAG: u64 = 100;
@@ -21,9 +21,17 @@ pub(super) fn is_running(member: &ClusterMember) -> bool {
     member.registered.as_ref().is_some_and(|node| node.lease_until.is_some())
 }
 
-/// Returns whether the member has to restart, or restarts now.
+/// Returns whether the member or its manager has to restart, or restarts now.
 pub(super) fn is_restarting(member: &ClusterMember) -> bool {
+    let is_open =
+        |stage: &ManagerRestartStage| matches!(stage, ManagerRestartStage::Ordered | ManagerRestartStage::Restarting);
     member.registered.as_ref().is_some_and(|node| node.restarting)
+        || manager_restart(member).is_some_and(|restart| is_open(&restart.state))
+}
+
+/// Returns the latest ordered restart of the member's manager.
+pub(super) fn manager_restart(member: &ClusterMember) -> Option<&ManagerRestartInfo> {
+    member.registered.as_ref()?.manager_restart.as_ref()
 }
 
 /// Returns whether the member moves agents to other nodes.

@@ -1,9 +1,9 @@
 //! State of all members of a cluster, and their table.
 
-use muster_api::cluster::{ClusterMember, Members};
+use muster_api::cluster::{ClusterMember, ManagerRestartStage, Members};
 
 use super::member;
-use crate::output::aligned;
+use crate::output::{aligned, cell};
 
 /// Returns the member with this id.
 pub(super) fn find(members: &Members, node: u64) -> Option<&ClusterMember> {
@@ -17,10 +17,43 @@ pub(super) fn connected_agents(members: &Members) -> usize {
 
 /// Returns what is missing until all nodes run with their agents, except `stopped` ones. `None` if nothing is.
 pub(super) fn missing(members: &Members, stopped: &[u64]) -> Option<String> {
+    if let Some(manager) = managers_at(members, &[ManagerRestartStage::Restarting]).next() {
+        return Some(manager);
+    }
     let mut expected = members.members.iter().filter(|member| !stopped.contains(&member.node_id));
     let missing = expected.find_map(|member| Some(format!("node {}: {}", member.node_id, member::missing(member)?)));
     let returning = members.returning_agents.unwrap_or_default();
     missing.or_else(|| (returning > 0).then(|| format!("{returning} agents are not connected again yet")))
+}
+
+/// Describes the managers whose latest restart has one of these states.
+pub(super) fn managers_at(members: &Members, stages: &[ManagerRestartStage]) -> impl Iterator<Item = String> {
+    let is_selected =
+        |member: &&ClusterMember| member::manager_restart(member).is_some_and(|it| stages.contains(&it.state));
+    members.members.iter().filter(is_selected).filter_map(describe_manager)
+}
+
+/// Describes the managers whose restart has another state than in `before`.
+pub(super) fn changed_managers(members: &Members, before: &Members) -> impl Iterator<Item = String> {
+    let has_changed = |member: &&ClusterMember| {
+        find(before, member.node_id).and_then(member::manager_restart) != member::manager_restart(member)
+    };
+    members.members.iter().filter(has_changed).filter_map(describe_manager)
+}
+
+fn describe_manager(member: &ClusterMember) -> Option<String> {
+    let restart = member::manager_restart(member)?;
+    let reason = restart.reason.as_ref().map(|reason| format!(": {}", cell(reason))).unwrap_or_default();
+    let state = match &restart.state {
+        ManagerRestartStage::Ordered => "waits for its restart",
+        ManagerRestartStage::Restarting => "is restarting",
+        ManagerRestartStage::Restarted => "has restarted",
+        ManagerRestartStage::Refused => "was not restarted",
+        ManagerRestartStage::Failed => "was not seen to restart",
+        ManagerRestartStage::Cancelled => "was not restarted, because another restart failed",
+        ManagerRestartStage::Other(state) => state,
+    };
+    Some(format!("the manager of node {} {state}{reason}", member.node_id))
 }
 
 /// Returns the nodes that do not run.
@@ -68,6 +101,8 @@ pub(super) fn table(members: &Members) -> String {
     if members.members.iter().any(|member| !member.voter && member.registered.is_some() && member::is_silent(member)) {
         text += "a silent learner costs no fault tolerance\n";
     }
+    let failures = managers_at(members, &[ManagerRestartStage::Refused, ManagerRestartStage::Failed]);
+    text.extend(failures.map(|failure| format!("at the last restart of the managers, {failure}\n")));
     if members.changing {
         text += "a membership change is in progress\n";
     }

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, bail, ensure};
 use muster_api::cluster::Members;
 use muster_api::wazuh::cluster::RestartNodes;
+use muster_control::FeatureLevel;
 
 use super::args::RestartArgs;
 use super::{POLL_INTERVAL, check_level, member, members, read_members};
@@ -36,12 +37,21 @@ pub(super) async fn restart(args: &RestartArgs) -> anyhow::Result<Members> {
     check_level(&before)?;
     let only = args.node.as_deref().map(|node| names::member(&before.members, node)).transpose()?;
     let effect = only.map(|member| format!("restart node {}", names::id_and_name(member)));
-    confirm_at_terminal(args.yes, effect.as_deref().unwrap_or("restart all nodes, one after the other"))?;
+    let effect = effect.as_deref().unwrap_or("restart all nodes, one after the other");
+    let with_managers = if args.managers { ", each with its Wazuh manager" } else { "" };
+    // An earlier version knows neither the parameter nor restarts of managers.
+    let has_level = before.feature_level >= FeatureLevel::V0_4.get();
+    ensure!(
+        has_level || !args.managers,
+        "--managers needs this version on all nodes; `muster cluster status` shows the others"
+    );
+    confirm_at_terminal(args.yes, &format!("{effect}{with_managers}"))?;
     let deadline = Instant::now() + args.wait.timeout;
     let name =
         only.map(|member| member.registered.as_ref().map(|node| &node.name).context("the node has not started yet"));
-    let restarts =
-        client.send(RestartNodes::request().with_optional_parameter("nodes_list", name.transpose()?)).await?.data;
+    let request = RestartNodes::request().with_optional_parameter("nodes_list", name.transpose()?);
+    let request = request.with_optional_parameter("managers", has_level.then_some(args.managers));
+    let restarts = client.send(request.at_most_once()).await?.data;
     restarts.failed_items.iter().for_each(|failure| eprintln!("{}", items::describe(failure)));
     ensure!(!restarts.affected_items.is_empty(), "no node restarts");
     eprintln!("the nodes restart, also after Ctrl-C; `muster cluster wait` shows the progress again");
@@ -58,6 +68,7 @@ async fn until_complete(
 ) -> anyhow::Result<Members> {
     let mut stopped = before.map(members::stopped);
     let mut shown = String::new();
+    let mut has_shown_managers = false;
     let mut fleet: usize = 0;
     let mut complete_since: Option<Instant> = None;
     loop {
@@ -70,6 +81,10 @@ async fn until_complete(
             let mut left = members::with_same_process(&members, before);
             left.retain(|node| only.is_none_or(|only| *node == only.to_string()));
             let left = left.join(", ");
+            if !has_shown_managers {
+                members::changed_managers(&members, before).for_each(|result| eprintln!("{result}"));
+                has_shown_managers = true;
+            }
             let cause = missing.as_ref().map(|missing| format!("{missing}; ")).unwrap_or_default();
             ensure!(left.is_empty(), "not restarted: node {left}; {cause}its log or that of the leader has the reason");
         }

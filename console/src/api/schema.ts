@@ -338,6 +338,7 @@ export interface ClusterMember {
     last_contact_ms: number | null;
     leader: boolean;
     lease_until?: string | null;
+    manager_restart?: ManagerRestartInfo;
     matched_index: number | null;
     name?: string;
     node_id: number;
@@ -872,6 +873,12 @@ export interface MaintenanceWindows {
     index: number;
 }
 
+export interface ManagerRestartInfo {
+    reason?: string;
+    since: string;
+    state: "ordered" | "restarting" | "restarted" | "refused" | "failed" | "cancelled";
+}
+
 export interface Me {
     allow_run_as: boolean;
     id: number;
@@ -902,13 +909,14 @@ export interface NewEnrollmentToken {
     token: string;
 }
 
-export type NodeDaemons = Record<string, "running" | "stopped">;
+export type NodeDaemons = Record<string, "running" | "stopped" | "failed" | "starting" | "restarting">;
 
 export interface NodeEvent {
     address: string;
     draining_since?: string;
     generation: number;
     lease_until: string | null;
+    manager_restart?: ManagerRestartInfo;
     name: string;
     node_id: number;
     rebalancing?: boolean;
@@ -1440,7 +1448,7 @@ export interface Responses {
     "DELETE /rootcheck": never;
     "GET /rootcheck": never;
     "POST /rootcheck": never;
-    "PUT /rootcheck": never;
+    "PUT /rootcheck": { data: { affected_items: string[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
     "DELETE /rootcheck/{rest}": never;
     "GET /rootcheck/{rest}": never;
     "POST /rootcheck/{rest}": never;
@@ -1502,7 +1510,7 @@ export interface Responses {
     "DELETE /syscheck": never;
     "GET /syscheck": never;
     "POST /syscheck": never;
-    "PUT /syscheck": never;
+    "PUT /syscheck": { data: { affected_items: string[]; failed_items: Failure[]; total_affected_items: number; total_failed_items: number }; error: number; message: string };
     "DELETE /syscheck/{rest}": never;
     "GET /syscheck/{rest}": never;
     "POST /syscheck/{rest}": never;

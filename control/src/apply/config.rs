@@ -29,7 +29,7 @@ impl Control {
     /// # Errors
     /// The refusal that the change would have, with its step.
     pub fn check_config(&self, apply: &ApplyConfig, permissions: Option<&Permissions>) -> Result<(), RefusedStep> {
-        let mut context = ApplyContext::new(self.index.next(), self.clock);
+        let mut context = ApplyContext::new(self.index.next(), self.clock, self.level);
         if let Some(permissions) = permissions {
             context.permissions = permissions.clone();
         }
@@ -81,7 +81,7 @@ impl Control {
         held: &HeldSteps,
         context: &ApplyContext,
     ) -> Result<Changed, String> {
-        let mut of_author = ApplyContext::new(context.index, context.now);
+        let mut of_author = ApplyContext::new(context.index, context.now, self.level);
         (of_author.run_as, of_author.address) = (held.run_as.clone(), trial.address.clone());
         if let Some(author) = &trial.author {
             let permissions = match &trial.api_key {
@@ -106,7 +106,7 @@ impl Control {
         if self.config_fingerprint(&steps.parts) != steps.fingerprint {
             return Err(Refusal::from(ConfigRefusal::Changed).into());
         }
-        let (mut state, mut context) = (self.clone(), ApplyContext::new(outer.index, outer.now));
+        let (mut state, mut context) = (self.clone(), ApplyContext::new(outer.index, outer.now, self.level));
         context.permissions = outer.permissions.clone();
         (context.run_as, context.address) = (outer.run_as.clone(), outer.address.clone());
         for (number, step) in steps.list.iter().enumerate() {

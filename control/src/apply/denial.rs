@@ -15,7 +15,7 @@ impl Control {
             Ok(permissions) => permissions,
             Err(refusal) => return Some(refusal),
         };
-        let mut context = ApplyContext::new(self.index.next(), self.clock);
+        let mut context = ApplyContext::new(self.index.next(), self.clock, self.level);
         (context.permissions, context.run_as) = (permissions, authored.author.run_as.clone());
         match self.clone().apply_change(&authored.change, &mut context) {
             Outcome::Refused(refusal) if is_denied(refusal) => Some(refusal),

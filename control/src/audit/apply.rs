@@ -67,7 +67,12 @@ impl Control {
     /// Returns the report of a change of a user that a node refuses without an entry.
     pub fn report_of_refusal(&self, change: &Change, refusal: Refusal) -> Option<AuditReport> {
         let Change::Authored(authored) = change else { return None };
-        self.report_of(self, authored, &Outcome::Refused(refusal), &ApplyContext::new(self.index, self.clock))
+        self.report_of(
+            self,
+            authored,
+            &Outcome::Refused(refusal),
+            &ApplyContext::new(self.index, self.clock, self.level),
+        )
     }
 
     /// Returns whether an author has no permission, and has reached the limit above which attempts are only counted.

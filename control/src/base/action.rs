@@ -2,12 +2,14 @@
 
 use minicbor::{Decode, Encode};
 
+use crate::base::FeatureLevel;
+
 macro_rules! actions {
     ($($number:literal $name:ident = $word:literal,)*) => {
         /// An action that operations require a permission for (`docs/reference/wazuh-api.md`, sections 1.14 and 2.0).
         ///
         /// With strict permissions, the results of log entries depend on this list. So a new action needs a feature level
-        /// of its own: see `feature_level.rs`.
+        /// of its own: see [`Action::since`].
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
         #[cbor(index_only)]
         pub enum Action {
@@ -93,9 +95,19 @@ actions! {
     50 SyscheckRead = "syscheck:read",
     51 SyscollectorRead = "syscollector:read",
     52 ClusterSnapshot = "cluster:snapshot",
+    53 RootcheckRun = "rootcheck:run",
+    54 SyscheckRun = "syscheck:run",
 }
 
 impl Action {
+    /// Returns the feature level from which the results of log entries may depend on this action.
+    pub(crate) const fn since(self) -> FeatureLevel {
+        match self {
+            Self::RootcheckRun | Self::SyscheckRun => FeatureLevel::V0_4,
+            _ => FeatureLevel::FIRST,
+        }
+    }
+
     /// Returns whether Wazuh does not have this action. Such an action always needs a policy that allows it, even in
     /// black mode: the authors of the existing policies could not deny it.
     pub const fn is_own(self) -> bool {

@@ -46,8 +46,11 @@ impl FeatureLevel {
     pub const LIMITS_AND_AUDIT: Self = Self(6);
     /// Keepalives stay out of the log. A large import does not delay other changes.
     pub const V0_3: Self = Self(7);
+    /// A restart of nodes can include their Wazuh managers, and agents remember the node that they have left. Strict
+    /// permissions also compare the actions that start scans.
+    pub const V0_4: Self = Self(8);
     /// Newest level that this program supports.
-    pub const NEWEST: Self = Self::V0_3;
+    pub const NEWEST: Self = Self::V0_4;
 
     /// Returns the newest level that this program and one with the newest level `theirs` both support.
     pub fn shared_with(theirs: u32) -> Self {

@@ -4,7 +4,7 @@ use minicbor::{Decode, Encode};
 
 use crate::agent::OperatingSystem;
 use crate::base::{Generation, LogIndex, Millis, NodeId, NodeName, Shared, ShortText, Timestamp};
-use crate::cluster::ResponseTable;
+use crate::cluster::{ManagerRestart, ManagerRestartState, ResponseTable};
 
 /// The record of one node.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -53,11 +53,24 @@ pub struct Node {
     /// [`FeatureLevel::FLEET_MAINTENANCE`](crate::FeatureLevel::FLEET_MAINTENANCE).
     #[n(13)]
     pub lease_changed_at: Option<Timestamp>,
+    /// Latest ordered restart of the node's Wazuh manager. Its result outlasts the generation.
+    #[n(14)]
+    pub manager_restart: Option<ManagerRestart>,
 }
 
 impl Node {
     /// Time without a lease after which a node counts as switched off. The start of a node takes seconds.
     pub const START_TIMEOUT: Millis = Millis::from_secs(120);
+
+    /// Returns the state of the latest ordered restart of the node's manager.
+    pub fn manager_state(&self) -> Option<&ManagerRestartState> {
+        self.manager_restart.as_ref().map(|restart| &restart.state)
+    }
+
+    /// Returns whether the node's manager will restart, or restarts now.
+    pub fn has_open_manager_restart(&self) -> bool {
+        self.manager_state().is_some_and(ManagerRestartState::is_open)
+    }
 
     /// Returns whether the node is known to be without a lease for longer than its start takes.
     pub fn is_switched_off(&self, now: Timestamp) -> bool {

@@ -3,7 +3,7 @@
 use minicbor::{Decode, Encode};
 
 use crate::base::{Generation, Millis, NodeId, NodeName, Shared, ShortText};
-use crate::cluster::{NodeSystem, ResponseTable};
+use crate::cluster::{ManagerRestartState, NodeSystem, ResponseTable};
 
 /// See [`Change::RenewLease`](crate::Change::RenewLease).
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -58,6 +58,21 @@ pub struct MaintainNodes {
     /// Next step of their maintenance.
     #[n(1)]
     pub step: MaintenanceStep,
+    /// New state for [`MaintenanceStep::RecordManagerRestart`]. Without one, the node has no manager.
+    #[n(2)]
+    pub manager: Option<ManagerRestartState>,
+}
+
+impl MaintainNodes {
+    /// Returns a step without the state of a manager.
+    pub fn new(nodes: Vec<NodeId>, step: MaintenanceStep) -> Self {
+        Self { nodes, step, manager: None }
+    }
+
+    pub(crate) fn concerns_managers(&self) -> bool {
+        self.manager.is_some()
+            || matches!(self.step, MaintenanceStep::OrderRestartsWithManagers | MaintenanceStep::RecordManagerRestart)
+    }
 }
 
 /// Step of the maintenance of nodes.
@@ -79,6 +94,13 @@ pub enum MaintenanceStep {
     /// A node has moved the agents that it had to move, or the others cannot move.
     #[n(4)]
     EndRebalance,
+    /// A client orders restarts of nodes and of their Wazuh managers. The managers restart first, one after the other.
+    #[n(5)]
+    OrderRestartsWithManagers,
+    /// The leader records the progress of the restart of one manager. A refusal or a failure cancels all restarts that
+    /// have not begun.
+    #[n(6)]
+    RecordManagerRestart,
 }
 
 /// See [`Change::ReleaseLease`](crate::Change::ReleaseLease).

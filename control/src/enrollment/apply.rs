@@ -38,7 +38,7 @@ impl Control {
 
     /// Returns the context for a dry run on a copy of the state.
     pub(crate) fn dry_run_context(&self) -> ApplyContext {
-        ApplyContext::new(self.index(), self.clock())
+        ApplyContext::new(self.index(), self.clock(), self.feature_level())
     }
 
     fn enroll_or_continue(

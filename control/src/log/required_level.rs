@@ -56,6 +56,7 @@ impl Change {
             Self::ChangeGroupFiles(_) | Self::RequireStaging(_) | Self::ApplyConfig(_) => FeatureLevel::V0_3,
             Self::Ruleset(_) => FeatureLevel::MANAGER_HOSTS,
             Self::ReplaceSigningKey(_) | Self::BarNode(_) => FeatureLevel::SECURITY_HARDENING,
+            Self::MaintainNodes(maintain) if maintain.concerns_managers() => FeatureLevel::V0_4,
             Self::MaintainNodes(_) => FeatureLevel::FLEET_MAINTENANCE,
             Self::Notify(NotifyChange::Report(report)) if has_rolled_back_change(report) => FeatureLevel::V0_3,
             Self::Notify(NotifyChange::Node(facts))
@@ -221,6 +222,6 @@ mod tests {
         let mut beyond = newest;
         *beyond.last_mut().expect("the level is the last byte") += 1;
         let refused = Change::from_bytes(&beyond).expect_err("unknown").to_string();
-        assert!(refused.contains("feature level 8 is required, but this program supports only 7"), "{refused}");
+        assert!(refused.contains("feature level 9 is required, but this program supports only 8"), "{refused}");
     }
 }

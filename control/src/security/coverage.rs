@@ -9,7 +9,7 @@
 use std::cell::Cell;
 use std::collections::BTreeMap;
 
-use crate::base::Action;
+use crate::base::{Action, FeatureLevel};
 use crate::security::{FileKind, KeyGrants, Mode, Pattern, PolicyBody, ResourceKind};
 
 /// Limit for the work of all checks in one log entry: less than 0.1 s. Usual policies need a few hundred units for a
@@ -86,8 +86,9 @@ impl<'a> PolicyCoverage<'a> {
         Self { mode: Mode::White, policies: policies.map(|policy| (policy, true)).collect() }
     }
 
-    /// Returns whether these permissions contain all of `theirs`. Returns `false` in doubt.
-    pub(crate) fn contain(&self, theirs: &Self, budget: &WorkBudget) -> bool {
+    /// Returns whether these permissions contain all of `theirs`, for the actions that every node of this feature level
+    /// knows. Returns `false` in doubt.
+    pub(crate) fn contain(&self, theirs: &Self, level: FeatureLevel, budget: &WorkBudget) -> bool {
         let is_same = |(ours, theirs): (&(&PolicyBody, bool), &(&PolicyBody, bool))| ours == theirs;
         if self.mode == theirs.mode
             && self.policies.len() == theirs.policies.len()
@@ -101,7 +102,7 @@ impl<'a> PolicyCoverage<'a> {
         }
         let (ours, others) = (self.statements(), theirs.statements());
         let none = Vec::new();
-        Action::ALL.iter().all(|action| {
+        Action::ALL.iter().filter(|action| action.since() <= level).all(|action| {
             let side = |permissions: &Self, statements| (permissions.allows_unmentioned(*action), statements);
             let ours = side(self, ours.get(action).unwrap_or(&none));
             let theirs = side(theirs, others.get(action).unwrap_or(&none));
@@ -221,8 +222,19 @@ mod tests {
     }
 
     fn contain(mode: Mode, ours: &[PolicyBody], theirs: &[PolicyBody]) -> bool {
-        PolicyCoverage::new(mode, ours.iter())
-            .contain(&PolicyCoverage::new(mode, theirs.iter()), &WorkBudget::default())
+        PolicyCoverage::new(mode, ours.iter()).contain(
+            &PolicyCoverage::new(mode, theirs.iter()),
+            FeatureLevel::NEWEST,
+            &WorkBudget::default(),
+        )
+    }
+
+    #[test]
+    fn an_action_is_compared_only_from_its_feature_level() {
+        let scans = [policy("allow", "syscheck:run", &["agent:id:*"])];
+        let (nothing, scans) = (PolicyCoverage::default(), PolicyCoverage::new(Mode::White, scans.iter()));
+        assert!(nothing.contain(&scans, FeatureLevel::V0_3, &WorkBudget::default()));
+        assert!(!nothing.contain(&scans, FeatureLevel::V0_4, &WorkBudget::default()));
     }
 
     #[test]
@@ -270,7 +282,8 @@ mod tests {
         let budget = WorkBudget(Cell::new(1));
         let (all, one) =
             (PolicyCoverage::new(Mode::White, all.iter()), PolicyCoverage::new(Mode::White, many[..1].iter()));
-        assert!(!all.contain(&one, &budget) && all.contain(&one, &WorkBudget::default()));
+        let level = FeatureLevel::NEWEST;
+        assert!(!all.contain(&one, level, &budget) && all.contain(&one, level, &WorkBudget::default()));
     }
 
     #[test]
@@ -290,10 +303,11 @@ mod tests {
         assert!(contain(Mode::White, &all, &allowed(1, &[groups(60)])));
         let budget = WorkBudget::default();
         let large = allowed(64, &many(60));
-        assert!(
-            !PolicyCoverage::new(Mode::White, all.iter())
-                .contain(&PolicyCoverage::new(Mode::White, large.iter()), &budget)
-        );
+        assert!(!PolicyCoverage::new(Mode::White, all.iter()).contain(
+            &PolicyCoverage::new(Mode::White, large.iter()),
+            FeatureLevel::NEWEST,
+            &budget
+        ));
         assert_eq!(budget.0.get(), 0);
     }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::base::{Action, Refusal, Shared, ShortText, UserName};
+use crate::base::{Action, FeatureLevel, Refusal, Shared, ShortText, UserName};
 use crate::security::{
     ApiKey, ApiKeyLabel, Mode, Policy, PolicyCoverage, Resource, RolePermissions, Scope, User, WorkBudget,
 };
@@ -73,11 +73,11 @@ impl Permissions {
 
     /// Returns whether the caller's roles have all these permissions. Administrators have all permissions, including
     /// unknown ones. For an API key, see [`PolicyCoverage::is_within`] too.
-    pub(crate) fn contain(&self, permissions: &PolicyCoverage<'_>, budget: &WorkBudget) -> bool {
+    pub(crate) fn contain(&self, permissions: &PolicyCoverage<'_>, level: FeatureLevel, budget: &WorkBudget) -> bool {
         self.0.as_ref().is_none_or(|caller| {
             let policies = caller.roles.policies.iter().map(|policy| &policy.body);
             caller.roles.is_administrator
-                || PolicyCoverage::new(caller.roles.mode, policies).contain(permissions, budget)
+                || PolicyCoverage::new(caller.roles.mode, policies).contain(permissions, level, budget)
         })
     }
 

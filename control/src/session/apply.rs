@@ -1,5 +1,6 @@
 //! Sessions of agents. Only the owner of the current session can update an agent.
 
+mod departure;
 mod polling;
 
 use crate::agent::apply::refused;
@@ -55,6 +56,7 @@ impl Control {
         let epoch = agent.epoch.next();
         // An agent that comes from another node may have lost it before the log knows this.
         let has_reconnected = agent.session_node() == Some(open.node);
+        let departure = self.departure_after(agent, open.node, context.now);
         if let Some(old) = agent.session.clone() {
             self.note_process(new.agent);
             let (node, epoch) = (old.node, old.epoch);
@@ -74,6 +76,7 @@ impl Control {
             agent.session = Some(Shared::new(session));
             agent.polling = None;
             agent.owner = Some(open.node);
+            agent.departure = departure.map(Shared::new);
             agent.revision = context.index;
             if new.resume.is_none() {
                 agent.last_keepalive = Some(context.now);

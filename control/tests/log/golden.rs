@@ -17,6 +17,7 @@ mod keepalives;
 mod logins;
 mod lost_agents;
 mod maintenance;
+mod manager_restarts;
 mod new_agents;
 mod node_maintenance;
 mod notifications;
@@ -463,6 +464,7 @@ fn changes_written_by_earlier_versions_keep_their_meaning() {
         (sessions::GOLDEN, sessions::changes()),
         (sso::GOLDEN, sso::changes()),
         (maintenance::GOLDEN, maintenance::changes()),
+        (manager_restarts::GOLDEN, manager_restarts::changes()),
         (node_maintenance::GOLDEN, node_maintenance::changes()),
         (windows::GOLDEN, windows::changes()),
     ];

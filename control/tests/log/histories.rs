@@ -10,12 +10,12 @@ use muster_control::{
     CommandId, CommandKind, CommitImport, Control, ControlRollout, DrainNode, EnrollAgent, EnrollAgents,
     EnrollHttpsAgent, EnrollmentCredential, Epoch, Evidence, FeatureLevel, FileContent, FilePath, Force, Generation,
     GroupName, IdempotencyKey, ImportAgents, ImportPart, ImportedAgent, InitializeCluster, IssueCommand, LeaveGroups,
-    LivenessUpdate, LogIndex, MaintainNodes, MaintenanceStep, MarkSent, MessageCounter, MessageFormat, Millis, NewUser,
-    NodeId, OpenSession, OpenSessions, PackageFile, Past, Poll, PollKind, ProcessNumbers, ProcessState, PutGroupFile,
-    Receipt, Receipts, RecordLiveness, RecordPolls, ReenrollmentSecret, RefusedStartup, RegisteredAddress,
-    ReleaseLease, RemoveAgents, RemoveGroupFile, RemoveGroups, ReplaceSigningKey, ReplacementCause, RollOut,
-    RolloutAction, SecurityChange, Selector, Send, Shared, ShortText, SigningKey, StageImport, StatusCode, Timestamp,
-    TriggeredMessage, TriggeredResponse, Upgrade, UserName,
+    LivenessUpdate, LogIndex, MaintainNodes, MaintenanceStep, ManagerRestartState, MarkSent, MessageCounter,
+    MessageFormat, Millis, NewUser, NodeId, OpenSession, OpenSessions, PackageFile, Past, Poll, PollKind,
+    ProcessNumbers, ProcessState, PutGroupFile, Receipt, Receipts, RecordLiveness, RecordPolls, ReenrollmentSecret,
+    RefusedStartup, RegisteredAddress, ReleaseLease, RemoveAgents, RemoveGroupFile, RemoveGroups, ReplaceSigningKey,
+    ReplacementCause, RollOut, RolloutAction, SecurityChange, Selector, Send, Shared, ShortText, SigningKey,
+    StageImport, StatusCode, Timestamp, TriggeredMessage, TriggeredResponse, Upgrade, UserName,
 };
 use muster_control::{
     ApproveEnrollment, EnrollmentTokenChange, EnrollmentTokenId, EnrollmentTokenSecret, NewEnrollmentToken,
@@ -40,6 +40,7 @@ pub(crate) enum Step {
     ReleaseLease(u64),
     Drain { node: u64, drains: bool },
     Maintain { nodes: Vec<u64>, step: MaintenanceStep },
+    RecordManager { node: u64, state: Option<ManagerRestartState> },
     Enroll { name: u8, force: bool },
     Insert { name: u8, id: u8, force: bool },
     EnrollMany { names: Vec<u8>, force: bool, behind: u64 },
@@ -123,6 +124,14 @@ pub(crate) fn step() -> impl Strategy<Value = Step> {
         Just(MaintenanceStep::CancelRestarts),
         Just(MaintenanceStep::Rebalance),
         Just(MaintenanceStep::EndRebalance),
+        Just(MaintenanceStep::OrderRestartsWithManagers),
+    ];
+    let manager_state = prop_oneof![
+        1 => Just(None),
+        3 => Just(Some(ManagerRestartState::Begun(ShortText::truncated("03:00")))),
+        2 => Just(Some(ManagerRestartState::Restarted)),
+        1 => Just(Some(ManagerRestartState::Refused(ShortText::truncated("invalid")))),
+        1 => Just(Some(ManagerRestartState::Failed(ShortText::truncated("late")))),
     ];
     prop_oneof![
         2 => prop_oneof![4 => 0..3_000_u64, 4 => 0..200_000_u64, 1 => Just(900_000_u64)].prop_map(Step::Pass),
@@ -130,6 +139,7 @@ pub(crate) fn step() -> impl Strategy<Value = Step> {
         1 => node().prop_map(Step::RestartNode),
         1 => node().prop_map(Step::ReleaseLease),
         1 => (node(), prop_oneof![1 => Just(true), 3 => Just(false)]).prop_map(|(node, drains)| Step::Drain { node, drains }),
+        1 => (node(), manager_state).prop_map(|(node, state)| Step::RecordManager { node, state }),
         2 => (proptest::collection::vec(node(), 0..3), maintenance)
             .prop_map(|(nodes, step)| Step::Maintain { nodes, step }),
         3 => (0..5_u8, any::<bool>()).prop_map(|(name, force)| Step::Enroll { name, force }),
@@ -311,7 +321,11 @@ pub(crate) fn change_of(log: &mut Log, step: &Step) -> Option<Change> {
             Change::DrainNode(DrainNode { node: NodeId::new(node), drains }).with_author(author(log))
         }
         Step::Maintain { nodes, step } => {
-            Change::MaintainNodes(MaintainNodes { nodes: nodes.into_iter().map(NodeId::new).collect(), step })
+            Change::MaintainNodes(MaintainNodes::new(nodes.into_iter().map(NodeId::new).collect(), step))
+        }
+        Step::RecordManager { node, state } => {
+            let (nodes, step) = (vec![NodeId::new(node)], MaintenanceStep::RecordManagerRestart);
+            Change::MaintainNodes(MaintainNodes { nodes, step, manager: state })
         }
         Step::Enroll { name, force } => Change::EnrollAgent(enrollment(name, force)),
         Step::Insert { name, id, force } => {

@@ -147,6 +147,8 @@ pub struct SessionConfig {
     /// Time after which an agent is disconnected if its TCP connection has closed and it did not connect again. Zero
     /// means that only `disconnection_time` counts. Default: 120 s.
     pub lost_after: Duration,
+    /// Time for which an agent must stay disconnected until this raises an alert. Default: zero.
+    pub disconnection_alert_time: Duration,
     /// Largest number of agent updates in one change. Default: 4,096.
     pub batch_limit: usize,
     /// Timeout for one attempt to commit a batch. After it, the batch is proposed again. Default: 5 s.
@@ -179,11 +181,14 @@ pub struct RebalanceConfig {
     pub automatic: bool,
     /// Number of agents that the node moves per second on average. Default: 10.
     pub per_second: u32,
+    /// Time for which no node must have started, until agents return to the node that they left for its restart. With
+    /// `None`, they stay. Only a node that forwards events moves them. Default: 3 minutes.
+    pub return_after: Option<Duration>,
 }
 
 impl Default for RebalanceConfig {
     fn default() -> Self {
-        Self { automatic: false, per_second: 10 }
+        Self { automatic: false, per_second: 10, return_after: Some(Duration::from_secs(180)) }
     }
 }
 
@@ -264,6 +269,7 @@ impl GatewayConfig {
                 seen_interval: Duration::from_secs(5),
                 disconnection_time: Duration::from_secs(900),
                 lost_after: Duration::from_secs(120),
+                disconnection_alert_time: Duration::ZERO,
                 batch_limit: 4096,
                 commit_within: Duration::from_secs(5),
             },

@@ -19,7 +19,7 @@ use crate::events::EventForwarder;
 use crate::packages::Packages;
 use crate::v4::analysis_replies::{AnalysisReplies, SocketStatus};
 use crate::v4::channel::{Channel, bind_datagrams};
-use crate::v4::config::{ChannelConfig, GatewayConfig};
+use crate::v4::config::{ChannelConfig, GatewayConfig, RebalanceConfig};
 use crate::v4::drain::Drain;
 use crate::v4::enrollment::Enrollment;
 use crate::v4::listener::Listener;
@@ -113,7 +113,10 @@ impl Gateway {
         tracing::info!(node = %config.node_name, %enrollment_address, %channel_address, "listening for agents");
         let (drain, gate) = Drain::new(replica.clone(), config.drain);
         let moves_at_once = config.drain.at_once;
-        let rebalance = Rebalance::new(replica.clone(), manager.clone(), channel.refused.clone(), config.rebalance);
+        // Without a manager, all nodes are the same for an agent.
+        let return_after = config.rebalance.return_after.filter(|_| config.events.socket.is_some());
+        let moves = RebalanceConfig { return_after, ..config.rebalance };
+        let rebalance = Rebalance::new(replica.clone(), manager.clone(), channel.refused.clone(), moves);
         let enrollment = Enrollment::new(config, replica, tls, metrics);
         let stop_listening = CancellationToken::new();
         let close_ports = stop_listening.child_token();

@@ -1,4 +1,5 @@
-//! Moves agents of this node to other nodes: all before the node stops, or those above its share.
+//! Moves agents of this node to other nodes: all before the node stops, those above its share, or those that came from a
+//! node that has restarted.
 //!
 //! An agent that has to connect again returns to the same server, as long as this server accepts it
 //! (`docs/internals/agent-protocol.md`, section 6.5). Therefore the node closes its ports, or refuses single agents.

@@ -9,6 +9,7 @@
 mod agent_request;
 mod agent_request_queue;
 mod agent_update;
+mod disconnection_alerts;
 mod driver;
 mod group_file_sync;
 mod input;

@@ -34,7 +34,11 @@ macro_rules! codes {
                 }
             }
 
-            #[cfg(test)]
+            /// Returns the code with this number, if muster has it.
+            pub(crate) fn with_number(number: u64) -> Option<Self> {
+                Self::ALL.iter().copied().find(|code| u64::from(code.number()) == number)
+            }
+
             const ALL: &'static [Self] = &[$(Self::$name,)*];
         }
     };
@@ -187,6 +191,8 @@ codes! {
     NoFileToDelete = 1906, "The file does not exist", "List the files with GET /v1/ruleset";
     /// The analysis daemon refuses the ruleset without the file.
     NotDeleted = 1907, "The file was not deleted";
+    /// The upstream manager rejects its `ossec.conf`.
+    InvalidConfiguration = 1908, "The configuration of the manager is invalid", "Correct its ossec.conf";
     /// The body is not text.
     BodyNotText = 1911, "The body is not UTF-8";
     /// The body is missing.
@@ -199,6 +205,10 @@ codes! {
     TimedOut = 3021, "The request timed out";
     /// The node that has the agent's connection is unreachable.
     NodeUnreachable = 3022, "The node cannot be reached", "Ask again: its agents go to other nodes";
+    /// No host is known to have all scan results of the agent. Wazuh does not have this code.
+    IncompleteResults = 3096, "The results may be incomplete", "Ask again after the agent's next scan";
+    /// A request to the upstream manager has failed for a reason without a code of its own. Wazuh does not have this code.
+    ManagerFailed = 3097, "The request to the Wazuh manager has failed", "Look into the log of the manager";
     /// A Wazuh manager analyzes the events of the node's agents, but the node does not know the API of this manager. Wazuh
     /// does not have this code.
     NoUpstream = 3098, "The Wazuh manager that analyzes the events has this data", "Set upstream.url of the node to the API of this manager";

@@ -3,6 +3,7 @@
 
 pub(crate) mod api_info;
 pub(crate) mod cluster_uuid;
+mod daemons;
 mod health;
 mod logs;
 pub(crate) mod manager_config;
@@ -26,7 +27,7 @@ use axum::extract::State;
 use muster_api::wazuh::Anything;
 use muster_api::wazuh::cluster::{ClusterNode, ClusterStatus, LocalNode, NodeType, YesNo};
 use muster_api::{Items, Object};
-use muster_control::{Action, Control, Node, NodeId, NodeName, Resource, Scope};
+use muster_control::{Action, Control, LogIndex, Node, NodeId, NodeName, Resource, Scope};
 
 use crate::app::App;
 use crate::extract::read_context::ReadContext;
@@ -42,10 +43,11 @@ use crate::response::envelope::{FailedItems, ResultMessages};
 use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
 
+pub(super) use self::daemons::{local_node_status, node_status};
 pub(super) use self::health::healthcheck;
 pub(super) use self::logs::{local_node_logs, local_node_logs_summary, node_logs, node_logs_summary};
 pub(super) use self::node_config::{api_config, local_api_config, local_config};
-pub(super) use self::node_info::{local_node_info, local_node_status, node_info, node_status};
+pub(super) use self::node_info::{local_node_info, node_info};
 pub(super) use self::reload::reload;
 pub(super) use self::restart::{restart_local_node, restart_nodes};
 pub(super) use self::validation::{local_validation, synchronization, validation};
@@ -122,14 +124,10 @@ pub(super) fn named<'a>(
 }
 
 /// Returns the response for a request that failed for one node.
-pub(super) fn failed(
-    caller: &ReadContext,
-    code: ErrorCode,
-    name: &str,
-) -> Result<ApiResponse<Items<Anything>>, Problem> {
+pub(super) fn failed(index: LogIndex, code: ErrorCode, name: &str) -> Result<ApiResponse<Items<Anything>>, Problem> {
     let mut failures = FailedItems::default();
     failures.add(code, name);
-    ApiResponse::items(caller.view.index, Vec::new(), &failures, NODES)
+    ApiResponse::items(index, Vec::new(), &failures, NODES)
 }
 
 /// Names of nodes in the query.

@@ -8,6 +8,7 @@ pub(crate) mod packages;
 pub(crate) mod progress;
 pub(crate) mod representation;
 pub(crate) mod rollout;
+pub(super) mod scans;
 pub(crate) mod staged_version;
 pub(crate) mod status;
 pub(crate) mod task;

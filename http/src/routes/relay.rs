@@ -1,5 +1,7 @@
-//! Requests to one certain node.
+//! Requests to one certain node, or to its upstream manager.
 
+pub(crate) mod audit;
+pub(crate) mod manager_request;
 pub(crate) mod node_request;
 
 use muster_control::Node;

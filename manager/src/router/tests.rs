@@ -65,5 +65,6 @@ fn agent() -> Arc<Agent> {
         polling: None,
         secrets: None,
         automatic_count: None,
+        departure: None,
     })
 }

@@ -210,6 +210,7 @@ fn api(raw: &RawConfig, node_name: NodeName) -> Result<ApiConfig, ConfigError> {
         restart_handler: Arc::new(CancellationToken::new()), // replaced when the node starts
         enrollment_lines: Reloadable::default(),             // read from files at startup
         packages: None,                                      // set when the gateway starts
+        scans: None,                                         // set when the API starts
     })
 }
 
@@ -278,6 +279,7 @@ fn gateway(
             seen_interval: positive("agents.seen_interval", agents.seen_interval.0)?,
             disconnection_time: agents.disconnection_time.0,
             lost_after: agents.lost_after.0,
+            disconnection_alert_time: agents.disconnection_alert_time.0,
             batch_limit: at_least("agents.batch_limit", agents.batch_limit, 1)?,
             commit_within: positive("agents.commit_within", agents.commit_within.0)?,
         },
@@ -294,6 +296,7 @@ fn gateway(
         },
         rebalance: RebalanceConfig {
             automatic: agents.rebalance,
+            return_after: Some(agents.return_after.0).filter(|delay| !delay.is_zero()),
             per_second: match agents.rebalance_per_second {
                 0 => return Err(value("agents.rebalance_per_second", 0, "at least 1")),
                 number => number,

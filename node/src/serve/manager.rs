@@ -1,18 +1,20 @@
 //! Connects the gateways with the Wazuh manager on this host.
 
 mod passwords;
+pub(super) mod scans;
 pub(super) mod settings;
 
 use std::convert::Infallible;
+use std::os::unix::net::UnixDatagram;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
 use muster_gateway::events::{EventObserver, EventsStatus};
-use muster_gateway::v4::{Gateway, GatewayConfig, SocketKind, SocketStatus};
+use muster_gateway::v4::{Gateway, GatewayConfig, SocketKind, SocketStatus, SocketStore as _};
 use muster_gateway::v5::HttpsGateway;
 use muster_manager::router::Publisher;
-use muster_manager::{Health, Interface, Manager, ManagerConfig};
+use muster_manager::{Health, Home, Interface, Manager, ManagerConfig};
 use muster_raft::Replica;
 use prometheus_client::registry::Registry;
 use tokio::task::JoinSet;
@@ -53,6 +55,11 @@ impl ManagerHost {
         });
         let _password_check =
             config.manager.iter().map(|home| passwords::watch(home.clone(), health.clone())).collect();
+        if config.manager.as_ref().is_some_and(is_analysing) && kept_socket.take().is_none() {
+            tracing::warn!(
+                "wazuh-analysisd has started before this node, so it will lose its next active response: restart the manager"
+            );
+        }
         gateway.socket_store = Some(kept_socket);
         gateway.events.observer = manager.as_ref().map(|manager| Arc::new(Inventory(manager.publisher())) as _);
         let events_socket = gateway.events.socket.clone();
@@ -99,6 +106,12 @@ impl ManagerHost {
             manager.stop(grace).await;
         }
     }
+}
+
+/// Returns whether the analysis daemon runs. It is then still connected to the socket of an earlier process, and notices
+/// this only when it fails to send a response.
+fn is_analysing(home: &Home) -> bool {
+    UnixDatagram::unbound().and_then(|socket| socket.connect(home.events_socket())).is_ok()
 }
 
 /// Passes events to the router, which takes those of the inventory.

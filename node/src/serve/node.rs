@@ -19,6 +19,7 @@ use super::files::Files;
 use super::kept_socket::KeptSocket;
 use super::lease::Lease;
 use super::manager::ManagerHost;
+use super::manager::scans::ManagerScans;
 use super::stream::Streams;
 use super::{cluster_init, manager, port_check};
 use crate::backup::Backups;
@@ -99,7 +100,8 @@ impl Node {
             let gateway = Gateway::start(agents, replica.clone(), &mut registry, tls.enrollment.clone())?;
             let (packages, events) = (gateway.packages(), gateway.event_forwarder());
             lease.report_events(events.received());
-            let api = ApiConfig { packages: Some(Arc::new(PackageAdapter(packages.clone()))), ..api };
+            let scans = config.manager.clone().map(|home| Arc::new(ManagerScans(home)) as _);
+            let api = ApiConfig { packages: Some(Arc::new(PackageAdapter(packages.clone()))), scans, ..api };
             let agent_queries = Arc::new(AgentQueryAdapter(Relay::new(replica.clone())));
             let rest = async {
                 let https_gateway = match https_agents {

@@ -27,6 +27,9 @@ const OURS: [&[u8]; 6] = [b"agent", b"req", b"execd", b"up", b"close", b"err"];
 /// Message that makes an agent connect again. The API of the manager sends it. It has to go through the log.
 const RECONNECT: &[u8] = b"force_reconnect";
 
+/// Payload that makes an agent start its scans for changed files and for rootkits.
+pub const SCAN_REQUEST: &[u8] = b"#!-syscheck restart";
+
 /// Second word of a reply of the database synchronization.
 const SYNCHRONIZATION: &[u8] = b"dbsync";
 

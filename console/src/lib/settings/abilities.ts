@@ -70,6 +70,8 @@ const OTHERS: Need[] = [
     ["security:import", NOTHING, "import users"],
     ["cluster:snapshot", NOTHING, "save snapshots"],
     ["event:ingest", NOTHING, "send events"],
+    ["syscheck:run", AGENT, "start scans of FIM"],
+    ["rootcheck:run", AGENT, "start scans of rootcheck"],
     ["syscheck:clear", AGENT, "clear results of FIM"],
     ["rootcheck:clear", AGENT, "clear results of rootcheck"],
 ];

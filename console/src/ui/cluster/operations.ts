@@ -48,7 +48,10 @@ function refuseFailures(failures: Failure[], start: string): void {
     if (failures.length > 0) throw new Problem(`${start} ${failures.map(({ id, error }) => `${id.join(", ")}: ${error.message}`).join("; ")}`, 409);
 }
 
-/** Restarts the node with this name, or all. */
+/** Feature level from which a restart of nodes includes their managers by default. */
+const MANAGER_RESTART_LEVEL = 8;
+
+/** Restarts the node with this name, or all, but no manager. */
 export function restart(name?: string): void {
     const risk = spare(votes(health.value.members)) > 0 ? "The API stays available." : "No other voter can step in, so changes are impossible while a voter restarts.";
     ask({
@@ -56,7 +59,9 @@ export function restart(name?: string): void {
         body: `${name ? "Its agents" : "The nodes restart one after the other. If one does not return, no further one restarts. The agents of each node"} move to the others first. ${risk}`,
         action: name ? `Restart ${name}` : "Restart nodes",
         run: async () => {
-            const { data } = await change("PUT /cluster/restart", { query: { nodes_list: name }, isSentOnce: true });
+            // Below this level, no manager restarts, and a node of an earlier version refuses the parameter.
+            const managers = (await get("GET /v1/cluster")).feature_level >= MANAGER_RESTART_LEVEL ? false : undefined;
+            const { data } = await change("PUT /cluster/restart", { query: { nodes_list: name, managers }, isSentOnce: true });
             if (data.affected_items.length > 0) notify(`Restart ordered: ${data.affected_items.join(", ")}. The cluster page shows the progress.`);
             if (data.affected_items.length === 0) refuseFailures(data.failed_items, "No node restarts.");
             else if (data.failed_items.length > 0) notifyFailure(`Not restarted: ${data.failed_items.flatMap(({ id }) => id).join(", ")}.`);

@@ -1,14 +1,15 @@
 //! Compact storage for transitions. Every agent has a history, and most transitions are close to the one before.
 
-use std::sync::Arc;
+use triomphe::ThinArc;
 
 use super::Transition;
 use crate::agent::{Status, StatusCode};
 use crate::base::{Epoch, LogIndex, NodeId, Timestamp};
 
 /// Transitions, the newest first, each as the difference to the next newer one. This format exists in memory only.
+/// The pointer has 8 bytes, so that the record of an agent fits its size class.
 #[derive(Clone, Default, PartialEq, Eq)]
-pub(super) struct Packed(Arc<[u8]>);
+pub(super) struct Packed(Option<ThinArc<(), u8>>);
 
 impl Packed {
     /// Packs transitions, the newest first.
@@ -24,12 +25,16 @@ impl Packed {
             write(&mut bytes, behind(newer, |newer| newer.epoch.get(), epoch.get()));
             newer = Some(transition);
         }
-        Self(bytes.into())
+        Self((!bytes.is_empty()).then(|| ThinArc::from_header_and_slice((), &bytes)))
+    }
+
+    fn bytes(&self) -> &[u8] {
+        self.0.as_ref().map_or(&[], |packed| &packed.slice)
     }
 
     /// Returns the transitions, the newest first.
     pub(super) fn newest_first(&self) -> impl Iterator<Item = Transition> {
-        let (mut bytes, mut newer) = (&*self.0, None);
+        let (mut bytes, mut newer) = (self.bytes(), None);
         std::iter::from_fn(move || {
             newer = read_transition(&mut bytes, newer);
             newer
@@ -94,6 +99,6 @@ mod tests {
             reason: None,
         };
         let packed = Packed::new((0..8).rev().map(day));
-        assert!(packed.0.len() <= 100, "{}", packed.0.len());
+        assert!(packed.bytes().len() <= 100, "{}", packed.bytes().len());
     }
 }

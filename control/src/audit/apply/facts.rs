@@ -117,7 +117,10 @@ impl Transition<'_> {
             }
             (Change::DrainNode(_) | Change::MaintainNodes(_), _) => {
                 let orders = |state: &Control| -> Vec<_> {
-                    state.nodes().map(|node| (node.draining_since, node.restart, node.keeps)).collect()
+                    state
+                        .nodes()
+                        .map(|node| (node.draining_since, node.restart, node.keeps, node.manager_restart.clone()))
+                        .collect()
                 };
                 orders(before) == orders(after)
             }

@@ -67,6 +67,9 @@ pub(in crate::audit) fn described(change: &Change, names: Names<'_>) -> (&'stati
         Change::MaintenanceWindows(change) => change.to_string(),
         Change::EnrollmentToken(change) => change.to_string(),
         Change::MaintainNodes(MaintainNodes { step: MaintenanceStep::Rebalance, .. }) => "rebalance".to_owned(),
+        Change::MaintainNodes(MaintainNodes { nodes, step: MaintenanceStep::OrderRestartsWithManagers, .. }) => {
+            format!("restart with managers: node {}", listed(nodes))
+        }
         Change::MaintainNodes(MaintainNodes { nodes, .. }) => format!("restart: node {}", listed(nodes)),
         Change::Ruleset(RulesetChange::Propose(propose)) => ruleset::target(propose),
         Change::ApplyConfig(apply) => ruleset::plan_target(&apply.steps, &apply.ruleset),

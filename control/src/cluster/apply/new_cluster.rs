@@ -28,7 +28,7 @@ impl Control {
     /// This is not an entry. It is done once, to the state that all nodes of the new cluster receive.
     #[must_use]
     pub fn into_new_cluster(mut self, signing_key: SigningKey) -> Self {
-        let mut context = ApplyContext::new(self.index, self.clock);
+        let mut context = ApplyContext::new(self.index, self.clock, self.level);
         let open: Vec<_> =
             self.commands().filter(|command| !command.is_finished()).map(|command| command.head.id).collect();
         open.into_iter().for_each(|command| self.stop(command, StopCause::Cancelled, &mut context));
@@ -58,7 +58,7 @@ impl Control {
         let agents: Vec<_> = self.agents.iter().map(|agent| agent.id).collect();
         for agent in agents {
             self.agents.update(agent, |agent| {
-                agent.owner = None;
+                (agent.owner, agent.departure) = (None, None);
                 agent.history = agent.history.without_owners();
             });
         }

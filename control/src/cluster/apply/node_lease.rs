@@ -15,7 +15,7 @@ impl Control {
     /// does not advance.
     pub fn retire_nodes(&mut self, index: LogIndex, nodes: impl IntoIterator<Item = RemovedNode>) -> Vec<Event> {
         self.index = index;
-        let mut context = ApplyContext::new(index, self.clock);
+        let mut context = ApplyContext::new(index, self.clock, self.level);
         for previous in nodes {
             self.lose_node(previous.id, &mut context);
             self.nodes.remove(&previous.id);
@@ -83,6 +83,7 @@ impl Control {
             restart,
             keeps,
             lease_changed_at: is_recorded.then_some(context.now),
+            manager_restart: known.as_ref().and_then(|known| known.manager_restart.clone()),
         };
         if let Some(known) = known.filter(|known| known.generation == renew.generation) {
             node.started_at = known.started_at;

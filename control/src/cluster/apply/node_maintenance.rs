@@ -3,7 +3,7 @@
 //! The log contains every order. Therefore a new leader continues the restarts of the former one.
 
 use crate::base::{Action, LogIndex, NodeId, Refusal};
-use crate::cluster::{MaintainNodes, MaintenanceStep, Node, NodeRestart};
+use crate::cluster::{MaintainNodes, MaintenanceStep, ManagerRestart, ManagerRestartState, Node, NodeRestart};
 use crate::control::{ApplyContext, Control};
 use crate::log::Outcome;
 use crate::security::Resource;
@@ -18,9 +18,17 @@ impl Control {
         match maintain.step {
             MaintenanceStep::OrderRestarts => self.schedule_restarts(nodes, context)?,
             MaintenanceStep::BeginRestart => self.begin_restart(nodes, context),
-            MaintenanceStep::CancelRestarts => self.change_nodes(nodes, context.index, |node| node.restart = None),
+            MaintenanceStep::CancelRestarts => self.cancel_restarts(nodes, context),
             MaintenanceStep::Rebalance => self.rebalance(context)?,
             MaintenanceStep::EndRebalance => self.change_nodes(nodes, context.index, |node| node.keeps = None),
+            MaintenanceStep::OrderRestartsWithManagers => {
+                self.schedule_restarts(nodes, context)?;
+                self.schedule_manager_restarts(nodes, context);
+            }
+            MaintenanceStep::RecordManagerRestart => {
+                let node = *nodes.first().ok_or(Refusal::UnknownNode)?;
+                self.record_manager_restart(node, maintain.manager.as_ref(), context)?;
+            }
         }
         Ok(())
     }
@@ -54,6 +62,47 @@ impl Control {
         });
     }
 
+    fn cancel_restarts(&mut self, nodes: &[NodeId], context: &ApplyContext) {
+        self.change_nodes(nodes, context.index, |node| {
+            node.restart = None;
+            if node.manager_state() == Some(&ManagerRestartState::Ordered) {
+                set_manager_state(node, Some(ManagerRestartState::Cancelled), context);
+            }
+        });
+    }
+
+    fn schedule_manager_restarts(&mut self, nodes: &[NodeId], context: &ApplyContext) {
+        self.change_nodes(nodes, context.index, |node| {
+            if node.lease_until.is_some() && !node.has_open_manager_restart() {
+                set_manager_state(node, Some(ManagerRestartState::Ordered), context);
+            }
+        });
+    }
+
+    /// Accepts a new state only after the one that its proposer has seen. So two leaders at the same time never restart
+    /// two managers, or one of them twice.
+    fn record_manager_restart(
+        &mut self,
+        id: NodeId,
+        next: Option<&ManagerRestartState>,
+        context: &ApplyContext,
+    ) -> Result<(), Refusal> {
+        use ManagerRestartState::{Begun, Failed, Ordered, Refused, Restarted};
+        let is_any_restarting = self.nodes.values().any(|node| matches!(node.manager_state(), Some(Begun(_))));
+        match (self.nodes.get(&id).ok_or(Refusal::UnknownNode)?.manager_state(), next) {
+            (Some(Ordered), None | Some(Begun(_) | Refused(_))) if !is_any_restarting => {}
+            (Some(Begun(_)), Some(Restarted | Failed(_))) => {}
+            _ => return Err(Refusal::NotQueued),
+        }
+        self.change_nodes(&[id], context.index, |node| set_manager_state(node, next.cloned(), context));
+        if matches!(next, Some(Refused(_) | Failed(_))) {
+            let waits = |node: &&Node| node.restart.is_none_or(|restart| restart.began_at.is_none());
+            let waiting: Vec<NodeId> = self.nodes.values().filter(waits).map(|node| node.id).collect();
+            self.cancel_restarts(&waiting, context);
+        }
+        Ok(())
+    }
+
     fn rebalance(&mut self, context: &ApplyContext) -> Result<(), Refusal> {
         for node in self.nodes.values() {
             context.permissions.authorize(Action::ClusterUpdateConfig, Resource::Node(&node.name))?;
@@ -73,23 +122,37 @@ impl Control {
     fn change_nodes(&mut self, nodes: &[NodeId], index: LogIndex, change: impl Fn(&mut Node)) {
         for id in nodes {
             let Some(node) = self.nodes.get_mut(id) else { continue };
-            let before = (node.restart, node.keeps);
+            let before = node.clone();
             change(node);
-            if before != (node.restart, node.keeps) {
+            if before != *node {
                 node.revision = index;
             }
         }
     }
 }
 
+fn set_manager_state(node: &mut Node, state: Option<ManagerRestartState>, context: &ApplyContext) {
+    node.manager_restart = state.map(|state| ManagerRestart { state, since: context.now });
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::base::ShortText;
     use crate::log::Change;
     use crate::testing::{Script, node};
 
     fn maintain(nodes: &[u64], step: MaintenanceStep) -> Change {
-        Change::MaintainNodes(MaintainNodes { nodes: nodes.iter().copied().map(node).collect(), step })
+        Change::MaintainNodes(MaintainNodes::new(nodes.iter().copied().map(node).collect(), step))
+    }
+
+    fn record(number: u64, manager: Option<ManagerRestartState>) -> Change {
+        let step = MaintenanceStep::RecordManagerRestart;
+        Change::MaintainNodes(MaintainNodes { nodes: vec![node(number)], step, manager })
+    }
+
+    fn managers(script: &Script) -> Vec<Option<ManagerRestartState>> {
+        script.control.nodes().map(|node| node.manager_state().cloned()).collect()
     }
 
     /// Returns the nodes with an ordered restart, and whether it has begun.
@@ -118,6 +181,37 @@ mod tests {
         script.apply(maintain(&[1], MaintenanceStep::BeginRestart));
         assert_eq!(restarts(&script), [(1, true)]);
         script.apply(maintain(&[1, 2, 3], MaintenanceStep::CancelRestarts));
+        assert_eq!(restarts(&script), []);
+    }
+
+    #[test]
+    fn managers_restart_one_at_a_time_and_only_once() {
+        use ManagerRestartState::{Begun, Ordered, Refused, Restarted};
+        let mut script = three_nodes();
+        let (begun, late) = (Some(Begun(ShortText::truncated("03:00"))), Outcome::Refused(Refusal::NotQueued));
+        script.apply(maintain(&[1, 2, 3], MaintenanceStep::OrderRestartsWithManagers));
+        assert_eq!(script.apply(record(1, begun.clone())), Outcome::Done);
+        assert_eq!(script.apply(record(1, begun.clone())), late, "another leader has sent the request");
+        assert_eq!(script.apply(record(2, begun.clone())), late, "the first manager is not back");
+        assert_eq!(script.apply(record(1, Some(Refused(ShortText::truncated("not ready"))))), late);
+        assert_eq!(script.apply_by("wazuh", record(1, Some(Restarted))), Outcome::Refused(Refusal::NotForUsers));
+        script.apply(maintain(&[1], MaintenanceStep::OrderRestartsWithManagers));
+        assert_eq!(managers(&script), [begun, Some(Ordered), Some(Ordered)]);
+        script.apply(record(1, Some(Restarted)));
+        script.apply(record(2, None));
+        script.restart_node(1);
+        assert_eq!(managers(&script), [Some(Restarted), None, Some(Ordered)], "the result outlasts the process");
+    }
+
+    #[test]
+    fn a_failed_manager_cancels_all_other_restarts() {
+        use ManagerRestartState::{Begun, Cancelled, Failed};
+        let mut script = three_nodes();
+        let failed = Some(Failed(ShortText::truncated("it did not return")));
+        script.apply(maintain(&[1, 2, 3], MaintenanceStep::OrderRestartsWithManagers));
+        script.apply(record(1, Some(Begun(ShortText::truncated("03:00")))));
+        script.apply(record(1, failed.clone()));
+        assert_eq!(managers(&script), [failed, Some(Cancelled), Some(Cancelled)]);
         assert_eq!(restarts(&script), []);
     }
 

@@ -72,10 +72,13 @@ pub(crate) fn authorize_change(permissions: &Permissions, change: &Change) -> Re
         Change::RollOut(roll_out) if roll_out.issue.triggered.is_some() => Err(Refusal::NotForUsers),
         // The leader and the nodes propose the other steps.
         Change::MaintainNodes(MaintainNodes { step, .. }) => match step {
-            MaintenanceStep::OrderRestarts | MaintenanceStep::Rebalance => Ok(()),
-            MaintenanceStep::BeginRestart | MaintenanceStep::CancelRestarts | MaintenanceStep::EndRebalance => {
-                Err(Refusal::NotForUsers)
-            }
+            MaintenanceStep::OrderRestarts
+            | MaintenanceStep::OrderRestartsWithManagers
+            | MaintenanceStep::Rebalance => Ok(()),
+            MaintenanceStep::BeginRestart
+            | MaintenanceStep::CancelRestarts
+            | MaintenanceStep::EndRebalance
+            | MaintenanceStep::RecordManagerRestart => Err(Refusal::NotForUsers),
         },
         Change::StageImport(stage) => match &*stage.part {
             // A large change of the ruleset has parts too, and is not an import.

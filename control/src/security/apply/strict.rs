@@ -25,7 +25,7 @@ impl Security {
 
     fn caller_has(&self, permissions: &PolicyCoverage<'_>, context: &ApplyContext) -> bool {
         context.permissions.api_key().is_none_or(|key| permissions.is_within(&key.grants, &context.budget))
-            && context.permissions.contain(permissions, &context.budget)
+            && context.permissions.contain(permissions, context.level, &context.budget)
     }
 
     /// Checks that the caller has all permissions that a user has, or can get by a `run_as` login. Callers may change

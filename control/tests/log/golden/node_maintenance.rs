@@ -7,7 +7,7 @@ pub(super) const GOLDEN: &str = include_str!("node_maintenance.txt");
 /// Returns one change for each step of the maintenance of nodes.
 pub(super) fn changes() -> Vec<Change> {
     let maintain = |nodes: &[u64], step| {
-        Change::MaintainNodes(MaintainNodes { nodes: nodes.iter().copied().map(NodeId::new).collect(), step })
+        Change::MaintainNodes(MaintainNodes::new(nodes.iter().copied().map(NodeId::new).collect(), step))
     };
     let changes = vec![
         maintain(&[1, 2], MaintenanceStep::OrderRestarts),

@@ -1,4 +1,4 @@
-//! Moves agents to other nodes while this node has more than its share.
+//! Moves agents to other nodes while this node has more than its share, or has agents of a node that has restarted.
 //!
 //! Each node decides from the replicated number of agents, so no node coordinates the others. An agent chooses the next
 //! node from its own configuration. That node may have too many agents itself, and then moves some of them again.
@@ -7,7 +7,9 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use muster_control::{AgentId, Change, Control, Epoch, MaintainNodes, MaintenanceStep, Timestamp};
+use muster_control::{
+    AgentId, Change, Control, Departure, Epoch, MaintainNodes, MaintenanceStep, Node, NodeId, Timestamp,
+};
 use muster_raft::Replica;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -28,7 +30,7 @@ const MOVE_TIMEOUT: Duration = Duration::from_secs(120);
 /// move back and forth.
 const REPEAT_DELAY: Duration = Duration::from_secs(3600);
 
-/// Moves agents above the share of this node.
+/// Moves agents above the share of this node, and those that return to another node.
 pub(crate) struct Rebalance {
     replica: Replica,
     manager: SessionManagerHandle,
@@ -42,6 +44,8 @@ pub(crate) struct Rebalance {
     last_start: Timestamp,
     /// Time of the next group.
     next: Instant,
+    /// Time of the next search for agents that return to another node.
+    next_search: Instant,
     /// Numbers of agents that moved and that stayed, since the last message in the log.
     results: (usize, usize),
 }
@@ -63,6 +67,7 @@ impl Rebalance {
             tried: HashMap::new(),
             last_start: Timestamp::default(),
             next: Instant::now(),
+            next_search: Instant::now(),
             results: (0, 0),
         }
     }
@@ -101,7 +106,18 @@ impl Rebalance {
         if surplus > 0 && has_to_wait {
             return; // without a look at the agents, because this can take minutes
         }
-        let agents = self.candidates(control, surplus.min(self.config.per_second as usize).min(allowed));
+        let most = allowed.min(self.config.per_second as usize);
+        let agents = if surplus > 0 || ordered.is_some() {
+            self.candidates(control, most.min(surplus), false)
+        } else if has_to_wait || !self.is_time_to_return(control) {
+            Vec::new()
+        } else {
+            let returning = self.candidates(control, most, true);
+            if returning.is_empty() {
+                self.next_search = Instant::now() + STUCK_DELAY;
+            }
+            returning
+        };
         if agents.is_empty() {
             if surplus > 0 && ordered.is_none() {
                 self.next = Instant::now() + STUCK_DELAY; // the remaining agents cannot move
@@ -114,8 +130,22 @@ impl Rebalance {
         self.move_agents(agents).await;
     }
 
-    /// Returns agents of this node that it has not tried to move, at most `most`.
-    fn candidates(&mut self, control: &Control, most: usize) -> Vec<(AgentId, Epoch)> {
+    /// Returns whether agents may return to their nodes now. They wait for the end of all restarts, because an operator
+    /// may restart one node after the other.
+    fn is_time_to_return(&self, control: &Control) -> bool {
+        let Some(delay) = self.config.return_after else { return false };
+        let now = self.replica.now();
+        let is_settled = |node: &Node| match node.lease_until {
+            Some(_) => now.since(node.started_at) >= delay.into(),
+            None => node.is_switched_off(now),
+        };
+        let may_expect_agents = |node: &Node| now.since(node.started_at) <= Departure::RETURN_LIMIT;
+        Instant::now() >= self.next_search && control.nodes().all(is_settled) && control.nodes().any(may_expect_agents)
+    }
+
+    /// Returns agents of this node that it has not tried to move, at most `most`. Those that return to another node come
+    /// first.
+    fn candidates(&mut self, control: &Control, most: usize, only_returning: bool) -> Vec<(AgentId, Epoch)> {
         if most == 0 {
             return Vec::new();
         }
@@ -124,8 +154,18 @@ impl Rebalance {
             self.tried.clear();
         }
         self.tried.retain(|_, at| at.elapsed() < REPEAT_DELAY);
-        let agents = sessions(control, &self.replica).into_iter();
-        agents.filter(|(agent, _)| !self.tried.contains_key(agent)).take(most).collect()
+        let now = self.replica.now();
+        // A node that rebalances by itself would send the agents away again.
+        let has_room = |node: &NodeId| !self.config.automatic || control.surplus_agents(*node) == 0;
+        let targets: Vec<NodeId> = control.nodes().map(|node| node.id).filter(has_room).collect();
+        let is_returning = |(agent, _): &&(AgentId, Epoch)| {
+            let departure = control.agents().get(*agent).and_then(|agent| agent.departure.as_deref());
+            departure.is_some_and(|left| targets.contains(&left.node) && control.is_return_due(left, now))
+        };
+        let sessions = sessions(control, &self.replica);
+        let untried = || sessions.iter().filter(|(agent, _)| !self.tried.contains_key(agent));
+        let others = untried().take_while(|_| !only_returning).filter(|session| !is_returning(session));
+        untried().filter(is_returning).chain(others).take(most).copied().collect()
     }
 
     /// Makes agents connect again, and refuses them until they use another node.
@@ -175,10 +215,10 @@ impl Rebalance {
     async fn finish(&mut self, is_ordered: bool) {
         let (moved, stayed) = std::mem::take(&mut self.results);
         if moved + stayed > 0 {
-            tracing::info!(moved, stayed, "agents above the share of this node moved to other nodes");
+            tracing::info!(moved, stayed, "agents moved to other nodes");
         }
         if is_ordered {
-            let end = MaintainNodes { nodes: vec![self.replica.node_id()], step: MaintenanceStep::EndRebalance };
+            let end = MaintainNodes::new(vec![self.replica.node_id()], MaintenanceStep::EndRebalance);
             if let Err(error) = self.replica.propose(Change::MaintainNodes(end)).await {
                 tracing::debug!(%error, "end of the rebalance not committed, retrying");
             }

@@ -7,15 +7,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use muster_control::{ChangeId, Control, Dispatch, EndCause, Event};
+use muster_control::{ChangeId, Dispatch, Event};
 use muster_raft::{Notice, ProposeError, Proposed, Replica};
-use muster_wazuh::v4;
 use tokio::sync::mpsc;
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep, sleep_until, timeout_at};
 use tokio_util::sync::CancellationToken;
 
 use super::agent_update::UpdateKind;
+use super::disconnection_alerts::DisconnectionAlerts;
 use super::input::Input;
 use super::keepalive_exchange::KeepaliveExchange;
 use super::last_seen::LastSeenClock;
@@ -64,7 +64,7 @@ struct Driver {
     exchange: KeepaliveExchange,
     replica: Replica,
     config: SessionConfig,
-    events: Arc<EventForwarder>,
+    alerts: DisconnectionAlerts,
     metrics: Metrics,
     proposals: JoinSet<Attempt>,
     /// Computes the checksum of one bundle at a time.
@@ -111,9 +111,9 @@ impl SessionManagerTask {
         let driver = Driver {
             manager,
             exchange: KeepaliveExchange::start(replica.clone()),
+            alerts: DisconnectionAlerts::new(replica.node_id(), events, config.disconnection_alert_time),
             replica,
             config,
-            events,
             metrics,
             proposals: JoinSet::new(),
             checksum_tasks: JoinSet::new(),
@@ -184,12 +184,17 @@ impl Driver {
                     let withheld = self.manager.end_interval(&self.replica.view().control, self.replica.now());
                     self.exchange.share(&withheld);
                 }
-                _ = sweep.tick() => self.manager.sweep(&self.replica.view().control, Instant::now()),
+                _ = sweep.tick() => {
+                    let control = self.replica.view().control;
+                    self.manager.sweep(&control, Instant::now());
+                    self.alerts.raise_due(&control);
+                }
                 _ = request_checks.tick(), if self.manager.has_requests() => self.manager.tick_requests(Instant::now()),
                 () = sleep_until(reopens.unwrap_or_else(Instant::now)), if reopens.is_some() => self.reopen(),
                 () = finish.cancelled(), if !finishing => {
                     finishing = true;
                     self.manager.flush_keepalives();
+                    self.alerts.raise_all(&self.replica.view().control);
                 }
             }
         }
@@ -200,27 +205,9 @@ impl Driver {
         match notice {
             Notice::Applied { events, .. } => {
                 self.manager.applied(&events, &view.control);
-                self.report_disconnected(&events, &view.control);
+                self.alerts.applied(&events, &view.control);
             }
             Notice::Lagged => self.manager.jumped(&view.control),
-        }
-    }
-
-    /// Reports disconnected agents to the analysis daemon, in the words of a manager. Each event names one node that does
-    /// this, so the cluster raises one alert.
-    fn report_disconnected(&self, events: &[Event], control: &Control) {
-        for event in events {
-            let (agent, reporter, has_stopped) = match *event {
-                Event::SessionEnded { agent, node, cause: EndCause::Silent | EndCause::ConnectionLost, .. } => {
-                    (agent, node, false)
-                }
-                Event::AgentGone { agent, reporter, has_stopped } => (agent, reporter, has_stopped),
-                _ => continue,
-            };
-            if let Some(agent) = control.agents().get(agent).filter(|_| reporter == self.replica.node_id()) {
-                let text = if has_stopped { v4::Event::stopped_text } else { v4::Event::disconnected_text };
-                self.events.report(agent, text);
-            }
         }
     }
 

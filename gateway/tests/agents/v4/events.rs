@@ -177,3 +177,31 @@ async fn timed_out_agent_causes_the_same_event_as_in_wazuh() {
     assert_eq!(read(&analysis).await, disconnected);
     site.until_agent(agent.id(), "the agent is disconnected", |agent| agent.status == Status::Disconnected).await;
 }
+
+#[tokio::test]
+async fn delayed_alert_is_raised_only_if_the_agent_stays_away() {
+    const DELAY: Duration = Duration::from_secs(3);
+    let directory = tempfile::tempdir().unwrap();
+    let analysis = UnixDatagram::bind(directory.path().join("queue")).unwrap();
+    let site = Site::start_with(1, 1, |config| {
+        config.events.socket = Some(directory.path().join("queue"));
+        config.sessions.disconnection_time = Duration::from_millis(500);
+        config.sessions.disconnection_alert_time = DELAY;
+    })
+    .await;
+    let (returning, away) = (site.enroll("web-01").await, site.enroll("web-02").await);
+    let mut first = Agent::connect(site.gateway(1).channel_address(), &returning).await;
+    first.startup().await;
+    site.until_agent(first.id(), "the agent is disconnected", |agent| agent.status == Status::Disconnected).await;
+    let start = std::time::Instant::now();
+    let mut returned = Agent::connect(site.gateway(1).channel_address(), &returning).await;
+    returned.startup().await;
+    let mut second = Agent::connect(site.gateway(1).channel_address(), &away).await;
+    second.startup().await;
+
+    // Each agent has one alert, for its last disconnection. The first disconnection of web-01 would come before both.
+    let alerts = [read(&analysis).await, read(&analysis).await];
+    assert!(alerts.iter().any(|alert| alert.ends_with("Agent disconnected: 'web-01-any'.")), "{alerts:?}");
+    assert!(alerts.iter().any(|alert| alert.ends_with("Agent disconnected: 'web-02-any'.")), "{alerts:?}");
+    assert!(start.elapsed() >= DELAY, "{:?}", start.elapsed());
+}

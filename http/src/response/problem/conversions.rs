@@ -212,7 +212,11 @@ impl From<UpstreamRequestError> for Problem {
                 let detail = "the upstream manager did not respond in time; nothing was changed";
                 Self::new(ProblemKind::UpstreamTimeout, Some(ErrorCode::TimedOut), detail)
             }
-            UpstreamRequestError::OutcomeUnknown => Self::outcome_unknown(),
+            UpstreamRequestError::OutcomeUnknown => {
+                let detail = "the upstream manager did not respond within upstream.timeout, or the connection broke: \
+                              the change may have been applied, or may still be applied";
+                Self::new(ProblemKind::OutcomeUnknown, Some(ErrorCode::TimedOut), detail)
+            }
         }
     }
 }

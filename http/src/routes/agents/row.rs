@@ -403,6 +403,7 @@ mod tests {
             restart: None,
             keeps: None,
             lease_changed_at: None,
+            manager_restart: None,
         };
         Manager { node, version: "Wazuh v4.14.7".to_owned() }
     }

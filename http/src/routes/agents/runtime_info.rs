@@ -7,7 +7,7 @@ use std::sync::Arc;
 use axum::extract::State;
 use muster_api::wazuh::Anything;
 use muster_api::{Items, Object};
-use muster_control::{Action, Agent, AgentId, Status};
+use muster_control::{Action, Agent, AgentId, NodeId, Resource, Status};
 use serde_json::{Map, Value};
 
 use crate::agent_query::{AgentQueryError, ComponentQuery};
@@ -23,6 +23,8 @@ use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
 use crate::routes::agents::component_statistics;
 use crate::routes::agents::sort_key::numbers;
+use crate::routes::relay::manager_request::{ManagerError, ManagerReply, ask_manager};
+use crate::routes::relay::node_request::NodeRequest;
 
 /// First agent version that reports its configuration.
 const CONFIGURATION_SINCE: [u32; 3] = [3, 7, 0];
@@ -132,11 +134,18 @@ pub(crate) async fn configuration(
         return Err(wrong_section(component, section));
     }
     let index = caller.view.index;
+    if agent == AgentRef::Id(AgentId::MANAGER) && component.runs_on != RunsOn::Agents && app.upstream.is_some() {
+        let path = format!("/manager/configuration/{}/{section}", component.name);
+        let reply = ask_host(&caller, &app, app.replica().node_id(), &path).await;
+        let reply = reply.map_err(|error| Problem::refused_for(error.code, error.text()).at(index))?;
+        let settings = reply.items.into_iter().next().unwrap_or_else(|| Map::new().into());
+        return ApiResponse::new(index, &Object::new(Anything(settings)));
+    }
     let reply = async {
         if agent == AgentRef::Id(AgentId::MANAGER) {
             return Err(match component.runs_on {
                 RunsOn::Agents => Problem::refused(ErrorCode::NoConfiguration),
-                // muster has no manager daemons that could report their configuration.
+                // There is no manager that could report their configuration.
                 RunsOn::Managers | RunsOn::Both => absent(component, "muster, which agent 000 represents, has"),
             });
         }
@@ -157,6 +166,14 @@ pub(crate) async fn configuration(
     let reply = if reply.is_empty() { Some(Map::new()) } else { serde_json::from_slice(&reply).ok() };
     let reply: Map<String, Value> = reply.ok_or_else(|| Problem::refused(ErrorCode::NoReply).at(index))?;
     ApiResponse::new(index, &Object::new(reply.into()))
+}
+
+/// Reads from the upstream manager of a node. Agent 000 stands for that of this node.
+async fn ask_host(caller: &ReadContext, app: &App, node: NodeId, target: &str) -> Result<ManagerReply, ManagerError> {
+    let node = caller.view.control.node(node).ok_or(ErrorCode::NodeUnreachable)?;
+    let sees_secrets = caller.authorize(Action::ClusterUpdateConfig, Resource::Node(&node.name)).is_ok();
+    let request = NodeRequest { sees_secrets, ..NodeRequest::new("GET", target, caller.author().user.as_str()) };
+    ask_manager(app, node, request).await
 }
 
 fn absent(component: &Component, subject: &str) -> Problem {
@@ -200,6 +217,13 @@ pub(crate) async fn statistics(
     caller.need_agent(Action::AgentRead, &agent)?;
     caller.require_linearizable()?;
     let (mut items, mut failures) = (Vec::new(), FailedItems::default());
+    if agent == AgentRef::Id(AgentId::MANAGER) && of == StatisticsOf::Logcollector && app.upstream.is_some() {
+        match ask_host(&caller, &app, app.replica().node_id(), "/agents/000/stats/logcollector").await {
+            Ok(reply) => items.extend(reply.items.into_iter().map(Anything)),
+            Err(error) => error.add_to(&mut failures, agent),
+        }
+        return ApiResponse::items(caller.view.index, items, &failures, MESSAGES);
+    }
     let reported = match (&agent, caller.agent(&agent)) {
         (AgentRef::Id(AgentId::MANAGER), _) => Err(match of {
             StatisticsOf::Agent => ErrorCode::NotOfManager,
@@ -239,8 +263,8 @@ fn is_older_than(record: &Agent, version: [u32; 3]) -> bool {
     record.info.version.as_ref().is_some_and(|reported| numbers(reported.as_str()) < version)
 }
 
-/// Parses `daemons_list`. The names are checked, but have no effect.
-pub(crate) struct DaemonParams;
+/// Parameter `daemons_list`.
+pub(crate) struct DaemonParams(Option<Vec<String>>);
 
 const DAEMONS: [&str; 2] = ["wazuh-analysisd", "wazuh-remoted"];
 
@@ -249,31 +273,47 @@ const DAEMON: Format =
 
 impl FromQuery for DaemonParams {
     fn take(query: &mut Query) -> Result<Self, Problem> {
-        query.list("daemons_list", DAEMON).map(|_| Self)
+        query.list("daemons_list", DAEMON).map(Self)
     }
 }
 
-/// Reports for each agent that the statistics of manager daemons are not available. muster has no such daemons.
+/// Returns what the analysis daemon on the agent's host has counted for it. muster itself counts no messages by agent.
 pub(crate) async fn daemons(
     caller: ReadContext,
+    State(app): State<Arc<App>>,
     PathParams(agent): PathParams<AgentRef>,
-    _: Params<DaemonParams>,
+    Params(DaemonParams(selected)): Params<DaemonParams>,
 ) -> Result<ApiResponse<Items<Anything>>, Problem> {
     const MESSAGES: ResultMessages = ResultMessages {
-        all: "Statistical information for each daemon was returned",
+        all: "The statistics of wazuh-analysisd were returned. muster has none of wazuh-remoted for single agents",
         some: "Statistical information for some daemons was not returned",
         none: "No statistical information was returned",
     };
     caller.need_agent(Action::AgentRead, &agent)?;
-    let code = match (&agent, caller.agent(&agent)) {
-        (AgentRef::Id(AgentId::MANAGER), _) => ErrorCode::Manager,
-        (_, None) => ErrorCode::UnknownAgent,
-        (_, Some(record)) if record.status != Status::Active => ErrorCode::NotActive,
-        (_, Some(_)) => ErrorCode::ComponentUnreachable,
-    };
-    let mut failures = FailedItems::default();
-    failures.add(code, agent);
-    ApiResponse::items(caller.view.index, Vec::new(), &failures, MESSAGES)
+    let is_selected = |daemon: &str| selected.as_ref().map(|names| names.iter().any(|name| name == daemon));
+    let (mut items, mut failures) = (Vec::new(), FailedItems::default());
+    match (&agent, caller.agent(&agent)) {
+        (AgentRef::Id(AgentId::MANAGER), _) => failures.add(ErrorCode::Manager, agent),
+        (_, None) => failures.add(ErrorCode::UnknownAgent, agent),
+        (_, Some(record)) if record.status != Status::Active => failures.add(ErrorCode::NotActive, agent),
+        (_, Some(_)) if app.upstream.is_none() => failures.add(ErrorCode::ComponentUnreachable, agent),
+        (_, Some(record)) => {
+            // A failed item makes the dashboard hide the whole response. So there is one only for a named daemon.
+            if is_selected("wazuh-remoted") == Some(true) {
+                let reason = "muster replaces wazuh-remoted, and does not count messages for each agent";
+                failures.add_because(ErrorCode::ComponentUnreachable, reason, record.id);
+            }
+            if is_selected("wazuh-analysisd") != Some(false) {
+                let target = format!("/agents/{}/daemons/stats?daemons_list=wazuh-analysisd", record.id);
+                match ask_host(&caller, &app, record.owner.unwrap_or(app.replica().node_id()), &target).await {
+                    Ok(reply) if reply.is_of_manager => items.extend(reply.items.into_iter().map(Anything)),
+                    Ok(_) => failures.add(ErrorCode::ComponentUnreachable, record.id),
+                    Err(error) => error.add_to(&mut failures, record.id),
+                }
+            }
+        }
+    }
+    ApiResponse::items(caller.view.index, items, &failures, MESSAGES)
 }
 
 #[cfg(test)]

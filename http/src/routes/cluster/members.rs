@@ -215,7 +215,7 @@ pub(in crate::routes) async fn rebalance(
     _: Params<NoParams>,
     _: NoBody,
 ) -> Result<ApiResponse<Confirmation>, Problem> {
-    let maintenance = MaintainNodes { nodes: Vec::new(), step: MaintenanceStep::Rebalance };
+    let maintenance = MaintainNodes::new(Vec::new(), MaintenanceStep::Rebalance);
     let index = app.propose_whole(&writer, Change::MaintainNodes(maintenance)).await?;
     ApiResponse::new(index, &Confirmation::new("Nodes with too many agents move some of them to the others."))
 }

@@ -4,8 +4,10 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use muster_api::ApiTimestamp;
-use muster_api::cluster::{Cluster, ClusterMember, LocalStatus, RaftRole, RegisteredNode};
-use muster_control::{Action, Control, LogIndex, Node, NodeId, Resource};
+use muster_api::cluster::{
+    Cluster, ClusterMember, LocalStatus, ManagerRestartInfo, ManagerRestartStage, RaftRole, RegisteredNode,
+};
+use muster_control::{Action, Control, LogIndex, ManagerRestart, ManagerRestartState, Node, NodeId, Resource};
 use muster_raft::{Member as MemberStatus, Role};
 
 use crate::app::App;
@@ -46,7 +48,20 @@ pub(in crate::routes) fn registered_node(node: &Node) -> RegisteredNode {
         draining_since: node.draining_since.map(ApiTimestamp::millis),
         restarting: node.restart.is_some(),
         rebalancing: node.keeps.is_some(),
+        manager_restart: node.manager_restart.as_ref().map(manager_restart),
     }
+}
+
+fn manager_restart(restart: &ManagerRestart) -> ManagerRestartInfo {
+    let (state, reason) = match &restart.state {
+        ManagerRestartState::Ordered => (ManagerRestartStage::Ordered, None),
+        ManagerRestartState::Begun(_) => (ManagerRestartStage::Restarting, None),
+        ManagerRestartState::Restarted => (ManagerRestartStage::Restarted, None),
+        ManagerRestartState::Refused(reason) => (ManagerRestartStage::Refused, Some(reason.to_string())),
+        ManagerRestartState::Failed(reason) => (ManagerRestartStage::Failed, Some(reason.to_string())),
+        ManagerRestartState::Cancelled => (ManagerRestartStage::Cancelled, None),
+    };
+    ManagerRestartInfo { state, since: ApiTimestamp::millis(restart.since), reason }
 }
 
 /// Returns the members, the leader, the term, the log indexes and the lag of the nodes.

@@ -6,8 +6,7 @@ use axum::extract::State;
 use futures_util::future::join_all;
 use muster_api::Items;
 use muster_api::wazuh::cluster::NodeReload;
-use muster_control::{Action, Resource};
-use serde_json::Value;
+use muster_control::{Action, AuditReport, Node, Resource};
 
 use super::{NodesList, readable, select_nodes};
 use crate::app::App;
@@ -18,8 +17,9 @@ use crate::response::api_response::ApiResponse;
 use crate::response::envelope::{FailedItems, ResultMessages};
 use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
-use crate::routes::relay::is_up;
-use crate::routes::relay::node_request::{NodeRequest, deadline};
+use crate::routes::relay::audit;
+use crate::routes::relay::manager_request::{ManagerError, ManagerReply, ask_manager};
+use crate::routes::relay::node_request::NodeRequest;
 
 /// Path of the request to one node.
 pub(crate) const RELOAD: &str = "/manager/analysisd/reload";
@@ -47,28 +47,36 @@ pub(in crate::routes) async fn reload(
     if is_implicit && nodes.is_empty() {
         return Err(Problem::denied(Action::ClusterRestart).at(caller.view.index));
     }
-    // A request to a machine that is switched off would wait for a timeout.
-    let (nodes, down): (Vec<_>, Vec<_>) =
-        nodes.into_iter().partition(|(node, _)| is_up(node) || node.id == app.replica().node_id());
-    down.iter().for_each(|(node, _)| failures.add(ErrorCode::NotReloaded, &node.name));
-    let deadline = deadline(app.config());
-    let replies = join_all(nodes.iter().map(|(node, _)| {
-        let (method, path, user) = ("PUT".to_owned(), RELOAD.to_owned(), writer.user().to_string());
-        NodeRequest { method, path, user, ..NodeRequest::default() }.send(&app, node.id, deadline)
-    }));
+    let request = NodeRequest::new("PUT", RELOAD, writer.user().as_str());
+    let report = writer.report(audit::ACTION, &audit::target(&request));
+    // The tasks write their audit records also if the client disconnects.
+    let start = |(node, _): &(&Node, _)| {
+        tokio::spawn(reload_one(Arc::clone(&app), (*node).clone(), request.clone(), report.clone()))
+    };
     let mut reloaded = Vec::new();
-    for (reply, (node, _)) in replies.await.into_iter().zip(&nodes) {
-        let body: Option<Value> = reply.ok().and_then(|reply| serde_json::from_slice(&reply.body).ok());
-        match body.filter(|body| body["error"] == 0) {
-            Some(body) => {
-                let message = body.pointer("/data/affected_items/0/msg").unwrap_or(&body["message"]);
-                reloaded.push(NodeReload {
-                    name: node.name.to_string(),
-                    msg: message.as_str().unwrap_or_default().to_owned(),
-                });
+    for (reply, (node, _)) in join_all(nodes.iter().map(start)).await.into_iter().zip(&nodes) {
+        match reply.map_err(|error| Problem::internal(&error))? {
+            Ok(ManagerReply { items, message, .. }) => {
+                let msg = items.first().and_then(|item| item["msg"].as_str()).map_or(message, str::to_owned);
+                reloaded.push(NodeReload { name: node.name.to_string(), msg });
             }
-            None => failures.add(ErrorCode::NotReloaded, &node.name),
+            Err(error) if error.code == ErrorCode::NotReloaded => error.add_to(&mut failures, &node.name),
+            Err(error) => failures.add_because(ErrorCode::NotReloaded, error.text(), &node.name),
         }
     }
     ApiResponse::items(caller.view.index, reloaded, &failures, MESSAGES)
+}
+
+async fn reload_one(
+    app: Arc<App>,
+    node: Node,
+    request: NodeRequest,
+    report: AuditReport,
+) -> Result<ManagerReply, ManagerError> {
+    let reply = ask_manager(&app, &node, request).await;
+    let has_no_manager = reply.as_ref().is_err_and(|error| *error == ErrorCode::NotReloaded.into());
+    if !has_no_manager {
+        app.audit.record(audit::with_outcome(report, &node, reply.as_ref().err())).await;
+    }
+    reply
 }

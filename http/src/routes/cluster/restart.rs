@@ -1,19 +1,21 @@
-//! Restart of nodes (`docs/reference/wazuh-api.md`, sections 2.17 and 2.23).
+//! Restart of nodes and of their upstream managers (`docs/reference/wazuh-api.md`, sections 2.17 and 2.23).
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use axum::extract::State;
+use futures_util::future::join_all;
 use muster_api::Items;
-use muster_control::{Action, Change, FeatureLevel, MaintainNodes, MaintenanceStep, Node, NodeId, Resource};
+use muster_control::{Action, Change, Control, FeatureLevel, MaintainNodes, MaintenanceStep, Node, NodeId, Resource};
 use tokio::time::Instant;
 
+use super::validation::validate_manager;
 use super::{readable, select_nodes};
 use crate::app::App;
 use crate::extract::body::NoBody;
 use crate::extract::write_context::WriteContext;
 use crate::request::format;
-use crate::request::params::{Common, FromQuery, OnlyPretty, Params};
+use crate::request::params::{Common, FromQuery, Params};
 use crate::request::query::Query;
 use crate::response::api_response::ApiResponse;
 use crate::response::envelope::{FailedItems, ResultMessages};
@@ -28,13 +30,37 @@ const MESSAGES: ResultMessages = ResultMessages {
     none: "No node restarts",
 };
 
-pub(in crate::routes) struct RestartParams(Option<Vec<String>>);
+const WITH_MANAGERS: ResultMessages = ResultMessages {
+    all: "The managers of all selected nodes restart, one after the other, and then the nodes. \
+          GET /v1/cluster/members has the result for each manager",
+    some: "Some of the selected nodes or managers do not restart",
+    ..MESSAGES
+};
+
+const WITHOUT_MANAGERS: ResultMessages = ResultMessages {
+    all: "All selected nodes restart, one after the other. No manager restarts: that needs upstream.url, and this \
+          version on all nodes",
+    ..MESSAGES
+};
+
+/// Parameter `managers`. Without it, the managers restart if that is possible.
+pub(in crate::routes) struct Managers(Option<bool>);
+
+impl FromQuery for Managers {
+    const COMMON: Common = Common::Pretty;
+
+    fn take(query: &mut Query) -> Result<Self, Problem> {
+        Ok(Self(query.parsed("managers", format::BOOLEAN, |text| Ok(format::boolean(text)))?.flatten()))
+    }
+}
+
+pub(in crate::routes) struct RestartParams(Option<Vec<String>>, Managers);
 
 impl FromQuery for RestartParams {
     const COMMON: Common = Common::Pretty;
 
     fn take(query: &mut Query) -> Result<Self, Problem> {
-        query.list("nodes_list", format::NAMES).map(Self)
+        Ok(Self(query.list("nodes_list", format::NAMES)?, Managers::take(query)?))
     }
 }
 
@@ -42,20 +68,20 @@ impl FromQuery for RestartParams {
 pub(in crate::routes) async fn restart_nodes(
     writer: WriteContext,
     State(app): State<Arc<App>>,
-    Params(RestartParams(names)): Params<RestartParams>,
+    Params(RestartParams(names, managers)): Params<RestartParams>,
     _: NoBody,
 ) -> Result<ApiResponse<Items<String>>, Problem> {
-    restart(&writer, &app, names).await
+    restart(&writer, &app, names, managers).await
 }
 
 /// Restarts this node.
 pub(in crate::routes) async fn restart_local_node(
     writer: WriteContext,
     State(app): State<Arc<App>>,
-    _: Params<OnlyPretty>,
+    Params(managers): Params<Managers>,
     _: NoBody,
 ) -> Result<ApiResponse<Items<String>>, Problem> {
-    restart(&writer, &app, Some(vec![app.config().node_name.to_string()])).await
+    restart(&writer, &app, Some(vec![app.config().node_name.to_string()]), managers).await
 }
 
 /// Orders a rolling restart and returns before it ends. The response lists the nodes that the caller may not restart, so
@@ -64,6 +90,7 @@ async fn restart(
     writer: &WriteContext,
     app: &App,
     names: Option<Vec<String>>,
+    Managers(managers): Managers,
 ) -> Result<ApiResponse<Items<String>>, Problem> {
     writer.refuse_key()?;
     let caller = writer.read(app).await?;
@@ -81,14 +108,29 @@ async fn restart(
     let (up, away): (Vec<_>, Vec<_>) = nodes.into_iter().map(|(node, _)| node).partition(|node| is_up(node));
     away.iter().for_each(|node| failures.add(ErrorCode::NodeUnreachable, &node.name));
     let nodes: Vec<NodeId> = up.iter().map(|node| node.id).collect();
+    let mut messages = MESSAGES;
     if !nodes.is_empty() {
         let group = app.replica().group(Instant::now() + app.config().request_timeout).await?;
         if let Some(blocking) = rolling_restart::blocking_node(&nodes, &group.members, &caller.view.control) {
             return Err(blocked_by(blocking, may_read.allows(Resource::Node(&blocking.name))).at(index));
         }
-        tracing::info!(user = %writer.user(), ?nodes, "restarting nodes");
+        let mut step = MaintenanceStep::OrderRestarts;
+        if managers != Some(false) {
+            match check_managers(app, &caller.view.control, &up, writer.user().as_str(), &mut failures).await? {
+                Verdict::Valid => (step, messages) = (MaintenanceStep::OrderRestartsWithManagers, WITH_MANAGERS),
+                Verdict::Invalid => {
+                    return ApiResponse::items(index, Vec::new(), &failures, MESSAGES).map(ApiResponse::accepted);
+                }
+                Verdict::NoManager if managers.is_none() => messages = WITHOUT_MANAGERS,
+                Verdict::NoManager => {
+                    let needs = "a restart of managers needs upstream.url, and this version on all nodes";
+                    return Err(Problem::conflict(format!("no node restarts: {needs}")).at(index));
+                }
+            }
+        }
+        tracing::info!(user = %writer.user(), ?nodes, ?step, "restarting nodes");
         if caller.view.control.feature_level() >= FeatureLevel::FLEET_MAINTENANCE {
-            let order = MaintainNodes { nodes, step: MaintenanceStep::OrderRestarts };
+            let order = MaintainNodes::new(nodes, step);
             app.propose_whole(writer, Change::MaintainNodes(order)).await?;
         } else {
             let nodes: BTreeSet<u64> = nodes.into_iter().map(NodeId::get).collect();
@@ -96,7 +138,56 @@ async fn restart(
         }
     }
     let names = up.iter().map(|node| node.name.to_string()).collect();
-    ApiResponse::items(index, names, &failures, MESSAGES).map(ApiResponse::accepted)
+    ApiResponse::items(index, names, &failures, messages).map(ApiResponse::accepted)
+}
+
+/// Result of the check of the managers.
+enum Verdict {
+    /// There are managers, and all accept their configuration.
+    Valid,
+    /// A manager rejects its configuration, or gives no verdict.
+    Invalid,
+    /// No manager can be restarted.
+    NoManager,
+}
+
+/// Lets the managers of these nodes check their configuration, and adds those that fail.
+///
+/// # Errors
+/// If managers restart already. One that has begun might not read a newer configuration.
+async fn check_managers(
+    app: &App,
+    control: &Control,
+    nodes: &[&Node],
+    user: &str,
+    failures: &mut FailedItems,
+) -> Result<Verdict, Problem> {
+    if control.feature_level() < FeatureLevel::V0_4 {
+        return Ok(Verdict::NoManager);
+    }
+    if control.nodes().any(Node::has_open_manager_restart) {
+        return Err(Problem::conflict("managers are restarting: wait with `muster cluster wait`, then try again"));
+    }
+    let verdicts = join_all(nodes.iter().map(|node| validate_manager(app, node, user))).await;
+    let has_manager = nodes.iter().zip(&verdicts).any(|(node, verdict)| match verdict.as_ref().map_err(|it| it.code) {
+        Ok(has_manager) => *has_manager,
+        Err(ErrorCode::NoUpstream) => false,
+        Err(ErrorCode::NodeUnreachable | ErrorCode::NodeElsewhere) => control.ruleset().host(node.id).is_some(),
+        Err(_) => true,
+    });
+    if !has_manager {
+        return Ok(Verdict::NoManager);
+    }
+    let mut result = Verdict::Valid;
+    for (node, verdict) in nodes.iter().zip(verdicts) {
+        let Err(error) = verdict else { continue };
+        error.add_to(failures, &node.name);
+        // A node that does not know the API of its manager restarts alone.
+        if error.code != ErrorCode::NoUpstream {
+            result = Verdict::Invalid;
+        }
+    }
+    Ok(result)
 }
 
 /// Returns the response if a node that does not run prevents the restart of the others.

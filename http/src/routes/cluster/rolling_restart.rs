@@ -5,8 +5,11 @@
 //! continues. If a node does not come back, or another one that is needed does not run, it cancels the remaining restarts.
 //! It skips a learner that has stopped before its turn.
 //!
+//! If the order includes the upstream managers, [`managers`] restarts them before the first node.
+//!
 //! Until all nodes support this, the leader has the orders in memory, and they end with its leadership.
 
+mod managers;
 mod planner;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,7 +25,7 @@ use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
 
 use self::planner::{Orders, Step, next_step};
-use crate::config::RestartHandler;
+use crate::app::App;
 use crate::routes::relay::is_up;
 
 pub(super) use self::planner::blocking_node;
@@ -79,9 +82,8 @@ pub(crate) fn node_rpc(replica: &Replica) -> NodeRpc {
 /// Restarts this process on request, and other nodes while this node leads. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct RollingRestart {
+    app: Arc<App>,
     replica: Replica,
-    /// Restarts this process.
-    restart_handler: Arc<dyn RestartHandler>,
     /// Orders that are not in the log, with the generation that has to restart.
     unlogged: Arc<Mutex<BTreeMap<NodeId, (Generation, NodeRestart)>>>,
 }
@@ -118,8 +120,8 @@ impl Progress {
 
 impl RollingRestart {
     /// Creates the handler without pending restarts.
-    pub(crate) fn new(replica: Replica, restart_handler: Arc<dyn RestartHandler>) -> Self {
-        Self { replica, restart_handler, unlogged: Arc::default() }
+    pub(crate) fn new(app: Arc<App>) -> Self {
+        Self { replica: app.replica().clone(), app, unlogged: Arc::default() }
     }
 
     /// Restarts nodes whenever this node leads and restarts are ordered.
@@ -138,7 +140,8 @@ impl RollingRestart {
     /// Returns whether restarts are ordered and this node leads. Otherwise, it removes the orders that are not in the
     /// log: the new leader may have some of its own, and together the two could stop too many nodes.
     fn is_in_charge(&self) -> bool {
-        let has_orders = !self.orders(&self.replica.view().control).is_empty();
+        let control = self.replica.view().control;
+        let has_orders = !self.orders(&control).is_empty() || managers::next(&control).is_some();
         let is_in_charge = has_orders && self.replica.status().leader == Some(self.replica.node_id());
         if !is_in_charge {
             self.unlogged().clear();
@@ -158,6 +161,11 @@ impl RollingRestart {
             return Ok(());
         }
         let control = &view.control;
+        if let Some(node) = managers::next(control) {
+            *progress = Progress::default();
+            managers::advance(&self.app, node).await;
+            return Ok(());
+        }
         let orders = self.orders(control);
         match next_step(control, &group.members, &orders, here) {
             None => {}
@@ -237,7 +245,7 @@ impl RollingRestart {
     }
 
     async fn propose(&self, nodes: Vec<NodeId>, step: MaintenanceStep) -> bool {
-        let proposed = self.replica.propose(Change::MaintainNodes(MaintainNodes { nodes, step })).await;
+        let proposed = self.replica.propose(Change::MaintainNodes(MaintainNodes::new(nodes, step))).await;
         if let Err(error) = &proposed {
             tracing::warn!(%error, ?step, "step of the node restarts not committed, retrying");
         }
@@ -274,7 +282,7 @@ impl NodeRpcHandler for RollingRestart {
         match serde_json::from_slice(&request) {
             Ok(RestartMessage::See(nodes)) => self.accept(nodes),
             Ok(RestartMessage::StartAnew(generation)) if generation == self.replica.generation().get() => {
-                if let Err(why) = self.restart_handler.restart() {
+                if let Err(why) = self.app.config().restart_handler.restart() {
                     refusal = why.into();
                 }
             }

@@ -3,10 +3,11 @@
 use std::sync::Arc;
 
 use axum::extract::State;
+use futures_util::future::join_all;
 use muster_api::Items;
 use muster_api::wazuh::cluster::NodeSync;
 use muster_api::wazuh::manager::NodeValidation;
-use muster_control::{Action, HostState};
+use muster_control::{Action, HostState, Node};
 
 use super::{NODES, NodesList, select_nodes};
 use crate::app::App;
@@ -17,6 +18,8 @@ use crate::response::envelope::{FailedItems, ResultMessages};
 use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
 use crate::routes::relay::is_up;
+use crate::routes::relay::manager_request::{ManagerError, ask_manager};
+use crate::routes::relay::node_request::NodeRequest;
 
 const VALIDATION: ResultMessages = ResultMessages {
     all: "Validation was successfully checked in all nodes",
@@ -52,30 +55,50 @@ pub(in crate::routes) async fn validation(
     State(app): State<Arc<App>>,
     Params(NodesList(names)): Params<NodesList>,
 ) -> Result<ApiResponse<Items<NodeValidation>>, Problem> {
-    validated(&caller, &app, names)
+    validated(&caller, &app, names).await
 }
 
-/// Returns that the configuration of this node is valid.
+/// Returns whether the configuration of this node is valid.
 pub(in crate::routes) async fn local_validation(
     caller: ReadContext,
     State(app): State<Arc<App>>,
     _: Params<NoParams>,
 ) -> Result<ApiResponse<Items<NodeValidation>>, Problem> {
-    validated(&caller, &app, Some(vec![app.config().node_name.to_string()]))
+    validated(&caller, &app, Some(vec![app.config().node_name.to_string()])).await
 }
 
-/// Returns the nodes with a valid configuration. A node checks its configuration before it opens a port, so all running
-/// nodes have a valid one.
-fn validated(
+/// Returns the nodes with a valid configuration. A node checks its own before it opens a port, so only that of its manager
+/// is in question.
+async fn validated(
     caller: &ReadContext,
     app: &App,
     names: Option<Vec<String>>,
 ) -> Result<ApiResponse<Items<NodeValidation>>, Problem> {
     let mut failures = FailedItems::default();
     let nodes = select_nodes(caller, app, Action::ClusterRead, names, &mut failures)?;
-    let (up, down): (Vec<_>, Vec<_>) = nodes.into_iter().map(|(node, _)| node).partition(|node| is_up(node));
-    down.iter().for_each(|node| failures.add(ErrorCode::NodeUnreachable, &node.name));
-    let items: Vec<_> =
-        up.iter().map(|node| NodeValidation { name: node.name.to_string(), status: "OK".to_owned() }).collect();
+    let user = caller.author().user.as_str();
+    let verdicts = join_all(nodes.iter().map(|(node, _)| validate_manager(app, node, user))).await;
+    let mut items = Vec::new();
+    for (verdict, (node, _)) in verdicts.into_iter().zip(&nodes) {
+        match verdict {
+            Ok(_) => items.push(NodeValidation { name: node.name.to_string(), status: "OK".to_owned() }),
+            Err(error) => error.add_to(&mut failures, &node.name),
+        }
+    }
     ApiResponse::items(caller.view.index, items, &failures, VALIDATION)
+}
+
+/// Lets the manager of a node check its `ossec.conf`. Returns whether the node has a manager.
+///
+/// # Errors
+/// If the configuration is invalid, or if the manager gives no verdict.
+pub(super) async fn validate_manager(app: &App, node: &Node, user: &str) -> Result<bool, ManagerError> {
+    // Earlier versions refuse all paths below this one without `sees_secrets`. A verdict has none.
+    let request =
+        NodeRequest { sees_secrets: true, ..NodeRequest::new("GET", "/manager/configuration/validation", user) };
+    let reply = ask_manager(app, node, request).await?;
+    if reply.is_of_manager && !reply.items.first().is_some_and(|item| item["status"] == "OK") {
+        return Err(ManagerError::new(ErrorCode::ManagerFailed, "the response of the manager has no verdict"));
+    }
+    Ok(reply.is_of_manager)
 }

@@ -153,6 +153,7 @@ const PARAMETERS: &[(&str, &str)] = &[
     ("tasks_list", "Ids of tasks."),
     ("to", "Id of the new leader."),
     ("token_id", "Id of an enrollment token."),
+    ("managers", "Whether the upstream managers restart too. Default: yes, if the nodes have any."),
     ("triggered", "Return only active responses that rules triggered, or only other commands. Default: all commands."),
     ("type", "Type of the nodes to return, or of the file."),
     ("until", "Return only changes before this time, in the format of `since`."),

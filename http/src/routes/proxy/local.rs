@@ -1,8 +1,8 @@
 //! Responses of this node about its settings, its statistics and the analysis of events.
 //!
-//! If the node has an upstream manager, the manager responds. Otherwise, muster responds with its own settings and
-//! statistics. It has no analysis engine, so there are no rules, scan results and other results of one. These lists are
-//! empty, and the message says why.
+//! If the node has an upstream manager, the manager responds, except for the daemons that muster replaces. Otherwise,
+//! muster responds with its own settings and statistics. It has no analysis engine, so there are no rules, scan results
+//! and other results of one. These lists are empty, and the message says why.
 
 use std::sync::Arc;
 
@@ -10,11 +10,12 @@ use axum::http::{HeaderValue, Method};
 use axum::response::{IntoResponse as _, Response};
 use muster_api::Items;
 use muster_api::wazuh::Anything;
-use muster_control::Action;
+use muster_control::{LogIndex, Node};
 use muster_raft::View;
 use serde::Serialize;
 use serde_json::{Value, json};
 
+use super::{daemon_statistics, scan_results, secrets};
 use crate::app::App;
 use crate::openapi::schema;
 use crate::request::format;
@@ -26,6 +27,7 @@ use crate::response::envelope::{FailedItems, ResultMessages};
 use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
 use crate::routes::agents::runtime_info::manager_section;
+use crate::routes::cluster;
 use crate::routes::cluster::node_config::{API_CONFIG, api_settings};
 use crate::routes::cluster::{manager_config, node_statistics};
 use crate::routes::relay::node_request::NodeRequest;
@@ -37,7 +39,7 @@ const CONFIGURATION: ResultMessages = ResultMessages {
     none: "Could not read or change the configuration",
 };
 
-const STATISTICS: ResultMessages = ResultMessages {
+pub(super) const STATISTICS: ResultMessages = ResultMessages {
     all: "Statistical information was returned",
     some: "Some statistical information was not returned",
     none: "No statistical information was returned",
@@ -55,8 +57,22 @@ const RELOAD: ResultMessages = ResultMessages {
     none: "The ruleset was not reloaded: muster does not analyze events",
 };
 
-/// Daemons of a Wazuh manager that have statistics.
-const DAEMONS: [&str; 3] = ["wazuh-remoted", "wazuh-analysisd", "wazuh-db"];
+/// Lets a node handle a request: this one, or another one.
+///
+/// # Errors
+/// If the request is invalid, or if the upstream manager does not respond.
+pub(super) async fn handle_at(
+    app: &Arc<App>,
+    node: &Node,
+    request: NodeRequest,
+    index: LogIndex,
+) -> Result<Response, Problem> {
+    if node.id == app.replica().node_id() {
+        return handle_locally(app, request).await;
+    }
+    let forwarded = request.forward(app, node, index).await?;
+    forwarded.or_else(|code| cluster::failed(index, code, node.name.as_str()).map(ApiResponse::into_response))
+}
 
 /// Handles a request, after its permissions were checked.
 ///
@@ -69,24 +85,28 @@ pub(super) async fn handle_locally(app: &Arc<App>, request: NodeRequest) -> Resu
         return ApiResponse::items(view.index, settings, &FailedItems::default(), CONFIGURATION)
             .map(ApiResponse::into_response);
     }
-    match &app.upstream {
-        Some(upstream) => forward(upstream, request).await,
-        None => own(app, &view, &request).map(ApiResponse::into_response),
+    let path = request.path.to_ascii_lowercase();
+    match (&app.upstream, &path.split('/').skip(1).collect::<Vec<_>>()[..]) {
+        (_, [scan_results::STORED, agent, results]) => scan_results::stored_here(app, agent, results).await,
+        (_, ["manager", "daemons", "stats"]) => {
+            daemon_statistics::read(app, &request).await.map(ApiResponse::into_response)
+        }
+        (None, _)
+        | (_, ["manager", "stats", "remoted"])
+        | (_, ["manager", "configuration", "request" | "auth", _] | ["manager", "configuration", "com", "cluster"]) => {
+            own(app, &view, &request).map(ApiResponse::into_response)
+        }
+        (Some(upstream), ["manager", "configuration", ..]) if !request.sees_secrets => {
+            secrets::masked(forward(upstream, request).await?).await
+        }
+        (Some(upstream), _) => forward(upstream, request).await,
     }
 }
 
-/// Sends the request to the upstream manager. A manager shows secrets in its settings to users that may change them.
-/// muster is one user, so its callers need that permission.
+/// Sends the request to the upstream manager.
 async fn forward(upstream: &Upstream, request: NodeRequest) -> Result<Response, Problem> {
-    let NodeRequest { method, path, query, media_type, user, sees_secrets, body } = request;
-    if path.starts_with("/manager/configuration") && !sees_secrets {
-        return Err(Problem::denied(Action::ClusterUpdateConfig));
-    }
+    let NodeRequest { method, path, query, media_type, user, body, .. } = request;
     let method = Method::from_bytes(method.as_bytes()).map_err(|_| Problem::method())?;
-    if !method.is_safe() {
-        // The cluster's log does not contain this change, and the manager logs only muster's user.
-        tracing::info!(user, %method, path, "forwarding a change to the upstream manager");
-    }
     let media_type = media_type.and_then(|media_type| HeaderValue::from_str(&media_type).ok());
     Ok(upstream.forward(&UpstreamRequest { user, method, path, query, media_type, body }).await?)
 }
@@ -107,7 +127,6 @@ fn own(app: &App, view: &View, request: &NodeRequest) -> Result<ApiResponse<Item
         (true, _) => responder.fail(ErrorCode::NotReloaded, RELOAD),
         (false, ["manager", "configuration"]) => responder.configuration(),
         (false, ["manager", "configuration", component, section]) => responder.section(component, section),
-        (false, ["manager", "daemons", "stats"]) => responder.daemons(),
         (false, ["manager", "stats", rest @ ..]) => responder.statistics(rest),
         (false, rest) => responder.analysis(rest),
     }
@@ -167,20 +186,6 @@ impl Responder<'_> {
         self.app.config().manager.has_analysis
     }
 
-    fn daemons(&self) -> Result<ApiResponse<Items<Anything>>, Problem> {
-        let DaemonParams(selected) = parse(self.query)?;
-        let (mut items, mut failures) = (Vec::new(), FailedItems::default());
-        for daemon in selected {
-            if daemon == DAEMONS[0] {
-                items.push(node_statistics::receiver(self.app, &self.view.control)?);
-            } else {
-                failures.add(ErrorCode::ComponentUnreachable, daemon);
-            }
-        }
-        let total = items.len();
-        ApiResponse::rows(self.view.index, items, total, &failures, STATISTICS)
-    }
-
     fn statistics(&self, of: &[&str]) -> Result<ApiResponse<Items<Anything>>, Problem> {
         match of {
             [] => _ = parse::<DateParams>(self.query)?,
@@ -222,20 +227,6 @@ impl FromQuery for ConfigurationParams {
     fn take(query: &mut Query) -> Result<Self, Problem> {
         let section = query.lower_case("section", format::NAMES)?;
         Ok(Self { section, field: query.text("field", format::NAMES)?, raw: query.flag("raw")? })
-    }
-}
-
-struct DaemonParams(Vec<String>);
-
-impl FromQuery for DaemonParams {
-    fn take(query: &mut Query) -> Result<Self, Problem> {
-        const DAEMON: Format = Format {
-            name: "daemon (wazuh-remoted, wazuh-analysisd or wazuh-db)",
-            accepts: |text| DAEMONS.contains(&text),
-            schema: || schema::words(DAEMONS),
-        };
-        let selected = query.list("daemons_list", DAEMON)?;
-        Ok(Self(selected.unwrap_or_else(|| DAEMONS.map(str::to_owned).into())))
     }
 }
 

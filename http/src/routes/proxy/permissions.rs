@@ -51,7 +51,7 @@ pub(super) fn authorize<'a>(
                 place = match cluster::named(caller, app, action, name)? {
                     Some(node) if node.name == app.config().node_name => Place::Here,
                     Some(node) => Place::There(node),
-                    None => Place::Nowhere(cluster::failed(caller, ErrorCode::UnknownNode, name)?),
+                    None => Place::Nowhere(cluster::failed(caller.view.index, ErrorCode::UnknownNode, name)?),
                 };
             }
             "agent:id" => {

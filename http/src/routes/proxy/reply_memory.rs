@@ -1,6 +1,8 @@
 //! Limits the memory for long replies to other nodes.
 
 use axum::body::Body;
+use axum::http::response::Parts;
+use axum::response::Response;
 use bytes::{Bytes, BytesMut};
 use futures_util::TryStreamExt as _;
 
@@ -15,6 +17,19 @@ const MAX_REPLY: usize = 16 << 20;
 
 /// Memory for all replies that are longer than one part, in bytes. One user may have half of it.
 const MEMORY: usize = 64 << 20;
+
+/// Reads a whole response that this node has to look into.
+///
+/// # Errors
+/// If it is larger than [`MAX_REPLY`], or incomplete.
+pub(super) async fn buffered(response: Response) -> Result<(Parts, Bytes), Problem> {
+    let (parts, body) = response.into_parts();
+    let unreadable = |_| {
+        let detail = format!("the response of the manager ended too early, or is larger than {MAX_REPLY} bytes");
+        Problem::unavailable(detail)
+    };
+    Ok((parts, axum::body::to_bytes(body, MAX_REPLY).await.map_err(unreadable)?))
+}
 
 /// Memory that all long replies share. Clones share it too.
 #[derive(Clone)]

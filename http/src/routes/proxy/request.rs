@@ -10,8 +10,11 @@ use axum::http::{Method, header};
 use axum::response::{IntoResponse as _, Response};
 use muster_control::{Action, Resource};
 
-use super::local::handle_locally;
+use super::local::handle_at;
 use super::permissions::{Place, authorize};
+use super::routes::ENGINE;
+use super::scan_results::Results;
+use super::{manager_change, scan_results};
 use crate::app::App;
 use crate::extract::body::Raw;
 use crate::extract::read_context::ReadContext;
@@ -19,39 +22,24 @@ use crate::extract::upload::Upload;
 use crate::extract::write_context::refuse_key;
 use crate::request::format;
 use crate::request::query::Query;
-use crate::response::api_response::ApiResponse;
 use crate::response::problem::Problem;
-use crate::routes::cluster;
+use crate::routes::relay::audit;
 use crate::routes::relay::node_request::NodeRequest;
 use crate::routes::security::permission_catalog::Operation;
 
 /// Methods that the catalog contains.
 const METHODS: [&str; 4] = ["GET", "POST", "PUT", "DELETE"];
 
-/// Returns the response to a request. `is_of_manager` is false if no manager can handle the operation, because it needs a
-/// connection to agents.
+/// Returns the response to a request.
 ///
 /// # Errors
 /// If the caller lacks a permission, or if no node can respond.
-pub(super) async fn handle(
-    app: &Arc<App>,
-    caller: &ReadContext,
-    request: Request,
-    is_of_manager: bool,
-    part: &str,
-) -> Result<Response, Problem> {
+pub(super) async fn handle(app: &Arc<App>, caller: &ReadContext, request: Request) -> Result<Response, Problem> {
     let uri = request.uri().clone();
     let (path, query) = (uri.path(), uri.query().map(str::to_owned));
     let segments = plain_segments(path)?;
     let method = request.method().clone();
     let as_known = if method == Method::HEAD { "GET" } else { method.as_str() };
-    if !is_of_manager {
-        // muster has no permission to start scans. Callers that cannot read the results cannot start one.
-        let read = Action::called(&format!("{}:read", segments[0])).ok_or_else(Problem::no_route)?;
-        let has_none = caller.scope(read).has_no_agent();
-        let problem = if has_none { Problem::denied(read) } else { Problem::absent(part) };
-        return Err(problem.at(caller.view.index));
-    }
     let Some(operation) = Operation::find(as_known, &segments) else {
         let is_path = METHODS.iter().any(|method| Operation::find(method, &segments).is_some());
         return Err(if is_path { Problem::method() } else { Problem::no_route() });
@@ -70,7 +58,7 @@ pub(super) async fn handle(
     }
     let is_of_node = ["manager", "cluster"].contains(&segments[0]);
     if !is_of_node && !method.is_safe() && app.upstream.is_none() {
-        return Err(Problem::absent(part).at(caller.view.index));
+        return Err(Problem::absent(ENGINE).at(caller.view.index));
     }
     // The manager does not know the name of its node in the cluster.
     let path = match segments[..] {
@@ -93,17 +81,34 @@ pub(super) async fn handle(
     let Raw(body) =
         if method.is_safe() { upload.read_unchecked(app).await? } else { upload.read_permitted(app).await? };
     node_request.body = body;
-    match place {
-        Place::Nowhere(response) => Ok(response.into_response()),
+    let (control, index) = (&caller.view.control, caller.view.index);
+    let node = match place {
+        Place::Nowhere(response) => return Ok(response.into_response()),
         // Without an upstream manager, all nodes give the same response about the analysis.
-        Place::There(node) if is_of_node || app.upstream.is_some() => {
-            match node_request.forward(app, node, caller.view.index).await? {
-                Ok(response) => Ok(response),
-                Err(code) => cluster::failed(caller, code, node.name.as_str()).map(ApiResponse::into_response),
-            }
+        Place::There(node) if is_of_node || app.upstream.is_some() => node,
+        Place::Here | Place::There(_) => {
+            control.node(app.replica().node_id()).ok_or_else(|| Problem::unavailable("the node is starting"))?
         }
-        Place::Here | Place::There(_) => handle_locally(app, node_request).await,
+    };
+    let results = Results::of(&segments).filter(|_| app.upstream.is_some());
+    if method.is_safe() {
+        return match results {
+            Some(results) => scan_results::read(app, &caller.view, (results, node), node_request).await,
+            None => handle_at(app, node, node_request, index).await,
+        };
     }
+    // A test of rules changes nothing.
+    if segments[0] == "logtest" {
+        return handle_at(app, node, node_request, index).await;
+    }
+    // Results that are cleared on one host would come back from another one.
+    let mut nodes = match results {
+        Some(results) => scan_results::other_holders(app, control, (results, node)).await,
+        None => Vec::new(),
+    };
+    nodes.push(node.clone());
+    let report = audit::report(caller, &node_request);
+    manager_change::forward(app, nodes, node_request, report, index).await
 }
 
 /// Returns the segments of a path. Rejects characters that another parser could read differently.

@@ -1,6 +1,5 @@
 //! Routes of the operations that only one node or one upstream manager can handle. All of them require a token.
 
-use std::pin::Pin;
 use std::sync::Arc;
 
 use axum::extract::{Request, State};
@@ -15,19 +14,8 @@ use crate::response::forwardable::Forwardable;
 use crate::response::problem::Problem;
 use crate::routes::openapi::registry::Routes;
 
-/// Part of Wazuh that an operation belongs to.
-#[derive(Clone, Copy)]
-struct Part {
-    name: &'static str,
-    /// Whether a manager without agents can handle the operation.
-    is_of_manager: bool,
-}
-
-const SCANS: Part = Part {
-    name: "a manager with connected agents; agents start their scans by their own configuration",
-    is_of_manager: false,
-};
-const ENGINE: Part = Part { name: "the analysis engine", is_of_manager: true };
+/// Part of Wazuh that the operations of the analysis belong to.
+pub(super) const ENGINE: &str = "the analysis engine";
 
 /// First path segments of the analysis.
 const ANALYSIS: [&str; 11] = [
@@ -44,7 +32,7 @@ const ANALYSIS: [&str; 11] = [
     "syscollector",
 ];
 
-/// Components of which agents start a scan on request.
+/// Components of which agents start a scan on request. muster handles these requests itself.
 const SCANNING: [&str; 2] = ["rootcheck", "syscheck"];
 
 /// Returns the routes.
@@ -71,9 +59,10 @@ pub(crate) fn router() -> Routes {
         .add_forwarded(manager::GetManagerReceiverStatistics);
     for part in ANALYSIS {
         for method in ["GET", "POST", "DELETE", "PUT"] {
-            let whole = if method == "PUT" && SCANNING.contains(&part) { SCANS } else { ENGINE };
-            router = router.add_absent(method, &format!("/{part}"), ENGINE.name, handler(whole));
-            router = router.add_absent(method, &format!("/{part}/{{*rest}}"), ENGINE.name, handler(ENGINE));
+            if method != "PUT" || !SCANNING.contains(&part) {
+                router = router.add_absent(method, &format!("/{part}"), ENGINE, handle_undeclared);
+            }
+            router = router.add_absent(method, &format!("/{part}/{{*rest}}"), ENGINE, handle_undeclared);
         }
     }
     router
@@ -103,16 +92,13 @@ pub(in crate::routes) async fn forward<T>(
     caller: &ReadContext,
     request: Request,
 ) -> Result<Forwardable<T>, Problem> {
-    request::handle(app, caller, request, ENGINE.is_of_manager, ENGINE.name).await.map(Forwardable::forwarded)
+    request::handle(app, caller, request).await.map(Forwardable::forwarded)
 }
 
-type ResponseFuture = Pin<Box<dyn Future<Output = Result<Response, Problem>> + Send>>;
-
-/// Returns a handler for the operations of a part.
-fn handler(
-    part: Part,
-) -> impl Fn(State<Arc<App>>, ReadContext, Request) -> ResponseFuture + Clone + Send + Sync + 'static {
-    move |State(app), caller, request| {
-        Box::pin(async move { request::handle(&app, &caller, request, part.is_of_manager, part.name).await })
-    }
+async fn handle_undeclared(
+    State(app): State<Arc<App>>,
+    caller: ReadContext,
+    request: Request,
+) -> Result<Response, Problem> {
+    request::handle(&app, &caller, request).await
 }

@@ -62,7 +62,7 @@ pub(crate) struct ReplyHead {
 
 /// Complete reply of a node.
 pub(crate) struct NodeReply {
-    head: ReplyHead,
+    pub(super) head: ReplyHead,
     pub(crate) body: Bytes,
 }
 
@@ -87,6 +87,18 @@ pub(crate) fn deadline(config: &ApiConfig) -> Instant {
 }
 
 impl NodeRequest {
+    /// Returns a request without a body. `target` is a path, with or without a query.
+    pub(crate) fn new(method: &str, target: &str, user: &str) -> Self {
+        let (path, query) = target.split_once('?').map_or((target, None), |(path, query)| (path, Some(query)));
+        let (method, path, user) = (method.to_owned(), path.to_owned(), user.to_owned());
+        Self { method, path, query: query.map(str::to_owned), user, ..Self::default() }
+    }
+
+    /// Returns whether the request only reads.
+    pub(crate) fn is_safe(&self) -> bool {
+        [Method::GET, Method::HEAD].iter().any(|safe| *safe == *self.method)
+    }
+
     /// Sends the request to a node, or to this one, and returns the reply.
     ///
     /// # Errors
@@ -122,7 +134,7 @@ impl NodeRequest {
         node: &Node,
         index: LogIndex,
     ) -> Result<Result<Response, ErrorCode>, Problem> {
-        let is_safe = [Method::GET, Method::HEAD].iter().any(|safe| *safe == *self.method);
+        let is_safe = self.is_safe();
         match self.send(app, node.id, deadline(app.config())).await {
             Ok(reply) => Ok(Ok(reply.into_response(index))),
             Err(NodeRpcError::Busy) => Err(Problem::unavailable("too many requests to other nodes in progress")),

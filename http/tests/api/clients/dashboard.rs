@@ -138,7 +138,7 @@ async fn missing_analysis_daemon_gives_empty_results() {
     let scan = item(&server, &server.token, "/syscheck/001/last_scan").await;
     assert_eq!(scan, json!({"start": null, "end": null}));
     assert_eq!(server.send("GET /sca/999").await.error(), 1701);
-    for line in ["PUT /syscheck", "PUT /logtest", "DELETE /syscheck/001", "PUT /rules/files/a.xml"] {
+    for line in ["PUT /logtest", "DELETE /syscheck/001", "PUT /rules/files/a.xml"] {
         let absent = server.send(line).await;
         assert_eq!(
             (absent.status.as_u16(), &absent.json()["type"]),

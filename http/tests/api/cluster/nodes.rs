@@ -138,6 +138,7 @@ async fn node_reports_its_info_and_daemon_status() {
 #[tokio::test]
 async fn node_without_a_lease_reports_stopped_daemons() {
     let server = Server::start().await;
+    let other = server.start_other(config()).await;
     let synced = server.send("GET /cluster/ruleset/synchronization").await;
     assert_like("cluster_ruleset_synchronization", &synced, &[]);
     let valid = server.send("GET /cluster/configuration/validation").await;
@@ -158,6 +159,7 @@ async fn node_without_a_lease_reports_stopped_daemons() {
     let valid = server.send("GET /cluster/configuration/validation").await;
     assert_eq!(valid.items(), [json!({"name": "node01", "status": "OK"})]);
     assert_eq!(valid.failed(), [(3022, vec!["node02".to_owned()])]);
+    other.stop(Duration::from_millis(500)).await;
     server.stop().await;
 }
 

@@ -1,6 +1,9 @@
 //! The upstream manager: permissions of callers, forwarded requests, and errors of the manager.
 
+mod answers;
 mod manager;
+mod restarts;
+mod scan_results;
 
 use std::sync::atomic::Ordering::SeqCst;
 use std::time::{Duration, Instant};
@@ -149,8 +152,6 @@ async fn denied_request_is_not_forwarded() {
         "PUT /logtest",
         "POST /events",
         "PUT /manager/configuration",
-        "GET /manager/configuration",
-        "GET /cluster/node01/configuration/analysis/global",
         "PUT /manager/analysisd/reload",
         "GET /cluster/node02/configuration",
     ] {
@@ -188,7 +189,7 @@ async fn cluster_and_agent_operations_are_not_forwarded() {
     assert_eq!(server.send("GET /syscheck/001").await.failed(), [(3099, vec!["node02".into()])]);
     assert_eq!(server.send("GET /syscheck/002").await.status, 404, "managers still have data of removed agents");
     for line in ["PUT /syscheck", "PUT /rootcheck"] {
-        assert_problem(&server.send(line).await, 501, "/problems/not-implemented");
+        assert_eq!(server.send(line).await.items(), ["001"], "{line}");
     }
     assert_eq!(server.send("GET /rules/x").await.status, 404, "Wazuh has no such path");
     assert_eq!(server.send("PUT /rules").await.status, 405);
@@ -216,8 +217,6 @@ async fn request_for_another_node_goes_to_its_manager() {
     let long = server.send("GET /syscheck/001?long=true").await;
     assert_eq!((long.status.as_u16(), long.text.len()), (200, 9 * PART));
 
-    let reader = server.user_with("reader", &[("allow", &["cluster:read"], &["node:id:*"])]).await;
-    assert_denied(&server.send_as(&reader, "GET /cluster/node02/configuration").await, "it contains secrets");
     other.state.refuses.store(true, SeqCst);
     other.state.forgets.store(true, SeqCst);
     assert_problem(&server.send("GET /cluster/node02/stats").await, 502, "/problems/upstream");

@@ -86,6 +86,7 @@ pub(crate) struct RawAgents {
     pub(crate) seen_interval: DurationValue,
     pub(crate) disconnection_time: DurationValue,
     pub(crate) lost_after: DurationValue,
+    pub(crate) disconnection_alert_time: DurationValue,
     pub(crate) batch_limit: usize,
     pub(crate) commit_within: DurationValue,
     pub(crate) pushes_at_once: usize,
@@ -96,6 +97,7 @@ pub(crate) struct RawAgents {
     pub(crate) drain_within: DurationValue,
     pub(crate) rebalance: bool,
     pub(crate) rebalance_per_second: u32,
+    pub(crate) return_after: DurationValue,
 }
 
 /// Sockets of the analysis daemon.
@@ -199,6 +201,7 @@ impl Default for RawAgents {
             seen_interval: DurationValue(sessions.seen_interval),
             disconnection_time: DurationValue(sessions.disconnection_time),
             lost_after: DurationValue(sessions.lost_after),
+            disconnection_alert_time: DurationValue(sessions.disconnection_alert_time),
             batch_limit: sessions.batch_limit,
             commit_within: DurationValue(sessions.commit_within),
             pushes_at_once: pushes.at_once,
@@ -209,6 +212,7 @@ impl Default for RawAgents {
             drain_within: DurationValue(drain.within),
             rebalance: rebalance.automatic,
             rebalance_per_second: rebalance.per_second,
+            return_after: DurationValue(rebalance.return_after.unwrap_or_default()),
         }
     }
 }

@@ -52,11 +52,15 @@ fn on_the_first_node(cluster: &Cluster, identities: Vec<ClientKeyLine>) -> Fleet
     Fleet::of(identities.into_iter().map(|identity| Member::new(Arc::clone(&config), identity, 0)))
 }
 
-/// Runs `muster cluster wait` with the options of `docs/operations/runbook.md`, and checks that all agents are connected.
-async fn wait_for_agents(cluster: &Cluster) {
+fn password_file(cluster: &Cluster) -> String {
     let file = cluster.server_certificate().with_file_name("password");
     fs::write(&file, PASSWORD).expect("the directory is writable");
-    done(cluster, 0, &["wait", "--password-file", file.to_str().expect("the path is UTF-8")]).await;
+    file.to_str().expect("the path is UTF-8").to_owned()
+}
+
+/// Runs `muster cluster wait` with the options of `docs/operations/runbook.md`, and checks that all agents are connected.
+async fn wait_for_agents(cluster: &Cluster) {
+    done(cluster, 0, &["wait", "--password-file", &password_file(cluster)]).await;
     let connected = members(cluster, "connected_agents").await.expect("the nodes respond");
     assert_eq!(connected.iter().sum::<u64>(), AGENTS as u64, "{connected:?}");
 }
@@ -154,6 +158,33 @@ async fn next_leader_continues_a_rolling_restart() {
     })
     .await;
     cluster.ready().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn agents_return_to_their_nodes_after_a_rolling_restart() {
+    let _lock = MachineLock::shared().await;
+    let settings = Settings::new().with("events.socket", "queue").with("agents.return_after", "2s");
+    let cluster = Cluster::start(PROGRAM, settings.with("agents.rebalance_per_second", 100)).await;
+    cluster.at_newest_level().await;
+    let fleet = Fleet::launch(fleet_config(&cluster, QUICK), enroll(&cluster, "agent", AGENTS).await);
+    distributed(&cluster).await;
+    let places = async || {
+        let response = cluster.any().get("/agents?select=node_name&status=active&q=id!=000").await;
+        let agents = response.map_err(|error| format!("{error:?}"))?.body["data"]["affected_items"].take();
+        Some(agents.clone()).filter(|agents| agents.as_array().map(Vec::len) == Some(AGENTS)).ok_or(agents.to_string())
+    };
+    let before = until("all agents are active", DEADLINE, async || places().await).await;
+    done(&cluster, 0, &["restart", "--password-file", &password_file(&cluster)]).await;
+    until("each agent is on its first node", DEADLINE, async || {
+        places().await.and_then(|now| if now == before { Ok(()) } else { Err(format!("{now}, before: {before}")) })
+    })
+    .await;
+    until("a node has moved agents back", DEADLINE, async || {
+        let has_moved = (0..3).any(|number| cluster.node(number).log().contains("agents moved to other nodes"));
+        if has_moved { Ok(()) } else { Err("no log says so".to_owned()) }
+    })
+    .await;
+    fleet.stop(Duration::from_secs(1)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

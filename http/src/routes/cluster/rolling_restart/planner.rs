@@ -303,7 +303,7 @@ mod tests {
     #[test]
     fn node_stopped_by_another_restart_does_not_block() {
         let mut state = State::with_nodes(&[1, 2]);
-        let order = MaintainNodes { nodes: vec![NodeId::new(2)], step: MaintenanceStep::OrderRestarts };
+        let order = MaintainNodes::new(vec![NodeId::new(2)], MaintenanceStep::OrderRestarts);
         state.apply(Change::MaintainNodes(order));
         state.stop(2, 1);
         assert!(blocking_node(&[NodeId::new(1)], &[1, 2].map(voter), &state.control).is_none());

@@ -1,5 +1,6 @@
 //! A mock of the API of a Wazuh manager.
 
+use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::sync::atomic::Ordering::SeqCst;
@@ -18,7 +19,7 @@ use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use bytes::Bytes;
 use futures_util::stream;
 use muster_http::{TlsIdentity, UpstreamConfig};
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio::sync::Semaphore;
 
 use crate::support::replicas::free_address;
@@ -26,6 +27,12 @@ use crate::support::server::client;
 
 /// Size of one part of a long response, in bytes.
 pub(super) const PART: usize = 64 << 10;
+
+/// Returns the status and the body of a response that a manager of Wazuh 4.14.7 has sent.
+pub(super) fn recorded(name: &str) -> Value {
+    let mut all: BTreeMap<String, Value> = serde_json::from_str(include_str!("recorded.json")).unwrap();
+    all.remove(name).unwrap_or_else(|| panic!("no response was recorded as {name}"))
+}
 
 /// A mock of the manager's API, with TLS and login.
 pub(super) struct Manager {
@@ -38,6 +45,8 @@ pub(super) struct Manager {
 /// Received requests and settings of the mock.
 pub(super) struct ManagerState {
     pub(super) received: Mutex<Vec<ReceivedRequest>>,
+    /// Responses in the form of [`recorded`], by method and path.
+    responses: Mutex<BTreeMap<String, Value>>,
     pub(super) logins: AtomicUsize,
     /// Lifetime in the tokens, in seconds.
     pub(super) life: AtomicUsize,
@@ -64,6 +73,7 @@ impl ManagerState {
     fn new() -> Self {
         Self {
             received: Mutex::default(),
+            responses: Mutex::default(),
             logins: AtomicUsize::new(0),
             life: AtomicUsize::new(900),
             forgets: AtomicBool::new(false),
@@ -113,6 +123,10 @@ async fn response(State(state): State<Arc<ManagerState>>, request: Request) -> R
     if !is_known || state.forgets.load(SeqCst) {
         return (StatusCode::UNAUTHORIZED, "{}").into_response();
     }
+    if let Some(response) = state.responses.lock().unwrap().get(&format!("{} {}", parts.method, parts.uri.path())) {
+        let status = StatusCode::from_u16(response["status"].as_u64().unwrap().try_into().unwrap()).unwrap();
+        return (status, [(header::CONTENT_TYPE, "application/json")], response["body"].to_string()).into_response();
+    }
     match parts.uri.path() {
         "/rules" => ([(header::CONTENT_TYPE, "application/json")], "{\n   \"data\": {}\n}").into_response(),
         "/rules/files/long.xml" => long(&state),
@@ -145,6 +159,16 @@ impl Manager {
         tokio::spawn(server.serve(service));
         let address = handle.listening().await.unwrap();
         Self { address, certificate_pem: identity.certificate_pem, state, handle }
+    }
+
+    /// Sets the response to all requests with this method and path.
+    pub(super) fn responds(&self, line: &str, response: Value) {
+        self.state.responses.lock().unwrap().insert(line.to_owned(), response);
+    }
+
+    /// Returns the number of received requests that begin with this text.
+    pub(super) fn count(&self, start: &str) -> usize {
+        self.state.received.lock().unwrap().iter().filter(|received| received.line.starts_with(start)).count()
     }
 
     pub(super) fn config(&self) -> UpstreamConfig {

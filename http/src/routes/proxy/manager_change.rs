@@ -1,0 +1,76 @@
+//! Forwards a change to upstream managers, and records it in the audit log.
+
+use std::sync::Arc;
+
+use axum::response::Response;
+use muster_control::{AuditReport, LogIndex, Node};
+
+use super::local::handle_at;
+use super::reply_memory::buffered;
+use crate::app::App;
+use crate::response::error_code::ErrorCode;
+use crate::response::problem::Problem;
+use crate::routes::relay::audit;
+use crate::routes::relay::manager_request::{ManagerError, ManagerReply};
+use crate::routes::relay::node_request::NodeRequest;
+use crate::upstream::{Unmodified, UpstreamRequestError};
+
+/// Sends the request to the managers of all these nodes, one after the other. Returns the response of the first one that
+/// fails, or that of the last one.
+///
+/// # Errors
+/// If a node or its manager does not respond.
+///
+/// # Cancel safety
+/// The requests and their records are completed also if the client disconnects.
+pub(super) async fn forward(
+    app: &Arc<App>,
+    nodes: Vec<Node>,
+    request: NodeRequest,
+    report: AuditReport,
+    index: LogIndex,
+) -> Result<Response, Problem> {
+    let app = Arc::clone(app);
+    let task = tokio::spawn(async move {
+        let (mut result, mut has_failed) = (Err(Problem::no_route()), false);
+        for node in &nodes {
+            let (response, error) = send(&app, node, request.clone(), index).await;
+            // A node without a manager refuses the change itself.
+            let is_own = |response: &Response| {
+                response.status().is_success() && response.extensions().get::<Unmodified>().is_none()
+            };
+            if !response.as_ref().is_ok_and(is_own) {
+                app.audit.record(audit::with_outcome(report.clone(), node, error.as_ref())).await;
+            }
+            if !has_failed {
+                (result, has_failed) = (response, error.is_some());
+            }
+        }
+        result
+    });
+    task.await.unwrap_or_else(|error| Err(Problem::internal(&error)))
+}
+
+/// Returns the response, and the reason if the change was not made.
+async fn send(
+    app: &Arc<App>,
+    node: &Node,
+    request: NodeRequest,
+    index: LogIndex,
+) -> (Result<Response, Problem>, Option<ManagerError>) {
+    let read = match handle_at(app, node, request, index).await {
+        Ok(response) => buffered(response).await.map_err(|_| UpstreamRequestError::OutcomeUnknown.into()),
+        Err(problem) => Err(problem),
+    };
+    match read {
+        Ok((parts, body)) => {
+            let error = ManagerReply::parse(parts.status.as_u16(), true, &body).err();
+            (Ok(Response::from_parts(parts, body.into())), error)
+        }
+        Err(problem) => {
+            let code = if problem.is_outcome_unknown() { ErrorCode::TimedOut } else { ErrorCode::ManagerFailed };
+            let error = ManagerError::new(code, problem.detail());
+            (Err(problem), Some(error))
+        }
+    }
+}

@@ -1,0 +1,77 @@
+//! Scan results of an agent that has moved to another host.
+
+use std::io;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+use muster_control::AgentId;
+use muster_http::{ApiConfig, ScanDatabase, StoredScan};
+
+use super::manager::{Manager, recorded};
+use crate::support::server::{Server, config};
+
+#[derive(Debug, Default)]
+struct Database(Mutex<StoredScan>);
+
+impl ScanDatabase for Database {
+    fn stored<'a>(&'a self, _: AgentId, _: &'a str) -> BoxFuture<'a, io::Result<StoredScan>> {
+        Box::pin(async { Ok(*self.0.lock().unwrap()) })
+    }
+}
+
+struct Host {
+    manager: Manager,
+    database: Arc<Database>,
+}
+
+impl Host {
+    async fn start() -> Self {
+        let manager = Manager::start().await;
+        manager.responds("GET /syscheck/001", recorded("files"));
+        manager.responds("DELETE /syscheck/001", recorded("files not cleared"));
+        Self { manager, database: Arc::default() }
+    }
+
+    fn config(&self) -> ApiConfig {
+        ApiConfig { upstream: Some(self.manager.config()), scans: Some(self.database.clone()), ..config() }
+    }
+
+    fn has(&self, rows: u64, complete_at: Option<u64>) {
+        *self.database.0.lock().unwrap() = StoredScan { rows, complete_at };
+    }
+}
+
+#[tokio::test]
+async fn reader_gets_the_newest_complete_results_or_a_notice() {
+    let (new, previous) = (Host::start().await, Host::start().await);
+    let server = Server::start_with(new.config()).await;
+    let other = server.start_other(previous.config()).await;
+    server.silent("agent1", 1).await;
+    let asked = || [&new, &previous].map(|host| host.manager.state.lines().len());
+    let files = recorded("files")["body"].take();
+
+    new.has(2, None);
+    previous.has(20, Some(1_800_000_000));
+    let earlier = server.send("GET /syscheck/001").await.json();
+    assert_eq!((asked(), &earlier["data"], earlier["error"].as_u64()), ([0, 1], &files["data"], Some(0)));
+    let warning = earlier["warnings"][0].as_str().unwrap();
+    assert!(warning.contains("from node02, where they were complete at 2027-01-15T08:00:00"), "{warning}");
+
+    previous.has(20, None);
+    let incomplete = server.send("GET /syscheck/001").await;
+    assert_eq!((asked(), incomplete.error(), incomplete.failed()), ([0, 1], 2, vec![(3096, vec!["001".to_owned()])]));
+
+    previous.has(20, Some(1_800_000_000));
+    previous.manager.responds("GET /syscheck/001", recorded("analysisd was killed"));
+    let of_owner = server.send("GET /syscheck/001").await;
+    assert_eq!((asked(), of_owner.failed()), ([1, 1], vec![(3096, vec!["001".to_owned()])]));
+
+    new.has(19, Some(1_800_000_100));
+    assert_eq!((server.send("GET /syscheck/001").await.json(), asked()), (files, [1, 0]));
+
+    assert_eq!(server.send("DELETE /syscheck/001").await.failed(), [(1760, vec!["001".to_owned()])]);
+    assert_eq!(asked(), [1, 1], "each host with results gets the request, also after an error");
+    other.stop(Duration::from_millis(500)).await;
+    server.stop().await;
+}
