@@ -3,7 +3,7 @@
 //!
 //! A YAML library would drop the comments. So this module edits lines, and refuses a section that is written in one.
 
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener};
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 
@@ -12,6 +12,12 @@ use super::settings::duration;
 use super::text_lines::TextLines;
 use super::{Settings, SetupError};
 use crate::home::Home;
+
+/// Default of `intervals.request_timeout` and of `upstream.timeout`, in seconds.
+const DEFAULT_TIMEOUT: u32 = 10;
+
+/// Time after which a node ends a response of the manager, in seconds.
+const LONGEST_RESPONSE: u32 = 600;
 
 /// The content of `api/configuration/api.yaml`.
 #[derive(Clone, Debug)]
@@ -41,7 +47,7 @@ impl ApiYaml {
 
     fn parse(bytes: &[u8], path: PathBuf) -> Result<Self, SetupError> {
         let file = Self { path, lines: TextLines::new(bytes) };
-        let is_flow = |line: &str| ["{", "https:", "access:"].iter().any(|start| line.starts_with(start));
+        let is_flow = |line: &str| ["{", "https:", "access:", "intervals:"].iter().any(|start| line.starts_with(start));
         if let Some(line) = file.code().iter().position(|line| is_flow(line) && line.contains('{')) {
             let reason = format!("line {}: write each key on a line of its own, without {{ }}", line + 1);
             return Err(SetupError::content(&file.path, reason));
@@ -78,7 +84,12 @@ impl ApiYaml {
     pub fn translate(&self, has_moved: bool, settings: &mut Settings) -> Result<(), SetupError> {
         if !has_moved {
             let port = self.port()?;
-            let listen = self.addresses()?.into_iter().map(|ip| SocketAddr::new(ip, port).to_string());
+            let mut addresses = self.addresses()?;
+            // Wazuh starts without this address on a host without IPv6, but a node does not.
+            if addresses.len() > 1 && TcpListener::bind((Ipv6Addr::UNSPECIFIED, 0)).is_err() {
+                addresses.retain(|address| *address != Ipv6Addr::UNSPECIFIED);
+            }
+            let listen = addresses.into_iter().map(|ip| SocketAddr::new(ip, port).to_string());
             settings.set_explicit("api", "listen", listen.collect::<Vec<_>>());
         }
         let (certificate, key) = self.certificate();
@@ -95,6 +106,16 @@ impl ApiYaml {
         }
         if let Some(bytes) = number(&["max_upload_size"]) {
             settings.set("api", "max_body", format!("{bytes}B"));
+        }
+        // The value may have a fraction.
+        let timeout =
+            self.value(&["intervals", "request_timeout"]).and_then(|value| value.split('.').next()?.parse().ok());
+        if let Some(seconds) = timeout.filter(|seconds: &u32| *seconds > DEFAULT_TIMEOUT) {
+            settings.set("upstream", "timeout", format!("{}s", seconds.min(LONGEST_RESPONSE)));
+            if seconds > LONGEST_RESPONSE {
+                let instead = format!("a node waits at most {LONGEST_RESPONSE} s for its manager");
+                settings.unsupported(&format!("intervals.request_timeout = {seconds} in api.yaml"), &instead);
+            }
         }
         for (keys, is_on, instead) in [
             (["https", "enabled"], false, "clients have to use HTTPS"),
@@ -126,16 +147,21 @@ impl ApiYaml {
         Some(file.lines.bytes()).filter(|bytes| *bytes != self.lines.bytes())
     }
 
-    /// Returns the addresses of the API. A node cannot listen on both `0.0.0.0` and `::`.
+    /// Returns the addresses of the API, without those that `0.0.0.0` or `::` includes.
     fn addresses(&self) -> Result<Vec<IpAddr>, SetupError> {
-        let any = IpAddr::from(Ipv4Addr::UNSPECIFIED);
         let address = |host: &String| match host.as_str() {
             "localhost" => Ok(Ipv4Addr::LOCALHOST.into()),
             _ => host.parse().map_err(|_| SetupError::content(&self.path, format!("host {host:?} is no IP address"))),
         };
         let hosts = self.entry(&["host"]).map(|host| host.values).unwrap_or_default();
         let addresses: Vec<IpAddr> = hosts.iter().map(address).collect::<Result<_, _>>()?;
-        Ok(if addresses.is_empty() || addresses.contains(&any) { vec![any] } else { addresses })
+        if addresses.is_empty() {
+            return Ok(vec![Ipv4Addr::UNSPECIFIED.into(), Ipv6Addr::UNSPECIFIED.into()]);
+        }
+        let is_included = |one: &IpAddr| {
+            !one.is_unspecified() && addresses.iter().any(|any| any.is_unspecified() && any.is_ipv4() == one.is_ipv4())
+        };
+        Ok(addresses.iter().copied().filter(|one| !is_included(one)).collect())
     }
 
     /// Replaces a key, or adds it at the top level.
@@ -143,7 +169,13 @@ impl ApiYaml {
         let line = format!("{}: {value}", keys[keys.len() - 1]);
         match self.entry(keys) {
             Some(entry) => self.lines.replace(entry.lines, &format!("{}{line}", " ".repeat(entry.indentation))),
-            None => self.lines.push(&format!("{}{line}", " ".repeat(self.top_indentation()))),
+            None => {
+                let line = format!("{}{line}", " ".repeat(self.top_indentation()));
+                match self.lines.texts().iter().position(|text| is_marker(text, "...")) {
+                    Some(end) => self.lines.insert(end, &line),
+                    None => self.lines.push(&line),
+                }
+            }
         }
     }
 
@@ -158,7 +190,7 @@ impl ApiYaml {
     /// Returns the lines without comments.
     fn code(&self) -> Vec<String> {
         let code = |line: &str| {
-            let is_comment = line.trim_start().starts_with('#') || line == "---";
+            let is_comment = line.trim_start().starts_with('#') || is_marker(line, "---") || is_marker(line, "...");
             if is_comment { "" } else { line.split(" #").next().unwrap_or_default().trim_end() }.to_owned()
         };
         self.lines.texts().iter().map(|line| code(line)).collect()
@@ -188,6 +220,11 @@ impl ApiYaml {
         }
         found
     }
+}
+
+/// Returns whether a line is this marker for the start or the end of the document.
+fn is_marker(line: &str, marker: &str) -> bool {
+    line.split(" #").next().is_some_and(|code| code.trim_end() == marker)
 }
 
 fn indentation(line: &str) -> usize {
@@ -227,6 +264,7 @@ access:
         for (text, expected) in [
             ("# port: 1", "# port: 1\nhost: ['127.0.0.1']\nport: 55001\n".to_owned()),
             ("\u{feff} port: 1\r\n", "\u{feff} port: 55001\r\n host: ['127.0.0.1']\r\n".to_owned()),
+            ("---\nhost: ['0.0.0.0']\n...\n", "---\nhost: ['127.0.0.1']\nport: 55001\n...\n".to_owned()),
             (CUSTOM, format!("{moved}access:\n  max_request_per_minute: 900\n")),
         ] {
             assert_eq!(String::from_utf8(parse(text).unwrap().correct(55001).unwrap()).unwrap(), expected);
@@ -246,6 +284,28 @@ access:
         ];
         assert_eq!(settings.lines(), expected);
         assert!(settings.notes[0].contains("https.use_ca = yes"), "{:?}", settings.notes);
+    }
+
+    #[test]
+    fn both_address_families_stay() {
+        let addresses = |text: &str| format!("{:?}", parse(text).unwrap().addresses().unwrap());
+        for text in ["", "host: ['0.0.0.0', '::']", "host: ['0.0.0.0', '192.0.2.1', '::1', '::']"] {
+            assert_eq!(addresses(text), "[0.0.0.0, ::]", "{text}");
+        }
+        assert_eq!(addresses("host: ['0.0.0.0']"), "[0.0.0.0]");
+    }
+
+    #[test]
+    fn longer_timeout_becomes_that_of_the_upstream() {
+        for (seconds, expected, notes) in [("120", "120s", 0), ("30.5", "30s", 0), ("3600", "600s", 1)] {
+            let mut settings = Settings::default();
+            parse(&format!("intervals:\n  request_timeout: {seconds}\n"))
+                .unwrap()
+                .translate(true, &mut settings)
+                .unwrap();
+            assert!(settings.lines().contains(&format!("upstream.timeout = \"{expected}\"")), "{:?}", settings.lines());
+            assert_eq!(settings.notes.len(), notes);
+        }
     }
 
     #[test]

@@ -58,6 +58,12 @@ RemoveIPC=false
         Some(Self { root: root.to_owned(), text, owner: format!("{user} {group}") })
     }
 
+    /// Lets the node open ports below 1024.
+    pub fn allow_privileged_ports(&mut self) {
+        self.text += "# The node listens on a port below 1024.\n";
+        self.text += "CapabilityBoundingSet=CAP_NET_BIND_SERVICE\nAmbientCapabilities=CAP_NET_BIND_SERVICE\n";
+    }
+
     /// Plans the drop-in, and the same user in the rule for logrotate.
     ///
     /// # Errors
@@ -119,6 +125,9 @@ mod tests {
         let [text, rotation] = [0, 1].map(|at| String::from_utf8(plan.files[at].after.clone().unwrap()).unwrap());
         assert!(rotation.contains("\n    su 54321 54322\n"), "{rotation}");
         let expected = "User=54321\nGroup=54322\nReadWritePaths=\"/opt/my wazuh/queue\" \"/opt/my wazuh/etc\" /data\n";
-        assert!(text.contains(expected), "{text}");
+        assert!(text.contains(expected) && !text.contains("Capabilit"), "{text}");
+        let mut privileged = drop_in(CONFIG).unwrap();
+        privileged.allow_privileged_ports();
+        assert!(privileged.text.ends_with("\nAmbientCapabilities=CAP_NET_BIND_SERVICE\n"), "{}", privileged.text);
     }
 }

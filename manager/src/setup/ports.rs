@@ -27,6 +27,11 @@ impl Ports {
         if is_udp { self.udp == Some(port) } else { self.tcp.contains(&port) }
     }
 
+    /// Returns a port of muster that only a privileged process may open.
+    pub fn privileged(&self) -> Option<u16> {
+        self.tcp.iter().copied().chain(self.udp).find(|port| (1..1024).contains(port))
+    }
+
     /// Returns whether muster uses a port, or whether it was chosen before.
     pub fn is_taken(&self, port: u16) -> bool {
         self.taken.contains(&port)

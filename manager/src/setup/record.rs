@@ -205,7 +205,8 @@ impl Record {
     /// Returns the present content without the changes of the setup. `None` if the user has edited the same lines.
     fn without_setup(&self, saved: &SavedFile, present: Option<&[u8]>) -> Result<Option<Vec<u8>>, SetupError> {
         let (before, after) = (self.read_copy(saved, "before")?, self.read_copy(saved, "after")?);
-        Ok(merge(&after, present.unwrap_or(&after), &before))
+        let present = present.unwrap_or(&after);
+        Ok(merge(&after, present, &before).or_else(|| merge(&after, &with_version_of(&after, present)?, &before)))
     }
 
     fn read_copy(&self, saved: &SavedFile, kind: &str) -> Result<Vec<u8>, SetupError> {
@@ -216,4 +217,13 @@ impl Record {
     fn copy(&self, saved: &SavedFile, kind: &str) -> PathBuf {
         self.directory.join(format!("{}.{kind}", saved.name))
     }
+}
+
+/// Returns `present` with the `manager_version` that the setup has written. Each upgrade of the manager changes this line,
+/// and that must not prevent the undo.
+fn with_version_of(written: &[u8], present: &[u8]) -> Option<Vec<u8>> {
+    let is_version = |line: &&[u8]| line.trim_ascii_start().starts_with(b"manager_version");
+    let version = written.split_inclusive(|byte| *byte == b'\n').find(is_version)?;
+    let lines = present.split_inclusive(|byte| *byte == b'\n');
+    Some(lines.flat_map(|line| if is_version(&line) { version } else { line }).copied().collect())
 }

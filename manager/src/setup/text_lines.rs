@@ -37,6 +37,11 @@ impl TextLines {
         self.lines.splice(range, [format!("{line}{}", self.line_end).into_bytes()]);
     }
 
+    /// Adds a line before another one.
+    pub(super) fn insert(&mut self, before: usize, line: &str) {
+        self.replace(before..before, line);
+    }
+
     /// Adds a last line.
     pub(super) fn push(&mut self, line: &str) {
         if let Some(last) = self.lines.last_mut().filter(|last| !last.ends_with(b"\n")) {

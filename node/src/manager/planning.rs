@@ -76,7 +76,14 @@ pub(super) fn plan(host: &mut Host) -> anyhow::Result<Setup> {
 
     // `ossec.conf` is the last file. If the setup is interrupted, the next run still finds the settings of the manager.
     plan.write(&host.path, file.into_bytes(), account.readable())?;
-    let drop_in = DropIn::new(&host.path, &home, &host.config.node.data_dir, &account);
+    let mut drop_in = DropIn::new(&host.path, &home, &host.config.node.data_dir, &account);
+    match (ports.privileged(), &mut drop_in) {
+        (Some(_), Some(drop_in)) => drop_in.allow_privileged_ports(),
+        (Some(port), None) => plan.notes.push(format!(
+            "the node does not run as root, so it needs the capability CAP_NET_BIND_SERVICE to open port {port}"
+        )),
+        (None, _) => {}
+    }
     drop_in.iter().try_for_each(|drop_in| drop_in.plan(&mut plan))?;
     let (content, _) = conf.correct(host.identity(), ports)?;
     let contents = [(api.path(), api.correct(port)), (options.path(), options.correct()), (conf.path(), Some(content))];

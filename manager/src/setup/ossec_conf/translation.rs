@@ -46,8 +46,8 @@ pub(super) fn translate(file: &XmlFile, home: &Home, settings: &mut Settings) ->
         }
     }
     settings.set("agents", "disconnection_time", duration(disconnection_time(file)?));
-    if global_seconds(file, "agents_disconnection_alert_time")?.is_some_and(|seconds| seconds > 0) {
-        settings.unsupported("<agents_disconnection_alert_time>", "the alert comes when an agent becomes disconnected");
+    if let Some(seconds) = global_seconds(file, "agents_disconnection_alert_time")?.filter(|seconds| *seconds > 0) {
+        settings.set("agents", "disconnection_alert_time", duration(seconds));
     }
     let helper = cluster.as_ref().and_then(|cluster| option(cluster, "haproxy_helper"));
     if helper.is_some_and(|helper| value(helper, "haproxy_disabled") != Some("yes")) {

@@ -72,6 +72,14 @@ fn edit_of_the_same_line_needs_force_and_is_saved() {
 }
 
 #[test]
+fn newer_version_of_the_manager_does_not_prevent_the_undo() {
+    let host = Host::new();
+    host.set_up("file", "a B manager_version=7 c d e");
+    host.edit("file", "a B manager_version=8 c D e");
+    assert_eq!(host.undo(false).unwrap(), lines("a b c D e"));
+}
+
+#[test]
 fn invalid_merge_is_refused() {
     let host = Host::new();
     host.edit("file", "a B c D e");
