@@ -3,6 +3,7 @@
 
 mod alerts;
 mod hosts;
+mod manager_api;
 mod responses;
 mod ruleset;
 mod scans;
@@ -34,7 +35,16 @@ pub(crate) const OF_MUSTER: &[Check] = &[
     ("a pushed decoder and rule fire on all hosts", ruleset::push),
     ("a refused rule is on no host", ruleset::refusal),
     ("PUT /agents/restart is confirmed", responses::restart),
+    ("PUT /syscheck and PUT /rootcheck start a scan", manager_api::scan_on_request),
+    ("the API has the state and the log of a manager", manager_api::status_and_log),
+    ("a broken ossec.conf restarts nothing", manager_api::broken_configuration),
     ("muster manager check passes", hosts::manager_check),
+];
+
+/// Checks that restart all nodes, or move agents.
+pub(crate) const OF_ALL_NODES: &[Check] = &[
+    ("a new ossec.conf takes effect through the API", manager_api::new_configuration),
+    ("no scan result shrinks without a notice", scans::results_after_moves),
 ];
 
 /// Checks of muster that need only one host.

@@ -144,7 +144,7 @@ impl Installation {
 
     /// Adds a line to a file.
     pub(crate) fn append(&self, file: &str, line: &str) -> Result<()> {
-        let mut file = OpenOptions::new().append(true).open(self.home.join(file))?;
+        let mut file = OpenOptions::new().create(true).append(true).open(self.home.join(file))?;
         Ok(file.write_all(format!("{line}\n").as_bytes())?)
     }
 

@@ -13,6 +13,7 @@ mod machine;
 mod manager;
 mod migration;
 mod node;
+mod operations;
 mod report;
 mod router;
 mod rule;
@@ -23,7 +24,7 @@ mod wait;
 use anyhow::{Result, ensure};
 
 use crate::agent::Agent;
-use crate::checks::{AFTER_RETURN, COMMON, OF_MUSTER, OF_ONE_NODE};
+use crate::checks::{AFTER_RETURN, COMMON, OF_ALL_NODES, OF_MUSTER, OF_ONE_NODE};
 use crate::report::{Check, Report};
 use crate::site::{Server, Site};
 
@@ -57,6 +58,37 @@ fn three_hosts_work_before_and_after_a_kill() -> Result<()> {
             {
                 report.run("3 hosts", &mut site, AFTER_RETURN);
             }
+        }
+    }
+    report.finish()
+}
+
+#[test]
+#[ignore = "needs Wazuh: make real-wazuh"]
+fn three_hosts_restart_and_move_agents() -> Result<()> {
+    let mut report = Report::default();
+    if is_any_selected(OF_ALL_NODES)
+        && let Some(mut site) = start(&mut report, "3 hosts", Server::Muster, 3, Agent::start)?
+    {
+        report.run("3 hosts", &mut site, OF_ALL_NODES);
+    }
+    report.finish()
+}
+
+#[test]
+#[ignore = "needs Wazuh: make real-wazuh"]
+fn operations_have_the_results_of_wazuh() -> Result<()> {
+    const SEND: &str = "each operation of the API gets a response";
+    const COMPARE: &str = "the reference lists each difference from Wazuh";
+    let (mut report, mut of_wazuh) = (Report::default(), None);
+    if !inputs::is_selected(COMPARE) {
+        return report.finish();
+    }
+    for (column, server) in [("remoted", Server::Remoted), ("muster", Server::Muster)] {
+        let Some(mut site) = start(&mut report, column, server, 1, Agent::start)? else { break };
+        let Some(results) = report.step(column, SEND, &mut site, operations::send_all) else { break };
+        if let Some(of_wazuh) = of_wazuh.replace(results.clone()) {
+            report.step(column, COMPARE, &mut site, |_| operations::compare(&of_wazuh, &results));
         }
     }
     report.finish()

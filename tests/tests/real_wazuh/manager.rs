@@ -25,6 +25,8 @@ pub(crate) const ENROLLMENT_PASSWORD: &str = "probe-enrollment";
 /// Group of the first agent.
 pub(crate) const GROUP: &str = "web";
 
+const EMPTY_AGENT_CONF: &str = "<agent_config>\n</agent_config>\n";
+
 /// The part of a manager in a Wazuh cluster, before muster.
 #[derive(Clone, Copy)]
 pub(crate) enum Role {
@@ -66,6 +68,7 @@ impl Manager {
         host.write("etc/authd.pass", "root", "640", &format!("{ENROLLMENT_PASSWORD}\n"))?;
         host.write("api/configuration/api.yaml", "root", "660", "# The defaults apply.\n")?;
         host.write("queue/agents-timestamp", "root", "600", "")?;
+        host.write("etc/shared/agent-template.conf", "wazuh", "660", EMPTY_AGENT_CONF)?;
         let manager = Self { router: Subscriber::start(&host.home), host };
         manager.create_group("default")?;
         if !matches!(role, Role::Worker(_)) {
@@ -78,7 +81,7 @@ impl Manager {
 
     fn create_group(&self, name: &str) -> Result<()> {
         self.host.create_folder(&format!("etc/shared/{name}"), "wazuh", "770")?;
-        self.host.write(&format!("etc/shared/{name}/agent.conf"), "wazuh", "660", "<agent_config>\n</agent_config>\n")
+        self.host.write(&format!("etc/shared/{name}/agent.conf"), "wazuh", "660", EMPTY_AGENT_CONF)
     }
 
     /// Runs `wazuh-control` with `start` or `restart`, and waits until the manager analyses events.

@@ -90,6 +90,12 @@ impl Node<'_> {
         self.0.path("../../passwords.toml")
     }
 
+    /// Returns the password of the user `wazuh`.
+    pub(crate) fn password(self) -> Result<String> {
+        let passwords: toml::Table = fs::read_to_string(self.passwords())?.parse()?;
+        Ok(passwords.get("wazuh").and_then(toml::Value::as_str).context("wazuh has no password")?.to_owned())
+    }
+
     /// Logs in at this node, and runs a command that uses the API.
     pub(crate) fn command(self, arguments: &[&str]) -> Result<String> {
         let (address, ca) = (self.0.address().to_string(), self.0.path(API_CERTIFICATE));
@@ -99,8 +105,7 @@ impl Node<'_> {
 
     /// Sends a request to the API, and returns the body of the response. `options` are those of curl.
     pub(crate) fn try_request(self, method: &str, path: &str, options: &[&str]) -> Result<Value> {
-        let passwords: toml::Table = fs::read_to_string(self.passwords())?.parse()?;
-        let password = passwords.get("wazuh").and_then(toml::Value::as_str).context("wazuh has no password")?;
+        let password = self.password()?;
         let login = self.curl("POST", "/security/user/authenticate", &["--user", &format!("wazuh:{password}")])?;
         let token = login["data"]["token"].as_str().with_context(|| format!("no login: {login}"))?;
         self.curl(method, path, &[&["--oauth2-bearer", token], options].concat())

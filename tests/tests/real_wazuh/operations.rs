@@ -1,0 +1,199 @@
+//! Sends each operation of the Wazuh API to a manager, and to muster beside one, and compares the responses.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use anyhow::{Context, Result, ensure};
+use serde_json::Value;
+
+use crate::manager::Manager;
+use crate::report::note;
+use crate::site::{Server, Site};
+use crate::wait::until;
+
+/// One request for each operation that is no read, in an order in which they work. A tab precedes the body.
+const CHANGES: &str = include_str!("files/changes.tsv");
+
+/// The page that has to list each operation whose response differs.
+const REFERENCE: &str = include_str!("../../../docs/reference/wazuh-api-comparison.md");
+
+/// Prints the operations in the specification that the manager has installed.
+const LIST_OPERATIONS: &str = "
+import api, yaml
+for path, methods in yaml.safe_load(open(api.__path__[0] + '/spec/spec.yaml'))['paths'].items():
+    for method in methods:
+        print(method.upper(), path)
+";
+
+/// Parts of the paths of reads, and what replaces them.
+const VARIABLES: [(&str, &str); 12] = [
+    ("{agent_id}", "001"),
+    ("{node_id}", "manager-1"),
+    ("{group_id}", "web"),
+    ("{file_name}", "agent.conf"),
+    ("{requirement}", "pci_dss"),
+    ("{policy_id}", "probe"),
+    ("config/{component}/{configuration}", "config/agent/client"),
+    ("configuration/{component}/{configuration}", "configuration/analysis/global"),
+    ("{component}", "logcollector"),
+    ("lists/files/{filename}", "lists/files/audit-keys"),
+    ("rules/files/{filename}", "rules/files/probe.xml"),
+    ("decoders/files/{filename}", "decoders/files/probe.xml"),
+];
+
+/// What a program can rely on in a response.
+#[derive(Clone, Debug)]
+pub(crate) struct Shape {
+    /// The status, the field `error`, and the codes of the failed items.
+    result: String,
+    /// Paths of all fields.
+    fields: BTreeSet<String>,
+}
+
+/// Shapes by operation.
+pub(crate) type Shapes = BTreeMap<String, Shape>;
+
+/// Sends all reads, and then all changes.
+pub(crate) fn send_all(site: &mut Site) -> Result<Shapes> {
+    let (manager, agent) = (&site.managers[0], &site.agents[0]);
+    let python = manager.host.path("framework/python/bin/python3");
+    let operations = manager.host.machine()?.run(python, &["-c", LIST_OPERATIONS])?;
+    let mut client = Client::new(site)?;
+    for path in ["/syscheck/001", "/sca/001/checks/probe", "/syscollector/001/os", "/syscollector/001/netaddr"] {
+        until(&format!("results in {path}"), || {
+            let (_, body) = client.send(&format!("GET {path}"), "")?;
+            ensure!(body["data"]["total_affected_items"].as_u64() > Some(0), "{body}");
+            Ok(())
+        })?;
+    }
+    let mut shapes = Shapes::new();
+    for operation in operations.lines().filter(|operation| operation.starts_with("GET ")) {
+        let line = VARIABLES.iter().fold(operation.to_owned(), |line, (from, to)| line.replace(from, to));
+        shapes.insert(operation.to_owned(), Shape::of(&client.send(&line, "")?));
+    }
+    for change in CHANGES.lines() {
+        let (line, body) = change.split_once('\t').unwrap_or((change, ""));
+        let candidates = operations.lines().filter(|operation| is_instance(line, operation));
+        let operation =
+            candidates.min_by_key(|it| it.matches('{').count()).with_context(|| format!("unknown: {line}"))?;
+        let connections = || agent.host.read("logs/ossec.log").matches("(4102)").count();
+        let before = (connections(), manager.host.pid("wazuh-analysisd")?);
+        let response = client.send(line, &body.replace("{ossec.conf}", &manager.host.read("etc/ossec.conf")))?;
+        shapes.insert(operation.to_owned(), Shape::of(&response));
+        if response.1["error"] != 0 || !(line.ends_with("/restart") || line.ends_with("/reconnect")) {
+            continue;
+        }
+        until(&format!("the effect of {line}"), || {
+            if line.starts_with("PUT /agents") {
+                ensure!(connections() > before.0, "the agent has not connected again");
+                return manager.until_status(agent, "active");
+            }
+            ensure!(manager.host.pid("wazuh-analysisd")? != before.1, "analysisd has not restarted");
+            if site.server == Server::Muster {
+                site.node().command(&["cluster", "wait"])?;
+            }
+            let (status, body) = client.send("GET /manager/stats/analysisd", "")?;
+            ensure!(status == 200, "{body}");
+            Ok(())
+        })?;
+    }
+    let missing: Vec<_> = operations.lines().filter(|operation| !shapes.contains_key(*operation)).collect();
+    ensure!(missing.is_empty(), "files/changes.tsv has no request for {missing:?}");
+    Ok(shapes)
+}
+
+/// Fails if the reference lacks an operation whose result differs, or whose response lacks a field of Wazuh.
+pub(crate) fn compare(of_wazuh: &Shapes, of_muster: &Shapes) -> Result<()> {
+    let (mut listed, mut unlisted) = (0, Vec::new());
+    for ((operation, wazuh), muster) in of_wazuh.iter().zip(of_muster.values()) {
+        let missing: Vec<_> = wazuh.fields.difference(&muster.fields).collect();
+        if wazuh.result == muster.result && missing.is_empty() {
+            continue;
+        }
+        if REFERENCE.contains(&format!("`{operation}`")) {
+            listed += 1;
+        } else {
+            unlisted.push(format!("{operation}: {} became {}, missing: {missing:?}", wazuh.result, muster.result));
+        }
+    }
+    note(&format!("{} operations compared: {listed} differ as the reference says", of_wazuh.len()));
+    ensure!(unlisted.is_empty(), "the reference does not list these differences:\n{}", unlisted.join("\n"));
+    Ok(())
+}
+
+/// Returns whether a request belongs to an operation, whose path may have variables.
+fn is_instance(line: &str, operation: &str) -> bool {
+    let segments: Vec<_> = line.split('?').next().unwrap_or_default().split('/').collect();
+    let patterns: Vec<_> = operation.split('/').collect();
+    segments.len() == patterns.len()
+        && segments.iter().zip(patterns).all(|(segment, pattern)| *segment == pattern || pattern.starts_with('{'))
+}
+
+impl Shape {
+    fn of((status, body): &(u16, Value)) -> Self {
+        let failures = body["data"]["failed_items"].as_array().into_iter().flatten();
+        let codes: Vec<_> = failures.filter_map(|failure| failure["error"]["code"].as_u64()).collect();
+        let mut fields = BTreeSet::new();
+        add_fields(body, "", &mut fields);
+        Self { result: format!("{status} with error {} {codes:?}", body["error"]), fields }
+    }
+}
+
+fn add_fields(value: &Value, path: &str, fields: &mut BTreeSet<String>) {
+    match value {
+        Value::Array(items) => items.iter().for_each(|item| add_fields(item, path, fields)),
+        Value::Object(object) => {
+            for (name, value) in object {
+                let path = format!("{path}.{name}");
+                add_fields(value, &path, fields);
+                fields.insert(path);
+            }
+        }
+        _ => {}
+    }
+}
+
+/// A client on the host of the manager, for whichever program serves its port 55000.
+struct Client<'a> {
+    manager: &'a Manager,
+    credentials: String,
+    token: String,
+}
+
+impl<'a> Client<'a> {
+    fn new(site: &'a Site) -> Result<Self> {
+        let password = if site.server == Server::Muster { site.node().password()? } else { "wazuh".to_owned() };
+        Ok(Self { manager: &site.managers[0], credentials: format!("wazuh:{password}"), token: "none".to_owned() })
+    }
+
+    /// Returns the status and the body. It logs in again if necessary, and waits for the end of a rate limit.
+    fn send(&mut self, line: &str, body: &str) -> Result<(u16, Value)> {
+        let is_login = line.contains("/authenticate") && !line.starts_with("DELETE");
+        let media_type = match body {
+            _ if body.starts_with('{') => "Content-Type: application/json",
+            _ if body.starts_with("<agent_config") => "Content-Type: application/xml",
+            _ => "Content-Type: application/octet-stream",
+        };
+        let content = if body.is_empty() { Vec::new() } else { vec!["-H", media_type, "--data-binary", body] };
+        until(&format!("a response to {line}"), || {
+            let user = ["--user", self.credentials.as_str()];
+            let caller = if is_login { user } else { ["--oauth2-bearer", self.token.as_str()] };
+            let (status, body) = self.curl(line, &[&caller[..], &content].concat())?;
+            if status == 401 {
+                let (_, login) = self.curl("POST /security/user/authenticate", &user)?;
+                self.token = login["data"]["token"].as_str().with_context(|| format!("no login: {login}"))?.to_owned();
+            }
+            ensure!(![401, 429].contains(&status), "{status}: {body}");
+            Ok((status, body))
+        })
+    }
+
+    fn curl(&self, line: &str, options: &[&str]) -> Result<(u16, Value)> {
+        let (method, target) = line.split_once(' ').context("the request has no method")?;
+        let url = format!("https://127.0.0.1:55000{target}");
+        let arguments = [&["-sS", "--insecure", "-w", "\n%{http_code}", "-X", method, &url], options].concat();
+        let output = self.manager.host.machine()?.run("curl", &arguments)?;
+        let (body, status) = output.rsplit_once('\n').context("curl printed no status")?;
+        self.manager.host.append("../responses.log", &format!("{line}\t{status}\t{}", body.replace('\n', " ")))?;
+        Ok((status.parse()?, serde_json::from_str(body).unwrap_or_default()))
+    }
+}
