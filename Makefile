@@ -2,7 +2,7 @@
 
 SHELL := bash
 .SHELLFLAGS := -euo pipefail -c
-.PHONY: help run build image packages machines test quick slow upgrade real-wazuh seeds bench scorecard sizing fuzz console verify fmt clippy doc lint deny purity console-check monitoring-check chart-check
+.PHONY: help run build image packages machines manager-hosts test quick slow upgrade real-wazuh seeds bench scorecard sizing fuzz console verify fmt clippy doc lint deny purity console-check monitoring-check chart-check
 
 help: ## Lists the commands.
 	@sed -n 's/^\([a-z-]*\):.*## /  make \1\t/p' $(MAKEFILE_LIST) | expand -t 19
@@ -33,6 +33,11 @@ machines: packages ## Tests the packages and the steps of docs/operations/instal
 	@tools/install-prerequisites --machines
 	tools/test-packages "$$(cargo metadata --locked --no-deps --format-version 1 | \
 		sed 's/.*"target_directory":"\([^"]*\)".*/\1/')/release/muster" $(EARLIER)
+
+manager-hosts: packages ## Tests upgrades, a reboot and the removal on three hosts with real Wazuh managers: OLDER=FILE.deb NEWER=FILE.deb AGENT=DIR. Needs root.
+	@tools/install-prerequisites --machines
+	tools/test-manager-hosts "$$(cargo metadata --locked --no-deps --format-version 1 | \
+		sed 's/.*"target_directory":"\([^"]*\)".*/\1/')/release/muster" $(OLDER) $(NEWER) $(AGENT)
 
 test: ## Runs all tests that take less than half a minute each, or those whose path contains ONLY=TEXT. Uses the network only for package registries.
 	@tools/install-prerequisites --python --faults
