@@ -79,7 +79,7 @@ fn three_hosts_restart_and_move_agents() -> Result<()> {
 #[ignore = "needs Wazuh: make real-wazuh"]
 fn operations_have_the_results_of_wazuh() -> Result<()> {
     const SEND: &str = "each operation of the API gets a response";
-    const COMPARE: &str = "the reference lists each difference from Wazuh";
+    const COMPARE: &str = "all differences from Wazuh are documented";
     let (mut report, mut of_wazuh) = (Report::default(), None);
     if !inputs::is_selected(COMPARE) {
         return report.finish();

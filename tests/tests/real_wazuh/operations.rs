@@ -14,7 +14,7 @@ use crate::wait::until;
 const CHANGES: &str = include_str!("files/changes.tsv");
 
 /// The page that has to list each operation whose response differs.
-const REFERENCE: &str = include_str!("../../../docs/reference/wazuh-api-comparison.md");
+const DOCUMENTED: &str = include_str!("../../../docs/reference/wazuh-api-comparison.md");
 
 /// Prints the operations in the specification that the manager has installed.
 const LIST_OPERATIONS: &str = "
@@ -101,7 +101,7 @@ pub(crate) fn send_all(site: &mut Site) -> Result<Shapes> {
     Ok(shapes)
 }
 
-/// Fails if the reference lacks an operation whose result differs, or whose response lacks a field of Wazuh.
+/// Fails for each undocumented difference: another result, or a missing field.
 pub(crate) fn compare(of_wazuh: &Shapes, of_muster: &Shapes) -> Result<()> {
     let (mut listed, mut unlisted) = (0, Vec::new());
     for ((operation, wazuh), muster) in of_wazuh.iter().zip(of_muster.values()) {
@@ -109,14 +109,14 @@ pub(crate) fn compare(of_wazuh: &Shapes, of_muster: &Shapes) -> Result<()> {
         if wazuh.result == muster.result && missing.is_empty() {
             continue;
         }
-        if REFERENCE.contains(&format!("`{operation}`")) {
+        if DOCUMENTED.contains(&format!("`{operation}`")) {
             listed += 1;
         } else {
             unlisted.push(format!("{operation}: {} became {}, missing: {missing:?}", wazuh.result, muster.result));
         }
     }
-    note(&format!("{} operations compared: {listed} differ as the reference says", of_wazuh.len()));
-    ensure!(unlisted.is_empty(), "the reference does not list these differences:\n{}", unlisted.join("\n"));
+    note(&format!("{} operations compared: {listed} have documented differences", of_wazuh.len()));
+    ensure!(unlisted.is_empty(), "these differences are missing in wazuh-api-comparison.md:\n{}", unlisted.join("\n"));
     Ok(())
 }
 
