@@ -1,231 +1,57 @@
 //! The cluster clock. The leader uses it for the timestamps of log entries.
 //!
-//! The clock of a node may be wrong. If entries used it directly, a new leader with a fast clock would expire leases,
-//! commands and tokens at once. With a slow clock, the time would stop. A new leader therefore continues from the
-//! cluster clock, and corrects it towards its own clock by at most 10 %. A node uses its own clock only until it has
-//! heard from the cluster after its start.
+//! The wall clock of any node may be wrong, and an entry with a wrong time would expire leases, commands and keys on all
+//! nodes. Therefore the cluster clock runs on monotonic clocks, and only a majority of the voters' wall clocks corrects it.
+//!
+//! `follower.rs` estimates the time from new entries. `leader.rs` sets the time of entries, with the readings of
+//! `survey.rs`.
 
-use std::sync::{Arc, Mutex, MutexGuard};
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+mod follower;
+mod leader;
+mod survey;
 
-use muster_control::{LogIndex, Timestamp};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use crate::engine::monitor::RaftMonitor;
-use crate::state_machine::AppliedState;
+use muster_control::Timestamp;
+use tokio::time::Instant;
 
-/// Difference between a node's clock and the cluster clock that causes a warning.
-const MAX_CLOCK_SKEW: Duration = Duration::from_secs(5);
+pub(crate) use follower::ClusterClock;
+pub(crate) use leader::LeaderClock;
+#[cfg(test)]
+pub(crate) use survey::Reading;
+pub(crate) use survey::{PeerClocks, VoterClocks};
 
-/// The leader speeds the cluster clock up or slows it down by at most one tenth, to approach its own clock.
-const MAX_SLEW_DIVISOR: u32 = 10;
+/// Difference from the cluster clock at which the clock of a node counts as wrong.
+pub const MAX_CLOCK_SKEW: Duration = Duration::from_secs(5);
 
-/// The clocks of this node, read at the same time.
-#[derive(Clone, Copy, Debug)]
-struct LocalClocks {
-    /// Wall clock, as time since the Unix epoch. It may be wrong, and it may be set.
-    wall: Duration,
-    /// Monotonic clock. It is never set, but it stops while the machine is suspended.
-    monotonic: Instant,
-}
+/// Longest time for which a leader trusts its monotonic clock alone. It can jump too, when a virtual machine moves.
+const MARK_LIFETIME: Duration = Duration::from_secs(60);
 
-impl LocalClocks {
-    fn read() -> Self {
-        let wall = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        Self { wall, monotonic: Instant::now() }
-    }
-}
-
-/// The cluster clock as time since the Unix epoch, with this node's clocks at the same time.
+/// The cluster clock as time since the Unix epoch, with the monotonic clock of this node at the same moment.
 #[derive(Clone, Copy, Debug)]
 struct Mark {
     cluster: Duration,
-    own: LocalClocks,
+    at: Instant,
 }
 
 impl Mark {
-    /// Returns the current cluster time, if the cluster clock ran like this node's clocks.
-    ///
-    /// If the wall clock jumped ahead, the machine was suspended or its clock was corrected. The result then follows
-    /// the jump, but not beyond the wall clock.
-    fn at(self, own: LocalClocks) -> Duration {
-        let monotonic = self.cluster + own.monotonic.saturating_duration_since(self.own.monotonic);
-        let by_wall = self.cluster + own.wall.saturating_sub(self.own.wall);
-        monotonic.max(by_wall.min(own.wall))
+    fn age(self, now: Instant) -> Duration {
+        now.saturating_duration_since(self.at)
     }
 
-    /// Like [`Mark::at`], but corrected towards the wall clock of this node.
-    fn slewed_at(self, own: LocalClocks) -> Duration {
-        let now = self.at(own);
-        let most = (now - self.cluster) / MAX_SLEW_DIVISOR;
-        own.wall.clamp(now - most, now + most)
+    fn is_recent(self, now: Instant) -> bool {
+        self.age(now) <= MARK_LIFETIME
+    }
+
+    /// Returns the cluster time, if it ran like the monotonic clock. That clock stops while the machine is suspended.
+    fn continued(self, now: Instant) -> Duration {
+        self.cluster + self.age(now)
     }
 }
 
-/// The cluster clock, as this node follows it.
-pub(crate) struct ClusterClock {
-    applied_state: Arc<AppliedState>,
-    followed: Mutex<Followed>,
-}
-
-#[derive(Debug, Default)]
-struct Followed {
-    /// Last change of the cluster clock by a new entry. `None` if there was none since the start of this node.
-    last: Option<Mark>,
-    /// Newest log index that this node knew at the last check, if it was in contact with the leader.
-    known: Option<LogIndex>,
-    /// Clock of the state machine at the last check, if this node had applied all known entries.
-    seen: Option<Duration>,
-    /// Whether the wall clock of this node differs from the cluster clock.
-    differs: bool,
-    /// Newest entry that the leader wrote for this node, and the time of the leader's response.
-    proposed: Option<(LogIndex, Instant)>,
-}
-
-impl Followed {
-    /// Checks whether this node has applied all entries that it knew at the last check. `known` is `None` without
-    /// contact to the leader.
-    fn is_caught_up(&mut self, applied: LogIndex, known: Option<LogIndex>) -> bool {
-        let before = std::mem::replace(&mut self.known, known);
-        known.is_some() && before.is_some_and(|before| applied >= before)
-    }
-
-    /// Updates the mark if a new entry has moved the clock. Only changes between two checks with all known entries
-    /// applied count, because other entries may be old.
-    fn refresh(&mut self, reached: Duration, is_caught_up: bool, own: LocalClocks) {
-        let before = std::mem::replace(&mut self.seen, is_caught_up.then_some(reached));
-        if is_caught_up && before.is_some_and(|before| before != reached) {
-            self.last = Some(Mark { cluster: reached, own });
-        }
-    }
-
-    /// Sets the first mark as soon as a recent proposal of this node is applied. [`Followed::refresh`] needs a further
-    /// entry and several checks, and this node may become the leader before that.
-    fn start(&mut self, applied: LogIndex, reached: Duration, own: LocalClocks) {
-        let is_recent = |at| own.monotonic.saturating_duration_since(at) < MAX_CLOCK_SKEW;
-        if self.last.is_none() && self.proposed.is_some_and(|(index, at)| index <= applied && is_recent(at)) {
-            self.last = Some(Mark { cluster: reached, own });
-        }
-    }
-
-    /// Returns the cluster time. It is never earlier than the clock of the state machine.
-    fn at(&self, reached: Duration, own: LocalClocks) -> Duration {
-        self.last.map_or(own.wall, |last| last.at(own)).max(reached)
-    }
-
-    /// Returns the seconds by which the wall clock is ahead.
-    fn ahead(&self, own: LocalClocks) -> Option<f64> {
-        Some(own.wall.as_secs_f64() - self.last?.at(own).as_secs_f64())
-    }
-
-    /// Returns the difference to the wall clock, and whether the wall clock is ahead. Returns a value only when a
-    /// difference appears.
-    fn compare(&mut self, own: LocalClocks) -> Option<(Duration, bool)> {
-        let cluster = self.last?.at(own);
-        let off_by = own.wall.abs_diff(cluster);
-        let differed = std::mem::replace(&mut self.differs, off_by >= MAX_CLOCK_SKEW);
-        (self.differs && !differed).then_some((off_by, own.wall > cluster))
-    }
-}
-
-impl ClusterClock {
-    pub(crate) fn new(applied_state: Arc<AppliedState>) -> Self {
-        Self { applied_state, followed: Mutex::default() }
-    }
-
-    /// Reads the clock of the state machine. Must be called several times per second. `known` is the newest entry that
-    /// this node knows, from its log or as committed, if it was recently in contact with the leader.
-    pub(crate) fn refresh(&self, known: Option<LogIndex>) {
-        let view = self.applied_state.view();
-        let news = {
-            let (mut followed, own) = (self.followed(), LocalClocks::read());
-            let is_caught_up = followed.is_caught_up(view.index, known);
-            followed.refresh(since_epoch(view.control.clock()), is_caught_up, own);
-            followed.compare(own)
-        };
-        if let Some((off_by, is_ahead)) = news {
-            tracing::warn!(
-                ?off_by,
-                is_ahead,
-                "the clock of this node differs from the cluster clock, check time synchronization"
-            );
-        }
-    }
-
-    /// Returns the cluster time.
-    pub(crate) fn now(&self) -> Timestamp {
-        let reached = self.reached();
-        timestamp(self.followed().at(reached, LocalClocks::read()))
-    }
-
-    /// Returns the seconds by which the wall clock of this node is ahead, or `None` until the node has heard from the
-    /// cluster.
-    pub(crate) fn ahead(&self) -> Option<f64> {
-        self.followed().ahead(LocalClocks::read())
-    }
-
-    fn reached(&self) -> Duration {
-        since_epoch(self.applied_state.view().control.clock())
-    }
-
-    fn followed(&self) -> MutexGuard<'_, Followed> {
-        let mut followed = self.followed.lock().expect("no code panics while it holds this lock");
-        if followed.last.is_none() {
-            let view = self.applied_state.view();
-            followed.start(view.index, since_epoch(view.control.clock()), LocalClocks::read());
-        }
-        followed
-    }
-}
-
-/// The leader's clock for the timestamps of entries. Cheap to clone.
-///
-/// It continues from its own last timestamp and not from the state machine, which is behind by the duration of a log
-/// write. Under load, the clock would lose this time again and again.
-#[derive(Clone)]
-pub(crate) struct LeaderClock {
-    cluster: Arc<ClusterClock>,
-    monitor: RaftMonitor,
-    last: Arc<Mutex<Option<LastTimestamp>>>,
-}
-
-/// The last timestamp of a leader.
-#[derive(Clone, Copy, Debug)]
-struct LastTimestamp {
-    term: u64,
-    mark: Mark,
-}
-
-impl LeaderClock {
-    pub(crate) fn new(cluster: Arc<ClusterClock>, monitor: RaftMonitor) -> Self {
-        Self { cluster, monitor, last: Arc::default() }
-    }
-
-    /// Notes that the leader has just written the entry `index` for this node. So its timestamp is current.
-    pub(crate) fn note_new_entry(&self, index: LogIndex) {
-        self.cluster.followed().proposed = Some((index, Instant::now()));
-    }
-
-    /// Returns the current time. It is never earlier than the newest applied timestamp.
-    pub(crate) fn now(&self) -> Timestamp {
-        let (reached, term) = (self.cluster.reached(), self.monitor.term_led());
-        let mut last = self.last.lock().expect("no code panics while it holds this lock");
-        let own = LocalClocks::read();
-        let cluster = next(*last, term, &self.cluster.followed(), reached, own);
-        *last = term.map(|term| LastTimestamp { term, mark: Mark { cluster, own } });
-        timestamp(cluster)
-    }
-}
-
-/// Returns the time for the next entry. A new leader continues from the cluster clock.
-fn next(
-    last: Option<LastTimestamp>,
-    term: Option<u64>,
-    followed: &Followed,
-    reached: Duration,
-    own: LocalClocks,
-) -> Duration {
-    let of_this_term = last.filter(|last| Some(last.term) == term);
-    of_this_term.map_or_else(|| followed.at(reached, own), |last| last.mark.slewed_at(own).max(reached))
+/// Returns the wall clock of this node, as time since the Unix epoch.
+pub(crate) fn wall_clock() -> Duration {
+    SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default()
 }
 
 fn since_epoch(timestamp: Timestamp) -> Duration {
@@ -234,162 +60,4 @@ fn since_epoch(timestamp: Timestamp) -> Duration {
 
 fn timestamp(since_epoch: Duration) -> Timestamp {
     Timestamp::default().plus(since_epoch.into())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    const HOUR: u64 = 3_600;
-
-    /// A node whose monotonic clock starts at 0.
-    struct Node {
-        start: Instant,
-        followed: Followed,
-    }
-
-    impl Node {
-        /// Creates a node with this wall clock at the moment when a new entry sets the cluster clock to ten o'clock.
-        fn following(wall: u64) -> Self {
-            let mut node = Self { start: Instant::now(), followed: Followed::default() };
-            node.refresh(9 * HOUR, true, 0, wall);
-            node.refresh(10 * HOUR, true, 0, wall);
-            node
-        }
-
-        fn own(&self, monotonic: u64, wall: u64) -> LocalClocks {
-            LocalClocks { wall: Duration::from_secs(wall), monotonic: self.start + Duration::from_secs(monotonic) }
-        }
-
-        fn refresh(&mut self, reached: u64, is_caught_up: bool, monotonic: u64, wall: u64) {
-            let own = self.own(monotonic, wall);
-            self.followed.refresh(Duration::from_secs(reached), is_caught_up, own);
-        }
-
-        /// Returns the node's view of the cluster clock.
-        fn sees(&self, monotonic: u64, wall: u64) -> u64 {
-            self.followed.at(Duration::ZERO, self.own(monotonic, wall)).as_secs()
-        }
-    }
-
-    #[test]
-    fn timestamps_continue_from_the_cluster_clock() {
-        for wall in [9 * HOUR, 10 * HOUR, 11 * HOUR] {
-            assert_eq!(Node::following(wall).sees(20, wall + 20), 10 * HOUR + 20, "for every wall clock: {wall}");
-        }
-    }
-
-    #[test]
-    fn leader_slews_towards_its_wall_clock() {
-        for (wall, later) in [(9 * HOUR, 90), (11 * HOUR, 110), (10 * HOUR + 1, 101)] {
-            let node = Node::following(wall);
-            let last = node.followed.last.expect("the clock has a mark");
-            assert_eq!(last.slewed_at(node.own(100, wall + 100)).as_secs(), 10 * HOUR + later, "{wall}");
-        }
-    }
-
-    #[test]
-    fn node_without_new_entries_uses_its_wall_clock() {
-        let mut node = Node { start: Instant::now(), followed: Followed::default() };
-        node.refresh(9 * HOUR, false, 0, 12 * HOUR);
-        node.refresh(10 * HOUR, false, 1, 12 * HOUR); // read again from its own log
-        node.refresh(10 * HOUR, true, 2, 12 * HOUR);
-        assert_eq!(node.sees(3, 12 * HOUR + 3), 12 * HOUR + 3);
-        let reached = Duration::from_secs(10 * HOUR);
-        assert_eq!(node.followed.at(reached, node.own(3, 9 * HOUR)), reached, "not earlier than the applied clock");
-    }
-
-    #[test]
-    fn one_recent_proposal_sets_the_cluster_time() {
-        for (applied, monotonic, hour) in [(7, 1, 10), (6, 1, 12), (7, 60, 12)] {
-            let mut node = Node { start: Instant::now(), followed: Followed::default() };
-            node.followed.proposed = Some((LogIndex::new(7), node.start));
-            let own = node.own(monotonic, 12 * HOUR);
-            node.followed.start(LogIndex::new(applied), Duration::from_secs(10 * HOUR), own);
-            assert_eq!(node.sees(monotonic, 12 * HOUR), hour * HOUR, "entry {applied} after {monotonic} s");
-        }
-    }
-
-    #[test]
-    fn timestamp_is_never_before_the_applied_clock() {
-        let node = Node::following(10 * HOUR);
-        let issued = LastTimestamp { term: 1, mark: node.followed.last.expect("the clock has a mark") };
-        let (reached, own) = (Duration::from_secs(10 * HOUR + 50), node.own(1, 10 * HOUR + 1));
-        for last in [None, Some(issued)] {
-            assert_eq!(next(last, Some(1), &node.followed, reached, own), reached);
-        }
-    }
-
-    #[test]
-    fn reelected_leader_resumes_from_the_cluster_clock() {
-        let mut node = Node::following(11 * HOUR);
-        let issued = LastTimestamp { term: 1, mark: node.followed.last.expect("the clock has a mark") };
-        node.refresh(10 * HOUR + 90, true, 100, 11 * HOUR + 100);
-        let own = node.own(101, 11 * HOUR + 101);
-        let seconds_in = |term| next(Some(issued), Some(term), &node.followed, Duration::ZERO, own).as_secs();
-        assert_eq!([seconds_in(1), seconds_in(3)], [10 * HOUR + 111, 10 * HOUR + 91]);
-    }
-
-    #[test]
-    fn node_is_not_caught_up_after_losing_leader_contact() {
-        let mut followed = Followed::default();
-        let mut has =
-            |applied, known: Option<u64>| followed.is_caught_up(LogIndex::new(applied), known.map(LogIndex::new));
-        let checks = [
-            (5, None),
-            (5, Some(5)),
-            (6, Some(9)),
-            (9, Some(12)),
-            (9, None),
-            (9, Some(9)),
-            (9, Some(900)),
-            (50, Some(901)),
-        ];
-        let found = checks.map(|(applied, committed)| has(applied, committed));
-        assert_eq!(found, [false, false, true, true, false, false, true, false]);
-    }
-
-    #[test]
-    fn applying_missed_entries_does_not_rewind_the_clock() {
-        let mut node = Node::following(10 * HOUR);
-        // The node was partitioned for two hours, and then receives the missed entries step by step.
-        for (reached, is_caught_up) in [(10 * HOUR, false), (10 * HOUR + 1, false), (11 * HOUR, true)] {
-            node.refresh(reached, is_caught_up, 2 * HOUR, 12 * HOUR);
-            assert_eq!(node.sees(2 * HOUR, 12 * HOUR), 12 * HOUR);
-        }
-        node.refresh(12 * HOUR + 5, true, 2 * HOUR, 12 * HOUR);
-        assert_eq!(node.sees(2 * HOUR, 12 * HOUR), 12 * HOUR + 5);
-    }
-
-    #[test]
-    fn clock_advances_across_suspend_and_wall_clock_jumps() {
-        assert_eq!(Node::following(10 * HOUR).sees(1, 11 * HOUR), 11 * HOUR, "suspended");
-        assert_eq!(Node::following(10 * HOUR).sees(20, 9 * HOUR), 10 * HOUR + 20, "set back");
-        assert_eq!(Node::following(9 * HOUR).sees(20, 10 * HOUR + 20), 10 * HOUR + 20, "corrected");
-        assert_eq!(Node::following(11 * HOUR).sees(20, 10 * HOUR + 20), 10 * HOUR + 20, "corrected");
-    }
-
-    #[test]
-    fn wall_clock_offset_is_measured() {
-        for (wall, expected) in [(10 * HOUR, 0.0), (11 * HOUR, 3600.0), (9 * HOUR, -3600.0)] {
-            let node = Node::following(wall);
-            assert_eq!(node.followed.ahead(node.own(20, wall + 20)), Some(expected), "{wall}");
-        }
-        let node = Node { start: Instant::now(), followed: Followed::default() };
-        assert_eq!(node.followed.ahead(node.own(20, 10 * HOUR)), None);
-    }
-
-    #[test]
-    fn clock_skew_is_reported_once() {
-        let mut node = Node::following(10 * HOUR);
-        let mut difference = |monotonic, wall| {
-            let own = node.own(monotonic, wall);
-            node.followed.compare(own).map(|(off_by, is_ahead)| (off_by.as_secs(), is_ahead))
-        };
-        assert_eq!(difference(10, 10 * HOUR + 13), None);
-        assert_eq!(difference(20, 9 * HOUR + 20), Some((HOUR, false)));
-        assert_eq!(difference(30, 9 * HOUR + 30), None);
-        assert_eq!(difference(40, 10 * HOUR + 40), None);
-        assert_eq!(difference(50, 9 * HOUR), Some((HOUR + 50, false)));
-    }
 }

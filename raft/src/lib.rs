@@ -36,6 +36,7 @@ mod store;
 mod types;
 
 pub use backup::{RestoreError, SavedState, check_restore, restore};
+pub use clock::MAX_CLOCK_SKEW;
 pub use config::{ClusterId, MemberConfig, NotAClusterId, PeerTls, ReplicaConfig, Tuning};
 pub use counters::{Counter, Counters, Durations};
 pub use error::{Fatal, NotApplied, ProposeError, ReadError, StartError};

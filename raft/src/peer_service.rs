@@ -18,6 +18,7 @@ use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 use tonic::{Request, Response, Status, Streaming};
 
+use crate::clock::wall_clock;
 use crate::election::leader_failure::LeaderFailureDetector;
 use crate::encoding::convert::{AppendRequest, AppendResult, VoteResponse, append_response, vote_request};
 use crate::engine::Raft;
@@ -188,6 +189,7 @@ impl Peer for PeerService {
             you_were_removed: self.access.is_former(caller),
             feature_level: feature_level().get(),
             never_votes: !self.may_vote,
+            wall_clock_ms: wall_clock().as_millis().try_into().ok(),
         }))
     }
 

@@ -278,7 +278,12 @@ impl Proposer {
         let (Ok(_permit), Ok(_kib)) = (self.led.try_acquire(), self.led_kib.try_acquire_many(kib)) else {
             return ProposalReply::Refused(NotApplied::Overloaded);
         };
-        let body = seal_change(self.clock.now(), id, change);
+        let now = match self.clock.now() {
+            None => timeout_at(deadline, Box::pin(self.clock.when_known())).await.ok().flatten(),
+            known => known,
+        };
+        let Some(now) = now else { return ProposalReply::NotLeader };
+        let body = seal_change(now, id, change);
         match timeout_at(deadline, self.writes.write(body)).await {
             Ok(Some(Ok(written))) => match written.data.0 {
                 Some((index, outcome)) => {

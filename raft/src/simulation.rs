@@ -1,13 +1,14 @@
 //! Simulated clusters with the real consensus and state machine, on a simulated network, clock and disk. The checker
 //! tests the guarantees after every entry that a node applies. A cluster has three voters and a learner.
 //!
-//! A seed determines the faults: crashes that lose unsynced data, and partitions in one or both directions. Tasks
-//! within a node run in any order, so the same seed repeats the faults, but not every byte.
+//! A seed determines the faults: crashes that lose unsynced data, partitions in one or both directions, and jumps of
+//! single clocks. Tasks within a node run in any order, so the same seed repeats the faults, but not every byte.
 //!
 //! `make seeds FROM=17 FOR=60` starts with seed 17 and runs for 60 s.
 
 mod checked_state_machine;
 mod checker;
+mod clocks;
 mod disk;
 mod elections;
 mod injected_bug;
@@ -26,6 +27,7 @@ use rand::seq::IndexedRandom;
 use rand::{Rng, SeedableRng};
 
 use checker::{Checker, Summary};
+use clocks::ClockFaults;
 use injected_bug::InjectedBug;
 use node::{DurableNode, LEARNER, NODES, name};
 
@@ -129,6 +131,8 @@ fn simulate(seed: u64, bug: Option<InjectedBug>) -> Result<Summary, String> {
         .as_mut()
         .map(|(_, random)| Arc::new(DurableNode::new(LEARNER, random.random(), None, Arc::clone(&checker))));
     checker.watch(durable_nodes.iter().map(|durable| durable.disk.clone()), learner.is_some().then_some(LEARNER));
+    let clocks = durable_nodes.iter().map(|durable| durable.wall.clone()).collect();
+    let mut clock_faults = ClockFaults::new(clocks, StdRng::seed_from_u64(seed.rotate_left(32)));
     for durable in durable_nodes.into_iter().chain(durable_learner) {
         sim.host(name(durable.id), move || node::run(Arc::clone(&durable)));
     }
@@ -140,6 +144,7 @@ fn simulate(seed: u64, bug: Option<InjectedBug>) -> Result<Summary, String> {
     let mut faults = Faults::default();
     let mut next = Duration::from_secs(3);
     while sim.elapsed() < FAULT_DURATION {
+        clock_faults.advance(sim.elapsed());
         if sim.elapsed() >= next {
             faults.change(&mut sim, &mut random);
             if let Some((faults, random)) = &mut learner {
@@ -195,4 +200,9 @@ fn checker_detects_a_read_without_a_quorum() {
 #[test]
 fn checker_detects_an_accepted_stale_epoch() {
     find(InjectedBug::IgnoresEpochs);
+}
+
+#[test]
+fn checker_detects_a_leader_that_trusts_its_clock() {
+    find(InjectedBug::TrustsItsClock);
 }

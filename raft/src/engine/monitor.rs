@@ -27,6 +27,13 @@ pub(crate) struct LeaderInfo {
     pub(crate) leader: Option<NodeId>,
 }
 
+impl LeaderInfo {
+    /// Returns the term, if this node is its leader.
+    pub(crate) fn term_led_by(self, node: NodeId) -> Option<u64> {
+        (self.leader == Some(node)).then_some(self.term)
+    }
+}
+
 /// The leader closed a connection to this node.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct LeaderDisconnect {
@@ -51,6 +58,7 @@ pub(crate) struct RaftMonitor {
     me: NodeId,
     metrics: WatchReceiverOf<TypeConfig, RaftServerMetrics<TypeConfig>>,
     leading: watch::Receiver<LeaderInfo>,
+    term_led: watch::Receiver<Option<u64>>,
     leader_contact: LeaderContact,
     last_disconnect: watch::Sender<Option<LeaderDisconnect>>,
 }
@@ -63,10 +71,11 @@ impl RaftMonitor {
     pub(crate) fn watch(raft: &Raft, me: NodeId, fatal: FatalSignal, stopping: CancellationToken) -> Self {
         let metrics = raft.server_metrics();
         let (sender, leading) = watch::channel(leading_in(&metrics.borrow_watched()));
+        let (term_sender, term_led) = watch::channel(leading.borrow().term_led_by(me));
         let mut changes = metrics.clone();
         let (contact, raft) = (LeaderContact::default(), raft.clone());
         let last_disconnect = watch::Sender::new(None);
-        let this = Self { me, metrics, leading, leader_contact: contact.clone(), last_disconnect };
+        let this = Self { me, metrics, leading, term_led, leader_contact: contact.clone(), last_disconnect };
         tokio::spawn(async move {
             while changes.changed().await.is_ok() {
                 let now = leading_in(&changes.borrow_watched());
@@ -75,6 +84,8 @@ impl RaftMonitor {
                 {
                     contact.heard_from(leader); // before tasks that wait for a leader check the contact
                 }
+                let term = now.term_led_by(me);
+                term_sender.send_if_modified(|before| std::mem::replace(before, term) != term);
                 sender.send_if_modified(|before| std::mem::replace(before, now) != now);
             }
             if !stopping.is_cancelled() {
@@ -99,10 +110,9 @@ impl RaftMonitor {
         self.leading.borrow().leader == Some(self.me)
     }
 
-    /// Returns the term that this node leads, or `None` if another node leads.
-    pub(crate) fn term_led(&self) -> Option<u64> {
-        let leading = self.leading.borrow();
-        (leading.leader == Some(self.me)).then_some(leading.term)
+    /// Returns a receiver for the term that this node leads. It has `None` while the node does not lead.
+    pub(crate) fn term_led(&self) -> watch::Receiver<Option<u64>> {
+        self.term_led.clone()
     }
 
     /// Checks whether this node leads, or has heard from the leader within `duration`.
@@ -136,6 +146,12 @@ impl RaftMonitor {
         self.metrics.borrow_watched().membership_config.voter_ids().any(|voter| voter == node.get())
     }
 
+    /// Returns the voters in the newest membership of this node's log.
+    pub(crate) fn voters(&self) -> Vec<(NodeId, MemberNode)> {
+        let membership = &self.metrics.borrow_watched().membership_config;
+        membership.voter_ids().filter_map(|id| Some((NodeId::new(id), membership.get_node(&id)?.clone()))).collect()
+    }
+
     /// Stores that a node closed a connection, if it is the leader.
     pub(crate) fn note_disconnect(&self, node: NodeId) {
         let leading = *self.leading.borrow();
@@ -161,6 +177,6 @@ impl RaftMonitor {
     }
 }
 
-fn leading_in(metrics: &RaftServerMetrics<TypeConfig>) -> LeaderInfo {
+pub(crate) fn leading_in(metrics: &RaftServerMetrics<TypeConfig>) -> LeaderInfo {
     LeaderInfo { term: metrics.vote.leader_id.term, leader: metrics.current_leader.map(NodeId::new) }
 }

@@ -13,7 +13,7 @@ use tokio_util::task::TaskTracker;
 
 use super::parts::{ReplicaParts, contact_timeout};
 use super::periodic_tasks::Ticker;
-use crate::clock::{ClusterClock, LeaderClock};
+use crate::clock::{ClusterClock, LeaderClock, PeerClocks};
 use crate::config::ReplicaConfig;
 use crate::counters::Counters;
 use crate::election::first_election::FirstElection;
@@ -72,7 +72,7 @@ impl Assembly {
         let stopping = CancellationToken::new();
         let monitor = RaftMonitor::watch(&raft, config.node_id, fatal.clone(), stopping.clone());
         let clock = Arc::new(ClusterClock::new(Arc::clone(&applied_state)));
-        let leader_clock = LeaderClock::new(Arc::clone(&clock), monitor.clone());
+        let leader_clock = LeaderClock::new(Arc::clone(&clock), monitor.term_led());
         let leadership = LeadershipTransfer::new(raft.clone(), monitor.clone(), Arc::clone(&peers));
         let limits = Limits {
             change_bytes: tuning.change_bytes,
@@ -205,13 +205,15 @@ impl Assembly {
         });
     }
 
-    /// Starts the tasks for snapshots, keepalives, timers and the membership.
+    /// Starts the tasks for snapshots, keepalives, the clock, timers and the membership.
     pub(super) fn spawn_maintenance_tasks(&self) {
         let parts = &self.parts;
         parts.spawn(trigger_snapshots(parts.raft.clone(), Arc::clone(&parts.applied_state), self.snapshots.clone()));
         let keepalives = KeepaliveFile::new(&parts.config.data_dir, self.disk.store);
         parts.spawn(keepalives.keep_current(Arc::clone(&parts.applied_state)));
         parts.spawn(follow_roles(parts.raft.clone(), Arc::clone(&self.peers)));
+        let clocks = PeerClocks { monitor: parts.monitor.clone(), peers: Arc::clone(&self.peers) };
+        parts.spawn(self.leader_clock.clone().follow_majority(clocks));
         let ticker = Ticker {
             raft: parts.raft.clone(),
             monitor: parts.monitor.clone(),

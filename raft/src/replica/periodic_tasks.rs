@@ -99,7 +99,7 @@ impl Ticker {
     /// Proposes a tick if this node leads and a timer of the state machine is due.
     async fn tick(&self) {
         let view = self.applied_state.view();
-        let now = self.clock.now();
+        let Some(now) = self.clock.now() else { return };
         if view.control.next_due().is_some_and(|due| due <= now) {
             let change = Bytes::from(Change::Tick.to_bytes());
             let led = self

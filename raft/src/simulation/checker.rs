@@ -5,9 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::ops::AddAssign;
 use std::sync::{Mutex, MutexGuard};
+use std::time::Duration;
 
 use muster_control::{AgentId, Change, CommandId, Control, Epoch, GroupName, LogIndex, NodeId, Stage};
 
+use super::clocks::{SKEW, true_time};
 use super::disk::Disk;
 use super::node::NODES;
 use crate::encoding::convert::{body_of, open_change};
@@ -17,6 +19,12 @@ use crate::types::{Entry, LogId, Payload, Vote, term_of};
 
 /// States are compared after every eighth entry, because this costs more than all other checks.
 pub(super) const HASHED: u64 = 8;
+
+/// Difference between the times that two simulated hosts see in one step.
+const CLOCK_TOLERANCE: Duration = Duration::from_millis(10);
+
+/// Longest time that the cluster clock can lose: that of all faults and of the recovery.
+const MAX_LAG: Duration = super::FAULT_DURATION.saturating_add(super::RECOVERY);
 
 /// Counts of tested operations and faults.
 #[derive(Clone, Copy, Debug, Default)]
@@ -246,6 +254,9 @@ impl Checker {
         history.summary.entries += 1;
         let index = entry.log_id.index;
         history.views.insert(node, view.clone());
+        if matches!(entry.payload, Payload::Normal(_)) && !history.committed.contains_key(&index) {
+            history.clock_is_true(after);
+        }
         history.is_committed(entry.log_id);
         if index.is_multiple_of(HASHED) {
             history.state_is(node, index, after);
@@ -284,6 +295,14 @@ impl History {
         let now = state_hash(control);
         let first = *self.states.entry(index).or_insert(now);
         self.require(first == now, || format!("node {node} and another one have different states at {index}"));
+    }
+
+    /// The cluster clock is never ahead of all correct clocks. It can lose the time without a leader, while the clocks of
+    /// the remaining voters disagree.
+    fn clock_is_true(&mut self, control: &Control) {
+        let (time, truth) = (Duration::from_millis(control.clock().as_millis()), true_time());
+        let is_true = time <= truth + SKEW + CLOCK_TOLERANCE && time + MAX_LAG >= truth;
+        self.require(is_true, || format!("the cluster clock shows {time:?}, but the true time is {truth:?}"));
     }
 
     /// An epoch belongs to one session on one node.

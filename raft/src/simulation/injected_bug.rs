@@ -13,6 +13,8 @@ pub(super) enum InjectedBug {
     ReadsAlone,
     /// The state machine ends a session for any epoch.
     IgnoresEpochs,
+    /// The leader takes its own wall clock for that of all voters.
+    TrustsItsClock,
 }
 
 impl InjectedBug {
@@ -24,6 +26,7 @@ impl InjectedBug {
             Self::SkipsAChange => "have different states",
             Self::ReadsAlone => "was read",
             Self::IgnoresEpochs => "by an old epoch",
+            Self::TrustsItsClock => "the true time",
         }
     }
 }

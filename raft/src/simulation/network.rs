@@ -21,6 +21,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::timeout;
 use turmoil::net::{TcpListener, TcpStream};
 
+use super::clocks::WallClock;
 use super::node::{SimulatedRaft, name};
 use crate::encoding::convert::{
     AppendRequest, AppendResult, VoteRequest, VoteResponse, append_response, append_result, vote_request,
@@ -50,6 +51,7 @@ enum RequestKind {
     Transfer,
     Snapshot,
     ReadIndex,
+    Hello,
 }
 
 /// Request for the read index. The real one does not have the sender, because the certificate names it.
@@ -125,6 +127,11 @@ impl Link {
         let request = FollowerRead { sender, term };
         let response: proto::ReadIndexResponse = self.call(RequestKind::ReadIndex, &request).await.ok()?;
         Some(LogIndex::new(response.index))
+    }
+
+    pub(super) async fn wall_clock(&mut self) -> Option<Duration> {
+        let response: proto::HelloResponse = self.call(RequestKind::Hello, &proto::HelloRequest {}).await.ok()?;
+        response.wall_clock_ms.map(Duration::from_millis)
     }
 
     pub(super) async fn append(&mut self, request: AppendRequest) -> Result<AppendResult, RpcError> {
@@ -218,6 +225,7 @@ pub(super) struct Server {
     pub(super) fatal: FatalSignal,
     pub(super) pre_votes: PreVoteOrder,
     pub(super) contact: LeaderContact,
+    pub(super) wall: WallClock,
 }
 
 impl Server {
@@ -240,7 +248,7 @@ impl Server {
 
     /// Handles one request. `None` closes the connection.
     async fn handle(&self, mut message: Bytes) -> Option<Vec<u8>> {
-        let Self { raft, snapshots, fatal, pre_votes, contact } = self;
+        let Self { raft, snapshots, fatal, pre_votes, contact, wall } = self;
         let kind = message.split_to(1)[0];
         let is = |expected: RequestKind| kind == expected as u8;
         if is(RequestKind::Vote) || is(RequestKind::PreVote) {
@@ -271,6 +279,9 @@ impl Server {
             // If this vote makes no majority, a real leader asks the voters first. The simulation does not cover that.
             let index = read_index_with(raft, vec![(NodeId::new(sender), term)]).await?;
             Some(proto::ReadIndexResponse { index: index.get() }.encode_to_vec())
+        } else if is(RequestKind::Hello) {
+            let wall_clock_ms = wall.read().as_millis().try_into().ok();
+            Some(proto::HelloResponse { wall_clock_ms, ..Default::default() }.encode_to_vec())
         } else {
             let part = proto::SnapshotPart::decode(message).ok()?;
             let (vote, snapshot) = receive_snapshot(snapshots, fatal, stream::iter([Ok(part)])).await.ok()?;

@@ -12,6 +12,8 @@ use tempfile::TempDir;
 
 use super::checked_state_machine::CheckedStateMachine;
 use super::checker::Checker;
+use super::clocks;
+use super::clocks::WallClock;
 use super::disk::{Disk, Log};
 use super::injected_bug::InjectedBug;
 use super::network::{Links, Server};
@@ -43,6 +45,7 @@ pub(super) fn name(node: u64) -> String {
 pub(super) struct DurableNode {
     pub(super) id: u64,
     pub(super) disk: Disk,
+    pub(super) wall: WallClock,
     pub(super) bug: Option<InjectedBug>,
     pub(super) checker: Arc<Checker>,
     /// Snapshots are real files, because they are synced before they are used.
@@ -54,7 +57,16 @@ pub(super) struct DurableNode {
 impl DurableNode {
     pub(super) fn new(id: u64, seed: u64, bug: Option<InjectedBug>, checker: Arc<Checker>) -> Self {
         let snapshots = tempfile::tempdir().expect("a directory");
-        Self { id, disk: Disk::default(), bug, checker, snapshots, seed, starts: AtomicU64::default() }
+        Self {
+            id,
+            disk: Disk::default(),
+            wall: WallClock::new(seed),
+            bug,
+            checker,
+            snapshots,
+            seed,
+            starts: AtomicU64::default(),
+        }
     }
 
     /// Returns the default configuration, but with a short log. A node that missed entries then needs a snapshot.
@@ -94,7 +106,8 @@ pub(super) async fn run(durable: Arc<DurableNode>) -> turmoil::Result {
     let raft = SimulatedRaft::new(durable.id, Arc::new(settings(&config)?), links, log, checked).await?;
     let contact = LeaderContact::default();
     tokio::spawn(FirstElection::new(raft.clone(), contact.clone(), pre_votes.clone(), &config.tuning).run());
-    tokio::spawn(Server { raft: raft.clone(), snapshots, fatal, pre_votes, contact }.run());
+    tokio::spawn(Server { raft: raft.clone(), snapshots, fatal, pre_votes, contact, wall: durable.wall.clone() }.run());
+    let clock = clocks::start(&durable, &raft, &applied_state);
     if durable.bug.is_none() {
         let (mut metrics, checker, id) = (raft.server_metrics(), Arc::clone(&durable.checker), durable.id);
         tokio::spawn(async move {
@@ -109,6 +122,6 @@ pub(super) async fn run(durable: Arc<DurableNode>) -> turmoil::Result {
             NODES.into_iter().chain(durable.bug.is_none().then_some(LEARNER)).map(peer).collect();
         raft.initialize(Membership::new(vec![NODES.into()], members)?).await?;
     }
-    Load::new(&durable, raft, applied_state, random(2)).run().await;
+    Load::new(&durable, raft, applied_state, clock, random(2)).run().await;
     Ok(())
 }

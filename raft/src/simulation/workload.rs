@@ -19,15 +19,13 @@ use super::disk::Disk;
 use super::injected_bug::InjectedBug;
 use super::network::Link;
 use super::node::{DurableNode, NODES, SimulatedRaft, name};
+use crate::clock::LeaderClock;
 use crate::encoding::convert::seal_change;
 use crate::reads::read_index;
 use crate::state_machine::AppliedState;
 
 /// Timeout for a response.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
-
-/// Largest difference between the clocks of two nodes, in milliseconds.
-const SKEW: u64 = 800;
 
 /// Number of agents.
 const AGENTS: u32 = 8;
@@ -40,7 +38,7 @@ pub(super) struct Load {
     checker: Arc<Checker>,
     bug: Option<InjectedBug>,
     random: StdRng,
-    skew: u64,
+    clock: LeaderClock,
     /// Earlier epochs of sessions. Changes with an old epoch are late.
     epochs: Vec<(AgentId, Epoch)>,
 }
@@ -50,11 +48,11 @@ impl Load {
         durable: &DurableNode,
         raft: SimulatedRaft,
         applied_state: Arc<AppliedState>,
-        mut random: StdRng,
+        clock: LeaderClock,
+        random: StdRng,
     ) -> Self {
         let (me, disk, checker, bug) = (durable.id, durable.disk.clone(), Arc::clone(&durable.checker), durable.bug);
-        let skew = random.random_range(0..SKEW);
-        Self { me, raft, applied_state, disk, checker, bug, random, skew, epochs: Vec::new() }
+        Self { me, raft, applied_state, disk, checker, bug, random, clock, epochs: Vec::new() }
     }
 
     /// Runs until the node crashes.
@@ -73,11 +71,12 @@ impl Load {
                 }
                 continue;
             }
+            let Some(now) = self.clock.now() else { continue };
             if self.checker.have_faults_ended() {
                 // One more change shows that the cluster works again.
                 if !self.checker.has_served_since() {
                     let group = self.group();
-                    self.propose(Change::CreateGroup(group));
+                    self.propose(Change::CreateGroup(group), now);
                     sleep(REQUEST_TIMEOUT / 4).await;
                 }
                 continue;
@@ -89,16 +88,11 @@ impl Load {
                 }
                 _ => {
                     let control = self.applied_state.view().control;
-                    let change = self.next_change(&control);
-                    self.propose(change);
+                    let change = self.next_change(&control, now);
+                    self.propose(change, now);
                 }
             }
         }
-    }
-
-    fn now(&self) -> Timestamp {
-        let now = turmoil::since_epoch().expect("the test runs in a simulation").as_millis();
-        Timestamp::from_millis(u64::try_from(now).expect("the time fits into 64 bits") + self.skew)
     }
 
     fn group(&mut self) -> GroupName {
@@ -106,8 +100,8 @@ impl Load {
     }
 
     /// Returns a change that a node could propose in this state, or could have proposed earlier.
-    fn next_change(&mut self, control: &Control) -> Change {
-        if control.next_due().is_some_and(|due| due <= self.now()) {
+    fn next_change(&mut self, control: &Control, now: Timestamp) -> Change {
+        if control.next_due().is_some_and(|due| due <= now) {
             return Change::Tick;
         }
         let node = NodeId::new(*NODES.choose(&mut self.random).expect("the list is not empty"));
@@ -152,8 +146,7 @@ impl Load {
                 Change::CloseSessions(CloseSessions { closes: vec![close] })
             }
             (7, Some((agent, epoch))) => {
-                let liveness =
-                    LivenessUpdate { agent, epoch, keepalive_at: Some(self.now()), info: None, withholds: None };
+                let liveness = LivenessUpdate { agent, epoch, keepalive_at: Some(now), info: None, withholds: None };
                 Change::RecordLiveness(RecordLiveness { updates: vec![liveness], refused: None })
             }
             (8, _) => {
@@ -185,9 +178,9 @@ impl Load {
         Change::EnrollAgent(EnrollAgent::new(name, "0f".repeat(32).parse().expect("a key")))
     }
 
-    fn propose(&mut self, change: Change) {
+    fn propose(&mut self, change: Change, now: Timestamp) {
         let id = ChangeId::new(self.random.random());
-        let body = seal_change(self.now(), id, change.to_bytes().into());
+        let body = seal_change(now, id, change.to_bytes().into());
         let (raft, checker) = (self.raft.clone(), Arc::clone(&self.checker));
         let group = if let Change::CreateGroup(group) = change { Some(group) } else { None };
         tokio::spawn(async move {

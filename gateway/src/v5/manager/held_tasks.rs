@@ -10,7 +10,7 @@ use std::io;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
-use std::time::{Duration, SystemTime};
+use std::time::{Duration, Instant, SystemTime};
 
 use muster_control::AgentId;
 use serde_json::{Value, json};
@@ -36,6 +36,7 @@ const CAPACITY: usize = 64 << 20;
 /// The tasks of all agents.
 pub(super) struct HeldTasks {
     directory: PathBuf,
+    opened_at: (SystemTime, Instant),
     batches: Mutex<Batches>,
     throttle: RefusalThrottle,
 }
@@ -81,7 +82,12 @@ impl Batch {
 impl HeldTasks {
     /// Reads the files in `directory`, which may be missing.
     pub(super) fn open(directory: &Path) -> Self {
-        let held = Self { directory: directory.to_owned(), batches: Mutex::default(), throttle: Default::default() };
+        let held = Self {
+            directory: directory.to_owned(),
+            opened_at: (SystemTime::now(), Instant::now()),
+            batches: Mutex::default(),
+            throttle: Default::default(),
+        };
         let mut found = Vec::new();
         for file in fs::read_dir(directory).into_iter().flatten().flatten().map(|entry| entry.path()) {
             match Batch::read(&file) {
@@ -95,6 +101,11 @@ impl HeldTasks {
         found.sort_by_key(|(_, batch)| batch.received_at);
         found.into_iter().for_each(|(agent, batch)| held.insert(agent, batch));
         held
+    }
+
+    /// Returns the time for the other methods. It ignores jumps of the wall clock, which would delete all tasks.
+    pub(super) fn now(&self) -> SystemTime {
+        self.opened_at.0 + self.opened_at.1.elapsed()
     }
 
     /// Returns whether the node may fetch further tasks for an agent.

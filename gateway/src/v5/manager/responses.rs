@@ -4,7 +4,7 @@
 //! node sends none while it has no space for the result.
 
 use std::sync::Arc;
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 use muster_control::AgentId;
 use muster_spool::AgentShares;
@@ -73,7 +73,7 @@ impl Responses {
             });
             _ = timeout(NOTIFY_DELAY, fetch).await;
         }
-        self.held.offer(agent, SystemTime::now())
+        self.held.offer(agent, self.held.now())
     }
 
     async fn fetch(&self, agent: AgentId) -> Result<(), Failure> {
@@ -94,7 +94,7 @@ impl Responses {
         }
         if !responses.is_empty() {
             let held = Arc::clone(&self.held);
-            _ = spawn_blocking(move || held.add(agent, &responses, SystemTime::now())).await;
+            _ = spawn_blocking(move || held.add(agent, &responses, held.now())).await;
         }
         Ok(())
     }
@@ -102,7 +102,7 @@ impl Responses {
     /// Removes the tasks that need no further offer.
     pub(super) async fn remove_finished(&self) {
         let held = Arc::clone(&self.held);
-        _ = spawn_blocking(move || held.remove_finished(SystemTime::now())).await;
+        _ = spawn_blocking(move || held.remove_finished(held.now())).await;
     }
 
     /// Waits until the tasks of all open requests are stored.

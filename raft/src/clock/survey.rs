@@ -1,0 +1,178 @@
+//! Reads the wall clocks of the voters, and finds the times that a majority of them confirms.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt, StreamExt};
+use tokio::time::{Instant, timeout_at};
+
+use super::wall_clock;
+use crate::engine::monitor::RaftMonitor;
+use crate::peer::Peers;
+use crate::proto;
+
+/// Time for all voters to respond.
+const TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Difference within which clocks agree.
+const AGREEMENT: Duration = Duration::from_secs(1);
+
+/// Result of asking a voter for its time.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Reading {
+    /// Its wall clock, as time since the Unix epoch.
+    Clock(Duration),
+    /// It responded, but its version does not report the time.
+    Unsupported,
+    /// It did not respond.
+    Failed,
+}
+
+/// Access to the wall clocks of the voters.
+pub(crate) trait VoterClocks: Send + Sync {
+    /// Returns one request for each voter, also for this node.
+    fn read(&self) -> Vec<BoxFuture<'static, Reading>>;
+}
+
+/// The clocks of the voters, read over the peer connections.
+pub(crate) struct PeerClocks {
+    pub(crate) monitor: RaftMonitor,
+    pub(crate) peers: Arc<Peers>,
+}
+
+impl VoterClocks for PeerClocks {
+    fn read(&self) -> Vec<BoxFuture<'static, Reading>> {
+        let read = |(node, member)| {
+            let client = (node != self.monitor.me()).then(|| self.peers.member(node, &member).control.clone());
+            let reading = async move {
+                let Some(mut client) = client else { return Reading::Clock(wall_clock()) };
+                match client.hello(proto::HelloRequest {}).await.map(|response| response.get_ref().wall_clock_ms) {
+                    Ok(Some(millis)) => Reading::Clock(Duration::from_millis(millis)),
+                    Ok(None) => Reading::Unsupported,
+                    Err(_) => Reading::Failed,
+                }
+            };
+            reading.boxed()
+        };
+        self.monitor.voters().into_iter().map(read).collect()
+    }
+}
+
+/// What the clocks of the voters say about the time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Verdict {
+    /// A majority says that it is at least `earliest`, and a majority says that it is at most `latest`. If the wrong clocks
+    /// are a minority, each of the two has a correct clock, so the true time is in this range.
+    Between { earliest: Duration, latest: Duration },
+    /// A majority has responded, but too few of them report their time. This is the earliest reported one.
+    Unconfirmed(Duration),
+}
+
+/// The responses to one round of requests.
+struct Survey {
+    began: Instant,
+    majority: usize,
+    responses: usize,
+    /// Each clock, and when it arrived. The voter has read it between `began` and then.
+    clocks: Vec<(Duration, Instant)>,
+}
+
+impl Survey {
+    fn verdict(&self, now: Instant) -> Option<Verdict> {
+        if self.responses < self.majority {
+            return None;
+        }
+        let bounds =
+            self.clocks.iter().map(|(clock, arrived)| (*clock + (now - *arrived), *clock + (now - self.began)));
+        let (mut lower, mut upper): (Vec<_>, Vec<_>) = bounds.unzip();
+        lower.sort_unstable();
+        upper.sort_unstable();
+        match lower.len().checked_sub(self.majority) {
+            Some(spare) => Some(Verdict::Between { earliest: lower[spare], latest: upper[self.majority - 1] }),
+            None => lower.first().copied().map(Verdict::Unconfirmed),
+        }
+    }
+}
+
+/// Asks all voters. Returns `None` if no majority responds, and otherwise the verdict with the moment for which it holds.
+/// If `is_urgent`, it does not wait for further voters once a majority agrees.
+pub(super) async fn survey(voters: &dyn VoterClocks, is_urgent: bool) -> Option<(Verdict, Instant)> {
+    let (began, mut requests) = (Instant::now(), FuturesUnordered::from_iter(voters.read()));
+    let mut survey = Survey { began, majority: requests.len() / 2 + 1, responses: 0, clocks: Vec::new() };
+    while let Ok(Some(reading)) = timeout_at(began + TIMEOUT, requests.next()).await {
+        let now = Instant::now();
+        match reading {
+            Reading::Clock(clock) => survey.clocks.push((clock, now)),
+            Reading::Unsupported => {}
+            Reading::Failed => continue,
+        }
+        survey.responses += 1;
+        if is_urgent
+            && matches!(survey.verdict(now), Some(Verdict::Between { earliest, latest }) if latest <= earliest + AGREEMENT)
+        {
+            break;
+        }
+    }
+    // If this node was paused meanwhile, or its monotonic clock has jumped, the readings say nothing about the present.
+    let now = Some(Instant::now()).filter(|now| *now <= began + 2 * TIMEOUT)?;
+    Some((survey.verdict(now)?, now))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::future::{pending, ready};
+
+    use super::*;
+
+    /// Voters that respond at once. `None` never responds.
+    impl<const N: usize> VoterClocks for [Option<Reading>; N] {
+        fn read(&self) -> Vec<BoxFuture<'static, Reading>> {
+            self.iter().map(|reading| reading.map_or_else(|| pending().boxed(), |it| ready(it).boxed())).collect()
+        }
+    }
+
+    const FAILED: Option<Reading> = Some(Reading::Failed);
+    const OLD: Option<Reading> = Some(Reading::Unsupported);
+
+    fn at(seconds: u64) -> Option<Reading> {
+        Some(Reading::Clock(Duration::from_secs(seconds)))
+    }
+
+    fn between(earliest: u64, latest: u64) -> Option<Verdict> {
+        Some(Verdict::Between { earliest: Duration::from_secs(earliest), latest: Duration::from_secs(latest) })
+    }
+
+    async fn verdict(voters: impl VoterClocks) -> Option<Verdict> {
+        survey(&voters, true).await.map(|(verdict, _)| verdict)
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn majority_outvotes_wrong_clocks() {
+        assert_eq!(verdict([at(9_000), at(100), at(100)]).await, between(100, 100));
+        assert_eq!(verdict([at(0), at(9_000), at(100)]).await, between(100, 100));
+        assert_eq!(verdict([at(9_000), at(9_000), at(100), at(100), at(100)]).await, between(100, 100));
+        assert_eq!(verdict([at(100)]).await, between(100, 100));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn two_different_clocks_decide_nothing() {
+        assert_eq!(verdict([at(9_000), at(100), FAILED]).await, between(100, 9_000));
+        assert_eq!(verdict([at(9_000), at(100)]).await, between(100, 9_000));
+        assert_eq!(verdict([at(9_000), FAILED, None]).await, None);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn silent_voter_does_not_delay_a_new_leader() {
+        let began = Instant::now();
+        assert_eq!(verdict([at(100), None, at(100)]).await, between(100, 100));
+        assert_eq!(began.elapsed(), Duration::ZERO);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn earlier_versions_confirm_no_time() {
+        assert_eq!(verdict([at(100), OLD, OLD]).await, Some(Verdict::Unconfirmed(Duration::from_secs(100))));
+        assert_eq!(verdict([at(9_000), OLD, at(100)]).await, between(100, 9_000));
+    }
+}
