@@ -89,6 +89,10 @@ keywords! {
         LostNode = "lost_node",
         /// The data directory of a node is an older copy.
         RestoredNode = "restored_node",
+        /// The clock of a node differs from the cluster clock.
+        WrongClock = "wrong_clock",
+        /// The cluster clock is ahead of the clocks of most voters.
+        ClusterClockAhead = "cluster_clock_ahead",
         /// A certificate of a node has expired, or expires soon.
         ExpiringCertificate = "expiring_certificate",
         /// A node refuses changed certificate files, and still uses the previous ones.

@@ -7,7 +7,7 @@ mod idempotency;
 mod quick;
 
 use crate::audit::AuditReport;
-use crate::base::{Refusal, Shared};
+use crate::base::{FeatureLevel, Refusal, Shared};
 use crate::command::IssueCommand;
 use crate::control::{ApplyContext, Control};
 use crate::log::{Applied, CachedOutcome, Change, Entry, Outcome};
@@ -20,11 +20,14 @@ impl Control {
     /// if the change differs.
     pub fn apply(&mut self, entry: &Entry) -> Applied {
         self.index = entry.index;
+        if self.level >= FeatureLevel::V0_4 {
+            self.clock_jumps.note(self.clock, entry.timestamp);
+        }
         self.clock = self.clock.max(entry.timestamp); // the clock of a new leader may be behind
         let mut context = ApplyContext::new(entry.index, self.clock, self.level);
         self.outcomes.build_index();
         self.idempotency_keys.build_index();
-        self.audit.advance(context.index, context.now);
+        self.audit.advance(context.index, context.now, &self.clock_jumps);
         self.run_due_timers(&mut context);
         self.advance_commands(&mut context); // first, so that a command that stops now is not sent by this change
         let (index, outcome) = match self.outcomes.get(entry.change_id) {

@@ -19,7 +19,7 @@ use std::cmp::Reverse;
 
 use minicbor::{Decode, Encode};
 
-use crate::base::{LogIndex, Shared, Timestamp, UserName};
+use crate::base::{ClockJumps, LogIndex, Shared, Timestamp, UserName};
 
 pub use chain::{AuditChain, AuditHead};
 pub use json::AuditHash;
@@ -81,11 +81,11 @@ impl Audit {
 
     /// Records the counts that are due, and removes old records. This has no timer: the leases of the nodes cause an
     /// entry every few seconds.
-    pub(crate) fn advance(&mut self, index: LogIndex, now: Timestamp) {
+    pub(crate) fn advance(&mut self, index: LogIndex, now: Timestamp, jumps: &ClockJumps) {
         while let Some(summaries) = self.repeats.take_due(now) {
             summaries.into_iter().for_each(|summary| self.chain.append(summary, index, now));
         }
-        self.chain.expire(now);
+        self.chain.expire(now, jumps);
     }
 
     /// Returns the unchained records by their kind, then the chained ones.

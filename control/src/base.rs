@@ -3,6 +3,7 @@
 mod action;
 mod applied_at;
 mod before_after;
+mod clock_jumps;
 mod encoded_len;
 mod enrollment_token_id;
 mod feature_level;
@@ -24,6 +25,7 @@ pub use action::Action;
 pub(crate) use applied_at::AppliedAt;
 pub use before_after::BeforeAfter;
 pub(crate) use before_after::versions;
+pub use clock_jumps::ClockJumps;
 pub(crate) use encoded_len::encoded_len;
 pub use enrollment_token_id::{EnrollmentTokenId, NotAnEnrollmentTokenId};
 pub use feature_level::FeatureLevel;

@@ -11,8 +11,8 @@ use imbl::OrdMap;
 use crate::agent::{Agents, FreeIds};
 use crate::audit::{Audit, AuditChain, AuditRecord, AuditTail};
 use crate::base::{
-    AgentId, AppliedAt, ChangeId, CommandId, EnrollmentTokenId, FeatureLevel, GroupName, IdempotencyKey, LogIndex,
-    NodeId, NodeName, RoleId, Shared, ShortText, Timers, Timestamp, UserName,
+    AgentId, AppliedAt, ChangeId, ClockJumps, CommandId, EnrollmentTokenId, FeatureLevel, GroupName, IdempotencyKey,
+    LogIndex, NodeId, NodeName, RoleId, Shared, ShortText, Timers, Timestamp, UserName,
 };
 use crate::cluster::{AR_CONF, Node, RemovedNode};
 use crate::command::{Command, Commands, DeliveryQueue};
@@ -38,6 +38,7 @@ use crate::session::KeepaliveTimes;
 pub struct Control {
     pub(crate) index: LogIndex,
     pub(crate) clock: Timestamp,
+    pub(crate) clock_jumps: ClockJumps,
     pub(crate) level: FeatureLevel,
     pub(crate) signing_key: Option<Shared<SigningKey>>,
     /// See [`Control::signing_key_set_at`].
@@ -143,6 +144,7 @@ impl Default for Control {
         Self {
             index: LogIndex::default(),
             clock: Timestamp::default(),
+            clock_jumps: ClockJumps::default(),
             level: FeatureLevel::FIRST,
             signing_key: None,
             key_set_at: None,
@@ -195,6 +197,11 @@ impl Control {
     /// Returns the cluster clock: the highest timestamp of an applied entry.
     pub fn clock(&self) -> Timestamp {
         self.clock
+    }
+
+    /// Returns the periods that the cluster clock has skipped since [`FeatureLevel::V0_4`].
+    pub fn clock_jumps(&self) -> &ClockJumps {
+        &self.clock_jumps
     }
 
     /// Returns the feature level. Every node that may read the log supports it.

@@ -10,7 +10,7 @@ mod mark;
 use imbl::OrdMap;
 use minicbor::{Decode, Encode};
 
-use crate::base::{Generation, Millis, NodeId, Shared, Timestamp};
+use crate::base::{ClockJumps, Generation, Millis, NodeId, Shared, Timestamp};
 
 pub use bucket::{Bucket, HistoryRange};
 use bucket::{Sample, Series};
@@ -66,6 +66,18 @@ pub enum HistoryRecord {
     Marks(#[n(0)] Shared<Vec<Mark>>),
 }
 
+impl HistoryRecord {
+    /// Removes what is after `now`.
+    pub(crate) fn rewind(&mut self, now: Timestamp) {
+        match self {
+            Self::LastRenewal(last) => now.cap([&mut last.at, &mut last.until]),
+            Self::Report(_, report) => now.cap([&mut report.at]),
+            Self::Buckets(_, buckets) => buckets.retain(|bucket| bucket.start <= now),
+            Self::Marks(marks) => marks.make_mut().retain(|mark| mark.end() <= now),
+        }
+    }
+}
+
 impl FleetHistory {
     /// Returns the bucket that starts at this time. It is `None` if the cluster applied no renewal during it.
     pub fn bucket(&self, range: HistoryRange, start: Timestamp) -> Option<&Bucket> {
@@ -83,14 +95,14 @@ impl FleetHistory {
     }
 
     /// Adds the sample of a renewal. It also counts for the time since the previous renewal, unless that was an outage.
-    fn add_sample(&mut self, sample: Sample, lease: Millis, now: Timestamp) {
+    fn add_sample(&mut self, sample: Sample, lease: Millis, now: Timestamp, jumps: &ClockJumps) {
         let last = self.last_renewal.unwrap_or(LastRenewal { at: now, until: now });
         let is_outage = self.is_in_outage(now);
         if is_outage {
-            self.marks.add(Mark { at: last.at, kind: MarkKind::Outage { until: now } }, now);
+            self.marks.add(Mark { at: last.at, kind: MarkKind::Outage { until: now } }, now, jumps);
         }
         for (range, series) in HistoryRange::ALL.into_iter().zip(&mut self.series) {
-            series.add_sample(range, sample, if is_outage { now } else { last.at }, now);
+            series.add_sample(range, sample, if is_outage { now } else { last.at }, now, jumps);
         }
         self.last_renewal = Some(LastRenewal { at: now, until: last.until.max(now.plus(lease)) });
     }

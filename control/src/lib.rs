@@ -57,9 +57,9 @@ pub use audit::{
 };
 pub use base::{
     Action, AgentId, AgentName, AgentSet, AgentVersion, AlertText, ApiKeyRefusal, BeforeAfter, ChangeId, ClientKey,
-    CommandId, CommitImport, ConfigRefusal, EnrollmentTokenId, EnrollmentTokenRefusal, Epoch, FeatureLevel, Generation,
-    GroupName, GroupRuleRefusal, IdempotencyKey, InvalidText, LogIndex, MessageCounter, MigrationRefusal, Millis,
-    NodeId, NodeName, NotAVersion, NotAnAgentId, NotAnEnrollmentTokenId, ObjectName, PaddedAgentId, PolicyId,
+    ClockJumps, CommandId, CommitImport, ConfigRefusal, EnrollmentTokenId, EnrollmentTokenRefusal, Epoch, FeatureLevel,
+    Generation, GroupName, GroupRuleRefusal, IdempotencyKey, InvalidText, LogIndex, MessageCounter, MigrationRefusal,
+    Millis, NodeId, NodeName, NotAVersion, NotAnAgentId, NotAnEnrollmentTokenId, ObjectName, PaddedAgentId, PolicyId,
     QuotaRefusal, Refusal, RegisteredAddress, ResponseName, RoleId, RuleId, RuleText, RulesetRefusal, SecurityRefusal,
     Selector, Shared, ShortText, Timestamp, UserId, UserName, VersionNumber, VersionRefusal, WindowRefusal,
 };
@@ -106,7 +106,7 @@ pub use notification::{
     AgentListener, BackupFailure, BackupStatus, CertificateFact, ConditionKey, InterfaceFault, LowDiskSpace,
     NewNotification, NodeFacts, Notification, NotificationKind, NotificationReceiver, NotificationRecord,
     NotificationText, Notifications, NotifyChange, OpenEnrollment, ReceiverFailure, RecordNotification,
-    RecordRecipients, RefusedCertificate, ReportBackups, ReportConditions, ReportedCondition,
+    RecordRecipients, RefusedCertificate, ReportBackups, ReportConditions, ReportedCondition, WrongClock,
 };
 pub use retention::{Expiry, Retention, RetentionChange, RetentionPolicy, RetentionRecord, RetentionState};
 pub use ruleset::{

@@ -230,6 +230,21 @@ pub struct NodeFacts {
     /// Set if agents enroll without a password or certificate. It needs [`FeatureLevel::V0_3`](crate::FeatureLevel::V0_3).
     #[n(5)]
     pub open_enrollment: Option<OpenEnrollment>,
+    /// Set while the clock of the node differs from the cluster clock. It needs
+    /// [`FeatureLevel::V0_4`](crate::FeatureLevel::V0_4).
+    #[n(6)]
+    pub wrong_clock: Option<WrongClock>,
+}
+
+/// The difference between the wall clock of a node and the cluster clock.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct WrongClock {
+    /// Seconds by which the node is ahead. They are negative if it is behind.
+    #[n(0)]
+    pub ahead_seconds: i64,
+    /// Time at which the node first reported a difference.
+    #[n(1)]
+    pub since: Timestamp,
 }
 
 /// A listener at which every machine can enroll.

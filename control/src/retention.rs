@@ -8,7 +8,7 @@ use imbl::OrdMap;
 use minicbor::{Decode, Encode};
 
 use crate::agent::{Agent, Status};
-use crate::base::{GroupName, Millis, Timestamp};
+use crate::base::{ClockJumps, GroupName, Millis, Timestamp};
 
 /// Time in which the removed agents of a policy are counted together.
 const DAY: Millis = Millis::from_secs(86_400);
@@ -113,6 +113,16 @@ pub struct RetentionRecord {
     next_check: Option<Timestamp>,
 }
 
+impl RetentionRecord {
+    /// Sets all later times back to `now`.
+    pub(crate) fn rewind(&mut self, now: Timestamp) {
+        now.cap(&mut self.next_check);
+        for state in &mut self.states {
+            now.cap(state.paused_since.iter_mut().chain([&mut state.day.began_at]));
+        }
+    }
+}
+
 impl Retention {
     /// Returns the policies. The one for all agents comes first, then those of groups in the order of their names.
     pub fn states(&self) -> impl Iterator<Item = &RetentionState> {
@@ -141,14 +151,14 @@ impl Retention {
     /// and if no policy removes the agent.
     ///
     /// If several groups of the agent have a policy, the longest time counts. An approved enrollment defers the removal.
-    pub fn expiry(&self, agent: &Agent) -> Option<Expiry<'_>> {
+    pub fn expiry(&self, agent: &Agent, jumps: &ClockJumps) -> Option<Expiry<'_>> {
         if matches!(agent.status, Status::Pending | Status::Active) {
             return None;
         }
         let of_groups = agent.groups.iter().filter_map(|group| self.groups.get(group));
         let longest = of_groups.max_by_key(|state| state.policy.limit(agent.status).map_or(u64::MAX, Millis::get));
         let state = longest.or(self.general.as_ref())?;
-        let at = gone_since(agent).plus(state.policy.limit(agent.status)?);
+        let at = jumps.shifted(gone_since(agent)).plus(state.policy.limit(agent.status)?);
         Some(Expiry { at: at.max(agent.approved_until().unwrap_or_default()), state })
     }
 

@@ -1,5 +1,7 @@
 //! The state as a sequence of records, for snapshots and for comparisons between replicas.
 
+mod rewind;
+
 use std::sync::Arc;
 
 use imbl::OrdMap;
@@ -7,7 +9,7 @@ use minicbor::{Decode, Encode};
 
 use crate::agent::Agent;
 use crate::audit::{AuditPart, AuditRecord};
-use crate::base::{AgentId, CommandId, FeatureLevel, GroupName, LogIndex, Shared, Timer, Timestamp};
+use crate::base::{AgentId, ClockJumps, CommandId, FeatureLevel, GroupName, LogIndex, Shared, Timer, Timestamp};
 use crate::cluster::{Node, RemovedNode};
 use crate::command::{Command, CommandHead, Commands, Delivery, DeliveryQueue};
 use crate::control::Control;
@@ -146,6 +148,8 @@ pub struct Head {
     imported_at: Option<LogIndex>,
     #[n(8)]
     bundles_changed_at: Option<Timestamp>,
+    #[n(9)]
+    clock_jumps: Option<ClockJumps>,
 }
 
 /// See [`Record::Delivery`].
@@ -234,6 +238,7 @@ impl Control {
             key_exposed_at: self.key_exposed_at,
             imported_at: self.imported_at,
             bundles_changed_at: self.bundles_changed_at,
+            clock_jumps: self.clock_jumps.record(),
         });
         let level = (self.level > FeatureLevel::FIRST).then_some(Record::Level(self.level));
         std::iter::once(head)
@@ -329,6 +334,7 @@ impl Restore {
                 key_exposed_at,
                 imported_at,
                 bundles_changed_at,
+                clock_jumps,
             } = head;
             self.control = Some(Control {
                 index,
@@ -339,6 +345,7 @@ impl Restore {
                 key_exposed_at,
                 imported_at,
                 bundles_changed_at,
+                clock_jumps: clock_jumps.unwrap_or_default(),
                 commands: Commands::after_task(last_task),
                 groups: OrdMap::new(),
                 ..Control::default()

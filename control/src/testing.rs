@@ -179,6 +179,13 @@ impl Script {
         self.apply(Change::Tick);
     }
 
+    /// Advances the clock with a tick every hour, so that it does not jump.
+    pub(crate) fn run(&mut self, millis: u64) {
+        const HOUR: u64 = 3_600_000;
+        (0..millis / HOUR).for_each(|_| self.pass(HOUR));
+        self.pass(millis % HOUR);
+    }
+
     /// Advances the clock without a tick.
     pub(crate) fn pass_unnoticed(&mut self, millis: u64) {
         self.now = self.now.plus(Millis::new(millis));

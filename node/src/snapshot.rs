@@ -5,6 +5,7 @@ use std::io;
 use std::io::BufWriter;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::SystemTime;
 
 use anyhow::Context;
 use clap::{Args, Subcommand};
@@ -12,7 +13,8 @@ use muster_api::ApiTimestamp;
 use muster_cli::ClusterArgs;
 use muster_cli::output::ResultOutput;
 use muster_cli::snapshot::download;
-use muster_raft::SavedState;
+use muster_control::Timestamp;
+use muster_raft::{MAX_CLOCK_SKEW, SavedState};
 use serde_json::json;
 
 use crate::config::Config;
@@ -88,6 +90,10 @@ pub(crate) struct RestoreArgs {
     /// directory.
     #[arg(long)]
     new_passwords: bool,
+    /// Set the cluster clock back to the time of this machine, because it is in the future. Check the time of this machine
+    /// first.
+    #[arg(long)]
+    reset_clock: bool,
     #[command(flatten)]
     output: ResultOutput,
 }
@@ -153,6 +159,7 @@ async fn restore(args: &RestoreArgs) -> Result<(), Failure> {
         return Err(Failure::message(Exit::Usage, why));
     }
     let mut saved = read(&args.file, &args.identity)?;
+    let clock_note = check_clock(&mut saved, args.reset_clock);
     if args.new_passwords {
         muster_raft::check_restore(&saved, &config.node.replica_dir(), &config.cluster_id)?;
         let passwords = NewPasswords::create(&config.users).await?;
@@ -161,6 +168,7 @@ async fn restore(args: &RestoreArgs) -> Result<(), Failure> {
     }
     let signing_key = muster_http::generate_signing_key().map_err(|error| Failure::new(Exit::Other, error))?;
     muster_raft::restore(&saved, &config.node.replica_dir(), &config.cluster_id, signing_key)?;
+    clock_note.inspect(|note| eprintln!("{note}"));
     let has_new_passwords = args.new_passwords && NewPasswords::settle(&saved.view.control, &config.node.data_dir)?;
     let passwords = if has_new_passwords { "the users wazuh and wazuh-wui have new passwords\n" } else { "" };
     let others: Vec<String> = (config.peers.members.iter().map(|member| member.node_id))
@@ -177,6 +185,24 @@ async fn restore(args: &RestoreArgs) -> Result<(), Failure> {
     let value =
         json!({ "data_dir": directory, "cluster": cluster, "agents": agents, "new_passwords": has_new_passwords });
     args.output.print(&value, &text).map_err(|error| Failure::new(Exit::Other, error))
+}
+
+/// Sets a clock that is in the future back, if `must_reset`. Returns a note for the operator.
+fn check_clock(saved: &mut SavedState, must_reset: bool) -> Option<String> {
+    let now = Timestamp::default().plus(SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().into());
+    let clock = saved.view.control.clock();
+    let [from, to] = [clock, now].map(|time| timestamp_text(time.as_secs()));
+    if clock <= now.plus(MAX_CLOCK_SKEW.into()) {
+        must_reset.then(|| format!("the cluster clock was not reset: {from} is not in the future"))
+    } else if must_reset {
+        saved.view.control = Arc::new(saved.view.control.rewound_to(now));
+        Some(format!("the cluster clock was set back from {from} to {to}"))
+    } else {
+        Some(format!(
+            "warning: the cluster clock shows {from}, but this machine shows {to}; if this machine is right, empty the data \
+             directory and restore again with --reset-clock"
+        ))
+    }
 }
 
 fn agents(saved: &SavedState) -> usize {

@@ -1,5 +1,5 @@
-//! Reports facts that only this node knows: little disk space, the state of its certificates, its listener for
-//! agents of Wazuh 5.x, open enrollment, and the faults of its interfaces to a Wazuh manager.
+//! Reports facts that only this node knows: little disk space, a wrong clock, the state of its certificates, its listener
+//! for agents of Wazuh 5.x, open enrollment, and the faults of its interfaces to a Wazuh manager.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use muster_control::{
     Change, FeatureLevel, InterfaceFault, LowDiskSpace, NodeFacts, NotifyChange, OpenEnrollment, Shared, ShortText,
-    Timestamp,
+    Timestamp, WrongClock,
 };
-use muster_raft::Replica;
+use muster_raft::{MAX_CLOCK_SKEW, Replica, Status};
 use tokio::sync::watch;
 use tokio::time::{MissedTickBehavior, interval, sleep};
 use tokio_util::sync::CancellationToken;
@@ -50,16 +50,28 @@ pub(crate) async fn run(
             continue;
         }
         let known = control.notifications().node(node);
-        let free_bytes = replica.status().free_disk_bytes;
+        let Status { free_disk_bytes: free_bytes, clock_ahead, .. } = replica.status();
         let low_disk = low_disk(known, free_bytes, config.limits.disk_space_bytes, replica.now());
         let (certificates, agent_listener) = (config.certificates.get(), config.agent_listener.get());
         let is_supported = control.feature_level() >= FeatureLevel::MANAGER_HOSTS;
         let faults = Some(faults.borrow_and_update().clone()).filter(|faults| is_supported && !faults.is_empty());
-        let mut facts = NodeFacts { node, low_disk, certificates, agent_listener, faults, open_enrollment: None };
+        let mut facts = NodeFacts {
+            node,
+            low_disk,
+            certificates,
+            agent_listener,
+            faults,
+            open_enrollment: None,
+            wrong_clock: None,
+        };
         if control.feature_level() >= FeatureLevel::V0_3 {
             add_starts(&mut facts, config.open_enrollment, known, replica.now());
         } else {
             facts.certificates.iter_mut().for_each(|certificate| certificate.refused = None);
+        }
+        if control.feature_level() >= FeatureLevel::V0_4 {
+            let known = known.and_then(|known| known.wrong_clock);
+            facts.wrong_clock = clock_ahead.map_or(known, |ahead| wrong_clock(known, ahead, replica.now()));
         }
         let Some(facts) = news(known, facts) else { continue };
         let change = Change::Notify(NotifyChange::Node(Shared::new(facts)));
@@ -75,6 +87,14 @@ fn low_disk(known: Option<&NodeFacts>, free_bytes: u64, limit: u64, now: Timesta
         Some(low) => (free_bytes < limit.saturating_add(limit / HYSTERESIS)).then_some(low),
         None => (free_bytes < limit).then_some(LowDiskSpace { since: now, free_bytes }),
     }
+}
+
+/// Returns whether the clock of the node is wrong, and since when. A small change of the difference is not reported.
+fn wrong_clock(known: Option<WrongClock>, ahead_seconds: f64, now: Timestamp) -> Option<WrongClock> {
+    let (ahead_seconds, limit) = (ahead_seconds.round() as i64, MAX_CLOCK_SKEW.as_secs());
+    let current = WrongClock { ahead_seconds, since: known.map_or(now, |known| known.since) };
+    let similar = known.filter(|known| known.ahead_seconds.abs_diff(ahead_seconds) < limit);
+    (ahead_seconds.unsigned_abs() >= limit).then(|| similar.unwrap_or(current))
 }
 
 /// Adds open enrollment, and the start of each problem. A problem that the node has reported before keeps its start.
@@ -108,6 +128,7 @@ mod tests {
             agent_listener: None,
             faults: None,
             open_enrollment: None,
+            wrong_clock: None,
         }
     }
 

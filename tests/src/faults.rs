@@ -8,6 +8,7 @@ pub(crate) mod random;
 pub(crate) mod restarted_firewall;
 pub(crate) mod test_network;
 pub(crate) mod tmpfs;
+pub(crate) mod wrong_clocks;
 
 use std::collections::BTreeMap;
 use std::fs;

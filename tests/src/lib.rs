@@ -37,6 +37,7 @@ pub use faults::random::Fault;
 pub use faults::restarted_firewall::RestartedFirewall;
 pub use faults::test_network::{Host, TestNetwork};
 pub use faults::tmpfs::Tmpfs;
+pub use faults::wrong_clocks::WrongClocks;
 pub use faults::{CpuLimit, Cut, CutMode, Links, SlowDisk};
 pub use machine::limits::{limit_file_size, limit_memory_growth, memory_bytes, most_open_files, raise_open_files};
 pub use machine::lock::MachineLock;

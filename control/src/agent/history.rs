@@ -72,6 +72,11 @@ impl History {
         }
     }
 
+    /// Sets all later times back to `now`.
+    pub(crate) fn rewind(&mut self, now: Timestamp) {
+        self.0 = Packed::new(self.0.newest_first().map(|old| Transition { at: old.at.min(now), ..old }));
+    }
+
     /// Returns the history without node ids, because nodes of another cluster may have the same ids.
     pub(crate) fn without_owners(&self) -> Self {
         Self(Packed::new(self.0.newest_first().map(|transition| Transition { owner: None, ..transition })))

@@ -11,7 +11,7 @@ use crate::audit::{
     AuditDetails, AuditFacts, AuditHash, AuditKind, AuditRecord, AuditReport, AuditRetention, AuditSubject, ShareKey,
     SubjectKind,
 };
-use crate::base::{LogIndex, Shared, ShortText, Timestamp, UserName};
+use crate::base::{ClockJumps, LogIndex, Shared, ShortText, Timestamp, UserName};
 
 /// Memory of a record, of one of its objects, and of a range of agents, without their texts. In bytes.
 const RECORD_BYTES: u64 = 512;
@@ -109,10 +109,10 @@ impl AuditChain {
     }
 
     /// Removes records that have reached their age.
-    pub(super) fn expire(&mut self, now: Timestamp) {
+    pub(super) fn expire(&mut self, now: Timestamp, jumps: &ClockJumps) {
         for _ in 0..EXPIRY_BATCH {
             let oldest = self.records.get_min().map(|(_, record)| record);
-            let due = oldest.filter(|record| now.since(record.at) >= self.head.retention.age());
+            let due = oldest.filter(|record| now.since(jumps.shifted(record.at)) >= self.head.retention.age());
             let Some(key) = due.and_then(|record| Some(record.details.as_ref()?.share.clone())) else { return };
             self.remove_oldest(&key);
         }

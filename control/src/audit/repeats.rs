@@ -25,6 +25,13 @@ pub struct AttemptWindow {
     counted: Vec<AuditReport>,
 }
 
+impl AttemptWindow {
+    /// Sets all later times back to `now`.
+    pub(crate) fn rewind(&mut self, now: Timestamp) {
+        now.cap(self.counted.iter_mut().flat_map(|report| &mut report.facts.since).chain([&mut self.began_at]));
+    }
+}
+
 /// The open windows.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Repeats {

@@ -41,6 +41,11 @@ impl Timestamp {
     pub const fn since(self, earlier: Self) -> Millis {
         Millis(self.0.saturating_sub(earlier.0))
     }
+
+    /// Replaces each of these times by this one, if it is later.
+    pub(crate) fn cap<'a>(self, times: impl IntoIterator<Item = &'a mut Self>) {
+        times.into_iter().for_each(|time| *time = self.min(*time));
+    }
 }
 
 impl<C> Encode<C> for Timestamp {

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use minicbor::{Decode, Encode};
 
-use crate::base::{CommandId, Epoch, LogIndex, MessageCounter, Timestamp};
+use crate::base::{CommandId, Epoch, LogIndex, MessageCounter, Millis, Timestamp};
 use crate::command::{CommandKind, EffectWindow, MessageFormat, ProcessState, Reason};
 
 /// Open deliveries of one agent, and the restart that the next one has to wait for. Idle queues are not stored.
@@ -264,6 +264,21 @@ impl DeliveryQueue {
     pub(crate) fn watch_mut(&mut self) -> Option<&mut EffectWindow> {
         let sent = self.items.first_mut().and_then(DeliveryQueueItem::sent_mut);
         sent.and_then(|sent| sent.watch.as_mut()).or(self.unresolved.as_mut())
+    }
+
+    /// Sets all later times back to `now`.
+    pub(crate) fn rewind(&mut self, now: Timestamp) {
+        self.unresolved.iter_mut().for_each(|window| window.rewind(now));
+        for item in &mut self.items {
+            now.cap(&mut item.first_refused_at);
+            match &mut item.sending {
+                SendState::Waiting(from) => now.cap([from]),
+                SendState::Sent(sent) => {
+                    now.plus(Millis::new(1)).cap([&mut sent.prove_by]); // only a later time gets a timer
+                    sent.watch.iter_mut().for_each(|window| window.rewind(now));
+                }
+            }
+        }
     }
 }
 

@@ -55,6 +55,11 @@ impl EffectWindow {
     pub(crate) const fn is_over(&self) -> bool {
         self.is_over
     }
+
+    /// Sets all later times back to `now`.
+    pub(crate) fn rewind(&mut self, now: Timestamp) {
+        now.cap(self.awake_at.iter_mut().chain([&mut self.since]));
+    }
 }
 
 #[cfg(test)]

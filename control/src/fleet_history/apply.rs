@@ -21,7 +21,7 @@ impl Control {
         }
         let sample = self.sample();
         let history = self.fleet_history.make_mut();
-        history.add_sample(sample, renew.lease, now);
+        history.add_sample(sample, renew.lease, now, &self.clock_jumps);
         if let Some(total) = renew.events {
             history.add_events(renew.node, EventReport { generation: renew.generation, total, at: now }, started_at);
         }
@@ -85,7 +85,8 @@ impl Control {
         if previous.is_some() {
             let sample = self.sample();
             for (range, series) in HistoryRange::ALL.into_iter().zip(&mut self.fleet_history.make_mut().series) {
-                series.add_sample(range, sample, context.now, context.now); // the bucket may have no renewal yet
+                // The bucket may have no renewal yet.
+                series.add_sample(range, sample, context.now, context.now, &self.clock_jumps);
                 series.add_restarts(range, proven, failed, context.now);
             }
         }
@@ -93,7 +94,7 @@ impl Control {
 
     fn add_mark(&mut self, at: Timestamp, kind: MarkKind, now: Timestamp) {
         if self.level >= FeatureLevel::V0_3 {
-            self.fleet_history.make_mut().marks.add(Mark { at, kind }, now);
+            self.fleet_history.make_mut().marks.add(Mark { at, kind }, now, &self.clock_jumps);
         }
     }
 

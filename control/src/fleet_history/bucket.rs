@@ -3,7 +3,7 @@
 use imbl::OrdMap;
 use minicbor::{Decode, Encode};
 
-use crate::base::{Millis, Timestamp};
+use crate::base::{ClockJumps, Millis, Timestamp};
 
 /// Time that a series of buckets covers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
@@ -109,7 +109,14 @@ impl Series {
     }
 
     /// Adds a sample to the current bucket, and creates missing buckets from `since` on. Removes the expired ones.
-    pub(super) fn add_sample(&mut self, range: HistoryRange, sample: Sample, since: Timestamp, now: Timestamp) {
+    pub(super) fn add_sample(
+        &mut self,
+        range: HistoryRange,
+        sample: Sample,
+        since: Timestamp,
+        now: Timestamp,
+        jumps: &ClockJumps,
+    ) {
         let Sample { active, registered } = sample;
         for start in range.starts(since, now) {
             let known = self.0.get(&start).copied();
@@ -122,7 +129,8 @@ impl Series {
                 }
             }
         }
-        while let Some(oldest) = self.0.get_min().map(|(start, _)| *start).filter(|at| *at < range.first_start(now)) {
+        let is_old = |start: &Timestamp| jumps.shifted(*start) < range.first_start(now);
+        while let Some(oldest) = self.0.get_min().map(|(start, _)| *start).filter(is_old) {
             self.0.remove(&oldest);
         }
     }

@@ -4,7 +4,7 @@ use std::mem::discriminant;
 
 use minicbor::{Decode, Encode};
 
-use crate::base::{CommandId, NodeName, Shared, Timestamp};
+use crate::base::{ClockJumps, CommandId, NodeName, Shared, Timestamp};
 use crate::command::CommandKind;
 use crate::fleet_history::HistoryRange;
 
@@ -69,9 +69,9 @@ pub(super) struct Marks(pub(super) Shared<Vec<Mark>>);
 
 impl Marks {
     /// Adds a mark. Removes the expired ones, and the oldest of its kind above the limit.
-    pub(super) fn add(&mut self, mark: Mark, now: Timestamp) {
+    pub(super) fn add(&mut self, mark: Mark, now: Timestamp, jumps: &ClockJumps) {
         let marks = self.0.make_mut();
-        marks.retain(|known| known.end() >= HistoryRange::Month.first_start(now));
+        marks.retain(|known| jumps.shifted(known.end()) >= HistoryRange::Month.first_start(now));
         let is_same_kind = |known: &Mark| discriminant(&known.kind) == discriminant(&mark.kind);
         if marks.iter().filter(|known| is_same_kind(known)).count() >= Mark::LIMIT
             && let Some(oldest) = marks.iter().position(is_same_kind)

@@ -136,4 +136,9 @@ impl GroupRules {
             self.follow(agent, index);
         }
     }
+
+    /// Sets all later times back to `now`.
+    pub(crate) fn rewind(&mut self, now: Timestamp) {
+        now.cap(self.changed_at.iter_mut().chain(self.pass.as_mut().map(|pass| &mut pass.due)));
+    }
 }

@@ -3,7 +3,7 @@
 use imbl::{OrdMap, OrdSet};
 use minicbor::{Decode, Encode};
 
-use crate::base::{CommandId, GroupName, LogIndex, VersionNumber};
+use crate::base::{CommandId, GroupName, LogIndex, Timestamp, VersionNumber};
 use crate::group::{Directory, FileContent, FilePath, Group, GroupFile, GroupFiles};
 use crate::group_version::history::StoredVersion;
 use crate::group_version::{ContentId, Contents, Edits, FileDiff, FileEdit, Files, GroupVersion, History, StagingPlan};
@@ -252,6 +252,18 @@ enum Part {
 
 #[derive(Clone, Debug, Encode, Decode)]
 struct StoredEdit(#[n(0)] FilePath, #[n(1)] Option<ContentId>);
+
+impl VersionRecord {
+    /// Sets all later times back to `now`.
+    pub(crate) fn rewind(&mut self, now: Timestamp) {
+        if let Part::Version(_, version, _) | Part::Staged(_, version) = &mut *self.0 {
+            now.cap([&mut version.created_at]);
+            if let Some(rollout) = &mut version.rollout {
+                now.cap(rollout.ended_at.iter_mut().chain(&mut rollout.request.not_before));
+            }
+        }
+    }
+}
 
 /// Snapshots.
 impl GroupVersions {

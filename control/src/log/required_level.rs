@@ -59,6 +59,7 @@ impl Change {
             Self::MaintainNodes(maintain) if maintain.concerns_managers() => FeatureLevel::V0_4,
             Self::MaintainNodes(_) => FeatureLevel::FLEET_MAINTENANCE,
             Self::Notify(NotifyChange::Report(report)) if has_rolled_back_change(report) => FeatureLevel::V0_3,
+            Self::Notify(NotifyChange::Node(facts)) if facts.wrong_clock.is_some() => FeatureLevel::V0_4,
             Self::Notify(NotifyChange::Node(facts))
                 if facts.open_enrollment.is_some()
                     || facts.certificates.iter().any(|certificate| certificate.refused.is_some())

@@ -121,6 +121,7 @@ fn a_snapshot_contains_all_that_the_next_leader_needs() {
             agent_listener: None,
             faults: None,
             open_enrollment: None,
+            wrong_clock: None,
         };
         script.apply(Change::Notify(NotifyChange::Node(Shared::new(facts))));
         let status =

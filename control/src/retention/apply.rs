@@ -110,7 +110,7 @@ impl Control {
     fn due_for_removal(&self, now: Timestamp) -> BTreeMap<Option<GroupName>, Vec<AgentId>> {
         let mut due: BTreeMap<_, Vec<AgentId>> = BTreeMap::new();
         for agent in self.agents.iter().filter(|agent| !self.is_installing(agent.id)) {
-            if let Some(expiry) = self.retention.expiry(agent).filter(|expiry| expiry.at <= now) {
+            if let Some(expiry) = self.retention.expiry(agent, &self.clock_jumps).filter(|expiry| expiry.at <= now) {
                 due.entry(expiry.state.policy.group.clone()).or_default().push(agent.id);
             }
         }

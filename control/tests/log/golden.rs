@@ -7,6 +7,7 @@ mod api_keys;
 mod audit;
 mod backups;
 mod certificates;
+mod clocks;
 mod config;
 mod enrollment_tokens;
 mod extended_names;
@@ -445,6 +446,7 @@ fn changes_written_by_earlier_versions_keep_their_meaning() {
         (audit::GOLDEN, audit::changes()),
         (backups::GOLDEN, backups::changes()),
         (certificates::GOLDEN, certificates::changes()),
+        (clocks::GOLDEN, clocks::changes()),
         (config::GOLDEN, config::changes()),
         (extended_names::GOLDEN, extended_names::changes()),
         (group_rules::GOLDEN, group_rules::changes()),

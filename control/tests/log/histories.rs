@@ -12,10 +12,10 @@ use muster_control::{
     GroupName, IdempotencyKey, ImportAgents, ImportPart, ImportedAgent, InitializeCluster, IssueCommand, LeaveGroups,
     LivenessUpdate, LogIndex, MaintainNodes, MaintenanceStep, ManagerRestartState, MarkSent, MessageCounter,
     MessageFormat, Millis, NewUser, NodeId, OpenSession, OpenSessions, PackageFile, Past, Poll, PollKind,
-    ProcessNumbers, ProcessState, PutGroupFile, Receipt, Receipts, RecordLiveness, RecordPolls, ReenrollmentSecret,
-    RefusedStartup, RegisteredAddress, ReleaseLease, RemoveAgents, RemoveGroupFile, RemoveGroups, ReplaceSigningKey,
-    ReplacementCause, RollOut, RolloutAction, SecurityChange, Selector, Send, Shared, ShortText, SigningKey,
-    StageImport, StatusCode, Timestamp, TriggeredMessage, TriggeredResponse, Upgrade, UserName,
+    ProcessNumbers, ProcessState, PutGroupFile, Receipt, Receipts, Record, RecordLiveness, RecordPolls,
+    ReenrollmentSecret, RefusedStartup, RegisteredAddress, ReleaseLease, RemoveAgents, RemoveGroupFile, RemoveGroups,
+    ReplaceSigningKey, ReplacementCause, RollOut, RolloutAction, SecurityChange, Selector, Send, Shared, ShortText,
+    SigningKey, StageImport, StatusCode, Timestamp, TriggeredMessage, TriggeredResponse, Upgrade, UserName,
 };
 use muster_control::{
     ApproveEnrollment, EnrollmentTokenChange, EnrollmentTokenId, EnrollmentTokenSecret, NewEnrollmentToken,
@@ -629,6 +629,31 @@ proptest! {
             prop_assert!(round < rounds || others.all(|command| command.is_finished()));
         }
         prop_assert!(log.control.commands().all(|command| command.is_finished()));
+    }
+
+    /// It searches the encoded records, so it also finds a new field that the rewind has forgotten.
+    #[test]
+    fn rewind_leaves_no_time_in_the_future(steps in proptest::collection::vec(step(), 1..80)) {
+        const YEAR: u64 = 365 * 86_400_000;
+        let mut log = Log::unchecked();
+        initialize(&mut log);
+        let now = log.now;
+        take(&mut log, &Step::Pass(10 * YEAR));
+        log.renew(1);
+        for name in 0..3 {
+            take(&mut log, &Step::Enroll { name, force: false });
+            take(&mut log, &Step::Open { agent: name, node: 1, was_heard: true });
+        }
+        steps.iter().for_each(|step| take(&mut log, step));
+        let repaired = log.control.rewound_to(now).into_new_cluster(SigningKey { pkcs8: vec![2] });
+        prop_assert_eq!((repaired.clock(), repaired.agents().len()), (now, log.control.agents().len()));
+        prop_assert_eq!(repaired.audit_log(), log.control.audit_log());
+        let future = now.as_millis() + 9 * YEAR..now.as_millis() + 20 * YEAR;
+        for record in repaired.records().filter(|record| !matches!(record, Record::AuditRecord(_))) {
+            // In CBOR, 0x1b starts a number of eight bytes.
+            let is_future = |item: &[u8]| item[0] == 0x1b && future.contains(&u64::from_be_bytes(item[1..].try_into().unwrap()));
+            prop_assert!(!record.to_bytes().windows(9).any(is_future), "{record:?}");
+        }
     }
 
     /// A copy of the state does not change while a reader has it.

@@ -49,6 +49,7 @@ pub(crate) fn notification_change(control: &Control, pick: u8, object: u64, is_l
                 agent_listener: None,
                 faults: None,
                 open_enrollment: None,
+                wrong_clock: None,
             };
             NotifyChange::Node(Shared::new(facts))
         }

@@ -2,6 +2,7 @@
 
 mod backups;
 mod certificates;
+mod clocks;
 mod flapping;
 mod open_enrollment;
 mod outstanding_files;
@@ -56,6 +57,7 @@ pub(super) async fn problems(
         let agents = troubled_agents(control, &scopes, index.as_deref());
         let found = restored_nodes(control, &scopes, &restored)
             .chain(lost_nodes(control, &scopes, &restored, &members))
+            .chain(clocks::wrong_clocks(control, &scopes, &members))
             .chain(certificates::expiring(control, &scopes, certificate_expiry))
             .chain(certificates::refused(control, &scopes))
             .chain(open_enrollment::open_enrollment(control, &scopes))

@@ -174,6 +174,7 @@ fn low_disk_and_expiring_certificate_are_conditions() {
         agent_listener: None,
         faults: None,
         open_enrollment: None,
+        wrong_clock: None,
     });
     assert_eq!(found(&cluster, NotificationKind::LowDiskSpace), [1]);
     assert!(found(&cluster, NotificationKind::ExpiringCertificate).is_empty());

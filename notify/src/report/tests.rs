@@ -188,6 +188,7 @@ fn receiver_gets_only_its_configured_kinds() {
         agent_listener: None,
         faults: None,
         open_enrollment: None,
+        wrong_clock: None,
     });
     let mut leader = Leader::default();
     let names = |cluster: &TestCluster| -> Vec<String> {

@@ -4,6 +4,7 @@
 //! adds to it. `BENCH_ONLY` selects parts by name.
 
 mod card;
+mod clocks;
 mod cuts;
 mod disks;
 mod failures;
@@ -47,6 +48,7 @@ pub(crate) async fn measure() -> anyhow::Result<()> {
     run(&mut card, "mixed", mixed::measure).await?;
     run(&mut card, "restarts", guarantees::restarts).await?;
     run(&mut card, "tokens", guarantees::tokens).await?;
+    run(&mut card, "clock", clocks::wrong).await?;
     run(&mut card, "all", failures::all_killed).await?;
     run(&mut card, "disks", disks::bad).await?;
     run(&mut card, "damage", disks::damaged).await?;

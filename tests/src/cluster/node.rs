@@ -24,8 +24,6 @@ const KILL: i32 = 9;
 pub struct Node {
     layout: NodeLayout,
     program: PathBuf,
-    /// Offset of its system date in seconds.
-    date_off: i64,
     process: Option<Process>,
 }
 
@@ -50,7 +48,7 @@ impl Process {
 
 impl Node {
     pub(crate) fn new(layout: NodeLayout, program: PathBuf) -> Self {
-        Self { layout, program, date_off: 0, process: None }
+        Self { layout, program, process: None }
     }
 
     /// Returns the directories and addresses of the node.
@@ -67,13 +65,17 @@ impl Node {
         self.program = program.into();
     }
 
-    /// Sets an offset of the system date for the next start, in seconds. The monotonic clock stays correct.
+    /// Sets an offset of the system date, in seconds. The monotonic clock stays correct. A running node sees it within
+    /// two seconds.
     ///
     /// # Panics
-    /// If the node runs.
-    pub fn set_date_off(&mut self, seconds: i64) {
-        assert!(!self.runs(), "{} is running", self.layout.name());
-        self.date_off = seconds;
+    /// If the node runs, and had no offset at its start. That offset may be zero.
+    pub fn set_date_off(&self, seconds: i64) {
+        let (file, next) = (self.date_file(), self.date_file().with_extension("next"));
+        assert!(!self.runs() || file.exists(), "{} runs with the real date", self.layout.name());
+        fs::write(&next, format!("{seconds:+}"))
+            .and_then(|()| fs::rename(next, file))
+            .expect("the file can be written");
     }
 
     /// Starts the process and appends its output to the log file.
@@ -85,9 +87,9 @@ impl Node {
         // A shell ignores SIGXFSZ and then becomes the program. Therefore a write above the file size limit returns an
         // error and does not kill the node. This process copies the output, so the limit does not affect the log file.
         let mut shell = self.layout.host.map_or_else(|| Command::new("sh"), |host| host.command("sh").into());
-        if self.date_off != 0 {
-            let off = format!("{:+}", self.date_off);
-            shell.env("LD_PRELOAD", faketime()).env("FAKETIME", off).env("DONT_FAKE_MONOTONIC", "1");
+        if self.date_file().exists() {
+            shell.env("LD_PRELOAD", faketime()).env("FAKETIME_TIMESTAMP_FILE", self.date_file());
+            shell.env("FAKETIME_CACHE_DURATION", "1").env("DONT_FAKE_MONOTONIC", "1");
         }
         let mut child = shell
             .args(["-c", r#"trap "" XFSZ; exec "$0" serve --stop-with-stdin --config "$1" 2>&1"#])
@@ -249,6 +251,10 @@ impl Node {
     /// Returns the output of all its processes.
     pub fn log(&self) -> String {
         fs::read_to_string(self.log_file()).unwrap_or_default()
+    }
+
+    fn date_file(&self) -> PathBuf {
+        self.layout.dir.join("date-offset")
     }
 
     fn log_file(&self) -> PathBuf {

@@ -31,6 +31,15 @@ export function Fix(props: { problem: ClusterProblem }): JSX.Element {
             return <Steps action="Replace it" title={`Replace ${node}`} steps={[
                 ["Start a new node with an empty data directory and cluster.join = true. Then replace the old one. The page Cluster has the ids.", REPLACE],
             ]} />;
+        case "wrong_clock":
+            return <Steps action="Correct it" title={`Correct the clock of ${node}`} steps={[
+                ["On its host, turn on time synchronization and check the result. The node needs no restart.", "sudo timedatectl set-ntp true\ntimedatectl status"],
+            ]} />;
+        case "cluster_clock_ahead":
+            return <Steps action="Repair it" title="Repair the cluster clock" steps={[
+                ["Check the time on each host first. If it is wrong there, correct it.", "timedatectl status"],
+                ["If you cannot wait for the cluster clock to correct itself, save a snapshot. Then restore it with --reset-clock, as the runbook describes. This restarts all nodes and removes the API keys.", "muster snapshot save before-reset.snapshot"],
+            ]} />;
         case "expiring_certificate":
             return <Steps action="Renew it" title={`Renew the certificate of ${node}`} steps={[
                 ["On its host, replace the files of the certificate and its key. The node reloads them. This command renews a certificate between nodes.", "muster certs renew --dir AUTHORITY_DIRECTORY /etc/muster/node-ID.pem"],

@@ -159,13 +159,27 @@ fn many_users_stay_within_the_size() {
 }
 
 #[test]
+fn clock_jump_removes_no_record() {
+    for (level, kept) in [(FeatureLevel::V0_3, 0), (FeatureLevel::V0_4, 1)] {
+        let mut script = Script::initialized();
+        script.apply(Change::RaiseLevel(level));
+        script.apply_by("wazuh", keep(2, 128));
+        script.pass(365 * DAY);
+        script.run(2 * DAY - 1);
+        assert_eq!(script.control.audit_log().len(), kept, "level {level}");
+        script.run(1);
+        assert!(script.control.audit_log().is_empty(), "the record has reached its age");
+    }
+}
+
+#[test]
 fn records_stay_for_the_days_of_the_setting() {
     let mut script = cluster();
     script.apply_by("wazuh", create("old"));
-    script.pass(89 * DAY);
+    script.run(89 * DAY);
     script.apply_by("wazuh", create("new"));
     assert_eq!(script.control.audit_log().len(), 2);
-    script.pass(DAY);
+    script.run(DAY);
     assert_eq!(found(&script, "group old").len() + 2 * found(&script, "group new").len(), 2);
     script.apply_by("wazuh", keep(1, 128));
     script.pass(1);
@@ -259,7 +273,7 @@ fn the_chain_continues_after_snapshot_and_restore() {
         assert_whole(&script.control);
         assert_eq!(newest(&script).facts().unwrap().count, 5);
         let head = *script.control.audit_chain().head();
-        script.pass(100 * DAY);
+        script.run(100 * DAY);
         let left = script.control.audit_log();
         assert!(left.len() == 1 && left[0].details.is_none(), "the record of the lower level stays");
         head

@@ -39,7 +39,8 @@ impl Control {
         details: Option<&TokenDetails>,
         context: &ApplyContext,
     ) -> Result<(), Refusal> {
-        let is_over = |token: &&EnrollmentToken| context.now.since(token.ends_at()) >= KEPT_FOR;
+        let is_over =
+            |token: &&EnrollmentToken| context.now.since(self.clock_jumps.shifted(token.ends_at())) >= KEPT_FOR;
         let over: Vec<_> = self.enrollment_tokens.values().filter(is_over).map(|token| token.id).collect();
         for id in &over {
             self.enrollment_tokens.remove(id);

@@ -114,7 +114,7 @@ fn retention_skips_old_agents_of_a_lost_node() {
     script.restart_node(1);
     let expiry = |script: &Script| {
         let record = script.agent(agent);
-        script.control.retention().expiry(&record).map(|expiry| expiry.at)
+        script.control.retention().expiry(&record, script.control.clock_jumps()).map(|expiry| expiry.at)
     };
     assert_eq!(expiry(&script), None, "the agent is on its way to another node");
     script.pass(RETURN_WITHIN.get());
@@ -136,7 +136,7 @@ fn group_policies_take_precedence_and_the_longest_wins() {
             script.apply(Change::AssignGroup(AssignGroup { agents, group, replace: false }));
         }
         let record = script.agent(agent);
-        let expiry = script.control.retention().expiry(&record);
+        let expiry = script.control.retention().expiry(&record, script.control.clock_jumps());
         expiry.map(|expiry| expiry.at.since(record.registered_at).get() / DAY)
     };
     let [web, db, spare] = &groups;
@@ -162,6 +162,19 @@ fn mass_removal_pauses_retention_until_confirmed() {
     script.pass(BATCH_INTERVAL.get());
     assert_eq!(registered(&script).len(), 100);
     assert_eq!(records(&script)[0], record(None));
+}
+
+#[test]
+fn clock_jump_does_not_count_as_absence() {
+    let mut script = lasting();
+    script.apply(Change::RaiseLevel(crate::base::FeatureLevel::V0_4));
+    script.enroll();
+    set(&mut script, policy(None, None, Some(1)));
+    script.pass(20 * HOUR);
+    script.run(23 * HOUR);
+    assert_eq!(registered(&script), [1]);
+    script.run(2 * HOUR);
+    assert!(registered(&script).is_empty());
 }
 
 #[test]

@@ -30,7 +30,7 @@ impl Control {
 
     fn create_api_key(&mut self, new: &NewApiKey, context: &ApplyContext) -> Result<(), Refusal> {
         let owner = password_user(context).and_then(|name| self.user(name)).ok_or(ApiKeyRefusal::NeedsPassword)?;
-        let is_over = |key: &ApiKey| context.now.since(key.expires_at) >= KEPT_FOR;
+        let is_over = |key: &ApiKey| context.now.since(self.clock_jumps.shifted(key.expires_at)) >= KEPT_FOR;
         let kept = || self.security.api_keys().filter(|key| !is_over(key));
         let own = || kept().filter(|key| key.owner_id == owner.id);
         if self.security.api_key(new.label.id).is_some() || own().any(|key| key.label.name == new.label.name) {

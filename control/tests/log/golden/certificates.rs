@@ -18,6 +18,7 @@ pub(super) fn changes() -> Vec<Change> {
         agent_listener: None,
         faults: None,
         open_enrollment: None,
+        wrong_clock: None,
     };
     let change = Change::Notify(NotifyChange::Node(Shared::new(facts)));
     assert_eq!(change.needs(), FeatureLevel::V0_3);

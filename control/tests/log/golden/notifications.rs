@@ -41,6 +41,7 @@ pub(super) fn changes() -> Vec<Change> {
         agent_listener: None,
         faults: None,
         open_enrollment: None,
+        wrong_clock: None,
     };
     let listener = AgentListener { hosts: vec![label("node-1")], expires_at: at, fault: Some(label("expired")) };
     let with_listener = NodeFacts {
@@ -50,6 +51,7 @@ pub(super) fn changes() -> Vec<Change> {
         agent_listener: Some(Shared::new(listener)),
         faults: None,
         open_enrollment: None,
+        wrong_clock: None,
     };
     let recipients = RecordRecipients {
         receiver: label("mail"),

@@ -24,7 +24,15 @@ pub(super) fn changes() -> Vec<Change> {
     };
     let report = |faults, open_enrollment| {
         let certificates = vec![];
-        let facts = NodeFacts { node, low_disk: None, certificates, agent_listener: None, faults, open_enrollment };
+        let facts = NodeFacts {
+            node,
+            low_disk: None,
+            certificates,
+            agent_listener: None,
+            faults,
+            open_enrollment,
+            wrong_clock: None,
+        };
         Change::Notify(NotifyChange::Node(Shared::new(facts)))
     };
     let changes = vec![

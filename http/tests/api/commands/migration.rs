@@ -30,6 +30,7 @@ async fn listen(server: &Server, node: u64, host: &str, fault: Option<&str>) {
         agent_listener,
         faults: None,
         open_enrollment: None,
+        wrong_clock: None,
     };
     assert_eq!(server.propose(Change::Notify(NotifyChange::Node(Shared::new(facts)))).await, Outcome::Done);
 }

@@ -30,8 +30,15 @@ async fn open_enrollment_is_a_problem_with_severity_and_start() {
         let open_enrollment =
             Some(OpenEnrollment { listen: ShortText::truncated(listen), since: Timestamp::from_secs(1) });
         let (node, certificates) = (NodeId::new(1), vec![]);
-        let facts =
-            NodeFacts { node, low_disk: None, certificates, agent_listener: None, faults: None, open_enrollment };
+        let facts = NodeFacts {
+            node,
+            low_disk: None,
+            certificates,
+            agent_listener: None,
+            faults: None,
+            open_enrollment,
+            wrong_clock: None,
+        };
         server.propose(Change::Notify(NotifyChange::Node(Shared::new(facts)))).await;
         let body = server.send("GET /v1/problems").await.json();
         let found = body["problems"].as_array().unwrap().iter().find(|problem| problem["kind"] == "open_enrollment");

@@ -88,6 +88,11 @@ pub(crate) const RETRIES_DOUBLED: Figure =
     count("commands repeated with the same `Idempotency-Key`: executed twice", 10_000, 0);
 pub(crate) const REVOKED: Figure =
     count("tokens revoked on one node: accepted by any node after the acknowledgement", 1_000, 0);
+pub(crate) const WRONG_CLOCK: Figure = count(
+    "leader's clock wrong by 30 s to a year, also at a cold start: cluster clock moved, API key expired or audit record lost",
+    120,
+    0,
+);
 pub(crate) const ALL_KILLED: Figure =
     times("all nodes killed, 10,000 agents: time from the restart until the next acknowledged write", 20, 3_000);
 pub(crate) const ALL_KILLED_MANY: Figure =
@@ -105,7 +110,7 @@ pub(crate) const JOIN_WRITES: Figure =
     count("new node joins: p99 latency of writes, in % of the value before", 10, 200);
 
 /// All figures.
-pub(crate) const PLAN: [Figure; 30] = [
+pub(crate) const PLAN: [Figure; 31] = [
     KILLED,
     KILLED_READ,
     PAUSED,
@@ -129,6 +134,7 @@ pub(crate) const PLAN: [Figure; 30] = [
     RESTARTS_UNPROVEN,
     RETRIES_DOUBLED,
     REVOKED,
+    WRONG_CLOCK,
     ALL_KILLED,
     ALL_KILLED_MANY,
     BAD_DISK,

@@ -2,11 +2,13 @@
 
 use std::time::Duration;
 
-use muster_simulator::Fleet;
-use muster_tests::{Cluster, MachineLock, QUICK, Settings, enroll, fleet_config, until};
+use muster_simulator::{Agent, Fleet};
+use muster_tests::{Cluster, MachineLock, QUICK, Settings, WrongClocks, enroll, fleet_config, until};
 use serde_json::{Value, json};
 
+use super::snapshots::{active, save, snapshot, stop_all};
 use crate::PROGRAM;
+use crate::manager::import::expect_exit;
 
 const DEADLINE: Duration = Duration::from_secs(60);
 
@@ -39,7 +41,7 @@ async fn clock_skew_between_leaders_does_not_affect_clients() {
     let mut cluster = Cluster::start(PROGRAM, Settings::new()).await;
     for (node, seconds) in OFF {
         cluster.node_mut(node).stop().await;
-        cluster.node_mut(node).set_date_off(seconds);
+        cluster.node(node).set_date_off(seconds);
         cluster.node_mut(node).start();
         cluster.node_ready(node).await;
     }
@@ -79,4 +81,80 @@ async fn clock_skew_between_leaders_does_not_affect_clients() {
     })
     .await;
     cluster.agree().await;
+}
+
+/// Waits until the problems with clocks are exactly those whose descriptions have these texts.
+async fn until_clock_problems(cluster: &Cluster, texts: &[&str]) {
+    until("the problems with clocks are the expected ones", DEADLINE, async || {
+        let response = cluster.any().get("/v1/problems").await.map_err(|error| format!("{error:?}"))?;
+        let problems = response.body["problems"].as_array().ok_or(format!("{response:?}"))?;
+        let found: Vec<_> = problems.iter().map(Value::to_string).filter(|problem| problem.contains("clock")).collect();
+        let is_expected =
+            found.len() == texts.len() && found.iter().zip(texts).all(|(found, text)| found.contains(text));
+        if is_expected { Ok(()) } else { Err(format!("{found:?}")) }
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn jump_of_the_leaders_clock_only_raises_a_problem() {
+    let _lock = MachineLock::shared().await;
+    let clocks = WrongClocks::start(PROGRAM, Settings::new()).await;
+    let (leader, _) = clocks.cluster.leader().await;
+    clocks.set(leader, WrongClocks::YEAR).await;
+    assert_eq!(clocks.check().await, Ok(()));
+    let name = clocks.cluster.node(leader).layout().name();
+    until_clock_problems(&clocks.cluster, &[&format!("{name} is 365 days ahead of the cluster clock")]).await;
+    clocks.set(leader, 0).await;
+    until_clock_problems(&clocks.cluster, &[]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn wrong_clock_has_no_effect_after_a_cold_start() {
+    let _lock = MachineLock::shared().await;
+    let mut clocks = WrongClocks::start(PROGRAM, Settings::new()).await;
+    clocks.cold_start(WrongClocks::YEAR).await;
+    assert_eq!(clocks.check().await, Ok(()));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn cluster_follows_all_clocks_and_can_be_set_back() {
+    let _lock = MachineLock::shared().await;
+    let mut clocks = WrongClocks::start(PROGRAM, Settings::new()).await;
+    (0..3).for_each(|node| clocks.cluster.node(node).set_date_off(WrongClocks::YEAR));
+    until("the cluster clock has followed", DEADLINE, async || {
+        let missing = WrongClocks::YEAR - clocks.cluster_ahead(0).await?;
+        if missing.abs() < 10 { Ok(()) } else { Err(format!("{missing} s are missing")) }
+    })
+    .await;
+    assert!(clocks.has_first_record().await, "the jump has deleted the audit log");
+
+    let cluster = &mut clocks.cluster;
+    (0..3).for_each(|node| cluster.node(node).set_date_off(0));
+    let identity = enroll(cluster, "from-the-future", 1).await.remove(0);
+    let agent = Agent::start(fleet_config(cluster, QUICK), identity, 0, None);
+    active(cluster.api(0), &agent).await;
+    // Without the reset, this would refuse all tokens for a year.
+    cluster.any().put("/security/user/revoke").await.expect("the node responds").success();
+    until_clock_problems(cluster, &["The cluster clock is 365 days ahead of most voters"]).await;
+
+    let directory = tempfile::tempdir().expect("the directory is accessible");
+    let (file, config) = (directory.path().join("saved"), cluster.node(0).layout().config());
+    expect_exit(&save(cluster, 0, &file).await, 0);
+    stop_all(cluster).await;
+    cluster.reinitialize("after");
+    for (flags, note) in [(&[][..], "restore again with --reset-clock"), (&["--reset-clock"], "was set back")] {
+        cluster.node(0).wipe();
+        let output =
+            snapshot("restore", &file, &[&["--config", config.to_str().expect("UTF-8")], flags].concat()).await;
+        assert!(output.status.success() && String::from_utf8_lossy(&output.stderr).contains(note), "{output:?}");
+    }
+    (1..3).for_each(|node| cluster.node(node).wipe());
+    (0..3).for_each(|node| cluster.node_mut(node).start());
+    cluster.ready().await;
+    active(cluster.api(0), &agent).await;
+    cluster.agree().await;
+    let ahead = clocks.cluster_ahead(0).await;
+    assert!(ahead.as_ref().is_ok_and(|ahead| ahead.abs() < 10), "{ahead:?}");
+    assert!(clocks.has_first_record().await, "the reset has deleted the audit log");
 }

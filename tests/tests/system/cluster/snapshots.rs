@@ -20,13 +20,13 @@ const OTHER: i32 = 1;
 const USAGE: i32 = 64;
 const DATA: i32 = 65;
 
-async fn snapshot(command: &str, file: &Path, arguments: &[&str]) -> Output {
+pub(super) async fn snapshot(command: &str, file: &Path, arguments: &[&str]) -> Output {
     let mut program = Command::new(PROGRAM);
     program.args(["snapshot", command]).arg(file).args(arguments).env("MUSTER_PASSWORD", PASSWORD);
     program.stdin(Stdio::null()).output().await.expect("the program starts")
 }
 
-async fn save(cluster: &Cluster, node: usize, file: &Path) -> Output {
+pub(super) async fn save(cluster: &Cluster, node: usize, file: &Path) -> Output {
     let api = format!("https://{}", cluster.node(node).layout().api);
     let certificate = cluster.server_certificate();
     snapshot("save", file, &["--api", &api, "--ca", certificate.to_str().expect("UTF-8")]).await
@@ -45,7 +45,7 @@ fn refused(output: &Output, code: i32, expected: &str) {
     assert!(printed.contains(expected) && printed.lines().count() == 1, "{printed}");
 }
 
-async fn active(api: &Api, agent: &Agent) {
+pub(super) async fn active(api: &Api, agent: &Agent) {
     until("the agent is active", DEADLINE, async || {
         let path = format!("/agents?agents_list={}&select=status", agent.identity().id);
         let response = api.get(&path).await.map_err(|error| format!("{error:?}"))?;
@@ -55,7 +55,7 @@ async fn active(api: &Api, agent: &Agent) {
     .await;
 }
 
-async fn stop_all(cluster: &mut Cluster) {
+pub(super) async fn stop_all(cluster: &mut Cluster) {
     for number in 0..cluster.size() {
         cluster.node_mut(number).kill().await;
     }

@@ -34,7 +34,7 @@ fn due<'a>(control: &'a Control, retention: &Retention, scope: &Scope) -> BTreeM
     let until = control.clock().plus(AHEAD);
     let mut due: BTreeMap<Option<GroupName>, Due<'a>> = BTreeMap::new();
     for agent in control.agents().iter() {
-        let expiry = retention.expiry(agent).filter(|expiry| expiry.at <= until);
+        let expiry = retention.expiry(agent, control.clock_jumps()).filter(|expiry| expiry.at <= until);
         if let Some(expiry) = expiry.filter(|_| scope.allows(agent.as_resource())) {
             due.entry(expiry.state.policy.group.clone()).or_default().push((expiry.at, &**agent));
         }
