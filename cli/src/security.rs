@@ -44,7 +44,9 @@ pub enum SecurityCommand {
     Configure(ConfigureArgs),
     /// Resets the lifetime of tokens to that in the configuration of the nodes, and the RBAC mode to white.
     Reset(ConfirmedArgs),
-    /// Revokes the tokens of all users. Everybody has to log in again. API keys stay valid.
+    /// Revokes the tokens and the API keys of all users. Everybody has to log in again, and scripts need new keys.
+    ///
+    /// To end only the logins, use `muster cluster replace-signing-key`.
     RevokeTokens(ConfirmedArgs),
 }
 
@@ -108,7 +110,9 @@ pub async fn run(command: &SecurityCommand) -> Result<(), Failure> {
         SecurityCommand::Reset(args) => {
             change(args, "reset the lifetime of tokens and the RBAC mode", ResetSecurityConfiguration::request()).await
         }
-        SecurityCommand::RevokeTokens(args) => change(args, "log out all users", RevokeAllTokens::request()).await,
+        SecurityCommand::RevokeTokens(args) => {
+            change(args, "log out all users, and revoke all API keys", RevokeAllTokens::request()).await
+        }
     };
     result.map_err(|error| Failure::new(Exit::Other, error))
 }

@@ -39,7 +39,7 @@ pub enum UsersCommand {
     List(ListArgs),
     /// Creates a user, for example with the role readonly.
     Create(CreateArgs),
-    /// Changes the password of a user. The user has to log in again.
+    /// Changes the password of a user. The user has to log in again. The API keys of another user are revoked.
     SetPassword(SetPasswordArgs),
     /// Replaces the roles of a user. The user has to log in again.
     SetRoles(SetRolesArgs),

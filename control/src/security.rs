@@ -7,6 +7,7 @@ mod change;
 mod coverage;
 mod defaults;
 mod import;
+mod key_ceiling;
 mod key_grants;
 mod login;
 mod outcome;
@@ -32,6 +33,7 @@ pub use change::{Configure, Reconfigure, Rehash, SecurityChange};
 use coverage::PolicyCoverage;
 pub(crate) use coverage::WorkBudget;
 pub use import::{ImportSecurity, ImportedPolicy, ImportedRole, ImportedRule, ImportedUser};
+use key_ceiling::{KeyCeiling, KeyPolicies};
 pub use key_grants::{KeyGrant, KeyGrants};
 pub(crate) use login::EndedLogins;
 pub use login::{EndLogin, EndedLogin, LoginId};
@@ -78,6 +80,7 @@ pub struct Security {
     pub(crate) policies: OrdMap<PolicyId, Shared<Policy>>,
     pub(crate) rules: OrdMap<RuleId, Rule>,
     pub(crate) api_keys: OrdMap<ApiKeyId, Shared<ApiKey>>,
+    pub(crate) key_policies: KeyPolicies,
     cache: PermissionCache,
 }
 
@@ -149,6 +152,7 @@ impl Security {
             policies: OrdMap::new(),
             rules: OrdMap::new(),
             api_keys: OrdMap::new(),
+            key_policies: KeyPolicies::default(),
             cache: PermissionCache::default(),
         }
     }
@@ -223,7 +227,7 @@ impl Security {
     /// [`Refusal::InvalidToken`] if the token is revoked or its user does not exist.
     pub fn permissions_of(&self, author: &Author) -> Result<Permissions, Refusal> {
         if let Some(key) = &author.api_key {
-            return self.permissions_of_key(key.id); // revocations of tokens do not apply
+            return self.permissions_of_key(key.id); // a revocation removes the key
         }
         let user = self.users.get(&author.user).ok_or(Refusal::InvalidToken)?;
         let is_revoked = |revoked: Timestamp| author.token_issued_at.as_secs() <= revoked.as_secs();

@@ -125,6 +125,9 @@ pub enum Record {
     /// An API key.
     #[n(37)]
     ApiKey(#[n(0)] Shared<ApiKey>),
+    /// A version of a policy that limits API keys. These records precede the keys.
+    #[n(130)]
+    KeyPolicy(#[n(0)] Shared<Policy>),
 }
 
 /// See [`Record::Head`].
@@ -248,6 +251,7 @@ impl Control {
             .chain(self.security.rules.values().cloned().map(Record::Rule))
             .chain(self.security.roles.values().cloned().map(Record::Role))
             .chain(self.security.users.values().cloned().map(Record::User))
+            .chain(self.security.key_policies.iter().cloned().map(Record::KeyPolicy))
             .chain(self.security.api_keys.values().cloned().map(Record::ApiKey))
             .chain(self.ended_logins.records().map(Record::EndedLogin))
             .chain(self.nodes.values().cloned().map(Record::Node))
@@ -371,7 +375,8 @@ impl Restore {
             Record::Rule(rule) => _ = control.security.rules.insert(rule.id, rule),
             Record::Role(role) => _ = control.security.roles.insert(role.id, role),
             Record::User(user) => _ = control.security.users.insert(user.name.clone(), user),
-            Record::ApiKey(key) => _ = control.security.api_keys.insert(key.label.id, key),
+            Record::ApiKey(key) => control.security.insert_api_key(key),
+            Record::KeyPolicy(policy) => _ = control.security.key_policies.insert(policy),
             Record::EndedLogin(ended) => control.ended_logins.insert(ended),
             Record::Node(node) => {
                 if let Some(due) = node.lease_until {

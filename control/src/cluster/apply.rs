@@ -51,6 +51,9 @@ impl Control {
             self.signing_key = Some(Shared::new(replace.signing_key.clone()));
             (self.key_set_at, self.key_exposed_at) = (Some(context.index), None);
             self.security.end_all_tokens(context.now);
+            if replace.cause == ReplacementCause::Revocation {
+                self.revoke_all_api_keys(context);
+            }
         }
         Outcome::Done
     }

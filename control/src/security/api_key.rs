@@ -6,8 +6,8 @@ use std::str::FromStr;
 use minicbor::{Decode, Encode};
 use sha2::{Digest as _, Sha256};
 
-use crate::base::{LogIndex, Millis, ObjectName, Refusal, Timestamp, UserId, UserName};
-use crate::security::{KeyGrants, Permissions, Security};
+use crate::base::{LogIndex, Millis, ObjectName, Refusal, Shared, Timestamp, UserId, UserName};
+use crate::security::{KeyCeiling, KeyGrants, Permissions, Security};
 
 /// Public part of an API key: a random number. Its text has 16 hexadecimal digits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
@@ -94,6 +94,10 @@ pub struct ApiKey {
     /// Time of the last [`ApiKeyChange::Used`].
     #[n(8)]
     pub last_used_at: Option<Timestamp>,
+    /// What the owner could do at the creation. `None` if it was an administrator, and below
+    /// [`FeatureLevel::V0_4`](crate::FeatureLevel::V0_4).
+    #[n(9)]
+    pub(crate) ceiling: Option<KeyCeiling>,
 }
 
 impl ApiKey {
@@ -145,11 +149,14 @@ impl Security {
         self.api_keys.get(&id).map(|key| &**key)
     }
 
-    /// Returns what both an API key and its owner may do now. The caller checks the expiry.
+    /// Returns what the grants of an API key, its ceiling and the present roles of its owner all allow.
+    /// The caller checks the expiry.
     pub(crate) fn permissions_of_key(&self, id: ApiKeyId) -> Result<Permissions, Refusal> {
         let key = self.api_keys.get(&id).ok_or(Refusal::InvalidToken)?;
         self.user(&key.owner).filter(|user| user.id == key.owner_id).ok_or(Refusal::InvalidToken)?;
-        Ok(self.permissions_with(&key.owner, None)?.limited_to(key.clone()))
+        let ceiling =
+            key.ceiling.as_ref().map(|ceiling| self.key_policies.permissions(ceiling).ok_or(Refusal::InvalidToken));
+        Ok(self.permissions_with(&key.owner, None)?.limited_to(key.clone(), ceiling.transpose()?))
     }
 
     /// Like [`Security::permissions_of_key`], but refuses a key that has expired at `now`.
@@ -158,9 +165,17 @@ impl Security {
         self.permissions_of_key(id)
     }
 
+    /// Adds a key with a new id.
+    pub(crate) fn insert_api_key(&mut self, key: Shared<ApiKey>) {
+        self.key_policies.hold(&key);
+        self.api_keys.insert(key.label.id, key);
+    }
+
     /// Removes the keys that match.
     pub(crate) fn remove_api_keys(&mut self, matches: impl Fn(&ApiKey) -> bool) {
         let ids: Vec<_> = self.api_keys().filter(|key| matches(key)).map(|key| key.label.id).collect();
-        ids.iter().for_each(|id| _ = self.api_keys.remove(id));
+        for key in ids.iter().filter_map(|id| self.api_keys.remove(id)) {
+            self.key_policies.release(&key);
+        }
     }
 }

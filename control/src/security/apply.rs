@@ -88,6 +88,7 @@ impl Control {
     fn revoke_all(&mut self, context: &ApplyContext) -> Result<(), Refusal> {
         context.permissions.authorize(Action::SecurityRevoke, Resource::Nothing)?;
         self.security.end_all_tokens(context.now);
+        self.revoke_all_api_keys(context);
         Ok(())
     }
 

@@ -4,9 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::base::{Action, FeatureLevel, Refusal, Shared, ShortText, UserName};
-use crate::security::{
-    ApiKey, ApiKeyLabel, Mode, Policy, PolicyCoverage, Resource, RolePermissions, Scope, User, WorkBudget,
-};
+use crate::security::{ApiKey, ApiKeyLabel, Mode, PolicyCoverage, Resource, RolePermissions, Scope, User, WorkBudget};
 
 /// Permissions of a caller: its policies in order, and the default for everything that they do not mention.
 #[derive(Clone, Debug, Default)]
@@ -19,7 +17,12 @@ struct Caller {
     roles: Arc<RolePermissions>,
     /// Limits the permissions of the roles.
     api_key: Option<Shared<ApiKey>>,
+    /// Permissions of the user when the API key was created.
+    ceiling: Option<Arc<RolePermissions>>,
 }
+
+/// Resources that policies mention for one action, and whether each one is allowed.
+type Effects<'a> = BTreeMap<&'a str, bool>;
 
 impl Permissions {
     /// Returns the permissions of the cluster itself. Changes without a user need no permission. This is the default.
@@ -30,12 +33,13 @@ impl Permissions {
     /// Returns the permissions of a user, or those of a `run_as` login through this user.
     pub(super) fn new(user: &User, run_as: bool, roles: Arc<RolePermissions>) -> Self {
         let speaks_as_reserved = user.id.is_reserved() && !run_as;
-        Self(Some(Caller { user: user.name.clone(), speaks_as_reserved, roles, api_key: None }))
+        Self(Some(Caller { user: user.name.clone(), speaks_as_reserved, roles, api_key: None, ceiling: None }))
     }
 
     /// Returns the part of these permissions that an API key of the user has.
-    pub(super) fn limited_to(self, key: Shared<ApiKey>) -> Self {
-        Self(self.0.map(|caller| Caller { speaks_as_reserved: false, api_key: Some(key), ..caller }))
+    pub(super) fn limited_to(self, key: Shared<ApiKey>, ceiling: Option<RolePermissions>) -> Self {
+        let ceiling = ceiling.map(Arc::new);
+        Self(self.0.map(|caller| Caller { speaks_as_reserved: false, api_key: Some(key), ceiling, ..caller }))
     }
 
     /// Returns the API key of the caller. What a user may do with its own objects, its key may not.
@@ -67,17 +71,16 @@ impl Permissions {
 
     /// Returns whether the caller has no permission at all, like a user without roles. Returns `false` in doubt.
     pub fn allows_nothing(&self) -> bool {
-        self.0.as_ref().is_some_and(|caller| caller.roles.mode == Mode::White)
-            && !self.policies().any(|policy| policy.body.allows())
+        self.layers()
+            .any(|roles| roles.mode == Mode::White && !roles.policies.iter().any(|policy| policy.body.allows()))
     }
 
     /// Returns whether the caller's roles have all these permissions. Administrators have all permissions, including
     /// unknown ones. For an API key, see [`PolicyCoverage::is_within`] too.
     pub(crate) fn contain(&self, permissions: &PolicyCoverage<'_>, level: FeatureLevel, budget: &WorkBudget) -> bool {
-        self.0.as_ref().is_none_or(|caller| {
-            let policies = caller.roles.policies.iter().map(|policy| &policy.body);
-            caller.roles.is_administrator
-                || PolicyCoverage::new(caller.roles.mode, policies).contain(permissions, level, budget)
+        self.layers().all(|roles| {
+            let policies = roles.policies.iter().map(|policy| &policy.body);
+            roles.is_administrator || PolicyCoverage::new(roles.mode, policies).contain(permissions, level, budget)
         })
     }
 
@@ -88,7 +91,11 @@ impl Permissions {
     }
 
     fn key_scope(&self, action: Action) -> Option<Scope> {
-        self.api_key()?.grants.scope(action)
+        let granted = self.api_key()?.grants.scope(action);
+        match self.ceiling() {
+            Some(ceiling) => Some(ceiling.scope(action).into_owned().limited_to(granted)),
+            None => granted,
+        }
     }
 
     /// Checks that the caller may perform an action on a resource.
@@ -103,15 +110,15 @@ impl Permissions {
 
     /// Returns all actions and resources that the policies mention, and whether they are allowed. The last statement
     /// about a resource counts. A statement about all resources of a kind replaces all earlier statements about that
-    /// kind. For an API key, allowed resources are narrowed to those that it names.
+    /// kind. For an API key, allowed resources are narrowed to those that it names, and that its ceiling allows.
     pub fn effective_policies(&self) -> BTreeMap<&str, BTreeMap<&str, bool>> {
-        let mut actions: BTreeMap<&str, BTreeMap<&str, bool>> = BTreeMap::new();
-        for policy in self.policies() {
-            for action in &policy.body.actions {
-                let resources = actions.entry(action.as_str()).or_default();
-                for resource in &policy.body.resources {
-                    set_effect(resources, resource.as_str(), policy.body.allows());
-                }
+        let Some(caller) = &self.0 else { return BTreeMap::new() };
+        let mut actions = effects_by_action(&caller.roles);
+        if let Some(ceiling) = self.ceiling() {
+            let mut former = effects_by_action(ceiling);
+            for (action, resources) in &mut actions {
+                let former = former.remove(action).unwrap_or_default();
+                *resources = intersect([(caller.roles.mode, resources), (ceiling.mode, &former)]);
             }
         }
         if let Some(key) = self.api_key() {
@@ -128,12 +135,44 @@ impl Permissions {
     /// Returns the number of pairs of an action and a resource in the policies, including those that later policies
     /// replace.
     pub fn policy_pairs(&self) -> usize {
-        self.0.as_ref().map_or(0, |caller| caller.roles.pairs)
+        self.layers().fold(0, |sum, roles| sum.saturating_add(roles.pairs))
     }
 
-    fn policies(&self) -> impl Iterator<Item = &Shared<Policy>> {
-        self.0.iter().flat_map(|caller| &caller.roles.policies)
+    fn ceiling(&self) -> Option<&RolePermissions> {
+        self.0.as_ref()?.ceiling.as_deref()
     }
+
+    /// Returns the permissions of the roles, and the ceiling of an API key. Each of them must allow an action.
+    fn layers(&self) -> impl Iterator<Item = &RolePermissions> {
+        self.0.iter().map(|caller| &*caller.roles).chain(self.ceiling())
+    }
+}
+
+fn effects_by_action(roles: &RolePermissions) -> BTreeMap<&str, Effects<'_>> {
+    let mut actions: BTreeMap<&str, Effects<'_>> = BTreeMap::new();
+    for policy in &roles.policies {
+        for action in &policy.body.actions {
+            let resources = actions.entry(action.as_str()).or_default();
+            for resource in &policy.body.resources {
+                set_effect(resources, resource.as_str(), policy.body.allows());
+            }
+        }
+    }
+    actions
+}
+
+/// Returns the resources that one side denies, and those that both allow, as far as their texts show it.
+fn intersect<'a>(sides: [(Mode, &Effects<'a>); 2]) -> Effects<'a> {
+    let is_allowed = |resource: &str| {
+        let of_kind = format!("{}:*", resource.rsplit_once(':').map_or(resource, |(kind, _)| kind));
+        let widest = if of_kind == "agent:group:*" { "agent:id:*" } else { &of_kind };
+        sides.iter().all(|(mode, effects)| {
+            let effect = [resource, &of_kind, widest].into_iter().find_map(|text| effects.get(text).copied());
+            effect.unwrap_or(*mode == Mode::Black)
+        })
+    };
+    let all = sides.iter().flat_map(|(_, effects)| effects.iter()).map(|(resource, allows)| (*resource, *allows));
+    all.filter(|(resource, allows)| !allows || is_allowed(resource)).collect()
 }
 
 /// Replaces the allowed resources by those of them that are granted, as far as their texts show it.
@@ -175,7 +214,7 @@ fn remove_with_prefix<'a>(resources: &mut BTreeMap<&'a str, bool>, prefix: &'a s
 mod tests {
     use super::*;
     use crate::base::{LogIndex, PolicyId, ShortText, UserId};
-    use crate::security::{PolicyBody, UserAccess};
+    use crate::security::{Policy, PolicyBody, UserAccess};
 
     /// Returns the permissions of a user with these policies. Each has an effect and resources, and its action is
     /// `agent:read`.

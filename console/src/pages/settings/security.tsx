@@ -98,7 +98,7 @@ export class SecurityPage extends Component<object, { changes: number }> {
                 {can("security:revoke")
                     ? <Panel title="After a theft">
                         <Setting title="Tokens" text="Use this if somebody may have a token of a user.">
-                            {this.button("Revoke all tokens", "Passwords and enrollment tokens stay valid.", () => change("PUT /security/user/revoke"))}
+                            {this.button("Revoke all tokens", "All API keys are revoked too, with the enrollment tokens that they have created. Passwords stay valid.", () => change("PUT /security/user/revoke"))}
                         </Setting>
                         <Setting title="Signing key" text="Use this if somebody may have a copy of a node's data directory. With the key in it, they can create tokens for any user.">
                             <button type="button" onClick={replaceKey}>Replace signing key</button>

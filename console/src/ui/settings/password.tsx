@@ -26,7 +26,7 @@ export function passwordFields({ values, text }: Pick<Inputs<Passwords>, "values
 }
 
 export function PasswordButton({ id, name, isOwn, label }: { id: number; name: string; isOwn: boolean; label: string }): JSX.Element {
-    const effect = isOwn ? "All your logins end, also this one." : `All logins of ${name} end.`;
+    const effect = isOwn ? "All your logins end, also this one." : `All logins and API keys of ${name} end.`;
     return (
         <FormButton<Passwords>
             label={label}

@@ -32,6 +32,10 @@ pub enum ApiKeyRefusal {
     #[n(5)]
     #[error("an API key has no login that it could end: revoke the key instead")]
     NoLogin,
+    /// The policies of the user are too large to be kept for a key.
+    #[n(6)]
+    #[error("the owner of a new API key can have 500 policies with 1 MiB in all: use a user with fewer")]
+    TooManyPolicies,
 }
 
 impl From<ApiKeyRefusal> for Refusal {

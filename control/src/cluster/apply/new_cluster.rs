@@ -49,7 +49,7 @@ impl Control {
         self.ruleset.hosts = OrdMap::new();
         if !self.security.api_keys.is_empty() {
             // The former cluster may have revoked any of them after this state was saved.
-            self.security.api_keys.clear();
+            self.security.remove_api_keys(|_| true);
             self.revoke_orphaned_tokens(self.clock);
         }
         self.staging = Staging::default();

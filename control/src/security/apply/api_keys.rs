@@ -1,9 +1,9 @@
 //! Creation, revocation and use of API keys.
 
-use crate::base::{Action, ApiKeyRefusal, Millis, Refusal, Shared, Timestamp, UserName};
+use crate::base::{Action, ApiKeyRefusal, FeatureLevel, Millis, Refusal, Shared, Timestamp, UserId, UserName};
 use crate::control::{ApplyContext, Control};
 use crate::log::Outcome;
-use crate::security::{ApiKey, ApiKeyChange, ApiKeyId, NewApiKey, Resource};
+use crate::security::{ApiKey, ApiKeyChange, ApiKeyId, NewApiKey, Resource, Security};
 
 /// Largest number of keys of one user. The messages of [`ApiKeyRefusal`] repeat both limits.
 const MAX_OF_USER: usize = 50;
@@ -42,9 +42,11 @@ impl Control {
         if kept().count() >= MAX_KEYS {
             return Err(ApiKeyRefusal::TooMany.into());
         }
+        let owner = owner.clone();
+        let ceiling = if context.level >= FeatureLevel::V0_4 { self.security.new_ceiling(&owner)? } else { None };
         let key = ApiKey {
             label: new.label.clone(),
-            owner: owner.name.clone(),
+            owner: owner.name,
             owner_id: owner.id,
             hash: new.hash,
             grants: new.grants.clone(),
@@ -53,9 +55,10 @@ impl Control {
             // Nodes check the expiry of all tokens in whole seconds.
             expires_at: Timestamp::from_secs(context.now.plus(new.lifetime).as_millis().div_ceil(1_000)),
             last_used_at: None,
+            ceiling,
         };
+        self.security.insert_api_key(Shared::new(key));
         self.security.remove_api_keys(is_over);
-        self.security.api_keys.insert(new.label.id, Shared::new(key));
         Ok(())
     }
 
@@ -66,9 +69,26 @@ impl Control {
         if !is_itself && password_user(context) != Some(&key.owner) {
             context.permissions.authorize(Action::SecurityRevoke, Resource::Nothing)?;
         }
-        self.security.api_keys.remove(&id);
+        self.security.remove_api_keys(|key| key.label.id == id);
         self.revoke_orphaned_tokens(context.now);
         Ok(())
+    }
+
+    /// Removes all keys, as a part of the revocation of all tokens: a stolen token may have created some.
+    pub(crate) fn revoke_all_api_keys(&mut self, context: &ApplyContext) {
+        if context.level >= FeatureLevel::V0_4 {
+            self.security.remove_api_keys(|_| true);
+            self.revoke_orphaned_tokens(context.now);
+        }
+    }
+}
+
+impl Security {
+    /// Removes the keys of a user who has a new password, unless the user has set it.
+    pub(super) fn revoke_keys_after_reset(&mut self, user: UserId, context: &ApplyContext) {
+        if context.level >= FeatureLevel::V0_4 {
+            self.remove_api_keys(|key| key.owner_id == user && password_user(context) != Some(&key.owner));
+        }
     }
 }
 

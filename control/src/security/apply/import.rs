@@ -33,6 +33,14 @@ impl Security {
             return PerObject { refused: denied, ..PerObject::default() };
         }
         *self = next;
+        for object in &result.done {
+            // Of the existing users, an import changes only the passwords of reserved ones.
+            if let ObjectId::User(id) = object.id()
+                && id.is_reserved()
+            {
+                self.revoke_keys_after_reset(id, context);
+            }
+        }
         result
     }
 

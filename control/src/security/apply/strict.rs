@@ -13,9 +13,14 @@ use crate::security::{Mode, ObjectId, PolicyBody, PolicyCoverage, Role, Security
 impl Security {
     /// Turns on strict permissions in new clusters. A cluster that an earlier version ran is above the first level
     /// already. Its clients may depend on the present permissions, so an administrator decides.
+    ///
+    /// Also gives existing API keys their ceilings.
     pub(crate) fn raise_level(&mut self, from: FeatureLevel, to: FeatureLevel) {
         if from == FeatureLevel::FIRST && to >= FeatureLevel::SECURITY_HARDENING {
             self.head.strict_permissions = Some(true);
+        }
+        if from < FeatureLevel::V0_4 && to >= FeatureLevel::V0_4 {
+            self.add_ceilings();
         }
     }
 

@@ -1,5 +1,6 @@
 mod api_keys;
 mod import;
+mod key_owners;
 mod objects;
 mod strict;
 mod tokens;

@@ -41,7 +41,9 @@ impl Security {
         }
         self.authorize_object(ObjectId::User(id), context)?;
         self.check_is_local(id)?;
-        self.change_user(id, context, |user| user.password_hash = hash.clone())
+        let changed = self.change_user(id, context, |user| user.password_hash = hash.clone())?;
+        self.revoke_keys_after_reset(id, context);
+        Ok(changed)
     }
 
     pub(super) fn set_run_as(&mut self, id: UserId, allow: bool, context: &ApplyContext) -> Changed {

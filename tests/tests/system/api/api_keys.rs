@@ -95,3 +95,27 @@ mod needs_root {
         assert!(!cluster.any().texts("/groups", "name").await.contains("after"));
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn key_outlasts_no_reset_and_no_revocation_of_all_tokens() {
+    let _lock = MachineLock::shared().await;
+    let cluster = Cluster::start(PROGRAM, Settings::new().single()).await;
+    cluster.at_newest_level().await;
+    let api = cluster.api(0);
+    for (name, owner) in [("reset", "wazuh-wui"), ("all", "wazuh")] {
+        let body = json!({"name": name, "permissions": [{"actions": ["*:*"]}]});
+        let created = api.of_user(owner).post("/v1/api-keys", body).await.expect("the node responds").success();
+        let key = api.with_token(created["token"].as_str().expect("the token is a text"));
+        key.get("/agents").await.expect("the node responds").success();
+        let (response, action) = match name {
+            "reset" => {
+                (api.put_json("/security/users/2", json!({"password": "Other.Password.2"})).await, "set_password")
+            }
+            _ => (api.put("/security/user/revoke").await, "revoke_all"),
+        };
+        response.expect("the node responds").success();
+        assert_eq!(key.get("/agents").await.expect("the node responds").status, 401, "{name}");
+        let records = api.of_user("wazuh").get(&format!("/v1/audit?action={action}&object=api_key%20{name}")).await;
+        assert_eq!(records.expect("the node responds").success()["deeds"][0]["action"], action);
+    }
+}

@@ -78,6 +78,10 @@ impl Transition<'_> {
         };
         match (self.change, self.outcome) {
             (Change::Security(change), _) => self.add_security(change, is_list, names, facts),
+            (Change::ReplaceSigningKey(_), _) => {
+                self.add_revoked_keys(facts);
+                false
+            }
             (_, Outcome::Issued(result)) if !result.targets.is_empty() => {
                 issued(result.command, &result.targets, &result.refused, facts)
             }
@@ -194,6 +198,13 @@ impl Transition<'_> {
         }
     }
 
+    /// Adds the API keys that have ended as a side effect.
+    fn add_revoked_keys(self, facts: &mut AuditFacts) {
+        let labels = self.before.security().api_keys().map(|key| &key.label);
+        let revoked = labels.filter(|key| self.after.security().api_key(key.id).is_none());
+        facts.add(revoked, |key| AuditSubject::with_id(SubjectKind::ApiKey, key.id, Some(key.name.as_str())));
+    }
+
     /// Adds the objects of a change of users, roles, policies or rules. Returns whether listed objects were skipped.
     fn add_security(self, change: &SecurityChange, is_list: bool, names: Names<'_>, facts: &mut AuditFacts) -> bool {
         use ObjectId::{Policy, Role, Rule, User};
@@ -244,6 +255,9 @@ impl Transition<'_> {
         let refused = result.map_or(&[][..], |result| &result.refused);
         let is_skipped = |id: ObjectId| refused.iter().any(|refused| refused.object == id);
         facts.add(ids, |id| AuditSubject { is_skipped: is_skipped(id), ..names.object(id) });
+        if matches!(change, SecurityChange::SetPassword(..) | SecurityChange::RevokeAll | SecurityChange::Import(_)) {
+            self.add_revoked_keys(facts);
+        }
         is_list && !refused.is_empty()
     }
 }

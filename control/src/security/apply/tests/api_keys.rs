@@ -63,7 +63,7 @@ fn key_has_what_both_it_and_its_owner_may_do() {
     assert_eq!(allowed(&script, Action::AgentRead), [false, true, false]);
     assert_eq!(allowed(&script, Action::AgentRestart), [false; 3]);
     script.secure(SecurityChange::LinkRoles(user, vec![RoleId::ADMINISTRATOR], None)).unwrap();
-    assert_eq!(allowed(&script, Action::AgentRead), [false, true, true]);
+    assert_eq!(allowed(&script, Action::AgentRead), [false, true, false]);
     assert_eq!(allowed(&script, Action::AgentRestart), [false; 3]);
     script.secure(SecurityChange::UnlinkRoles(user, None)).unwrap();
     assert_eq!(allowed(&script, Action::AgentRead), [false; 3]);
@@ -76,8 +76,8 @@ fn key_is_checked_at_the_entry_of_its_change() {
     assert_eq!(write(&mut script, &revoked), Outcome::Done);
     assert_eq!(script.apply_by("wazuh", revoke(&revoked)), Outcome::Done);
     assert_eq!(write(&mut script, &revoked), refused(Refusal::InvalidToken));
-    script.apply_by("wazuh", Change::Security(SecurityChange::RevokeAll));
-    assert_eq!(write(&mut script, &expiring), Outcome::Done, "revocations of tokens do not concern keys");
+    script.apply_by("wazuh", Change::RevokeTokens(expiring.user.clone()));
+    assert_eq!(write(&mut script, &expiring), Outcome::Done, "a logout does not concern keys");
     script.pass_unnoticed(DAY);
     assert_eq!(write(&mut script, &expiring), refused(Refusal::InvalidToken));
 }
