@@ -117,7 +117,7 @@ pub use security::{
     ApiKey, ApiKeyChange, ApiKeyHash, ApiKeyId, ApiKeyLabel, Author, Configure, EndLogin, EndedLogin, FileKind,
     ImportSecurity, ImportedPolicy, ImportedRole, ImportedRule, ImportedUser, KeyGrant, KeyGrants, LoginId, Mode,
     NewApiKey, NotAnApiKeyId, ObjectId, PerObject, Permissions, Policy, PolicyBody, Reconfigure, RefusedObject, Rehash,
-    Resource, Role, Rule, Scope, Security, SecurityChange, SecurityObject, SigningKey, User, UserAccess,
+    Resource, Role, Rule, RuleSource, Scope, Security, SecurityChange, SecurityObject, SigningKey, User, UserAccess,
 };
 pub use session::{
     CloseCause, CloseSession, CloseSessions, KeepaliveTimes, LivenessUpdate, OVERDUE_AFTER, OpenSession, OpenSessions,

@@ -20,6 +20,7 @@ mod role_permissions;
 mod scope;
 mod user;
 
+use std::collections::BTreeSet;
 use std::sync::{Arc, LazyLock};
 
 use imbl::OrdMap;
@@ -43,7 +44,7 @@ pub use permissions::Permissions;
 pub use policy::{Policy, PolicyBody};
 pub use resource::{FileKind, Resource};
 use resource::{Pattern, ResourceKind, agent_called};
-pub use role::{Role, Rule};
+pub use role::{Role, Rule, RuleSource};
 use role_permissions::RolePermissions;
 pub use scope::Scope;
 pub use user::{SigningKey, User, UserAccess};
@@ -218,6 +219,19 @@ impl Security {
     /// Returns a rule.
     pub fn rule(&self, id: RuleId) -> Option<&Rule> {
         self.rules.get(&id)
+    }
+
+    /// Returns the rules that give a role both to single sign-on and to the `run_as` logins of a local user, by id. The
+    /// caller checks that single sign-on is configured.
+    pub fn rules_of_both_sources(&self) -> impl Iterator<Item = &Rule> {
+        let has_run_as = self.users().any(|user| user.access.allow_run_as && user.sso_subject.is_none());
+        self.linked_rules(RuleSource::Sso).filter(move |rule| has_run_as && rule.applies_to(RuleSource::RunAs))
+    }
+
+    /// Returns the rules that can give a role to logins of this kind, by id.
+    pub fn linked_rules(&self, source: RuleSource) -> impl Iterator<Item = &Rule> {
+        let linked: BTreeSet<_> = self.roles().flat_map(|role| &role.rules).collect();
+        self.rules().filter(move |rule| linked.contains(&rule.id) && rule.applies_to(source))
     }
 
     /// Returns the present permissions of the token's user, or of the API key. It does not check the expiry.

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use muster_control::Mode;
+use muster_control::{Mode, RuleSource};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
@@ -238,6 +238,38 @@ pub struct Rule {
     /// Ids of the roles that the rule gives.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub roles: Option<Vec<u64>>,
+    /// Logins to which the rule applies. It is missing if the rule names no source.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub source: Option<MappingSource>,
+}
+
+/// Logins to which a rule applies. Wazuh does not have this field.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+#[schemars(inline)]
+pub enum MappingSource {
+    /// Logins with an authorization context, such as those of the Wazuh dashboard.
+    RunAs,
+    /// Single sign-on.
+    Sso,
+}
+
+impl From<RuleSource> for MappingSource {
+    fn from(source: RuleSource) -> Self {
+        match source {
+            RuleSource::RunAs => Self::RunAs,
+            RuleSource::Sso => Self::Sso,
+        }
+    }
+}
+
+impl From<MappingSource> for RuleSource {
+    fn from(source: MappingSource) -> Self {
+        match source {
+            MappingSource::RunAs => Self::RunAs,
+            MappingSource::Sso => Self::Sso,
+        }
+    }
 }
 
 /// New rule.
@@ -248,6 +280,10 @@ pub struct NewRule {
     pub name: String,
     /// Conditions on the authorization context.
     pub rule: Map<String, Value>,
+    /// Logins to which the rule applies. Default: both kinds.
+    #[serde(default, deserialize_with = "non_null", skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "MappingSource")]
+    pub source: Option<MappingSource>,
 }
 
 /// Changes of a rule.
@@ -262,6 +298,10 @@ pub struct ChangedRule {
     #[serde(default, deserialize_with = "non_null", skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Map<String, Value>")]
     pub rule: Option<Map<String, Value>>,
+    /// New source.
+    #[serde(default, deserialize_with = "non_null", skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "MappingSource")]
+    pub source: Option<MappingSource>,
 }
 
 /// Security settings of the cluster.

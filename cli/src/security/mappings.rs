@@ -1,9 +1,9 @@
 //! `muster role-mappings`: rules that give roles to a login with an authorization context.
 
 use anyhow::Context;
-use clap::{ArgGroup, Args, Subcommand};
+use clap::{ArgGroup, Args, Subcommand, ValueEnum};
 use muster_api::wazuh::security::{
-    ChangeRule, ChangedRule, CreateRule, LinkRules, ListRules, NewRule, RemoveRules, Rule, UnlinkRules,
+    ChangeRule, ChangedRule, CreateRule, LinkRules, ListRules, MappingSource, NewRule, RemoveRules, Rule, UnlinkRules,
 };
 use muster_wazuh::role_rule::is_readable_rule;
 use serde_json::{Map, Value};
@@ -21,12 +21,31 @@ struct Row {
     roles: Vec<String>,
 }
 
-const COLUMNS: [Column<Row>; 4] = [
+const COLUMNS: [Column<Row>; 5] = [
     ("ID", |row| cell(&row.mapping.id)),
     ("NAME", |row| cell(&row.mapping.name)),
     ("ROLES", |row| cell(&row.roles)),
     ("RULE", |row| cell(&row.mapping.rule)),
+    ("SOURCE", |row| cell(&row.mapping.source)),
 ];
+
+#[derive(Clone, Copy, Debug, ValueEnum)]
+enum Source {
+    /// Single sign-on. The identity provider signs the claims.
+    Sso,
+    /// Logins such as those of the Wazuh dashboard. The client states the claims.
+    #[value(name = "run_as", alias = "run-as")]
+    RunAs,
+}
+
+impl From<Source> for MappingSource {
+    fn from(source: Source) -> Self {
+        match source {
+            Source::Sso => Self::Sso,
+            Source::RunAs => Self::RunAs,
+        }
+    }
+}
 
 /// Shows and changes role mappings.
 #[derive(Debug, Subcommand)]
@@ -50,6 +69,9 @@ pub struct CreateArgs {
     /// Conditions on the authorization context, for example '{"FIND": {"user_name": "alice"}}'.
     #[arg(long, value_name = "JSON", value_parser = conditions)]
     rule: Conditions,
+    /// Logins to which it applies. Default: both kinds.
+    #[arg(long, value_enum)]
+    source: Option<Source>,
     /// Names of the roles that it gives, comma separated.
     #[arg(long, value_name = "ROLE", value_delimiter = ',')]
     role: Vec<String>,
@@ -70,6 +92,9 @@ pub struct ChangeArgs {
     /// New conditions on the authorization context.
     #[arg(long, value_name = "JSON", value_parser = conditions, group = "change")]
     rule: Option<Conditions>,
+    /// Logins to which it applies.
+    #[arg(long, value_enum, group = "change")]
+    source: Option<Source>,
     /// Names of all roles that it gives, comma separated.
     #[arg(long, value_name = "ROLE", value_delimiter = ',', group = "change")]
     role: Vec<String>,
@@ -114,10 +139,18 @@ async fn list(args: &ListArgs) -> anyhow::Result<()> {
 async fn create(args: &CreateArgs) -> anyhow::Result<()> {
     let mut client = args.common.cluster.log_in().await?;
     let roles = Directory::roles(&mut client).await?.ids(&args.role)?;
-    let request = CreateRule::request(&NewRule { name: args.name.clone(), rule: args.rule.clone() });
+    let source = args.source.map(Into::into);
+    let request = CreateRule::request(&NewRule { name: args.name.clone(), rule: args.rule.clone(), source });
     let id = objects::create(&mut client, request, |mapping| mapping.id).await?;
     link(&mut client, id, &roles, &[]).await.context("the mapping was created, but lacks roles")?;
     warn_if_invalid(&args.rule);
+    if source.is_none() {
+        eprintln!(
+            "warning: the mapping applies to single sign-on, and to run_as logins, which state their own claims: \
+             run `muster role-mappings change {} --source SOURCE` with sso or run_as",
+            args.name
+        );
+    }
     report(&args.common, "created", id, &args.name)
 }
 
@@ -132,8 +165,10 @@ async fn change(args: &ChangeArgs) -> anyhow::Result<()> {
     for role in present.iter().filter(|role| !wanted.contains(role)) {
         items::affected(client.send_once(UnlinkRules::request(role).with_parameter("rule_ids", id)).await?)?;
     }
-    if args.name.is_some() || args.rule.is_some() {
-        let request = ChangeRule::request(id, &ChangedRule { name: args.name.clone(), rule: args.rule.clone() });
+    if args.name.is_some() || args.rule.is_some() || args.source.is_some() {
+        let source = args.source.map(Into::into);
+        let request =
+            ChangeRule::request(id, &ChangedRule { name: args.name.clone(), rule: args.rule.clone(), source });
         items::affected(client.send_once(request).await?)?;
     }
     link(&mut client, id, &wanted, &present).await?;

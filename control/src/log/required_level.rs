@@ -31,6 +31,9 @@ impl Change {
             // A cluster has this level only after the change, so other proposals of it are refused. The leader checks
             // the members instead.
             Self::RaiseLevel(level) => *level,
+            Self::Security(SecurityChange::CreateRule(.., Some(_)) | SecurityChange::ChangeRule(.., Some(_))) => {
+                FeatureLevel::V0_4
+            }
             Self::Security(SecurityChange::AddSsoUser(..)) => FeatureLevel::V0_3,
             Self::Security(SecurityChange::SetStrictPermissions(_)) => FeatureLevel::SECURITY_HARDENING,
             Self::RollOut(roll_out) if roll_out.plan.windows.is_some() => FeatureLevel::V0_3,

@@ -53,9 +53,11 @@ impl Control {
                 security.change_policy(*policy, name.as_ref(), body.as_ref(), context).map(one)
             }
             SecurityChange::RemovePolicies(policies) => security.remove_policies(policies.as_deref(), context),
-            SecurityChange::CreateRule(name, body) => security.create_rule(name, body, context).map(one),
-            SecurityChange::ChangeRule(rule, name, body) => {
-                security.change_rule(*rule, name.as_ref(), body.as_ref(), context).map(one)
+            SecurityChange::CreateRule(name, body, source) => {
+                security.create_rule(name, body, *source, context).map(one)
+            }
+            SecurityChange::ChangeRule(rule, name, body, source) => {
+                security.change_rule(*rule, name.as_ref(), body.as_ref(), *source, context).map(one)
             }
             SecurityChange::RemoveRules(rules) => security.remove_rules(rules.as_deref(), context),
             SecurityChange::LinkRoles(user, roles, place) => security.link_roles(*user, roles, *place, context),

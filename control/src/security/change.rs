@@ -3,7 +3,7 @@
 use minicbor::{Decode, Encode};
 
 use crate::base::{Millis, ObjectName, PolicyId, RoleId, RuleId, RuleText, ShortText, UserId, UserName};
-use crate::security::{ImportSecurity, Mode, PolicyBody};
+use crate::security::{ImportSecurity, Mode, PolicyBody, RuleSource};
 
 /// See [`Change::Security`](crate::Change::Security).
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -44,10 +44,10 @@ pub enum SecurityChange {
     RemovePolicies(#[n(0)] Option<Vec<PolicyId>>),
     /// Creates a rule.
     #[n(11)]
-    CreateRule(#[n(0)] ObjectName, #[n(1)] RuleText),
-    /// Changes the name or the body of a rule, or both.
+    CreateRule(#[n(0)] ObjectName, #[n(1)] RuleText, #[n(2)] Option<RuleSource>),
+    /// Changes the name, the body or the source of a rule. `None` keeps a value.
     #[n(12)]
-    ChangeRule(#[n(0)] RuleId, #[n(1)] Option<ObjectName>, #[n(2)] Option<RuleText>),
+    ChangeRule(#[n(0)] RuleId, #[n(1)] Option<ObjectName>, #[n(2)] Option<RuleText>, #[n(3)] Option<RuleSource>),
     /// Removes rules. `None` stands for all that can be removed.
     #[n(13)]
     RemoveRules(#[n(0)] Option<Vec<RuleId>>),

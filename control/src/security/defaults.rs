@@ -164,7 +164,7 @@ pub(super) fn initial() -> Security {
     let roles = roles.collect();
     let rules = (1..).map(RuleId::new).zip(CONTEXTS).map(|(id, (rule, body))| {
         let body = body.parse().expect("rules in the tables are valid");
-        (id, Rule { id, name: name(rule), body, revision })
+        (id, Rule { id, name: name(rule), body, revision, source: None })
     });
     Security { roles, rules: rules.collect(), policies, ..Security::empty(SecurityHead::default()) }
 }

@@ -3,7 +3,7 @@
 use minicbor::{Decode, Encode};
 
 use crate::base::{ObjectName, PolicyId, Refusal, RoleId, RuleId, RuleText, UserId, UserName};
-use crate::security::PolicyBody;
+use crate::security::{PolicyBody, RuleSource};
 
 /// Results by user, role, policy or rule.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
@@ -129,5 +129,8 @@ pub enum SecurityObject {
         /// Roles that the rule grants.
         #[n(3)]
         roles: Vec<RoleId>,
+        /// Logins to which the rule applies. `None` stands for both kinds.
+        #[n(4)]
+        source: Option<RuleSource>,
     },
 }

@@ -1,4 +1,4 @@
-//! Roles, and the rules that assign them to `run_as` logins.
+//! Roles, and the rules that assign them to `run_as` logins and to single sign-on.
 
 use minicbor::{Decode, Encode};
 
@@ -36,10 +36,42 @@ pub struct Rule {
     /// Unique name.
     #[n(1)]
     pub name: ObjectName,
-    /// Unique condition on the authorization context.
+    /// Condition on the authorization context, unique among the rules with the same source.
     #[n(2)]
     pub body: RuleText,
     /// Log index of the last change.
     #[n(3)]
     pub revision: LogIndex,
+    /// Logins to which the rule applies. `None` stands for both kinds.
+    #[n(4)]
+    pub source: Option<RuleSource>,
+}
+
+/// Origin of the claims that a rule compares.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[cbor(index_only)]
+pub enum RuleSource {
+    /// A `run_as` login. The client states the claims.
+    #[n(0)]
+    RunAs,
+    /// Single sign-on. The identity provider signs the claims.
+    #[n(1)]
+    Sso,
+}
+
+impl RuleSource {
+    /// Returns the name in the API and in audit records.
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::RunAs => "run_as",
+            Self::Sso => "sso",
+        }
+    }
+}
+
+impl Rule {
+    /// Returns whether the rule applies to logins of this kind. Reserved rules are those of the dashboard.
+    pub fn applies_to(&self, source: RuleSource) -> bool {
+        if self.id.is_reserved() { source == RuleSource::RunAs } else { self.source.is_none_or(|own| own == source) }
+    }
 }

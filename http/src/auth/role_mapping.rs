@@ -7,7 +7,7 @@ use std::rc::Rc;
 use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 
-use muster_control::{RoleId, Rule, RuleId, Security, User, UserId};
+use muster_control::{RoleId, Rule, RuleSource, Security, User, UserId};
 use muster_net::LogThrottle;
 use muster_wazuh::role_rule::{EvaluationBudget, RuleExpression, Unusable};
 use serde_json::{Map, Value};
@@ -46,18 +46,18 @@ pub(crate) fn roles_for_person(
     claims: &Map<String, Value>,
     until: Instant,
 ) -> Result<Vec<RoleId>, OutOfTime> {
-    roles_by(security, |rule| !rule.is_reserved(), claims, until)
+    roles_by(security, |rule| rule.applies_to(RuleSource::Sso), claims, until)
 }
 
 fn roles_by(
     security: &Security,
-    applies: impl Fn(RuleId) -> bool,
+    applies: impl Fn(&Rule) -> bool,
     context: &Map<String, Value>,
     until: Instant,
 ) -> Result<Vec<RoleId>, OutOfTime> {
     let (mut judged, mut roles) = (BTreeMap::new(), Vec::new());
     for role in security.roles() {
-        for rule in role.rules.iter().filter(|id| applies(**id)).filter_map(|id| security.rule(*id)) {
+        for rule in role.rules.iter().filter_map(|id| security.rule(*id)).filter(|rule| applies(rule)) {
             let is_met = match judged.get(&rule.id) {
                 Some(is_met) => *is_met,
                 None => is_met(rule, context, &EvaluationBudget::new(until))?,
@@ -72,8 +72,8 @@ fn roles_by(
     Ok(roles)
 }
 
-fn is_for(rule: RuleId, user: UserId) -> bool {
-    !rule.is_reserved() || user == DASHBOARD
+fn is_for(rule: &Rule, user: UserId) -> bool {
+    rule.applies_to(RuleSource::RunAs) && (!rule.id.is_reserved() || user == DASHBOARD)
 }
 
 fn is_met(rule: &Rule, context: &Map<String, Value>, budget: &Rc<EvaluationBudget>) -> Result<bool, OutOfTime> {

@@ -45,7 +45,9 @@ fn a_user_gets_the_permissions_of_its_roles_in_their_order() {
     assert!(
         !user.error(r#"role-mappings change ops --rule {"FIND":{"team":"dev"}} --role builder"#, 0).contains("rule")
     );
+    user.json("role-mappings change ops --source run_as");
     let mapping = named(&user, "role-mappings", "ops");
+    assert_eq!(mapping["source"], "run_as");
     assert_eq!((&mapping["roles"], &mapping["rule"]["FIND"]["team"]), (&json!([role]), &json!("dev")));
     user.json("users run-as alice on");
     user.json("users set-roles alice --none");

@@ -16,8 +16,11 @@ import { BuiltInMark, ownFirst, RemoveButton, WithSecurity } from "../../ui/sett
 interface Values {
     name: string;
     condition: string;
+    source: Mapping["source"];
     roles: number[];
 }
+
+const SOURCES = { sso: "Single sign-on", run_as: "run_as (Wazuh dashboard)" };
 
 const HINT = 'Such as {"FIND": {"groups": "soc"}} for a claim of single sign-on, or {"FIND": {"user_name": "alice"}} for the dashboard. MATCH looks only at the top level. AND, OR and NOT combine conditions.';
 
@@ -29,7 +32,7 @@ export function MappingsPage(): JSX.Element {
             </PageHeader>
             <Listing<Mapping>
                 label="role mappings"
-                head={["Mapping", "Condition", "Roles", ""]}
+                head={["Mapping", "Source", "Condition", "Roles", ""]}
                 items={ownFirst(security.mappings)}
                 text={({ name, rule }) => `${name} ${JSON.stringify(rule)}`}
                 row={(mapping) => row(mapping, security)}
@@ -43,10 +46,12 @@ export function MappingsPage(): JSX.Element {
 function row(mapping: Mapping, security: Security): JSX.Element {
     const remove = async () => changed(await change("DELETE /security/rules", { query: { rule_ids: mapping.id } }));
     const roles = names(mapping.roles, security.roles).join(", ");
+    const source = isBuiltIn(mapping) ? "run_as" : mapping.source;
     const effect = roles ? `Logins no longer get ${roles} from it. All logins with one of these roles end.` : "It gives no roles.";
     return (
         <tr key={String(mapping.id)}>
             <td class="wrap">{mapping.name} <BuiltInMark object={mapping} /></td>
+            <td class="wrap">{source ? SOURCES[source] : "Both"}</td>
             <td class="wrap"><code>{JSON.stringify(mapping.rule)}</code></td>
             <td class="wrap">{roles || "none"}</td>
             <td class="right one-line">
@@ -62,7 +67,7 @@ function row(mapping: Mapping, security: Security): JSX.Element {
 }
 
 async function save(mapping: Mapping | undefined, values: Values): Promise<string> {
-    const json = { name: values.name.trim(), rule: typedObject(values.condition) };
+    const json = { name: values.name.trim(), rule: typedObject(values.condition), source: values.source ?? undefined };
     if (!mapping) {
         const [created] = changed(await change("POST /security/rules", { json }));
         await linkNew(`Mapping ${json.name}`, setMappedRoles((created as Mapping).id, [], values.roles));
@@ -71,7 +76,7 @@ async function save(mapping: Mapping | undefined, values: Values): Promise<strin
     // In this order, the old condition never gives a new role, and the new condition never gives an old one.
     const kept = mapping.roles.filter((role) => values.roles.includes(role));
     await setMappedRoles(mapping.id, mapping.roles, kept);
-    if (json.name !== mapping.name || JSON.stringify(json.rule) !== JSON.stringify(mapping.rule)) {
+    if (json.name !== mapping.name || json.source !== mapping.source || JSON.stringify(json.rule) !== JSON.stringify(mapping.rule)) {
         changed(await change("PUT /security/rules/{rule_id}", { path: { rule_id: mapping.id }, json }));
     }
     await setMappedRoles(mapping.id, kept, values.roles);
@@ -83,12 +88,19 @@ function MappingForm({ mapping, security }: { mapping?: Mapping; security: Secur
     const fields = ({ values, set, text }: Inputs<Values>) => (
         <div>
             {text("name", "Name", undefined, { autofocus: true, required: true, maxLength: 64 })}
+            <Field label="Source" hint="A run_as login states its own claims, so it can meet every condition that applies to it.">
+                <select required={!mapping} value={values.source ?? ""} onChange={(event) => set({ source: (value(event) || undefined) as Values["source"] })}>
+                    {mapping?.source ? null : <option value="">{mapping ? "Both" : "Choose a source"}</option>}
+                    <option value="sso">{SOURCES.sso}</option>
+                    <option value="run_as">{SOURCES.run_as}</option>
+                </select>
+            </Field>
             <Field label="Condition" hint={HINT}>
                 <textarea required rows={6} value={values.condition} onInput={(event) => set({ condition: value(event) })} />
             </Field>
             <LinkPicker label="Roles" add="Add a role" choices={security.roles} chosen={values.roles} set={(roles) => set({ roles })} />
             <p class="preview" role="status">{describeRoles(values.roles, security)}</p>
-            <p class="why">A change of the roles ends all logins with run_as or single sign-on.{mapping ? " Another name or condition ends all logins with one of these roles." : ""}</p>
+            <p class="why">A change of the roles ends all logins with run_as or single sign-on.{mapping ? " Another name, source or condition ends all logins with one of these roles." : ""}</p>
         </div>
     );
     return (
@@ -97,7 +109,7 @@ function MappingForm({ mapping, security }: { mapping?: Mapping; security: Secur
             class={mapping ? "" : "primary"}
             title={mapping ? `Edit mapping ${mapping.name}` : "New role mapping"}
             action={mapping ? "Save the mapping" : "Create the mapping"}
-            initial={{ name: mapping?.name ?? "", condition: mapping ? JSON.stringify(mapping.rule, null, 2) : "", roles: mapping?.roles ?? [] }}
+            initial={{ name: mapping?.name ?? "", source: mapping?.source, condition: mapping ? JSON.stringify(mapping.rule, null, 2) : "", roles: mapping?.roles ?? [] }}
             fields={fields}
             run={(values) => save(mapping, values)}
         />

@@ -12,7 +12,7 @@ use crate::group_version::NewFiles;
 use crate::log::Change;
 use crate::maintenance_window::WindowMode;
 use crate::ruleset::RulesetChange;
-use crate::security::{ApiKeyChange, KeyGrant, NewApiKey, ObjectId, SecurityChange};
+use crate::security::{ApiKeyChange, KeyGrant, NewApiKey, ObjectId, RuleSource, SecurityChange};
 
 /// Number of items of a list that the target names. For the others it contains only their number.
 const NAMED: usize = 16;
@@ -126,6 +126,7 @@ fn security(change: &SecurityChange, names: Names<'_>) -> (&'static str, String)
     let role = |id: &RoleId| names.word(ObjectId::Role(*id));
     let policy = |id: &PolicyId| names.word(ObjectId::Policy(*id));
     let rule = |id: &RuleId| names.word(ObjectId::Rule(*id));
+    let only_for = |source: Option<RuleSource>| source.map_or_else(String::new, |one| format!(" for {}", one.as_str()));
     match change {
         SecurityChange::CreateUser(name, _) | SecurityChange::AddSsoUser(name, _) => ("create_user", name.to_string()),
         SecurityChange::SetPassword(id, _) => ("set_password", user(id)),
@@ -138,8 +139,8 @@ fn security(change: &SecurityChange, names: Names<'_>) -> (&'static str, String)
         SecurityChange::CreatePolicy(name, _) => ("create_policy", name.to_string()),
         SecurityChange::ChangePolicy(id, ..) => ("change_policy", policy(id)),
         SecurityChange::RemovePolicies(policies) => ("remove_policies", named_or_all(policies.as_deref(), policy)),
-        SecurityChange::CreateRule(name, _) => ("create_rule", name.to_string()),
-        SecurityChange::ChangeRule(id, ..) => ("change_rule", rule(id)),
+        SecurityChange::CreateRule(name, _, source) => ("create_rule", format!("{name}{}", only_for(*source))),
+        SecurityChange::ChangeRule(id, .., source) => ("change_rule", format!("{}{}", rule(id), only_for(*source))),
         SecurityChange::RemoveRules(rules) => ("remove_rules", named_or_all(rules.as_deref(), rule)),
         SecurityChange::LinkRoles(id, roles, _) => {
             ("link_roles", format!("{} to {}", listed(roles.iter().map(role)), user(id)))

@@ -124,7 +124,7 @@ impl Importer<'_> {
         if self.next.rules.values().any(|other| other.name == *name || other.body == *body) {
             return Err(SecurityRefusal::RuleExists.into());
         }
-        let rule = Rule { id: *id, name: name.clone(), body: body.clone(), revision: self.index };
+        let rule = Rule { id: *id, name: name.clone(), body: body.clone(), revision: self.index, source: None };
         let object = self.next.rule_object(&rule);
         self.next.rules.insert(*id, rule);
         self.next.head.last_rule = self.next.head.last_rule.max(*id);

@@ -54,7 +54,13 @@ impl Security {
     /// Returns a rule as the API shows it.
     pub fn rule_object(&self, rule: &Rule) -> SecurityObject {
         let roles = self.roles_where(|role| role.rules.contains(&rule.id));
-        SecurityObject::Rule { id: rule.id, name: rule.name.clone(), body: rule.body.clone(), roles }
+        SecurityObject::Rule {
+            id: rule.id,
+            name: rule.name.clone(),
+            body: rule.body.clone(),
+            roles,
+            source: rule.source,
+        }
     }
 
     /// Returns the users that have a role, by id.

@@ -2,6 +2,7 @@ mod api_keys;
 mod import;
 mod key_owners;
 mod objects;
+mod rule_sources;
 mod strict;
 mod tokens;
 
@@ -24,7 +25,7 @@ fn body(resource: &str) -> PolicyBody {
 
 fn rule(script: &mut Script, text: &str) -> RuleId {
     let body = rule_text(&format!(r#"{{"FIND":{{"user":"{text}"}}}}"#));
-    match &script.secure(SecurityChange::CreateRule(name(text), body)).expect("a new rule").done[..] {
+    match &script.secure(SecurityChange::CreateRule(name(text), body, None)).expect("a new rule").done[..] {
         [SecurityObject::Rule { id, .. }] => *id,
         other => panic!("{other:?}"),
     }

@@ -79,11 +79,12 @@ impl ObjectType for Rule {
     const KIND: ObjectKind = ObjectKind::Rule;
 
     fn from_object(object: &SecurityObject) -> Option<Self> {
-        let SecurityObject::Rule { id, name, body, roles } = object else { return None };
+        let SecurityObject::Rule { id, name, body, roles, source } = object else { return None };
         Some(Self {
             id: Some(id.get()),
             name: Some(name.to_string()),
             rule: Some(rule_conditions(body)),
+            source: source.map(Into::into),
             roles: Some(roles.iter().map(|id| id.get()).collect()),
         })
     }

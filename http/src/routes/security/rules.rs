@@ -23,25 +23,25 @@ pub(in crate::routes) async fn create(
     writer: WriteContext,
     State(app): State<Arc<App>>,
     _: Params<NoParams>,
-    Json(NewRule { name, rule }): Json<NewRule>,
+    Json(NewRule { name, rule, source }): Json<NewRule>,
 ) -> Result<ApiResponse<Items<Rule>>, Problem> {
-    let change = SecurityChange::CreateRule(object_name(&name)?, conditions(rule)?);
+    let change = SecurityChange::CreateRule(object_name(&name)?, conditions(rule)?, source.map(Into::into));
     change_one(&app, &writer, change, name, ObjectOperation::Create).await
 }
 
-/// Changes the name or the conditions of a rule.
+/// Changes the name, the conditions or the source of a rule.
 pub(in crate::routes) async fn change(
     writer: WriteContext,
     State(app): State<Arc<App>>,
     PathParams(number): PathParams<u64>,
     _: Params<NoParams>,
-    Json(ChangedRule { name, rule }): Json<ChangedRule>,
+    Json(ChangedRule { name, rule, source }): Json<ChangedRule>,
 ) -> Result<ApiResponse<Items<Rule>>, Problem> {
     let name = name.map(|name| object_name(&name)).transpose()?;
     let rule = rule.map(conditions).transpose()?;
-    let is_something = name.is_some() || rule.is_some();
+    let is_something = name.is_some() || rule.is_some() || source.is_some();
     named(&app, &writer, is_something.then_some(()), ObjectKind::Rule.id(number)).await?;
-    let change = SecurityChange::ChangeRule(RuleId::new(number), name, rule);
+    let change = SecurityChange::ChangeRule(RuleId::new(number), name, rule, source.map(Into::into));
     change_one(&app, &writer, change, number, ObjectOperation::Change).await
 }
 

@@ -25,7 +25,7 @@ impl Server {
 
     /// Creates a rule that gives a role.
     async fn rule(&self, name: &str, demand: &Value, role: u64) -> RuleId {
-        let change = SecurityChange::CreateRule(name.parse().unwrap(), demand.to_string().parse().unwrap());
+        let change = SecurityChange::CreateRule(name.parse().unwrap(), demand.to_string().parse().unwrap(), None);
         let outcome = self.propose(Change::Security(change)).await;
         let Outcome::Security(result) = &outcome else { panic!("{outcome:?}") };
         let [SecurityObject::Rule { id, .. }] = result.done[..] else { panic!("{result:?}") };
@@ -90,7 +90,7 @@ async fn run_as_token_ends_when_its_role_mapping_changes() {
     for change in [
         SecurityChange::UnlinkRules(RoleId::new(5), None),
         SecurityChange::LinkRules(RoleId::new(5), vec![rule]),
-        SecurityChange::ChangeRule(rule, Some("renamed".parse().unwrap()), None),
+        SecurityChange::ChangeRule(rule, Some("renamed".parse().unwrap()), None, None),
         SecurityChange::SetRunAs(user, true),
         SecurityChange::RevokeAll,
         SecurityChange::RemoveRules(Some(vec![rule])),

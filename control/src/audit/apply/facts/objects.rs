@@ -224,7 +224,7 @@ impl Transition<'_> {
             SecurityChange::CreateUser(name, _) => created(SubjectKind::User, name.as_str()),
             SecurityChange::CreateRole(name) => created(SubjectKind::Role, name.as_str()),
             SecurityChange::CreatePolicy(name, _) => created(SubjectKind::Policy, name.as_str()),
-            SecurityChange::CreateRule(name, _) => created(SubjectKind::Rule, name.as_str()),
+            SecurityChange::CreateRule(name, ..) => created(SubjectKind::Rule, name.as_str()),
             SecurityChange::SetPassword(user, _) | SecurityChange::SetRunAs(user, _) => vec![User(*user)],
             SecurityChange::RenameRole(role, _) => vec![Role(*role)],
             SecurityChange::ChangePolicy(policy, ..) => vec![Policy(*policy)],

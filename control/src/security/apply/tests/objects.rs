@@ -32,7 +32,7 @@ fn reserved_objects_cannot_be_changed_or_removed() {
     let reserved = no(SecurityRefusal::Reserved);
     assert_eq!(script.secure(SecurityChange::RenameRole(administrator, name("x"))), reserved);
     assert_eq!(script.secure(SecurityChange::ChangePolicy(one, Some(name("x")), None)), reserved);
-    assert_eq!(script.secure(SecurityChange::ChangeRule(RuleId::new(1), Some(name("x")), None)), reserved);
+    assert_eq!(script.secure(SecurityChange::ChangeRule(RuleId::new(1), Some(name("x")), None, None)), reserved);
     assert_eq!(script.secure(SecurityChange::LinkPolicies(administrator, vec![one], None)), reserved);
     assert_eq!(script.secure(SecurityChange::UnlinkPolicies(administrator, None)), reserved);
     assert_eq!(script.secure(SecurityChange::UnlinkRoles(UserId::new(1), None)), reserved);
@@ -83,7 +83,7 @@ fn object_names_and_contents_are_unique() {
     assert_eq!(script.secure(same), no(SecurityRefusal::PolicyExists));
     let other = SecurityChange::CreatePolicy(name("one"), body("agent:id:002"));
     assert_eq!(script.secure(other), no(SecurityRefusal::PolicyExists));
-    let same = SecurityChange::CreateRule(name("two"), rule_text(r#"{"FIND":{"user":"one"}}"#));
+    let same = SecurityChange::CreateRule(name("two"), rule_text(r#"{"FIND":{"user":"one"}}"#), None);
     assert_eq!(script.secure(same), no(SecurityRefusal::RuleExists));
     script.user("one");
     let again = SecurityChange::CreateUser("one".parse().expect("a user name"), ShortText::truncated(""));

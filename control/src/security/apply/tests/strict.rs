@@ -294,6 +294,6 @@ fn limited_caller_can_grant_its_own_permissions() {
     script.secure_by("limited", wider).expect("the caller may read all agents");
     let rule = RuleId::new(100);
     script.secure_by("limited", SecurityChange::LinkRules(role, vec![rule])).expect("the caller may read agents");
-    let change = SecurityChange::ChangeRule(rule, None, Some(rule_text(r#"{"FIND":{"user":"eve"}}"#)));
+    let change = SecurityChange::ChangeRule(rule, None, Some(rule_text(r#"{"FIND":{"user":"eve"}}"#)), None);
     script.secure_by("limited", change).expect("the caller may read agents");
 }

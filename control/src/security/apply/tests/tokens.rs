@@ -96,7 +96,7 @@ fn run_as_tokens_end_with_their_rule_links_and_roles() {
     for change in [
         SecurityChange::UnlinkRules(role, None),
         SecurityChange::LinkRules(role, vec![rule]),
-        SecurityChange::ChangeRule(rule, Some(name("renamed")), None),
+        SecurityChange::ChangeRule(rule, Some(name("renamed")), None, None),
         SecurityChange::RenameRole(role, name("renamed")),
         SecurityChange::RemoveRoles(Some(vec![role])),
     ] {
