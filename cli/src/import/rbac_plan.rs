@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use muster_api::import::{
     IMPORT_OBJECTS_LIMIT, PolicyImport, PolicyText, RoleImport, RuleImport, SecurityImport, UserImport,
 };
-use muster_control::{Control, PolicyBody, PolicyId, RoleId, Security};
+use muster_control::{Control, PolicyBody, PolicyId, RoleId, Security, UserName};
 use muster_wazuh::password_hash::{is_from_setup, is_imported_password, is_supported_hash};
 use muster_wazuh::role_rule::is_readable_rule;
 
@@ -201,6 +201,10 @@ impl Making {
             if !is_supported_hash(&user.password_hash) {
                 // A missing user has no permissions, so the others can be imported.
                 let why = "its password hash has an unsupported format or is too expensive; create the user yourself";
+                self.plan.remarks.push(format!("user {id} ({}) is not imported: {why}", user.name));
+                continue;
+            }
+            if let Some(why) = user.name.parse::<UserName>().ok().and_then(|name| name.check_for_import().err()) {
                 self.plan.remarks.push(format!("user {id} ({}) is not imported: {why}", user.name));
                 continue;
             }

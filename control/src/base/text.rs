@@ -3,6 +3,7 @@
 //! Clones share their text. The types in the record of every agent store up to 23 bytes without an allocation.
 
 mod client_key;
+mod foreign_user;
 
 use std::borrow::Borrow;
 use std::fmt;

@@ -87,9 +87,7 @@ fn imported_user(user: &UserImport) -> Result<ImportedUser, String> {
         return Err(format!("the password hash must be {ours}, {theirs}"));
     }
     let name: UserName = text(&user.username)?;
-    if name.is_of_sso() {
-        return Err("names that begin with sso/ are reserved for single sign-on".to_owned());
-    }
+    name.check_for_import()?;
     let roles = user.roles.iter().copied().map(RoleId::new).collect();
     Ok(ImportedUser {
         id: UserId::new(user.id),
