@@ -37,7 +37,7 @@ class RequiredChallenge(CodeChallenge):
 
 
 class Grant(_app.AuthorizationCodeGrant):
-    TOKEN_ENDPOINT_AUTH_METHODS = ["client_secret_basic" if tls else "none"]
+    TOKEN_ENDPOINT_AUTH_METHODS = ["client_secret_basic", "client_secret_post"] if tls else ["none"]
 
     def save_authorization_code(self, code: str, request: Any) -> None:
         challenges[code] = request.payload.data["code_challenge"]
@@ -68,7 +68,22 @@ def apply_faults() -> Any:
         return "unavailable", 503
     if faults.get("hides_keys") and flask.request.path == "/jwks":
         return {"keys": []}
+    if tls and flask.request.path == "/oauth2/token" and place_of_secret() != faults.get("secret_in", "header"):
+        return {"error": "invalid_client"}, 401
     return None
+
+
+def place_of_secret() -> str:
+    if not flask.request.authorization:
+        return "body"
+    return "plain header" if flask.request.authorization.password == sys.argv[3] else "header"
+
+
+@app.after_request
+def change_token_response(response: flask.Response) -> flask.Response:
+    if flask.request.path == "/oauth2/token" and faults.get("token_response"):
+        response.set_data(flask.json.dumps(response.get_json() | faults["token_response"]))
+    return response
 
 
 @app.after_request

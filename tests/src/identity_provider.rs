@@ -15,7 +15,7 @@ use crate::{Api, Settings};
 /// Timeout for the start of the provider, and for each request to it.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-const CLIENT_SECRET: &str = "secret-of-the-client";
+const CLIENT_SECRET: &str = "secret+of/the=client&";
 
 /// A running provider. It accepts any client id and redirect URI, and requires PKCE. It ends when it is dropped.
 #[derive(Debug)]
@@ -109,7 +109,8 @@ impl IdentityProvider {
     }
 
     /// Replaces the faults of the provider. The fields are `claims`, which override those of all ID tokens, and the
-    /// flags `ignores_pkce`, `hides_keys` and `is_unavailable`.
+    /// flags `ignores_pkce`, `hides_keys` and `is_unavailable`. `token_response` overrides fields of this response.
+    /// `secret_in` is `body`, or `plain header` for a provider that does not decode the secret.
     pub async fn set_faults(&self, faults: Value) {
         self.put("/test/faults", faults).await;
     }

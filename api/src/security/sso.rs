@@ -33,7 +33,7 @@ pub struct SsoMethod {
 #[serde(deny_unknown_fields)]
 pub struct SsoStart {
     /// Address to which the provider sends the browser: that of a console, such as `https://node-1:55000/`, or
-    /// `http://127.0.0.1:PORT/callback`.
+    /// `http://127.0.0.1:PORT/callback`, also with `localhost` or `[::1]`.
     pub redirect_uri: String,
     /// SHA-256 hash of a new, random code verifier, as base64url without padding (RFC 7636).
     pub code_challenge: String,

@@ -35,6 +35,9 @@ pub(crate) struct SsoArgs {
     /// Port on 127.0.0.1 to which the browser returns, if the provider needs a fixed one. Default: any free port.
     #[arg(long, value_name = "PORT", requires = "sso")]
     callback_port: Option<u16>,
+    /// Name of this machine in the address to which the browser returns. Entra ID needs localhost. Default: 127.0.0.1.
+    #[arg(long, value_name = "HOST", value_parser = ["127.0.0.1", "localhost"], requires = "sso")]
+    callback_host: Option<String>,
     /// Time to wait for the browser. Default: 5m.
     #[arg(long, value_name = "DURATION", value_parser = duration::parse, requires = "sso")]
     timeout: Option<Duration>,
@@ -58,7 +61,7 @@ pub(crate) async fn log_in(nodes: Vec<String>, ca: TrustedCa, args: &SsoArgs) ->
         UsageError("this cluster has no single sign-on: set --user instead of --sso, or configure api.oidc".to_owned())
     })?;
     let callback = Callback::bind(args.callback_port.unwrap_or(0)).await?;
-    let redirect_uri = callback.uri();
+    let redirect_uri = callback.uri(args.callback_host.as_deref().unwrap_or("127.0.0.1"));
     let code_verifier = URL_SAFE_NO_PAD.encode(rand::random::<[u8; 32]>());
     let start = SsoStart { redirect_uri: redirect_uri.clone(), code_challenge: challenge(&code_verifier) };
     let started = client.send_anonymously(StartSsoLogin::request(&start)).await?;

@@ -2,7 +2,7 @@
 //!
 //! [`muster_wazuh::role_rule`] defines the syntax.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::sync::LazyLock;
 use std::time::{Duration, Instant};
@@ -47,6 +47,25 @@ pub(crate) fn roles_for_person(
     until: Instant,
 ) -> Result<Vec<RoleId>, OutOfTime> {
     roles_by(security, |rule| rule.applies_to(RuleSource::Sso), claims, until)
+}
+
+/// Returns the keys, at any depth, of the rules for single sign-on. It skips the rules that are left at `until`.
+pub(crate) fn keys_for_people(security: &Security, until: Instant) -> BTreeSet<String> {
+    let mut keys = BTreeSet::new();
+    for rule in security.linked_rules(RuleSource::Sso).take_while(|_| Instant::now() < until) {
+        let mut open: Vec<Value> = serde_json::from_str(rule.body.as_str()).into_iter().collect();
+        while let Some(value) = open.pop() {
+            match value {
+                Value::Object(fields) => {
+                    keys.extend(fields.keys().cloned());
+                    open.extend(fields.into_values());
+                }
+                Value::Array(items) => open.extend(items),
+                _ => {}
+            }
+        }
+    }
+    keys
 }
 
 fn roles_by(

@@ -5,33 +5,27 @@
 //! ID token is valid only for the client that has the verifier, even if the provider ignores PKCE.
 
 mod discovery;
+mod id_token;
 mod person;
+mod token_endpoint;
 mod transport;
 
 use std::borrow::Cow;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use openidconnect::core::{
-    CoreAuthenticationFlow, CoreClient, CoreClientAuthMethod, CoreErrorResponseType, CoreIdToken, CoreProviderMetadata,
-};
-use openidconnect::{
-    AuthType, AuthorizationCode, ClaimsVerificationError, ClientId, ClientSecret, CsrfToken, EndpointMaybeSet,
-    EndpointNotSet, EndpointSet, IssuerUrl, Nonce, PkceCodeVerifier, RedirectUrl, RequestTokenError, Scope,
-    TokenResponse as _,
-};
+use openidconnect::core::{CoreAuthenticationFlow, CoreClient};
+use openidconnect::{ClientId, CsrfToken, IssuerUrl, Nonce, RedirectUrl, Scope};
 use sha2::{Digest as _, Sha256};
 use tokio::time::Instant;
 
-use crate::config::OidcConfig;
+use crate::config::{OidcConfig, SecretText};
 use crate::response::problem::Problem;
 use discovery::Discovery;
+use id_token::{Expected, InvalidToken};
 pub(crate) use person::Person;
+use token_endpoint::TokenEndpoint;
 use transport::{Transport, describe, proxy};
-
-/// A client with the endpoints that discovery has returned.
-type Client =
-    CoreClient<EndpointSet, EndpointNotSet, EndpointNotSet, EndpointNotSet, EndpointMaybeSet, EndpointMaybeSet>;
 
 /// Reason why a login at the provider has no result.
 #[derive(Debug, thiserror::Error)]
@@ -61,6 +55,7 @@ pub(crate) struct Provider {
     config: OidcConfig,
     transport: Transport,
     discovery: Discovery,
+    token_endpoint: TokenEndpoint,
 }
 
 impl Provider {
@@ -72,7 +67,12 @@ impl Provider {
         let issuer = IssuerUrl::new(config.issuer.clone()).map_err(|error| describe(&error))?;
         let proxy = config.proxy.as_deref().map(|url| proxy(url, config.proxy_login.as_ref())).transpose()?;
         let transport = Transport::new(issuer.url(), config.certificates_pem.as_deref(), proxy)?;
-        Ok(Self { config: config.clone(), discovery: Discovery::new(issuer, transport.clone()), transport })
+        Ok(Self {
+            config: config.clone(),
+            discovery: Discovery::new(issuer, transport.clone()),
+            transport,
+            token_endpoint: TokenEndpoint::default(),
+        })
     }
 
     /// Returns the address at which the person logs in, and the random `state` in it.
@@ -81,7 +81,8 @@ impl Provider {
     /// If the provider cannot be used.
     pub(crate) async fn start(&self, redirect: &RedirectUrl, challenge: &str) -> Result<(String, String), SsoError> {
         let metadata = self.discovery.metadata(None).await?;
-        let client = self.client(&metadata);
+        let client =
+            CoreClient::from_provider_metadata((*metadata).clone(), ClientId::new(self.config.client_id.clone()), None);
         let nonce = nonce(challenge, redirect);
         let (url, state, _) = client
             .authorize_url(CoreAuthenticationFlow::AuthorizationCode, CsrfToken::new_random, || nonce)
@@ -99,69 +100,26 @@ impl Provider {
     /// If the provider cannot be used or refuses the code, or if the token is invalid.
     pub(crate) async fn finish(&self, redirect: &RedirectUrl, code: &str, verifier: &str) -> Result<Person, SsoError> {
         let metadata = self.discovery.metadata(None).await?;
-        let token = self.exchange(&metadata, redirect, code, verifier).await?;
+        let grant = [
+            ("grant_type", "authorization_code"),
+            ("code", code),
+            ("code_verifier", verifier),
+            ("redirect_uri", redirect.as_str()),
+        ];
+        let token = self.token_endpoint.exchange(&self.transport, &self.config, &metadata, &grant).await?;
         let received_at = Instant::now();
         let nonce = nonce(&URL_SAFE_NO_PAD.encode(Sha256::digest(verifier)), redirect);
-        let mut verified = self.verify(&metadata, &token, &nonce);
-        if matches!(verified, Err(ClaimsVerificationError::SignatureVerification(_))) {
+        let client_secret = self.config.client_secret.as_ref().map(SecretText::reveal);
+        let expected = Expected { client_id: &self.config.client_id, client_secret, nonce: &nonce };
+        let mut verified = expected.verify(&token, &metadata);
+        if matches!(verified, Err(InvalidToken::Signature(_))) {
             // The provider may have a new key. Only a code that it has accepted leads to this request.
             let renewed = self.discovery.metadata(Some(received_at)).await?;
-            verified = self.verify(&renewed, &token, &nonce);
+            verified = expected.verify(&token, &renewed);
         }
-        verified.map_err(|error| SsoError::InvalidToken(describe(&error)))?;
-        Person::of(&token.to_string(), &self.config).map_err(SsoError::InvalidToken)
-    }
-
-    async fn exchange(
-        &self,
-        metadata: &CoreProviderMetadata,
-        redirect: &RedirectUrl,
-        code: &str,
-        verifier: &str,
-    ) -> Result<CoreIdToken, SsoError> {
-        let client = self.client(metadata);
-        let request = client
-            .exchange_code(AuthorizationCode::new(code.to_owned()))
-            .map_err(|error| SsoError::Unavailable(describe(&error)))?
-            .set_redirect_uri(Cow::Borrowed(redirect))
-            .set_pkce_verifier(PkceCodeVerifier::new(verifier.to_owned()));
-        let response = request.request_async(&self.transport).await.map_err(|error| match &error {
-            RequestTokenError::ServerResponse(response) => match response.error() {
-                CoreErrorResponseType::InvalidClient | CoreErrorResponseType::UnauthorizedClient => {
-                    let keys = "api.oidc.client_id and api.oidc.client_secret_file";
-                    SsoError::Refused(format!("{} (check {keys})", describe(&error)))
-                }
-                _ => SsoError::Refused(describe(&error)),
-            },
-            _ => SsoError::Unavailable(describe(&error)),
-        })?;
-        response.id_token().cloned().ok_or_else(|| SsoError::InvalidToken("the provider sent none".to_owned()))
-    }
-
-    /// Checks signature, issuer, audience, expiry and nonce (OpenID Connect Core 1.0, section 3.1.3.7).
-    fn verify(
-        &self,
-        metadata: &CoreProviderMetadata,
-        token: &CoreIdToken,
-        nonce: &Nonce,
-    ) -> Result<(), ClaimsVerificationError> {
-        let client = self.client(metadata);
-        let claims = token.claims(&client.id_token_verifier().set_other_audience_verifier_fn(|_| true), nonce)?;
-        // A token may have further audiences if it was issued to this client. The library does not check `azp`.
-        let is_own = match claims.authorized_party() {
-            Some(party) => party.as_str() == self.config.client_id,
-            None => claims.audiences().len() == 1,
-        };
-        let of_another = || ClaimsVerificationError::InvalidAudience("`azp` does not name this client".to_owned());
-        if is_own { Ok(()) } else { Err(of_another()) }
-    }
-
-    fn client(&self, metadata: &CoreProviderMetadata) -> Client {
-        let secret = self.config.client_secret.as_ref().map(|secret| ClientSecret::new(secret.reveal().to_owned()));
-        let methods = metadata.token_endpoint_auth_methods_supported();
-        let has_basic = methods.is_none_or(|methods| methods.contains(&CoreClientAuthMethod::ClientSecretBasic));
-        Client::from_provider_metadata(metadata.clone(), ClientId::new(self.config.client_id.clone()), secret)
-            .set_auth_type(if has_basic { AuthType::BasicAuth } else { AuthType::RequestBody })
+        let claims = verified.map_err(|error| SsoError::InvalidToken(error.to_string()))?;
+        let OidcConfig { issuer, user_claim, allow_unverified_email, .. } = &self.config;
+        Person::of(claims, issuer, user_claim, *allow_unverified_email).map_err(SsoError::InvalidToken)
     }
 }
 

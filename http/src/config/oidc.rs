@@ -27,6 +27,8 @@ pub struct OidcConfig {
     pub scopes: Vec<String>,
     /// Claim of the ID token that has the name of the person.
     pub user_claim: String,
+    /// Whether the claim `email` may name a person although the provider has not verified it.
+    pub allow_unverified_email: bool,
     /// Time after a login until which its tokens can be renewed.
     pub login_lifetime: Duration,
     /// Users that may log in with a password. `None`: all.

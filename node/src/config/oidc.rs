@@ -25,6 +25,7 @@ pub(crate) struct RawOidc {
     pub(crate) name: String,
     pub(crate) scopes: Vec<String>,
     pub(crate) user_claim: String,
+    pub(crate) allow_unverified_email: bool,
     pub(crate) login_lifetime: DurationValue,
     pub(crate) password_users: Option<Vec<String>>,
 }
@@ -42,6 +43,7 @@ impl Default for RawOidc {
             name: "single sign-on".to_owned(),
             scopes: vec!["profile".to_owned(), "email".to_owned()],
             user_claim: "preferred_username".to_owned(),
+            allow_unverified_email: false,
             login_lifetime: DurationValue(Duration::from_secs(8 * 3_600)),
             password_users: None,
         }

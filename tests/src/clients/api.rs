@@ -183,6 +183,15 @@ impl Api {
         self.send(self.http.post(format!("{}{path}", self.base)).json(&body)).await
     }
 
+    /// Logs in with an authorization context. The token is in the field `data` of the response.
+    ///
+    /// # Errors
+    /// If there is no response.
+    pub async fn run_as(&self, context: Value) -> Result<ApiResponse, RequestError> {
+        let login = self.http.post(format!("{}/security/user/authenticate/run_as", self.base));
+        self.send(login.basic_auth(&self.user, Some(PASSWORD)).json(&context)).await
+    }
+
     async fn send_request(
         &self,
         method: Method,

@@ -36,9 +36,9 @@ impl Callback {
         Ok(Self { address: listener.local_addr()?, listener })
     }
 
-    /// Returns the redirect URI.
-    pub(super) fn uri(&self) -> String {
-        format!("http://{}/callback", self.address)
+    /// Returns the redirect URI with this name for the loopback address.
+    pub(super) fn uri(&self, host: &str) -> String {
+        format!("http://{host}:{}/callback", self.address.port())
     }
 
     /// Waits for the response with this state, and returns its code.

@@ -1,11 +1,12 @@
 //! The person that an ID token describes.
 
-use base64::Engine as _;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use std::collections::BTreeSet;
+
 use muster_control::{ShortText, UserName};
 use serde_json::{Map, Value};
 
-use crate::config::OidcConfig;
+/// Largest length of the value of a claim in a message, in bytes.
+const MAX_VALUE: usize = 400;
 
 /// A person that the provider has authenticated.
 #[derive(Clone, Debug)]
@@ -19,37 +20,64 @@ pub(crate) struct Person {
 }
 
 impl Person {
-    /// Reads an ID token that was verified.
+    /// Reads the claims of a verified ID token. Of a list of names, the first one counts.
     ///
     /// # Errors
     /// With the reason, if the token has no usable name.
-    pub(super) fn of(token: &str, config: &OidcConfig) -> Result<Self, String> {
-        let payload = token.split('.').nth(1).and_then(|payload| URL_SAFE_NO_PAD.decode(payload).ok());
-        let claims = payload.and_then(|payload| serde_json::from_slice(&payload).ok());
-        Self::with_claims(claims.ok_or("its claims are not a JSON object")?, &config.issuer, &config.user_claim)
-    }
-
-    fn with_claims(claims: Map<String, Value>, issuer: &str, user_claim: &str) -> Result<Self, String> {
-        let text = |claim: &str| claims.get(claim).and_then(Value::as_str).filter(|text| !text.is_empty());
+    pub(super) fn of(
+        claims: Map<String, Value>,
+        issuer: &str,
+        user_claim: &str,
+        allow_unverified_email: bool,
+    ) -> Result<Self, String> {
+        let text = |claim: &str| {
+            let value = claims.get(claim)?;
+            value.get(0).unwrap_or(value).as_str().filter(|text| !text.is_empty())
+        };
         let subject = text("sub").and_then(|sub| format!("{issuer} {sub}").parse().ok());
         let subject = subject.ok_or("the claim 'sub' is empty or too long")?;
         let name = text(user_claim).ok_or_else(|| {
             let names = claim_names(&claims);
             format!("it has no text in the claim '{user_claim}'. Set api.oidc.user_claim to one of {names}")
         })?;
-        let name = UserName::of_sso(name).ok_or_else(|| {
-            format!("the claim '{user_claim}' (api.oidc.user_claim) must have at most 60 bytes, without spaces or ':'")
-        })?;
+        let name = UserName::of_person(name);
         let is_unverified = claims.get("email_verified").is_some_and(|flag| *flag == false || *flag == "false");
-        if user_claim == "email" && is_unverified {
-            return Err("the provider has not verified the address in the claim 'email'".to_owned());
+        if user_claim == "email" && is_unverified && !allow_unverified_email {
+            return Err("the provider has not verified the address in the claim 'email'. If people cannot change \
+                        their address there, set api.oidc.allow_unverified_email"
+                .to_owned());
         }
         Ok(Self { subject, name, claims })
     }
 
-    /// Returns the names of the claims, for an error message.
-    pub(crate) fn claim_names(&self) -> String {
-        claim_names(&self.claims)
+    /// Returns why no mapping may have matched: the values of the claims whose names are among the keys of the mappings.
+    pub(crate) fn describe_claims(&self, keys: &BTreeSet<String>) -> String {
+        let mut sentences = Vec::new();
+        // OpenID Connect Core 1.0, section 5.6.2
+        if let Some(omitted) = self.claims.get("_claim_names").and_then(Value::as_object) {
+            sentences.push(format!(
+                "The provider has sent a reference in place of {}, as Entra ID does for more than 200 groups. Map roles of \
+                 the application instead, which are in the claim 'roles'",
+                claim_names(omitted)
+            ));
+        }
+        // `FIND` also matches the fields within a claim.
+        let used = self.claims.iter().filter(|(name, value)| keys.contains(*name) || has_key(value, keys));
+        sentences.extend(used.map(|(name, value)| {
+            let value = value.to_string();
+            let (shown, rest) = value.split_at(value.floor_char_boundary(MAX_VALUE));
+            format!("The claim '{name}' is {shown}{}", if rest.is_empty() { "" } else { " (cut)" })
+        }));
+        sentences.push(format!("The ID token has the claims {}", claim_names(&self.claims)));
+        sentences.join(". ")
+    }
+}
+
+fn has_key(value: &Value, keys: &BTreeSet<String>) -> bool {
+    match value {
+        Value::Object(fields) => fields.iter().any(|(key, value)| keys.contains(key) || has_key(value, keys)),
+        Value::Array(items) => items.iter().any(|item| has_key(item, keys)),
+        _ => false,
     }
 }
 
@@ -64,7 +92,17 @@ mod tests {
     use super::*;
 
     fn person(claims: &Value) -> Result<Person, String> {
-        Person::with_claims(claims.as_object().unwrap().clone(), "https://a", "email")
+        Person::of(claims.as_object().unwrap().clone(), "https://a", "email", false)
+    }
+
+    #[test]
+    fn description_has_only_the_values_that_mappings_use() {
+        let claims = json!({"sub": "1", "email": "private", "realm": {"roles": ["a"]}, "groups": "ä".repeat(999)});
+        let text = person(&claims).unwrap().describe_claims(&["roles", "groups"].map(str::to_owned).into());
+        assert!(
+            text.contains(r#"ä (cut). The claim 'realm' is {"roles":["a"]}"#) && !text.contains("private"),
+            "{text}"
+        );
     }
 
     #[test]
@@ -74,8 +112,6 @@ mod tests {
         for (claims, reason) in [
             (json!({"sub": "1", "upn": "a"}), "to one of sub, upn"),
             (json!({"sub": "1", "email": ""}), "no text"),
-            (json!({"sub": "1", "email": "a b"}), "without spaces"),
-            (json!({"sub": "1", "email": "a".repeat(61)}), "at most 60 bytes"),
             (json!({"sub": "1", "email": "a", "email_verified": false}), "not verified"),
             (json!({"sub": "", "email": "a"}), "'sub'"),
         ] {

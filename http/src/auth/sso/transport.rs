@@ -76,7 +76,8 @@ impl Transport {
         if is_allowed { Ok(()) } else { Err(TransportError::Insecure(url.to_string())) }
     }
 
-    async fn send(&self, request: HttpRequest) -> Result<HttpResponse, TransportError> {
+    /// Sends a request, and reads the whole response.
+    pub(super) async fn send(&self, request: HttpRequest) -> Result<HttpResponse, TransportError> {
         let request = Request::try_from(request)?;
         self.check(request.url())?;
         let is_tunnel = self.has_proxy && request.url().scheme() == "https";
@@ -124,7 +125,12 @@ pub(super) fn proxy(url: &str, login: Option<&(String, SecretText)>) -> Result<P
 /// Returns an error with its causes as one short line. Parts of it can come from the provider.
 pub(super) fn describe(error: &(dyn Error + 'static)) -> String {
     let causes: Vec<_> = std::iter::successors(Some(error), |&error| error.source()).map(ToString::to_string).collect();
-    causes.join(": ").chars().filter(|c| !c.is_control()).take(MAX_DESCRIPTION).collect()
+    one_line(&causes.join(": "))
+}
+
+/// Returns a text of the provider as one short line.
+pub(super) fn one_line(text: &str) -> String {
+    text.chars().filter(|c| !c.is_control()).take(MAX_DESCRIPTION).collect()
 }
 
 #[cfg(test)]

@@ -16,7 +16,7 @@ use schemars::JsonSchema;
 use serde::de::DeserializeOwned;
 
 use crate::app::App;
-use crate::auth::role_mapping::roles_for_person;
+use crate::auth::role_mapping::{keys_for_people, roles_for_person};
 use crate::auth::signing_key::with_lasting_key;
 use crate::auth::sso::{Person, Provider, SsoError};
 use crate::auth::token::RunAs;
@@ -167,19 +167,21 @@ async fn issue(app: &App, person: &Person) -> Result<ApiResponse<SsoToken>, Prob
 /// Returns the current state, and the roles of the person in it. A person without roles is refused.
 async fn current_roles(app: &App, person: &Person) -> Result<(View, Vec<RoleId>), Problem> {
     let view = with_lasting_key(app.replica(), app.read(Consistency::Linearizable).await?).await;
-    let (claims, until) = (person.claims.clone(), Instant::now() + app.config().request_timeout);
+    let (person, until) = (person.clone(), Instant::now() + app.config().request_timeout);
     let read = move |view: &View| {
-        roles_for_person(view.control.security(), &claims, until)
-            .map_err(|error| Problem::unavailable(error.to_string()))
+        let security = view.control.security();
+        let roles = roles_for_person(security, &person.claims, until)
+            .map_err(|error| Problem::unavailable(error.to_string()))?;
+        if roles.is_empty() {
+            return Err(Problem::sso_denied(format!(
+                "no role mapping gives a role to {}. Ask an administrator for one. {}",
+                person.name,
+                person.describe_claims(&keys_for_people(security, until))
+            )));
+        }
+        Ok(roles)
     };
     let roles = app.scan(view.clone(), usize::MAX, read).await?;
-    if roles.is_empty() {
-        return Err(Problem::sso_denied(format!(
-            "no role mapping gives a role to {}. Ask an administrator for one. The ID token has the claims {}",
-            person.name,
-            person.claim_names()
-        )));
-    }
     Ok((view, roles))
 }
 
@@ -212,7 +214,8 @@ fn recorded_name(app: &App, person: &Person) -> UserName {
 /// 7.3).
 fn redirect_url(uri: String, consoles: &[NodeOrigin]) -> Result<RedirectUrl, Problem> {
     let is_console = consoles.iter().any(|origin| uri.strip_suffix('/') == Some(origin.as_str()));
-    let port = ["http://127.0.0.1:", "http://[::1]:"].into_iter().find_map(|host| uri.strip_prefix(host));
+    let port =
+        ["http://127.0.0.1:", "http://[::1]:", "http://localhost:"].into_iter().find_map(|host| uri.strip_prefix(host));
     let is_loopback =
         port.and_then(|rest| rest.strip_suffix("/callback")).is_some_and(|port| port.parse::<u16>().is_ok());
     RedirectUrl::new(uri).ok().filter(|_| is_console || is_loopback).ok_or_else(|| {
@@ -234,7 +237,12 @@ mod tests {
     #[test]
     fn redirect_goes_only_to_a_console_or_to_loopback() {
         let is_allowed = |uri: &str| redirect_url(uri.to_owned(), &["https://node-1:55000".parse().unwrap()]).is_ok();
-        for uri in ["https://node-1:55000/", "http://127.0.0.1:40000/callback", "http://[::1]:1/callback"] {
+        for uri in [
+            "https://node-1:55000/",
+            "http://127.0.0.1:40000/callback",
+            "http://[::1]:1/callback",
+            "http://localhost:1/callback",
+        ] {
             assert!(is_allowed(uri), "{uri}");
         }
         for uri in [
@@ -244,6 +252,7 @@ mod tests {
             "http://127.0.0.1:1@other.example/callback",
             "http://127.0.0.1.other.example:1/callback",
             "http://127.0.0.1:1/callback?next=x",
+            "http://localhost.other.example:1/callback",
             "",
         ] {
             assert!(!is_allowed(uri), "{uri}");

@@ -22,6 +22,7 @@ async fn single_sign_on_waits_until_all_nodes_are_upgraded() {
         name: "provider".to_owned(),
         scopes: Vec::new(),
         user_claim: "sub".to_owned(),
+        allow_unverified_email: false,
         login_lifetime: Duration::from_secs(3600),
         password_users: None,
     };

@@ -32,6 +32,7 @@ pub(super) fn source(raw: &RawOidc, base: &Path) -> Result<OidcSource, ConfigErr
         name: raw.name.clone(),
         scopes: scopes.collect::<Result<_, _>>()?,
         user_claim: word("api.oidc.user_claim", &raw.user_claim)?,
+        allow_unverified_email: raw.allow_unverified_email,
         login_lifetime: raw.login_lifetime.0,
         password_users: raw.password_users.as_deref().map(password_users).transpose()?,
     };

@@ -104,7 +104,7 @@ async fn import_refuses_the_names_of_the_cluster() {
     let cluster = Cluster::start(PROGRAM, Settings::new().single()).await;
     let hash = format!("pbkdf2:sha256:1000$salt${}", "00".repeat(32));
     for (name, status) in [("audit@cluster", 400), ("alice@example.com", 200)] {
-        let body = json!({"users": [{"id": 100, "username": name, "password_hash": hash}]});
+        let body = json!({"users": [{"id": 100, "username": name, "password_hash": hash, "roles": [], "allow_run_as": false}]});
         let response = cluster.api(0).post("/v1/import/security", body).await.expect("the node responds");
         assert_eq!(response.status, status, "{name}: {}", response.body);
     }

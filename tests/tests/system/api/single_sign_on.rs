@@ -1,5 +1,7 @@
 //! Single sign-on through the API, with a provider that someone else wrote.
 
+mod providers;
+
 use std::time::Duration;
 
 use base64::Engine as _;
@@ -245,4 +247,25 @@ async fn node_reaches_the_provider_only_through_its_proxy() {
     let (code, verifier) = authorize(api, &provider, "alice").await;
     proxy.stop().await;
     assert_refused(&finish(api, &code, &verifier).await, 503, "through api.oidc.proxy");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn mapping_applies_only_to_its_source() {
+    let _lock = MachineLock::shared().await;
+    let provider = IdentityProvider::start().await;
+    let cluster = single(&provider, Settings::new(), "").await;
+    let api = cluster.api(0);
+    let run_as = async || {
+        let login = api.of_user("wazuh-wui").run_as(json!({"groups": "soc"})).await.expect("the node responds");
+        api.with_token(login.success()["data"]["token"].as_str().expect("the token is a text"))
+    };
+    let may_manage = async |api: &Api| api.get("/security/config").await.expect("the node responds").status;
+    let earlier = run_as().await;
+    assert_eq!(may_manage(&earlier).await, 200, "a mapping without a source applies to both");
+    for (source, expected) in [("sso", [200, 403]), ("run_as", [403, 200])] {
+        let changed = api.put_json("/security/rules/100", json!({"source": source})).await;
+        assert_eq!(changed.expect("the node responds").items()[0]["source"], source);
+        assert_eq!(may_manage(&earlier).await, 401);
+        assert_eq!([log_in(api, &provider, "alice").await.status, may_manage(&run_as().await).await], expected);
+    }
 }

@@ -61,13 +61,15 @@ async fn command_line_logs_in_with_single_sign_on() {
     let browser = home.join("browser");
     fs::write(&browser, "#!/bin/sh\nprintf %s \"$1\" >\"$0.address\"\n").expect("the directory is writable");
     fs::set_permissions(&browser, fs::Permissions::from_mode(0o700)).expect("the file exists");
-    let (terminal, address) = start(remote(home, &format!("{login} --sso")).env("BROWSER", &browser)).await;
+    let (terminal, address) =
+        start(remote(home, &format!("{login} --sso --callback-host localhost")).env("BROWSER", &browser)).await;
     until("the browser has the address", DEADLINE, async || {
         let opened = fs::read_to_string(browser.with_extension("address")).unwrap_or_default();
         if opened == address { Ok(()) } else { Err(opened) }
     })
     .await;
     let spent = provider.authorize(&address, "alice").await;
+    assert_eq!(spent.host_str(), Some("localhost"));
     let http = reqwest::Client::builder().no_proxy().build().expect("a client");
     assert_eq!(http.get(spent.clone()).send().await.expect("the command listens").status(), 200);
     ends_with(terminal, 0, "logged in as sso/alice").await;
