@@ -143,7 +143,9 @@ fn password_reset_by_someone_else_revokes_the_keys() {
         let users = vec![ImportedUser { id: first.id, name: first.name, password_hash, access: first.access }];
         let (roles, policies, rules) = (vec![], vec![], vec![]);
         let import = ImportSecurity { users, roles, policies, rules, skip_conflicts: false, reserved_passwords: true };
-        script.secure(SecurityChange::Import(import)).unwrap();
+        script.secure(promotion(user)).unwrap();
+        script.pass(5_000);
+        script.secure_by("ops", SecurityChange::Import(import)).unwrap();
         assert_eq!(is_valid(&script, &other), level < FeatureLevel::V0_4);
     }
 }
