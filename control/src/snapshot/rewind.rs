@@ -69,6 +69,7 @@ impl Record {
             // These have no time of the cluster clock, or must keep it.
             Self::FreeIds(_)
             | Self::Policy(_)
+            | Self::KeyPolicy(_)
             | Self::Rule(_)
             | Self::RemovedNode(_)
             | Self::Level(_)

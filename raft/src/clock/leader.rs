@@ -38,6 +38,13 @@ impl Course {
         Self { start, target: start.cluster }
     }
 
+    /// Returns the course that a new leader has followed so far, without a lead over the majority. Such a lead may come
+    /// from its own monotonic clock.
+    fn taken_over(mark: Mark, verdict: Verdict, now: Instant) -> Self {
+        let lead = mark.continued(now) - verdict.limit(mark.continued(now));
+        Self::steady(Mark { cluster: mark.cluster.saturating_sub(lead), ..mark })
+    }
+
     /// Returns the course after a survey. `previous` is `None` after a cold start, and `reached` is the clock of the state
     /// machine.
     fn after(previous: Option<Self>, reached: Duration, verdict: Verdict, now: Instant) -> Self {
@@ -112,7 +119,9 @@ impl LeaderClock {
     pub(crate) async fn follow_majority(self, voters: impl VoterClocks) {
         let mut terms = self.term.clone();
         while let Ok(Some(term)) = terms.wait_for(Option::is_some).await.map(|term| *term) {
-            let result = survey(&voters, self.now().is_none()).await;
+            // While writes wait, a silent voter is awaited only if the time would otherwise be a guess.
+            let (is_urgent, has_time) = (self.now().is_none(), self.cluster.mark().is_some());
+            let result = survey(&voters, |verdict| is_urgent && (has_time || verdict.is_exact())).await;
             if let Some((verdict, now)) = result {
                 self.correct(term, verdict, now);
             }
@@ -124,7 +133,7 @@ impl LeaderClock {
     }
 
     fn correct(&self, term: u64, verdict: Verdict, now: Instant) {
-        let previous = self.course_of(term).or_else(|| self.cluster.mark().map(Course::steady));
+        let previous = self.course_of(term).or_else(|| Some(Course::taken_over(self.cluster.mark()?, verdict, now)));
         let course = Course::after(previous, self.cluster.reached(), verdict, now);
         let step = previous.map(|previous| course.at(now).saturating_sub(previous.at(now)));
         if let Some(step) = step.filter(|step| *step > STEP_THRESHOLD) {
@@ -196,5 +205,8 @@ mod tests {
     #[test]
     fn jump_of_the_monotonic_clock_has_no_effect() {
         assert_eq!(times(Some(YEAR), between(NOW + 2, NOW + 2)), [2, 52]);
+        let mark = Mark { cluster: seconds(NOW), at: Instant::now() };
+        let elected = mark.at + seconds(50);
+        assert_eq!(Course::taken_over(mark, between(NOW, NOW + 2), elected).at(elected), seconds(NOW + 2));
     }
 }

@@ -70,6 +70,21 @@ pub(super) enum Verdict {
     Unconfirmed(Duration),
 }
 
+impl Verdict {
+    /// Returns whether the clocks of a majority agree.
+    pub(super) fn is_exact(self) -> bool {
+        matches!(self, Self::Between { earliest, latest } if latest <= earliest + AGREEMENT)
+    }
+
+    /// Returns this time, or the latest one that a majority confirms.
+    pub(super) fn limit(self, time: Duration) -> Duration {
+        match self {
+            Self::Between { latest, .. } => time.min(latest),
+            Self::Unconfirmed(_) => time,
+        }
+    }
+}
+
 /// The responses to one round of requests.
 struct Survey {
     began: Instant,
@@ -97,8 +112,8 @@ impl Survey {
 }
 
 /// Asks all voters. Returns `None` if no majority responds, and otherwise the verdict with the moment for which it holds.
-/// If `is_urgent`, it does not wait for further voters once a majority agrees.
-pub(super) async fn survey(voters: &dyn VoterClocks, is_urgent: bool) -> Option<(Verdict, Instant)> {
+/// It waits for no further voters once a verdict `suffices`.
+pub(super) async fn survey(voters: &dyn VoterClocks, suffices: impl Fn(Verdict) -> bool) -> Option<(Verdict, Instant)> {
     let (began, mut requests) = (Instant::now(), FuturesUnordered::from_iter(voters.read()));
     let mut survey = Survey { began, majority: requests.len() / 2 + 1, responses: 0, clocks: Vec::new() };
     while let Ok(Some(reading)) = timeout_at(began + TIMEOUT, requests.next()).await {
@@ -109,9 +124,7 @@ pub(super) async fn survey(voters: &dyn VoterClocks, is_urgent: bool) -> Option<
             Reading::Failed => continue,
         }
         survey.responses += 1;
-        if is_urgent
-            && matches!(survey.verdict(now), Some(Verdict::Between { earliest, latest }) if latest <= earliest + AGREEMENT)
-        {
+        if survey.verdict(now).is_some_and(&suffices) {
             break;
         }
     }
@@ -145,7 +158,7 @@ mod tests {
     }
 
     async fn verdict(voters: impl VoterClocks) -> Option<Verdict> {
-        survey(&voters, true).await.map(|(verdict, _)| verdict)
+        survey(&voters, Verdict::is_exact).await.map(|(verdict, _)| verdict)
     }
 
     #[tokio::test(start_paused = true)]

@@ -48,7 +48,7 @@ fn cluster_ahead(clock: WrongClock) -> ClusterProblem {
         )
     };
     let detail = format!(
-        "The cluster clock is {} ahead of most voters. Check the time of their hosts. If it is correct, maintenance windows and planned commands start too early, until the cluster clock has corrected itself in {}.{repair}",
+        "The cluster clock is {} ahead of most voters. Check the time of their hosts. If it is correct, maintenance windows and planned commands start too early. The cluster clock corrects itself in {}.{repair}",
         rounded(lead),
         rounded(lead.saturating_mul(10)),
     );
