@@ -123,5 +123,7 @@ keywords! {
         OutstandingFiles = "outstanding_files",
         /// Machines can enroll without a password at an address that is or may be public.
         OpenEnrollment = "open_enrollment",
+        /// Role mappings apply both to single sign-on and to `run_as` logins.
+        MappingWithoutSource = "mapping_without_source",
     }
 }

@@ -3,7 +3,7 @@
 //! Roles and policies change later, so a key refers to versions of policies. The state has each version once, for as
 //! long as a key refers to it.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use imbl::OrdMap;
 use minicbor::{Decode, Encode};
@@ -16,6 +16,9 @@ const MAX_POLICIES: usize = 500;
 
 /// Largest size of these policies, in bytes.
 const MAX_BYTES: usize = 1 << 20;
+
+/// Size of all stored versions from which no new key adds one, in bytes.
+const MAX_STORED_BYTES: usize = 256 << 20;
 
 /// Id and revision of a policy.
 type PolicyVersion = (PolicyId, LogIndex);
@@ -32,24 +35,34 @@ pub(crate) struct KeyCeiling {
 
 /// The versions of policies that ceilings refer to, each with the number of its keys.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct KeyPolicies(OrdMap<PolicyVersion, (Shared<Policy>, usize)>);
+pub(crate) struct KeyPolicies {
+    versions: OrdMap<PolicyVersion, (Shared<Policy>, usize)>,
+    bytes: usize,
+}
 
 impl KeyPolicies {
     pub(crate) fn iter(&self) -> impl Iterator<Item = &Shared<Policy>> {
-        self.0.values().map(|(policy, _)| policy)
+        self.versions.values().map(|(policy, _)| policy)
+    }
+
+    fn has(&self, policy: &Policy) -> bool {
+        self.versions.contains_key(&(policy.id, policy.revision))
     }
 
     /// Stores a version, unless it is there. The caller then adds a key that refers to it.
     pub(crate) fn insert(&mut self, policy: Shared<Policy>) -> PolicyVersion {
         let version = (policy.id, policy.revision);
-        self.0.entry(version).or_insert((policy, 0));
+        if !self.has(&policy) {
+            self.bytes += encoded_len(&policy);
+            self.versions.insert(version, (policy, 0));
+        }
         version
     }
 
     /// Counts the references of a new key.
     pub(super) fn hold(&mut self, key: &ApiKey) {
         for version in key.ceiling.iter().flat_map(|ceiling| &ceiling.policies) {
-            if let Some((_, keys)) = self.0.get_mut(version) {
+            if let Some((_, keys)) = self.versions.get_mut(version) {
                 *keys += 1;
             }
         }
@@ -58,16 +71,17 @@ impl KeyPolicies {
     /// Removes the versions that only this key refers to.
     pub(super) fn release(&mut self, key: &ApiKey) {
         for version in key.ceiling.iter().flat_map(|ceiling| &ceiling.policies) {
-            match self.0.get_mut(version) {
+            match self.versions.get_mut(version) {
                 Some((_, keys)) if *keys > 1 => *keys -= 1,
-                _ => _ = self.0.remove(version),
+                _ => self.bytes -= self.versions.remove(version).map_or(0, |(policy, _)| encoded_len(&policy)),
             }
         }
     }
 
     /// Returns the permissions of a ceiling, or `None` if a policy is missing.
     pub(super) fn permissions(&self, ceiling: &KeyCeiling) -> Option<RolePermissions> {
-        let policies = ceiling.policies.iter().map(|version| self.0.get(version).map(|(policy, _)| policy.clone()));
+        let policies =
+            ceiling.policies.iter().map(|version| self.versions.get(version).map(|(policy, _)| policy.clone()));
         Some(RolePermissions::new(ceiling.mode, policies.collect::<Option<_>>()?, false))
     }
 }
@@ -80,14 +94,21 @@ impl Security {
         if policies.len() > MAX_POLICIES || free.is_none() {
             return Err(ApiKeyRefusal::TooManyPolicies);
         }
+        if self.key_policies.bytes >= MAX_STORED_BYTES && !policies.iter().all(|policy| self.key_policies.has(policy)) {
+            return Err(ApiKeyRefusal::TooManyVersions);
+        }
         Ok(Some(self.ceiling_of(policies)))
     }
 
     /// Limits the keys of earlier feature levels to what their owners may do now.
     pub(super) fn add_ceilings(&mut self) {
+        let mut by_owner = BTreeMap::new();
         for (_, mut key) in std::mem::take(&mut self.api_keys) {
-            let policies = self.user(&key.owner).and_then(|owner| self.limiting_policies(owner));
-            key.make_mut().ceiling = policies.map(|policies| self.ceiling_of(policies));
+            let ceiling = by_owner.entry(key.owner.clone()).or_insert_with_key(|owner| {
+                let policies = self.limiting_policies(self.user(owner)?)?;
+                Some(self.ceiling_of(policies))
+            });
+            key.make_mut().ceiling = ceiling.clone();
             self.insert_api_key(key);
         }
     }

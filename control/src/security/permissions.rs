@@ -105,7 +105,8 @@ impl Permissions {
     /// If the permission is missing.
     pub fn authorize(&self, action: Action, resource: Resource<'_>) -> Result<(), Refusal> {
         self.0.as_ref().map_or(Ok(()), |caller| caller.roles.scope(action).authorize(resource))?;
-        self.key_scope(action).map_or(Ok(()), |scope| scope.authorize(resource))
+        self.ceiling().map_or(Ok(()), |ceiling| ceiling.scope(action).authorize(resource))?;
+        self.api_key().and_then(|key| key.grants.scope(action)).map_or(Ok(()), |scope| scope.authorize(resource))
     }
 
     /// Returns all actions and resources that the policies mention, and whether they are allowed. The last statement

@@ -4,6 +4,7 @@ mod backups;
 mod certificates;
 mod clocks;
 mod flapping;
+mod mappings;
 mod open_enrollment;
 mod outstanding_files;
 mod retried;
@@ -13,7 +14,9 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use muster_api::problems::{ClusterProblem, ProblemKind, Problems, Severity};
-use muster_control::{Agent, Command, Control, FilePath, NodeId, Resource, RolloutState, Stage, StopCause, Timestamp};
+use muster_control::{
+    Action, Agent, Command, Control, FilePath, NodeId, Resource, RolloutState, Stage, StopCause, Timestamp,
+};
 use muster_raft::{Member, Status, View};
 
 use crate::agent_index::{Content, IndexCache, may_be_troubled};
@@ -48,6 +51,7 @@ pub(super) async fn problems(
     Params(ProblemsParams(page)): Params<ProblemsParams>,
 ) -> Result<ApiResponse<Problems>, Problem> {
     let scopes = ReadScopes::of(caller.permissions());
+    let mapping_scope = app.config().oidc.is_some().then(|| caller.scope(Action::SecurityRead));
     let cost = cost(&caller.view.control);
     let certificate_expiry = app.config().certificate_expiry;
     let Status { restored, members, .. } = app.replica().status();
@@ -61,6 +65,7 @@ pub(super) async fn problems(
             .chain(certificates::expiring(control, &scopes, certificate_expiry))
             .chain(certificates::refused(control, &scopes))
             .chain(open_enrollment::open_enrollment(control, &scopes))
+            .chain(mapping_scope.as_ref().and_then(|scope| mappings::without_source(control, scope)))
             .chain(manager_interfaces(control, &scopes))
             .chain(backups::backups(control, &scopes))
             .chain(rejected_files(control, &scopes))

@@ -89,8 +89,8 @@ function MappingForm({ mapping, security }: { mapping?: Mapping; security: Secur
         <div>
             {text("name", "Name", undefined, { autofocus: true, required: true, maxLength: 64 })}
             <Field label="Source" hint="A run_as login states its own claims, so it can meet every condition that applies to it.">
-                <select required={!mapping} value={values.source ?? ""} onChange={(event) => set({ source: (value(event) || undefined) as Values["source"] })}>
-                    {mapping?.source ? null : <option value="">{mapping ? "Both" : "Choose a source"}</option>}
+                <select value={values.source ?? ""} onChange={(event) => set({ source: (value(event) || undefined) as Values["source"] })}>
+                    {mapping?.source ? null : <option value="">Both</option>}
                     <option value="sso">{SOURCES.sso}</option>
                     <option value="run_as">{SOURCES.run_as}</option>
                 </select>
@@ -109,7 +109,7 @@ function MappingForm({ mapping, security }: { mapping?: Mapping; security: Secur
             class={mapping ? "" : "primary"}
             title={mapping ? `Edit mapping ${mapping.name}` : "New role mapping"}
             action={mapping ? "Save the mapping" : "Create the mapping"}
-            initial={{ name: mapping?.name ?? "", source: mapping?.source, condition: mapping ? JSON.stringify(mapping.rule, null, 2) : "", roles: mapping?.roles ?? [] }}
+            initial={{ name: mapping?.name ?? "", source: mapping ? mapping.source : "sso", condition: mapping ? JSON.stringify(mapping.rule, null, 2) : "", roles: mapping?.roles ?? [] }}
             fields={fields}
             run={(values) => save(mapping, values)}
         />

@@ -53,6 +53,10 @@ export function Fix(props: { problem: ClusterProblem }): JSX.Element {
                 ["Put the same password in a file on each node, readable only by muster. Name the file under [enrollment] in the configuration.", 'password_file = "/etc/muster/enrollment.password"'],
                 ["Restart the nodes one after the other. Enrolled agents keep their keys. New ones need the password in etc/authd.pass.", CHECK_AND_RESTART],
             ]} />;
+        case "mapping_without_source":
+            return <Steps action="Set the sources" title="Give each role mapping a source" steps={[
+                ["Use sso for a mapping of your identity provider, and run_as for one of the Wazuh dashboard. Users with its roles have to log in again.", "muster role-mappings change NAME --source sso"],
+            ]} />;
         case "manager_interface":
             return <Steps action="Test the host" title={`Test the manager of ${node}`} steps={[
                 props.problem.detail.includes("Wazuh 5.0 manager")

@@ -36,6 +36,10 @@ pub enum ApiKeyRefusal {
     #[n(6)]
     #[error("the owner of a new API key can have 500 policies with 1 MiB in all: use a user with fewer")]
     TooManyPolicies,
+    /// The policies that limit existing keys take too much memory.
+    #[n(7)]
+    #[error("the API keys already keep 256 MiB of policies: revoke keys that are no longer needed")]
+    TooManyVersions,
 }
 
 impl From<ApiKeyRefusal> for Refusal {

@@ -262,10 +262,16 @@ async fn mapping_applies_only_to_its_source() {
     let may_manage = async |api: &Api| api.get("/security/config").await.expect("the node responds").status;
     let earlier = run_as().await;
     assert_eq!(may_manage(&earlier).await, 200, "a mapping without a source applies to both");
+    let has_problem = async || {
+        let problems = api.get("/v1/problems").await.expect("the node responds").success();
+        problems.to_string().contains("mapping_without_source")
+    };
+    assert!(has_problem().await);
     for (source, expected) in [("sso", [200, 403]), ("run_as", [403, 200])] {
         let changed = api.put_json("/security/rules/100", json!({"source": source})).await;
         assert_eq!(changed.expect("the node responds").items()[0]["source"], source);
         assert_eq!(may_manage(&earlier).await, 401);
+        assert!(!has_problem().await);
         assert_eq!([log_in(api, &provider, "alice").await.status, may_manage(&run_as().await).await], expected);
     }
 }
