@@ -7,6 +7,7 @@ pub(crate) mod openraft_config;
 mod parts;
 mod periodic_tasks;
 mod shared_reads;
+mod space_reclaimer;
 mod start;
 
 use std::sync::atomic::Ordering;

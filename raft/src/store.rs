@@ -16,6 +16,7 @@ mod log_writer;
 mod positions;
 mod read;
 mod recovery_check;
+mod release;
 mod torn_write;
 mod wal_file;
 

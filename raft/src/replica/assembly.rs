@@ -13,6 +13,7 @@ use tokio_util::task::TaskTracker;
 
 use super::parts::{ReplicaParts, contact_timeout};
 use super::periodic_tasks::Ticker;
+use super::space_reclaimer::SpaceReclaimer;
 use crate::clock::{ClusterClock, LeaderClock, PeerClocks};
 use crate::config::ReplicaConfig;
 use crate::counters::Counters;
@@ -209,6 +210,14 @@ impl Assembly {
     pub(super) fn spawn_maintenance_tasks(&self) {
         let parts = &self.parts;
         parts.spawn(trigger_snapshots(parts.raft.clone(), Arc::clone(&parts.applied_state), self.snapshots.clone()));
+        let reclaimer = SpaceReclaimer {
+            raft: parts.raft.clone(),
+            applied_state: Arc::clone(&parts.applied_state),
+            log: parts.log.clone(),
+            snapshots: self.snapshots.clone(),
+            disk: parts.disk.clone(),
+        };
+        parts.spawn(reclaimer.run());
         let keepalives = KeepaliveFile::new(&parts.config.data_dir, self.disk.store);
         parts.spawn(keepalives.keep_current(Arc::clone(&parts.applied_state)));
         parts.spawn(follow_roles(parts.raft.clone(), Arc::clone(&self.peers)));

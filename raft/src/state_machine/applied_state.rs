@@ -87,6 +87,11 @@ impl AppliedState {
         self.schedule.pause_after_start(Instant::now());
     }
 
+    /// Returns the bytes of log that a new snapshot would replace.
+    pub(crate) fn replaceable_log_bytes(&self) -> u64 {
+        self.schedule.replaceable_bytes()
+    }
+
     /// Resolves when a snapshot is due.
     pub(crate) async fn snapshot_due(&self) {
         self.schedule.due().await;

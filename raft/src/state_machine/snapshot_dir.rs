@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -117,8 +117,15 @@ impl SnapshotDir {
         Ok(file)
     }
 
+    /// Deletes the snapshots before the last purged entry, from which the node cannot start any more. The newest one
+    /// always stays. Blocks.
+    pub(crate) fn remove_before(&self, purged: u64) -> io::Result<()> {
+        let own = self.files(EXTENSION)?.into_iter().filter_map(|path| Some((index_in_name(&path)?, path)));
+        own.skip(1).filter(|(index, _)| *index < purged).try_for_each(|(_, path)| fs::remove_file(path))
+    }
+
     /// Returns the size of the newest snapshot in bytes, or zero if there is none.
-    fn newest_bytes(&self) -> io::Result<u64> {
+    pub(crate) fn newest_bytes(&self) -> io::Result<u64> {
         let newest = self.files(EXTENSION)?.into_iter().next();
         newest.map_or(Ok(0), |path| fs::metadata(path).map(|found| found.len()))
     }
@@ -150,9 +157,31 @@ impl SnapshotDir {
     }
 }
 
+/// Returns the log index in the name of a snapshot, or `None` if a node gives no file this name.
+fn index_in_name(path: &Path) -> Option<u64> {
+    let (index, term) = path.file_stem()?.to_str()?.split_once('-')?;
+    let number = |digits: &str| digits.parse::<u64>().ok().filter(|_| digits.len() == 20);
+    number(term).and(number(index))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_own_snapshots_before_the_log_are_removed() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let path = directory.path().to_owned();
+        let space = DiskSpace::new(path.clone(), 0).expect("a file system");
+        let (snapshots, _) = SnapshotDir::open(path.clone(), space).expect("an empty directory");
+        let own = |index: u64| format!("{index:020}-{:020}.snapshot", 1);
+        let files = [own(5), own(9), "0-1.snapshot".to_owned(), "copy.snapshot".to_owned()].map(|name| path.join(name));
+        files.iter().for_each(|file| fs::write(file, "").expect("a file"));
+        for (purged, remaining) in [(5, [true; 4]), (20, [false, true, true, true])] {
+            snapshots.remove_before(purged).expect("removed");
+            assert_eq!(files.each_ref().map(|file| file.exists()), remaining);
+        }
+    }
 
     #[test]
     fn snapshot_needs_disk_space_for_the_previous_size() {

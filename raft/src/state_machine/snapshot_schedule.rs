@@ -130,6 +130,12 @@ impl SnapshotSchedule {
         (progress.cost, progress.lead) = (ReplayCost::default(), Duration::ZERO);
     }
 
+    /// Returns the bytes of log that a new snapshot would replace. It is zero while one is being built.
+    pub(super) fn replaceable_bytes(&self) -> u64 {
+        let progress = self.progress();
+        if progress.building_since.is_some() { 0 } else { progress.cost.bytes }
+    }
+
     fn is_due(&self, now: Instant) -> bool {
         let progress = self.progress();
         let is_paused = progress.paused_until.is_some_and(|until| now < until);

@@ -20,7 +20,7 @@ const END_OF_BATCH: [u8; 1] = [0xff];
 
 /// Size of the data in memory that RocksDB then writes to one file. All nodes have the same log, so they write these files
 /// at the same time. A larger file would delay the synced writes of the log for longer.
-const WRITE_BUFFER_BYTES: usize = 16 << 20;
+pub(super) const WRITE_BUFFER_BYTES: usize = 16 << 20;
 /// Number of these buffers, for bursts of large changes. If all are full, writes wait.
 const WRITE_BUFFERS: i32 = 8;
 

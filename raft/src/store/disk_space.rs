@@ -85,7 +85,8 @@ impl DiskSpace {
         self.free_bytes.load(Ordering::Relaxed) < self.reserve_bytes / EXHAUSTED_SHARE
     }
 
-    fn free_bytes(&self) -> io::Result<u64> {
+    /// Reads the free space.
+    pub(super) fn free_bytes(&self) -> io::Result<u64> {
         let found = rustix::fs::statvfs(self.directory.as_path())?;
         Ok(found.f_bavail.saturating_mul(found.f_frsize))
     }

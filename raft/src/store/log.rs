@@ -14,6 +14,7 @@ use openraft::{OptionalSend, RaftLogReader};
 use tokio::sync::oneshot;
 
 use super::db::Database;
+use super::disk_space::DiskSpace;
 use super::log_cache::LogCache;
 use super::log_writer::{Queued, Write, Writer};
 use super::positions::{Position, Positions};
@@ -178,6 +179,11 @@ impl LogStore {
     /// Removes old entries from the cache. The node calls it at each tick.
     pub(crate) fn trim_cache(&self) {
         self.tail().tick();
+    }
+
+    /// Frees the disk space of old write-ahead files and purged entries. Writes wait meanwhile.
+    pub(crate) async fn release_space(&self, space: DiskSpace) -> io::Result<()> {
+        self.write_and_wait(|done| Write::Release { space, done }).await
     }
 
     /// Writes all pending data, ends the thread and closes the database. Blocks.

@@ -14,10 +14,12 @@ use rocksdb::WriteBatch;
 use tokio::sync::oneshot;
 
 use super::db::{Database, failed};
+use super::disk_space::DiskSpace;
 use super::keys;
 use super::keys::{LOG, META, entry_key};
 use super::log_cache::LogCache;
 use super::positions::{Position, Positions};
+use super::release::release_space;
 use crate::counters::Counters;
 use crate::encoding::convert::stored_entry;
 use crate::encoding::envelope;
@@ -37,6 +39,8 @@ pub(crate) enum Write {
     Truncate { from: u64, to: u64, done: oneshot::Sender<io::Result<()>> },
     /// Removes the entries from `from` to `to` (exclusive), and stores the sealed log id of the last one.
     Purge { sealed: Bytes, from: u64, to: u64 },
+    /// Frees disk space between two batches.
+    Release { space: DiskSpace, done: oneshot::Sender<io::Result<()>> },
     /// Writes pending data and ends the thread.
     Stop,
 }
@@ -69,6 +73,7 @@ enum Completion {
     Truncated { next: u64, done: oneshot::Sender<io::Result<()>> },
     Voted { position: Position, done: oneshot::Sender<io::Result<()>> },
     Purged { from: u64, to: u64 },
+    Release { space: DiskSpace, done: oneshot::Sender<io::Result<()>> },
 }
 
 impl Writer {
@@ -131,6 +136,7 @@ impl Writer {
                 self.counters.entries_purged.add(to.saturating_sub(from));
                 completions.push(Completion::Purged { from, to });
             }
+            Write::Release { space, done } => completions.push(Completion::Release { space, done }),
             Write::Stop => return true,
         }
         false
@@ -203,6 +209,9 @@ impl Writer {
                         self.positions.advance(position);
                     }
                     done.send(outcome()).ok(); // as above
+                }
+                Completion::Release { space, done } => {
+                    done.send(outcome().and_then(|()| release_space(&self.database, &space))).ok(); // as above
                 }
                 Completion::Purged { from, to } => {
                     if result.is_ok()

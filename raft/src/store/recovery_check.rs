@@ -21,16 +21,12 @@ pub(crate) struct Found {
 
 /// Reads and checks the whole log. It needs no snapshot, so both can be read at the same time.
 pub(crate) fn check_log(database: &Database) -> io::Result<Found> {
-    let stored = |key| -> io::Result<Option<LogId>> {
-        let Some(bytes) = database.meta(key)? else { return Ok(None) };
-        Ok(Some(envelope::open_message::<proto::LogId>(EnvelopeKind::LogId, &bytes)?.into()))
-    };
     let vote = match database.meta(keys::VOTE)? {
         Some(bytes) => Some(envelope::open_message::<proto::Vote>(EnvelopeKind::Vote, &bytes)?.into()),
         None => None,
     };
-    let committed = stored(keys::COMMITTED)?;
-    let purged = stored(keys::PURGED)?;
+    let committed = stored_log_id(database, keys::COMMITTED)?;
+    let purged = stored_log_id(database, keys::PURGED)?;
 
     let first = purged.map_or(0, |purged| purged.index + 1);
     let mut last = purged;
@@ -49,6 +45,12 @@ pub(crate) fn check_log(database: &Database) -> io::Result<Found> {
         return Err(damaged(format!("entry {at} does not follow the entry before it")));
     }
     Ok(Found { vote, committed, purged, last })
+}
+
+/// Returns the log id that is stored under a key.
+pub(super) fn stored_log_id(database: &Database, key: &[u8]) -> io::Result<Option<LogId>> {
+    let Some(bytes) = database.meta(key)? else { return Ok(None) };
+    Ok(Some(envelope::open_message::<proto::LogId>(EnvelopeKind::LogId, &bytes)?.into()))
 }
 
 impl Found {

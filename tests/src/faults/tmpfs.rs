@@ -60,7 +60,10 @@ impl Tmpfs {
     }
 
     /// Returns the free space in bytes.
-    fn free(&self) -> u64 {
+    ///
+    /// # Panics
+    /// If `stat` fails.
+    pub fn free(&self) -> u64 {
         let printed = Command::new("stat").args(["--file-system", "--format=%a %S"]).arg(self.path()).output();
         let printed = String::from_utf8(printed.expect("stat starts").stdout).expect("the output is UTF-8");
         let mut numbers = printed.split_whitespace().map(|number| number.parse::<u64>().expect("stat prints numbers"));

@@ -21,9 +21,9 @@ use crate::program::PROGRAM;
 
 const DEADLINE: Duration = Duration::from_secs(60);
 
-/// Disk size of a node, and its configured reserve, in MiB.
-const DISK: u32 = 512;
-const RESERVE: u32 = 32;
+/// Disk size of a node, and its configured reserve, in MiB. A node cannot get back to this reserve by freeing its own files.
+const DISK: u32 = 640;
+const RESERVE: u32 = 192;
 
 /// Delay of each sync on a slow disk.
 const SYNC: Duration = Duration::from_millis(200);
@@ -65,7 +65,7 @@ async fn in_turn(share: Share) -> (Vec<Duration>, Result<usize, String>) {
                 cluster.node_mut(leader).start();
             }
             1 => {
-                disks[leader].fill(u64::from(RESERVE / 2) << 20);
+                disks[leader].fill(u64::from(RESERVE / 3) << 20);
                 until("another node is the leader", DEADLINE, async || {
                     match cluster.raft(leader).await?["leader"].as_u64() {
                         Some(next) if next != leader as u64 + 1 => Ok(()),

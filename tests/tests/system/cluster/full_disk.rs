@@ -23,11 +23,14 @@ async fn until_acknowledged(writers: &Writers, more: usize) {
     .await;
 }
 
+/// Free bytes on a nearly full disk of [`on_small_disks`]. A node stays below its reserve when it frees its own files.
+const NEARLY_FULL: u64 = 50 << 20;
+
 /// Starts three nodes, each with its own small disk.
 async fn on_small_disks() -> (Vec<Tmpfs>, Cluster) {
-    let disks: Vec<Tmpfs> = (0..3).map(|_| Tmpfs::mount(160)).collect();
+    let disks: Vec<Tmpfs> = (0..3).map(|_| Tmpfs::mount(256)).collect();
     // The tests check that only the disks move the leadership.
-    let mut settings = Settings::new().with("raft.disk_reserve", "32MiB").with_late_elections();
+    let mut settings = Settings::new().with("raft.disk_reserve", "144MiB").with_late_elections();
     for (number, disk) in disks.iter().enumerate() {
         settings = settings.with_data_of(number, disk.path());
     }
@@ -109,18 +112,65 @@ async fn leader_with_a_disk_error_stops_and_is_replaced() {
 }
 
 mod needs_root {
+    use std::fs;
+
+    use rand::distr::{Alphanumeric, SampleString};
+
     use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn node_below_its_reserve_frees_its_own_files() {
+        let _lock = MachineLock::shared().await;
+        let disk = Tmpfs::mount(256);
+        let settings = Settings::new().single().with_data_in(disk.path()).with("raft.disk_reserve", "170MiB");
+        let mut cluster = Cluster::start(PROGRAM, settings).await;
+        let raft = cluster.node(0).layout().data_dir.join("raft");
+        let foreign = ["log/notes", "snapshots/notes"].map(|name| raft.join(name));
+        foreign.iter().for_each(|file| fs::write(file, "of the operator").expect("the directory is writable"));
+        let until_free = async |mebibytes: u64| {
+            until("the reserve is free again", DEADLINE, async || match disk.free() >> 20 {
+                free if free < mebibytes => Err(format!("{free} of {mebibytes} MiB are free")),
+                _ => Ok(()),
+            })
+            .await;
+        };
+
+        // The state stays small. The log cannot be compressed, and fits only without its old write-ahead files.
+        let (api, content) = (cluster.api(0).clone(), Alphanumeric.sample_string(&mut rand::rng(), 2 << 20));
+        for round in 0..26 {
+            let (path, content) = ("/v1/groups/default/files/large.txt", &content[round % 2..]);
+            until("the write succeeds", DEADLINE, async || {
+                match api.put_text(path, "application/octet-stream", content).await {
+                    Ok(response) if response.status < 300 => Ok(()),
+                    other => Err(format!("round {round}: {other:?}")),
+                }
+            })
+            .await;
+        }
+        until_free(170).await;
+
+        // This reserve also needs the space of the entries, and the space that RocksDB allocates at a start.
+        cluster.node_mut(0).kill().await;
+        cluster.configure(0, None, |settings| settings.with("raft.disk_reserve", "230MiB"));
+        cluster.node_mut(0).start();
+        cluster.ready().await;
+        until_free(230).await;
+        assert!(foreign.iter().all(|file| file.exists()));
+
+        cluster.node_mut(0).kill().await;
+        cluster.node_mut(0).start();
+        cluster.ready().await;
+        assert!(api.texts("/groups/default/files", "filename").await.contains("large.txt"));
+    }
 
     #[tokio::test(flavor = "multi_thread")]
     async fn nearly_full_disk_refuses_writes_until_space_is_free() {
         let _lock = MachineLock::shared().await;
-        let disk = Tmpfs::mount(256);
-        let settings = Settings::new().with_data_in(disk.path()).with("raft.disk_reserve", "32MiB");
-        let cluster = Cluster::start(PROGRAM, settings).await;
+        let (disks, cluster) = on_small_disks().await;
         let writers = Writers::start(&cluster, "nearly-full");
         until_acknowledged(&writers, 50).await;
 
-        disk.fill(8 << 20);
+        disks.iter().for_each(|disk| disk.fill(NEARLY_FULL));
         for number in 0..cluster.size() {
             until("the node reports a full disk", DEADLINE, async || {
                 let response = cluster.api(number).probe("/readyz").await.map_err(|error| format!("{error:?}"))?;
@@ -143,7 +193,7 @@ mod needs_root {
         }
         let outcomes = writers.stop().await;
 
-        disk.clear();
+        disks.iter().for_each(Tmpfs::clear);
         until("writes succeed again", DEADLINE, async || {
             let response = cluster.api(0).post("/groups", json!({ "group_id": "recovered" })).await;
             match response {
@@ -168,7 +218,7 @@ mod needs_root {
         until_acknowledged(&writers, 50).await;
 
         let (full, _) = cluster.leader().await;
-        disks[full].fill(12 << 20);
+        disks[full].fill(NEARLY_FULL);
         let leader = until("another node is the leader", DEADLINE, async || match cluster.raft(full).await?["leader"]
             .as_u64()
         {
@@ -203,7 +253,7 @@ mod needs_root {
         let (disks, cluster) = on_small_disks().await;
         let (healthy, _) = cluster.leader().await;
         let full = [(healthy + 1) % 3, (healthy + 2) % 3];
-        full.into_iter().for_each(|number| disks[number].fill(12 << 20));
+        full.into_iter().for_each(|number| disks[number].fill(NEARLY_FULL));
         let (mut tries, mut made) = (0, Vec::new());
         until("writes are refused", DEADLINE, async || {
             tries += 1;
