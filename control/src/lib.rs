@@ -124,6 +124,6 @@ pub use session::{
     Poll, PollKind, RecordLiveness, RecordPolls, RefusedStartup, SessionOutcome,
 };
 pub use snapshot::{
-    DeliveryQueueRecord, DeliveryRecord, FreeIdsRecord, GroupFileRecord, Head, Record, Restore, RestoreError,
+    DeliveryQueueRecord, DeliveryRecord, FreeIdsRecord, GroupFileRecord, Head, Record, Restore, RestoreError, TimedPart,
 };
 pub use state_diff::{ObjectChange, StateDiff};

@@ -1,6 +1,7 @@
 //! The state as a sequence of records, for snapshots and for comparisons between replicas.
 
 mod rewind;
+mod timed_part;
 
 use std::sync::Arc;
 
@@ -25,6 +26,8 @@ use crate::notification::NotificationRecord;
 use crate::retention::RetentionRecord;
 use crate::ruleset::RulesetRecord;
 use crate::security::{ApiKey, EndedLogin, Policy, Role, Rule, Security, SecurityHead, SigningKey, User};
+
+pub use timed_part::TimedPart;
 
 /// One part of the state.
 ///

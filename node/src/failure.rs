@@ -79,7 +79,7 @@ impl From<StartError> for Failure {
 impl From<RestoreError> for Failure {
     fn from(error: RestoreError) -> Self {
         let exit = match &error {
-            RestoreError::SameCluster(_) => Exit::Usage,
+            RestoreError::SameCluster(_) | RestoreError::UnknownCluster => Exit::Usage,
             RestoreError::Exists(_) => Exit::Data,
             RestoreError::Disk { .. } => Exit::Disk,
         };

@@ -13,8 +13,8 @@ use muster_api::ApiTimestamp;
 use muster_cli::ClusterArgs;
 use muster_cli::output::ResultOutput;
 use muster_cli::snapshot::download;
-use muster_control::Timestamp;
-use muster_raft::{MAX_CLOCK_SKEW, SavedState};
+use muster_control::{LogIndex, Timestamp};
+use muster_raft::{ClusterId, MAX_CLOCK_SKEW, Salvaged, SavedState};
 use serde_json::json;
 
 use crate::config::Config;
@@ -38,7 +38,7 @@ pub(crate) enum SnapshotCommand {
     /// data directories.
     Restore(RestoreArgs),
     /// Saves the state from the data directory of a stopped node. Use it if too few nodes are left for
-    /// `muster snapshot save`.
+    /// `muster snapshot save`, or if a log entry stops the nodes.
     Salvage(SalvageArgs),
 }
 
@@ -85,6 +85,9 @@ pub(crate) struct RestoreArgs {
     /// Configuration file of the node. Its data directory must be empty. cluster.id must be a new id.
     #[arg(long, value_name = "FILE")]
     config: PathBuf,
+    /// Previous cluster.id, for a file from raft/snapshots in a data directory. Other snapshots contain it.
+    #[arg(long, value_name = "ID")]
+    from_cluster: Option<ClusterId>,
     /// Give the users wazuh and wazuh-wui new passwords, because the former ones are lost: those in the configuration
     /// (users.wazuh_password, users.wazuh_wui_password), or generated ones in the file passwords.toml of the data
     /// directory.
@@ -106,6 +109,10 @@ pub(crate) struct SalvageArgs {
     /// Configuration file of the stopped node.
     #[arg(long, value_name = "FILE")]
     config: PathBuf,
+    /// Leave out the log entry with this index, and all later ones. If a timer fails at this entry, also leave out the
+    /// part of the state that has the timer.
+    #[arg(long, value_name = "INDEX", value_parser = clap::value_parser!(u64).range(1..))]
+    before: Option<u64>,
     #[command(flatten)]
     output: ResultOutput,
 }
@@ -141,15 +148,31 @@ async fn salvage(args: &SalvageArgs) -> Result<(), Failure> {
         if !args.output.is_text() {
             return Err(Failure::message(Exit::Usage, "standard output gets the snapshot: name a file, or remove -o"));
         }
-        let saved = SavedState::salvage(&config.node.replica_dir()).await?;
+        let saved = salvaged_state(&config, args.before).await?;
         saved.write(BufWriter::new(io::stdout())).map_err(|error| other(error.into()))?;
         eprintln!("{}", description(&saved, &hex::encode(saved.view.state_hash())));
         return Ok(());
     }
     let mut file = Unfinished::create(&args.file, None).map_err(other)?;
-    let saved = SavedState::salvage(&config.node.replica_dir()).await?;
+    let saved = salvaged_state(&config, args.before).await?;
     let written = saved.write(&mut file).with_context(|| format!("cannot write {}", args.file.display()));
     written.and_then(|()| describe(&file.keep()?, args.output)).map_err(other)
+}
+
+/// Reads the state of a stopped node, and reports its failing timers on standard error.
+async fn salvaged_state(config: &Config, before: Option<u64>) -> Result<SavedState, Failure> {
+    let Salvaged { saved, left_out, has_failing_timer } =
+        SavedState::salvage(&config.node.replica_dir(), before.map(LogIndex::new)).await?;
+    if !left_out.is_empty() {
+        let parts: Vec<_> = left_out.iter().map(ToString::to_string).collect();
+        eprintln!("left out, because their timers fail: {}", parts.join(", "));
+    }
+    if has_failing_timer {
+        eprintln!(
+            "a timer fails that cannot be left out: if the restore or the new cluster fails too, use an earlier state"
+        );
+    }
+    Ok(saved)
 }
 
 async fn restore(args: &RestoreArgs) -> Result<(), Failure> {
@@ -160,6 +183,7 @@ async fn restore(args: &RestoreArgs) -> Result<(), Failure> {
     }
     let mut saved = read(&args.file, &args.identity)?;
     let clock_note = check_clock(&mut saved, args.reset_clock);
+    saved.cluster = saved.cluster.or_else(|| args.from_cluster.as_ref().map(ToString::to_string));
     if args.new_passwords {
         muster_raft::check_restore(&saved, &config.node.replica_dir(), &config.cluster_id)?;
         let passwords = NewPasswords::create(&config.users).await?;
@@ -228,9 +252,9 @@ fn read(path: &Path, identity: &IdentityArgs) -> Result<SavedState, Failure> {
 fn describe(saved: &SavedState, output: ResultOutput) -> anyhow::Result<()> {
     let (control, hash) = (&saved.view.control, hex::encode(saved.view.state_hash()));
     let value = json!({
-        "cluster": saved.cluster.to_string(), "index": saved.view.index.get(), "clock": ApiTimestamp::millis(control.clock()),
+        "cluster": saved.cluster, "index": saved.view.index.get(), "clock": ApiTimestamp::millis(control.clock()),
         "agents": agents(saved), "groups": control.groups().count(), "users": control.users().count(),
-        "version": saved.version.to_string(), "sha256": hash,
+        "version": saved.version, "sha256": hash,
     });
     output.print(&value, &(description(saved, &hash) + "\n"))
 }
@@ -240,13 +264,13 @@ fn description(saved: &SavedState, hash: &str) -> String {
     let control = &saved.view.control;
     format!(
         "cluster {}, index {}, as of {}\n{} agents, {} groups, {} users\nwritten by muster {}\nsha256 of the state {hash}",
-        saved.cluster,
+        saved.cluster.as_deref().unwrap_or("(unknown)"),
         saved.view.index,
         timestamp_text(control.clock().as_secs()),
         agents(saved),
         control.groups().count(),
         control.users().count(),
-        saved.version,
+        saved.version.as_deref().unwrap_or("(unknown version)"),
     )
 }
 

@@ -9,6 +9,7 @@ mod salvage;
 mod saved_state;
 mod seed_state;
 
+pub use salvage::Salvaged;
 pub use saved_state::SavedState;
 pub(crate) use seed_state::SeedState;
 pub use seed_state::{RestoreError, check_restore, restore};

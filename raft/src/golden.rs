@@ -111,7 +111,8 @@ fn snapshots_of_format_1_are_read() {
 #[test]
 fn saved_states_of_format_1_are_read() {
     let saved = SavedState::read(&golden("saved-1.bin")[..]).expect("valid");
-    assert_eq!((&*saved.cluster, &*saved.version, saved.view.index), ("prod-eu_1", "0.1.0", LogIndex::new(2)));
+    assert_eq!((saved.cluster.as_deref(), saved.version.as_deref()), (Some("prod-eu_1"), Some("0.1.0")));
+    assert_eq!(saved.view.index, LogIndex::new(2));
     assert!(saved.view.control.group(&"web".parse().expect("a name")).is_some());
 }
 

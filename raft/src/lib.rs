@@ -35,7 +35,7 @@ mod status;
 mod store;
 mod types;
 
-pub use backup::{RestoreError, SavedState, check_restore, restore};
+pub use backup::{RestoreError, Salvaged, SavedState, check_restore, restore};
 pub use clock::MAX_CLOCK_SKEW;
 pub use config::{ClusterId, MemberConfig, NotAClusterId, PeerTls, ReplicaConfig, Tuning};
 pub use counters::{Counter, Counters, Durations};

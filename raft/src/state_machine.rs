@@ -2,6 +2,7 @@
 
 mod applied_state;
 mod apply;
+pub(crate) mod bad_entry;
 pub(crate) mod change_feed;
 mod keepalive_file;
 pub(crate) mod notices;
@@ -16,12 +17,12 @@ pub(crate) mod state_hash;
 pub(crate) mod view;
 
 pub(crate) use applied_state::{AppliedState, FeedLimits};
-pub(crate) use apply::StateMachine;
+pub(crate) use apply::{StateMachine, decode};
 pub(crate) use keepalive_file::KeepaliveFile;
 pub(crate) use snapshot_builder::{SPACE_RETRY_DELAY, is_disk_full};
 pub(crate) use snapshot_dir::SnapshotDir;
 pub(crate) use snapshot_file::{Snapshot, SnapshotFile};
-pub(crate) use snapshot_read::{Restored, read_envelope, read_state};
+pub(crate) use snapshot_read::{Restored, read_envelope, read_state, read_state_after};
 pub(crate) use snapshot_write::{write_records, write_snapshot};
 
 #[cfg(test)]

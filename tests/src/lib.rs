@@ -15,6 +15,7 @@ pub mod identity_provider;
 mod machine;
 mod measurements;
 mod receivers;
+pub mod runbook;
 mod until;
 
 pub use clients::agents::{QUICK, enroll, enroll_with, fleet_config, https_fleet_config, until_counted};

@@ -23,6 +23,15 @@ pub struct IdempotentChange {
 }
 
 impl Change {
+    /// Returns the [`Change::name`] of the change without its author and its idempotency key.
+    pub fn inner_name(&self) -> &'static str {
+        match self {
+            Self::Authored(authored) => authored.change.inner_name(),
+            Self::Idempotent(idempotent) => idempotent.change.inner_name(),
+            plain => plain.name(),
+        }
+    }
+
     /// Adds an idempotency key to the change, and the checksum of its request. A change that has a key or an author
     /// stays as it is: add the key first, then the author.
     #[must_use]

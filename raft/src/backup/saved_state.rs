@@ -17,16 +17,16 @@ use crate::encoding::envelope;
 use crate::encoding::envelope::EnvelopeKind;
 use crate::proto;
 use crate::state_machine::view::View;
-use crate::state_machine::{Restored, read_envelope, read_state, write_records};
+use crate::state_machine::{Restored, read_envelope, read_state, read_state_after, write_records};
 use crate::types::{StoredMembership, index_of, log_id};
 
 /// A state for use outside of its cluster.
 #[derive(Clone, Debug)]
 pub struct SavedState {
-    /// Id of the cluster that it came from.
-    pub cluster: String,
-    /// Version of muster that wrote it.
-    pub version: String,
+    /// Id of the cluster that it came from. A snapshot from a data directory does not name it.
+    pub cluster: Option<String>,
+    /// Version of muster that wrote it. A snapshot from a data directory does not name it.
+    pub version: Option<String>,
     /// The state.
     pub view: View,
 }
@@ -46,7 +46,7 @@ impl SavedState {
 
     /// Creates a copy with the signing key. Only for the data directory of a node whose cluster uses this key.
     pub(super) fn with_key(cluster: String, view: View) -> Self {
-        Self { cluster, version: env!("CARGO_PKG_VERSION").to_owned(), view }
+        Self { cluster: Some(cluster), version: Some(env!("CARGO_PKG_VERSION").to_owned()), view }
     }
 
     /// Writes the state, with the keepalives that the log lacks. Records are encoded one by one, which uses little memory.
@@ -54,19 +54,28 @@ impl SavedState {
     /// # Errors
     /// If writing fails.
     pub fn write(&self, mut into: impl Write) -> io::Result<()> {
-        let header = proto::SavedHeader { cluster: self.cluster.clone(), version: self.version.clone() };
-        into.write_all(&envelope::seal_message(EnvelopeKind::SavedHeader, &header))?;
+        if let Some((cluster, version)) = self.cluster.clone().zip(self.version.clone()) {
+            into.write_all(&envelope::seal_message(
+                EnvelopeKind::SavedHeader,
+                &proto::SavedHeader { cluster, version },
+            ))?;
+        }
         let last = log_id(0, self.view.index.get());
         let records = self.view.control.records_with_keepalives();
         write_records(into, records, Some(&last), &StoredMembership::default())?.flush()
     }
 
-    /// Reads and checks a file of [`SavedState::write`].
+    /// Reads and checks a file of [`SavedState::write`], or a snapshot from the data directory of a node.
     ///
     /// # Errors
     /// `InvalidData` or `UnexpectedEof` if the file is incomplete, damaged or no backup. Otherwise the read error.
     pub fn read(mut from: impl Read) -> io::Result<Self> {
         let (kind, payload) = read_envelope(&mut from)?;
+        if kind == EnvelopeKind::SnapshotHeader {
+            let Restored { last, control, .. } = read_state_after(payload, &mut from)?;
+            let view = View { index: index_of(last.as_ref()), control: Arc::new(control.without_signing_key()) };
+            return Ok(Self { cluster: None, version: None, view });
+        }
         if kind != EnvelopeKind::SavedHeader {
             return Err(io::Error::new(io::ErrorKind::InvalidData, format!("not a backup, it starts with {kind:?}")));
         }
@@ -74,7 +83,7 @@ impl SavedState {
         let Restored { last, control, .. } = read_state(&mut from)?;
         let index: LogIndex = index_of(last.as_ref());
         let view = View { index, control: Arc::new(control) };
-        Ok(Self { cluster: header.cluster, version: header.version, view })
+        Ok(Self { cluster: Some(header.cluster), version: Some(header.version), view })
     }
 }
 

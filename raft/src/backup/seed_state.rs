@@ -34,6 +34,12 @@ pub enum RestoreError {
          set a new cluster.id on every node, and create new certificates for peers"
     )]
     SameCluster(ClusterId),
+    /// The id of the old cluster is unknown, so it may be that of the new one.
+    #[error(
+        "a snapshot from a data directory does not name its cluster, and a restored cluster needs a new id: give the \
+         previous cluster.id with --from-cluster ID"
+    )]
+    UnknownCluster,
     /// The directory has data, which may be the only copy.
     #[error("{} already has data, which is not overwritten: move it away, or set another node.data_dir", .0.display())]
     Exists(PathBuf),
@@ -82,7 +88,7 @@ pub fn restore(
 /// # Errors
 /// If the directory has data, or the cluster id has not changed.
 pub fn check_restore(saved: &SavedState, data_dir: &Path, cluster: &ClusterId) -> Result<(), RestoreError> {
-    if saved.cluster == cluster.as_str() {
+    if saved.cluster.as_deref().ok_or(RestoreError::UnknownCluster)? == cluster.as_str() {
         return Err(RestoreError::SameCluster(cluster.clone()));
     }
     if data_dir.exists() {
@@ -128,8 +134,9 @@ impl SeedState {
         let reading = tokio::task::spawn_blocking(move || SavedState::read(BufReader::new(File::open(path)?)));
         let read = reading.await.map_err(|error| StartError::Consensus(error.to_string()))?;
         let saved = read.map_err(|error| StartError::of_reading("read the restored state", error))?;
-        if saved.cluster != config.cluster_id.as_str() {
-            return Err(StartError::OtherCluster { expected: config.cluster_id.clone(), found: saved.cluster });
+        let found = saved.cluster.unwrap_or_default();
+        if found != config.cluster_id.as_str() {
+            return Err(StartError::OtherCluster { expected: config.cluster_id.clone(), found });
         }
         tracing::info!(
             log_index = saved.view.index.get(),

@@ -10,6 +10,7 @@ use openraft::OptionalSend;
 use openraft::storage::{ApplyResponder, EntryResponder, RaftStateMachine};
 
 use super::applied_state::AppliedState;
+use super::bad_entry::{self, unless_panicking};
 use super::change_feed::EntryChanges;
 use super::notices::Notice;
 use super::snapshot_builder::SnapshotBuilder;
@@ -40,6 +41,8 @@ pub(crate) struct StateMachine {
     snapshots: SnapshotDir,
     applied_state: Arc<AppliedState>,
     fatal: FatalSignal,
+    /// Set when an entry has panicked. `control` may have a part of its effect, and is never published or saved again.
+    is_half_applied: bool,
 }
 
 /// Applied entries whose results are not published yet.
@@ -76,13 +79,25 @@ impl StateMachine {
     ) -> Self {
         let Restored { last, membership, control } = newest.unwrap_or_default();
         applied_state.replace(last.as_ref(), &control);
-        Self { control, applied: last, membership, snapshots, applied_state, fatal }
+        Self { control, applied: last, membership, snapshots, applied_state, fatal, is_half_applied: false }
+    }
+
+    /// Applies one entry, or stops the node.
+    fn apply_or_stop(&mut self, entry: &Entry, batch: &mut Batch) -> io::Result<ApplyResponse> {
+        if self.is_half_applied {
+            return Err(io::Error::other("an earlier entry was not applied completely"));
+        }
+        let Some(applied) = unless_panicking(|| self.apply_entry(entry, batch)) else {
+            self.is_half_applied = true;
+            return Err(io::Error::other(self.fatal.raise(bad_entry::failure(entry))));
+        };
+        applied.inspect_err(|error| _ = self.fatal.raise(Fatal::Data(error.to_string())))
     }
 
     /// Applies one entry and adds its results to the batch.
-    fn apply_entry(&mut self, entry: Entry, batch: &mut Batch) -> io::Result<ApplyResponse> {
+    fn apply_entry(&mut self, entry: &Entry, batch: &mut Batch) -> io::Result<ApplyResponse> {
         batch.entries += 1;
-        batch.cost.add_entry(bytes_of(&entry) as u64);
+        batch.cost.add_entry(bytes_of(entry) as u64);
         let response = match &entry.payload {
             Payload::Blank => ApplyResponse(None),
             Payload::Membership(membership) => {
@@ -123,7 +138,7 @@ impl StateMachine {
     fn apply_change(&mut self, entry: muster_control::Entry, batch: &mut Batch) -> ApplyResponse {
         let start = Instant::now();
         let staged = self.control.staged_agents();
-        let (applied, diff) = self.control.apply_with_diff(&entry);
+        let (applied, diff) = bad_entry::apply_to(&mut self.control, &entry);
         // A restart builds the draft of an import from a snapshot too, so a snapshot would save none of this time.
         let elapsed = if self.control.staged_agents() > staged { Duration::ZERO } else { start.elapsed() };
         batch.cost.add_change(&applied.outcome, &diff, elapsed);
@@ -162,7 +177,7 @@ impl StateMachine {
 
 /// # Errors
 /// If the change cannot be decoded. The node must then stop, because skipping the change would make the replicas differ.
-fn decode(index: u64, body: &ChangeBody) -> io::Result<muster_control::Entry> {
+pub(crate) fn decode(index: u64, body: &ChangeBody) -> io::Result<muster_control::Entry> {
     let undecodable = |why: String| LaterVersion { what: format!("log entry {index}"), why };
     let (timestamp, change_id, bytes) = open_change(body).map_err(|error| undecodable(error.to_string()))?;
     let change = Change::from_bytes(&bytes).map_err(|error| undecodable(error.to_string()))?;
@@ -186,9 +201,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         let mut batch = Batch::default();
         while let Some(item) = entries.next().await {
             let (entry, responder) = item?;
-            let response = self.apply_entry(entry, &mut batch).inspect_err(|error| {
-                self.fatal.raise(Fatal::Data(error.to_string()));
-            })?;
+            let response = self.apply_or_stop(&entry, &mut batch)?;
             if let Some(responder) = responder {
                 batch.responses.push((responder, response));
             }
@@ -205,7 +218,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         // State, log id and membership are copied together between two entries. The file can never contain anything
         // newer than its log id.
         SnapshotBuilder::new(
-            self.control.clone(),
+            (!self.is_half_applied).then(|| self.control.clone()),
             self.applied,
             self.membership.clone(),
             self.snapshots.clone(),

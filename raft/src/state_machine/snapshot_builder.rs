@@ -24,7 +24,8 @@ pub(crate) fn is_disk_full(error: &io::Error) -> bool {
 
 /// A state and its log id. They are written while the state machine continues.
 pub(crate) struct SnapshotBuilder {
-    control: Control,
+    /// It is `None` if the state machine has no state that may be saved.
+    control: Option<Control>,
     last: Option<LogId>,
     membership: StoredMembership,
     snapshots: SnapshotDir,
@@ -34,7 +35,7 @@ pub(crate) struct SnapshotBuilder {
 
 impl SnapshotBuilder {
     pub(super) fn new(
-        control: Control,
+        control: Option<Control>,
         last: Option<LogId>,
         membership: StoredMembership,
         snapshots: SnapshotDir,
@@ -46,8 +47,8 @@ impl SnapshotBuilder {
 
     /// Makes one attempt. An unfinished file is deleted.
     async fn write(&self) -> io::Result<SnapshotFile> {
-        let (control, membership) = (self.control.clone(), self.membership.clone());
-        let (last, snapshots) = (self.last, self.snapshots.clone());
+        let control = self.control.clone().ok_or_else(|| io::Error::other("an entry was not applied completely"))?;
+        let (last, membership, snapshots) = (self.last, self.membership.clone(), self.snapshots.clone());
         let writing = tokio::task::spawn_blocking(move || {
             fail::fail_point!("snapshot::write", |kind: Option<String>| {
                 let is_quota = kind.is_some_and(|kind| kind == "quota");
@@ -78,7 +79,7 @@ impl RaftSnapshotBuilder<TypeConfig> for SnapshotBuilder {
             }
         };
         // This version alone has all parts of the state that were replaced meanwhile. Freeing them can take long.
-        let control = std::mem::take(&mut self.control);
+        let control = self.control.take();
         tokio::task::spawn_blocking(move || drop(control)).await.map_err(io::Error::other)?;
         let covered = if written.is_ok() { self.covered } else { ReplayCost::default() };
         self.applied_state.schedule.end(covered, Instant::now());

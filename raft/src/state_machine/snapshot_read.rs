@@ -49,7 +49,12 @@ pub(crate) fn read_snapshot(snapshot: &SnapshotFile) -> io::Result<Restored> {
 /// # Errors
 /// As for [`read_snapshot`].
 pub(crate) fn read_state(file: &mut impl Read) -> io::Result<Restored> {
-    let (last, membership) = read_header(file)?;
+    read_state_after(read_header(file)?, file)
+}
+
+/// Like [`read_state`], after the payload of the header was read.
+pub(crate) fn read_state_after(header: Bytes, file: &mut impl Read) -> io::Result<Restored> {
+    let (last, membership) = decode_header(header)?;
     let (sender, receiver) = mpsc::sync_channel(WAITING_SECTIONS);
     thread::scope(|scope| {
         let builder = thread::Builder::new().name("muster-restore".to_owned());
@@ -97,15 +102,19 @@ fn read_sections(file: &mut impl Read, sections: SyncSender<Vec<Record>>) -> io:
 
 /// Reads only the header of a snapshot.
 pub(crate) fn read_snapshot_header(snapshot: &SnapshotFile) -> io::Result<(Option<LogId>, StoredMembership)> {
-    read_header(&mut AtOffset { file: snapshot.file(), offset: 0 })
+    decode_header(read_header(&mut AtOffset { file: snapshot.file(), offset: 0 })?)
 }
 
-fn read_header(file: &mut impl Read) -> io::Result<(Option<LogId>, StoredMembership)> {
+fn read_header(file: &mut impl Read) -> io::Result<Bytes> {
     let (kind, payload) = read_envelope(file)?;
     if kind != EnvelopeKind::SnapshotHeader {
         return Err(damaged(format!("it starts with {kind:?} instead of a header")));
     }
-    let header: proto::SnapshotHeader = envelope::decode(kind, payload)?;
+    Ok(payload)
+}
+
+fn decode_header(payload: Bytes) -> io::Result<(Option<LogId>, StoredMembership)> {
+    let header: proto::SnapshotHeader = envelope::decode(EnvelopeKind::SnapshotHeader, payload)?;
     Ok((header.last.map(Into::into), stored_membership(header.membership_at, header.membership)?))
 }
 

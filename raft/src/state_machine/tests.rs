@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use futures_util::stream;
-use muster_control::{Change, ChangeId, Control, FeatureLevel, GroupName, LogIndex, Timestamp};
+use muster_control::{Change, ChangeId, Control, FeatureLevel, GroupName, LogIndex, Timestamp, WindowChange};
 use openraft::storage::RaftStateMachine;
 use openraft::{Membership, RaftSnapshotBuilder};
 use tempfile::TempDir;
@@ -240,6 +240,27 @@ async fn an_unknown_change_stops_the_node_and_is_never_skipped() {
     assert!(matches!(fatal.get(), Some(Fatal::Data(_))), "{:?}", fatal.get());
     assert_eq!(one.applied_state().await.expect("a state").0, Some(log_id(1, 0)));
     assert_eq!(applied_state.view().index.get(), 0);
+}
+
+#[tokio::test]
+async fn half_applied_entry_is_never_published_or_saved() {
+    // Fail points concern all tests of this process. No other one applies this kind of change.
+    let _fault = fail::FailGuard::new("apply::change", "return(maintenance_windows)").expect("a fault");
+    let directory = tempfile::tempdir().expect("a directory");
+    let (mut one, applied_state, fatal) = machine(directory.path());
+    apply(&mut one, (0..3).map(change)).await.expect("applied");
+    let before = hash(&applied_state);
+    let bad = Change::MaintenanceWindows(WindowChange::Remove("secret".parse().expect("a name")));
+    let body = seal_change(Timestamp::from_millis(9_000), ChangeId::new([9; 16]), bad.to_bytes().into());
+    assert!(
+        apply(&mut one, [change(3), Entry { log_id: log_id(1, 4), payload: Payload::Normal(body) }]).await.is_err()
+    );
+    let Some(Fatal::Software(words)) = fatal.get() else { panic!("{:?}", fatal.get()) };
+    assert!(words.starts_with("log entry 4 (maintenance_windows)") && !words.contains("secret"), "{words}");
+
+    assert!(apply(&mut one, [change(5)]).await.is_err());
+    assert!(one.get_snapshot_builder().await.build_snapshot().await.is_err());
+    assert_eq!((hash(&applied_state), snapshots_in(&directory)), (before, Vec::new()));
 }
 
 /// Replaces the newest level at the end of encoded data with a later one.

@@ -3,6 +3,7 @@
 //! Each part uses its own clusters. Its results are saved when it ends, so a run may be interrupted, and a later run
 //! adds to it. `BENCH_ONLY` selects parts by name.
 
+mod bad_entries;
 mod card;
 mod clocks;
 mod cuts;
@@ -53,6 +54,7 @@ pub(crate) async fn measure() -> anyhow::Result<()> {
     run(&mut card, "disks", disks::bad).await?;
     run(&mut card, "damage", disks::damaged).await?;
     run(&mut card, "restored", disks::restored).await?;
+    run(&mut card, "entry", bad_entries::measure).await?;
     run(&mut card, "join", planned::join).await?;
     card.save()?;
     ensure!(card.failures().is_empty(), "some parts failed: {:#?}", card.failures());

@@ -2,6 +2,8 @@
 //!
 //! If `BENCH_PROGRAM` has the absolute path of another build, the process becomes that program. So benchmarks and tests
 //! measure a release build, and need no such build themselves.
+//!
+//! `FAILPOINTS` turns on fail points. The `muster` program does not read this variable, and its release build has none.
 
 use std::env;
 use std::os::unix::process::CommandExt;
@@ -18,6 +20,7 @@ fn main() -> ExitCode {
     if muster_tests::is_port_forwarder() {
         return muster_tests::run_port_forwarder();
     }
+    let _fail_points = fail::FailScenario::setup();
     let Some(other) = env::var_os(OTHER).filter(|path| !path.is_empty()) else { return muster_node::main() };
     let error = Command::new(&other).args(env::args_os().skip(1)).env_remove(OTHER).exec();
     eprintln!("cannot run {OTHER}={}: {error}", other.display());

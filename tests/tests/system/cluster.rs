@@ -1,6 +1,7 @@
 //! Replication: faults of nodes, disks and links, membership, and new versions of the nodes.
 
 mod backups;
+mod bad_entries;
 mod bad_input;
 mod certificates;
 mod clocks;

@@ -29,9 +29,7 @@ impl Control {
     #[must_use]
     pub fn into_new_cluster(mut self, signing_key: SigningKey) -> Self {
         let mut context = ApplyContext::new(self.index, self.clock, self.level);
-        let open: Vec<_> =
-            self.commands().filter(|command| !command.is_finished()).map(|command| command.head.id).collect();
-        open.into_iter().for_each(|command| self.stop(command, StopCause::Cancelled, &mut context));
+        self.cancel_commands(&mut context);
         let nodes: Vec<_> = self.nodes.keys().copied().collect();
         for node in nodes {
             self.lose_node(node, &mut context);
@@ -65,6 +63,13 @@ impl Control {
         self.signing_key = Some(Shared::new(signing_key));
         (self.key_set_at, self.key_exposed_at) = (None, None);
         self
+    }
+
+    /// Cancels all unfinished commands.
+    pub(crate) fn cancel_commands(&mut self, context: &mut ApplyContext) {
+        let open: Vec<_> =
+            self.commands().filter(|command| !command.is_finished()).map(|command| command.head.id).collect();
+        open.into_iter().for_each(|command| self.stop(command, StopCause::Cancelled, context));
     }
 
     /// Replaces the password hashes of these users, for the seed state of a new cluster whose administrators have lost

@@ -104,13 +104,17 @@ pub(crate) const BAD_DISK: Figure = times(
 );
 pub(crate) const DAMAGE: Figure = count("interrupted writes or flipped bits on a disk: wrong state served", 200, 0);
 pub(crate) const RESTORED: Figure = count("follower or leader restored from an older copy: not detected", 50, 0);
+pub(crate) const BAD_ENTRY: Figure =
+    times("an entry panics on all nodes (test build): time from the runbook's first command until a write", 20, 30_000);
+pub(crate) const BAD_ENTRY_LOST: Figure =
+    count("an entry panics on all nodes (test build): earlier agents and groups that were lost", 20, 0);
 pub(crate) const JOIN: Figure =
     times("new node joins a cluster with 100,000 agents: time until it is a voter", 10, 30_000);
 pub(crate) const JOIN_WRITES: Figure =
     count("new node joins: p99 latency of writes, in % of the value before", 10, 200);
 
 /// All figures.
-pub(crate) const PLAN: [Figure; 31] = [
+pub(crate) const PLAN: [Figure; 33] = [
     KILLED,
     KILLED_READ,
     PAUSED,
@@ -140,6 +144,8 @@ pub(crate) const PLAN: [Figure; 31] = [
     BAD_DISK,
     DAMAGE,
     RESTORED,
+    BAD_ENTRY,
+    BAD_ENTRY_LOST,
     JOIN,
     JOIN_WRITES,
 ];

@@ -143,3 +143,38 @@ async fn last_node_is_salvaged_into_a_new_cluster() {
     active(cluster.api(leader), &agent).await;
     cluster.agree().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn snapshot_from_a_data_directory_is_restored() {
+    let _lock = MachineLock::shared().await;
+    let directory = tempfile::tempdir().expect("the directory is accessible");
+    let file = directory.path().join("own");
+    let mut cluster = Cluster::start(PROGRAM, Settings::new().single().with("raft.snapshot_size", "1MiB")).await;
+    enroll(&cluster, "kept", 1).await;
+    let (path, content) = ("/v1/groups/default/files/large.txt", "x".repeat(1 << 20));
+    cluster.api(0).put_text(path, "application/octet-stream", &content).await.expect("the node responds");
+    let layout = cluster.node(0).layout().clone();
+    let own = until("the node has a snapshot", DEADLINE, async || {
+        let files = fs::read_dir(layout.data_dir.join("raft/snapshots")).expect("the directory exists").flatten();
+        let found = files.map(|file| file.path()).find(|path| path.extension().is_some_and(|end| end == "snapshot"));
+        found.ok_or_else(|| "no snapshot".to_owned())
+    })
+    .await;
+    stop_all(&mut cluster).await;
+    assert!(expect_exit(&snapshot("inspect", &own, &[]).await, 0).contains("1 agents"));
+    let config = format!("--config={}", layout.config().display());
+    refused(&snapshot("salvage", &file, &[&config, "--before=2"]).await, DATA, "already contains entry 2");
+    refused(&snapshot("salvage", &file, &[&config, "--before=99999"]).await, DATA, "ends before entry 99999");
+    fs::copy(own, &file).expect("the file is accessible");
+    cluster.node(0).wipe();
+
+    refused(&snapshot("restore", &file, &[&config]).await, USAGE, "--from-cluster");
+    refused(&snapshot("restore", &file, &[&config, "--from-cluster=tests"]).await, USAGE, "needs a new id");
+    let old_token = cluster.api(0).keeping_token();
+    cluster.reinitialize("after");
+    expect_exit(&snapshot("restore", &file, &[&config, "--from-cluster=tests"]).await, 0);
+    cluster.node_mut(0).start();
+    cluster.ready().await;
+    assert!(cluster.api(0).texts("/agents", "id").await.contains("001"));
+    assert_eq!(old_token.get("/agents").await.expect("the node responds").status, 401);
+}

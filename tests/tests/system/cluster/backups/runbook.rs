@@ -1,91 +1,24 @@
-//! Runs the commands of the runbook's restore. `machines.sh` has the stand-ins for SSH and systemd.
+//! Runs the commands of the runbook's restore.
 
 use std::fs;
-use std::os::unix::fs::{PermissionsExt, symlink};
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Output, Stdio};
 
-use muster_node::Authority;
 use muster_simulator::Agent;
+use muster_tests::runbook::{blocks, install, operate};
 use muster_tests::{Cluster, MachineLock, Nodes, PASSWORD, QUICK, Settings, enroll, fleet_config, until};
 use serde_json::json;
-use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::Command;
-use toml::{Table, Value};
 
 use super::{DEADLINE, files, with_backups};
 use crate::PROGRAM;
 use crate::manager::import::expect_exit;
 
-const RUNBOOK: &str = include_str!("../../../../../docs/operations/runbook.md");
-const MACHINES: &str = include_str!("machines.sh");
-
-/// Returns the commands of a section of the runbook, with loopback addresses in place of its examples.
-fn commands(heading: &str) -> String {
-    let (_, section) = RUNBOOK.split_once(heading).expect("the runbook has the section");
-    let (section, _) = section.split_once("\n##").expect("another section follows");
-    let blocks = section.split("```sh\n").skip(1).filter_map(|block| block.split("```").next());
-    blocks.collect::<String>().replace("192.0.2.", "127.0.0.")
-}
-
 async fn run(work: &Path, program: &str, arguments: &[&str]) -> Output {
     let mut command = Command::new(program);
     command.args(arguments).current_dir(work).env("MUSTER_PASSWORD", PASSWORD).stdin(Stdio::null());
     command.output().await.expect("the program is installed")
-}
-
-/// Prepares nodes like those of the installation: each has its own address, and certificates with its id in their names.
-fn install(recipient: &str) -> Cluster {
-    let settings = with_backups(Settings::new(), "1s").with("backup.recipients", vec![recipient]);
-    let cluster = Cluster::prepare(PROGRAM, settings);
-    let authority = Authority::keep(cluster.directory(), "tests".parse().expect("the id is valid"));
-    let authority = authority.expect("the authority exists");
-    let host = |number: usize| format!("127.0.0.{}", number + 1);
-    let peer = |number: usize| format!("{}:{}", host(number), cluster.node(number).layout().peers.port());
-    let member = |number: usize| {
-        let keys = [("id", Value::from(number as i64 + 1)), ("address", peer(number).into())];
-        Table::from_iter(keys.map(|(key, value)| (key.to_owned(), value)))
-    };
-    for (number, layout) in cluster.layouts().enumerate() {
-        let pair = authority.issue(layout.id(), &[host(number)]).expect("the certificate can be created");
-        pair.save(&layout.dir, &layout.name()).expect("the directory is writable");
-        cluster.configure(number, None, |settings| {
-            settings
-                .with("cluster.members", (0..3).map(|number| Value::Table(member(number))).collect::<Vec<_>>())
-                .with("peers.listen", peer(number))
-                .with("peers.certificate", format!("{}.pem", layout.name()))
-                .with("peers.key", format!("{}.key", layout.name()))
-                .with("node.data_dir", format!("../data-{}", number + 1))
-                .with("backup.directory", format!("../data-{}-backups", number + 1))
-        });
-    }
-    cluster
-}
-
-/// Runs commands in Bash, and starts or stops the nodes for `systemctl`.
-async fn operate(cluster: &mut Cluster, work: &Path, commands: &str) {
-    fs::create_dir(work.join("bin")).expect("the directory is writable");
-    symlink(PROGRAM, work.join("bin/muster")).expect("the directory is writable");
-    let mut bash = Command::new("bash");
-    bash.arg("-c").arg(format!("{MACHINES}\n{commands}")).current_dir(work).env("MACHINES", cluster.directory());
-    let bash = bash.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::piped()).kill_on_drop(true).spawn();
-    let mut bash = bash.expect("Bash starts");
-    let mut lines = BufReader::new(bash.stderr.take().expect("the stream is piped")).lines();
-    while let Some(line) = lines.next_line().await.expect("the output is text") {
-        let Some((node, action)) = line.strip_prefix("systemctl on node ").and_then(|rest| rest.split_once(": "))
-        else {
-            panic!("a command of the runbook printed an error: {line}");
-        };
-        let node = cluster.node_mut(node.parse::<usize>().expect("the id is a number") - 1);
-        match action {
-            "stop muster" if node.runs() => node.terminate().await,
-            "stop muster" => {}
-            "start --no-block muster" => node.start(),
-            _ => panic!("no stand-in for systemctl {action}"),
-        }
-        tokio::fs::write(cluster.directory().join("done"), "\n").await.expect("the pipe is open");
-    }
-    assert!(bash.wait().await.expect("Bash ends").success(), "a command of the runbook failed");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -95,7 +28,8 @@ async fn encrypted_backup_restores_a_cluster_by_the_runbook() {
     let work = work.path();
     expect_exit(&run(work, "age-keygen", &["-o", "backup.key"]).await, 0);
     let recipient = expect_exit(&run(work, "age-keygen", &["-y", "backup.key"]).await, 0);
-    let mut cluster = install(recipient.trim());
+    let settings = with_backups(Settings::new(), "1s").with("backup.recipients", vec![recipient.trim()]);
+    let mut cluster = install(Path::new(PROGRAM), settings);
     (0..3).for_each(|number| cluster.node_mut(number).start());
     cluster.ready().await;
     let identity = enroll(&cluster, "kept", 1).await.remove(0);
@@ -125,8 +59,8 @@ async fn encrypted_backup_restores_a_cluster_by_the_runbook() {
         let data = cluster.directory().join(format!("data-{}", number + 1));
         fs::remove_dir_all(&data).and_then(|()| fs::create_dir(&data)).expect("the directory is writable");
     }
-    let commands = commands("### Restore with packages");
-    tokio::time::timeout(DEADLINE, operate(&mut cluster, work, &commands)).await.expect("the commands end in time");
+    let commands = blocks("### Restore with packages").concat();
+    assert_eq!(operate(&mut cluster, Path::new(PROGRAM), work, &commands).await, "", "a command printed an error");
     cluster.ready().await;
 
     let path = format!("/agents?agents_list={}&status=active", identity.id);
