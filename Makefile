@@ -63,7 +63,7 @@ real-wazuh: ## Tests with copies of an installed Wazuh manager and agent: MANAGE
 	@tools/install-prerequisites --faults
 	tools/with-rocksdb tools/real-wazuh
 
-fuzz: ## Fuzzes each parser of untrusted input for SECONDS_EACH (300) seconds. With SECONDS_EACH=short it takes some minutes.
+fuzz: ## Fuzzes the parsers and the state machine for SECONDS_EACH (300) seconds each. With SECONDS_EACH=short it takes some minutes.
 	@tools/install-prerequisites
 	tools/with-rocksdb tools/fuzz $${SECONDS_EACH:-300}
 

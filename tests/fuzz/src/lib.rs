@@ -1,8 +1,10 @@
-//! Fuzz targets for untrusted input. Each target is a function that panics if the code violates a guarantee.
+//! Fuzz targets for untrusted input and for the replicated state. Each target is a function that panics if the code
+//! violates a guarantee.
 //!
 //! `make fuzz` runs them with cargo-fuzz. `tests/known.rs` runs them in every test run, with the inputs in `corpus` and
 //! `regressions`.
 
+mod changes;
 mod codec;
 mod conf;
 mod files;
@@ -10,6 +12,7 @@ mod https;
 mod inventory;
 mod sealing;
 
+pub use changes::{Tally, changes, count_changes, kinds_without_template};
 pub use codec::{enrollment, frame, keepalive, payload};
 pub use conf::agent_conf;
 pub use files::{client_keys, global_db, rbac_db};
@@ -20,7 +23,7 @@ pub use inventory::inventory;
 pub type Target = fn(&[u8]);
 
 /// All fuzz targets, by name.
-pub const TARGETS: [(&str, Target); 10] = [
+pub const TARGETS: [(&str, Target); 11] = [
     ("frame", frame),
     ("payload", payload),
     ("keepalive", keepalive),
@@ -31,4 +34,5 @@ pub const TARGETS: [(&str, Target); 10] = [
     ("agent_conf", agent_conf),
     ("https_request", https_request),
     ("inventory", inventory),
+    ("changes", changes),
 ];

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use muster_cli::import::{try_global_db, try_rbac_db};
-use muster_fuzz::TARGETS;
+use muster_fuzz::{TARGETS, Tally, count_changes, kinds_without_template};
 use muster_wazuh::agent_conf::AgentConf;
 
 #[test]
@@ -32,4 +32,20 @@ fn valid_seeds_are_parsed_completely() {
     assert_eq!(try_rbac_db(&corpus.join("rbac_db/small")).unwrap(), 1);
     let conf = AgentConf::parse(&fs::read(corpus.join("agent_conf/blocks")).unwrap()).unwrap();
     assert!(conf.check().accepted(), "{:?}", conf.check());
+}
+
+#[test]
+fn every_kind_of_change_is_generated_and_accepted() {
+    assert_eq!(kinds_without_template(), [0_u64; 0], "these variants of Change need a golden line");
+    let mut tally = Tally::default();
+    for history in 0..500_u32 {
+        let input: Vec<u8> = (history * 200..).take(200).flat_map(u32::to_le_bytes).collect();
+        count_changes(&input, &mut tally);
+        if tally.never_accepted().is_empty() {
+            break;
+        }
+    }
+    assert_eq!(tally.never_accepted(), [""; 0], "point these changes to the state in src/changes/references.rs");
+    println!("{} % were accepted: {tally:?}", tally.accepted_percent());
+    assert!(tally.accepted_percent() > 60, "most changes must reach the transitions");
 }
