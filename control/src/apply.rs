@@ -1,5 +1,6 @@
 //! Applies a log entry: runs due timers, detects a repeated change, and calls the transition of the change's subject.
 
+mod backlog;
 mod config;
 mod denial;
 mod due_timers;
@@ -86,7 +87,7 @@ impl Control {
 
     pub(crate) fn apply_change(&mut self, change: &Change, context: &mut ApplyContext) -> Outcome {
         match change {
-            Change::Tick => Outcome::Done,
+            Change::Tick => self.continue_backlog(context),
             Change::InitializeCluster(initialize) => self.initialize_cluster(initialize, context),
             Change::RenewLease(renew) => self.renew_lease(renew, context),
             Change::ReleaseLease(release) => self.release_lease(release, context),

@@ -2,6 +2,7 @@
 
 mod action;
 mod applied_at;
+mod backlog;
 mod before_after;
 mod clock_jumps;
 mod encoded_len;
@@ -20,9 +21,12 @@ mod timer;
 mod timestamp;
 mod version;
 mod version_number;
+mod work;
 
 pub use action::Action;
 pub(crate) use applied_at::AppliedAt;
+pub use backlog::Backlog;
+pub(crate) use backlog::WaitingReport;
 pub use before_after::BeforeAfter;
 pub(crate) use before_after::versions;
 pub use clock_jumps::ClockJumps;
@@ -47,7 +51,9 @@ pub use text::{
     AgentName, AlertText, ClientKey, GroupName, InvalidText, NodeName, ObjectName, RegisteredAddress, ResponseName,
     RuleText, ShortText, UserName,
 };
-pub(crate) use timer::{Timer, Timers};
+pub use timer::Timer;
+pub(crate) use timer::Timers;
 pub use timestamp::{Millis, Timestamp};
 pub use version::{AgentVersion, NotAVersion};
 pub use version_number::VersionNumber;
+pub(crate) use work::{MILLISECOND, Meter, Work};

@@ -1,5 +1,6 @@
 //! The state of the cluster, and the data that all steps of one `apply` call share.
 
+mod cost;
 mod keepalives;
 mod quota;
 
@@ -11,8 +12,8 @@ use imbl::OrdMap;
 use crate::agent::{Agents, FreeIds};
 use crate::audit::{Audit, AuditChain, AuditRecord, AuditTail};
 use crate::base::{
-    AgentId, AppliedAt, ChangeId, ClockJumps, CommandId, EnrollmentTokenId, FeatureLevel, GroupName, IdempotencyKey,
-    LogIndex, NodeId, NodeName, RoleId, Shared, ShortText, Timers, Timestamp, UserName,
+    AgentId, AppliedAt, Backlog, ChangeId, ClockJumps, CommandId, EnrollmentTokenId, FeatureLevel, GroupName,
+    IdempotencyKey, LogIndex, NodeId, NodeName, RoleId, Shared, ShortText, Timers, Timestamp, UserName, Work,
 };
 use crate::cluster::{AR_CONF, Node, RemovedNode};
 use crate::command::{Command, Commands, DeliveryQueue};
@@ -61,6 +62,7 @@ pub struct Control {
     /// Former and staged versions of the files.
     pub(crate) versions: GroupVersions,
     pub(crate) group_rules: GroupRules,
+    pub(crate) backlog: Backlog,
     pub(crate) windows: MaintenanceWindows,
     /// See [`Control::ar_conf`]. It follows from the nodes.
     pub(crate) ar_conf: FileContent,
@@ -98,6 +100,7 @@ pub(crate) struct ApplyContext {
     /// Commands to check at the end of the step: a delivery ended, an awaited agent connected, or the rollout starts or
     /// continues.
     pub(crate) concerned: BTreeSet<CommandId>,
+    pub(crate) work: Work,
     /// Permissions of the author of the change.
     pub(crate) permissions: Permissions,
     /// Roles in the author's token, if it is of a `run_as` login.
@@ -119,6 +122,7 @@ impl ApplyContext {
             level,
             events,
             concerned,
+            work: Work::at(level),
             permissions,
             run_as: None,
             address: None,
@@ -161,6 +165,7 @@ impl Default for Control {
             files: GroupFiles::default(),
             versions: GroupVersions::default(),
             group_rules: GroupRules::default(),
+            backlog: Backlog::default(),
             windows: MaintenanceWindows::default(),
             ar_conf: FileContent::new(AR_CONF.as_bytes()),
             bundles_changed_at: None,

@@ -1,8 +1,8 @@
 //! Rules of groups: an agent is a member of each group whose rule selects it.
 //!
 //! Rules never change the manual groups of an agent. Its automatic groups are a function of these, of its facts and of
-//! the rules. They follow in the entry that changes the agent. After a change of the rules, a pass over all agents
-//! updates them in several entries.
+//! the rules. They follow in the entry that changes the agent, or through the backlog if that entry has reached its limit
+//! of work. After a change of the rules, a pass over all agents updates them in several entries.
 
 mod apply;
 mod change;
@@ -13,7 +13,7 @@ mod rules;
 use minicbor::{Decode, Encode};
 
 use crate::agent::Agent;
-use crate::base::{Shared, ShortText};
+use crate::base::{Meter, Shared, ShortText};
 use crate::group_rule::comparison::Tree;
 
 pub use change::SetGroupRule;
@@ -78,11 +78,20 @@ impl GroupRule {
         self.branches.len().max(1)
     }
 
+    /// Returns the number of conditions, where a long pattern counts as several.
+    fn weight(&self) -> usize {
+        self.branches.iter().map(|branch| branch.condition.weight()).sum::<usize>().max(1)
+    }
+
     /// Returns whether the rule selects an agent.
     pub fn selects(&self, agent: &Agent) -> bool {
+        self.evaluate(agent, &Meter::default())
+    }
+
+    fn evaluate(&self, agent: &Agent, meter: &Meter) -> bool {
         let mut remaining = self.branches.as_slice();
         while let Some((branch, earlier)) = remaining.split_last() {
-            match if branch.condition.holds(agent) { branch.if_true } else { branch.if_false } {
+            match if branch.condition.holds(agent, meter) { branch.if_true } else { branch.if_false } {
                 Next::Selected => return true,
                 Next::NotSelected => return false,
                 Next::Branch(position) => match earlier.get(..=position) {

@@ -124,6 +124,11 @@ impl RetentionRecord {
 }
 
 impl Retention {
+    /// Returns the number of groups with a policy.
+    pub(crate) fn group_count(&self) -> usize {
+        self.groups.len()
+    }
+
     /// Returns the policies. The one for all agents comes first, then those of groups in the order of their names.
     pub fn states(&self) -> impl Iterator<Item = &RetentionState> {
         self.general.iter().chain(self.groups.values())

@@ -10,7 +10,9 @@ use minicbor::{Decode, Encode};
 
 use crate::agent::Agent;
 use crate::audit::{AuditPart, AuditRecord};
-use crate::base::{AgentId, ClockJumps, CommandId, FeatureLevel, GroupName, LogIndex, Shared, Timer, Timestamp};
+use crate::base::{
+    AgentId, Backlog, ClockJumps, CommandId, FeatureLevel, GroupName, LogIndex, Shared, Timer, Timestamp,
+};
 use crate::cluster::{Node, RemovedNode};
 use crate::command::{Command, CommandHead, Commands, Delivery, DeliveryQueue};
 use crate::control::Control;
@@ -122,6 +124,9 @@ pub enum Record {
     /// The rules of groups. Missing if no group ever had one.
     #[n(34)]
     GroupRules(#[n(0)] GroupRules),
+    /// Work that waits for the next ticks. Missing if there is none.
+    #[n(110)]
+    Backlog(#[n(0)] Box<Backlog>),
     /// The maintenance windows of a group.
     #[n(36)]
     Windows(#[n(0)] GroupSchedule),
@@ -281,6 +286,7 @@ impl Control {
             .chain(self.fleet_history.records().map(Record::History))
             .chain(self.versions.records().map(Record::GroupVersion))
             .chain(self.group_rules.record().map(Record::GroupRules))
+            .chain(self.has_backlog().then(|| Record::Backlog(Box::new(self.backlog.clone()))))
             .chain(self.windows.records().map(Record::Windows))
     }
 }
@@ -412,6 +418,7 @@ impl Restore {
             Record::Ruleset(record) => control.restore_ruleset(record),
             Record::GroupVersion(record) => control.versions.restore(record, &control.files),
             Record::GroupRules(rules) => control.restore_group_rules(rules),
+            Record::Backlog(backlog) => control.backlog = *backlog,
             Record::Windows(record) => control.set_windows(record),
             Record::History(record) => control.fleet_history.make_mut().restore(record),
         }

@@ -3,6 +3,8 @@
 //! The diff does not depend on the `apply` code, so a new kind of change cannot be missing. It compares the maps, and
 //! skips the parts that they share. For one entry, the map of agents lists its own changes.
 
+mod linked_objects;
+
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -16,6 +18,7 @@ use crate::control::Control;
 use crate::group::Group;
 use crate::log::{Applied, Entry};
 use crate::security::{ObjectId, Security, SecurityObject};
+use crate::state_diff::linked_objects::linked_objects;
 
 /// One changed object. Large contents are boxed, because one entry can change a million agents.
 #[derive(Clone, Debug)]
@@ -145,9 +148,7 @@ impl Control {
         let mut names: BTreeSet<&GroupName> =
             versions(&before.groups, &self.groups).filter_map(|group| group.last().map(|group| &group.name)).collect();
         for BeforeAfter { before, after } in agents {
-            let (left, joined) = (groups_of(before), groups_of(after));
-            names.extend(left.iter().filter(|group| !joined.contains(group)));
-            names.extend(joined.iter().filter(|group| !left.contains(group)));
+            names.extend(Agent::changed_groups(before.as_deref(), after.as_deref()).into_iter().flatten());
         }
         let members = move |name: &GroupName| self.group(name).map(|_| self.agents.group_len(name));
         names.into_iter().map(move |name| ObjectChange::Group { name: name.clone(), members: members(name) })
@@ -181,7 +182,8 @@ impl Security {
         }
         ids.extend(records(&before.policies, &self.policies).map(|policy| ObjectId::Policy(policy.id)));
         ids.extend(records(&before.rules, &self.rules).map(|rule| ObjectId::Rule(rule.id)));
-        let versions = ids.into_iter().map(|id| (id, before.object(id), self.object(id)));
+        let [mut before, mut after] = [before, self].map(|security| linked_objects(security, &ids));
+        let versions = ids.into_iter().map(|id| (id, before.remove(&id), after.remove(&id)));
         let changed = versions.filter(|(_, before, after)| before != after);
         changed.map(|(id, _, after)| ObjectChange::Security { id, after: after.map(Box::new) }).collect()
     }

@@ -181,7 +181,9 @@ impl Agents {
 
     /// Removes the stored bundle checksums of groups whose files changed.
     pub(crate) fn invalidate_checksums(&mut self, groups: &BTreeSet<GroupName>) {
-        self.bundle_stats.invalidate_checksums(groups);
+        for group in groups.iter().filter(|group| self.by_group.contains_key(*group)) {
+            self.bundle_stats.invalidate_checksums(group);
+        }
     }
 
     pub(crate) fn insert(&mut self, mut agent: Agent) {
@@ -253,19 +255,16 @@ impl Agents {
                 .filter(|agent| !agent.address.is_any())
                 .map(|agent| self.by_address.insert((agent.address.clone(), id)));
         }
-        if before.map(|agent| &agent.groups) != after.map(|agent| &agent.groups) {
-            before
-                .into_iter()
-                .flat_map(|agent| agent.groups.iter())
-                .for_each(|group| leave(&mut self.by_group, group, id));
-            after
-                .into_iter()
-                .flat_map(|agent| agent.groups.iter())
-                .for_each(|group| join(&mut self.by_group, group, id));
+        let [left, joined] = Agent::changed_groups(before, after);
+        for group in left {
+            if leave(&mut self.by_group, group, id) {
+                self.bundle_stats.forget_group(group);
+            }
         }
+        joined.into_iter().for_each(|group| join(&mut self.by_group, group, id));
         let (left, joined) = (before.and_then(Agent::session_node), after.and_then(Agent::session_node));
         if left != joined {
-            left.iter().for_each(|node| leave(&mut self.by_session, node, id));
+            left.iter().for_each(|node| _ = leave(&mut self.by_session, node, id));
             joined.iter().for_each(|node| join(&mut self.by_session, node, id));
         }
         match [before, after].map(|agent| agent.is_some_and(|agent| agent.status == Status::Active)) {
@@ -293,11 +292,9 @@ fn join<K: Ord + Clone>(index: &mut OrdMap<K, IdSet>, key: &K, id: AgentId) {
     }
 }
 
-fn leave<K: Ord + Clone>(index: &mut OrdMap<K, IdSet>, key: &K, id: AgentId) {
-    if let Some(ids) = index.get_mut(key) {
-        ids.remove(id);
-        if ids.is_empty() {
-            index.remove(key);
-        }
-    }
+/// Returns whether the agent was the last one with this key.
+fn leave<K: Ord + Clone>(index: &mut OrdMap<K, IdSet>, key: &K, id: AgentId) -> bool {
+    let Some(ids) = index.get_mut(key) else { return false };
+    ids.remove(id);
+    ids.is_empty() && index.remove(key).is_some()
 }

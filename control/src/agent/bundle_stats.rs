@@ -1,8 +1,10 @@
 //! Counts by group set and reported bundle checksum. Each `apply` updates them, so a summary needs no scan.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::collections::BTreeMap;
+use std::hash::BuildHasher;
+use std::sync::{Arc, Mutex, PoisonError, Weak};
 
+use foldhash::fast::FixedState;
 use imbl::OrdMap;
 
 use crate::agent::{Agent, Status};
@@ -12,7 +14,21 @@ use crate::group::{BundleChecksum, ChecksumCache};
 /// Counts for each group set that agents have.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct BundleStats {
-    lists: OrdMap<Shared<Vec<GroupName>>, GroupSetStats>,
+    /// The hash of the groups comes first in the key, because long lists may differ only at their ends.
+    lists: OrdMap<(u64, Shared<Vec<GroupName>>), GroupSetStats>,
+    /// Number of the last change of the files of each group with members. Copies of the state may use one number for
+    /// different changes, so the allocation identifies the change.
+    file_changes: OrdMap<GroupName, Arc<u64>>,
+    last_change: u64,
+}
+
+/// Caches for the checksums of one group set.
+#[derive(Debug)]
+struct Checksums {
+    /// Last change of the files of these groups. It points to nothing if they have not changed.
+    change: Weak<u64>,
+    /// One cache for each combination of staged versions, by their commands.
+    by_released: BTreeMap<Vec<CommandId>, ChecksumCache>,
 }
 
 /// Counts for the agents with one group set.
@@ -22,30 +38,46 @@ pub(crate) struct GroupSetStats {
     never: u32,
     /// Other agents, by the checksum of the bundle that they use.
     by_checksum: OrdMap<Option<ShortText>, u32>,
-    /// Cache for the checksum of the current bundle.
-    memo: ChecksumCache,
-    /// Caches for the bundles with staged versions, by the commands of these. Readers add them, like the checksums.
-    staged_memos: Arc<Mutex<BTreeMap<Vec<CommandId>, ChecksumCache>>>,
+    /// Readers add the caches, and copies of the state share them.
+    checksums: Arc<Mutex<Vec<Checksums>>>,
 }
 
 impl BundleStats {
-    pub(crate) fn get(&self, groups: &Shared<Vec<GroupName>>) -> Option<&GroupSetStats> {
-        self.lists.get(groups)
+    pub(crate) fn group_sets(&self) -> usize {
+        self.lists.len()
     }
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = (&Shared<Vec<GroupName>>, &GroupSetStats)> {
-        self.lists.iter()
+        self.lists.iter().map(|((_, groups), stats)| (groups, stats))
     }
 
-    /// Removes the cached checksums of all bundles with files of these groups.
-    pub(crate) fn invalidate_checksums(&mut self, changed: &BTreeSet<GroupName>) {
-        let is_concerned = |groups: &&Shared<Vec<GroupName>>| groups.iter().any(|group| changed.contains(group));
-        let concerned: Vec<_> = self.lists.keys().filter(is_concerned).cloned().collect();
-        for groups in concerned {
-            if let Some(stats) = self.lists.get_mut(&groups) {
-                (stats.memo, stats.staged_memos) = Default::default();
-            }
-        }
+    /// Returns the cache for the checksum of the bundle with the staged versions of these commands, if an agent has these
+    /// groups.
+    pub(crate) fn checksum_cache(
+        &self,
+        groups: &Shared<Vec<GroupName>>,
+        released: &[CommandId],
+    ) -> Option<ChecksumCache> {
+        let change = groups.iter().filter_map(|group| self.file_changes.get(group)).max();
+        let change = change.map(Arc::downgrade).unwrap_or_default();
+        let mut known = self.lists.get(&key(groups))?.checksums.lock().unwrap_or_else(PoisonError::into_inner);
+        let position = known.iter().position(|it| it.change.ptr_eq(&change)).unwrap_or_else(|| {
+            known.retain(|it| it.change.strong_count() > 0);
+            known.push(Checksums { change, by_released: BTreeMap::new() });
+            known.len() - 1
+        });
+        Some(Arc::clone(known[position].by_released.entry(released.to_vec()).or_default()))
+    }
+
+    /// Gives all bundles with files of this group new caches. The cost does not depend on the number of group sets.
+    pub(crate) fn invalidate_checksums(&mut self, group: &GroupName) {
+        self.last_change += 1;
+        self.file_changes.insert(group.clone(), Arc::new(self.last_change));
+    }
+
+    /// Forgets a group that is in no group set any more.
+    pub(crate) fn forget_group(&mut self, group: &GroupName) {
+        self.file_changes.remove(group);
     }
 
     pub(crate) fn replace(&mut self, before: Option<&Agent>, after: Option<&Agent>) {
@@ -58,10 +90,11 @@ impl BundleStats {
 
     fn join(&mut self, agent: &Agent) {
         let (groups, never, checksum) = facets(agent);
-        // Unlike `entry`, this searches once and copies no key.
-        let stats = match self.lists.get_mut(groups) {
+        let key = key(groups);
+        // Unlike `entry`, this searches once.
+        let stats = match self.lists.get_mut(&key) {
             Some(stats) => stats,
-            None => self.lists.entry(groups.clone()).or_default(),
+            None => self.lists.entry(key).or_default(),
         };
         if never {
             stats.never += 1;
@@ -74,7 +107,8 @@ impl BundleStats {
 
     fn leave(&mut self, agent: &Agent) {
         let (groups, never, checksum) = facets(agent);
-        let Some(stats) = self.lists.get_mut(groups) else { return };
+        let key = key(groups);
+        let Some(stats) = self.lists.get_mut(&key) else { return };
         if never {
             stats.never -= 1;
         } else if let Some(count) = stats.by_checksum.get_mut(checksum) {
@@ -84,21 +118,12 @@ impl BundleStats {
             }
         }
         if stats.never == 0 && stats.by_checksum.is_empty() {
-            self.lists.remove(groups);
+            self.lists.remove(&key);
         }
     }
 }
 
 impl GroupSetStats {
-    /// Returns the cache for the checksum of the bundle with the staged versions of these commands.
-    pub(crate) fn checksum_cache(&self, released: &[CommandId]) -> ChecksumCache {
-        if released.is_empty() {
-            return Arc::clone(&self.memo);
-        }
-        let mut memos = self.staged_memos.lock().unwrap_or_else(PoisonError::into_inner);
-        Arc::clone(memos.entry(released.to_vec()).or_default())
-    }
-
     /// Returns the number of agents that have connected at least once.
     pub(crate) fn connected(&self) -> u32 {
         self.by_checksum.values().sum()
@@ -108,6 +133,10 @@ impl GroupSetStats {
     pub(crate) fn with(&self, checksum: &BundleChecksum) -> u32 {
         self.by_checksum.get(&Some(ShortText::truncated(checksum.as_str()))).copied().unwrap_or(0)
     }
+}
+
+fn key(groups: &Shared<Vec<GroupName>>) -> (u64, Shared<Vec<GroupName>>) {
+    (FixedState::default().hash_one(groups), groups.clone())
 }
 
 fn facets(agent: &Agent) -> (&Shared<Vec<GroupName>>, bool, &Option<ShortText>) {

@@ -11,6 +11,23 @@ use crate::agent::Agent;
 use crate::base::{GroupName, Shared};
 
 impl Agent {
+    /// Returns the groups that an agent has left, and those that it has joined.
+    pub(crate) fn changed_groups<'a>(before: Option<&'a Self>, after: Option<&'a Self>) -> [Vec<&'a GroupName>; 2] {
+        let [before, after] = [before, after].map(|agent| agent.map_or(&[][..], |agent| &agent.groups[..]));
+        if std::ptr::eq(before, after) {
+            return [Vec::new(), Vec::new()];
+        }
+        let (mut left, mut joined) = (Vec::new(), after.iter().rev().collect::<Vec<_>>());
+        for group in before {
+            // Groups usually keep their order, so the search ends at once.
+            match joined.iter().rposition(|other| *other == group) {
+                Some(position) => _ = joined.remove(position),
+                None => left.push(group),
+            }
+        }
+        [left, joined]
+    }
+
     /// Returns the groups that the agent has only because of their rules, in the order of their names.
     pub fn automatic_groups(&self) -> &[GroupName] {
         &self.groups[self.automatic_range()]

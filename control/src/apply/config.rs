@@ -124,6 +124,7 @@ impl Control {
         self.continue_as(changed.state);
         context.events.extend(changed.context.events);
         context.concerned.extend(changed.context.concerned);
+        context.work.skipped_agents.get_mut().extend(changed.context.work.skipped_agents.take());
     }
 }
 

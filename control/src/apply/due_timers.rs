@@ -39,7 +39,7 @@ impl Control {
     }
 
     /// Returns the next timer of the whole state, and when it is due.
-    pub(crate) fn first_timer(&self) -> Option<(Timestamp, Timer)> {
+    pub fn first_timer(&self) -> Option<(Timestamp, Timer)> {
         let missing = self.agents.first_missing().map(|(due, agent)| (due, Timer::Return(agent)));
         let poll = self.next_poll_timeout().map(|(due, agent)| (due, Timer::PollTimeout(agent)));
         self.timers.first().into_iter().chain(self.commands.first_timer()).chain(missing).chain(poll).min()
@@ -56,6 +56,11 @@ impl Control {
 
     /// Returns when the next timer is due. The leader then proposes a [`Change::Tick`](crate::Change::Tick).
     pub fn next_due(&self) -> Option<Timestamp> {
-        self.first_timer().map(|(due, _)| due).into_iter().chain(self.next_staged_start()).min()
+        self.first_timer()
+            .map(|(due, _)| due)
+            .into_iter()
+            .chain(self.next_staged_start())
+            .chain(self.backlog.due(self.clock))
+            .min()
     }
 }

@@ -22,15 +22,13 @@ impl Control {
             Change::Authored(authored) => self.is_quick_change(&authored.change),
             // A new generation ends all sessions of the node.
             Change::RenewLease(renew) => self.node(renew.node).is_some_and(|node| node.generation == renew.generation),
-            Change::EnrollAgent(_)
-            | Change::EnrollAgents(_)
-            | Change::CreateGroup(_)
-            | Change::OpenSessions(_)
-            | Change::CloseSessions(_)
-            | Change::RecordLiveness(_)
-            | Change::RecordPolls(_)
-            | Change::MarkSent(_)
-            | Change::Receipts(_) => true,
+            Change::EnrollAgent(_) => self.group_rules.are_quick_for(1),
+            Change::EnrollAgents(enroll) => self.group_rules.are_quick_for(enroll.enrollments.len()),
+            Change::OpenSessions(open) => self.group_rules.are_quick_for(open.sessions.len()),
+            Change::CloseSessions(close) => self.group_rules.are_quick_for(close.closes.len()),
+            Change::RecordLiveness(record) => self.group_rules.are_quick_for(record.updates.len()),
+            Change::RecordPolls(record) => self.group_rules.are_quick_for(record.polls.len()),
+            Change::CreateGroup(_) | Change::MarkSent(_) | Change::Receipts(_) => true,
             _ => false,
         }
     }

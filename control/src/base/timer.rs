@@ -10,7 +10,7 @@ pub(crate) struct Timers(OrdSet<(Timestamp, Timer)>);
 
 /// Action that is due at a certain time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Timer {
+pub enum Timer {
     /// The lease of a node expires.
     Lease(NodeId),
     /// The unsent deliveries of a command expire.

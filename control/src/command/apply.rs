@@ -48,6 +48,9 @@ impl Control {
             Ok(split) => split,
             Err(refusal) => return Outcome::Refused(refusal),
         };
+        if let Err(refusal) = self.reserve_calendar(plan.as_ref(), &targets, context) {
+            return Outcome::Refused(refusal);
+        }
         let plan = match plan.map(|plan| self.plan_for_windows(plan, &targets)).transpose() {
             Ok(plan) => plan,
             Err(refusal) => return Outcome::Refused(refusal),
@@ -104,6 +107,8 @@ impl Control {
     pub fn preview_targets(&self, roll_out: &RollOut, permissions: &Permissions) -> Result<SelectedAgents, Refusal> {
         roll_out.plan.check_deadline(self.clock)?;
         let selected = self.targets_of(&roll_out.issue, Some(&roll_out.plan), permissions)?;
+        let context = ApplyContext::new(self.index, self.clock, self.level);
+        self.reserve_calendar(Some(&roll_out.plan), &selected.0, &context)?;
         self.plan_for_windows(roll_out.plan, &selected.0)?;
         self.commands.check_capacity(roll_out.issue.issuer.as_ref(), Some(&roll_out.plan), selected.0.len())?;
         self.check_delivery_quota(selected.0.len(), permissions)?;
@@ -243,9 +248,11 @@ impl Control {
         for name in each_once(groups) {
             permissions.authorize(Action::GroupRead, Resource::Group(name))?;
             self.group(name).ok_or(Refusal::UnknownGroup)?;
-            members.extend(self.agents.in_group(name).filter(|id| self.may(&readable, *id)));
+            members.extend(self.agents.in_group(name));
         }
-        Ok(if groups.len() > 1 { sorted(&members) } else { members })
+        let mut members = if groups.len() > 1 { sorted(&members) } else { members };
+        members.retain(|id| self.may(&readable, *id));
+        Ok(members)
     }
 
     /// Returns the agents with a session on one of these nodes, without duplicates. Disconnected agents have no node.

@@ -59,7 +59,7 @@ impl Control {
         }
         self.assign_id(id);
         let mut agent = new_agent(id, enroll, context);
-        self.group_rules.follow(&mut agent, context.index);
+        self.group_rules.follow(&mut agent, context.index, &context.work);
         self.agents.insert(agent);
         context.events.push(Event::AgentEnrolled { agent: id });
         Ok(Enrolled { agent: id, replaced })

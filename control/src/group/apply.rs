@@ -7,9 +7,11 @@ mod staging;
 mod undo;
 mod version;
 
-use crate::agent::apply::selection::{SelectedAgents, each_agent, select_groups};
+use std::collections::BTreeSet;
+
+use crate::agent::apply::selection::{SelectedAgents, each_agent, select_groups, sorted};
 use crate::agent::{Agent, PerAgent};
-use crate::base::{Action, AgentId, AgentSet, GroupName, GroupRuleRefusal, LogIndex, Refusal};
+use crate::base::{Action, AgentId, AgentSet, GroupName, GroupRuleRefusal, Refusal};
 use crate::control::{ApplyContext, Control};
 use crate::group::apply::undo::remember_groups;
 use crate::group::{
@@ -42,8 +44,16 @@ impl Control {
                 Ok(selected) => selected,
                 Err(refusal) => return Outcome::Refused(refusal),
             };
+        if let Err(refusal) = self.reserve_work(context, || self.group_removal_cost(&selected)) {
+            return Outcome::Refused(refusal);
+        }
+        let mut removed = BTreeSet::new();
         let mut result = PerGroup { done: Vec::new(), refused };
         for group in selected {
+            if group != default && self.retention.get(Some(&group)).is_some() {
+                // Whether the policy protects an agent depends on the groups that the agent still has.
+                self.remove_members(&std::mem::take(&mut removed), context);
+            }
             if group == default {
                 result.refused.push(RefusedGroup { group, refusal: Refusal::GroupReserved });
             } else if self.has_protected_members(&group) {
@@ -56,17 +66,23 @@ impl Control {
                 self.remove_retention(Some(&group));
                 self.remove_windows(&group);
                 self.group_rules.remove_group(&group, context.now);
-                let members: Vec<_> = self.agents.in_group(&group).collect();
-                if !members.is_empty() {
-                    self.note_changed_bundles();
-                }
-                for member in members {
-                    self.agents.update(member, |agent| leave(agent, &group, &self.group_rules, context.index));
-                }
+                removed.insert(group.clone());
                 result.done.push(group);
             }
         }
+        self.remove_members(&removed, context);
         Outcome::Groups(result)
+    }
+
+    /// Takes all agents out of removed groups, with one update for each agent.
+    fn remove_members(&mut self, removed: &BTreeSet<GroupName>, context: &ApplyContext) {
+        let members: Vec<_> = removed.iter().flat_map(|group| self.agents.in_group(group)).collect();
+        if !members.is_empty() {
+            self.note_changed_bundles();
+        }
+        for member in sorted(&members) {
+            self.agents.update(member, |agent| leave(agent, |own| removed.contains(own), &self.group_rules, context));
+        }
     }
 
     /// Returns whether a retention policy could remove members of this group earlier without the group.
@@ -80,6 +96,9 @@ impl Control {
             Ok(selected) => selected,
             Err(refusal) => return Outcome::Refused(refusal),
         };
+        if let Err(refusal) = self.reserve_updates(selected.0.iter().copied(), context) {
+            return Outcome::Refused(refusal);
+        }
         let assignable = context.permissions.scope(Action::GroupModifyAssignments);
         let level = self.level;
         Outcome::Agents(each_agent(selected, |id| {
@@ -96,7 +115,7 @@ impl Control {
             }
             self.agents.update(id, |agent| {
                 remember_groups(agent, level, context);
-                self.group_rules.change_manual_groups(agent, context.index, |groups| {
+                self.group_rules.change_manual_groups(agent, context.index, &context.work, |groups| {
                     if assign.replace {
                         groups.clear();
                     }
@@ -112,6 +131,10 @@ impl Control {
             Ok(selected) => selected,
             Err(refusal) => return Outcome::Refused(refusal),
         };
+        let members = self.agents.in_group(&unassign.group).filter(|id| selected.0.binary_search(id).is_ok());
+        if let Err(refusal) = self.reserve_updates(members, context) {
+            return Outcome::Refused(refusal);
+        }
         let mut fell_back = Vec::new();
         let result = each_agent(selected, |agent| {
             let is_last = self.registered(agent)?.manual_group_count() == 1;
@@ -181,7 +204,7 @@ impl Control {
         let level = self.level;
         self.agents.update(id, |agent| {
             remember_groups(agent, level, context);
-            leave(agent, group, &self.group_rules, context.index);
+            leave(agent, |own| own == group, &self.group_rules, context);
         });
         Ok(())
     }
@@ -194,14 +217,15 @@ impl Control {
     }
 }
 
-/// Ends a manual membership, and updates the automatic groups. If that was the agent's last manual group, it enters the
+/// Ends manual memberships, and updates the automatic groups. An agent that loses its last manual group enters the
 /// default group.
-fn leave(agent: &mut Agent, group: &GroupName, rules: &GroupRules, revision: LogIndex) {
-    rules.change_manual_groups(agent, revision, |groups| {
-        if groups.as_slice() == std::slice::from_ref(group) {
+fn leave(agent: &mut Agent, is_left: impl Fn(&GroupName) -> bool, rules: &GroupRules, context: &ApplyContext) {
+    rules.change_manual_groups(agent, context.index, &context.work, |groups| {
+        let had_groups = !groups.is_empty();
+        groups.retain(|own| !is_left(own));
+        if had_groups && groups.is_empty() {
             groups.push(GroupName::default_group());
         }
-        groups.retain(|own| own != group);
     });
 }
 

@@ -50,6 +50,12 @@ impl Bundle {
         })
     }
 
+    /// Returns the work to compute the checksum of a bundle with these files.
+    pub(crate) fn checksum_cost<'a>(directories: impl Iterator<Item = &'a Directory>, ar_conf: &FileContent) -> usize {
+        let of_file = |file: &GroupFile| 1_000 + 20 * file.path.as_str().len() + 2 * file.content.len();
+        2 * ar_conf.len() + directories.flat_map(Directory::values).map(of_file).sum::<usize>()
+    }
+
     /// Returns the checksum if it was computed before.
     pub fn cached_checksum(&self) -> Option<BundleChecksum> {
         self.checksum.get().copied()
@@ -110,7 +116,11 @@ impl Bundle {
         let mut files: BTreeMap<FilePath, Vec<(&GroupName, &GroupFile)>> = BTreeMap::new();
         for (group, directory) in self.groups.iter().zip(&self.directories) {
             for (path, file) in directory {
-                path.directories().for_each(|directory| _ = files.remove(&directory));
+                // Nothing is below a known file, so one that is in the way comes directly before the path.
+                let previous = files.range::<FilePath, _>(..path).next_back().map(|(known, _)| known);
+                if let Some(above) = previous.filter(|known| path.is_below(known)).cloned() {
+                    files.remove(&above);
+                }
                 let behind = files.range::<FilePath, _>((Bound::Excluded(path), Bound::Unbounded));
                 let below: Vec<_> =
                     behind.map(|(known, _)| known).take_while(|known| known.is_below(path)).cloned().collect();

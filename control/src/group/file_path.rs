@@ -60,11 +60,6 @@ impl FilePath {
         &self.0
     }
 
-    /// Returns the directories of the path, the outermost first.
-    pub(crate) fn directories(&self) -> impl Iterator<Item = Self> {
-        self.0.match_indices('/').map(|(at, _)| Self(self.0[..at].into()))
-    }
-
     /// Returns whether the path is inside this directory.
     pub(crate) fn is_below(&self, directory: &Self) -> bool {
         self.0.strip_prefix(&*directory.0).is_some_and(|rest| rest.starts_with('/'))
@@ -127,7 +122,12 @@ fn is_invisible(c: char) -> bool {
 
 impl Ord for FilePath {
     fn cmp(&self, other: &Self) -> Ordering {
-        self.0.split('/').cmp(other.0.split('/'))
+        // The order of the lists of parts: the first difference decides, and `/` comes before all other bytes.
+        let (one, other) = (self.0.as_bytes(), other.0.as_bytes());
+        let chunks = one.as_chunks::<16>().0.iter().zip(other.as_chunks::<16>().0);
+        let same = 16 * chunks.take_while(|(one, other)| one == other).count();
+        let rank = |byte: &u8| (*byte != b'/').then_some(*byte);
+        one[same..].iter().map(rank).cmp(other[same..].iter().map(rank))
     }
 }
 
@@ -248,8 +248,14 @@ mod tests {
     }
 
     #[test]
-    fn path_lists_all_parent_directories() {
-        assert_eq!(path("a/b/c").directories().collect::<Vec<_>>(), [path("a"), path("a/b")]);
+    fn order_is_that_of_the_parts() {
+        let ends = ["a", "a/b", "a/b/c", "a b", "a-b", "a.b", "a0", "ab", "aé", "b"];
+        let texts: Vec<_> = [0, 14, 15, 16, 33].iter().flat_map(|at| ends.map(|end| "a".repeat(*at) + end)).collect();
+        for one in &texts {
+            for other in &texts {
+                assert_eq!(path(one).cmp(&path(other)), one.split('/').cmp(other.split('/')), "{one} {other}");
+            }
+        }
         assert!(
             path("a/b").is_below(&path("a")) && !path("ab").is_below(&path("a")) && !path("a").is_below(&path("a"))
         );

@@ -5,6 +5,7 @@
 
 mod address;
 mod expression;
+mod matcher;
 mod pattern;
 mod text_check;
 mod version;

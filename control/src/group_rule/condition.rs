@@ -3,8 +3,11 @@
 use minicbor::{Decode, Decoder, Encode, Encoder, decode, encode};
 
 use crate::agent::Agent;
-use crate::base::ShortText;
+use crate::base::{Meter, ShortText};
 use crate::group_rule::comparison::{Operator, TextCheck, TextKind};
+
+/// Work to read a fact of an agent.
+const FACT_COST: usize = 20;
 
 /// Property of an agent that a rule can test. None of them depends on the agent's groups or on the time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
@@ -122,8 +125,23 @@ impl RuleCondition {
         Self { stored: StoredCondition { fact, comparison }, check }
     }
 
-    pub(super) fn holds(&self, agent: &Agent) -> bool {
-        let accepts = |text: &str| self.check.as_ref().is_some_and(|check| check.accepts(text));
+    pub(super) fn weight(&self) -> usize {
+        self.check.as_ref().map_or(1, TextCheck::weight)
+    }
+
+    /// Returns the work for an agent with the longest possible facts.
+    pub(super) fn highest_cost(&self) -> usize {
+        FACT_COST + self.check.as_ref().map_or(0, |check| check.cost(ShortText::LIMIT))
+    }
+
+    pub(super) fn holds(&self, agent: &Agent, meter: &Meter) -> bool {
+        meter.add(FACT_COST);
+        let accepts = |text: &str| {
+            self.check.as_ref().is_some_and(|check| {
+                meter.add(check.cost(text.len()));
+                check.accepts(text)
+            })
+        };
         self.stored.fact.test(agent, accepts).unwrap_or(self.check.is_none())
     }
 }

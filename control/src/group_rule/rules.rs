@@ -5,9 +5,17 @@ use std::collections::BTreeMap;
 use minicbor::{Decode, Encode};
 
 use crate::agent::Agent;
-use crate::base::{AgentId, GroupName, GroupRuleRefusal, LogIndex, Shared, Timestamp};
+use crate::base::{
+    AgentId, FeatureLevel, GroupName, GroupRuleRefusal, LogIndex, MILLISECOND, Meter, Shared, Timestamp, Work,
+};
 use crate::group::GROUPS_LIMIT;
 use crate::group_rule::GroupRule;
+
+/// Work to add an agent to a group whose rule selects it.
+const SELECTION_COST: usize = 500;
+
+/// Largest work for the rules in an entry that counts as quick.
+const QUICK_WORK: usize = MILLISECOND / 2;
 
 /// The rules of all groups.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
@@ -63,23 +71,49 @@ impl GroupRules {
     /// Returns the rules with another rule for one group. `None` removes its rule.
     ///
     /// # Errors
-    /// If the group cannot have a rule, or the rules would have too many conditions.
-    pub fn with(&self, group: &GroupName, rule: Option<&GroupRule>) -> Result<Self, GroupRuleRefusal> {
+    /// If the group cannot have a rule, or the rules would have too many conditions. Stored rules with longer
+    /// patterns than the limit allows can still be replaced by ones that cost no more.
+    pub fn with(
+        &self,
+        group: &GroupName,
+        rule: Option<&GroupRule>,
+        level: FeatureLevel,
+    ) -> Result<Self, GroupRuleRefusal> {
         let mut next = self.clone();
         match rule {
             Some(_) if group.is_default() => return Err(GroupRuleRefusal::DefaultGroup),
             Some(rule) => _ = next.by_group.make_mut().insert(group.clone(), rule.clone()),
             None => _ = next.by_group.make_mut().remove(group),
         }
-        if next.conditions() > Self::CONDITIONS_LIMIT { Err(GroupRuleRefusal::Full) } else { Ok(next) }
+        if next.conditions() > Self::CONDITIONS_LIMIT {
+            return Err(GroupRuleRefusal::Full);
+        }
+        let grows = level >= FeatureLevel::V0_4 && rule.map(GroupRule::weight) > self.get(group).map(GroupRule::weight);
+        if grows && next.by_group.values().map(GroupRule::weight).sum::<usize>() > Self::CONDITIONS_LIMIT {
+            return Err(GroupRuleRefusal::LongPatterns);
+        }
+        Ok(next)
+    }
+
+    /// Checks whether the rules are evaluated quickly for this number of agents, whatever their facts are.
+    pub(crate) fn are_quick_for(&self, agents: usize) -> bool {
+        let mut work = 0;
+        self.by_group.values().all(|rule| {
+            work += SELECTION_COST + rule.branches.iter().map(|branch| branch.condition.highest_cost()).sum::<usize>();
+            work * agents <= QUICK_WORK
+        })
     }
 
     /// Returns the automatic groups that an agent should have: those whose rules select it, except its manual groups.
     /// If it would have too many groups, the last ones are left out.
     pub fn groups_for<'a>(&'a self, agent: &'a Agent) -> impl Iterator<Item = &'a GroupName> {
-        let selecting = self.iter().filter(move |(_, rule)| rule.selects(agent)).map(|(group, _)| group);
-        let room = GROUPS_LIMIT.saturating_sub(agent.manual_group_count());
-        selecting.filter(move |group| !agent.is_manual_member(group)).take(room)
+        self.evaluate(agent, &Meter::default()).into_iter()
+    }
+
+    /// Works like [`GroupRules::groups_for`], and counts the work.
+    pub(super) fn evaluate(&self, agent: &Agent, meter: &Meter) -> Vec<&GroupName> {
+        let selecting = self.iter().filter(|(_, rule)| rule.evaluate(agent, meter)).map(|(group, _)| group);
+        as_automatic(agent, selecting.inspect(|_| meter.add(SELECTION_COST)))
     }
 
     /// Returns the rules for a snapshot, unless no group ever had one.
@@ -101,12 +135,16 @@ impl GroupRules {
     }
 
     /// Updates the automatic groups of an agent. Every change of an [`AgentFact`](crate::AgentFact) must call it.
-    /// Returns whether they changed.
-    pub(crate) fn follow(&self, agent: &mut Agent, index: LogIndex) -> bool {
+    /// Returns whether they changed. If the entry has reached its limit of work, a later one updates them.
+    pub(crate) fn follow(&self, agent: &mut Agent, index: LogIndex, work: &Work) -> bool {
         if self.by_group.is_empty() && agent.automatic_count.is_none() {
             return false;
         }
-        let groups: Vec<GroupName> = self.groups_for(agent).cloned().collect();
+        if !work.allows_rules() {
+            work.skipped_agents.borrow_mut().push(agent.id);
+            return false;
+        }
+        let groups: Vec<GroupName> = self.evaluate(agent, &work.rules).into_iter().cloned().collect();
         let has_changed = groups != agent.automatic_groups();
         if has_changed {
             agent.set_automatic_groups(groups);
@@ -120,20 +158,25 @@ impl GroupRules {
         &self,
         agent: &mut Agent,
         index: LogIndex,
+        work: &Work,
         change: impl FnOnce(&mut Vec<GroupName>),
     ) {
+        // An agent that has to wait for the rules stays in its automatic groups meanwhile.
+        let kept = if work.allows_rules() { Vec::new() } else { agent.automatic_groups().to_vec() };
         agent.set_automatic_groups(Vec::new());
         change(agent.groups.make_mut());
+        let kept = as_automatic(agent, kept.iter().filter(|group| self.get(group).is_some()));
+        agent.set_automatic_groups(kept.into_iter().cloned().collect());
         agent.revision = index;
-        self.follow(agent, index);
+        self.follow(agent, index, work);
     }
 
     /// Updates the groups of an agent whose session opens. Without a manual group, it enters the default group.
-    pub(crate) fn follow_connected(&self, agent: &mut Agent, index: LogIndex) {
+    pub(crate) fn follow_connected(&self, agent: &mut Agent, index: LogIndex, work: &Work) {
         if agent.manual_group_count() == 0 {
-            self.change_manual_groups(agent, index, |groups| groups.push(GroupName::default_group()));
+            self.change_manual_groups(agent, index, work, |groups| groups.push(GroupName::default_group()));
         } else {
-            self.follow(agent, index);
+            self.follow(agent, index, work);
         }
     }
 
@@ -141,4 +184,10 @@ impl GroupRules {
     pub(crate) fn rewind(&mut self, now: Timestamp) {
         now.cap(self.changed_at.iter_mut().chain(self.pass.as_mut().map(|pass| &mut pass.due)));
     }
+}
+
+/// Returns the groups that can be automatic ones of an agent: it is no manual member, and has room for them.
+fn as_automatic<'a>(agent: &Agent, groups: impl Iterator<Item = &'a GroupName>) -> Vec<&'a GroupName> {
+    let room = GROUPS_LIMIT.saturating_sub(agent.manual_group_count());
+    groups.filter(|group| !agent.is_manual_member(group)).take(room).collect()
 }

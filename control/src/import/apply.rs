@@ -146,7 +146,7 @@ impl Control {
     fn imported_record(&self, import: ImportedAgent, context: &ApplyContext) -> Agent {
         let owner = self.owner_before(&import);
         let mut agent = registered(import, owner, context);
-        self.group_rules.follow(&mut agent, context.index);
+        self.group_rules.follow(&mut agent, context.index, &context.work);
         agent
     }
 

@@ -28,6 +28,7 @@ impl Control {
         if let Some(group) = change.group() {
             context.permissions.authorize(Action::GroupUpdateConfig, Resource::Group(group))?;
             self.group(group).ok_or(Refusal::UnknownGroup)?;
+            self.reserve_work(context, || self.review_cost(group))?;
         }
         match change {
             WindowChange::Set(set) if !set.schedule.is_valid() => Err(WindowRefusal::Invalid.into()),

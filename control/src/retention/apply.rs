@@ -31,6 +31,7 @@ impl Control {
                 if policy.group.as_ref().is_some_and(|group| !self.groups.contains_key(group)) {
                     return Err(Refusal::UnknownGroup);
                 }
+                self.reserve_work(context, || self.retention_cost())?;
                 self.retention.set(policy.clone());
                 context.now.plus(self.retention.check_interval())
             }
@@ -109,7 +110,8 @@ impl Control {
     /// for some minutes.
     fn due_for_removal(&self, now: Timestamp) -> BTreeMap<Option<GroupName>, Vec<AgentId>> {
         let mut due: BTreeMap<_, Vec<AgentId>> = BTreeMap::new();
-        for agent in self.agents.iter().filter(|agent| !self.is_installing(agent.id)) {
+        let is_spared = |agent| self.is_installing(agent) || self.backlog.agents.contains(agent);
+        for agent in self.agents.iter().filter(|agent| !is_spared(agent.id)) {
             if let Some(expiry) = self.retention.expiry(agent, &self.clock_jumps).filter(|expiry| expiry.at <= now) {
                 due.entry(expiry.state.policy.group.clone()).or_default().push(agent.id);
             }

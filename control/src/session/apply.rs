@@ -87,7 +87,7 @@ impl Control {
             if let Some(version) = &new.version {
                 agent.info.set_version(version);
             }
-            self.group_rules.follow_connected(agent, context.index);
+            self.group_rules.follow_connected(agent, context.index, &context.work);
             let status = if new.was_heard { Status::Active } else { Status::Pending };
             agent.transition(context.index, context.now, status, StatusCode::None);
         });
@@ -153,7 +153,7 @@ impl Control {
         self.agents.update(id, |agent| {
             agent.session = None;
             if agent.info.address.is_none() {
-                self.group_rules.follow(agent, context.index); // it had the address of its connection
+                self.group_rules.follow(agent, context.index, &context.work); // it had the address of its connection
             }
             if let Some(polling) = &mut agent.polling {
                 polling.make_mut().open_since = None;
@@ -239,7 +239,7 @@ impl Control {
             }
             let has_changed = liveness.info.as_ref().is_some_and(|info| agent.info.merge(info));
             if has_changed {
-                self.group_rules.follow(agent, context.index);
+                self.group_rules.follow(agent, context.index, &context.work);
             }
             let is_settled = agent.key_conflict.as_ref().is_some_and(|conflict| !conflict.is_current(context.now));
             if is_settled {

@@ -334,7 +334,7 @@ impl From<Refusal> for ErrorCode {
             Refusal::NotOlder => Self::NotOlder,
             Refusal::NoPackage => Self::NoPackage,
             Refusal::GroupRule(GroupRuleRefusal::DefaultGroup) => Self::RuleOfDefaultGroup,
-            Refusal::GroupRule(GroupRuleRefusal::Full) => Self::TooManyObjects,
+            Refusal::GroupRule(GroupRuleRefusal::Full | GroupRuleRefusal::LongPatterns) => Self::TooManyObjects,
             Refusal::GroupRule(GroupRuleRefusal::AutomaticMember) => Self::AutomaticMember,
             Refusal::Ruleset(refusal) => refusal.into(),
             Refusal::Migration(_) => Self::CannotMigrate,

@@ -1,7 +1,9 @@
 //! Selects the bundle of an agent: the current files of its groups, or staged ones that a rollout has released to it.
 
+use std::collections::BTreeSet;
+
 use crate::agent::Agent;
-use crate::base::{CommandId, GroupName, Shared, Timestamp};
+use crate::base::{CommandId, GroupName, Shared, Timestamp, Work};
 use crate::command::Delivery;
 use crate::control::Control;
 use crate::group::{Bundle, Directory};
@@ -44,8 +46,31 @@ impl Control {
             return None;
         }
         let directories = groups.iter().map(|group| self.directory_with(group, released).cloned().unwrap_or_default());
-        let checksum = self.agents.bundle_stats().get(groups).map(|stats| stats.checksum_cache(released));
+        let checksum = self.agents.bundle_stats().checksum_cache(groups, released);
         Some(Bundle::new(groups.clone(), directories.collect(), self.ar_conf.clone(), checksum.unwrap_or_default()))
+    }
+
+    /// Counts the work for the checksums of an agent's bundle, as it is and with the staged version of this command.
+    /// Returns `false` if they have to wait for a later entry.
+    ///
+    /// A bundle counts once in each entry, even if its checksum is cached: another replica may have to compute it.
+    pub(crate) fn count_checksums(&self, agent: &Agent, command: CommandId, work: &mut Work) -> bool {
+        let is_allowed = work.allows_checksums();
+        let mut released = self.released_commands(agent);
+        let before = released.len();
+        released.push(command);
+        for released in [&released[..before], &released[..]] {
+            let bundle = (agent.groups.clone(), released.iter().copied().collect::<BTreeSet<_>>());
+            if !work.bundles.contains(&bundle) {
+                if !is_allowed {
+                    return false;
+                }
+                let directories = agent.groups.iter().filter_map(|group| self.directory_with(group, released));
+                work.checksums.add(Bundle::checksum_cost(directories, &self.ar_conf));
+                work.bundles.insert(bundle);
+            }
+        }
+        true
     }
 
     fn directory_with(&self, group: &GroupName, released: &[CommandId]) -> Option<&Directory> {

@@ -20,6 +20,10 @@ pub enum GroupRuleRefusal {
     #[n(2)]
     #[error("the agent is a member because the rule of the group selects it: change the rule")]
     AutomaticMember,
+    /// The rules together exceed their limit if long patterns count as several conditions.
+    #[n(3)]
+    #[error("the rules of all groups may have 1000 conditions, and ~ counts once for every 64 bytes: shorten a value")]
+    LongPatterns,
 }
 
 impl From<GroupRuleRefusal> for Refusal {

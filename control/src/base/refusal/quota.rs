@@ -10,6 +10,10 @@ pub enum QuotaRefusal {
     #[n(0)]
     #[error("too many groups: the limit is 20000, and 1000000 for administrators; remove some first")]
     Groups,
+    /// Work of one change: see `control/cost.rs`.
+    #[n(110)]
+    #[error("the change would keep other writes waiting for too long: split it into smaller ones")]
+    Work,
     /// Groups that the author has created.
     #[n(1)]
     #[error("one user may create 5000 groups: remove some first, or ask an administrator")]

@@ -17,7 +17,7 @@
 use std::sync::Arc;
 
 use crate::agent::{Agent, AgentInfo};
-use crate::base::{AgentId, CommandId, Selector, Shared, ShortText, Timestamp, UserName};
+use crate::base::{AgentId, CommandId, Selector, Shared, ShortText, Timestamp, UserName, WaitingReport};
 use crate::command::apply::rollout::waits_for;
 use crate::command::{
     Command, CommandHead, CommandKind, Configuration, Deliveries, Delivery, Offline, Reason, Rollout, RolloutPlan,
@@ -161,7 +161,7 @@ impl Control {
         }
         self.commands.progress(id, |rollout| rollout.released += 1);
         context.events.push(Event::FilesChanged { agent });
-        self.judge_configuration(agent, None, context); // the agent may have these files already
+        self.compare_report(agent, None, context); // the agent may have these files already
     }
 
     /// Checks whether the log needs the keepalive or notify message that an agent has sent at this time, as evidence
@@ -178,6 +178,29 @@ impl Control {
         keepalive_at: Option<Timestamp>,
         context: &mut ApplyContext,
     ) {
+        let Some(open) = self.open_delivery_of_member(agent, context) else { return };
+        if !self.backlog.reports.contains(agent) && self.count_step(agent, Some(open.command), context) {
+            return self.compare_report(agent, keepalive_at, context);
+        }
+        let checksum = &open.agent.info.merged_sum;
+        let earlier = self.backlog.reports.insert(agent, WaitingReport { checksum: checksum.clone(), keepalive_at });
+        if earlier.is_some_and(|earlier| earlier.checksum != *checksum) {
+            self.interrupt_soak(agent, context); // at most one of them is the expected checksum
+        }
+    }
+
+    /// Handles reports of the backlog, until the entry reaches a limit of work.
+    pub(crate) fn judge_waiting_reports(&mut self, context: &mut ApplyContext) {
+        while let Some(agent) = self.backlog.reports.peek()
+            && self.count_step(agent, self.commands.open_configuration(agent), context)
+            && let Some((_, report)) = self.backlog.reports.pop()
+        {
+            self.compare_report(agent, report.keepalive_at, context);
+        }
+    }
+
+    /// Compares what an agent has reported with the checksum of its bundle. The caller has counted this work.
+    fn compare_report(&mut self, agent: AgentId, keepalive_at: Option<Timestamp>, context: &mut ApplyContext) {
         let Some(open) = self.open_delivery_of_member(agent, context) else { return };
         let checksum = self.checksum_for(&open.agent);
         let is_expected = |reported: &ShortText| checksum.is_some_and(|it| it.as_str() == reported.as_str());
@@ -235,7 +258,7 @@ impl Control {
     }
 
     /// Checks whether the cluster has kept an agent from reporting since this time: the agent's node or all nodes were
-    /// lost, its bundle has changed again, or its files wait for another command.
+    /// lost, its bundle has changed again, its files wait for another command, or its report is in the backlog.
     fn was_hindered(&self, agent: &Agent, since: Timestamp) -> bool {
         let running = self.nodes.values().filter(|node| node.lease_until.is_some());
         let served_since = running.map(|node| node.lease_changed_at.unwrap_or(node.started_at)).min();
@@ -243,6 +266,7 @@ impl Control {
         let is_expected = !agent.is_connected() && waits_for(agent, Offline::Fail);
         is_busy
             || is_expected
+            || self.backlog.reports.contains(agent.id)
             || served_since.is_none_or(|served_since| served_since > since)
             || self.bundle_changed_at(agent) > Some(since)
     }

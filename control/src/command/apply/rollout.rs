@@ -65,6 +65,7 @@ impl Control {
                 && command.count(Stage::Held) > 0
                 && rollout.plan.not_before.is_none_or(|begin| begin <= context.now)
                 && rollout.has_capacity(command.in_flight())
+                && !self.backlog.rollouts.contains(id)
         }) else {
             return false;
         };
@@ -74,12 +75,33 @@ impl Control {
             Some(Next::Release(agent)) if is_configuration && self.commands.open_configuration(agent).is_some() => {
                 self.commands.wait_for(agent, id);
             }
+            Some(Next::Release(agent) | Next::Fail(agent) | Next::Cancel(agent))
+                if !self.count_step(agent, is_configuration.then_some(id), context) =>
+            {
+                self.commands.put_back_held(agent, id);
+                self.backlog.rollouts.insert(id, ());
+                return false;
+            }
             Some(Next::Release(agent)) if is_configuration => self.release_configuration(agent, id, context),
             Some(Next::Release(agent)) => self.release(agent, id, context),
             Some(Next::Fail(agent)) => self.fail_absent(agent, id, context),
             Some(Next::Cancel(agent)) => self.end(agent, id, Stage::Cancelled, &Reason::AgentRemoved, context),
         }
         true
+    }
+
+    /// Counts the work for one step of a delivery, or returns `false` if the step has to wait for a later entry. `staged`
+    /// is the command, if it has a staged version.
+    pub(super) fn count_step(&self, agent: AgentId, staged: Option<CommandId>, context: &mut ApplyContext) -> bool {
+        if !context.work.is_limited {
+            return true;
+        }
+        if !self.allows_deliveries(context) {
+            return false;
+        }
+        context.work.deliveries.add(self.delivery_cost(agent, staged.is_some()));
+        let bundles = staged.and_then(|command| Some((self.agents.get(agent)?, command)));
+        bundles.is_none_or(|(agent, command)| self.count_checksums(agent, command, &mut context.work))
     }
 
     /// Returns the next delivery and what to do with it.

@@ -21,6 +21,13 @@ impl Commands {
         None
     }
 
+    /// Makes the delivery that [`Commands::next_held`] has returned the next one again.
+    pub(crate) fn put_back_held(&mut self, agent: AgentId, id: CommandId) {
+        if let Some(command) = self.by_id.get_mut(&id) {
+            Arc::make_mut(command).agent_connected(agent);
+        }
+    }
+
     pub(crate) fn wait_for(&mut self, agent: AgentId, command: CommandId) {
         self.awaited.insert((agent, command));
     }

@@ -178,7 +178,7 @@ fn take_new_key(agent: &mut Agent, enroll: &EnrollAgent, rules: &GroupRules, con
     agent.counter = None; // a new installation counts its messages from the start
     agent.secrets = None; // it has no secret either
     agent.key_conflict = None;
-    rules.change_manual_groups(agent, context.index, |groups| {
+    rules.change_manual_groups(agent, context.index, &context.work, |groups| {
         if groups.is_empty() {
             for group in &enroll.groups {
                 if !groups.contains(group) {

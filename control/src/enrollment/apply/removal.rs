@@ -14,6 +14,11 @@ impl Control {
             Ok(selected) => selected,
             Err(refusal) => return Outcome::Refused(refusal),
         };
+        let removable = selected.0.iter().filter(|agent| self.removable(**agent, remove, context.now).is_ok());
+        let costs = removable.map(|agent| self.removal_cost(*agent));
+        if let Err(refusal) = self.reserve_work(context, || self.total_cost(costs)) {
+            return Outcome::Refused(refusal);
+        }
         Outcome::Agents(each_agent(selected, |agent| {
             self.removable(agent, remove, context.now)?;
             self.remove_agent(agent, EndCause::AgentRemoved, context);

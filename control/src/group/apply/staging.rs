@@ -87,6 +87,10 @@ impl Control {
             return Err(Refusal::TooManyRollouts);
         }
         let targets = self.staging_targets(group);
+        if !request.ignores_windows {
+            // The times are searched again when the command is issued.
+            self.reserve_work(context, || 2 * self.calendar_cost(&targets))?;
+        }
         let plan = self.plan_for_windows(request.rollout_plan(context.now), &targets)?;
         // The commands of these versions are issued later, without another check.
         let unstarted: usize = self.versions.unstarted().iter().map(|group| self.agents.group_len(group)).sum();
@@ -121,6 +125,7 @@ impl Control {
 
     /// Continues the commands that this entry affected, and ends the staged versions whose commands have ended.
     pub(crate) fn advance_commands(&mut self, context: &mut ApplyContext) {
+        self.defer_skipped_agents(context);
         for command in self.advance_rollouts(context) {
             self.conclude_staged_version(&command, context);
         }
@@ -218,6 +223,8 @@ impl Control {
     }
 }
 
+#[cfg(test)]
+mod cost_tests;
 #[cfg(test)]
 mod evidence_tests;
 #[cfg(test)]

@@ -29,6 +29,11 @@ impl Control {
             Ok(selected) => selected,
             Err(refusal) => return Outcome::Refused(refusal),
         };
+        if let Err(refusal) =
+            self.reserve_work(context, || self.total_cost(selected.0.iter().map(|agent| self.undo_cost(*agent))))
+        {
+            return Outcome::Refused(refusal);
+        }
         let assignable = context.permissions.scope(Action::GroupModifyAssignments);
         Outcome::Agents(each_agent(selected, |agent| self.restore_groups(agent, &assignable, context)))
     }
@@ -78,7 +83,7 @@ impl Control {
         let level = self.level;
         self.agents.update(id, |agent| {
             remember_groups(agent, level, context);
-            self.group_rules.change_manual_groups(agent, context.index, |manual| *manual = groups);
+            self.group_rules.change_manual_groups(agent, context.index, &context.work, |manual| *manual = groups);
         });
         Ok(())
     }

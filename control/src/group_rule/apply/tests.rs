@@ -1,5 +1,6 @@
 //! Tests of the membership that follows from rules.
 
+mod cost;
 mod passes;
 
 use super::*;

@@ -1,15 +1,27 @@
 //! Text comparisons like those of the Wazuh database. The case of ASCII letters is ignored.
 
 use std::cmp::Ordering;
+use std::sync::OnceLock;
+
+use crate::group_rule::comparison::matcher::{BLOCK_BYTES, Matcher};
 
 /// Search text that matches anywhere in another text. `%` matches any text; `_`, `'` and `"` match any character.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug)]
 pub struct Pattern {
-    /// Lower-case text. Repeated `%` are reduced to one. Therefore the cost depends only on the length of the searched
-    /// text.
+    /// Lower-case text. Repeated `%` are reduced to one.
     needle: Vec<u8>,
     has_wildcards: bool,
+    /// It is much larger than the text, so only the first search creates it.
+    matcher: OnceLock<Box<Matcher>>,
 }
+
+impl PartialEq for Pattern {
+    fn eq(&self, other: &Self) -> bool {
+        self.needle == other.needle && self.has_wildcards == other.has_wildcards
+    }
+}
+
+impl Eq for Pattern {}
 
 /// Text that matches a whole other text. `'` and `"` match any character.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -24,12 +36,12 @@ impl Pattern {
         let mut needle: Vec<u8> =
             text.bytes().map(|byte| if is_quote(byte) { b'_' } else { byte.to_ascii_lowercase() }).collect();
         needle.dedup_by(|next, before| *next == b'%' && *before == b'%');
-        Self { has_wildcards: needle.iter().any(|byte| b"%_".contains(byte)), needle }
+        Self { has_wildcards: needle.iter().any(|byte| b"%_".contains(byte)), needle, matcher: OnceLock::new() }
     }
 
     /// Creates a pattern without wildcards.
     pub fn literal(text: &str) -> Self {
-        Self { needle: text.to_ascii_lowercase().into_bytes(), has_wildcards: false }
+        Self { needle: text.to_ascii_lowercase().into_bytes(), has_wildcards: false, matcher: OnceLock::new() }
     }
 
     /// Returns whether the pattern is empty. An empty pattern matches every text.
@@ -50,15 +62,14 @@ impl Pattern {
 
     /// Returns whether a text contains the pattern.
     pub fn is_in(&self, text: &str) -> bool {
-        let (needle, hay) = (self.needle.as_slice(), text.as_bytes());
-        let Some(first) = needle.first() else { return true };
-        if self.has_wildcards {
-            return is_like(hay, needle);
-        }
-        let candidates = hay.iter().enumerate().filter(|(_, byte)| byte.to_ascii_lowercase() == *first);
-        candidates
-            .map(|(start, _)| &hay[start..])
-            .any(|rest| rest.get(..needle.len()).is_some_and(|window| window.eq_ignore_ascii_case(needle)))
+        // At most every second byte is a `%`, and all others need a byte of the text.
+        text.len() >= self.needle.len() / 2
+            && self.matcher.get_or_init(|| Box::new(Matcher::new(&self.needle, self.has_wildcards))).is_in(text)
+    }
+
+    /// Returns the largest number of steps that a search takes for each byte of a text.
+    pub(super) fn weight(&self) -> usize {
+        self.needle.len().div_ceil(BLOCK_BYTES).max(1)
     }
 
     /// Returns whether the pattern can match a text that consists of digits.
@@ -123,42 +134,6 @@ fn is_quote(byte: u8) -> bool {
     b"'\"".contains(&byte)
 }
 
-/// Returns whether `hay` contains a match of `needle`, which is in lower case.
-///
-/// It only goes back to the last `%`, so the cost is at most quadratic in the length of `hay`.
-fn is_like(hay: &[u8], needle: &[u8]) -> bool {
-    let (mut at, mut sign) = (0, 0);
-    let (mut retry_at, mut retry_sign) = (0, 0); // as if the needle started with `%`
-    while let Some(expected) = needle.get(sign) {
-        match hay.get(at) {
-            _ if *expected == b'%' => {
-                sign += 1;
-                (retry_at, retry_sign) = (at, sign);
-            }
-            Some(_) if *expected == b'_' => {
-                at = next_character(hay, at);
-                sign += 1;
-            }
-            Some(byte) if byte.to_ascii_lowercase() == *expected => {
-                at += 1;
-                sign += 1;
-            }
-            Some(_) => {
-                retry_at = next_character(hay, retry_at);
-                (at, sign) = (retry_at, retry_sign);
-            }
-            None => return false,
-        }
-    }
-    true
-}
-
-/// Returns the start of the next character.
-fn next_character(text: &[u8], at: usize) -> usize {
-    let is_inside = |byte: &&u8| **byte & 0b1100_0000 == 0b1000_0000;
-    at + 1 + text[at + 1..].iter().take_while(is_inside).count()
-}
-
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
@@ -205,6 +180,21 @@ mod tests {
     }
 
     proptest! {
+        #[test]
+        fn long_patterns_agree_with_a_backtracking_matcher(
+            needle in "[a_]{0,2}_{56,64}[abé€%_]{0,6}_{0,70}[ab€]{0,2}",
+            hay in "[aAbé€]{50,170}",
+        ) {
+            let anywhere: Vec<char> = std::iter::once('%').chain(needle.chars()).collect();
+            prop_assert_eq!(finds(&needle, &hay), is_like_naively(&hay.chars().collect::<Vec<_>>(), &anywhere));
+        }
+
+        #[test]
+        fn literal_patterns_have_no_wildcards(needle in "(a{62})?[aAé%_]{0,4}", hay in "a{0,99}[aAé%_]{0,12}") {
+            let expected = hay.to_ascii_lowercase().contains(&needle.to_ascii_lowercase());
+            prop_assert_eq!(Pattern::literal(&needle).is_in(&hay), expected);
+        }
+
         #[test]
         fn patterns_agree_with_a_backtracking_matcher(needle in "[abAé%_]{0,6}", hay in "[abBé]{0,10}") {
             let anywhere: Vec<char> = std::iter::once('%').chain(needle.chars()).collect();

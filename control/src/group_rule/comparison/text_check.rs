@@ -70,6 +70,24 @@ impl TextCheck {
         })
     }
 
+    /// Returns the number of simple conditions that this one counts as.
+    pub(crate) fn weight(&self) -> usize {
+        match &self.0 {
+            Check::Contains(pattern) | Check::ContainsAddress(pattern, ..) => pattern.weight(),
+            _ => 1,
+        }
+    }
+
+    /// Returns the largest work for a text of this length.
+    pub(crate) fn cost(&self, bytes: usize) -> usize {
+        let parsing = match &self.0 {
+            Check::ContainsAddress(..) => 1_000,
+            Check::Is(_) | Check::IsNot(_) | Check::Order(..) | Check::Contains(_) => 0,
+            _ => 100,
+        };
+        parsing + 2 * bytes * self.weight()
+    }
+
     /// Returns whether the condition holds for a text.
     pub fn accepts(&self, text: &str) -> bool {
         match &self.0 {

@@ -1,6 +1,7 @@
 //! Parts with [`NewAgents`]. Their entries build the records and indexes, so the commit of a million agents is short.
 
 use crate::agent::RefusedAgent;
+use crate::agent::apply::selection::sorted;
 use crate::base::{Refusal, Shared, Timestamp};
 use crate::control::{ApplyContext, Control};
 use crate::import::apply::is_same;
@@ -72,7 +73,7 @@ impl Control {
         }
         let removed = self.agents.group_lens().filter(|(group, _)| !self.groups.contains_key(*group));
         let members: Vec<_> = removed.flat_map(|(group, _)| self.agents.in_group(group)).collect();
-        self.follow_group_rules(&members, context);
+        self.follow_group_rules(&sorted(&members), context);
         self.start_rule_pass(context.now);
     }
 }

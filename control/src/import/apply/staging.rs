@@ -29,6 +29,7 @@ impl Control {
             part.part = Shared::new(ImportPart::Agents(new.rest()));
             self.draft_agents(new, draft.get_or_insert_with(|| Draft::new(&self.agents)), &mut part, context)?;
         }
+        self.defer_drafted_agents(context);
         self.staging.stage(part, &mut self.timers);
         self.staging.set_draft(import, draft);
         Ok(())
@@ -50,6 +51,13 @@ impl Control {
             ImportPart::File(_) | ImportPart::Security(_) | ImportPart::Ruleset(_) | ImportPart::NewAgents(_) => &[],
         });
         if let Err(refusal) = self.check_group_quota(&groups.cloned().collect::<Vec<_>>(), context) {
+            return Outcome::Refused(refusal);
+        }
+        // Administrators import whole installations, which cannot be split.
+        if !context.permissions.is_administrator()
+            && let Err(refusal) =
+                self.reserve_work(context, || self.import_cost(parts.values().map(|part| &*part.part)))
+        {
             return Outcome::Refused(refusal);
         }
         let before = self.ruleset.clone();

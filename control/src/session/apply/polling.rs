@@ -42,7 +42,7 @@ impl Control {
             agent.last_keepalive = Some(at);
             let has_changed = poll.info.as_ref().is_some_and(|info| agent.info.merge(info));
             if has_changed {
-                self.group_rules.follow(agent, context.index);
+                self.group_rules.follow(agent, context.index, &context.work);
             }
             match (poll.kind, &mut agent.polling) {
                 (PollKind::Startup, Some(polling)) => polling.make_mut().started_at = Some(at),
@@ -122,7 +122,7 @@ impl Control {
             agent.polling.get_or_insert_default().make_mut().open_since = Some(context.now);
             agent.revision = context.index;
             agent.settle_new_key();
-            self.group_rules.follow_connected(agent, context.index);
+            self.group_rules.follow_connected(agent, context.index, &context.work);
             agent.transition(context.index, context.now, Status::Pending, StatusCode::None);
         });
         if let Some(session) = previous {

@@ -8,7 +8,7 @@ use crate::import::{ImportAgents, ImportPart, ImportedAgent, StageImport};
 use crate::retention::{RetentionChange, RetentionPolicy};
 use crate::snapshot::{Record, Restore};
 
-fn batch(ids: Range<usize>) -> ImportAgents {
+pub(super) fn batch(ids: Range<usize>) -> ImportAgents {
     let agent = |id: usize| ImportedAgent {
         id: AgentId::new(id.try_into().unwrap()),
         name: format!("agent-{id}").parse().unwrap(),
@@ -29,11 +29,11 @@ fn fleet(agents: usize) -> Script {
     script
 }
 
-fn members(script: &Script, group: &str) -> usize {
+pub(super) fn members(script: &Script, group: &str) -> usize {
     script.control.agents().group_len(&name(group))
 }
 
-fn bytes(script: &Script) -> Vec<Vec<u8>> {
+pub(super) fn bytes(script: &Script) -> Vec<Vec<u8>> {
     script.control.records().map(|record| record.to_bytes()).collect()
 }
 

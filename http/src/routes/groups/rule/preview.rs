@@ -18,7 +18,7 @@ pub(super) fn of(
     rule: Option<&GroupRule>,
     page: Page,
 ) -> Result<GroupRulePreview, Problem> {
-    let rules = view.control.group_rules().with(group, rule);
+    let rules = view.control.group_rules().with(group, rule, view.control.feature_level());
     let rules = rules.map_err(|refusal| Problem::from_refusal(refusal.into(), view.index))?;
     let rule_count = rules.iter().count();
     let mut preview = GroupRulePreview {

@@ -1,0 +1,227 @@
+//! Estimates and limits of the work that grows with the state. `base/work.rs` has the unit, and the benchmark `entries`
+//! measures the most expensive changes that these limits permit.
+
+use std::collections::BTreeSet;
+
+use crate::base::{AgentId, GroupName, MILLISECOND, QuotaRefusal, Refusal};
+use crate::command::RolloutPlan;
+use crate::control::{ApplyContext, Control};
+use crate::import::ImportPart;
+use crate::maintenance_window::WindowMode;
+use crate::security::{ImportSecurity, SecurityChange};
+
+/// Number of agents up to which the limits are constant. Above it, they grow with the fleet, so that a change of all
+/// agents stays possible.
+const FLEET: usize = 100_000;
+
+/// Largest work of a change.
+const CHANGE_LIMIT: usize = 600 * MILLISECOND;
+
+/// Largest work for the steps of all rollouts in one entry.
+const DELIVERIES_LIMIT: usize = 250 * MILLISECOND;
+
+/// Work to write the record of an agent.
+const AGENT: usize = 2_000;
+
+/// Work for each group of such an agent.
+const MEMBERSHIP: usize = 250;
+
+/// Largest work to move an agent to another combination of groups. It grows with the number of combinations.
+const REGROUPING: usize = 8_000;
+
+/// Work to remove a user or a role.
+const ACCOUNT: usize = 100_000;
+
+/// Work to change a delivery.
+const DELIVERY: usize = 1_500;
+
+/// Work to look at one item during a scan.
+const ITEM: usize = 10;
+
+/// Limits.
+impl Control {
+    /// Counts work that the change is about to do. The steps of a plan count together.
+    ///
+    /// # Errors
+    /// If the change would exceed its limit.
+    pub(crate) fn reserve_work(&self, context: &ApplyContext, work: impl FnOnce() -> usize) -> Result<(), Refusal> {
+        if context.work.is_limited {
+            context.work.change.add(work());
+        }
+        let fits = context.work.change.get() <= self.for_fleet(CHANGE_LIMIT);
+        if fits { Ok(()) } else { Err(Refusal::Quota(QuotaRefusal::Work)) }
+    }
+
+    /// Counts the work to change the groups of these agents: see [`Control::reserve_work`].
+    pub(crate) fn reserve_updates(
+        &self,
+        agents: impl Iterator<Item = AgentId>,
+        context: &ApplyContext,
+    ) -> Result<(), Refusal> {
+        self.reserve_work(context, || self.total_cost(agents.map(|agent| self.update_cost(agent))))
+    }
+
+    /// Counts the work for the maintenance windows of a command's agents: see [`Control::reserve_work`].
+    pub(crate) fn reserve_calendar(
+        &self,
+        plan: Option<&RolloutPlan>,
+        agents: &[AgentId],
+        context: &ApplyContext,
+    ) -> Result<(), Refusal> {
+        let has_windows = plan.is_some_and(|plan| plan.windows != Some(WindowMode::Override));
+        self.reserve_work(context, || if has_windows { self.calendar_cost(agents) } else { 0 })
+    }
+
+    /// Checks whether the entry may take another step of a rollout.
+    pub(crate) fn allows_deliveries(&self, context: &ApplyContext) -> bool {
+        !context.work.is_limited || context.work.deliveries.get() < self.for_fleet(DELIVERIES_LIMIT)
+    }
+
+    /// Adds costs until they exceed the limit of a change, so that a refusal is quick.
+    pub(crate) fn total_cost(&self, mut costs: impl Iterator<Item = usize>) -> usize {
+        let limit = self.for_fleet(CHANGE_LIMIT);
+        costs.try_fold(0, |sum, cost| Some(sum + cost).filter(|sum| *sum <= limit)).unwrap_or(limit + 1)
+    }
+
+    fn for_fleet(&self, limit: usize) -> usize {
+        limit / FLEET * self.agents.len().max(FLEET)
+    }
+}
+
+/// Estimates.
+impl Control {
+    /// Returns the work to change the groups of an agent.
+    pub(crate) fn update_cost(&self, agent: AgentId) -> usize {
+        self.record_cost(agent) + REGROUPING.min(self.agents.bundle_stats().group_sets() / 8)
+    }
+
+    fn record_cost(&self, agent: AgentId) -> usize {
+        self.agents.get(agent).map_or(ITEM, |agent| AGENT + agent.groups.len() * MEMBERSHIP)
+    }
+
+    /// Returns the work to give an agent its previous groups.
+    pub(crate) fn undo_cost(&self, agent: AgentId) -> usize {
+        let previous = self.agents.get(agent).and_then(|agent| agent.previous_groups.as_ref());
+        self.update_cost(agent).max(AGENT + previous.map_or(0, |previous| previous.groups.len()) * 2 * MEMBERSHIP)
+    }
+
+    /// Returns the work to remove an agent, which ends its deliveries.
+    pub(crate) fn removal_cost(&self, agent: AgentId) -> usize {
+        let queued = self.commands.queue(agent).map_or(0, |queue| queue.commands().count());
+        self.update_cost(agent) + (queued + self.commands.open_responses(agent).count()) * DELIVERY
+    }
+
+    /// Returns the work for one step of a delivery. A staged version also needs the bundle of the agent.
+    pub(crate) fn delivery_cost(&self, agent: AgentId, is_configuration: bool) -> usize {
+        DELIVERY + if is_configuration { 4 * self.record_cost(agent) } else { 0 }
+    }
+
+    /// Returns the work to remove groups. Their members are updated together, except before a group with a retention
+    /// policy.
+    pub(crate) fn group_removal_cost(&self, groups: &[GroupName]) -> usize {
+        let mut counted = BTreeSet::new();
+        self.total_cost(groups.iter().filter(|group| !group.is_default()).map(|group| {
+            if self.retention.get(Some(group)).is_some() {
+                counted.clear();
+            }
+            let rollout = self.versions.staged(group).and_then(|staged| self.command(staged.version.command()?));
+            let members = self.agents.in_group(group);
+            let updates = members.map(|agent| if counted.insert(agent) { self.update_cost(agent) } else { 10 * ITEM });
+            updates.sum::<usize>() + rollout.map_or(0, |command| command.deliveries.len() * DELIVERY)
+        }))
+    }
+
+    /// Returns the work to find the times at which a rollout may reach these agents. Each combination of groups with
+    /// maintenance windows has its own.
+    pub(crate) fn calendar_cost(&self, agents: &[AgentId]) -> usize {
+        if self.windows.is_empty() {
+            return 0;
+        }
+        let mut counted = BTreeSet::new();
+        self.total_cost(agents.iter().filter_map(|agent| self.agents.get(*agent)).map(|agent| {
+            let counts = agent.groups.iter().filter_map(|group| Some((group, self.windows.get(group)?.windows.len())));
+            let (groups, counts): (Vec<_>, Vec<_>) = counts.unzip();
+            // A window opens at most 30 times in the days that are searched.
+            let spans = 30 * groups.len() * counts.into_iter().max().unwrap_or(0);
+            agent.groups.len() * MEMBERSHIP + if counted.insert(groups) { AGENT + spans * ITEM } else { 0 }
+        }))
+    }
+
+    /// Returns the work to check the members of a group after a change of its windows.
+    pub(crate) fn review_cost(&self, group: &GroupName) -> usize {
+        if self.commands.may_have_rollout_above(0) { self.agents.group_len(group) * 4 * MEMBERSHIP } else { 0 }
+    }
+
+    /// Returns the work to set a retention policy, which scans all others.
+    pub(crate) fn retention_cost(&self) -> usize {
+        self.retention.group_count() * 2 * ITEM
+    }
+
+    /// Returns the work to store the rule of a group, which copies all others.
+    pub(crate) fn rule_storage_cost(&self) -> usize {
+        self.group_rules.conditions() * 15 * ITEM
+    }
+
+    /// Returns the work of a change of users, roles, policies or rules. Most changes scan these a few times, and some
+    /// do it for each object that they name.
+    pub(crate) fn security_cost(&self, change: &SecurityChange) -> usize {
+        let security = &self.security;
+        // These alone never cause a refusal: a revocation must work in any state.
+        let scans = || (4 * self.security_size() * ITEM).min(CHANGE_LIMIT);
+        match change {
+            SecurityChange::Import(import) => {
+                let (objects, size) = import_size(import);
+                objects * (2 * self.security_size() + size) * ITEM
+            }
+            SecurityChange::RemovePolicies(ids) => {
+                ids.as_ref().map_or(security.policies.len(), Vec::len) * self.security_size() * ITEM
+            }
+            SecurityChange::RemoveRules(ids) => {
+                ids.as_ref().map_or(security.rules.len(), Vec::len) * self.security_size() * 3 * ITEM
+            }
+            SecurityChange::RemoveUsers(ids) => {
+                scans().max(ids.as_ref().map_or(security.users.len(), Vec::len) * ACCOUNT)
+            }
+            SecurityChange::RemoveRoles(ids) => {
+                scans().max(ids.as_ref().map_or(security.roles.len(), Vec::len) * ACCOUNT)
+            }
+            _ => scans(),
+        }
+    }
+
+    /// Returns the number of users, roles, policies and rules, and of the links between them.
+    fn security_size(&self) -> usize {
+        let users: usize = self.security.users().map(|user| 1 + user.access.roles.len()).sum();
+        let roles: usize = self.security.roles().map(|role| 1 + role.policies.len() + role.rules.len()).sum();
+        users + roles + self.security.policies.len() + self.security.rules.len()
+    }
+
+    /// Returns the work to commit the parts of an import. The agents of a draft have their records already.
+    pub(crate) fn import_cost<'a>(&self, parts: impl Iterator<Item = &'a ImportPart>) -> usize {
+        let (mut files, mut security) = (self.files.len().saturating_sub(self.groups.len()), self.security_size());
+        self.total_cost(parts.map(|part| match part {
+            ImportPart::Agents(import) => {
+                let agents = import.agents.iter().map(|agent| 3 * (AGENT + agent.groups.len() * MEMBERSHIP));
+                agents.sum::<usize>() + (import.groups.len() + import.removed.len()) * MEMBERSHIP
+            }
+            ImportPart::File(put) => {
+                files += 1;
+                files * ITEM + put.content.len()
+            }
+            ImportPart::Security(import) => {
+                let (objects, size) = import_size(import);
+                security += size;
+                objects * security * 4 * ITEM
+            }
+            ImportPart::Ruleset(_) | ImportPart::NewAgents(_) => 0,
+        }))
+    }
+}
+
+/// Returns the number of objects in an import, without and with their links.
+fn import_size(import: &ImportSecurity) -> (usize, usize) {
+    let objects = import.users.len() + import.roles.len() + import.policies.len() + import.rules.len();
+    let of_users = import.users.iter().map(|user| user.access.roles.len());
+    let of_roles = import.roles.iter().map(|role| role.policies.len() + role.rules.len());
+    (objects, objects + of_users.chain(of_roles).sum::<usize>())
+}
