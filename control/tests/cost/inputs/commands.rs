@@ -1,0 +1,111 @@
+//! Inputs for commands and rollouts.
+
+use muster_control::{
+    ActiveResponse, Change, CommandId, CommandKind, ControlRollout, Evidence, FailureThreshold, IssueCommand, MarkSent,
+    Millis, Offline, PackageFile, Receipt, Receipts, RollOut, RolloutAction, RolloutPlan, Selector, Send, Shared,
+    Timestamp, TriggeredMessage, TriggeredResponse, Upgrade,
+};
+
+use super::agents::EPOCH;
+use super::fleet::{AGENTS, BATCH, DAY, Fleet, GROUPS, group, ids, parse, text};
+
+fn command(kind: CommandKind, selector: Selector) -> IssueCommand {
+    let response = ActiveResponse { command: parse("!block"), arguments: (0..8).map(text).collect(), alert: None };
+    let upgrade = Upgrade::File(PackageFile { name: text(0), installer: None });
+    IssueCommand {
+        active_response: (kind == CommandKind::ActiveResponse).then(|| Shared::new(response)),
+        upgrade: (kind == CommandKind::Upgrade).then(|| Shared::new(upgrade)),
+        ..IssueCommand::new(kind, selector, None, DAY)
+    }
+}
+
+/// Returns a command that names each agent once for each of its groups.
+pub(super) fn issue(kind: CommandKind) -> Change {
+    Change::IssueCommand(command(kind, Selector::Groups((0..GROUPS).map(group).collect())))
+}
+
+pub(super) fn trigger() -> Change {
+    let messages = vec![TriggeredMessage { agent: None, payload: vec![b'a'; 8_192] }; 1_024];
+    let triggered = Some(Shared::new(TriggeredResponse { format: None, messages }));
+    Change::IssueCommand(IssueCommand { triggered, ..command(CommandKind::ActiveResponse, Selector::All) })
+}
+
+/// Returns a rollout that releases all its deliveries at once.
+pub(super) fn rollout(fleet: &Fleet, agents: usize, not_before: Option<Timestamp>) -> Change {
+    let plan = RolloutPlan {
+        max_in_flight: None,
+        stop_after: Some(FailureThreshold::Count(1)),
+        canaries: 0,
+        not_before,
+        deadline: fleet.now.plus(DAY),
+        offline: Offline::Wait,
+        windows: None,
+    };
+    let issue = command(CommandKind::Restart, Selector::Agents(ids(agents).collect()));
+    Change::RollOut(RollOut { issue, plan })
+}
+
+pub(super) fn roll_out(fleet: &Fleet) -> Change {
+    rollout(fleet, fleet.part(AGENTS), None)
+}
+
+fn first_command(fleet: &Fleet) -> CommandId {
+    fleet.control.commands().next().expect("a command").head.id
+}
+
+pub(super) fn control(fleet: &Fleet, action: RolloutAction) -> Change {
+    Change::ControlRollout(ControlRollout { command: first_command(fleet), action })
+}
+
+pub(super) fn mark_sent(fleet: &Fleet, count: usize) -> Change {
+    let command = first_command(fleet);
+    let send = |agent| Send { agent, epoch: EPOCH, command, attempt: Some(1), heard: None };
+    Change::MarkSent(MarkSent { sends: ids(count).map(send).collect() })
+}
+
+pub(super) fn receipts(fleet: &mut Fleet) -> Change {
+    let command = Some(first_command(fleet.with_sent_deliveries(BATCH)));
+    let receipt =
+        |agent| Receipt { agent, epoch: EPOCH, command, evidence: Evidence::Refused(text(0)), attempt: Some(1) };
+    Change::Receipts(Receipts { receipts: ids(BATCH).map(receipt).collect() })
+}
+
+impl Fleet {
+    /// Puts the deliveries of rollouts into the queues of all agents.
+    pub(super) fn with_queues(&mut self) -> &mut Self {
+        self.prepare("queues", |fleet| {
+            (0..fleet.shape.commands).for_each(|_| _ = fleet.apply(rollout(fleet, fleet.shape.connected, None)));
+            fleet.finish_backlog();
+        })
+    }
+
+    pub(super) fn with_sent_deliveries(&mut self, agents: usize) -> &mut Self {
+        self.with_queues();
+        self.apply(mark_sent(self, agents.min(self.shape.connected)));
+        self
+    }
+
+    /// Adds rollouts that begin at the same time.
+    pub(super) fn with_planned_rollouts(&mut self, count: usize) -> &mut Self {
+        let begin = self.now.plus(Millis::from_secs(60));
+        (0..count).for_each(|_| _ = self.apply(rollout(self, self.shape.connected, Some(begin))));
+        self
+    }
+
+    pub(super) fn with_paused_rollout(&mut self) -> &mut Self {
+        self.with_planned_rollouts(1);
+        self.apply(control(self, RolloutAction::Pause));
+        self.wait();
+        self
+    }
+
+    /// Adds rollouts that wait for the windows of group 0.
+    pub(super) fn with_waiting_rollouts(&mut self) -> &mut Self {
+        self.prepare("waiting rollouts", |fleet| {
+            fleet.with_planned_rollouts(fleet.shape.commands).apply(super::groups::set_windows(0));
+            fleet.now = fleet.control.next_due().expect("the start of the rollouts");
+            fleet.apply(Change::Tick);
+            fleet.finish_backlog();
+        })
+    }
+}

@@ -1,0 +1,197 @@
+//! Inputs for groups with their files, rules and windows, and for plans of the configuration.
+
+use muster_control::comparison::{Operator, Tree};
+use muster_control::{
+    AgentFact, AgentSet, ApplyConfig, AssignGroup, Change, ChangeGroupFiles, ConfigPart, ConfigStep, ConfigSteps,
+    FactComparison, FailureThreshold, FileContent, FileEdit, FilePath, GroupFiles, GroupName, GroupRule, GroupSchedule,
+    Millis, NewFiles, PutGroupFile, RemoveGroups, RequireStaging, RuleCondition, Schedule, SetGroupRule, Shared,
+    StagingPlan, UnassignGroup, WindowChange, ZoneOffsets,
+};
+
+use super::fleet::{AGENTS, EMPTY_GROUP, Fleet, GROUPS, group, ids, parse, text};
+use super::{agents, security};
+
+/// Number of small files in group 0. With six large ones, they nearly reach the limits of the cluster.
+const SMALL_FILES: usize = 9_990;
+
+pub(super) const PLAN: StagingPlan = StagingPlan {
+    canaries: 0,
+    max_in_flight: u32::MAX,
+    stop_after: FailureThreshold::Percent(100),
+    report_within: Millis::from_secs(3_600),
+    ..StagingPlan::DEFAULT
+};
+
+pub(super) fn remove(fleet: &Fleet) -> Change {
+    // The last groups have the fewest members.
+    Change::RemoveGroups(RemoveGroups { groups: Some((0..340).rev().take(fleet.part(340)).map(group).collect()) })
+}
+
+pub(super) fn assign(fleet: &Fleet) -> Change {
+    Change::AssignGroup(AssignGroup { agents: agents::selection(fleet), group: group(EMPTY_GROUP), replace: false })
+}
+
+pub(super) fn unassign(fleet: &Fleet) -> Change {
+    Change::UnassignGroup(UnassignGroup { agents: agents::selection(fleet), group: group(0) })
+}
+
+pub(super) fn undo(fleet: &mut Fleet) -> Change {
+    let index = fleet.apply_largest(fleet.part(AGENTS), |_, count| {
+        let agents = AgentSet::Only(ids(count).collect());
+        Change::AssignGroup(AssignGroup { agents, group: group(EMPTY_GROUP), replace: true })
+    });
+    fleet.with_rules().then(Change::UndoGroupChange(index))
+}
+
+/// Returns a path with the largest number of directories.
+pub(super) fn path(number: usize) -> FilePath {
+    parse(format!("{}{number:07}", "a/".repeat(124)))
+}
+
+pub(super) fn put(number: usize, byte: u8, bytes: usize) -> PutGroupFile {
+    PutGroupFile { group: group(0), path: path(number), content: FileContent::new(vec![byte; bytes]), keep: false }
+}
+
+pub(super) fn put_large(number: usize, byte: u8) -> PutGroupFile {
+    put(number, byte, GroupFiles::FILE_BYTES_LIMIT)
+}
+
+fn change(group: GroupName, files: NewFiles, plan: Option<StagingPlan>) -> ChangeGroupFiles {
+    ChangeGroupFiles { group, files, message: None, staging: plan.map(Into::into), based_on: None }
+}
+
+fn edits(numbers: std::ops::Range<usize>, byte: u8) -> NewFiles {
+    let edit = |number| FileEdit { path: path(number), content: Some(FileContent::new([byte])) };
+    NewFiles::Edits(numbers.map(edit).collect())
+}
+
+/// Returns a change of as many files as one request may have.
+pub(super) fn edit(plan: Option<StagingPlan>) -> Change {
+    Change::ChangeGroupFiles(change(group(0), edits(0..1_000, b'b'), plan))
+}
+
+/// Returns the change that brings back as many files as the history can store.
+pub(super) fn restore(fleet: &mut Fleet) -> Change {
+    let full = fleet.with_files().control.current_version(&group(0));
+    let removals = (0..SMALL_FILES).chain(10_000..10_005).map(|number| FileEdit { path: path(number), content: None });
+    fleet.apply(Change::ChangeGroupFiles(change(group(0), NewFiles::Edits(removals.collect()), None)));
+    Change::ChangeGroupFiles(change(group(0), NewFiles::Version(full), None))
+}
+
+/// Returns a rule whose pattern matches up to its last byte, at each position of the agents' texts.
+pub(super) fn rule(number: usize) -> SetGroupRule {
+    let comparison = FactComparison { operator: Operator::Like, value: parse("_".repeat(63) + "b"), is_quoted: false };
+    let condition = RuleCondition::new(AgentFact::OsUname, Some(comparison));
+    SetGroupRule { group: group(number), rule: Some(GroupRule::new(text(0), Some(Tree::One(condition)))) }
+}
+
+pub(super) fn zone() -> ZoneOffsets {
+    ZoneOffsets { name: parse("UTC"), initial: 0, transitions: Vec::new() }
+}
+
+/// Returns the largest number of windows. They are closed at the time of the fleet.
+fn windows(number: usize) -> GroupSchedule {
+    let window = |at: usize| parse(format!("daily {0:02}:{1}0-{0:02}:{1}5", at / 4, at % 4));
+    let schedule = Schedule::new(zone(), (0..Schedule::WINDOWS_LIMIT).map(window).collect());
+    GroupSchedule { group: group(number), schedule: Shared::new(schedule) }
+}
+
+pub(super) fn set_windows(number: usize) -> Change {
+    Change::MaintenanceWindows(WindowChange::Set(windows(number)))
+}
+
+pub(super) fn config(fleet: &Fleet, list: Vec<ConfigStep>) -> ApplyConfig {
+    let parts = ConfigPart::ALL.to_vec();
+    let steps = ConfigSteps { fingerprint: fleet.control.config_fingerprint(&parts), parts, list };
+    ApplyConfig { steps: Shared::new(steps), ruleset: Vec::new() }
+}
+
+pub(super) fn steps(fleet: &Fleet, count: usize, step: impl Fn(usize) -> ConfigStep) -> Vec<ConfigStep> {
+    (0..fleet.part(count)).map(step).collect()
+}
+
+pub(super) fn create_step(number: usize) -> ConfigStep {
+    ConfigStep::CreateGroup(group(GROUPS + number))
+}
+
+pub(super) fn files_step(number: usize) -> ConfigStep {
+    ConfigStep::ChangeFiles(change(group(number), edits(0..1, b'a'), None))
+}
+
+pub(super) fn staged_step(number: usize) -> ConfigStep {
+    ConfigStep::ChangeFiles(change(group(200 + number), edits(0..50, b'a'), Some(PLAN)))
+}
+
+pub(super) fn require_staging(number: usize) -> RequireStaging {
+    RequireStaging { group: group(number), plan: Some(PLAN) }
+}
+
+pub(super) fn windows_step(number: usize) -> ConfigStep {
+    ConfigStep::SetWindows(windows(number))
+}
+
+pub(super) fn role_step(number: usize) -> ConfigStep {
+    ConfigStep::SetRole(security::name(number), (number + 1..number + 9).map(security::name).collect())
+}
+
+impl Fleet {
+    fn apply_steps(&mut self, steps: impl Iterator<Item = ConfigStep>) -> &mut Self {
+        self.apply(Change::ApplyConfig(config(self, steps.collect())));
+        self
+    }
+
+    /// Gives all groups but group 0 a rule.
+    pub(super) fn with_rules(&mut self) -> &mut Self {
+        let user = self.user.take();
+        self.apply_steps((1..GROUPS).map(rule).map(ConfigStep::SetRule)).user = user;
+        self
+    }
+
+    pub(super) fn with_windows(&mut self) -> &mut Self {
+        self.prepare("windows", |fleet| _ = fleet.apply_steps((0..GROUPS).map(windows_step)))
+    }
+
+    /// Adds groups up to nearly the limit for users.
+    pub(super) fn with_many_groups(&mut self) -> &mut Self {
+        let groups = || super::imports::batch(0..0, (0..19_998).map(group).collect(), |_| Vec::new());
+        self.prepare("groups", |fleet| _ = fleet.apply(Change::ImportAgents(groups())))
+    }
+
+    /// Fills the bundles of all agents.
+    pub(super) fn with_files(&mut self) -> &mut Self {
+        self.prepare("files", |fleet| {
+            (0..6).for_each(|number| _ = fleet.apply(Change::PutGroupFile(put_large(number + 10_000, b'a'))));
+            fleet.apply(Change::ChangeGroupFiles(change(group(0), edits(0..SMALL_FILES, b'a'), None)));
+        })
+    }
+
+    /// Releases a staged version to the agents that some steps of the backlog reach.
+    pub(super) fn with_released_version(&mut self) -> &mut Self {
+        self.prepare("released version", |fleet| {
+            let file = FileEdit { path: parse("a"), content: Some(FileContent::new(*b"a")) };
+            fleet.apply(Change::ChangeGroupFiles(change(group(0), NewFiles::Edits(vec![file]), Some(PLAN))));
+            for _ in 0..fleet.shape.commands * 3 {
+                fleet.now = fleet.now.plus(Millis::from_secs(1));
+                fleet.apply(Change::Tick);
+            }
+        })
+    }
+
+    /// Works like [`Fleet::with_released_version`], and then makes all bundles large. No checksum is cached.
+    pub(super) fn with_unknown_checksums(&mut self) -> &mut Self {
+        self.with_released_version();
+        for number in 0..6 {
+            self.apply(Change::PutGroupFile(PutGroupFile { group: group(300), ..put_large(number, b'a') }));
+        }
+        self
+    }
+
+    /// Fills each part of the backlog, and waits until its next step is due.
+    pub(super) fn with_backlog(&mut self) -> &mut Self {
+        self.with_unknown_checksums().with_rules();
+        self.apply(agents::keepalives(self));
+        self.now = self.now.plus(Millis::from_secs(2));
+        assert!(self.control.has_backlog());
+        self
+    }
+}

@@ -1,0 +1,17 @@
+//! Checks that the state machine accepts the inputs that the benchmark `entries` measures.
+
+mod inputs;
+
+mod slow {
+    use crate::inputs::{self, Fleet, Shape};
+
+    #[test]
+    fn most_expensive_input_of_each_kind_is_accepted() {
+        let fleet = Fleet::new(Shape { connected: 5_000, groups: 4, commands: 1, objects: 500 });
+        for input in inputs::all() {
+            println!("{}", input.name);
+            // Without optimization, the full sizes take too long. The benchmark checks them in the same way.
+            input.run(&fleet, 0.1, |control, entry| control.apply(entry).outcome);
+        }
+    }
+}
