@@ -5,5 +5,6 @@ pub(crate) mod audit;
 pub(crate) mod body;
 pub(crate) mod propose;
 pub(crate) mod read_context;
+pub(crate) mod submission;
 pub(crate) mod upload;
 pub(crate) mod write_context;

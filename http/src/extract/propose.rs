@@ -1,11 +1,8 @@
-//! Proposals of changes on behalf of a caller.
+//! Proposals of changes on behalf of a caller. Each consumes the write context: see [`submission`](super::submission).
 
-use muster_control::{
-    Change, ChangeId, FeatureLevel, LogIndex, Outcome, PerAgent, PerGroup, PerObject, Refusal, SecurityChange,
-};
+use muster_control::{Change, FeatureLevel, LogIndex, Outcome, PerAgent, PerGroup, PerObject, Refusal, SecurityChange};
 use muster_raft::{NotApplied, Proposed, View};
 use sha2::{Digest as _, Sha256};
-use tokio::time::Instant;
 
 use crate::app::App;
 use crate::extract::write_context::{WriteContext, newest_view};
@@ -20,9 +17,22 @@ impl App {
     ///
     /// # Errors
     /// If the change was not applied, or if it is unknown whether it was. These are two different problems.
-    pub(crate) async fn propose(&self, writer: &WriteContext, change: Change) -> Result<Proposed, Problem> {
-        let request = writer.key().map(|_| writer.identity(&change)).unwrap_or_default();
-        self.propose_for(writer, &request, change).await
+    pub(crate) async fn propose(&self, writer: WriteContext, change: Change) -> Result<Proposed, Problem> {
+        self.attempt(&writer, &writer.identity(&change), change).await
+    }
+
+    /// Like [`App::propose`], but returns the context if the change was refused, so that the handler can try again.
+    ///
+    /// # Errors
+    /// Those of [`App::propose`].
+    pub(crate) async fn try_propose(
+        &self,
+        writer: WriteContext,
+        change: Change,
+    ) -> Result<(Proposed, Option<WriteContext>), Problem> {
+        let proposed = self.attempt(&writer, &writer.identity(&change), change).await?;
+        let unused = matches!(proposed.outcome, Outcome::Refused(_)).then_some(writer);
+        Ok((proposed, unused))
     }
 
     /// Like [`App::propose`], for a change that depends on the time of the request. `request` identifies the request
@@ -32,10 +42,14 @@ impl App {
     /// Those of [`App::propose`].
     pub(crate) async fn propose_for(
         &self,
-        writer: &WriteContext,
+        writer: WriteContext,
         request: &[u8],
         change: Change,
     ) -> Result<Proposed, Problem> {
+        self.attempt(&writer, request, change).await
+    }
+
+    async fn attempt(&self, writer: &WriteContext, request: &[u8], change: Change) -> Result<Proposed, Problem> {
         check_extended_name(change.extended_name(), self.replica().view().control.feature_level())?;
         let change = match writer.key() {
             Some(key) => change.with_idempotency_key(key, fingerprint(request)),
@@ -54,8 +68,7 @@ impl App {
         {
             return Ok(denied);
         }
-        let deadline = Instant::now() + self.config().request_timeout;
-        Ok(self.replica().propose_as(ChangeId::new(rand::random()), change, deadline).await?)
+        writer.submission.propose(self, change).await
     }
 
     /// Returns the outcome of a change that has no effect, and records the attempt. A user without permissions must not
@@ -115,7 +128,7 @@ impl App {
     /// Those of [`App::propose`], and a refusal of the whole change.
     pub(crate) async fn propose_for_agents(
         &self,
-        writer: &WriteContext,
+        writer: WriteContext,
         change: Change,
     ) -> Result<(LogIndex, PerAgent), Problem> {
         let Proposed { index, outcome } = self.propose(writer, change).await?;
@@ -131,7 +144,7 @@ impl App {
     /// Those of [`App::propose`], and a refusal of the whole change.
     pub(crate) async fn propose_for_groups(
         &self,
-        writer: &WriteContext,
+        writer: WriteContext,
         change: Change,
     ) -> Result<(LogIndex, PerGroup), Problem> {
         let Proposed { index, outcome } = self.propose(writer, change).await?;
@@ -145,7 +158,7 @@ impl App {
     ///
     /// # Errors
     /// Those of [`App::propose`], and the refusal.
-    pub(crate) async fn propose_whole(&self, writer: &WriteContext, change: Change) -> Result<LogIndex, Problem> {
+    pub(crate) async fn propose_whole(&self, writer: WriteContext, change: Change) -> Result<LogIndex, Problem> {
         let Proposed { index, outcome } = self.propose(writer, change).await?;
         match outcome {
             Outcome::Done => Ok(index),
@@ -159,7 +172,7 @@ impl App {
     /// Those of [`App::propose`].
     pub(crate) async fn propose_for_objects(
         &self,
-        writer: &WriteContext,
+        writer: WriteContext,
         change: SecurityChange,
     ) -> Result<(LogIndex, Result<PerObject, Refusal>), Problem> {
         let Proposed { index, outcome } = self.propose(writer, Change::Security(change)).await?;

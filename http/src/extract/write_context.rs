@@ -16,6 +16,7 @@ use crate::auth::header::bearer;
 use crate::auth::token::{Claims, may_have_later_key};
 use crate::extract::audit;
 use crate::extract::read_context::ReadContext;
+use crate::extract::submission::Submission;
 use crate::openapi::{AuthRequirement, DescribeOperation, Operation, schema};
 use crate::request::consistency::{Consistency, consistency};
 use crate::response::problem::{Problem, ProblemKind};
@@ -32,6 +33,8 @@ const MAX_KEY: usize = 255;
 /// It has no state view. The local state may be old, and a linearizable read costs as much as the change. Therefore the
 /// state machine checks the token and all other conditions when it applies the change. Conditions that it cannot check
 /// need a read: see [`WriteContext::read`].
+///
+/// A proposal consumes the context, because its errors say that nothing was changed. So it must not implement `Clone`.
 pub(crate) struct WriteContext {
     author: Author,
     claims: Arc<Claims>,
@@ -42,6 +45,7 @@ pub(crate) struct WriteContext {
     /// See [`WriteContext::identified_by`].
     identity: Option<Vec<u8>>,
     origin: RequestOrigin,
+    pub(super) submission: Submission,
 }
 
 impl WriteContext {
@@ -81,7 +85,11 @@ impl WriteContext {
     }
 
     /// Returns the bytes that identify the request. Another request with the same idempotency key has other bytes.
+    /// Without a key, there are none.
     pub(crate) fn identity(&self, change: &Change) -> Vec<u8> {
+        if self.key.is_none() {
+            return Vec::new();
+        }
         let content = self.identity.clone().unwrap_or_else(|| change.to_bytes());
         if self.line.is_empty() { content } else { [self.line.as_bytes(), b"\n", &content].concat() }
     }
@@ -109,6 +117,11 @@ impl WriteContext {
     /// Returns the audit report of a change of this caller that the state machine does not apply.
     pub(crate) fn report(&self, action: &str, target: &str) -> AuditReport {
         audit::report((&self.author, self.origin.address.as_ref()), AuditKind::Change, action, target)
+    }
+
+    /// Ends the checks of an operation that makes several changes, or one that is not a change of the state.
+    pub(crate) fn submit(self) -> Submission {
+        self.submission
     }
 
     /// Reads the current state, with the permissions of the caller. Operations need it for checks that the state
@@ -160,7 +173,9 @@ impl WriteContext {
             query => format!("{} {path}?{}", parts.method, query.unwrap_or_default()),
         };
         let origin = audit::origin(parts);
-        let writer = Self { author: claims.author()?, claims, key: request_key, line, identity: None, origin };
+        let submission = Submission(parts.extensions.get().cloned());
+        let writer =
+            Self { author: claims.author()?, claims, key: request_key, line, identity: None, origin, submission };
         if writer.author.api_key.is_some() {
             OpenRequest::admit(&parts.extensions, &writer.author, app.tokens.admit(&writer.claims, &view.control)?)?;
             return Ok(writer);

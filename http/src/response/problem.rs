@@ -30,6 +30,8 @@ pub(crate) struct Problem {
     allow: Option<&'static str>,
     /// Credentials that the path requires (RFC 9110, section 11.6.1).
     challenge: Option<&'static str>,
+    /// See [`Problem::withdrawn`].
+    is_withdrawn: bool,
 }
 
 /// Details of the request that an error response depends on.
@@ -44,7 +46,16 @@ pub(crate) struct RequestInfo<'a> {
 
 impl Problem {
     fn new(kind: ProblemKind, code: Option<ErrorCode>, detail: impl Into<String>) -> Self {
-        Self { kind, code, detail: detail.into(), retry_after: None, index: None, allow: None, challenge: None }
+        Self {
+            kind,
+            code,
+            detail: detail.into(),
+            retry_after: None,
+            index: None,
+            allow: None,
+            challenge: None,
+            is_withdrawn: false,
+        }
     }
 
     /// The request does not match the schema of the operation.
@@ -260,7 +271,28 @@ impl Problem {
     pub(crate) fn outcome_unknown() -> Self {
         let detail =
             "no response within the request timeout: the change may have been applied, or may still be applied";
+        Self::incomplete(detail)
+    }
+
+    /// The request has no result, but a repetition without an idempotency key may apply it twice. `detail` says what is
+    /// known.
+    pub(crate) fn incomplete(detail: &'static str) -> Self {
         Self::new(ProblemKind::OutcomeUnknown, Some(ErrorCode::TimedOut), detail)
+    }
+
+    /// The log has accepted the change for a trial, and has then ended the trial without any effect.
+    pub(crate) fn withdrawn(detail: String) -> Self {
+        Self { is_withdrawn: true, ..Self::not_applied(detail) }
+    }
+
+    /// Converts the error of a request that may have had an effect, so that the client does not send it again.
+    pub(crate) fn after_effect(self) -> Self {
+        if self.is_withdrawn || !self.kind.invites_repetition() {
+            return self;
+        }
+        tracing::debug!(cause = self.detail, "request failed after its change");
+        let detail = "the request failed after it had begun: the change may have been applied, or a part of it";
+        Self { index: self.index, ..Self::incomplete(detail) }
     }
 
     /// Adds the log index of the state that was read.
@@ -357,6 +389,18 @@ mod tests {
     fn a_schema_problem_has_title_and_detail_only() {
         let expected = serde_json::json!({"title": "Bad Request", "detail": "x"});
         assert_eq!(json(&Problem::schema("x"), false), expected);
+    }
+
+    #[test]
+    fn no_error_after_an_effect_invites_a_repetition() {
+        let read = Problem::from(muster_raft::ReadError::NoQuorum);
+        for problem in [read.clone(), read.before_change(), Problem::invalid_token(), Problem::share_used("memory")] {
+            let problem = problem.after_effect();
+            assert_eq!(json(&problem, false)["retry"], "unknown");
+            assert_eq!((problem.status().as_u16(), problem.retry_after, problem.challenge), (504, None, None));
+        }
+        assert_eq!(Problem::refused(ErrorCode::NotMember).after_effect().status(), 400);
+        assert_eq!(Problem::withdrawn("no host".to_owned()).after_effect().status(), 503);
     }
 
     #[test]

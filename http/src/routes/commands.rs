@@ -80,7 +80,7 @@ pub(super) async fn restart(
     Params(Targets(list)): Params<Targets>,
     _: NoBody,
 ) -> Result<ApiResponse<Items<String>>, Problem> {
-    to_agents(&app, &writer, (CommandKind::Restart.into(), RESTART), list).await
+    to_agents(&app, writer, (CommandKind::Restart.into(), RESTART), list).await
 }
 
 /// Restarts one agent.
@@ -91,7 +91,7 @@ pub(super) async fn restart_one(
     _: Params<NoParams>,
     _: NoBody,
 ) -> Result<ApiResponse<Items<String>>, Problem> {
-    to_agents(&app, &writer, (CommandKind::Restart.into(), RESTART), Some(AgentList::new([agent]))).await
+    to_agents(&app, writer, (CommandKind::Restart.into(), RESTART), Some(AgentList::new([agent]))).await
 }
 
 /// Restarts the active members of a group.
@@ -102,8 +102,8 @@ pub(super) async fn restart_group(
     _: Params<NoParams>,
     _: NoBody,
 ) -> Result<ApiResponse<Items<String>>, Problem> {
-    let Proposed { index, outcome } = issue(&app, &writer, CommandKind::Restart.into(), Selector::Group(group)).await?;
-    match with_targets(&app, &writer, outcome).await? {
+    let Proposed { index, outcome } = issue(&app, writer, CommandKind::Restart.into(), Selector::Group(group)).await?;
+    match with_targets(&app, index, outcome).await? {
         Outcome::Issued(issued) => respond(index, &issued, FailedItems::default(), RESTART),
         other => Err(unexpected(other, index)),
     }
@@ -129,8 +129,8 @@ pub(super) async fn restart_node(
         }
         return unknown(caller.view.index);
     };
-    let Proposed { index, outcome } = issue(&app, &writer, CommandKind::Restart.into(), Selector::Node(node)).await?;
-    match with_targets(&app, &writer, outcome).await? {
+    let Proposed { index, outcome } = issue(&app, writer, CommandKind::Restart.into(), Selector::Node(node)).await?;
+    match with_targets(&app, index, outcome).await? {
         Outcome::Issued(issued) => respond(index, &issued, FailedItems::default(), RESTART),
         Outcome::Refused(Refusal::UnknownNode) => unknown(index),
         other => Err(unexpected(other, index)),
@@ -144,13 +144,13 @@ pub(super) async fn reconnect(
     Params(Targets(list)): Params<Targets>,
     _: NoBody,
 ) -> Result<ApiResponse<Items<String>>, Problem> {
-    to_agents(&app, &writer, (CommandKind::Reconnect.into(), RECONNECT), list).await
+    to_agents(&app, writer, (CommandKind::Reconnect.into(), RECONNECT), list).await
 }
 
 /// Issues a command for the listed agents, or for all active ones, and returns the result for each agent.
 pub(super) async fn to_agents(
     app: &App,
-    writer: &WriteContext,
+    writer: WriteContext,
     (spec, messages): (CommandSpec, ResultMessages),
     list: Option<AgentList>,
 ) -> Result<ApiResponse<Items<String>>, Problem> {
@@ -164,11 +164,11 @@ pub(super) async fn to_agents(
             listed.beyond.iter().for_each(|id| failures.add(ErrorCode::UnknownAgent, id));
             return ApiResponse::items(caller.view.index, Vec::new(), &failures, messages);
         }
-        Some(list) => Selector::Agents(possible(app, writer, list, action, &mut failures).await?),
+        Some(list) => Selector::Agents(possible(app, &writer, list, action, &mut failures).await?),
     };
     let is_implicit = selector == Selector::All;
     let Proposed { index, outcome } = issue(app, writer, spec, selector).await?;
-    match with_targets(app, writer, outcome).await? {
+    match with_targets(app, index, outcome).await? {
         Outcome::Issued(issued) => respond(index, &issued, failures, messages),
         // The caller may command no agent, so "all" is an empty set.
         Outcome::Refused(Refusal::Denied(_)) if is_implicit => {
@@ -178,7 +178,7 @@ pub(super) async fn to_agents(
     }
 }
 
-async fn issue(app: &App, writer: &WriteContext, spec: CommandSpec, selector: Selector) -> Result<Proposed, Problem> {
+async fn issue(app: &App, writer: WriteContext, spec: CommandSpec, selector: Selector) -> Result<Proposed, Problem> {
     let CommandSpec { kind, active_response } = spec;
     let send_within = app.config().send_within.into();
     let issue = IssueCommand::new(kind, selector, Some(writer.user().clone()), send_within);
@@ -188,10 +188,10 @@ async fn issue(app: &App, writer: &WriteContext, spec: CommandSpec, selector: Se
 /// Adds the targets of a command with an idempotency key. Its outcome does not list them, because it is stored for a day.
 ///
 /// # Errors
-/// If the state cannot be read, or if it no longer contains the command.
-pub(super) async fn with_targets(app: &App, writer: &WriteContext, outcome: Outcome) -> Result<Outcome, Problem> {
+/// Those of [`App::view_after`], or if the state no longer contains the command.
+pub(super) async fn with_targets(app: &App, index: LogIndex, outcome: Outcome) -> Result<Outcome, Problem> {
     let Outcome::IssuedUnderKey(IssuedUnderKey { command, refused, .. }) = outcome else { return Ok(outcome) };
-    let view = writer.read(app).await?.view;
+    let view = app.view_after(index).await?;
     let forgotten = || Problem::from_refusal(Refusal::OutcomeEvicted, view.index);
     let known = view.control.command(command).ok_or_else(forgotten)?;
     let targets = known.deliveries.keys().copied().collect();

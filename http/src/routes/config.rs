@@ -24,7 +24,6 @@ use muster_control::{
     Action, AuditResult, Change, ConfigPart, ConfigRefusal, Control, FileKind, Outcome, Refusal, Resource, ShortText,
 };
 use muster_raft::Proposed;
-use tokio::time::Instant;
 
 use crate::app::App;
 use crate::extract::body::Json;
@@ -116,13 +115,11 @@ pub(super) async fn apply(
     let Some(change) = plan.change.filter(|_| !plan.changes.is_empty()) else {
         return ApiResponse::new(read_at, &ConfigApplied::default());
     };
-    let Proposed { index, outcome } =
-        app.propose_for(&writer, reviewed.as_bytes(), Change::ApplyConfig(change)).await?;
+    let Proposed { index, outcome } = app.propose_for(writer, reviewed.as_bytes(), Change::ApplyConfig(change)).await?;
     if outcome != Outcome::Done {
         return Err(unexpected(outcome, index));
     }
-    let view = app.replica().view_at(index, Instant::now() + app.config().request_timeout).await;
-    let view = view.map_err(|_| Problem::outcome_unknown())?;
+    let view = app.view_after(index).await?;
     let trial = view.control.ruleset().has_trial(index).then_some(index.get());
     ApiResponse::new(index, &ConfigApplied { changes: plan.changes.len(), staged_groups: plan.staged_groups, trial })
 }

@@ -165,7 +165,7 @@ pub(super) async fn create(
         let problem = Problem::refused(ErrorCode::GroupNameReserved);
         return Err(writer.denied_or(&app, Action::GroupCreate, problem).await);
     }
-    let index = app.propose_whole(&writer, Change::CreateGroup(name)).await?;
+    let index = app.propose_whole(writer, Change::CreateGroup(name)).await?;
     ApiResponse::new(index, &Confirmation::new(format!("Group '{group_id}' created.")))
 }
 
@@ -195,7 +195,7 @@ pub(super) async fn remove(
         none: "No group was deleted",
     };
     let is_implicit = groups.is_none();
-    let (index, outcome) = app.propose_for_groups(&writer, Change::RemoveGroups(RemoveGroups { groups })).await?;
+    let (index, outcome) = app.propose_for_groups(writer, Change::RemoveGroups(RemoveGroups { groups })).await?;
     let mut failures = FailedItems::default();
     outcome.refused.iter().for_each(|refused| failures.add(ErrorCode::from(refused.refusal), &refused.group));
     if is_implicit {

@@ -40,7 +40,7 @@ pub(in crate::routes) async fn import(
     let Json(batch) = upload.read(&app, &writer, outline).await?;
     if batch.compare && !batch.dry_run {
         let part_id = part_id.ok_or_else(|| Problem::schema("body: compare: only for a part of an import"))?;
-        return compare_and_store(&app, &writer, part_id, batch).await;
+        return compare_and_store(&app, writer, part_id, batch).await;
     }
     let mut import = change(&batch)?;
     if batch.dry_run {
@@ -50,11 +50,11 @@ pub(in crate::routes) async fn import(
         return ApiResponse::new(caller.view.index, &keep_new(&caller.view.control, &mut import));
     }
     if let Some(part_id) = part_id {
-        let index = part_id.store(&app, &writer, ImportPart::Agents(import)).await?;
+        let index = part_id.store(&app, writer, ImportPart::Agents(import)).await?;
         return ApiResponse::new(index, &AgentImportResult::default());
     }
     let agents = import.agents.len();
-    let (index, result) = app.propose_for_agents(&writer, Change::ImportAgents(import)).await?;
+    let (index, result) = app.propose_for_agents(writer, Change::ImportAgents(import)).await?;
     let mut response = AgentImportResult {
         written: result.refused.is_empty() || batch.skip_conflicts,
         added: result.done.iter().map(AgentId::to_string).collect(),
@@ -75,7 +75,7 @@ fn change(batch: &ImportBatch) -> Result<ImportAgents, Problem> {
 /// and agents that are registered already stay out of the log.
 async fn compare_and_store(
     app: &App,
-    writer: &WriteContext,
+    writer: WriteContext,
     part_id: PartId,
     batch: ImportBatch,
 ) -> Result<ApiResponse<AgentImportResult>, Problem> {

@@ -64,7 +64,7 @@ struct Done {
 /// true.
 async fn propose(
     app: &App,
-    writer: &WriteContext,
+    writer: WriteContext,
     change: SecurityChange,
     named: impl Into<ItemId>,
     is_whole: impl Fn(Refusal) -> bool,
@@ -101,7 +101,7 @@ fn is_of_object(refusal: Refusal) -> bool {
 /// Proposes a change of one object and returns the result.
 async fn change_one<T: ObjectType>(
     app: &App,
-    writer: &WriteContext,
+    writer: WriteContext,
     change: SecurityChange,
     named: impl Into<ItemId>,
     operation: ObjectOperation,

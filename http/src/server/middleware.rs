@@ -69,6 +69,8 @@ pub(crate) async fn handle(app: &App, request: Request, next: Next) -> Response 
     };
 
     if let Some(problem) = response.extensions_mut().remove::<Problem>() {
+        let problem =
+            if open.as_ref().is_some_and(OpenRequest::may_have_effect) { problem.after_effect() } else { problem };
         let request_info = RequestInfo { native: is_native, node: node_name(app, open.as_ref()), request_id };
         let allow = response.headers_mut().remove(header::ALLOW);
         response = problem.render(&request_info);

@@ -27,6 +27,7 @@ struct Inner {
     /// Those of the caller, after its token was checked.
     permissions: OnceLock<Permissions>,
     is_last: AtomicBool,
+    may_have_effect: AtomicBool,
 }
 
 impl OpenRequest {
@@ -38,8 +39,8 @@ impl OpenRequest {
         connection.place().set_busy(true);
         // The buffer for a long head would stay as long as the connection.
         let is_last = AtomicBool::new(head_bytes >= HEAVY_BYTES);
-        let (account, permissions) = (Mutex::default(), OnceLock::new());
-        let open = Self(Arc::new(Inner { connection, head_bytes, account, permissions, is_last }));
+        let (account, permissions, may_have_effect) = Default::default();
+        let open = Self(Arc::new(Inner { connection, head_bytes, account, permissions, is_last, may_have_effect }));
         request.extensions_mut().insert(open.clone());
         open
     }
@@ -90,6 +91,16 @@ impl OpenRequest {
     /// If the share of the user does not allow it.
     pub(crate) fn take_memory(&self, bytes: usize) -> Result<(), Problem> {
         self.account().as_mut().map_or(Ok(()), |account| account.take(self.0.connection.memory(), bytes))
+    }
+
+    /// Records that the request may have changed something.
+    pub(crate) fn note_effect(&self) {
+        self.0.may_have_effect.store(true, Ordering::Relaxed);
+    }
+
+    /// Returns whether the request may have changed something.
+    pub(super) fn may_have_effect(&self) -> bool {
+        self.0.may_have_effect.load(Ordering::Relaxed)
     }
 
     /// Closes the connection after the response.

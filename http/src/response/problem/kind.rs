@@ -166,6 +166,11 @@ impl ProblemKind {
         }
     }
 
+    /// Returns whether clients send a request again after this problem, at once or after a new login.
+    pub(super) fn invites_repetition(self) -> bool {
+        self.retry() == "later" || matches!(self, Self::Unauthorized | Self::Internal)
+    }
+
     /// Returns whether Wazuh does not have this problem. Such problems contain `type` on every path.
     pub(super) const fn is_own(self) -> bool {
         matches!(

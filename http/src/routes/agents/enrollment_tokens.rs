@@ -41,7 +41,7 @@ pub(in crate::routes) async fn revoke(
     _: Params<NoParams>,
     _: NoBody,
 ) -> Result<ApiResponse<Confirmation>, Problem> {
-    let index = app.propose_whole(&writer, Change::EnrollmentToken(EnrollmentTokenChange::Revoke(id))).await?;
+    let index = app.propose_whole(writer, Change::EnrollmentToken(EnrollmentTokenChange::Revoke(id))).await?;
     ApiResponse::new(index, &Confirmation::new("The enrollment token is revoked"))
 }
 
@@ -63,7 +63,7 @@ pub(in crate::routes) async fn remove(
         some: "Some enrollment tokens were not removed",
         none: "No enrollment token was removed",
     };
-    let proposed = app.propose(&writer, Change::EnrollmentToken(EnrollmentTokenChange::Remove(selection))).await?;
+    let proposed = app.propose(writer, Change::EnrollmentToken(EnrollmentTokenChange::Remove(selection))).await?;
     match proposed.outcome {
         Outcome::RemovedEnrollmentTokens(ids) => {
             let ids = ids.iter().map(ToString::to_string).collect();

@@ -72,7 +72,7 @@ pub(in crate::routes) async fn approve(
     let mut failures = FailedItems::default();
     let agents = AgentSet::Only(possible(&app, &writer, agents, Action::AgentDelete, &mut failures).await?);
     let change = Change::ApproveEnrollment(ApproveEnrollment { agents, valid_for, from });
-    let (index, outcome) = app.propose_for_agents(&writer, change).await?;
+    let (index, outcome) = app.propose_for_agents(writer, change).await?;
     failures.add_agents(&outcome.refused);
     let approved = outcome.done;
     ApiResponse::items(index, agent_ids(&approved), &failures, messages)

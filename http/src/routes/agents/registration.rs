@@ -218,17 +218,18 @@ async fn register(
         Ok(enroll) => enroll,
         Err(problem) => return Err(writer.denied_or(app, Action::AgentCreate, problem).await),
     };
-    if writer.key().is_some() {
+    let may_be_repeated = writer.key().is_some();
+    if may_be_repeated {
         // Requests with an id also contain the key. In others it is random, so it does not identify them.
         let given = enroll.id.map(|id| format!("{id} {}", enroll.key));
         writer = writer.identified_by(format!("{} {} {given:?} {:?}", enroll.name, enroll.address, enroll.force));
     }
     let (name, address, mut key) = (enroll.name.clone(), enroll.address.clone(), enroll.key.clone());
-    let Proposed { index, outcome } = app.propose(&writer, Change::EnrollAgent(enroll)).await?;
+    let Proposed { index, outcome } = app.propose(writer, Change::EnrollAgent(enroll)).await?;
     let Outcome::Enrolled(enrolled) = outcome else { return Err(unexpected(outcome, index)) };
-    if writer.key().is_some() {
+    if may_be_repeated {
         // An earlier request may have registered the agent, with another key.
-        let view = writer.read(app).await?.view;
+        let view = app.view_after(index).await?;
         let forgotten = || Problem::from_refusal(Refusal::OutcomeEvicted, view.index);
         key = view.control.agents().get(enrolled.agent).ok_or_else(forgotten)?.key.clone();
     }

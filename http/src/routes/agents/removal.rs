@@ -72,7 +72,7 @@ pub(crate) async fn remove(
     let mut remove = RemoveAgents { agents, statuses, older_than, idle: None };
     remove.idle = idle_agents(&app, &writer, &remove).await?;
     let change = Change::RemoveAgents(remove);
-    let (index, outcome) = app.propose_for_agents(&writer, change).await?;
+    let (index, outcome) = app.propose_for_agents(writer, change).await?;
     failures.add_agents(&outcome.refused);
     let removed = outcome.done;
     if is_implicit {

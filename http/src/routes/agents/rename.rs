@@ -34,6 +34,6 @@ pub(in crate::routes) async fn rename(
         Err(problem) => return Err(writer.denied_or(&app, Action::AgentCreate, problem).await),
     };
     let done = format!("Agent {} is now {}", rename.agent, rename.name);
-    let index = app.propose_whole(&writer, Change::RenameAgent(rename)).await?;
+    let index = app.propose_whole(writer, Change::RenameAgent(rename)).await?;
     ApiResponse::new(index, &Confirmation::new(done))
 }

@@ -150,7 +150,7 @@ pub(in crate::routes) async fn set(
     };
     if !dry_run {
         let done = format!("The retention policy for {name} is set: it {}", effect(&policy));
-        let index = app.propose_whole(&writer, Change::Retention(RetentionChange::Set(policy))).await?;
+        let index = app.propose_whole(writer, Change::Retention(RetentionChange::Set(policy))).await?;
         return ApiResponse::new(index, &SetRetentionResult::Set(Confirmation::new(done)));
     }
     let caller = writer.read(&app).await?;
@@ -182,7 +182,7 @@ pub(in crate::routes) async fn remove(
     _: NoBody,
 ) -> Result<ApiResponse<Confirmation>, Problem> {
     let done = format!("The retention policy for {} is removed", group.name());
-    let index = app.propose_whole(&writer, Change::Retention(RetentionChange::Remove(group.0))).await?;
+    let index = app.propose_whole(writer, Change::Retention(RetentionChange::Remove(group.0))).await?;
     ApiResponse::new(index, &Confirmation::new(done))
 }
 
@@ -200,7 +200,7 @@ pub(in crate::routes) async fn confirm(
     };
     let result = if is_paused { "continues" } else { "is not paused, so it needs no confirmation" };
     let done = format!("The retention policy for {} {result}", group.name());
-    let index = app.propose_whole(&writer, Change::Retention(RetentionChange::Confirm(group.0))).await?;
+    let index = app.propose_whole(writer, Change::Retention(RetentionChange::Confirm(group.0))).await?;
     ApiResponse::new(index, &Confirmation::new(done))
 }
 

@@ -97,7 +97,7 @@ pub(in crate::routes) async fn add(
     if node == 0 {
         return Err(Problem::schema("node ids start at 1"));
     }
-    change(&app, &writer, MembersChange::Add { node: NodeId::new(node), address }, set_at).await
+    change(&app, writer, MembersChange::Add { node: NodeId::new(node), address }, set_at).await
 }
 
 pub(in crate::routes) struct PromoteParams {
@@ -121,7 +121,7 @@ pub(in crate::routes) async fn promote(
 ) -> Result<ApiResponse<Members>, Problem> {
     let new = NodeId::new(node);
     let promotion = instead_of.map_or(MembersChange::Promote(new), |old| MembersChange::Replace { old, new });
-    change(&app, &writer, promotion, set_at).await
+    change(&app, writer, promotion, set_at).await
 }
 
 pub(in crate::routes) struct RemoveParams {
@@ -142,7 +142,7 @@ pub(in crate::routes) async fn remove(
     Params(RemoveParams { set_at }): Params<RemoveParams>,
     _: NoBody,
 ) -> Result<ApiResponse<Members>, Problem> {
-    change(&app, &writer, MembersChange::Remove(NodeId::new(node)), set_at).await
+    change(&app, writer, MembersChange::Remove(NodeId::new(node)), set_at).await
 }
 
 pub(in crate::routes) struct LeaderParams {
@@ -172,7 +172,7 @@ pub(in crate::routes) async fn transfer_leadership(
         }
         (from, _) => from,
     };
-    change(&app, &writer, MembersChange::TransferLeadership { from, to }, None).await
+    change(&app, writer, MembersChange::TransferLeadership { from, to }, None).await
 }
 
 /// Drains a node: its agents move to other nodes, and it accepts no new ones.
@@ -183,7 +183,7 @@ pub(in crate::routes) async fn drain(
     _: Params<NoParams>,
     _: NoBody,
 ) -> Result<ApiResponse<Confirmation>, Problem> {
-    set_draining(&app, &writer, node, true).await
+    set_draining(&app, writer, node, true).await
 }
 
 /// Ends the draining of a node.
@@ -194,12 +194,12 @@ pub(in crate::routes) async fn end_draining(
     _: Params<NoParams>,
     _: NoBody,
 ) -> Result<ApiResponse<Confirmation>, Problem> {
-    set_draining(&app, &writer, node, false).await
+    set_draining(&app, writer, node, false).await
 }
 
 async fn set_draining(
     app: &App,
-    writer: &WriteContext,
+    writer: WriteContext,
     node: u64,
     drains: bool,
 ) -> Result<ApiResponse<Confirmation>, Problem> {
@@ -216,7 +216,7 @@ pub(in crate::routes) async fn rebalance(
     _: NoBody,
 ) -> Result<ApiResponse<Confirmation>, Problem> {
     let maintenance = MaintainNodes::new(Vec::new(), MaintenanceStep::Rebalance);
-    let index = app.propose_whole(&writer, Change::MaintainNodes(maintenance)).await?;
+    let index = app.propose_whole(writer, Change::MaintainNodes(maintenance)).await?;
     ApiResponse::new(index, &Confirmation::new("Nodes with too many agents move some of them to the others."))
 }
 
@@ -224,21 +224,22 @@ pub(in crate::routes) async fn rebalance(
 /// them. The state machine does not apply it, so the permission is checked here, on a linearizable read.
 async fn change(
     app: &Arc<App>,
-    writer: &WriteContext,
+    writer: WriteContext,
     change: MembersChange,
     set_at: Option<LogIndex>,
 ) -> Result<ApiResponse<Members>, Problem> {
     let caller = writer.read(app).await?;
     let scope = caller.scope(Action::ClusterUpdateConfig);
     let names = caller.view.control.nodes().map(|node| &node.name).chain([&app.config().node_name]);
-    let report = membership_audit::report(writer, &caller.view.control, &change);
+    let report = membership_audit::report(&writer, &caller.view.control, &change);
     if !names.into_iter().all(|name| scope.allows(Resource::Node(name))) {
         return app.audited(report, Err(Problem::denied(Action::ClusterUpdateConfig).at(caller.view.index))).await;
     }
     tracing::info!(user = %writer.user(), ?change, "changing cluster members");
     // A task of its own, so that the change gets its record even if the client disconnects.
     let task = tokio::spawn(membership_audit::change(Arc::clone(app), caller.view, report, change, set_at));
-    let group = task.await.unwrap_or_else(|error| Err(Problem::internal(&error)))?;
+    let changed = async { task.await.unwrap_or_else(|error| Err(Problem::internal(&error).after_effect())) };
+    let group = writer.submit().perform(changed).await?;
     let view = app.replica().view();
     ApiResponse::new(view.index, &to_api(&view.control, &group))
 }

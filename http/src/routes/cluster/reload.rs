@@ -49,6 +49,7 @@ pub(in crate::routes) async fn reload(
     }
     let request = NodeRequest::new("PUT", RELOAD, writer.user().as_str());
     let report = writer.report(audit::ACTION, &audit::target(&request));
+    writer.submit().note_effect();
     // The tasks write their audit records also if the client disconnects.
     let start = |(node, _): &(&Node, _)| {
         tokio::spawn(reload_one(Arc::clone(&app), (*node).clone(), request.clone(), report.clone()))

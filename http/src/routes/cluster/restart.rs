@@ -71,7 +71,7 @@ pub(in crate::routes) async fn restart_nodes(
     Params(RestartParams(names, managers)): Params<RestartParams>,
     _: NoBody,
 ) -> Result<ApiResponse<Items<String>>, Problem> {
-    restart(&writer, &app, names, managers).await
+    restart(writer, &app, names, managers).await
 }
 
 /// Restarts this node.
@@ -81,13 +81,13 @@ pub(in crate::routes) async fn restart_local_node(
     Params(managers): Params<Managers>,
     _: NoBody,
 ) -> Result<ApiResponse<Items<String>>, Problem> {
-    restart(&writer, &app, Some(vec![app.config().node_name.to_string()]), managers).await
+    restart(writer, &app, Some(vec![app.config().node_name.to_string()]), managers).await
 }
 
 /// Orders a rolling restart and returns before it ends. The response lists the nodes that the caller may not restart, so
 /// the permission is also checked here, on a linearizable read.
 async fn restart(
-    writer: &WriteContext,
+    writer: WriteContext,
     app: &App,
     names: Option<Vec<String>>,
     Managers(managers): Managers,
@@ -134,7 +134,8 @@ async fn restart(
             app.propose_whole(writer, Change::MaintainNodes(order)).await?;
         } else {
             let nodes: BTreeSet<u64> = nodes.into_iter().map(NodeId::get).collect();
-            rolling_restart::restart_without_log(app.replica(), nodes).await?;
+            let ordered = async { Ok(rolling_restart::restart_without_log(app.replica(), nodes).await?) };
+            writer.submit().perform(ordered).await?;
         }
     }
     let names = up.iter().map(|node| node.name.to_string()).collect();

@@ -57,7 +57,7 @@ pub(crate) async fn run(
 ) -> Result<ApiResponse<Items<String>>, Problem> {
     let active_response = Some(Shared::new(response(body)?));
     let spec = CommandSpec { kind: CommandKind::ActiveResponse, active_response };
-    to_agents(&app, &writer, (spec, MESSAGES), list).await
+    to_agents(&app, writer, (spec, MESSAGES), list).await
 }
 
 /// Checks the request and converts it.

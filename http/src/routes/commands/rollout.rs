@@ -66,21 +66,21 @@ pub(in crate::routes) async fn create(
         TargetSpec::Listed(list) => Selector::Agents(possible(&app, &writer, list, action, &mut failures).await?),
         TargetSpec::Query(filter, _) => Selector::Among(matching_agents(&app, &writer, action, *filter).await?),
     };
-    start(&app, &writer, &request, roll_out, failures, dry_run).await
+    start(&app, writer, &request, roll_out, failures, dry_run).await
 }
 
 /// Checks an upgrade, and issues the command or returns its dry run. `request` identifies it for an idempotency key.
 async fn start(
     app: &App,
-    writer: &WriteContext,
+    writer: WriteContext,
     request: &[u8],
     mut roll_out: RollOut,
     mut failures: FailedItems,
     dry_run: bool,
 ) -> Result<ApiResponse<CreateCommandResult>, Problem> {
-    let checked = migration::check(app, writer, &roll_out.issue, roll_out.plan.offline).await?;
+    let checked = migration::check(app, &writer, &roll_out.issue, roll_out.plan.offline).await?;
     let obstacles = checked.map(|checked| checked.narrow(&mut roll_out.issue.selector, &mut failures).into());
-    let warnings = packages::check(app, writer, &mut roll_out, &mut failures).await?;
+    let warnings = packages::check(app, &writer, &mut roll_out, &mut failures).await?;
     if dry_run {
         let caller = writer.read(app).await?;
         let permissions = caller.permissions().clone();
@@ -142,7 +142,7 @@ pub(in crate::routes) async fn control(
     _: Params<NoParams>,
     _: NoBody,
 ) -> Result<ApiResponse<Confirmation>, Problem> {
-    let index = app.propose_whole(&writer, Change::ControlRollout(ControlRollout { command, action })).await?;
+    let index = app.propose_whole(writer, Change::ControlRollout(ControlRollout { command, action })).await?;
     let done = match action {
         RolloutAction::Pause => "paused",
         RolloutAction::Resume => "resumed",

@@ -8,18 +8,18 @@ use std::sync::Arc;
 use axum::extract::State;
 use muster_api::Items;
 use muster_control::{
-    Action, ActiveResponse, Agent, AgentId, Change, ChangeId, CommandKind, IssueCommand, LogIndex, Outcome,
-    RefusedAgent, Resource, Selector, Shared, Status, TriggeredMessage, TriggeredResponse,
+    Action, ActiveResponse, Agent, AgentId, Change, CommandKind, IssueCommand, LogIndex, Outcome, RefusedAgent,
+    Resource, Selector, Shared, Status, TriggeredMessage, TriggeredResponse, UserName,
 };
 use muster_raft::Proposed;
 use muster_wazuh::v4::SCAN_REQUEST;
-use tokio::time::Instant;
 
 use super::Targets;
 use crate::app::App;
 use crate::extract::body::NoBody;
 use crate::extract::propose::unexpected;
 use crate::extract::read_context::ReadContext;
+use crate::extract::submission::Submission;
 use crate::extract::write_context::WriteContext;
 use crate::request::params::{AgentList, Params};
 use crate::response::api_response::ApiResponse;
@@ -43,7 +43,7 @@ pub(in crate::routes) async fn syscheck(
     Params(Targets(list)): Params<Targets>,
     _: NoBody,
 ) -> Result<ApiResponse<Items<String>>, Problem> {
-    start(&app, &writer, Action::SyscheckRun, list).await
+    start(&app, writer, Action::SyscheckRun, list).await
 }
 
 /// Starts a scan for rootkits.
@@ -53,12 +53,12 @@ pub(in crate::routes) async fn rootcheck(
     Params(Targets(list)): Params<Targets>,
     _: NoBody,
 ) -> Result<ApiResponse<Items<String>>, Problem> {
-    start(&app, &writer, Action::RootcheckRun, list).await
+    start(&app, writer, Action::RootcheckRun, list).await
 }
 
 async fn start(
     app: &App,
-    writer: &WriteContext,
+    writer: WriteContext,
     action: Action,
     list: Option<AgentList>,
 ) -> Result<ApiResponse<Items<String>>, Problem> {
@@ -67,9 +67,12 @@ async fn start(
     let mut failures = FailedItems::default();
     let targets = targets(app, &caller, action, list, &mut failures).await.map_err(Problem::before_change)?;
     let (mut index, mut sent) = (caller.view.index, Vec::new());
-    for agents in targets.chunks(AGENTS_AT_ONCE) {
-        let report = writer.report("start_scan", &format!("{}: {} agents", action.as_str(), agents.len()));
-        match app.audited(report, issue(app, writer, agents).await).await {
+    let report =
+        |agents: &[AgentId]| writer.report("start_scan", &format!("{}: {} agents", action.as_str(), agents.len()));
+    let reports: Vec<_> = targets.chunks(AGENTS_AT_ONCE).map(report).collect();
+    let (user, submission) = (writer.user().clone(), writer.submit());
+    for (agents, report) in targets.chunks(AGENTS_AT_ONCE).zip(reports) {
+        match app.audited(report, issue(app, &submission, &user, agents).await).await {
             Ok((at, refused)) => {
                 failures.add_agents(&refused);
                 let is_refused = |agent: &&AgentId| refused.binary_search_by_key(*agent, |it| it.agent).is_ok();
@@ -125,17 +128,21 @@ fn obstacle(agent: &Agent) -> Option<ErrorCode> {
 }
 
 /// Proposes the message for these agents. Returns the index of the entry, and the agents that it has refused.
-async fn issue(app: &App, writer: &WriteContext, agents: &[AgentId]) -> Result<(LogIndex, Vec<RefusedAgent>), Problem> {
+async fn issue(
+    app: &App,
+    submission: &Submission,
+    user: &UserName,
+    agents: &[AgentId],
+) -> Result<(LogIndex, Vec<RefusedAgent>), Problem> {
     let command = "syscheck".parse().map_err(|error| Problem::internal(&error))?;
     let messages = vec![TriggeredMessage { agent: None, payload: SCAN_REQUEST.to_vec() }];
-    let (selector, user) = (Selector::Agents(agents.to_vec()), Some(writer.user().clone()));
+    let (selector, user) = (Selector::Agents(agents.to_vec()), Some(user.clone()));
     let issue = IssueCommand {
         active_response: Some(Shared::new(ActiveResponse { command, arguments: Vec::new(), alert: None })),
         triggered: Some(Shared::new(TriggeredResponse { format: None, messages })),
         ..IssueCommand::new(CommandKind::ActiveResponse, selector, user, app.config().send_within.into())
     };
-    let (id, deadline) = (ChangeId::new(rand::random()), Instant::now() + app.config().request_timeout);
-    let Proposed { index, outcome } = app.replica().propose_as(id, Change::IssueCommand(issue), deadline).await?;
+    let Proposed { index, outcome } = submission.propose(app, Change::IssueCommand(issue)).await?;
     match outcome {
         Outcome::IssuedUnderKey(issued) => Ok((index, issued.refused)),
         other => Err(unexpected(other, index)),

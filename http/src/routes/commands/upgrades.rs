@@ -189,8 +189,8 @@ pub(crate) async fn upgrade<const CUSTOM: bool>(
             _ => checked.others,
         });
     }
-    let Proposed { index, outcome } = app.propose(&writer, Change::IssueCommand(issue)).await?;
-    let issued = match with_targets(&app, &writer, outcome).await? {
+    let Proposed { index, outcome } = app.propose(writer, Change::IssueCommand(issue)).await?;
+    let issued = match with_targets(&app, index, outcome).await? {
         Outcome::Issued(issued) => issued,
         // The caller may upgrade no agent, so "all" is an empty set.
         Outcome::Refused(Refusal::Denied(_)) if is_implicit => {

@@ -150,7 +150,7 @@ pub(in crate::routes) async fn undo(
     _: NoBody,
 ) -> Result<ApiResponse<Confirmation>, Problem> {
     let change = Change::UndoGroupChange(LogIndex::new(change));
-    let Proposed { index, outcome } = app.propose(&writer, change).await?;
+    let Proposed { index, outcome } = app.propose(writer, change).await?;
     let command = if outcome == Outcome::Done { rollout_of(&app, index, None).await } else { None };
     let message = match outcome {
         Outcome::Done => {

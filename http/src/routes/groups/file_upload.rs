@@ -62,10 +62,10 @@ pub(in crate::routes) async fn put_file(
     let put = PutGroupFile { group: group.clone(), path, content, keep };
     if let Some(part_id) = part_id {
         let stored = Confirmation::new("The file is stored until the import is committed.");
-        let index = part_id.store(&app, &writer, ImportPart::File(put)).await?;
+        let index = part_id.store(&app, writer, ImportPart::File(put)).await?;
         return ApiResponse::new(index, &stored.with_warnings(warnings));
     }
-    let index = app.propose_whole(&writer, Change::PutGroupFile(put)).await?;
+    let index = app.propose_whole(writer, Change::PutGroupFile(put)).await?;
     let command = rollout_of(&app, index, Some(&group)).await;
     confirm(index, &Confirmation::new(command.map_or(message, staged_message)).with_warnings(warnings), command)
 }
@@ -80,7 +80,7 @@ pub(in crate::routes) async fn remove_file(
 ) -> Result<ApiResponse<Confirmation>, Problem> {
     let message = format!("File '{path}' of group '{group}' was removed.");
     let remove = RemoveGroupFile { group: group.clone(), path };
-    let index = app.propose_whole(&writer, Change::RemoveGroupFile(remove)).await?;
+    let index = app.propose_whole(writer, Change::RemoveGroupFile(remove)).await?;
     let command = rollout_of(&app, index, Some(&group)).await;
     confirm(index, &Confirmation::new(command.map_or(message, staged_message)), command)
 }

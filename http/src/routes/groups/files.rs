@@ -105,7 +105,7 @@ pub(crate) async fn configure(
     let checked = check_configuration(&writer, &app, &group, ConfigurationBody::Xml(text), check, true).await?;
     let put =
         PutGroupFile { group: group.clone(), path: FilePath::agent_conf(), content: checked.content, keep: false };
-    let index = app.propose_whole(&writer, Change::PutGroupFile(put)).await?;
+    let index = app.propose_whole(writer, Change::PutGroupFile(put)).await?;
     let confirmation = Confirmation::new("Agent configuration was successfully updated");
     let command = staging::rollout_of(&app, index, Some(&group)).await;
     staging::confirm(index, &confirmation.with_warnings(checked.warnings), command)

@@ -69,7 +69,7 @@ pub(crate) async fn assign(
         Some(_) => &[],
     };
     let change = |agents| Change::AssignGroup(AssignGroup { agents, group, replace });
-    for_agents(&app, &writer, agents, change, hidden, ASSIGN).await
+    for_agents(&app, writer, agents, change, hidden, ASSIGN).await
 }
 
 pub(crate) struct AssignOneParams {
@@ -91,7 +91,7 @@ pub(crate) async fn assign_one(
     _: NoBody,
 ) -> Result<ApiResponse<Items<String>>, Problem> {
     let change = |agents| Change::AssignGroup(AssignGroup { agents, group, replace });
-    for_agents(&app, &writer, Some(AgentList::new([agent])), change, &[], ASSIGN).await
+    for_agents(&app, writer, Some(AgentList::new([agent])), change, &[], ASSIGN).await
 }
 
 pub(crate) struct UnassignParams {
@@ -119,13 +119,13 @@ pub(crate) async fn unassign(
         Some(_) => &[],
     };
     let change = |agents| Change::UnassignGroup(UnassignGroup { agents, group });
-    for_agents(&app, &writer, agents, change, hidden, UNASSIGN).await
+    for_agents(&app, writer, agents, change, hidden, UNASSIGN).await
 }
 
 /// Proposes a change of the members of one group, and returns the result for each agent.
 async fn for_agents(
     app: &App,
-    writer: &WriteContext,
+    writer: WriteContext,
     agents: Option<AgentList>,
     change: impl FnOnce(AgentSet) -> Change,
     hidden: &[ErrorCode],
@@ -134,7 +134,7 @@ async fn for_agents(
     let mut failures = FailedItems::default();
     let set = match agents {
         None => AgentSet::All,
-        Some(list) => AgentSet::Only(possible(app, writer, list, Action::AgentModifyGroup, &mut failures).await?),
+        Some(list) => AgentSet::Only(possible(app, &writer, list, Action::AgentModifyGroup, &mut failures).await?),
     };
     let (index, outcome) = app.propose_for_agents(writer, change(set)).await?;
     failures.add_agents(&outcome.refused);
@@ -167,7 +167,7 @@ pub(crate) async fn leave(
         None => &[ErrorCode::UnknownGroup, ErrorCode::NotMember, ErrorCode::OnlyDefault],
         Some(_) => &[],
     };
-    let (index, outcome) = app.propose_for_groups(&writer, Change::LeaveGroups(LeaveGroups { agent, groups })).await?;
+    let (index, outcome) = app.propose_for_groups(writer, Change::LeaveGroups(LeaveGroups { agent, groups })).await?;
     let mut failures = FailedItems::default();
     outcome.refused.iter().for_each(|refused| failures.add(ErrorCode::from(refused.refusal), &refused.group));
     failures.suppress(hidden);
@@ -186,7 +186,7 @@ pub(crate) async fn unassign_one(
 ) -> Result<ApiResponse<Confirmation>, Problem> {
     let agent = existing(&app, &writer, agent).await?;
     let change = UnassignGroup { agents: AgentSet::Only(vec![agent]), group: group.clone() };
-    let (index, outcome) = app.propose_for_agents(&writer, Change::UnassignGroup(change)).await?;
+    let (index, outcome) = app.propose_for_agents(writer, Change::UnassignGroup(change)).await?;
     if let Some(RefusedAgent { refusal, .. }) = outcome.refused.first() {
         return Err(Problem::from_refusal(*refusal, index));
     }

@@ -76,7 +76,7 @@ pub(in crate::routes) async fn create(
         let checked = check_configuration(&writer, &app, &group, body, check, true).await?;
         (*content, warnings) = (checked.content, checked.warnings);
     }
-    submit(&app, &writer, VersionRequest { group, files: NewFiles::Edits(edits), options, warnings, dry_run }).await
+    submit(&app, writer, VersionRequest { group, files: NewFiles::Edits(edits), options, warnings, dry_run }).await
 }
 
 /// Creates a version with the files of an earlier one. Its `agent.conf` is not checked again.
@@ -88,7 +88,7 @@ pub(in crate::routes) async fn restore(
     Json(options): Json<VersionOptions>,
 ) -> Result<ApiResponse<GroupVersionResult>, Problem> {
     let files = NewFiles::Version(number);
-    submit(&app, &writer, VersionRequest { group, files, options, warnings: Vec::new(), dry_run }).await
+    submit(&app, writer, VersionRequest { group, files, options, warnings: Vec::new(), dry_run }).await
 }
 
 fn to_edit((position, edit): (usize, GroupFileEdit)) -> Result<FileEdit, Problem> {
@@ -130,7 +130,7 @@ fn with_options(
 /// Proposes the change, or returns its dry run.
 async fn submit(
     app: &App,
-    writer: &WriteContext,
+    writer: WriteContext,
     VersionRequest { group, files, options, warnings, dry_run }: VersionRequest,
 ) -> Result<ApiResponse<GroupVersionResult>, Problem> {
     let caller = writer.read(app).await?;

@@ -185,7 +185,7 @@ pub(in crate::routes) async fn set(
         }
     };
     let done = format!("The rule of the group {group} is set. {WARNING}");
-    let index = app.propose_whole(&writer, Change::SetGroupRule(SetGroupRule { group, rule })).await?;
+    let index = app.propose_whole(writer, Change::SetGroupRule(SetGroupRule { group, rule })).await?;
     ApiResponse::new(index, &Confirmation::new(done))
 }
 
@@ -198,6 +198,6 @@ pub(in crate::routes) async fn remove(
     _: NoBody,
 ) -> Result<ApiResponse<Confirmation>, Problem> {
     let done = format!("The group {group} has no rule now. Only its manual members stay.");
-    let index = app.propose_whole(&writer, Change::SetGroupRule(SetGroupRule { group, rule: None })).await?;
+    let index = app.propose_whole(writer, Change::SetGroupRule(SetGroupRule { group, rule: None })).await?;
     ApiResponse::new(index, &Confirmation::new(done))
 }

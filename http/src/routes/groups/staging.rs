@@ -10,7 +10,6 @@ use muster_control::{
     StagingPlan,
 };
 use muster_raft::Proposed;
-use tokio::time::Instant;
 
 use crate::app::App;
 use crate::extract::body::Json;
@@ -62,7 +61,7 @@ pub(in crate::routes) async fn change(
         format!("Group '{group}' does not require staging.")
     };
     let change = Change::RequireStaging(RequireStaging { group, plan: body.required.then_some(plan) });
-    match app.propose_for(&writer, &request, change).await? {
+    match app.propose_for(writer, &request, change).await? {
         Proposed { index, outcome: Outcome::Done } => ApiResponse::new(index, &Confirmation::new(message)),
         Proposed { index, outcome } => Err(unexpected(outcome, index)),
     }
@@ -106,8 +105,7 @@ pub(in crate::routes) fn plan_to_api(plan: StagingPlan) -> api::StagingPlan {
 ///
 /// The change is applied in any case, so a node that cannot read it in time returns `None`.
 pub(super) async fn rollout_of(app: &App, index: LogIndex, group: Option<&GroupName>) -> Option<CommandId> {
-    let deadline = Instant::now() + app.config().request_timeout;
-    let control = app.replica().view_at(index, deadline).await.ok()?.control;
+    let control = app.view_after(index).await.ok()?.control;
     let Some(group) = group else {
         let staged = control.groups().filter_map(|group| control.staged_version(&group.name));
         return staged.filter(|version| version.index == index).find_map(GroupVersion::command);

@@ -117,7 +117,7 @@ pub(in crate::routes) async fn set(
     // The offsets depend on the time and on the node, so they must not identify a repeated request.
     let writer = writer.identified_by(format!("windows of {group}: {schedule}"));
     let change = WindowChange::Set(GroupSchedule { group, schedule: Shared::new(schedule) });
-    let index = app.propose_whole(&writer, Change::MaintenanceWindows(change)).await?;
+    let index = app.propose_whole(writer, Change::MaintenanceWindows(change)).await?;
     ApiResponse::new(index, &Confirmation::new(done))
 }
 
@@ -130,6 +130,6 @@ pub(in crate::routes) async fn remove(
     _: NoBody,
 ) -> Result<ApiResponse<Confirmation>, Problem> {
     let done = format!("The maintenance windows of {group} are removed");
-    let index = app.propose_whole(&writer, Change::MaintenanceWindows(WindowChange::Remove(group))).await?;
+    let index = app.propose_whole(writer, Change::MaintenanceWindows(WindowChange::Remove(group))).await?;
     ApiResponse::new(index, &Confirmation::new(done))
 }

@@ -45,11 +45,11 @@ pub(in crate::routes) async fn import(
         return ApiResponse::new(caller.view.index, &response(&body, &result, false));
     }
     if let Some(part_id) = part_id {
-        let index = part_id.store(&app, &writer, ImportPart::Security(import)).await?;
+        let index = part_id.store(&app, writer, ImportPart::Security(import)).await?;
         return ApiResponse::new(index, &SecurityImportResult::default());
     }
     let change = Change::Security(SecurityChange::Import(import));
-    let Proposed { index, outcome } = app.propose(&writer, change).await?;
+    let Proposed { index, outcome } = app.propose(writer, change).await?;
     match outcome {
         Outcome::Security(result) => {
             let written = result.refused.is_empty() || body.skip_conflicts;

@@ -41,7 +41,7 @@ impl PartId {
     ///
     /// # Errors
     /// If the part was not stored.
-    pub(crate) async fn store(self, app: &App, writer: &WriteContext, part: ImportPart) -> Result<LogIndex, Problem> {
+    pub(crate) async fn store(self, app: &App, writer: WriteContext, part: ImportPart) -> Result<LogIndex, Problem> {
         app.propose_whole(writer, self.staging(part)).await
     }
 
@@ -77,7 +77,7 @@ pub(in crate::routes) async fn commit(
     _: NoBody,
 ) -> Result<ApiResponse<ImportCommitResult>, Problem> {
     let change = Change::CommitImport(CommitImport { import, parts });
-    let Proposed { index, outcome } = app.propose(&writer, change).await?;
+    let Proposed { index, outcome } = app.propose(writer, change).await?;
     let result = match outcome {
         Outcome::Imported(result) => result,
         other => return Err(unexpected(other, index)),
@@ -100,6 +100,6 @@ pub(in crate::routes) async fn discard(
     _: Params<NoParams>,
     _: NoBody,
 ) -> Result<ApiResponse<Confirmation>, Problem> {
-    let index = app.propose_whole(&writer, Change::DiscardImport(import)).await?;
+    let index = app.propose_whole(writer, Change::DiscardImport(import)).await?;
     ApiResponse::new(index, &Confirmation::new("The parts of the import are discarded."))
 }

@@ -33,6 +33,7 @@ pub(super) async fn forward(
     let app = Arc::clone(app);
     let task = tokio::spawn(async move {
         let (mut result, mut has_failed) = (Err(Problem::no_route()), false);
+        let mut may_have_effect = false;
         for node in &nodes {
             let (response, error) = send(&app, node, request.clone(), index).await;
             // A node without a manager refuses the change itself.
@@ -42,13 +43,19 @@ pub(super) async fn forward(
             if !response.as_ref().is_ok_and(is_own) {
                 app.audit.record(audit::with_outcome(report.clone(), node, error.as_ref())).await;
             }
+            may_have_effect |= error.as_ref().is_none_or(ManagerError::is_outcome_unknown);
             if !has_failed {
                 (result, has_failed) = (response, error.is_some());
             }
         }
+        // The error of one host says that nothing was changed. Another node has already rendered it as a response.
+        let is_outage = result.as_ref().ok().is_none_or(|response| response.status().is_server_error());
+        if is_outage && may_have_effect && nodes.len() > 1 {
+            return Err(Problem::incomplete("the request failed on one manager, and may have been applied on others"));
+        }
         result
     });
-    task.await.unwrap_or_else(|error| Err(Problem::internal(&error)))
+    task.await.unwrap_or_else(|error| Err(Problem::internal(&error).after_effect()))
 }
 
 /// Returns the response, and the reason if the change was not made.

@@ -115,7 +115,8 @@ impl NodeRequest {
         let mut body = BytesMut::from(&part[..]);
         while body.len() < head.length {
             let next = NodeMessage::Continue { reply: head.reply, from: body.len() };
-            let part = node_rpc.request(node, joined(&next, &[]), deadline).await?;
+            // The node has handled the request, so no error may say that it was not sent.
+            let part = node_rpc.request(node, joined(&next, &[]), deadline).await.map_err(|_| NodeRpcError::NoReply)?;
             if part.is_empty() {
                 return Err(NodeRpcError::NoReply);
             }

@@ -64,7 +64,7 @@ pub(in crate::routes) async fn stage(
     upload: Upload<Json<RulesetEdits>>,
 ) -> Result<ApiResponse<Confirmation>, Problem> {
     let body = read(&app, &writer, upload).await?;
-    let index = part_id.store(&app, &writer, ImportPart::Ruleset(parse(&body, false)?)).await?;
+    let index = part_id.store(&app, writer, ImportPart::Ruleset(parse(&body, false)?)).await?;
     ApiResponse::new(index, &Confirmation::new("The edits are stored until they are committed."))
 }
 
@@ -77,13 +77,11 @@ pub(in crate::routes) async fn create(
 ) -> Result<ApiResponse<RulesetChangeInfo>, Problem> {
     let body = read(&app, &writer, upload).await?;
     let edits = parse(&body, staged.is_some_and(|staged| staged.parts > 0))?;
-    let Proposed { index, outcome } =
-        propose(&app, &writer, ProposeRuleset { staged, edits, is_strict: false }).await?;
+    let Proposed { index, outcome } = propose(&app, writer, ProposeRuleset { staged, edits, is_strict: false }).await?;
     if outcome != Outcome::Done {
         return Err(unexpected(outcome, index));
     }
-    let view = app.replica().view_at(index, Instant::now() + app.config().request_timeout).await;
-    let view = view.map_err(|_| Problem::outcome_unknown())?;
+    let view = app.view_after(index).await?;
     let forgotten = || Problem::from_refusal(Refusal::OutcomeEvicted, index);
     Ok(ApiResponse::new(index, &info(&view.control, index).ok_or_else(forgotten)?)?.accepted())
 }
@@ -162,16 +160,15 @@ fn info(control: &Control, change: LogIndex) -> Option<RulesetChangeInfo> {
 ///
 /// # Errors
 /// Those of [`App::propose`].
-pub(super) async fn propose(app: &App, writer: &WriteContext, edits: ProposeRuleset) -> Result<Proposed, Problem> {
+pub(super) async fn propose(app: &App, mut writer: WriteContext, edits: ProposeRuleset) -> Result<Proposed, Problem> {
     let (change, deadline) = (Change::Ruleset(RulesetChange::Propose(edits)), Instant::now() + QUEUE_TIMEOUT);
     let mut refused_at = LogIndex::default();
     loop {
         wait(app, deadline, |view| view.index >= refused_at && view.control.ruleset().trial().is_none()).await;
-        let proposed = app.propose(writer, change.clone()).await?;
-        if proposed.outcome != Outcome::Refused(RulesetRefusal::Busy.into()) || Instant::now() >= deadline {
-            return Ok(proposed);
-        }
-        refused_at = proposed.index;
+        let (proposed, unused) = app.try_propose(writer, change.clone()).await?;
+        let waits = proposed.outcome == Outcome::Refused(RulesetRefusal::Busy.into()) && Instant::now() < deadline;
+        let Some(unused) = unused.filter(|_| waits) else { return Ok(proposed) };
+        (writer, refused_at) = (unused, proposed.index);
     }
 }
 

@@ -134,7 +134,7 @@ pub(super) async fn upload<F: Folder>(
         }
     };
     let response = match checked {
-        Ok(edit) => change(&app, &writer, caller, edit, &shown).await,
+        Ok(edit) => change(&app, writer, caller, edit, &shown).await,
         Err((code, reason)) => failed(index, code, reason, &shown, UPLOAD),
     };
     response.map(Forwardable::from)
@@ -154,7 +154,7 @@ pub(super) async fn delete<F: Folder>(
     let (shown, path) = parse::<FolderParams<F>>(request.uri().query())?.locate(&file_name(&request))?;
     NoBody::from_request(request, &app).await?;
     let response = match path {
-        Ok(path) => change(&app, &writer, caller, RulesetEdit::Delete(path), &shown).await,
+        Ok(path) => change(&app, writer, caller, RulesetEdit::Delete(path), &shown).await,
         Err(code) => failed(caller.view.index, code, None, &shown, DELETE),
     };
     response.map(Forwardable::from)
@@ -190,7 +190,7 @@ fn check_upload(files: &RulesetFiles, path: &RulesetPath, text: &str) -> Option<
 /// Proposes an edit, and waits until the hosts have loaded it.
 async fn change(
     app: &App,
-    writer: &WriteContext,
+    writer: WriteContext,
     mut caller: ReadContext,
     edit: RulesetEdit,
     shown: &str,
@@ -226,7 +226,7 @@ async fn change(
             warnings.join(" | ")
         );
         return match refusal {
-            RulesetRefusal::NoHost => Err(Problem::not_applied(reason).at(view.index)),
+            RulesetRefusal::NoHost => Err(Problem::withdrawn(reason).at(view.index)),
             _ => failed(view.index, code_of(*refusal, &edit), Some(reason), shown, messages),
         };
     }

@@ -12,7 +12,6 @@ use muster_control::{
 };
 use muster_raft::View;
 use serde_json::Value;
-use tokio::time::Instant;
 
 use crate::app::App;
 use crate::auth::api_key::ApiKeyToken;
@@ -98,9 +97,8 @@ pub(in crate::routes) async fn create(
         }
     }
     let writer = writer.identified_by(serde_json::to_vec(&body).map_err(|error| Problem::internal(&error))?);
-    let index = app.propose_whole(&writer, Change::ApiKey(ApiKeyChange::Create(new))).await?;
-    let view = app.replica().view_at(index, Instant::now() + app.config().request_timeout).await;
-    let view = view.map_err(|_| Problem::outcome_unknown())?;
+    let index = app.propose_whole(writer, Change::ApiKey(ApiKeyChange::Create(new))).await?;
+    let view = app.view_after(index).await?;
     // A repeated request has the outcome of the first one, but another secret.
     let Some(key) = token.find(view.control.security()) else {
         let detail = "an earlier request has created this API key, and its token cannot be shown again: revoke it, and \
@@ -173,6 +171,6 @@ pub(in crate::routes) async fn revoke(
     _: Params<NoParams>,
     _: NoBody,
 ) -> Result<ApiResponse<Confirmation>, Problem> {
-    let index = app.propose_whole(&writer, Change::ApiKey(ApiKeyChange::Revoke(id))).await?;
+    let index = app.propose_whole(writer, Change::ApiKey(ApiKeyChange::Revoke(id))).await?;
     ApiResponse::new(index, &Confirmation::new("The API key is revoked"))
 }

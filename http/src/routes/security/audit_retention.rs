@@ -38,6 +38,6 @@ pub(in crate::routes) async fn change(
     if !retention.is_valid() {
         return Err(Problem::schema("'days' must be 1 to 3650, and 'size_mib' must be 8 to 2048"));
     }
-    let index = app.propose_whole(&writer, Change::Audit(AuditChange::Keep(retention))).await?;
+    let index = app.propose_whole(writer, Change::Audit(AuditChange::Keep(retention))).await?;
     ApiResponse::new(index, &Confirmation::new(format!("Audit records stay for {days} days, within {size_mib} MiB")))
 }

@@ -48,7 +48,7 @@ pub(in crate::routes) async fn change(
     }
     let token_lifetime = auth_token_exp_timeout.map(Millis::from_secs);
     let change = SecurityChange::Reconfigure(Reconfigure { mode: rbac_mode.map(Mode::from), token_lifetime });
-    let index = app.propose_whole(&writer, Change::Security(change)).await?;
+    let index = app.propose_whole(writer, Change::Security(change)).await?;
     ApiResponse::new(index, &Confirmation::new("Configuration was successfully updated"))
 }
 
@@ -60,6 +60,6 @@ pub(in crate::routes) async fn reset(
     _: NoBody,
 ) -> Result<ApiResponse<Confirmation>, Problem> {
     let change = SecurityChange::Configure(Configure { mode: Mode::White, token_lifetime: None });
-    let index = app.propose_whole(&writer, Change::Security(change)).await?;
+    let index = app.propose_whole(writer, Change::Security(change)).await?;
     ApiResponse::new(index, &Confirmation::new("Configuration was successfully restored"))
 }

@@ -124,7 +124,7 @@ pub(in crate::routes) async fn link<L: OfLink>(
     Params(LinkParams { ids, place, .. }): Params<LinkParams<L>>,
     _: NoBody,
 ) -> Result<ApiResponse<Items<L::Owner>>, Problem> {
-    propose(&app, &writer, L::link(to, ids, place), to, |_| false).await?.respond(L::LINK)
+    propose(&app, writer, L::link(to, ids, place), to, |_| false).await?.respond(L::LINK)
 }
 
 pub(in crate::routes) struct UnlinkParams<L> {
@@ -147,6 +147,6 @@ pub(in crate::routes) async fn unlink<L: OfLink>(
     _: NoBody,
 ) -> Result<ApiResponse<Items<L::Owner>>, Problem> {
     let is_whole = |refusal| matches!(refusal, Refusal::UnknownUser | Refusal::Security(SecurityRefusal::UnknownRole));
-    let done = propose(&app, &writer, L::unlink(from, ids), from, is_whole).await?;
+    let done = propose(&app, writer, L::unlink(from, ids), from, is_whole).await?;
     done.with_unknown_rules_as_texts().respond(L::UNLINK)
 }

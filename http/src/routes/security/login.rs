@@ -178,8 +178,9 @@ pub(crate) async fn log_out(
     State(app): State<Arc<App>>,
     _: Params<NoneAtAll>,
 ) -> Result<ApiResponse<Confirmation>, Problem> {
-    let index = app.propose_whole(&writer, Change::RevokeTokens(writer.user().clone())).await?;
-    ApiResponse::new(index, &Confirmation::new(format!("User {} was successfully logged out", writer.user())))
+    let user = writer.user().clone();
+    let index = app.propose_whole(writer, Change::RevokeTokens(user.clone())).await?;
+    ApiResponse::new(index, &Confirmation::new(format!("User {user} was successfully logged out")))
 }
 
 /// Revokes all tokens of all users. Also replaces the signing key, because it may be known to others.
@@ -197,7 +198,7 @@ pub(crate) async fn revoke_all(
         Change::Security(SecurityChange::RevokeAll)
     };
     let writer = writer.identified_by([]); // the new key is random
-    let index = app.propose_whole(&writer, change).await?;
+    let index = app.propose_whole(writer, change).await?;
     ApiResponse::new(index, &Confirmation::new("Tokens were successfully revoked"))
 }
 

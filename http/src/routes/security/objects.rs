@@ -108,7 +108,7 @@ pub(in crate::routes) async fn remove<K: ObjectType>(
 ) -> Result<ApiResponse<Items<K>>, Problem> {
     let is_implicit = ids.is_none();
     // Only a missing permission refuses the whole change.
-    let mut done = propose(&app, &writer, K::removal(ids), 0, |_| true).await?;
+    let mut done = propose(&app, writer, K::removal(ids), 0, |_| true).await?;
     if is_implicit {
         done.failures.suppress(K::KIND.suppressed());
     }

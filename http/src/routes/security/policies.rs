@@ -32,7 +32,7 @@ pub(in crate::routes) async fn create(
     match read(&app, &writer, &policy, needed, name.clone()).await? {
         Ok(body) => {
             let change = SecurityChange::CreatePolicy(object_name, body);
-            change_one(&app, &writer, change, name, ObjectOperation::Create).await
+            change_one(&app, writer, change, name, ObjectOperation::Create).await
         }
         Err(malformed) => malformed.respond(ObjectKind::Policy.messages(ObjectOperation::Create)),
     }
@@ -58,7 +58,7 @@ pub(in crate::routes) async fn change(
             Err(malformed) => return malformed.respond(messages),
         },
     };
-    let mut done = propose(&app, &writer, SecurityChange::ChangePolicy(id, name, body), number, |_| false).await?;
+    let mut done = propose(&app, writer, SecurityChange::ChangePolicy(id, name, body), number, |_| false).await?;
     done.failures.rename(ErrorCode::PolicyTaken, ErrorCode::PolicyTakenByOther);
     done.respond(messages)
 }

@@ -44,6 +44,6 @@ pub(in crate::routes) async fn end(
     let claims = writer.claims();
     let token_lifetime = Millis::from_secs(claims.exp.saturating_sub(claims.nbf));
     let end = EndLogin { user: writer.user().clone(), login: claims.login(), token_lifetime };
-    let index = app.propose_whole(&writer, Change::EndLogin(end)).await?;
+    let index = app.propose_whole(writer, Change::EndLogin(end)).await?;
     ApiResponse::new(index, &Confirmation::new("The login has ended"))
 }

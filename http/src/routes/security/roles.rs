@@ -24,7 +24,7 @@ pub(in crate::routes) async fn create(
     Json(NewRole { name }): Json<NewRole>,
 ) -> Result<ApiResponse<Items<Role>>, Problem> {
     let change = SecurityChange::CreateRole(object_name(&name)?);
-    change_one(&app, &writer, change, name, ObjectOperation::Create).await
+    change_one(&app, writer, change, name, ObjectOperation::Create).await
 }
 
 /// Renames a role.
@@ -37,5 +37,5 @@ pub(in crate::routes) async fn change(
 ) -> Result<ApiResponse<Items<Role>>, Problem> {
     let name = named(&app, &writer, name, ObjectKind::Role.id(number)).await?;
     let change = SecurityChange::RenameRole(RoleId::new(number), object_name(&name)?);
-    change_one(&app, &writer, change, number, ObjectOperation::Change).await
+    change_one(&app, writer, change, number, ObjectOperation::Change).await
 }

@@ -26,7 +26,7 @@ pub(in crate::routes) async fn create(
     Json(NewRule { name, rule, source }): Json<NewRule>,
 ) -> Result<ApiResponse<Items<Rule>>, Problem> {
     let change = SecurityChange::CreateRule(object_name(&name)?, conditions(rule)?, source.map(Into::into));
-    change_one(&app, &writer, change, name, ObjectOperation::Create).await
+    change_one(&app, writer, change, name, ObjectOperation::Create).await
 }
 
 /// Changes the name, the conditions or the source of a rule.
@@ -42,7 +42,7 @@ pub(in crate::routes) async fn change(
     let is_something = name.is_some() || rule.is_some() || source.is_some();
     named(&app, &writer, is_something.then_some(()), ObjectKind::Rule.id(number)).await?;
     let change = SecurityChange::ChangeRule(RuleId::new(number), name, rule, source.map(Into::into));
-    change_one(&app, &writer, change, number, ObjectOperation::Change).await
+    change_one(&app, writer, change, number, ObjectOperation::Change).await
 }
 
 fn conditions(rule: Map<String, Value>) -> Result<RuleText, Problem> {

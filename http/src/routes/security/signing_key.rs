@@ -28,7 +28,7 @@ pub(in crate::routes) async fn replace_signing_key(
     _: NoBody,
 ) -> Result<ApiResponse<Confirmation>, Problem> {
     let change = replacement(ReplacementCause::Request)?;
-    let Proposed { index, outcome } = app.propose_for(&writer, REQUEST, change).await?;
+    let Proposed { index, outcome } = app.propose_for(writer, REQUEST, change).await?;
     match outcome {
         Outcome::Done => {
             ApiResponse::new(index, &Confirmation::new("The signing key was replaced. All users must log in again."))

@@ -37,7 +37,7 @@ pub(in crate::routes) async fn change(
     Json(NewConfig { strict_permissions }): Json<NewConfig>,
 ) -> Result<ApiResponse<Confirmation>, Problem> {
     let change = Change::Security(SecurityChange::SetStrictPermissions(strict_permissions));
-    let index = app.propose_whole(&writer, change).await?;
+    let index = app.propose_whole(writer, change).await?;
     let state = if strict_permissions { "on" } else { "off" };
     ApiResponse::new(index, &Confirmation::new(format!("Strict permissions are {state}")))
 }

@@ -35,7 +35,7 @@ pub(in crate::routes) async fn create(
     check_password(&password)?;
     let change = SecurityChange::CreateUser(name, app.hash(password).await?);
     let writer = writer.identified_by(username.as_bytes()); // the hash contains random bytes
-    change_one(&app, &writer, change, username, ObjectOperation::Create).await
+    change_one(&app, writer, change, username, ObjectOperation::Create).await
 }
 
 fn user_name(text: &str) -> Result<UserName, Problem> {
@@ -60,7 +60,7 @@ pub(in crate::routes) async fn change(
     // With an idempotency key, the log contains a checksum of the request. It must not reveal the password. Without the
     // password, a second change would look like a repetition of the first one, and have no effect.
     let writer = writer.without_key();
-    change_one(&app, &writer, change, number, ObjectOperation::Change).await
+    change_one(&app, writer, change, number, ObjectOperation::Change).await
 }
 
 pub(in crate::routes) struct RunAsParams {
@@ -82,5 +82,5 @@ pub(in crate::routes) async fn run_as(
     _: NoBody,
 ) -> Result<ApiResponse<Items<User>>, Problem> {
     let change = SecurityChange::SetRunAs(UserId::new(number), allow_run_as);
-    change_one(&app, &writer, change, number, ObjectOperation::Change).await
+    change_one(&app, writer, change, number, ObjectOperation::Change).await
 }

@@ -166,18 +166,17 @@ pub(in crate::routes) async fn create(
     let has_credential = details.has_credential;
     let (mut id, mut secret, valid_for) = (new.id, new.secret, new.valid_for);
     let change = change(new, details, app.replica().view().control.feature_level());
-    let index = app.propose_whole(&writer, change).await?;
-    let mut view = app.replica().view();
-    if writer.key().is_some() {
+    let may_be_repeated = writer.key().is_some();
+    let index = app.propose_whole(writer, change).await?;
+    let view = match app.view_after(index).await {
+        Err(_) if !may_be_repeated => app.replica().view(),
+        view => view?,
+    };
+    if may_be_repeated {
         // An earlier request may have created the token.
-        view = writer.read(&app).await?.view;
         let created = view.control.enrollment_tokens().find(|token| token.created_in == index);
         let created = created.ok_or_else(|| Problem::from_refusal(Refusal::OutcomeEvicted, view.index))?;
         (id, secret) = (created.id, created.secret);
-    } else if view.index < index
-        && let Ok(caller) = writer.read(&app).await
-    {
-        view = caller.view;
     }
     // The entry sets the expiry. If this node cannot read it, an estimate is better than a lost secret.
     let stored = view.control.enrollment_token(id);

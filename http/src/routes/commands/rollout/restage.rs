@@ -23,7 +23,7 @@ use crate::routes::read_scopes::ReadScopes;
 /// If the version was not rolled back, or if a later one has become current.
 pub(super) async fn restage(
     app: &App,
-    writer: &WriteContext,
+    writer: WriteContext,
     caller: ReadContext,
     id: CommandId,
     is_dry_run: bool,
@@ -52,7 +52,10 @@ pub(super) async fn restage(
         app.propose_for(writer, request.as_bytes(), Change::ChangeGroupFiles(change)).await?;
     let Outcome::Version(version) = outcome else { return Err(unexpected(outcome, index)) };
     // The last member may have left the group since the trial.
-    let command = version.command.ok_or_else(|| no_rollout().at(index))?;
+    let Some(command) = version.command else {
+        let applied = "the version was applied without a rollout, because the group has no members that can test it";
+        return Err(if version.is_new { Problem::incomplete(applied) } else { no_rollout() }.at(index));
+    };
     let issued = CommandIssued {
         command: command.get(),
         targets: preview.targets,

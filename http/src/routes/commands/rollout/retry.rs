@@ -56,7 +56,7 @@ pub(in crate::routes) async fn retry(
 ) -> Result<ApiResponse<CreateCommandResult>, Problem> {
     let caller = writer.read(&app).await?;
     if caller.view.control.command(id).is_some_and(|command| command.head.configuration.is_some()) {
-        return restage::restage(&app, &writer, caller, id, dry_run, override_windows).await;
+        return restage::restage(&app, writer, caller, id, dry_run, override_windows).await;
     }
     let (scopes, user, now) = (ReadScopes::of(caller.permissions()), writer.user().clone(), app.replica().now());
     let cost = caller.view.control.command(id).map_or(0, |command| command.deliveries.len());
@@ -81,7 +81,7 @@ pub(in crate::routes) async fn retry(
     let mut roll_out = app.scan(caller.view, cost, repeat).await.map_err(Problem::before_change)?;
     roll_out.plan.windows = windows::mode(&app, override_windows, false);
     let request = format!("retry {id} {cancelled} {offline:?}{}", if override_windows { " override" } else { "" });
-    start(&app, &writer, request.as_bytes(), roll_out, FailedItems::default(), dry_run).await
+    start(&app, writer, request.as_bytes(), roll_out, FailedItems::default(), dry_run).await
 }
 
 /// Returns the plan of the earlier command for a start at `now`. The new command gets as much time, and at least the

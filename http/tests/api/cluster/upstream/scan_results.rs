@@ -7,6 +7,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use muster_control::AgentId;
 use muster_http::{ApiConfig, ScanDatabase, StoredScan};
+use serde_json::json;
 
 use super::manager::{Manager, recorded};
 use crate::support::server::{Server, config};
@@ -72,6 +73,15 @@ async fn reader_gets_the_newest_complete_results_or_a_notice() {
 
     assert_eq!(server.send("DELETE /syscheck/001").await.failed(), [(1760, vec!["001".to_owned()])]);
     assert_eq!(asked(), [1, 1], "each host with results gets the request, also after an error");
+
+    // One host clears its results, and the other one cannot log in at its manager.
+    let cleared = json!({"data": {"affected_items": ["001"], "failed_items": []}, "message": "cleared", "error": 0});
+    for (working, failing) in [(&new, &previous), (&previous, &new)] {
+        working.manager.responds("DELETE /syscheck/001", json!({"status": 200, "body": cleared}));
+        failing.manager.responds("DELETE /syscheck/001", json!({"status": 401, "body": {}}));
+        let partly = server.send("DELETE /syscheck/001").await;
+        assert_eq!(partly.json()["type"], "/problems/outcome-unknown", "{partly:?}");
+    }
     other.stop(Duration::from_millis(500)).await;
     server.stop().await;
 }
