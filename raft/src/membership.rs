@@ -76,7 +76,7 @@ enum Next {
     End(MembershipReply),
     /// The state will change soon: try the step again.
     Again,
-    /// A new membership is in the log: plan the remaining steps.
+    /// A step may have had its effect, such as a new membership in the log: plan the remaining steps.
     Written,
     /// The change is not possible now, and may never be.
     Rejected(ChangeRejection),
@@ -112,6 +112,8 @@ impl Membership {
             };
             match led {
                 MembershipReply::Done(group) => return Ok(group),
+                // A refusal says that nothing was changed, but the entry of an earlier attempt may still be committed.
+                MembershipReply::Refused(_) if may_be_done => return Err(MembersError::OutcomeUnknown),
                 MembershipReply::Refused(error) => return Err(error),
                 MembershipReply::NotLeader => {}
                 MembershipReply::Unknown => may_be_done = true,
@@ -162,8 +164,10 @@ impl Membership {
             let next = self.step(change, request.seen_at, deadline).await;
             is_begun |= matches!(next, Next::Written);
             match next {
-                // The next leader finishes it.
-                Next::End(MembershipReply::NotLeader) if is_begun => return MembershipReply::Unknown,
+                // These say that nothing was changed. The next attempt finishes the change, maybe with another leader.
+                Next::End(MembershipReply::NotLeader | MembershipReply::Refused(_)) | Next::Rejected(_) if is_begun => {
+                    return MembershipReply::Unknown;
+                }
                 Next::End(led) => return led,
                 Next::Rejected(ChangeRejection::NoMember(node)) => {
                     return MembershipReply::Refused(MembersError::NoMember(node));
@@ -229,7 +233,12 @@ impl Membership {
             }
             Ok(Step::TransferLeadership(next)) => {
                 self.leadership.transfer_leadership(next).await;
-                if self.monitor.leads() { Next::Again } else { Next::End(MembershipReply::NotLeader) }
+                match change {
+                    // The other node may take over even after the timeout.
+                    MembersChange::TransferLeadership { .. } => Next::Written,
+                    _ if self.monitor.leads() => Next::Again,
+                    _ => Next::End(MembershipReply::NotLeader),
+                }
             }
             Ok(Step::WriteMembership(target)) => {
                 self.write(&metrics, towards(membership.membership(), &target), deadline).await

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 use muster_control::{LogIndex, NodeId};
 use muster_raft::{Fatal, Group, MembersChange, MembersError, Replica, StartError};
@@ -268,4 +269,17 @@ async fn leadership_is_transferred_to_the_requested_node() {
     within("the earlier leader knows the next one", || cluster.node(old).status().leader == Some(id(next))).await;
     let again = change(cluster.node(old), over(None)).await.expect("the node no longer leads");
     assert_eq!(again.leader, id(next), "the leadership is not transferred again");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn begun_transfer_is_not_reported_as_refused() {
+    let cluster = Cluster::start_behind_links(3).await;
+    cluster.await_newest_level().await;
+    cluster.agree().await;
+    let old = cluster.leader().await;
+    // The order to take over waits in the link, and can still arrive.
+    (1..=3).for_each(|node| cluster.link(node).stall());
+    let transfer = MembersChange::TransferLeadership { from: Some(id(old)), to: None };
+    let ended = cluster.node(old).change_members(transfer, None, Instant::now() + Duration::from_millis(500)).await;
+    assert_eq!(ended, Err(MembersError::OutcomeUnknown));
 }
