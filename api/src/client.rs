@@ -29,7 +29,7 @@ use serde::de::DeserializeOwned;
 pub use connection_error::ConnectionError;
 pub use frontend::{Frontend, Hint};
 pub use node_errors::NoMajority;
-pub use request_error::{Refusal, error_detail, is_unavailable, names_lost_majority};
+pub use request_error::{MayBeApplied, Refusal, error_detail, is_unavailable, names_lost_majority};
 pub use started::Started;
 
 use crate::{Raw, Request};

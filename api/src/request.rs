@@ -40,6 +40,7 @@ pub struct Request<T> {
     headers: Vec<(&'static str, String)>,
     body: Option<Vec<u8>>,
     is_repeatable: bool,
+    is_change: bool,
     response: PhantomData<fn() -> T>,
 }
 
@@ -47,7 +48,15 @@ impl<T> Request<T> {
     /// Creates a request, and replaces the variables of the path.
     pub(crate) fn new(method: &'static str, path: &str, variables: &[(&str, String)]) -> Self {
         let target = with_variables(path, variables);
-        Self { method, target, headers: Vec::new(), body: None, is_repeatable: true, response: PhantomData }
+        Self {
+            method,
+            target,
+            headers: Vec::new(),
+            body: None,
+            is_repeatable: true,
+            is_change: method != "GET",
+            response: PhantomData,
+        }
     }
 
     /// Adds a query parameter.
@@ -96,14 +105,24 @@ impl<T> Request<T> {
 
     /// Changes the type of the response. Code that only sends requests takes `Request<Raw>`, so it is compiled once.
     pub(crate) fn with_response<R>(self) -> Request<R> {
-        let Self { method, target, headers, body, is_repeatable, .. } = self;
-        Request { method, target, headers, body, is_repeatable, response: PhantomData }
+        let Self { method, target, headers, body, is_repeatable, is_change, .. } = self;
+        Request { method, target, headers, body, is_repeatable, is_change, response: PhantomData }
     }
 
     /// Forbids a second attempt after one that may have had its effect. Use it for a change that has no idempotency key,
     /// such as one that goes to a Wazuh manager.
     pub fn at_most_once(self) -> Self {
         Self { is_repeatable: false, ..self }
+    }
+
+    /// Marks a request that changes nothing although its method is not `GET`, such as a plan. The parameter `dry_run`
+    /// has the same meaning.
+    pub fn without_effect(self) -> Self {
+        Self { is_change: false, ..self }
+    }
+
+    pub(crate) fn is_change(&self) -> bool {
+        self.is_change && !self.target.split(['?', '&']).any(|parameter| parameter == "dry_run=true")
     }
 
     pub(crate) fn is_repeatable(&self) -> bool {

@@ -180,7 +180,7 @@ async fn compare<'a>(
     if let Some(mut rbac) = rbac {
         rbac.leave_out(&found.colliding());
         let import = SecurityImport { dry_run: true, ..permissions_of(&rbac, args) };
-        let compared = transfer.client().send(ImportSecurity::request(&import)).await?;
+        let compared = transfer.client().send(ImportSecurity::request(&import).without_effect()).await?;
         found.rbac = Some(RbacReport::new(rbac, compared));
     }
     Ok(())

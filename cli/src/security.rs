@@ -154,6 +154,6 @@ async fn configure(args: &ConfigureArgs) -> anyhow::Result<()> {
 async fn change(args: &ConfirmedArgs, effect: &str, request: Request<Confirmation>) -> anyhow::Result<()> {
     let mut client = args.common.cluster.log_in().await?;
     confirm_unless(args.yes, effect)?;
-    let done = client.send(request).await?;
+    let done = client.send_once(request).await?;
     args.common.output.print(&done, &format!("{}\n", done.message))
 }

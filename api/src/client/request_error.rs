@@ -13,6 +13,9 @@ const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// Number of characters of a path that an error contains. A list of thousands of agents would hide the reason.
 const SHOWN_PATH: usize = 200;
 
+/// Detail of an error response that has none.
+const NO_REASON: &str = "no reason given";
+
 /// Error response of a node. Callers find it in the chain of causes of an error.
 #[derive(Debug, thiserror::Error)]
 #[error("{}: {detail}", status.as_u16())]
@@ -23,7 +26,18 @@ pub struct Refusal {
     pub detail: String,
 }
 
+/// Context of the error of a change, if one of its attempts may have been applied. The cause describes only the last one.
+#[derive(Debug, thiserror::Error)]
+#[error("the change may have been applied, so check this before you repeat it; error of the last attempt")]
+pub struct MayBeApplied;
+
 impl Refusal {
+    /// Returns whether the request may have had its effect. A 502 without a reason is from a proxy that has lost the node.
+    fn leaves_outcome_open(&self) -> bool {
+        self.status == StatusCode::GATEWAY_TIMEOUT
+            || (self.status == StatusCode::BAD_GATEWAY && self.detail == NO_REASON)
+    }
+
     /// Returns whether the node runs without contact to a majority of the nodes.
     pub(super) fn is_without_majority(&self) -> bool {
         self.status == StatusCode::SERVICE_UNAVAILABLE && names_lost_majority(&self.detail)
@@ -42,10 +56,10 @@ pub fn is_unavailable(error: &anyhow::Error) -> bool {
         || error.downcast_ref::<Refusal>().is_some_and(|refusal| refusal.status == StatusCode::SERVICE_UNAVAILABLE)
 }
 
-/// Returns whether a node may have processed a request that failed with a temporary error.
+/// Returns whether a node may have processed a request that failed.
 pub(super) fn may_have_had_effect(error: &anyhow::Error) -> bool {
     error.downcast_ref::<reqwest::Error>().is_some_and(|error| !error.is_connect())
-        || error.downcast_ref::<Refusal>().is_some_and(|refusal| refusal.status == StatusCode::GATEWAY_TIMEOUT)
+        || error.downcast_ref::<Refusal>().is_some_and(Refusal::leaves_outcome_open)
 }
 
 /// Returns the reason in the body of an error response. A proxy may send a body without one.
@@ -85,7 +99,7 @@ pub(super) async fn check_status(sent: Result<Response, reqwest::Error>) -> Resu
     let seconds = |value: &header::HeaderValue| value.to_str().ok()?.parse().ok();
     let delay = response.headers().get(header::RETRY_AFTER).and_then(seconds).map_or(RETRY_DELAY, Duration::from_secs);
     let text = response.text().await.map_err(temporary)?;
-    let detail = error_detail(&text).unwrap_or_else(|| "no reason given".to_owned());
+    let detail = error_detail(&text).unwrap_or_else(|| NO_REASON.to_owned());
     let error = anyhow::Error::new(Refusal { status, detail });
     Err(match status {
         StatusCode::UNAUTHORIZED => RequestError::Unauthorized(error),

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use reqwest::{Response, StatusCode};
 use tokio::time::sleep;
 
-use super::request_error::{RequestError, at, may_have_had_effect, shorten};
+use super::request_error::{MayBeApplied, RequestError, at, may_have_had_effect, shorten};
 use super::{Client, ConnectionError, Frontend, Hint, REQUEST_TIMEOUT, RETRY_TIMEOUT, Refusal};
 use crate::Request;
 
@@ -32,13 +32,13 @@ impl<F: Frontend> Client<F> {
         timeout: Option<Duration>,
         read: impl AsyncFn(Result<Response, reqwest::Error>) -> Result<R, RequestError>,
     ) -> anyhow::Result<R> {
-        let mut has_authenticated = false;
+        let (mut has_authenticated, mut is_open) = (false, false);
         let timeout = timeout.unwrap_or(if request.is_repeatable() { REQUEST_TIMEOUT } else { SINGLE_ATTEMPT_TIMEOUT });
-        loop {
+        let error = loop {
             let attempt = self.build(&self.nodes[self.node], request).bearer_auth(&self.token);
             let attempt =
                 self.selection.iter().fold(attempt, |attempt, query| attempt.header("muster-selection", query));
-            match read(attempt.timeout(timeout).send().await).await {
+            let prepared = match read(attempt.timeout(timeout).send().await).await {
                 Ok(response) => {
                     self.clear_errors();
                     self.frontend.available();
@@ -46,20 +46,26 @@ impl<F: Frontend> Client<F> {
                 }
                 Err(RequestError::Unauthorized(_)) if !has_authenticated => {
                     has_authenticated = true; // the token may have expired
-                    self.authenticate(deadline).await?;
+                    self.authenticate(deadline).await
                 }
                 Err(RequestError::Temporary(error, _)) if !request.is_repeatable() && may_have_had_effect(&error) => {
                     let place = shorten(request.target());
                     return Err(error.context(format!("{place}: not sent again, check whether it had its effect")));
                 }
                 Err(RequestError::Temporary(error, delay)) => {
-                    self.prepare_retry(deadline, request.target(), error, delay).await?;
+                    is_open |= may_have_had_effect(&error);
+                    self.prepare_retry(deadline, request.target(), error, delay).await
                 }
                 Err(RequestError::Unauthorized(error) | RequestError::Permanent(error)) => {
-                    return Err(error.context(shorten(request.target())));
+                    is_open |= may_have_had_effect(&error);
+                    Err(error.context(shorten(request.target())))
                 }
+            };
+            if let Err(error) = prepared {
+                break error;
             }
-        }
+        };
+        Err(if is_open && request.is_change() { error.context(MayBeApplied) } else { error })
     }
 
     /// Selects the next node after a temporary error. If all nodes have failed, waits for `delay`.
@@ -122,6 +128,7 @@ mod tests {
 
     use super::*;
     use crate::wazuh::agents::ListAgents;
+    use crate::wazuh::commands::RestartAgents;
 
     struct User;
 
@@ -135,12 +142,41 @@ mod tests {
         }
     }
 
-    #[tokio::test]
-    async fn request_fails_with_the_lost_majority_as_its_cause() {
+    fn client() -> Client<User> {
         let _ = rustls::crypto::ring::default_provider().install_default();
         let pem = rcgen::generate_simple_self_signed(["node".to_owned()]).unwrap().cert.pem();
         let nodes = ["node 1", "node 2", "node 3"].map(str::to_owned).to_vec(); // no URLs, so nothing is sent
-        let mut client = Client::new(nodes, &pem, "the test".to_owned(), User).unwrap();
+        Client::new(nodes, &pem, "the test".to_owned(), User).unwrap()
+    }
+
+    #[tokio::test]
+    async fn later_error_does_not_hide_an_unknown_outcome() {
+        let restart = RestartAgents::request;
+        for (request, statuses, is_open) in [
+            (restart(), [504, 503, 503], true),
+            (restart(), [503, 504, 409], true),
+            (restart(), [504, 401, 401], true),
+            (restart(), [503, 503, 503], false),
+            (restart().with_parameter("dry_run", true), [504, 503, 503], false),
+        ] {
+            let requests = Cell::new(0);
+            let respond = async |_: Result<Response, reqwest::Error>| -> Result<(), RequestError> {
+                let status = statuses[requests.replace(requests.get() + 1)];
+                let error = Refusal { status: status.try_into().unwrap(), detail: "a reason".to_owned() }.into();
+                Err(match status {
+                    401 => RequestError::Unauthorized(error),
+                    409 => RequestError::Permanent(error),
+                    _ => RequestError::Temporary(error, Duration::ZERO),
+                })
+            };
+            let error = client().send_until(Instant::now(), &request, None, respond).await.unwrap_err();
+            assert_eq!(error.to_string().contains("may have been applied"), is_open, "{statuses:?}: {error:#}");
+        }
+    }
+
+    #[tokio::test]
+    async fn request_fails_with_the_lost_majority_as_its_cause() {
+        let mut client = client();
         let requests = Cell::new(0);
         let respond = async |_: Result<Response, reqwest::Error>| -> Result<(), RequestError> {
             requests.set(requests.get() + 1);
@@ -155,10 +191,7 @@ mod tests {
 
     #[tokio::test]
     async fn single_attempt_is_repeated_only_if_it_had_no_effect() {
-        let _ = rustls::crypto::ring::default_provider().install_default();
-        let pem = rcgen::generate_simple_self_signed(["node".to_owned()]).unwrap().cert.pem();
-        let nodes = ["node 1", "node 2", "node 3"].map(str::to_owned).to_vec();
-        let mut client = Client::new(nodes, &pem, "the test".to_owned(), User).unwrap();
+        let mut client = client();
         let requests = Cell::new(0);
         let respond = async |_: Result<Response, reqwest::Error>| -> Result<(), RequestError> {
             requests.set(requests.get() + 1);

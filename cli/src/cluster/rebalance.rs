@@ -26,7 +26,7 @@ pub(super) async fn rebalance(cluster: &ClusterArgs, is_dry_run: bool) -> anyhow
         if is_dry_run {
             return Ok(members);
         }
-        client.execute(Rebalance::request()).await?;
+        client.send_once(Rebalance::request()).await?;
         members = until_moved(&mut client).await?;
         let left = members::surplus_agents(&members);
         if left >= surplus {

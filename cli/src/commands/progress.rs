@@ -4,6 +4,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{bail, ensure};
 use muster_api::Request;
+use muster_api::client::{Refusal, is_unavailable};
 use muster_api::commands::{
     self as api, Command, CommandDeliveries, CommandDelivery, CommandOutcome, GetCommand, StopCause,
 };
@@ -81,11 +82,17 @@ fn deliveries(command: u64, limit: u32, is_selected: fn(Stage) -> bool) -> Reque
 /// Fails if the cluster is unreachable, if the command failed for an agent, or if the user ends the display.
 pub(crate) async fn follow(client: &mut Client, command: u64) -> anyhow::Result<()> {
     let mut line = ProgressLine::new();
+    let continues =
+        format!("the command continues; to see its progress again: muster commands show {command} --follow");
     tokio::select! {
-        ended = show_until_end(client, command, &mut line) => ended,
+        ended = show_until_end(client, command, &mut line) => match ended {
+            // The error of a read says that nothing was changed, which is not true of the command.
+            Err(error) if is_unavailable(&error) || error.is::<Refusal>() => Err(error.context(continues)),
+            ended => ended,
+        },
         _ = tokio::signal::ctrl_c() => {
             line.interrupt();
-            bail!("the command continues; to see its progress again: muster commands show {command} --follow")
+            bail!(continues)
         }
     }
 }

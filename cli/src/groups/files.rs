@@ -150,7 +150,7 @@ pub(super) async fn put(args: &PutArgs) -> anyhow::Result<()> {
     if count > 1 {
         confirm_unless(args.yes, &format!("write {path} of {group} with {}", agents(count)))?;
     }
-    client.execute(PutGroupFile::request(group, path).with_body("application/octet-stream", content)).await?;
+    client.send_once(PutGroupFile::request(group, path).with_body("application/octet-stream", content)).await?;
     let result = json!({ "group": group, "path": path.to_string(), "agents": count });
     args.common.output.print(&result, &format!("written: {group}/{path}\n"))
 }

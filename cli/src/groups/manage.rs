@@ -132,7 +132,7 @@ pub(super) async fn configure(args: &ConfigureArgs) -> anyhow::Result<()> {
         confirm_unless(args.yes, &format!("configure {} with {}", args.group, agents(count)))?;
     }
     let request = PutGroupFile::request(&args.group, "agent.conf").with_header("muster-configuration-check", "enforce");
-    client.execute(request.with_body("application/octet-stream", text)).await?;
+    client.send_once(request.with_body("application/octet-stream", text)).await?;
     let result = json!({ "group": args.group, "path": "agent.conf", "agents": count });
     args.output.print(&result, &format!("configured: {}\n", args.group))
 }

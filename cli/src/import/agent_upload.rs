@@ -86,7 +86,7 @@ async fn compare_in_batches<'a>(
         }
         if let Some((request, is_stored, agents)) = next {
             let request = if is_stored { transfer.next_part(request) } else { request };
-            started.push_back((transfer.client().start(request), agents));
+            started.push_back((transfer.client().start(request.without_effect()), agents));
         }
     }
     progress.show();

@@ -46,7 +46,7 @@ impl<'a> Transfer<'a> {
     /// Fails if the cluster does not store it. The next part then gets its number.
     pub(super) async fn add_part<T>(&mut self, request: Request<T>) -> anyhow::Result<()> {
         let request = self.next_part(request);
-        self.client.execute(request).await.inspect_err(|_| self.parts -= 1)
+        self.client.execute(request.without_effect()).await.inspect_err(|_| self.parts -= 1)
     }
 
     /// Adds a group file.

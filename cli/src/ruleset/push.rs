@@ -132,7 +132,7 @@ async fn send(client: &mut Client, parts: &[RulesetEdits]) -> anyhow::Result<Rul
     let (name, staged) = (format!("{:032x}", rand::random::<u128>()), parts.len() - 1);
     for (number, part) in parts[..staged].iter().enumerate() {
         let request = StageRulesetEdits::request(part).with_parameter("import", &name).with_parameter("part", number);
-        client.execute(request).await.context("nothing was changed")?;
+        client.execute(request.without_effect()).await.context("nothing was changed")?;
     }
     let mut request = CreateRulesetChange::request(&parts[staged]);
     if staged > 0 {

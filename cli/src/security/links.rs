@@ -1,6 +1,6 @@
 //! Replaces an ordered list of links: the roles of a user, or the policies of a role.
 
-use anyhow::Context;
+use muster_api::client::MayBeApplied;
 use muster_api::{Items, Request};
 use serde::de::DeserializeOwned;
 
@@ -34,8 +34,11 @@ impl<T: Clone + DeserializeOwned> Links<T> {
                 }
                 Step::Unlink(id) => self.unlink.clone().with_parameter(self.parameter, id),
             };
-            let state = if made == 0 { "no link was changed" } else { "only some links were changed" };
-            client.send_once(request).await.and_then(items::affected).context(state)?;
+            client.send_once(request).await.and_then(items::affected).map_err(|error| match made {
+                0 if error.is::<MayBeApplied>() => error,
+                0 => error.context("no link was changed"),
+                _ => error.context("only some links were changed"),
+            })?;
         }
         Ok(())
     }

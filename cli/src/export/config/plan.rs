@@ -226,7 +226,7 @@ async fn request_plan(
     let mut request =
         ConfigRequest { files: files.iter().map(outline).collect(), prune, force, ..ConfigRequest::default() };
     for _ in 0..ROUNDS {
-        let plan = match client.send(PlanConfig::request(&request)).await {
+        let plan = match client.send(PlanConfig::request(&request).without_effect()).await {
             Err(error) if bytes > LARGE_BYTES => {
                 return Err(error.context(format!(
                     "the changed files have {} MiB, and must fit into api.max_body: apply some first and exclude the others",
