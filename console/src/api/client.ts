@@ -129,6 +129,7 @@ export async function change<O extends Write>(operation: O, ...[given]: Argument
     const options: Options = given ?? {};
     if (lacksMajority()) throw new Problem(`Nothing was changed, because ${NO_MAJORITY}.`, 503);
     const headers = options.isSentOnce ? options.headers : { ...options.headers, "Idempotency-Key": newKey() };
+    let mayBeApplied = false;
     for (let attempt = 0; ; attempt += 1) {
         const node = connection.value.node;
         try {
@@ -143,19 +144,32 @@ export async function change<O extends Write>(operation: O, ...[given]: Argument
                 await loggedIn(options.signal);
                 continue;
             }
-            if (problem.status === 401 && attempt === 0) throw new Problem("Nothing was changed, because your login had ended. Try again.", 401);
-            const isOpen = problem.status === 0 || problem.status === 503 || problem.isUnknown;
-            if (isOpen && lacksMajority()) {
-                throw new Problem("The cluster has lost its majority. The change may have been applied: check when the majority is back.", 503);
-            }
-            if (isOpen && !options.isSentOnce && attempt < 2 * NODES.length) {
+            if (problem.isUnknown && !options.isDryRun) mayBeApplied = true;
+            const mayPass = problem.status === 503 || problem.isUnknown;
+            if (mayPass && !lacksMajority() && !options.isSentOnce && attempt < 2 * NODES.length) {
                 await sleep(attempt < NODES.length ? 200 : 1_000, options.signal);
                 continue;
             }
-            if (problem.status !== 0) throw problem;
-            throw new Problem("No node responds. The change may have been applied: check before you repeat it.", 0);
+            throw mayBeApplied ? unknownOutcome(problem) : notApplied(problem);
         }
     }
+}
+
+/** Returns the error of a change that no attempt has applied. */
+function notApplied(last: Problem): Problem {
+    if (last.status === 401) return new Problem("Nothing was changed, because your login had ended. Try again.", 401);
+    if (last.isTemporary && lacksMajority()) return new Problem(`Nothing was changed, because ${NO_MAJORITY}.`, 503);
+    return last.status === 0 ? new Problem("No node responds.", 0) : last;
+}
+
+/** Returns the error of a change that an attempt may have applied. The last attempt may say the opposite, or advise a retry. */
+function unknownOutcome(last: Problem): Problem {
+    let cause = `The last attempt ended with: ${last.detail}`;
+    if (lacksMajority()) cause = "The cluster has lost its majority.";
+    else if (last.status === 0) cause = "No node responds.";
+    else if (last.status === 401) cause = "Your login has ended.";
+    else if (last.status === 429 || last.status === 503) cause = "The cluster cannot answer now.";
+    return new Problem(`The change may have been applied: check before you repeat it. ${cause}`, last.status);
 }
 
 function lacksMajority(): boolean {

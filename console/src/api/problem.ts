@@ -26,7 +26,9 @@ export class Problem extends Error {
 
     /** Whether the change may have been applied although the request failed. */
     get isUnknown(): boolean {
-        return this.type === "/problems/outcome-unknown";
+        // Only a node names the type of a problem. A balancer may have passed the request on before it lost the node.
+        const isOfBalancer = !this.type && (this.status === 502 || this.status === 504);
+        return this.status === 0 || isOfBalancer || this.type === "/problems/outcome-unknown";
     }
 }
 
