@@ -30,6 +30,7 @@ pub use cluster::nodes::Nodes;
 pub use cluster::ports::Ports;
 pub use cluster::settings::Settings;
 pub use consistency::checker::ConsistencyChecker;
+pub use consistency::every_write::EveryWrite;
 pub use consistency::write_outcomes::{WriteOutcome, WriteOutcomes};
 pub use deployment::containers::Containers;
 pub use deployment::pods::Pods;

@@ -11,6 +11,7 @@ mod disks;
 mod failures;
 mod guarantees;
 mod mixed;
+mod outcomes;
 mod plan;
 mod planned;
 
@@ -48,6 +49,7 @@ pub(crate) async fn measure() -> anyhow::Result<()> {
     run(&mut card, "rolling", planned::rolling_restart).await?;
     run(&mut card, "mixed", mixed::measure).await?;
     run(&mut card, "restarts", guarantees::restarts).await?;
+    run(&mut card, "outcomes", outcomes::measure).await?;
     run(&mut card, "tokens", guarantees::tokens).await?;
     run(&mut card, "clock", clocks::wrong).await?;
     run(&mut card, "all", failures::all_killed).await?;

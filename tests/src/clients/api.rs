@@ -1,6 +1,7 @@
 //! A client of the API of one node.
 
 use std::collections::BTreeSet;
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -64,9 +65,7 @@ impl Delivery {
 impl Api {
     /// Returns a client for each of these nodes. All nodes use this certificate.
     pub(crate) fn of(addresses: impl IntoIterator<Item = std::net::SocketAddr>, certificate: &str) -> Vec<Self> {
-        let certificate = Certificate::from_pem(certificate.as_bytes()).expect("the certificate is valid");
-        let http = Client::builder().tls_certs_only([certificate]).no_proxy().timeout(TIMEOUT).build();
-        let http = http.expect("the client configuration is valid");
+        let http = http_client(certificate, None);
         let token = Arc::default();
         let new = |address| Self {
             http: http.clone(),
@@ -107,6 +106,33 @@ impl Api {
     #[must_use]
     pub fn with_token(&self, token: &str) -> Self {
         Self { token: Arc::new(Mutex::new(Some(token.to_owned()))), ..self.keeping_token() }
+    }
+
+    /// Returns the same client with connections of its own, which come from this address.
+    pub(crate) fn with_source(&self, address: IpAddr, certificate: &str) -> Self {
+        Self { http: http_client(certificate, Some(address)), ..self.clone() }
+    }
+
+    /// Sends a request such as `PUT /agents/restart`, with an optional idempotency key. The first character of the body
+    /// selects its media type.
+    pub(crate) async fn send_line(
+        &self,
+        line: &str,
+        body: &str,
+        key: Option<&str>,
+    ) -> Result<ApiResponse, RequestError> {
+        let (method, path) = line.split_once(' ').expect("the line has a method and a path");
+        let complete = |request: RequestBuilder| {
+            let request = key.into_iter().fold(request, |request, key| request.header("idempotency-key", key));
+            let media_type = match body.chars().next() {
+                None => return request,
+                Some('{') => "application/json",
+                Some('<') => "application/xml",
+                Some(_) => "application/octet-stream",
+            };
+            request.header("content-type", media_type).body(body.to_owned())
+        };
+        self.send_request(method.parse().expect("the method exists"), path, complete).await
     }
 
     /// Sends a `GET` request.
@@ -322,6 +348,13 @@ impl Api {
             }
         }
     }
+}
+
+fn http_client(certificate: &str, source: Option<IpAddr>) -> Client {
+    let certificate = Certificate::from_pem(certificate.as_bytes()).expect("the certificate is valid");
+    let http =
+        Client::builder().tls_certs_only([certificate]).no_proxy().timeout(TIMEOUT).local_address(source).build();
+    http.expect("the client configuration is valid")
 }
 
 pub(crate) fn no_response(error: reqwest::Error) -> RequestError {

@@ -30,6 +30,19 @@ impl WriteOutcome {
             Err(RequestError::Unknown(_)) => Self::Unknown,
         }
     }
+
+    /// Like [`WriteOutcome::by`], for a request that the cluster may refuse, for example because its login has ended.
+    pub(crate) fn claimed_by(response: &Result<ApiResponse, RequestError>) -> Self {
+        let Ok(ApiResponse { status, body, .. }) = response else { return Self::by(response) };
+        match status {
+            // All items have failed, or an import has a conflict.
+            200 if body["error"] == 1 || body["written"] == false => Self::NotApplied,
+            200 => Self::Acknowledged,
+            202 => Self::Unknown,
+            400..=499 | 501 => Self::NotApplied,
+            _ => Self::by(response),
+        }
+    }
 }
 
 /// Names of changes, by outcome. Each change has a unique name.
@@ -54,15 +67,24 @@ impl WriteOutcomes {
         assert!(column.insert(name.into()), "each change needs a unique name");
     }
 
+    /// Returns the acknowledged changes that the state does not contain.
+    pub fn lost<'a>(&'a self, found: &'a BTreeSet<String>) -> impl Iterator<Item = &'a String> {
+        self.acknowledged.difference(found)
+    }
+
+    /// Returns the changes in the state that were refused or never requested.
+    pub fn phantoms<'a>(&'a self, found: &'a BTreeSet<String>) -> impl Iterator<Item = &'a String> {
+        found.difference(&self.acknowledged).filter(|name| !self.unknown.contains(*name))
+    }
+
     /// Compares the recorded outcomes with the changes in the state.
     ///
     /// # Panics
     /// If an acknowledged change is missing, or the state contains a change that was refused or never requested.
     pub fn check(&self, what: &str, found: &BTreeSet<String>) {
-        let lost: Vec<_> = self.acknowledged.difference(found).collect();
+        let lost: Vec<_> = self.lost(found).collect();
         assert!(lost.is_empty(), "{what}: acknowledged, but missing: {lost:?}");
-        let phantoms: Vec<_> =
-            found.iter().filter(|name| !self.acknowledged.contains(*name) && !self.unknown.contains(*name)).collect();
+        let phantoms: Vec<_> = self.phantoms(found).collect();
         assert!(phantoms.is_empty(), "{what}: present, but refused or never requested: {phantoms:?}");
     }
 }

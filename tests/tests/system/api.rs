@@ -16,3 +16,4 @@ mod streams;
 mod terminal;
 mod watch;
 mod wazuh_fixtures;
+mod write_outcomes;

@@ -86,6 +86,10 @@ pub(crate) const RESTARTS_UNPROVEN: Figure =
     count("agent restarts, leader killed meanwhile: reported as unproven", 10_000, 100);
 pub(crate) const RETRIES_DOUBLED: Figure =
     count("commands repeated with the same `Idempotency-Key`: executed twice", 10_000, 0);
+pub(crate) const NOT_APPLIED: Figure =
+    count("every kind of write, followers stopped (SIGSTOP): reported as not applied, but applied", 10_000, 0);
+pub(crate) const ACKNOWLEDGED_MISSING: Figure =
+    count("every kind of write, followers stopped: acknowledged, but not applied", 10_000, 0);
 pub(crate) const REVOKED: Figure =
     count("tokens revoked on one node: accepted by any node after the acknowledgement", 1_000, 0);
 pub(crate) const WRONG_CLOCK: Figure = count(
@@ -114,7 +118,7 @@ pub(crate) const JOIN_WRITES: Figure =
     count("new node joins: p99 latency of writes, in % of the value before", 10, 200);
 
 /// All figures.
-pub(crate) const PLAN: [Figure; 33] = [
+pub(crate) const PLAN: [Figure; 35] = [
     KILLED,
     KILLED_READ,
     PAUSED,
@@ -137,6 +141,8 @@ pub(crate) const PLAN: [Figure; 33] = [
     RESTARTS_DOUBLED,
     RESTARTS_UNPROVEN,
     RETRIES_DOUBLED,
+    NOT_APPLIED,
+    ACKNOWLEDGED_MISSING,
     REVOKED,
     WRONG_CLOCK,
     ALL_KILLED,
