@@ -43,7 +43,8 @@ pub(super) async fn forward(
             if !response.as_ref().is_ok_and(is_own) {
                 app.audit.record(audit::with_outcome(report.clone(), node, error.as_ref())).await;
             }
-            may_have_effect |= error.as_ref().is_none_or(ManagerError::is_outcome_unknown);
+            may_have_effect |= response.as_ref().is_ok_and(|response| response.status().is_success())
+                || error.as_ref().is_some_and(ManagerError::is_outcome_unknown);
             if !has_failed {
                 (result, has_failed) = (response, error.is_some());
             }

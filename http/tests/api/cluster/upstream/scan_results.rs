@@ -75,7 +75,9 @@ async fn reader_gets_the_newest_complete_results_or_a_notice() {
     assert_eq!(asked(), [1, 1], "each host with results gets the request, also after an error");
 
     // One host clears its results, and the other one cannot log in at its manager.
-    let cleared = json!({"data": {"affected_items": ["001"], "failed_items": []}, "message": "cleared", "error": 0});
+    let data =
+        json!({"affected_items": ["001"], "total_affected_items": 1, "failed_items": [], "total_failed_items": 0});
+    let cleared = json!({"data": data, "message": "cleared", "error": 0});
     for (working, failing) in [(&new, &previous), (&previous, &new)] {
         working.manager.responds("DELETE /syscheck/001", json!({"status": 200, "body": cleared}));
         failing.manager.responds("DELETE /syscheck/001", json!({"status": 401, "body": {}}));
