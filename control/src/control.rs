@@ -4,6 +4,7 @@ mod cost;
 mod keepalives;
 mod quota;
 
+use std::cell::OnceCell;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -13,7 +14,7 @@ use crate::agent::{Agents, FreeIds};
 use crate::audit::{Audit, AuditChain, AuditRecord, AuditTail};
 use crate::base::{
     AgentId, AppliedAt, Backlog, ChangeId, ClockJumps, CommandId, EnrollmentTokenId, FeatureLevel, GroupName,
-    IdempotencyKey, LogIndex, NodeId, NodeName, RoleId, Shared, ShortText, Timers, Timestamp, UserName, Work,
+    IdempotencyKey, LogIndex, NodeId, NodeName, RoleId, Shared, ShortText, Timers, Timestamp, UserId, UserName, Work,
 };
 use crate::cluster::{AR_CONF, Node, RemovedNode};
 use crate::command::{Command, Commands, DeliveryQueue};
@@ -30,6 +31,8 @@ use crate::retention::Retention;
 use crate::ruleset::Ruleset;
 use crate::security::{EndedLogins, Permissions, Security, SigningKey, User, WorkBudget};
 use crate::session::KeepaliveTimes;
+
+use quota::WritableFiles;
 
 /// The state of the cluster. Except for [`Control::keepalive_times`], it depends on the log only.
 ///
@@ -58,6 +61,8 @@ pub struct Control {
     /// Ids up to `last_agent` that no agent had. An agent gets one of them only if its registration names the id.
     pub(crate) free_ids: FreeIds,
     pub(crate) groups: OrdMap<GroupName, Group>,
+    /// Number of the groups that each user has created. Derived.
+    pub(crate) created_groups: OrdMap<UserId, usize>,
     pub(crate) files: GroupFiles,
     /// Former and staged versions of the files.
     pub(crate) versions: GroupVersions,
@@ -103,6 +108,8 @@ pub(crate) struct ApplyContext {
     pub(crate) work: Work,
     /// Permissions of the author of the change.
     pub(crate) permissions: Permissions,
+    /// Derived from `permissions` at the first check of a share.
+    writable_files: OnceCell<WritableFiles>,
     /// Roles in the author's token, if it is of a `run_as` login.
     pub(crate) run_as: Option<Vec<RoleId>>,
     /// Address of the author's client.
@@ -124,6 +131,7 @@ impl ApplyContext {
             concerned,
             work: Work::at(level),
             permissions,
+            writable_files: OnceCell::new(),
             run_as: None,
             address: None,
             budget: WorkBudget::default(),
@@ -162,6 +170,7 @@ impl Default for Control {
             imported_at: None,
             free_ids: FreeIds::default(),
             groups: OrdMap::unit(name, group),
+            created_groups: OrdMap::new(),
             files: GroupFiles::default(),
             versions: GroupVersions::default(),
             group_rules: GroupRules::default(),

@@ -393,7 +393,7 @@ impl Restore {
                 }
                 control.nodes.insert(node.id, node);
             }
-            Record::Group(group) => _ = control.groups.insert(group.name.clone(), group),
+            Record::Group(group) => control.insert_group(group),
             Record::GroupFile(GroupFileRecord { group, file }) => control.files.insert(&group, file),
             Record::Agent(agent) => control.agents.restore(agent),
             Record::Command(head) => self.open = Some((head, Vec::new())),

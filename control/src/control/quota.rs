@@ -4,13 +4,17 @@
 //! import whole installations, and could remove the objects of others anyway. Data above a limit stays, but cannot
 //! grow. The numbers are part of the result of `apply`, and the messages of [`QuotaRefusal`] repeat them.
 
+mod files;
+
 use std::collections::BTreeSet;
 
-use crate::base::{Action, FeatureLevel, GroupName, QuotaRefusal, Refusal, UserId};
+use crate::base::{FeatureLevel, GroupName, QuotaRefusal, Refusal, UserId};
 use crate::control::{ApplyContext, Control};
-use crate::group::{GroupFile, GroupFiles};
+use crate::group::Group;
 use crate::import::StagedPart;
-use crate::security::{Permissions, Resource};
+use crate::security::Permissions;
+
+pub(crate) use files::WritableFiles;
 
 /// Number of groups up to which administrators can create more.
 const MAX_GROUPS: usize = 1_000_000;
@@ -20,15 +24,6 @@ const MAX_GROUPS_FOR_USERS: usize = 20_000;
 
 /// Largest number of groups that one user has created.
 const GROUPS_OF_USER: usize = 5_000;
-
-/// Largest number and size of the files of one group: a quarter of the limits of the cluster.
-const FILES_OF_GROUP: Usage = Usage { count: GroupFiles::COUNT_LIMIT / 4, bytes: GroupFiles::BYTES_LIMIT / 4 };
-
-/// The same for all groups that one user may configure.
-const FILES_OF_USER: Usage = Usage { count: 3 * FILES_OF_GROUP.count, bytes: 3 * FILES_OF_GROUP.bytes };
-
-/// Largest size of the former contents of one group, in bytes.
-const PREVIOUS_BYTES_OF_GROUP: usize = GroupFiles::PREVIOUS_BYTES_LIMIT / 4;
 
 /// Largest number of staged parts of one user. It is more than the largest number of group files.
 const PARTS_OF_USER: usize = 12_000;
@@ -45,22 +40,14 @@ const DELIVERIES_OF_USER: usize = 1_000_000;
 /// Largest number of enrollment tokens of one user, including those that have ended.
 const TOKENS_OF_USER: usize = 250;
 
-/// Number and size of files.
-#[derive(Clone, Copy, Default)]
+/// Number and size of objects.
+#[derive(Clone, Copy, Debug, Default)]
 struct Usage {
     count: usize,
     bytes: usize,
 }
 
 impl Usage {
-    /// Adds files. Each group has an `agent.conf`, so only its size counts.
-    fn with<'a>(self, files: impl Iterator<Item = &'a GroupFile>) -> Self {
-        files.fold(self, |sum, file| Self {
-            count: sum.count + usize::from(!file.path.is_agent_conf()),
-            bytes: sum.bytes + file.content.len(),
-        })
-    }
-
     /// Returns whether all numbers that grow stay within the limit.
     fn can_grow(self, by: Self, limit: Self) -> bool {
         (by.count == 0 || self.count + by.count <= limit.count)
@@ -85,9 +72,23 @@ impl Control {
         self.has_shares() && !permissions.is_administrator()
     }
 
-    /// Returns whether the shares of files apply. A user that may configure all groups takes nothing from others.
-    fn has_limited_files(&self, permissions: &Permissions) -> bool {
-        self.is_limited(permissions) && !permissions.scope(Action::GroupUpdateConfig).has_all_groups()
+    /// Adds a group that does not exist, and counts it for its creator.
+    pub(crate) fn insert_group(&mut self, group: Group) {
+        if let Some(user) = group.created_by {
+            *self.created_groups.entry(user).or_default() += 1;
+        }
+        self.groups.insert(group.name.clone(), group);
+    }
+
+    /// Removes the record of a group, and returns it.
+    pub(crate) fn take_group(&mut self, name: &GroupName) -> Option<Group> {
+        let group = self.groups.remove(name)?;
+        if let Some(user) = group.created_by
+            && let Some(count @ 2..) = self.created_groups.remove(&user)
+        {
+            self.created_groups.insert(user, count - 1);
+        }
+        Some(group)
     }
 
     /// Checks whether the author may create those of the groups that do not exist.
@@ -99,36 +100,8 @@ impl Control {
         let is_limited = self.is_limited(&context.permissions);
         let limit = if is_limited { MAX_GROUPS_FOR_USERS } else { MAX_GROUPS };
         within(self.groups.len() + new <= limit, QuotaRefusal::Groups)?;
-        let user = self.share_owner(context);
-        let own = || self.groups.values().filter(|group| group.created_by == user).count();
+        let own = || self.share_owner(context).and_then(|user| self.created_groups.get(&user).copied()).unwrap_or(0);
         within(!is_limited || own() + new <= GROUPS_OF_USER, QuotaRefusal::OwnGroups)
-    }
-
-    /// Checks whether the author may let the files of a group grow by this number and size. Files can always be replaced
-    /// by ones that are not larger.
-    pub(crate) fn check_file_quota(
-        &self,
-        group: &GroupName,
-        count: usize,
-        bytes: usize,
-        permissions: &Permissions,
-    ) -> Result<(), Refusal> {
-        if !self.has_limited_files(permissions) {
-            return Ok(());
-        }
-        let growth = Usage { count, bytes };
-        let of_group = Usage::default().with(self.files.of(group));
-        within(of_group.can_grow(growth, FILES_OF_GROUP), QuotaRefusal::GroupFiles)?;
-        let scope = permissions.scope(Action::GroupUpdateConfig);
-        let writable = self.groups.keys().filter(|group| scope.allows(Resource::Group(group)));
-        let of_user = writable.fold(Usage::default(), |sum, group| sum.with(self.files.of(group)));
-        within(of_user.can_grow(growth, FILES_OF_USER), QuotaRefusal::OwnFiles)
-    }
-
-    /// Returns whether the share of a group allows to store the content of this file as its former one.
-    pub(crate) fn may_keep_previous(&self, group: &GroupName, file: &GroupFile, permissions: &Permissions) -> bool {
-        let others = || self.files.of(group).map(GroupFile::previous_len).sum::<usize>() - file.previous_len();
-        !self.has_limited_files(permissions) || others() + file.content.len() <= PREVIOUS_BYTES_OF_GROUP
     }
 
     /// Checks whether the author may stage this part. `needs_draft` tells whether it has new agents.

@@ -31,7 +31,7 @@ impl Control {
             return Outcome::Refused(refusal);
         }
         let group = Group::new(name.clone(), self.share_owner(context), context.at());
-        self.groups.insert(name.clone(), group);
+        self.insert_group(group);
         self.add_agent_confs([name.clone()], context);
         Outcome::Done
     }
@@ -58,7 +58,7 @@ impl Control {
                 result.refused.push(RefusedGroup { group, refusal: Refusal::GroupReserved });
             } else if self.has_protected_members(&group) {
                 result.refused.push(RefusedGroup { group, refusal: Refusal::GroupRetained });
-            } else if self.groups.remove(&group).is_none() {
+            } else if self.take_group(&group).is_none() {
                 result.refused.push(RefusedGroup { group, refusal: Refusal::UnknownGroup });
             } else {
                 self.files.remove_group(&group);

@@ -5,6 +5,7 @@ use std::ops::Deref;
 use std::sync::Arc;
 
 use imbl::OrdMap;
+use imbl::ordmap::DiffItem;
 use minicbor::{Decode, Decoder, Encode, Encoder, decode, encode};
 
 use crate::base::{GroupName, LogIndex, Millis, Refusal, Shared};
@@ -49,14 +50,56 @@ impl GroupFile {
 /// Files of one group, in the order of the bundle.
 pub(crate) type Directory = OrdMap<FilePath, GroupFile>;
 
+/// What some files count for in a share.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct FileUsage {
+    /// Number of the files. The `agent.conf` that each group has does not count.
+    pub(crate) count: usize,
+    pub(crate) bytes: usize,
+    /// Size of the former contents.
+    pub(crate) previous_bytes: usize,
+}
+
+impl FileUsage {
+    fn of(file: &GroupFile) -> Self {
+        let count = usize::from(!file.path.is_agent_conf());
+        Self { count, bytes: file.content.len(), previous_bytes: file.previous_len() }
+    }
+
+    pub(crate) fn add(&mut self, other: Self) {
+        self.count += other.count;
+        self.bytes += other.bytes;
+        self.previous_bytes += other.previous_bytes;
+    }
+
+    pub(crate) fn subtract(&mut self, part: Self) {
+        self.count -= part.count;
+        self.bytes -= part.bytes;
+        self.previous_bytes -= part.previous_bytes;
+    }
+}
+
+/// The files of one group, with their sums.
+#[derive(Clone, Debug, Default)]
+struct CountedFiles {
+    files: Directory,
+    usage: FileUsage,
+}
+
+/// Compares only the sums, so that [`GroupFiles::usage_since`] reads no file.
+impl PartialEq for CountedFiles {
+    fn eq(&self, other: &Self) -> bool {
+        self.usage == other.usage
+    }
+}
+
 /// The files of all groups. The limits apply to all groups together, because every node has the files in memory and
 /// every snapshot contains them.
 #[derive(Clone, Debug, Default)]
 pub struct GroupFiles {
-    by_group: OrdMap<GroupName, Directory>,
+    by_group: OrdMap<GroupName, CountedFiles>,
     count: usize,
-    bytes: usize,
-    previous_bytes: usize,
+    usage: FileUsage,
 }
 
 impl GroupFiles {
@@ -81,69 +124,91 @@ impl GroupFiles {
 
     /// Returns the size of all files, in bytes.
     pub fn bytes(&self) -> usize {
-        self.bytes
+        self.usage.bytes
     }
 
     /// Returns the size of all former contents, in bytes.
     pub(crate) fn previous_bytes(&self) -> usize {
-        self.previous_bytes
+        self.usage.previous_bytes
+    }
+
+    /// Returns the sums over all groups.
+    pub(crate) fn usage(&self) -> FileUsage {
+        self.usage
+    }
+
+    /// Returns the sums of one group.
+    pub(crate) fn usage_of(&self, group: &GroupName) -> FileUsage {
+        self.by_group.get(group).map(|counted| counted.usage).unwrap_or_default()
+    }
+
+    /// Returns the groups that have other sums than in `before`, with the former and the present ones. It skips the
+    /// parts that both maps share.
+    pub(crate) fn usage_since<'a>(
+        &'a self,
+        before: &'a Self,
+    ) -> impl Iterator<Item = (&'a GroupName, FileUsage, FileUsage)> {
+        before.by_group.diff(&self.by_group).map(|item| match item {
+            DiffItem::Add(group, new) => (group, FileUsage::default(), new.usage),
+            DiffItem::Remove(group, old) => (group, old.usage, FileUsage::default()),
+            DiffItem::Update { old: (group, old), new: (_, new) } => (group, old.usage, new.usage),
+        })
     }
 
     /// Returns the files of a group, in order of their paths.
     pub fn of(&self, group: &GroupName) -> impl Iterator<Item = &GroupFile> {
-        self.by_group.get(group).into_iter().flat_map(OrdMap::values)
+        self.directory(group).into_iter().flat_map(OrdMap::values)
     }
 
     /// Returns the file with this path.
     pub fn get(&self, group: &GroupName, path: &FilePath) -> Option<&GroupFile> {
-        self.by_group.get(group)?.get(path)
+        self.directory(group)?.get(path)
     }
 
     /// Returns all files with their groups.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (&GroupName, &GroupFile)> {
-        self.by_group.iter().flat_map(|(group, files)| files.values().map(move |file| (group, file)))
+        self.by_group.iter().flat_map(|(group, counted)| counted.files.values().map(move |file| (group, file)))
     }
 
     pub(crate) fn directory(&self, group: &GroupName) -> Option<&Directory> {
-        self.by_group.get(group)
+        self.by_group.get(group).map(|counted| &counted.files)
     }
 
     /// Checks whether the path conflicts with another file on any agent: it is a directory, or one of its directories
     /// is a file.
     pub(crate) fn has_path_conflict(&self, group: &GroupName, path: &FilePath) -> bool {
-        self.by_group.get(group).is_some_and(|files| files.keys().any(|other| path.conflicts_with(other)))
+        self.directory(group).is_some_and(|files| files.keys().any(|other| path.conflicts_with(other)))
     }
 
     pub(crate) fn insert(&mut self, group: &GroupName, file: GroupFile) {
         // Even without a result, a removal would copy the nodes of the tree that earlier states share.
-        if self.by_group.get(group).is_some_and(|files| files.contains_key(&file.path)) {
+        if self.directory(group).is_some_and(|files| files.contains_key(&file.path)) {
             self.remove(group, &file.path);
         }
         self.count += 1;
-        self.bytes += file.content.len();
-        self.previous_bytes += file.previous_len();
-        let mut files = self.by_group.get(group).cloned().unwrap_or_default();
-        files.insert(file.path.clone(), file);
-        self.by_group.insert(group.clone(), files);
+        self.usage.add(FileUsage::of(&file));
+        let mut counted = self.by_group.get(group).cloned().unwrap_or_default();
+        counted.usage.add(FileUsage::of(&file));
+        counted.files.insert(file.path.clone(), file);
+        self.by_group.insert(group.clone(), counted);
     }
 
     pub(crate) fn remove(&mut self, group: &GroupName, path: &FilePath) -> Option<GroupFile> {
-        let files = self.by_group.get_mut(group)?;
-        let file = files.remove(path)?;
-        if files.is_empty() {
+        let counted = self.by_group.get_mut(group)?;
+        let file = counted.files.remove(path)?;
+        counted.usage.subtract(FileUsage::of(&file));
+        if counted.files.is_empty() {
             self.by_group.remove(group);
         }
         self.count -= 1;
-        self.bytes -= file.content.len();
-        self.previous_bytes -= file.previous_len();
+        self.usage.subtract(FileUsage::of(&file));
         Some(file)
     }
 
     pub(crate) fn remove_group(&mut self, group: &GroupName) {
-        let Some(files) = self.by_group.remove(group) else { return };
-        self.count -= files.len();
-        self.bytes -= files.values().map(|file| file.content.len()).sum::<usize>();
-        self.previous_bytes -= files.values().map(GroupFile::previous_len).sum::<usize>();
+        let Some(counted) = self.by_group.remove(group) else { return };
+        self.count -= counted.files.len();
+        self.usage.subtract(counted.usage);
     }
 }
 

@@ -68,7 +68,7 @@ impl Control {
         let created_by = self.share_owner(context);
         for name in &import.groups {
             if !self.groups.contains_key(name) {
-                self.groups.insert(name.clone(), Group::new(name.clone(), created_by, context.at()));
+                self.insert_group(Group::new(name.clone(), created_by, context.at()));
             }
         }
         self.add_agent_confs(import.groups.iter().cloned(), context);

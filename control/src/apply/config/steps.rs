@@ -1,5 +1,7 @@
 //! Turns the steps of a plan into the changes of their subjects.
 
+use std::collections::BTreeMap;
+
 use crate::audit::{AuditReport, RequestOrigin};
 use crate::base::{ObjectName, PolicyId, Refusal, SecurityRefusal};
 use crate::config::ConfigStep;
@@ -51,7 +53,7 @@ impl Control {
             self.apply_whole(&Change::Security(SecurityChange::CreateRole(name.clone())), context)?;
         }
         let Role { id, policies: present, .. } = self.role_named(name)?.clone();
-        let wanted = policies.iter().map(|policy| self.policy_named(policy)).collect::<Result<Vec<_>, _>>()?;
+        let wanted = self.policies_named(policies)?;
         let kept = present.iter().zip(&wanted).take_while(|(one, other)| one == other).count();
         if kept < present.len() {
             let unlink = SecurityChange::UnlinkPolicies(id, Some(present[kept..].to_vec()));
@@ -96,6 +98,21 @@ impl Control {
     fn policy_named(&self, name: &ObjectName) -> Result<PolicyId, Refusal> {
         let policy = self.security.policies().find(|policy| policy.name == *name);
         Ok(policy.ok_or(SecurityRefusal::UnknownPolicy)?.id)
+    }
+
+    /// Finds all policies of a role in one pass.
+    fn policies_named(&self, names: &[ObjectName]) -> Result<Vec<PolicyId>, Refusal> {
+        let mut ids: BTreeMap<_, Option<PolicyId>> = names.iter().map(|name| (name, None)).collect();
+        let mut policies = self.security.policies();
+        let mut missing = ids.len();
+        while missing > 0 {
+            let policy = policies.next().ok_or(SecurityRefusal::UnknownPolicy)?;
+            if let Some(id @ None) = ids.get_mut(&policy.name) {
+                *id = Some(policy.id);
+                missing -= 1;
+            }
+        }
+        Ok(names.iter().filter_map(|name| ids[name]).collect())
     }
 
     fn role_named(&self, name: &ObjectName) -> Result<&Role, Refusal> {

@@ -281,3 +281,51 @@ fn plan_above_the_limit_is_refused() {
     let outcome = apply(&mut script, "wazuh", vec![create("web"); ConfigSteps::LIMIT + 1]);
     assert_eq!(outcome, Outcome::Refused(ConfigRefusal::TooManySteps.into()));
 }
+
+/// Returns the CPU time of this thread, in nanoseconds.
+#[cfg(target_os = "linux")]
+fn cpu_time() -> u64 {
+    let stats = std::fs::read_to_string("/proc/thread-self/schedstat").unwrap();
+    stats.split(' ').next().unwrap().parse().unwrap()
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn shares_add_little_to_the_cost_of_a_plan() {
+    let mut script = cluster();
+    let allow = ("allow", &["group:create", "group:update_config"][..], &["*:*:*", "group:id:*"][..]);
+    script.user_with("ops", &[allow, ("deny", &["group:update_config"], &["group:id:default"])]);
+    // With more files than one share, the cluster has to find out whose they are.
+    let content = FileContent::new(vec![b'x'; 10 << 20]);
+    for path in ["a", "b", "c", "d", "e"] {
+        let (group, path, content) = (group("default"), path.parse().unwrap(), content.clone());
+        script.apply(Change::PutGroupFile(crate::group::PutGroupFile { group, path, content, keep: false }));
+    }
+    let names = (0..1_500).map(|number| format!("g{number}"));
+    let steps = names.flat_map(|name| [create(&name), configure(&name, &"x".repeat(100))]).collect();
+    let (change, before) = (plan(&script, steps, vec![]), script.control.clone());
+    let [unlimited, limited] = ["wazuh", "ops"].map(|user| {
+        script.control = before.clone();
+        let start = cpu_time();
+        assert_eq!(script.apply_by(user, change.clone()), Outcome::Done);
+        cpu_time() - start
+    });
+    println!("{limited} ns with shares, {unlimited} ns without");
+    assert!(limited < 2 * unlimited);
+}
+
+#[test]
+fn share_of_files_follows_the_earlier_steps() {
+    let mut script = cluster();
+    let actions = ["group:create", "group:delete", "group:update_config"];
+    script
+        .user_with("ops", &[("allow", &actions, &["*:*:*", "group:id:*"]), ("deny", &actions, &["group:id:default"])]);
+    let large = "x".repeat(10 << 20);
+    script.apply(plan(&script, vec![configure("default", &large)], vec![]));
+    let mut steps: Vec<_> =
+        ["a", "b", "c", "d", "e"].iter().flat_map(|name| [create(name), configure(name, &large)]).collect();
+    let full = Outcome::Refused(Refusal::Quota(crate::base::QuotaRefusal::OwnFiles));
+    assert_eq!(script.apply_by("ops", plan(&script, steps.clone(), vec![])), full);
+    steps.insert(8, ConfigStep::RemoveGroup(group("a")));
+    assert_eq!(script.apply_by("ops", plan(&script, steps, vec![])), Outcome::Done);
+}

@@ -99,6 +99,8 @@ fn groups_are_limited_for_each_user_and_for_all() {
     let commit = Change::CommitImport(CommitImport { import: IdempotencyKey::of("moving"), parts: 1 });
     assert_eq!(script.apply_by("anna", commit), refused(QuotaRefusal::OwnGroups));
     assert_eq!(create(&mut script, "boris", "more"), Outcome::Done);
+    script.apply(Change::RemoveGroups(crate::group::RemoveGroups { groups: Some(vec![name("last")]) }));
+    assert_eq!(create(&mut script, "anna", "instead"), Outcome::Done);
 
     script.apply_by("wazuh", Change::ImportAgents(groups("c", MAX_GROUPS_FOR_USERS - GROUPS_OF_USER)));
     assert_eq!(create(&mut script, "boris", "again"), refused(QuotaRefusal::Groups));

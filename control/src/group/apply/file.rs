@@ -51,7 +51,7 @@ impl Control {
         let (own_count, own_bytes) = self.versions.staged(group).map_or((0, 0), StagedVersion::reserved);
         let more_files = (own_count + added - usize::from(has_new_conf)).saturating_sub(removed);
         let more_bytes = (own_bytes + new_bytes).saturating_sub(old_bytes);
-        self.check_file_quota(group, more_files, more_bytes, &context.permissions)?;
+        self.check_file_quota(group, more_files, more_bytes, context)?;
         let reserved = self.versions.all_staged().map(StagedVersion::reserved);
         let (count, bytes) =
             reserved.fold((self.files.len(), self.files.bytes()), |sum, more| (sum.0 + more.0, sum.1 + more.1));

@@ -97,8 +97,7 @@ impl Control {
     ) -> Option<Shared<PreviousContent>> {
         let file = self.files.get(group, path).filter(|_| self.level >= FeatureLevel::FLEET_MAINTENANCE)?;
         let bytes = self.files.previous_bytes() - file.previous_len() + file.content.len();
-        let fits =
-            bytes <= GroupFiles::PREVIOUS_BYTES_LIMIT && self.may_keep_previous(group, file, &context.permissions);
+        let fits = bytes <= GroupFiles::PREVIOUS_BYTES_LIMIT && self.may_keep_previous(group, file, context);
         let content = fits.then(|| file.content.clone());
         Some(Shared::new(PreviousContent { content, replaced_at: context.now }))
     }
