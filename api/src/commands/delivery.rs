@@ -217,6 +217,8 @@ keywords! {
         LeftGroup = "left_group",
         /// A later group of the agent replaces all changed files.
         Unaffected = "unaffected",
+        /// The maintenance windows of the agent's groups are never open together.
+        WindowsConflict = "windows_conflict",
         /// The deadline stopped the command.
         DeadlinePassed = "deadline_passed",
         /// The command stopped, because no agent confirmed it.

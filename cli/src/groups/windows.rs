@@ -137,8 +137,8 @@ fn windows(arguments: &[String]) -> Result<Vec<String>, UsageError> {
 fn warn_of_conflicts(group: &GroupWindows) {
     if group.conflicting_agents > 0 {
         eprintln!(
-            "warning: for {} of {}, the windows of another group are never open at the same time; rollouts for them \
-             need --override-windows",
+            "warning: for {} of {}, the windows of another group are never open at the same time; rollouts skip them \
+             without --override-windows",
             agents(group.conflicting_agents),
             cell(&group.group)
         );

@@ -125,6 +125,7 @@ const REASONS: Record<string, string> = {
     files_rejected: "the agent rejected the files",
     disappeared: "the agent did not stay connected after it got the files",
     left_group: "the agent left the group",
+    windows_conflict: "the windows of its groups are never open together",
     unaffected: "a later group of the agent replaces the changed files",
     deadline_passed: "agents still waited at the deadline",
     none_confirmed: "no agent confirmed the change",

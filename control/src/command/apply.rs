@@ -44,17 +44,18 @@ impl Control {
         plan: Option<RolloutPlan>,
         context: &mut ApplyContext,
     ) -> Outcome {
-        let (targets, refused) = match self.targets_of(issue, plan.as_ref(), &context.permissions) {
+        let mut selected = match self.targets_of(issue, plan.as_ref(), &context.permissions) {
             Ok(split) => split,
             Err(refusal) => return Outcome::Refused(refusal),
         };
         if let Err(refusal) = self.reserve_calendar(plan.as_ref(), &targets, context) {
             return Outcome::Refused(refusal);
         }
-        let plan = match plan.map(|plan| self.plan_for_windows(plan, &targets)).transpose() {
+        let plan = match plan.map(|plan| self.fit_to_windows(plan, &mut selected)).transpose() {
             Ok(plan) => plan,
             Err(refusal) => return Outcome::Refused(refusal),
         };
+        let (targets, refused) = selected;
         let capacity = if let Some(response) = &issue.triggered {
             self.commands.free_capacity_for_response(response, targets.len())
         } else {
@@ -106,10 +107,10 @@ impl Control {
     /// # Errors If the command as a whole would be refused.
     pub fn preview_targets(&self, roll_out: &RollOut, permissions: &Permissions) -> Result<SelectedAgents, Refusal> {
         roll_out.plan.check_deadline(self.clock)?;
-        let selected = self.targets_of(&roll_out.issue, Some(&roll_out.plan), permissions)?;
+        let mut selected = self.targets_of(&roll_out.issue, Some(&roll_out.plan), permissions)?;
         let context = ApplyContext::new(self.index, self.clock, self.level);
         self.reserve_calendar(Some(&roll_out.plan), &selected.0, &context)?;
-        self.plan_for_windows(roll_out.plan, &selected.0)?;
+        self.fit_to_windows(roll_out.plan, &mut selected)?;
         self.commands.check_capacity(roll_out.issue.issuer.as_ref(), Some(&roll_out.plan), selected.0.len())?;
         self.check_delivery_quota(selected.0.len(), permissions)?;
         Ok(selected)

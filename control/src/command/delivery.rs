@@ -199,6 +199,9 @@ pub enum Reason {
     /// Cancelled, for a configuration: later groups of the agent replace all files that the version changes.
     #[n(20)]
     Unaffected,
+    /// Cancelled, for a configuration: the maintenance windows of the agent's groups are never open together.
+    #[n(120)]
+    WindowsConflict,
 }
 
 impl Delivery {

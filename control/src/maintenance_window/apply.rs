@@ -1,15 +1,34 @@
 //! Changes the windows of groups, and opens and closes them. `command::apply::windows` has the effect on rollouts.
 
-use crate::base::{Action, GroupName, Refusal, Timer, WindowRefusal};
+use std::collections::BTreeSet;
+
+use crate::base::{Action, GroupName, Refusal, Timer, Timestamp, WindowRefusal};
 use crate::control::{ApplyContext, Control};
 use crate::log::Outcome;
-use crate::maintenance_window::{GroupSchedule, MaintenanceWindows, WindowChange, ZoneOffsets};
+use crate::maintenance_window::{Cohort, GroupSchedule, MaintenanceWindows, WindowChange, ZoneOffsets};
 use crate::security::Resource;
 
 impl Control {
     /// Returns the maintenance windows of all groups.
     pub fn maintenance_windows(&self) -> &MaintenanceWindows {
         &self.windows
+    }
+
+    /// Returns the agents whose groups are never open together in the 30 days after `from`. Rollouts skip them.
+    ///
+    /// It checks each combination of groups once, and reads the agents only if one of them has a conflict.
+    pub fn window_conflicts(&self, from: Timestamp) -> Vec<Cohort<'_>> {
+        if self.windows.is_empty() {
+            return Vec::new();
+        }
+        let mut calendar = self.windows.calendar(from);
+        let in_use = self.agents.bundle_stats().iter().map(|(groups, _)| groups.as_slice());
+        let conflicts: BTreeSet<_> = in_use.filter(|&groups| calendar.is_never_open(groups.iter())).collect();
+        if conflicts.is_empty() {
+            return Vec::new();
+        }
+        let agents = self.agents.iter().filter(|agent| conflicts.contains(agent.groups.as_slice()));
+        self.windows.cohorts(agents.map(|agent| &**agent))
     }
 
     /// Applies a change with the permissions of the context. Rollouts follow it in the same entry.

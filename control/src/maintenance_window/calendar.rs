@@ -46,9 +46,18 @@ pub struct Calendar<'a> {
 impl<'a> Calendar<'a> {
     /// Returns the periods in which all groups of a cohort are open, in order.
     pub fn open_spans(&mut self, cohort: &Cohort<'a>) -> Vec<OpenSpan> {
+        self.common_spans(cohort.groups.iter().copied())
+    }
+
+    /// Checks whether those of the groups that have windows have no common open time.
+    pub(crate) fn is_never_open(&mut self, groups: impl Iterator<Item = &'a GroupName>) -> bool {
+        self.common_spans(groups).is_empty()
+    }
+
+    fn common_spans(&mut self, groups: impl Iterator<Item = &'a GroupName>) -> Vec<OpenSpan> {
         let (windows, from) = (self.windows, self.from);
         let mut common = vec![OpenSpan { start: from, end: from.plus(LOOK_AHEAD) }];
-        for &group in &cohort.groups {
+        for group in groups {
             if let Some(schedule) = windows.get(group) {
                 common = intersection(&common, self.by_group.entry(group).or_insert_with(|| schedule.open_spans(from)));
             }

@@ -1,6 +1,6 @@
 //! Error codes that clients evaluate (`docs/reference/wazuh-api.md`, section 4), with their messages.
 
-use muster_control::{GroupRuleRefusal, QuotaRefusal, Refusal, RulesetRefusal, SecurityRefusal};
+use muster_control::{GroupRuleRefusal, QuotaRefusal, Refusal, RulesetRefusal, SecurityRefusal, WindowRefusal};
 
 use crate::agent_query::AgentQueryError;
 
@@ -159,6 +159,8 @@ codes! {
     AlreadyMember = 1751, "The agent is already in this group", "Leave it out";
     /// The change would remove the agent from a group that the caller may not change.
     GroupsProtected = 1752, "The agent is in a group whose members may not be changed", "Ask for the permission on its other groups";
+    /// A rollout skips the agent. Wazuh has no maintenance windows and not this code.
+    WindowsConflict = 1796, "The maintenance windows of the agent's groups are never open together", "Change its groups or their windows, or override the windows";
     /// The default group cannot have a rule. Wazuh has no such rules and not this code.
     RuleOfDefaultGroup = 1797, "The default group cannot have a rule", "Create another group";
     /// The rule of the group selects the agent. Wazuh has no such rules and not this code.
@@ -333,6 +335,7 @@ impl From<Refusal> for ErrorCode {
             Refusal::TooOldForCommand => Self::AgentTooOld,
             Refusal::NotOlder => Self::NotOlder,
             Refusal::NoPackage => Self::NoPackage,
+            Refusal::Window(WindowRefusal::NeverOpen(_)) => Self::WindowsConflict,
             Refusal::GroupRule(GroupRuleRefusal::DefaultGroup) => Self::RuleOfDefaultGroup,
             Refusal::GroupRule(GroupRuleRefusal::Full | GroupRuleRefusal::LongPatterns) => Self::TooManyObjects,
             Refusal::GroupRule(GroupRuleRefusal::AutomaticMember) => Self::AutomaticMember,

@@ -5,6 +5,7 @@
 //! | --- | --- | --- |
 //! | held | sent | It is the agent's turn, and the agent has no other staged version to confirm. |
 //! | held | cancelled | The agent is offline, and all other deliveries have ended. |
+//! | held | cancelled | At the start or at the deadline, the windows of the agent are never open together. |
 //! | sent | acknowledged | The agent reports the checksum of its new bundle. The soak time begins. |
 //! | acknowledged | confirmed | The agent sends a keepalive with this checksum after the soak time. |
 //! | acknowledged | sent | The agent disconnects, restarts or reports another checksum. |
@@ -70,6 +71,7 @@ impl Control {
         self.commands.free_capacity(targets.len(), self.has_shares());
         let deliveries = Deliveries::all(targets, Delivery::held(context.now, context.index));
         self.commands.insert(Command::new(head, deliveries), context.now);
+        self.cancel_never_open(id, context);
         context.concerned.insert(id);
         id
     }
@@ -86,8 +88,11 @@ impl Control {
     }
 
     /// Ends the held deliveries at the deadline. If the version became current now, their agents would get it at once.
-    /// So it is rolled back, unless they are all offline.
+    /// So it is rolled back, unless they are all offline or never open.
     pub(super) fn expire_configuration(&mut self, id: CommandId, context: &mut ApplyContext) {
+        if self.commands.get(id).is_some_and(|command| command.head.state == RolloutState::Running) {
+            self.cancel_never_open(id, context);
+        }
         let Some(command) = self.commands.get(id) else { return };
         if command.head.state == RolloutState::Paused || self.has_waiting_agent(command) {
             self.stop(id, StopCause::Deadline, context);

@@ -2,9 +2,14 @@
 //!
 //! A rollout skips an agent whose windows are closed, and awaits it like an offline one. The agent is looked at again
 //! only when one of its groups opens, closes or gets other windows, or when its groups change.
+//!
+//! An agent can report facts that put it into groups without a common open time. It must not stop the rollouts of all
+//! others, so from [`FeatureLevel::V0_4`] on it is left out.
 
-use crate::base::{AgentId, CommandId, GroupName, Millis, Refusal, Timestamp, WindowRefusal};
-use crate::command::{Command, Delivery, Rollout, RolloutPlan, Stage};
+use crate::agent::RefusedAgent;
+use crate::agent::apply::selection::SelectedAgents;
+use crate::base::{AgentId, CommandId, FeatureLevel, GroupName, Millis, Refusal, Timestamp, WindowRefusal};
+use crate::command::{Command, Delivery, Reason, Rollout, RolloutPlan, Stage};
 use crate::control::{ApplyContext, Control};
 use crate::maintenance_window::{OpenSpan, WindowMode};
 
@@ -15,28 +20,77 @@ impl Control {
     /// Returns the plan that a rollout for these agents has if it is issued now: see [`WindowMode::ExtendDeadline`].
     ///
     /// # Errors
-    /// If the rollout would have to wait for an agent beyond its deadline.
-    pub fn plan_for_windows(&self, mut plan: RolloutPlan, targets: &[AgentId]) -> Result<RolloutPlan, Refusal> {
+    /// If the rollout would have to wait for an agent beyond its deadline, or if none of the agents is ever open.
+    pub fn plan_for_windows(&self, plan: RolloutPlan, targets: &[AgentId]) -> Result<RolloutPlan, Refusal> {
+        self.plan_and_conflicts(plan, targets).map(|(plan, _)| plan)
+    }
+
+    /// Like [`Control::plan_for_windows`], and moves the targets that are never open to the refused agents.
+    pub(super) fn fit_to_windows(
+        &self,
+        plan: RolloutPlan,
+        (targets, refused): &mut SelectedAgents,
+    ) -> Result<RolloutPlan, Refusal> {
+        let (plan, never_open) = self.plan_and_conflicts(plan, targets)?;
+        if !never_open.is_empty() {
+            targets.retain(|agent| never_open.binary_search(agent).is_err());
+            let skipped = |agent| RefusedAgent { agent, refusal: WindowRefusal::NeverOpen(agent).into() };
+            refused.extend(never_open.into_iter().map(skipped));
+            refused.sort_by_key(|refused| refused.agent);
+        }
+        Ok(plan)
+    }
+
+    /// Returns the plan, and the targets that are never open, in order of their ids.
+    fn plan_and_conflicts(
+        &self,
+        mut plan: RolloutPlan,
+        targets: &[AgentId],
+    ) -> Result<(RolloutPlan, Vec<AgentId>), Refusal> {
         let extends = plan.windows.take_if(|mode| *mode == WindowMode::ExtendDeadline).is_some();
         if plan.windows == Some(WindowMode::Override) || self.windows.is_empty() {
-            return Ok(plan);
+            return Ok((plan, Vec::new()));
         }
         let start = plan.not_before.unwrap_or(self.clock).max(self.clock);
         let (needed, limit) = (plan.deadline.since(start), self.clock.plus(EXTEND_UP_TO));
         let mut calendar = self.windows.calendar(start);
-        let mut latest = None;
+        let (mut latest, mut never_open) = (None, Vec::new());
         for cohort in self.windows.cohorts(targets.iter().filter_map(|id| self.agents.get(*id)).map(|agent| &**agent)) {
             let Some(&agent) = cohort.agents.first() else { continue };
             let spans = calendar.open_spans(&cohort);
-            let first = spans.first().ok_or(WindowRefusal::NeverOpen(agent))?;
+            let Some(first) = spans.first() else {
+                never_open.extend(cohort.agents);
+                if self.level < FeatureLevel::V0_4 || never_open.len() == targets.len() {
+                    return Err(WindowRefusal::NeverOpen(agent).into());
+                }
+                continue;
+            };
             latest = latest.max(Some((first.start, agent)));
             if extends {
                 plan.deadline = plan.deadline.max(after_open_time(&spans, needed).min(limit));
             }
         }
+        never_open.sort_unstable();
         match latest {
             Some((opens_at, agent)) if opens_at >= plan.deadline => Err(WindowRefusal::OpensTooLate(agent).into()),
-            _ => Ok(plan),
+            _ => Ok((plan, never_open)),
+        }
+    }
+
+    /// Cancels the held deliveries of a staged version whose agents are never open.
+    ///
+    /// This happens at the start and at the deadline. In between, a conflict may last only until an operator has
+    /// changed the next group.
+    pub(super) fn cancel_never_open(&mut self, id: CommandId, context: &mut ApplyContext) {
+        let Some(command) = self.commands.get(id).filter(|_| self.level >= FeatureLevel::V0_4) else { return };
+        let start = command.head.rollout.and_then(|rollout| rollout.plan.not_before).unwrap_or_default();
+        let mut calendar = self.windows.calendar(start.max(self.clock));
+        let closed = self.closed_agents(command).into_iter().filter_map(|id| self.agents.get(id));
+        let mut cohorts = self.windows.cohorts(closed.map(|agent| &**agent));
+        cohorts.retain(|cohort| calendar.is_never_open(cohort.groups.iter().copied()));
+        for agent in cohorts.into_iter().flat_map(|cohort| cohort.agents).collect::<Vec<_>>() {
+            self.commands.stop_waiting_for(agent, id);
+            self.end(agent, id, Stage::Cancelled, &Reason::WindowsConflict, context);
         }
     }
 

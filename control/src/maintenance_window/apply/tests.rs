@@ -1,8 +1,8 @@
 use super::*;
 use crate::base::{AgentId, AgentSet, CommandId, FeatureLevel, Millis, Selector, Shared, Timestamp};
-use crate::command::{RolloutAction, RolloutPlan, Stage};
+use crate::command::{Reason, RolloutAction, RolloutPlan, Stage};
 use crate::group::{AssignGroup, FileContent, RemoveGroups, UnassignGroup};
-use crate::group_version::{ChangeGroupFiles, FileEdit, NewFiles, StagingPlan};
+use crate::group_version::{ChangeGroupFiles, FileEdit, NewFiles, StagingPlan, VersionState};
 use crate::log::Change;
 use crate::maintenance_window::schedule::tests::{berlin, schedule, sydney, utc};
 use crate::maintenance_window::{Schedule, WindowMode};
@@ -25,9 +25,13 @@ fn saturday() -> Timestamp {
 
 /// Returns a cluster whose node needs no renewal of its lease, with the groups `web` and `db`.
 fn cluster(now: Timestamp) -> Script {
+    cluster_at(FeatureLevel::NEWEST, now)
+}
+
+fn cluster_at(level: FeatureLevel, now: Timestamp) -> Script {
     let mut script = Script::initialized();
     (script.now, script.lease) = (now, Millis::from_secs(400 * 86_400));
-    script.apply(Change::RaiseLevel(FeatureLevel::NEWEST));
+    script.apply(Change::RaiseLevel(level));
     script.node(1);
     for group in ["web", "db"] {
         assert_eq!(script.apply(Change::CreateGroup(name(group))), Outcome::Done);
@@ -128,6 +132,40 @@ fn rollout_without_an_opening_is_refused() {
     script.set_berlin_window("db", "Mon 2-3");
     assert_eq!(script.roll_out(Selector::All, default).err(), Some(WindowRefusal::NeverOpen(agent).into()));
     assert_eq!(script.control.commands().count(), 0);
+}
+
+#[test]
+fn agent_with_disjoint_windows_is_skipped() {
+    let mut script = cluster_at(FeatureLevel::V0_3, saturday());
+    script.set_berlin_window("web", "Sat");
+    script.set_berlin_window("db", "Mon");
+    let other = script.scheduled_agent(&["web"]);
+    assert_eq!(script.control.window_conflicts(saturday()), []);
+    let agent = script.scheduled_agent(&["web", "db"]);
+    let (db, web) = (name("db"), name("web"));
+    assert_eq!(script.control.window_conflicts(saturday()), [Cohort { groups: vec![&db, &web], agents: vec![agent] }]);
+    let refusal = WindowRefusal::NeverOpen(agent).into();
+    assert_eq!(script.roll_out(Selector::All, extending(&script)).err(), Some(refusal), "the result at level 7");
+    script.apply(Change::RaiseLevel(FeatureLevel::V0_4));
+    let issued = script.roll_out(Selector::All, extending(&script)).expect("a rollout");
+    assert_eq!((issued.targets, issued.refused), (vec![other], vec![crate::agent::RefusedAgent { agent, refusal }]));
+}
+
+#[test]
+fn disjoint_windows_do_not_stop_a_staged_version() {
+    let mut script = cluster(saturday());
+    script.set_berlin_window("web", "Sat");
+    script.set_berlin_window("db", "Mon");
+    let [early, canary, late] = [&["web", "db"][..], &["web"], &["web"]].map(|groups| script.scheduled_agent(groups));
+    let (soak, finish_within) = (Millis::from_secs(1), Millis::from_secs(600));
+    let id = script.stage_conf("web", StagingPlan { soak, finish_within, ..StagingPlan::DEFAULT });
+    let skipped = (Stage::Cancelled, Some(Reason::WindowsConflict));
+    assert_eq!(script.ending(id, early), skipped);
+    script.join_scheduled(late, "db");
+    script.soak(&[canary]);
+    assert_eq!(stages(&script, id), [Stage::Cancelled, Stage::Confirmed, Stage::Held]);
+    script.tick_at(deadline(&script, id));
+    assert_eq!((script.ending(id, late), script.newest_state("web")), (skipped, VersionState::Current));
 }
 
 #[test]

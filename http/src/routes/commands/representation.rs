@@ -235,6 +235,7 @@ pub(super) fn delivery_reason(reason: &Reason) -> DeliveryReason {
         Reason::Disappeared => DeliveryReason::Disappeared,
         Reason::LeftGroup => DeliveryReason::LeftGroup,
         Reason::Unaffected => DeliveryReason::Unaffected,
+        Reason::WindowsConflict => DeliveryReason::WindowsConflict,
     }
 }
 

@@ -104,6 +104,7 @@ impl<'a> Task<'a> {
             | Reason::Disappeared
             | Reason::LeftGroup
             | Reason::Unaffected
+            | Reason::WindowsConflict
             | Reason::Stopped(StopCause::Deadline | StopCause::Unproven) => None,
         }
     }

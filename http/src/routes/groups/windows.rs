@@ -81,18 +81,12 @@ fn readable(control: &Control, scopes: &ReadScopes, now: Timestamp) -> Vec<Group
 
 /// Counts the readable members of each group whose groups are never open together.
 fn conflicts(control: &Control, scopes: &ReadScopes, now: Timestamp) -> BTreeMap<GroupName, usize> {
-    let (windows, mut counts) = (control.maintenance_windows(), BTreeMap::new());
-    if windows.is_empty() {
-        return counts;
-    }
-    let agents = control.agents().iter().map(|agent| &**agent);
-    let agents = agents.filter(|agent| agent.groups.len() > 1 && scopes.agents.allows(agent.as_resource()));
-    let mut calendar = windows.calendar(now);
-    for cohort in windows.cohorts(agents) {
-        if calendar.open_spans(&cohort).is_empty() {
-            for &group in &cohort.groups {
-                *counts.entry(group.clone()).or_insert(0) += cohort.agents.len();
-            }
+    let mut counts = BTreeMap::new();
+    for cohort in control.window_conflicts(now) {
+        let agents = cohort.agents.iter().filter_map(|id| control.agents().get(*id));
+        let readable = agents.filter(|agent| scopes.agents.allows(agent.as_resource())).count();
+        for group in cohort.groups {
+            *counts.entry(group.clone()).or_insert(0) += readable;
         }
     }
     counts

@@ -143,7 +143,7 @@ async fn rollout_says_who_waits_and_can_be_overridden() {
 }
 
 #[tokio::test]
-async fn rollout_that_cannot_reach_a_window_is_refused() {
+async fn late_window_refuses_and_conflicting_windows_skip() {
     let server = fleet().await;
     let (windows, opens_at) = in_hours(3);
     set(&server, "web", windows).await;
@@ -158,7 +158,11 @@ async fn rollout_that_cannot_reach_a_window_is_refused() {
     server.group("db").await;
     set(&server, "db", in_hours(9).0).await;
     server.assign("001".parse().unwrap(), "db").await;
-    refused(json!({}), "agent 001 are never open together").await;
+    for query in ["?dry_run=true", ""] {
+        let result = restart(&server, query, json!({})).await.json();
+        let skipped = &result["failed_items"][0];
+        assert_eq!(json!([result["targets"], skipped["id"], skipped["error"]["code"]]), json!([1, ["001"], 1796]));
+    }
     assert_eq!(listed(&server).await[0]["conflicting_agents"], 1);
     let expected = json!([{"groups": ["db", "web"], "agents": 1, "first_agents": ["001"], "opens_at": null}]);
     assert_eq!(status(&server, &waiting).await["windows"]["sets"], expected);
