@@ -107,14 +107,18 @@ impl Control {
             Change::RevokeTokens(user) => self.revoke_tokens(user, context),
             Change::ApiKey(change) => self.change_api_key(change, context),
             Change::EndLogin(end) => self.end_login(end, context),
-            Change::ImportAgents(import) => self.import_batch(import, context),
+            Change::ImportAgents(import) => {
+                self.within_shares(context, |state, context| state.import_batch(import, context))
+            }
             Change::Authored(authored) => self.apply_change(&authored.change, context),
             Change::EnrollAgents(enroll) => self.enroll_agents(enroll, context),
             Change::PutGroupFile(put) => self.put_group_file(put, context),
             Change::RemoveGroupFile(remove) => self.remove_group_file(remove, context),
             Change::ChangeGroupFiles(change) => self.change_group_files(change, context),
             Change::RequireStaging(require) => self.require_staging(require, context),
-            Change::Security(change) => self.change_security(change, context),
+            Change::Security(change) => {
+                self.within_shares(context, |state, context| state.change_security(change, context))
+            }
             Change::RollOut(roll_out) => self.roll_out(roll_out, context),
             Change::ControlRollout(control) => self.control_rollout(control, context),
             Change::Idempotent(idempotent) => self.apply_idempotent(idempotent, context),

@@ -32,7 +32,8 @@ use crate::ruleset::Ruleset;
 use crate::security::{EndedLogins, Permissions, Security, SigningKey, User, WorkBudget};
 use crate::session::KeepaliveTimes;
 
-use quota::WritableFiles;
+pub use quota::ChargeRecord;
+use quota::{Ledger, WritableFiles};
 
 /// The state of the cluster. Except for [`Control::keepalive_times`], it depends on the log only.
 ///
@@ -88,6 +89,7 @@ pub struct Control {
     pub(crate) notifications: Notifications,
     pub(crate) enrollment_tokens: OrdMap<EnrollmentTokenId, EnrollmentToken>,
     pub(crate) ruleset: Ruleset,
+    pub(crate) ledger: Ledger,
     pub(crate) fleet_history: Shared<FleetHistory>,
     /// Not part of the state: see [`Control::with_keepalive_times`].
     pub(crate) keepalive_times: KeepaliveTimes,
@@ -188,6 +190,7 @@ impl Default for Control {
             notifications: Notifications::default(),
             enrollment_tokens: OrdMap::new(),
             ruleset: Ruleset::default(),
+            ledger: Ledger::default(),
             fleet_history: Shared::default(),
             keepalive_times: KeepaliveTimes::default(),
         }

@@ -77,7 +77,7 @@ pub use command::{
     StopCause, TaskOffer, TriggeredMessage, TriggeredResponse, Upgrade, WRITE_WITHIN,
 };
 pub use config::{ApplyConfig, ConfigFingerprint, ConfigPart, ConfigStep, ConfigSteps, RefusedStep};
-pub use control::Control;
+pub use control::{ChargeRecord, Control};
 pub use enrollment::{
     ApproveEnrollment, EnrollAgent, EnrollAgents, EnrollHttpsAgent, Enrolled, EnrollmentCredential, EnrollmentOutcome,
     EnrollmentToken, EnrollmentTokenChange, EnrollmentTokenSecret, Force, NewEnrollmentToken, RemoveAgents,

@@ -15,7 +15,7 @@ use crate::base::{
 };
 use crate::cluster::{Node, RemovedNode};
 use crate::command::{Command, CommandHead, Commands, Delivery, DeliveryQueue};
-use crate::control::Control;
+use crate::control::{ChargeRecord, Control};
 use crate::enrollment::EnrollmentToken;
 use crate::fleet_history::HistoryRecord;
 use crate::group::{Group, GroupFile};
@@ -136,6 +136,9 @@ pub enum Record {
     /// A version of a policy that limits API keys. These records precede the keys.
     #[n(130)]
     KeyPolicy(#[n(0)] Shared<Policy>),
+    /// An object that counts for the share of a user.
+    #[n(120)]
+    Charge(#[n(0)] ChargeRecord),
 }
 
 /// See [`Record::Head`].
@@ -288,6 +291,7 @@ impl Control {
             .chain(self.group_rules.record().map(Record::GroupRules))
             .chain(self.has_backlog().then(|| Record::Backlog(Box::new(self.backlog.clone()))))
             .chain(self.windows.records().map(Record::Windows))
+            .chain(self.ledger.records().map(Record::Charge))
     }
 }
 
@@ -420,6 +424,7 @@ impl Restore {
             Record::GroupRules(rules) => control.restore_group_rules(rules),
             Record::Backlog(backlog) => control.backlog = *backlog,
             Record::Windows(record) => control.set_windows(record),
+            Record::Charge(record) => control.ledger.restore(record),
             Record::History(record) => control.fleet_history.make_mut().restore(record),
         }
         Ok(())

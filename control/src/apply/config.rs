@@ -48,6 +48,8 @@ impl Control {
                 return Ok(self.propose_ruleset(&propose, Some(held), context)?);
             }
             // No host can try the files. As after an import, each later one does before it keeps them.
+            let charged = self.charged_user(context);
+            changed.state.ledger = changed.state.ledger.with_ruleset(&self.ruleset.files, &files, charged)?;
             changed.state.set_ruleset(files, context.index, false);
             let change = Change::Ruleset(RulesetChange::Propose(propose));
             changed.state.record_step(self, (&change, &Outcome::Done), context);

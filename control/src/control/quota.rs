@@ -4,7 +4,9 @@
 //! import whole installations, and could remove the objects of others anyway. Data above a limit stays, but cannot
 //! grow. The numbers are part of the result of `apply`, and the messages of [`QuotaRefusal`] repeat them.
 
+mod charges;
 mod files;
+mod ledger;
 
 use std::collections::BTreeSet;
 
@@ -15,6 +17,8 @@ use crate::import::StagedPart;
 use crate::security::Permissions;
 
 pub(crate) use files::WritableFiles;
+pub use ledger::ChargeRecord;
+pub(crate) use ledger::Ledger;
 
 /// Number of groups up to which administrators can create more.
 const MAX_GROUPS: usize = 1_000_000;
@@ -48,6 +52,11 @@ struct Usage {
 }
 
 impl Usage {
+    /// Returns by how much each number is larger than that of `other`.
+    fn minus(self, other: Self) -> Self {
+        Self { count: self.count.saturating_sub(other.count), bytes: self.bytes.saturating_sub(other.bytes) }
+    }
+
     /// Returns whether all numbers that grow stay within the limit.
     fn can_grow(self, by: Self, limit: Self) -> bool {
         (by.count == 0 || self.count + by.count <= limit.count)

@@ -54,6 +54,7 @@ impl Control {
 
     pub(crate) fn enroll(&mut self, enroll: &EnrollAgent, context: &mut ApplyContext) -> Result<Enrolled, Refusal> {
         let (id, replaced) = self.resolve_conflicts(enroll, context.now)?;
+        self.charge_agent(id, &replaced, context)?;
         for agent in &replaced {
             self.remove_agent(*agent, EndCause::AgentRemoved, context);
         }

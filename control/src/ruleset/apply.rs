@@ -44,7 +44,9 @@ impl Control {
         // The author may have lost a permission since the parts arrived.
         edits.iter().try_for_each(|edit| edit.authorize(&context.permissions))?;
         let edits = RulesetEdit::joined(&edits)?;
-        let is_same = self.ruleset.files.is_same(&self.ruleset.files.edited(&edits, context.index)?);
+        let (files, charged) = (self.ruleset.files.edited(&edits, context.index)?, self.charged_user(context));
+        self.ledger.with_ruleset(&self.ruleset.files, &files, charged)?;
+        let is_same = self.ruleset.files.is_same(&files);
         let trial = RulesetTrial {
             change: context.index,
             author: context.permissions.user().cloned(),
@@ -56,6 +58,7 @@ impl Control {
             reasons: Vec::new(),
             until: context.now,
             held,
+            charged,
             edits: Shared::new(edits),
         };
         if is_same {
@@ -119,6 +122,9 @@ impl Control {
             Verdict::Refused(refusal) => Some(refusal),
             Verdict::Accepted => {
                 let files = self.ruleset.files_on_trial().ok_or(RulesetRefusal::NoTrial)?;
+                let charged = self.ruleset.trial.as_ref().and_then(|trial| trial.charged);
+                // The files fit: the proposal was checked, and no file changes during a trial.
+                self.ledger = self.ledger.with_ruleset(&self.ruleset.files, &files, charged)?;
                 self.set_ruleset(files, report.change, true);
                 None
             }

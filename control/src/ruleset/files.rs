@@ -74,7 +74,17 @@ impl RulesetFiles {
 
     /// Returns whether the cluster decides if this file should exist. Otherwise each host may have its own.
     pub fn governs(&self, path: &RulesetPath) -> bool {
-        self.is_taken_over(path.kind()) || self.files.contains_key(path) || self.deleted.contains(path)
+        self.is_taken_over(path.kind()) || self.stores(path)
+    }
+
+    /// Returns the paths that count for [`RulesetFiles::COUNT_LIMIT`].
+    pub(crate) fn stored_paths(&self) -> impl Iterator<Item = &RulesetPath> {
+        self.files.keys().chain(&self.deleted)
+    }
+
+    /// Returns whether a path is one of [`RulesetFiles::stored_paths`].
+    pub(crate) fn stores(&self, path: &RulesetPath) -> bool {
+        self.files.contains_key(path) || self.deleted.contains(path)
     }
 
     /// Returns the files after these edits, which have whole files.

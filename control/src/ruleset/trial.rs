@@ -2,7 +2,7 @@
 
 use minicbor::{Decode, Encode};
 
-use crate::base::{LogIndex, Millis, NodeId, NodeName, RulesetRefusal, Shared, ShortText, Timestamp, UserName};
+use crate::base::{LogIndex, Millis, NodeId, NodeName, RulesetRefusal, Shared, ShortText, Timestamp, UserId, UserName};
 use crate::config::HeldSteps;
 use crate::ruleset::{Ruleset, RulesetEdit, RulesetFiles};
 use crate::security::ApiKeyLabel;
@@ -40,6 +40,9 @@ pub struct RulesetTrial {
     /// API key of the author.
     #[n(9)]
     pub api_key: Option<ApiKeyLabel>,
+    /// User for whose share the files count.
+    #[n(10)]
+    pub(crate) charged: Option<UserId>,
     /// The edits, with whole files. In a snapshot, each one is a record.
     #[cbor(skip)]
     pub edits: Shared<Vec<RulesetEdit>>,

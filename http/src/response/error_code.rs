@@ -322,7 +322,7 @@ impl From<Refusal> for ErrorCode {
             Refusal::TooManyGroups => Self::TooManyGroups,
             Refusal::TooManyDeliveries | Refusal::TooManyRollouts | Refusal::StagingFull => Self::NotReady,
             Refusal::Quota(QuotaRefusal::Deliveries) => Self::NotReady,
-            Refusal::Quota(QuotaRefusal::GroupFiles | QuotaRefusal::OwnFiles) => Self::FileNotWritable,
+            Refusal::Quota(QuotaRefusal::GroupFiles | QuotaRefusal::OwnFiles | QuotaRefusal::Ruleset) => Self::FileNotWritable,
             Refusal::Quota(_) => Self::TooManyObjects,
             Refusal::UnknownFile => Self::UnknownFile,
             Refusal::FileBinary => Self::FileType,

@@ -2,7 +2,7 @@
 
 use minicbor::{Decode, Encode};
 
-/// Limit that a change would exceed. `control/quota.rs` has the numbers.
+/// Limit that a change would exceed. `control/quota.rs` and its modules have the numbers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode, thiserror::Error)]
 #[cbor(index_only)]
 pub enum QuotaRefusal {
@@ -38,4 +38,25 @@ pub enum QuotaRefusal {
     #[n(6)]
     #[error("one user may have 250 enrollment tokens: wait until some of them have been over for a week")]
     EnrollmentTokens,
+    /// Agents that users have registered or imported.
+    #[n(120)]
+    #[error(
+        "one user may register 250000 agents, and all users together 1000000: remove some first, let the agents \
+         enroll, or ask an administrator"
+    )]
+    Agents,
+    /// Users, roles, policies or rules that users have written.
+    #[n(121)]
+    #[error(
+        "one user may have 5000 security objects of 16 MiB of each kind, and all users together 7500 of 64 MiB: \
+         remove some first, or ask an administrator"
+    )]
+    SecurityObjects,
+    /// Rules, decoders and lists that users have written.
+    #[n(122)]
+    #[error(
+        "one user may have 2500 files of 64 MiB in the ruleset, and all users together 3750 of 96 MiB: delete some \
+         first, or ask an administrator"
+    )]
+    Ruleset,
 }

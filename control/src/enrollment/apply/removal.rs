@@ -52,6 +52,7 @@ impl Control {
 
     pub(crate) fn remove_agent(&mut self, id: AgentId, cause: EndCause, context: &mut ApplyContext) {
         let Some(agent) = self.agents.remove(id) else { return };
+        self.release_agent(id);
         self.end_queue(id, Stage::Cancelled, &Reason::AgentRemoved, context);
         self.end_responses(id, context);
         self.end_waiting_for(id, context);

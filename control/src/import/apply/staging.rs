@@ -84,6 +84,11 @@ impl Control {
                 return Outcome::Imported(result);
             }
         }
+        self.ruleset = before;
+        if let Err(refusal) = next.charge_since(self, self.charged_user(context)) {
+            context.events.truncate(events);
+            return Outcome::Refused(refusal);
+        }
         let has_agents = parts.values().any(|part| matches!(*part.part, ImportPart::Agents(_)));
         if has_agents && next.level >= FeatureLevel::FLEET_MAINTENANCE {
             next.imported_at = next.imported_at.or(Some(context.index));
