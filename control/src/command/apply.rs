@@ -55,8 +55,12 @@ impl Control {
             Ok(plan) => plan,
             Err(refusal) => return Outcome::Refused(refusal),
         };
+        let triggered = match self.response_within_shares(issue, &mut selected) {
+            Ok(triggered) => triggered,
+            Err(refusal) => return Outcome::Refused(refusal),
+        };
         let (targets, refused) = selected;
-        let capacity = if let Some(response) = &issue.triggered {
+        let capacity = if let Some(response) = &triggered {
             self.commands.free_capacity_for_response(response, targets.len())
         } else {
             let checked = self.commands.check_capacity(issue.issuer.as_ref(), plan.as_ref(), targets.len());
@@ -83,7 +87,7 @@ impl Control {
             listed,
             upgrade: issue.upgrade.clone(),
             first_task,
-            triggered: issue.triggered.clone(),
+            triggered,
             configuration: None,
         };
         let is_direct = head.is_sent_directly();

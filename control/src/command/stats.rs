@@ -2,8 +2,8 @@
 
 use imbl::{OrdMap, OrdSet};
 
-use crate::base::{CommandId, UserName};
-use crate::command::Command;
+use crate::base::{AgentId, CommandId, Shared, UserName};
+use crate::command::{Command, TriggeredResponse};
 
 /// Counts over some of the stored commands. They are derived and not part of snapshots.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -18,10 +18,12 @@ pub(crate) struct CommandStats {
     by_issuer: OrdMap<Option<UserName>, IssuerStats>,
     /// Issuers of unfinished rollouts.
     rollouts: OrdMap<CommandId, Option<UserName>>,
-    /// Bytes of the messages in each unfinished command.
-    messages: OrdMap<CommandId, usize>,
-    /// Sum of `messages`.
+    /// Messages of each unfinished command.
+    messages: OrdMap<CommandId, Shared<TriggeredResponse>>,
+    /// Size of `messages`.
     message_bytes: usize,
+    /// Size of those of them that name an agent, for each agent.
+    bytes_by_agent: OrdMap<AgentId, usize>,
 }
 
 /// Counts over the commands of one issuer.
@@ -45,10 +47,12 @@ impl CommandStats {
         if head.rollout.is_some() {
             self.rollouts.insert(head.id, head.issuer.clone());
         }
-        let bytes = head.triggered.as_ref().map_or(0, |response| response.message_bytes());
-        if bytes > 0 {
-            self.messages.insert(head.id, bytes);
-            self.message_bytes += bytes;
+        if let Some(response) = &head.triggered {
+            self.messages.insert(head.id, response.clone());
+            self.message_bytes += response.message_bytes();
+            for (agent, bytes) in response.addressed_bytes() {
+                *self.bytes_by_agent.entry(agent).or_default() += bytes;
+            }
         }
         self.update(command);
     }
@@ -61,7 +65,18 @@ impl CommandStats {
             own.settled += command.deliveries.len();
             own.finished.insert(command.head.id);
             self.rollouts.remove(&command.head.id);
-            self.message_bytes -= self.messages.remove(&command.head.id).unwrap_or_default();
+            self.remove_messages(command.head.id);
+        }
+    }
+
+    fn remove_messages(&mut self, id: CommandId) {
+        let Some(response) = self.messages.remove(&id) else { return };
+        self.message_bytes -= response.message_bytes();
+        for (agent, bytes) in response.addressed_bytes() {
+            match self.message_bytes_for(agent) - bytes {
+                0 => self.bytes_by_agent.remove(&agent),
+                rest => self.bytes_by_agent.insert(agent, rest),
+            };
         }
     }
 
@@ -127,6 +142,11 @@ impl CommandStats {
         self.message_bytes
     }
 
+    /// Returns the part of [`CommandStats::message_bytes`] that is only for this agent.
+    pub(crate) fn message_bytes_for(&self, agent: AgentId) -> usize {
+        self.bytes_by_agent.get(&agent).copied().unwrap_or(0)
+    }
+
     /// Returns the number of unfinished rollouts: all, and those of this issuer.
     pub(crate) fn rollouts(&self, issuer: Option<&UserName>) -> (usize, usize) {
         let own = self.rollouts.values().filter(|by| by.as_ref() == issuer).count();
@@ -137,5 +157,12 @@ impl CommandStats {
     #[cfg(test)]
     pub(crate) fn pretend(&mut self, deliveries: usize) {
         self.deliveries += deliveries;
+    }
+
+    /// Counts deliveries of an issuer that do not exist.
+    #[cfg(test)]
+    pub(crate) fn pretend_for(&mut self, issuer: &str, deliveries: usize) {
+        self.pretend(deliveries);
+        self.by_issuer.entry(issuer.parse().ok()).or_default().deliveries += deliveries;
     }
 }

@@ -36,6 +36,12 @@ impl TriggeredResponse {
         self.messages.iter().map(|message| message.payload.len()).sum()
     }
 
+    /// Returns the agent and the size of each message that names an agent and is not empty.
+    pub(crate) fn addressed_bytes(&self) -> impl Iterator<Item = (AgentId, usize)> {
+        let messages = self.messages.iter().filter(|message| !message.payload.is_empty());
+        messages.filter_map(|message| Some((message.agent?, message.payload.len())))
+    }
+
     /// Returns the payloads for one agent of the command, in order.
     pub fn payloads_for(&self, agent: AgentId) -> impl Iterator<Item = &[u8]> {
         let is_for_agent = move |message: &&TriggeredMessage| message.agent.is_none_or(|only| only == agent);

@@ -7,6 +7,7 @@
 mod charges;
 mod files;
 mod ledger;
+mod responses;
 
 use std::collections::BTreeSet;
 

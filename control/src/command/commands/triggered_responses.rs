@@ -4,6 +4,7 @@
 use super::Commands;
 use crate::base::{AgentId, CommandId, Refusal};
 use crate::command::TriggeredResponse;
+use crate::command::stats::CommandStats;
 
 /// Number of these commands above which the oldest finished ones are removed.
 const REMEMBERED_RESPONSES: usize = 5_000;
@@ -18,6 +19,11 @@ const DELIVERIES_LIMIT: usize = 500_000;
 const MESSAGE_BYTES_LIMIT: usize = 64 << 20;
 
 impl Commands {
+    /// Returns the counts over the triggered responses.
+    pub(crate) fn of_responses(&self) -> &CommandStats {
+        &self.response_stats
+    }
+
     /// Removes the oldest finished triggered responses until one with `coming` deliveries fits into the limits.
     ///
     /// # Errors
@@ -51,5 +57,11 @@ impl Commands {
     pub(crate) fn open_responses(&self, agent: AgentId) -> impl Iterator<Item = CommandId> {
         let all = (agent, CommandId::new(0))..=(agent, CommandId::new(u64::MAX));
         self.responses.range(all).map(|(_, command)| *command)
+    }
+
+    /// Counts deliveries of an issuer that do not exist.
+    #[cfg(test)]
+    pub(crate) fn pretend_responses(&mut self, issuer: &str, deliveries: usize) {
+        self.response_stats.pretend_for(issuer, deliveries);
     }
 }

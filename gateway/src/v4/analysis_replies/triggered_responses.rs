@@ -13,7 +13,8 @@ use muster_control::{
 };
 use muster_net::LogThrottle;
 use muster_raft::{NotApplied, ProposeError, Replica};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
+use muster_spool::{AgentShare, AgentShares};
+use tokio::sync::mpsc;
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
@@ -63,14 +64,15 @@ pub(super) struct Response {
 struct Waiting {
     response: Response,
     since: Instant,
-    /// Its part of [`MAX_WAITING_BYTES`].
-    reserved: OwnedSemaphorePermit,
+    /// Its part of [`MAX_WAITING`] and of [`MAX_WAITING_BYTES`].
+    reserved: (AgentShare, AgentShare),
 }
 
 /// Queue of the responses that wait for the log.
 pub(super) struct ResponseQueue {
     waiting: mpsc::Sender<Waiting>,
-    capacity: Arc<Semaphore>,
+    places: AgentShares,
+    bytes: AgentShares,
     drops: Arc<DropLog>,
     task: JoinHandle<()>,
 }
@@ -98,7 +100,7 @@ struct Batch {
     response: TriggeredResponse,
     /// Arrival of the oldest one.
     since: Instant,
-    reserved: Vec<OwnedSemaphorePermit>,
+    reserved: Vec<(AgentShare, AgentShare)>,
 }
 
 impl ResponseQueue {
@@ -111,13 +113,13 @@ impl ResponseQueue {
         let command_bytes = longest.min(COMMAND_BYTES);
         let proposer = Proposer { replica, command_bytes, daemon, metrics, drops: drops.clone() };
         let task = tokio::spawn(Arc::new(proposer).run(receiver));
-        Self { waiting, capacity: Arc::new(Semaphore::new(MAX_WAITING_BYTES)), drops, task }
+        Self { waiting, places: in_shares(MAX_WAITING), bytes: in_shares(MAX_WAITING_BYTES), drops, task }
     }
 
     /// Adds a response. If the limits do not allow it, it is dropped, counted and logged.
     pub(super) fn push(&self, response: Response) {
-        let bytes = u32::try_from(response.payload.len()).unwrap_or(u32::MAX);
-        let reserved = self.capacity.clone().try_acquire_many_owned(bytes).ok();
+        let agent = response.agent.unwrap_or(AgentId::MANAGER); // responses for all agents have one share
+        let reserved = self.places.take(agent, 1).ok().zip(self.bytes.take(agent, response.payload.len()).ok());
         let waiting = reserved.map(|reserved| Waiting { response, since: Instant::now(), reserved });
         if waiting.is_none_or(|waiting| self.waiting.try_send(waiting).is_err()) {
             self.drops.record(ReplyDropReason::Busy, 1);
@@ -138,6 +140,12 @@ impl ResponseQueue {
             abort.abort();
         }
     }
+}
+
+/// Returns a limit of which the responses for one agent may use a quarter. An agent causes them with its events, and must
+/// not keep other agents from getting theirs.
+fn in_shares(total: usize) -> AgentShares {
+    AgentShares::new(total / 4, total)
 }
 
 impl DropLog {
@@ -210,18 +218,20 @@ impl Proposer {
         self.drops.record(dropped, count);
     }
 
-    /// Counts the responses of an accepted command. Those for unknown agents, and for agents without the program, are
-    /// dropped.
+    /// Counts the responses of an accepted command. Those for unknown agents, for agents without the program, and for
+    /// agents above their share are dropped.
     fn accepted(&self, issue: &IssueCommand, issued: &IssuedUnderKey) {
         let messages = issue.triggered.as_ref().map_or(&[][..], |response| &response.messages[..]);
         let refusal = |message: &TriggeredMessage| {
             issued.refused.iter().find(|refused| Some(refused.agent) == message.agent).map(|refused| refused.refusal)
         };
         let refusals: Vec<Refusal> = messages.iter().filter_map(refusal).collect();
-        let unknown = refusals.iter().filter(|refusal| **refusal == Refusal::UnknownAgent).count();
+        let count = |cause| refusals.iter().filter(|refusal| **refusal == cause).count();
+        let (unknown, busy) = (count(Refusal::UnknownAgent), count(Refusal::TooManyDeliveries));
         self.metrics.responses_committed.inc_by((messages.len() - refusals.len()) as u64);
         self.drops.record(ReplyDropReason::UnknownAgent, unknown);
-        self.drops.record(ReplyDropReason::NoProgram, refusals.len() - unknown);
+        self.drops.record(ReplyDropReason::NoProgram, refusals.len() - unknown - busy);
+        self.drops.record(ReplyDropReason::Busy, busy);
     }
 }
 
@@ -261,7 +271,8 @@ mod tests {
     use super::*;
 
     fn waiting(agent: Option<u32>, program: &str, bytes: usize) -> Waiting {
-        let reserved = Arc::new(Semaphore::new(1)).try_acquire_owned().unwrap();
+        let share = || in_shares(0).take(AgentId::MANAGER, 0).unwrap();
+        let reserved = (share(), share());
         let format = Some(MessageFormat::ExecdJson);
         let response = Response {
             agent: agent.map(AgentId::new),
@@ -304,17 +315,19 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_response_beyond_the_limits_is_dropped_and_counted() {
+    async fn response_beyond_the_share_is_dropped_and_counted() {
         let mut registry = Registry::default();
         let metrics = Metrics::register(&mut registry);
         let drops = Arc::new(DropLog { metrics, throttle: LogThrottle::new(LOG_INTERVAL) });
-        let (sender, _receiver) = mpsc::channel(2);
+        let (sender, receiver) = mpsc::channel(8);
         let task = tokio::spawn(async {});
-        let queue = ResponseQueue { waiting: sender, capacity: Arc::new(Semaphore::new(10)), drops, task };
+        let queue = ResponseQueue { waiting: sender, places: in_shares(8), bytes: in_shares(40), drops, task };
         // The second one exceeds the bytes, the last one the number.
         for bytes in [4, 7, 4, 1] {
             queue.push(waiting(Some(1), "drop0", bytes).response);
         }
+        queue.push(waiting(Some(2), "drop0", 10).response);
+        assert_eq!(receiver.len(), 3, "another agent has its own share");
         let mut text = String::new();
         prometheus_client::encoding::text::encode(&mut text, &registry).unwrap();
         assert!(text.contains("muster_analysis_answers_dropped_total{cause=\"busy\"} 2\n"), "{text}");

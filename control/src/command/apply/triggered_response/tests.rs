@@ -356,3 +356,43 @@ fn the_messages_of_open_responses_have_a_limit_in_bytes() {
     script.receipt_for(permit, Evidence::Written).expect("it was sent");
     assert!(matches!(script.apply(Change::IssueCommand(issue)), Outcome::IssuedUnderKey(_)));
 }
+
+#[test]
+fn agent_above_its_share_loses_only_its_own_responses() {
+    let (mut script, agent, _) = connected();
+    let (other, _) = script.connected(1);
+    script.apply(Change::RaiseLevel(FeatureLevel::V0_3));
+    let mut large = response("firewall-drop0", &[Some(agent)], None);
+    large.triggered.as_mut().unwrap().make_mut().messages[0].payload = vec![0; 16 << 20];
+    script.apply(Change::IssueCommand(large));
+    let [permit] = script.permitted()[..] else { panic!("one permit") };
+    let both = [Some(agent), Some(other)];
+    assert_eq!(script.trigger("firewall-drop0", &both).unwrap().targets, 2, "level 7 has no share");
+    script.apply(Change::RaiseLevel(FeatureLevel::V0_4));
+    let issued = script.trigger("firewall-drop0", &both).unwrap();
+    assert_eq!(issued.refused, [RefusedAgent { agent, refusal: Refusal::TooManyDeliveries }]);
+    let stored = script.control.command(issued.command).unwrap().head.triggered.clone().unwrap();
+    assert_eq!([agent, other].map(|id| stored.payloads_for(id).count()), [0, 1]);
+    script.receipt_for(permit, Evidence::Written).expect("it was sent");
+    assert_eq!(script.trigger("firewall-drop0", &both).unwrap().targets, 2);
+}
+
+#[test]
+fn scans_of_users_leave_room_for_responses() {
+    let mut script = Script::initialized();
+    let agent = script.enroll();
+    script.apply(Change::RaiseLevel(FeatureLevel::V0_3));
+    let may_scan = |script: &mut Script, user: &str| {
+        let scan = IssueCommand { issuer: user.parse().ok(), ..response("syscheck", &[Some(agent)], None) };
+        script.apply(Change::IssueCommand(scan)) != Outcome::Refused(Refusal::TooManyDeliveries)
+    };
+    script.user("anna");
+    script.user("boris");
+    script.control.commands.pretend_responses("anna", 200_000);
+    assert!(may_scan(&mut script, "anna"), "level 7 has no share");
+    script.apply(Change::RaiseLevel(FeatureLevel::V0_4));
+    assert!(!may_scan(&mut script, "anna") && may_scan(&mut script, "boris"));
+    script.control.commands.pretend_responses("carla", 200_000);
+    assert!(!may_scan(&mut script, "boris"));
+    script.triggered(agent);
+}
