@@ -54,6 +54,11 @@ pub enum GroupsCommand {
     /// Makes the files of an earlier version a new version. Shows the difference, and asks first.
     #[command(after_long_help = change::HELP)]
     Restore(files::RestoreArgs),
+    /// Removes all earlier versions of the files of a group, for example after a secret was deleted. Asks first.
+    ///
+    /// The current files stay, and their last change can no longer be undone. The data directories of the nodes keep the
+    /// contents for some time, and backups are not changed. So replace the secret too.
+    PurgeHistory(history::PurgeArgs),
     /// Shows and changes the rules that select members of groups.
     #[command(subcommand)]
     Rule(rule::RuleCommand),
@@ -99,6 +104,7 @@ pub async fn run(command: &GroupsCommand) -> Result<(), Failure> {
         GroupsCommand::History(args) => history::list(args).await,
         GroupsCommand::Diff(args) => history::diff(args).await,
         GroupsCommand::Restore(args) => files::restore(args).await,
+        GroupsCommand::PurgeHistory(args) => history::purge(args).await,
         GroupsCommand::Rule(command) => rule::run(command).await,
         GroupsCommand::Windows(command) => windows::run(command).await,
         GroupsCommand::Changes(args) => undo::changes(args).await,

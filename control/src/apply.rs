@@ -116,6 +116,7 @@ impl Control {
             Change::RemoveGroupFile(remove) => self.remove_group_file(remove, context),
             Change::ChangeGroupFiles(change) => self.change_group_files(change, context),
             Change::RequireStaging(require) => self.require_staging(require, context),
+            Change::PurgeGroupHistory(group) => self.purge_group_history(group, context).into(),
             Change::Security(change) => {
                 self.within_shares(context, |state, context| state.change_security(change, context))
             }

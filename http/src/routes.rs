@@ -226,6 +226,7 @@ fn own_operations() -> Routes {
         .add(api::groups::staging::SetGroupStaging, groups::staging::change)
         .add(api::groups::versions::ListGroupVersions, groups::versions::list)
         .add(api::groups::versions::CreateGroupVersion, groups::new_version::create)
+        .add(api::groups::versions::PurgeGroupHistory, groups::versions::purge)
         .add(api::groups::versions::GetGroupVersion, groups::versions::show)
         .add(api::groups::versions::GetGroupVersionFile, groups::versions::file)
         .add(api::groups::versions::GetGroupDiff, groups::versions::diff)

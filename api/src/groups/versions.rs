@@ -5,13 +5,15 @@ use serde::{Deserialize, Serialize};
 
 use super::staging::{NewStagingPlan, StagingPlan};
 use crate::commands::{StopCause, WindowWait};
-use crate::{ApiTimestamp, Raw};
+use crate::{ApiTimestamp, Confirmation, Raw};
 
 operations! {
     /// Lists the stored versions of a group, newest first.
     ListGroupVersions(group_id): GET "/v1/groups/{group_id}/versions" -> GroupVersions;
     /// Changes files of a group, at once or as a rollout, or returns the dry run of this.
     CreateGroupVersion(group_id): POST "/v1/groups/{group_id}/versions" with NewGroupVersion -> GroupVersionResult;
+    /// Removes all versions of a group except the current one, and the contents that an undo would restore.
+    PurgeGroupHistory(group_id): DELETE "/v1/groups/{group_id}/versions" -> Confirmation;
     /// Returns a version of a group, and lists its files.
     GetGroupVersion(group_id, version_id): GET "/v1/groups/{group_id}/versions/{version_id}" -> GroupVersionFiles;
     /// Returns a file of a version.

@@ -1,13 +1,17 @@
-//! `muster groups history` and `diff`: the versions of the files of a group.
+//! `muster groups history`, `diff` and `purge-history`: the versions of the files of a group.
 
 use clap::Args;
-use muster_api::groups::versions::{DiffOmission, GetGroupDiff, GroupFileDiff, GroupVersion, ListGroupVersions};
+use muster_api::groups::versions::{
+    DiffOmission, GetGroupDiff, GroupFileDiff, GroupVersion, ListGroupVersions, PurgeGroupHistory,
+};
 use muster_api::received_field;
+use serde_json::json;
 
 use super::manage::group;
 use crate::client::{ClusterArgs, CommonArgs, MAX_LIMIT, names};
 use crate::commands::staged::explain;
 use crate::output::{Column, ListOutput, cell};
+use crate::terminal::confirm_unless;
 
 const COLUMNS: [Column<GroupVersion>; 7] = [
     ("VERSION", |version| cell(&version.version)),
@@ -47,6 +51,19 @@ pub struct DiffArgs {
     common: CommonArgs,
 }
 
+/// Arguments of `muster groups purge-history`.
+#[derive(Debug, Args)]
+pub struct PurgeArgs {
+    /// Name of the group.
+    #[arg(value_name = "GROUP", value_parser = group)]
+    group: String,
+    /// Do not ask for a confirmation.
+    #[arg(short = 'y', long)]
+    yes: bool,
+    #[command(flatten)]
+    common: CommonArgs,
+}
+
 pub(super) async fn list(args: &HistoryArgs) -> anyhow::Result<()> {
     let mut client = args.cluster.log_in().await?;
     names::check_groups(&mut client, std::slice::from_ref(&args.group)).await?;
@@ -64,6 +81,15 @@ pub(super) async fn diff(args: &DiffArgs) -> anyhow::Result<()> {
         eprintln!("no version before {} is stored, so all its files are shown as new", args.number);
     }
     args.common.output.print(&response, &differences(&response.value.changes))
+}
+
+pub(super) async fn purge(args: &PurgeArgs) -> anyhow::Result<()> {
+    let mut client = args.common.cluster.log_in().await?;
+    names::check_groups(&mut client, std::slice::from_ref(&args.group)).await?;
+    confirm_unless(args.yes, &format!("remove all earlier versions of {} for ever", args.group))?;
+    client.send_once(PurgeGroupHistory::request(&args.group)).await?;
+    eprintln!("data directories and backups may still contain these versions: replace the secrets that were in them");
+    args.common.output.print(&json!({ "purged": args.group }), &format!("purged: {}\n", args.group))
 }
 
 /// Returns the changed lines of all files, or one line for a file whose lines the cluster has not compared.
@@ -91,8 +117,6 @@ fn remarks(version: &GroupVersion) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
     use super::*;
 
     #[test]

@@ -3,6 +3,7 @@
 mod agent_conf;
 mod file;
 mod outstanding_files;
+mod purge;
 mod staging;
 mod undo;
 mod version;

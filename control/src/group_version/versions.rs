@@ -205,6 +205,17 @@ impl GroupVersions {
         self.staged.remove(group)
     }
 
+    /// Removes all versions of a group but the current one, and its diff. Returns whether there was any of this.
+    pub(crate) fn purge(&mut self, group: &GroupName) -> bool {
+        let before = self.bytes;
+        self.change(group, |history, contents| {
+            while history.bytes() > 0 {
+                history.shrink(contents);
+            }
+        });
+        self.bytes < before
+    }
+
     pub(crate) fn remove_group(&mut self, group: &GroupName) {
         self.take_staged(group);
         self.change(group, |history, contents| {

@@ -173,6 +173,9 @@ pub enum Change {
     /// Sets whether all changes of the files of a group are rollouts.
     #[n(52)]
     RequireStaging(#[n(0)] RequireStaging),
+    /// Removes all former contents of the files of a group.
+    #[n(120)]
+    PurgeGroupHistory(#[n(0)] GroupName),
     /// Sets or removes the rule that selects members of a group.
     #[n(56)]
     SetGroupRule(#[n(0)] SetGroupRule),
@@ -235,6 +238,7 @@ impl Change {
             Self::RemoveGroupFile(_) => "remove_group_file",
             Self::ChangeGroupFiles(_) => "change_group_files",
             Self::RequireStaging(_) => "require_staging",
+            Self::PurgeGroupHistory(_) => "purge_group_history",
             Self::Security(_) => "security",
             Self::RollOut(_) => "roll_out",
             Self::ControlRollout(_) => "steer_command",

@@ -57,6 +57,7 @@ impl Change {
             Self::RemoveAgents(remove) if remove.idle.is_some() => FeatureLevel::V0_3,
             Self::SetGroupRule(_) | Self::MaintenanceWindows(_) => FeatureLevel::V0_3,
             Self::ChangeGroupFiles(_) | Self::RequireStaging(_) | Self::ApplyConfig(_) => FeatureLevel::V0_3,
+            Self::PurgeGroupHistory(_) => FeatureLevel::V0_4,
             Self::Ruleset(_) => FeatureLevel::MANAGER_HOSTS,
             Self::ReplaceSigningKey(_) | Self::BarNode(_) => FeatureLevel::SECURITY_HARDENING,
             Self::MaintainNodes(maintain) if maintain.concerns_managers() => FeatureLevel::V0_4,

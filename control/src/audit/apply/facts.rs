@@ -111,6 +111,7 @@ impl Transition<'_> {
             }
             (_, Outcome::RemovedEnrollmentTokens(ids)) => ids.is_empty(),
             (_, Outcome::Version(version)) => !version.is_new,
+            (Change::PurgeGroupHistory(group), _) => before.group(group) == after.group(group),
             (Change::RequireStaging(require), _) => before.required_staging(&require.group) == require.plan,
             (Change::RenameAgent(rename), _) => {
                 before.agents().get(rename.agent).is_some_and(|agent| agent.name == rename.name)

@@ -40,6 +40,7 @@ pub(in crate::audit) fn described(change: &Change, names: Names<'_>) -> (&'stati
             NewFiles::Edits(edits) => format!("{}: {}", change.group, listed(edits.iter().map(|edit| &edit.path))),
             NewFiles::Version(number) => format!("{}: restore version {number}", change.group),
         },
+        Change::PurgeGroupHistory(group) => group.to_string(),
         Change::RequireStaging(require) => match &require.plan {
             Some(plan) => format!("{}: {plan}", require.group),
             None => format!("{}, not any more", require.group),

@@ -107,6 +107,7 @@ pub(crate) fn authorize_change(permissions: &Permissions, change: &Change) -> Re
         | Change::ApplyConfig(_)
         | Change::MaintenanceWindows(WindowChange::Set(_) | WindowChange::Remove(_))
         | Change::UndoGroupChange(_)
+        | Change::PurgeGroupHistory(_)
         | Change::ApiKey(ApiKeyChange::Create(_) | ApiKeyChange::Revoke(_))
         | Change::Security(_) => Ok(()),
         Change::Tick

@@ -1,4 +1,5 @@
-//! Changes of the versions of a group. They require [`V0_3`](muster_control::FeatureLevel::V0_3).
+//! Changes of the versions of a group. They require [`V0_3`](muster_control::FeatureLevel::V0_3), and the purge
+//! requires [`V0_4`](muster_control::FeatureLevel::V0_4).
 
 use muster_control::{
     Change, ChangeGroupFiles, FailureThreshold, FileContent, FileEdit, Millis, NewFiles, RequireStaging, StagingPlan,
@@ -37,5 +38,6 @@ pub(super) fn changes() -> Vec<Change> {
         Change::ChangeGroupFiles(restore),
         Change::RequireStaging(RequireStaging { group: web(), plan: Some(plan) }),
         Change::RequireStaging(RequireStaging { group: web(), plan: None }),
+        Change::PurgeGroupHistory(web()),
     ]
 }

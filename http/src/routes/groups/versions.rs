@@ -1,12 +1,12 @@
-//! `GET /v1/groups/{group_id}/versions` and below: the history of the files of a group.
+//! `/v1/groups/{group_id}/versions` and below: the history of the files of a group.
 
 use std::sync::Arc;
 
 use axum::extract::State;
 use muster_api::groups::versions::{self as api, GroupDiff, GroupVersionFiles, GroupVersions, VersionFile};
-use muster_api::{ApiTimestamp, Raw};
+use muster_api::{ApiTimestamp, Confirmation, Raw};
 use muster_control::{
-    Action, Control, FilePath, GroupName, GroupVersion, Resource, Timestamp, VersionNumber, VersionState,
+    Action, Change, Control, FilePath, GroupName, GroupVersion, Resource, Timestamp, VersionNumber, VersionState,
 };
 use muster_raft::View;
 use serde_json::Value;
@@ -14,7 +14,9 @@ use serde_json::Value;
 use super::file_diff::{self, Files};
 use super::staging::plan_to_api;
 use crate::app::App;
+use crate::extract::body::NoBody;
 use crate::extract::read_context::ReadContext;
+use crate::extract::write_context::WriteContext;
 use crate::list::{Overflow, Page};
 use crate::request::format;
 use crate::request::params::{FromQuery, NoParams, Params, PathParams, Segment};
@@ -45,6 +47,19 @@ pub(in crate::routes) async fn list(
         index,
         &GroupVersions { group: group.to_string(), versions, total: stored.len(), index: index.get() },
     )
+}
+
+/// Removes the former contents of the files of a group.
+pub(in crate::routes) async fn purge(
+    writer: WriteContext,
+    State(app): State<Arc<App>>,
+    PathParams(group): PathParams<GroupName>,
+    _: Params<NoParams>,
+    _: NoBody,
+) -> Result<ApiResponse<Confirmation>, Problem> {
+    let done = format!("The history of group '{group}' is purged. Data directories and backups may still contain it.");
+    let index = app.propose_whole(&writer, Change::PurgeGroupHistory(group)).await?;
+    ApiResponse::new(index, &Confirmation::new(done))
 }
 
 /// Returns a version with the list of its files.

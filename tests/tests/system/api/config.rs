@@ -122,3 +122,21 @@ async fn apply_fails_if_its_rollout_is_rolled_back() {
     run(&cluster, &format!("config apply {root} --yes"), 0).await;
     run(&cluster, &format!("config diff {root}"), 0).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn deleted_secret_is_unreadable_after_a_purge() {
+    let _lock = MachineLock::shared().await;
+    let cluster = start().await;
+    for text in ["hunter2", "nothing"] {
+        let body = serde_json::json!({"files": [{"path": "login", "text": text}]});
+        cluster.api(0).post("/v1/groups/default/versions", body).await.expect("a response").success();
+    }
+    assert!(run(&cluster, "groups purge-history default", 64).await.contains("set --yes"));
+    assert!(run(&cluster, "groups diff default 3", 0).await.contains("hunter2"));
+    run(&cluster, "groups purge-history default --yes", 0).await;
+    assert!(!run(&cluster, "groups diff default 3", 0).await.contains("hunter2"));
+    let get = async |path| cluster.api(0).get(path).await.expect("a response");
+    assert_eq!(get("/v1/groups/default/versions/2/files/login").await.status, 404);
+    let audit = get("/v1/audit?action=purge_group_history").await.success().to_string();
+    assert!(audit.contains(r#""target":"default""#), "{audit}");
+}

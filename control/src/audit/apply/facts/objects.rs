@@ -147,6 +147,7 @@ impl Transition<'_> {
                     facts.add(edits, |edit| AuditSubject::named(SubjectKind::File, &name(edit)));
                 }
             }
+            Change::PurgeGroupHistory(name) => facts.add([name], group),
             Change::RequireStaging(require) => facts.add([&require.group], group),
             Change::ControlRollout(control) => {
                 facts.add_one(AuditSubject::with_id(SubjectKind::Command, control.command, None));
