@@ -12,6 +12,7 @@ mod findings;
 mod group;
 mod objects;
 mod plan;
+mod secrets;
 mod table;
 
 use std::collections::BTreeSet;

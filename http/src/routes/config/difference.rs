@@ -5,7 +5,7 @@ use std::time::Instant;
 use muster_api::groups::text_diff::unified_diff;
 use muster_api::import::config::text_form;
 
-use super::file_check::holds_secret;
+use super::secrets::holds_secret;
 
 /// Largest file that gets a diff, in bytes.
 const FILE_BYTES_LIMIT: usize = 1 << 20;

@@ -7,7 +7,7 @@ use muster_api::import::config::{Location, Manifest, is_ignored, text_form};
 use muster_control::{ConfigPart, Control, FileContent};
 
 use super::configuration::{Configuration, Declared, Objects};
-use super::file_check::holds_secret;
+use super::secrets::holds_secret;
 use crate::response::problem::Problem;
 
 /// Size of a block of an archive, in bytes.

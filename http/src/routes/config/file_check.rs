@@ -1,34 +1,10 @@
-//! Checks of the files that a plan writes, and the search for secrets.
+//! Checks of the files that a plan writes.
 
-use memchr::memmem;
 use muster_api::import::config::Location;
 use muster_control::{FileKind, GroupFiles, RulesetFiles, list_entry};
 use muster_wazuh::agent_conf::{AgentConf, Cause, ReadError, Severity, is_empty_file, read_elements};
 
 use super::findings::{Findings, Place};
-
-/// Start tags of the options in which the modules of agents have credentials.
-const SECRET_TAGS: [&str; 9] = [
-    "<access_key>",
-    "<account_key>",
-    "<api_key>",
-    "<api_token>",
-    "<application_key>",
-    "<client_secret>",
-    "<password>",
-    "<secret_key>",
-    "<secret_value>",
-];
-
-/// Returns whether a file has a private key in PEM, or a value for an option with credentials.
-pub(super) fn holds_secret(content: &[u8]) -> bool {
-    let has_value = |tag: &&str| {
-        let mut values =
-            memmem::find_iter(content, tag.as_bytes()).map(|at| content[at + tag.len()..].trim_ascii_start());
-        values.any(|value| !value.starts_with(b"<"))
-    };
-    memmem::find(content, b"PRIVATE KEY-----").is_some() || SECRET_TAGS.iter().any(has_value)
-}
 
 /// Checks a new content. With `force`, an `agent.conf` that agents reject has only warnings.
 pub(super) fn check(location: &Location, content: &[u8], force: bool, findings: &mut Findings) {
@@ -97,22 +73,5 @@ fn check_list(place: &Place, content: &[u8], findings: &mut Findings) {
     let is_skipped = |line: &str| !line.trim().is_empty() && list_entry(line).is_none();
     if let Some(at) = String::from_utf8_lossy(content).lines().position(is_skipped) {
         findings.warn(place.at(at + 1).finding("the analysis daemon skips this line: write KEY:VALUE or KEY:"));
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_a_value_or_a_private_key_is_a_secret() {
-        for text in
-            ["<secret_key>a</secret_key>", "<api_token></api_token><api_token>\n b", "-----BEGIN EC PRIVATE KEY-----"]
-        {
-            assert!(holds_secret(text.as_bytes()), "{text}");
-        }
-        for text in ["<secret_key> </secret_key>", "<match>password</match>", "-----BEGIN PUBLIC KEY-----"] {
-            assert!(!holds_secret(text.as_bytes()), "{text}");
-        }
     }
 }

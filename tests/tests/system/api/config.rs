@@ -140,3 +140,20 @@ async fn deleted_secret_is_unreadable_after_a_purge() {
     let audit = get("/v1/audit?action=purge_group_history").await.success().to_string();
     assert!(audit.contains(r#""target":"default""#), "{audit}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn export_leaves_out_shared_keys_and_json_passwords() {
+    let _lock = MachineLock::shared().await;
+    let cluster = start().await;
+    let body = serde_json::json!({"files": [
+        {"path": "fluent.xml", "text": "<shared_key>hunter2</shared_key>"},
+        {"path": "login.json", "text": r#"{"password": "hunter2"}"#},
+    ]});
+    cluster.api(0).post("/v1/groups/default/versions", body).await.expect("a response").success();
+    for (option, expected) in [("", 0), (" --with-secrets", 2)] {
+        let directory = tempfile::tempdir().expect("a directory");
+        run(&cluster, &format!("config export {}{option}", directory.path().display()), 0).await;
+        let exported = files(directory.path()).into_values();
+        assert_eq!(exported.filter(|content| String::from_utf8_lossy(content).contains("hunter2")).count(), expected);
+    }
+}
