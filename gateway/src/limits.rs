@@ -2,10 +2,12 @@
 
 mod address_limit;
 mod agent_rate;
+mod enrollment_limits;
 mod password_throttle;
 mod refusal_throttle;
 
-pub(crate) use address_limit::AddressLimit;
+use address_limit::AddressLimit;
 pub use agent_rate::AgentRate;
-pub(crate) use password_throttle::PasswordThrottle;
+pub use enrollment_limits::EnrollmentLimits;
+use password_throttle::PasswordThrottle;
 pub(crate) use refusal_throttle::RefusalThrottle;

@@ -83,7 +83,8 @@ pub struct EnrollmentConfig {
     /// Whether an agent that enrolls again and proves its previous key keeps its id, its groups and its history. Default:
     /// no, as in Wazuh.
     pub reenroll_with_key: bool,
-    /// Largest number of open requests. Further connections are closed. Default: 999.
+    /// Largest number of open requests. At the limit, a new connection replaces one without a request, if the address of
+    /// that one has more of them. Default: 999.
     pub max_in_flight: usize,
     /// Largest number of open requests from one address (IPv6: one /64 network). Default: 500.
     pub max_per_peer: usize,

@@ -14,7 +14,7 @@ mod undo;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
-use muster_net::{Balancers, Reloadable};
+use muster_net::{Balancers, ConnectionLimit, ConnectionPermit, Reloadable};
 use muster_raft::Replica;
 use tokio::net::TcpStream;
 use tokio::sync::OwnedSemaphorePermit;
@@ -28,7 +28,7 @@ use self::connection::EnrollmentResult;
 use self::peer_limit::{PeerPermit, Peers};
 use self::refusal_log::RefusalLog;
 use self::registrar::Registrar;
-use crate::limits::PasswordThrottle;
+use crate::limits::EnrollmentLimits;
 use crate::v4::config::GatewayConfig;
 use crate::v4::drain::PortGate;
 use crate::v4::listener::Listener;
@@ -40,7 +40,8 @@ pub(crate) struct Enrollment {
     tls: Reloadable<Arc<ServerConfig>>,
     balancers: Balancers,
     peers: Peers,
-    guesses: PasswordThrottle,
+    /// A connection can lose its slot until its request has arrived, so a few addresses cannot keep the port full.
+    slots: ConnectionLimit,
     refusal_log: RefusalLog,
     config: GatewayConfig,
     metrics: Metrics,
@@ -63,13 +64,18 @@ impl Enrollment {
             tls,
             balancers: Balancers::new("enrollment.balancers", config.enrollment.balancers.clone()),
             peers: Peers::new(config.enrollment.max_per_peer),
-            guesses: PasswordThrottle::new(config.enrollment.failed_passwords, config.enrollment.password_block),
+            slots: ConnectionLimit::new(config.enrollment.max_in_flight),
             refusal_log: RefusalLog::default(),
             config,
             metrics,
             tasks,
             stop: CancellationToken::new(),
         })
+    }
+
+    /// Returns the limits of each address.
+    pub(crate) fn limits(&self) -> Arc<EnrollmentLimits> {
+        Arc::clone(&self.registrar.limits)
     }
 
     /// Accepts connections until `stop`. Open requests are still finished.
@@ -92,10 +98,11 @@ impl Enrollment {
             Err(result) if !self.balancers.is_known(peer) => return self.record(peer, result),
             peer_permit => peer_permit,
         };
+        let Some(slot) = self.slots.admit(peer) else { return self.record(peer, EnrollmentResult::TooMany) };
         let server = self.clone();
         self.tasks.spawn(async move {
             server.metrics.enrolling.inc();
-            let (client, result) = server.exchange(stream, peer, peer_permit).await;
+            let (client, result) = server.exchange(stream, peer, peer_permit, slot).await;
             server.record(client, result);
             drop(permit); // before the metric shows that it is free
             server.metrics.enrolling.dec();
@@ -104,7 +111,7 @@ impl Enrollment {
 
     /// Checks the limits of an address, and counts one more open connection for it.
     fn admit(&self, address: IpAddr) -> Result<PeerPermit, EnrollmentResult> {
-        if self.guesses.are_too_many(address, Instant::now()) {
+        if self.registrar.limits.guesses.are_too_many(address, Instant::now()) {
             return Err(EnrollmentResult::Blocked);
         }
         self.peers.admit(address).ok_or(EnrollmentResult::TooMany)
@@ -116,14 +123,20 @@ impl Enrollment {
         mut stream: TcpStream,
         peer: IpAddr,
         peer_permit: Result<PeerPermit, EnrollmentResult>,
+        mut slot: ConnectionPermit,
     ) -> (IpAddr, EnrollmentResult) {
         let config = &self.config.enrollment;
         let handshake_by = Instant::now() + config.request_within;
         let reported = timeout_at(handshake_by, self.balancers.reported_client(&mut stream, peer));
-        let (client, peer_permit) = match self.stop.run_until_cancelled(reported).await {
+        let reported = tokio::select! {
+            reported = self.stop.run_until_cancelled(reported) => reported,
+            () = slot.displaced() => return (peer, EnrollmentResult::TooMany),
+        };
+        let (client, peer_permit) = match reported {
             Some(Ok(Ok(None))) => (peer, peer_permit),
             Some(Ok(Ok(Some(client)))) => {
                 drop(peer_permit);
+                slot.reassign(client.ip());
                 (client.ip(), self.admit(client.ip()))
             }
             Some(_) => (peer, Err(EnrollmentResult::NoHandshake)),
@@ -135,13 +148,13 @@ impl Enrollment {
         };
         let handlers = (&self.registrar, &self.refusal_log);
         let acceptor = TlsAcceptor::from(self.tls.get());
-        (client, connection::run(stream, client, handshake_by, &acceptor, handlers, config, &self.stop).await)
+        (client, connection::run((stream, &slot), client, handshake_by, &acceptor, handlers, config, &self.stop).await)
     }
 
     /// Records the result of a connection.
     fn record(&self, peer: IpAddr, result: EnrollmentResult) {
         if result == EnrollmentResult::WrongPassword {
-            self.guesses.add(peer, Instant::now());
+            self.registrar.limits.guesses.add(peer, Instant::now());
         }
         self.refusal_log.record(peer, result);
         tracing::debug!(%peer, result = result.label(), "enrollment connection closed");

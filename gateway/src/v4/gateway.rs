@@ -16,6 +16,7 @@ use tokio_rustls::rustls::ServerConfig;
 use tokio_util::sync::CancellationToken;
 
 use crate::events::EventForwarder;
+use crate::limits::EnrollmentLimits;
 use crate::packages::Packages;
 use crate::v4::analysis_replies::{AnalysisReplies, SocketStatus};
 use crate::v4::channel::{Channel, bind_datagrams};
@@ -95,8 +96,9 @@ impl Gateway {
         registry: &mut Registry,
         tls: Reloadable<Arc<ServerConfig>>,
     ) -> Result<Self, StartError> {
+        // The server applies the limit itself. Connections that it has replaced need a moment to close.
         let (enrollment_listener, enrollment_address) =
-            listen(config.enrollment.listen, config.enrollment.max_in_flight)?;
+            listen(config.enrollment.listen, config.enrollment.max_in_flight.saturating_mul(2))?;
         let ports = ChannelPorts::open(&config.channel)?;
         let channel_address = ports.address;
         let metrics = Metrics::register(registry);
@@ -155,6 +157,11 @@ impl Gateway {
     /// Returns the address of the secure channel. It is the same for TCP and UDP.
     pub fn channel_address(&self) -> SocketAddr {
         self.channel_address
+    }
+
+    /// Returns the limits of enrollment. The gateway for Wazuh 5.x uses the same instance.
+    pub fn enrollment_limits(&self) -> Arc<EnrollmentLimits> {
+        self.enrollment.limits()
     }
 
     /// Returns the forwarder of events. The gateway for Wazuh 5.x uses the same instance.

@@ -2,12 +2,15 @@
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
 use muster_control::{AgentVersion, Force};
 use muster_net::{AgentVerifier, Balancer, Reloadable};
 use muster_spool::DiskConfig;
 use muster_wazuh::v5::{DEFAULT_PREFIX, EnrollmentKey};
+
+use crate::limits::EnrollmentLimits;
 
 /// Newest version that agents may have. All releases with this major version use the same protocol.
 pub(crate) const NEWEST_AGENT: AgentVersion = AgentVersion::new(5, u32::MAX, 0);
@@ -106,15 +109,9 @@ pub struct EnrollmentRules {
     pub verifier: Option<Reloadable<AgentVerifier>>,
     /// Whether this certificate must match the agent's address. Default: no.
     pub verify_host: bool,
-    /// Wrong passwords that one client network may send within `password_block`. Zero means no limit. Default: 100.
-    pub failed_passwords: u32,
-    /// Time window in which wrong passwords are counted. Default: 1 min.
-    pub password_block: Duration,
-    /// New agents that one address (IPv6: one /64 network) may enroll within `enrollments_window`. Zero means no limit.
-    /// Default: 1,000.
-    pub enrollments_per_address: u32,
-    /// Time in which the limit of an address refills. Default: 5 min.
-    pub enrollments_window: Duration,
+    /// Limits of each address. A node passes those of port 1515. Default: 100 wrong passwords in 1 min, and 1,000 agents
+    /// in 5 min.
+    pub limits: Arc<EnrollmentLimits>,
     /// Whether an agent that names no address is registered with the address of its connection. Default: no.
     pub use_source_ip: bool,
     /// Conditions under which an enrollment replaces a registered agent with the same name or address.
@@ -129,10 +126,7 @@ impl Default for EnrollmentRules {
             password: None,
             verifier: None,
             verify_host: false,
-            failed_passwords: 100,
-            password_block: Duration::from_secs(60),
-            enrollments_per_address: 1000,
-            enrollments_window: Duration::from_secs(300),
+            limits: Arc::new(EnrollmentLimits::new((100, Duration::from_secs(60)), (1000, Duration::from_secs(300)))),
             use_source_ip: false,
             force: Force::enrollment_default(),
             reenroll_with_key: false,

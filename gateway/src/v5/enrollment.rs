@@ -17,7 +17,7 @@ use ring::rand::{SecureRandom, SystemRandom};
 use tokio::time::{Instant, timeout};
 use tokio_rustls::rustls::pki_types::{CertificateDer, UnixTime};
 
-use crate::limits::{AddressLimit, PasswordThrottle, RefusalThrottle};
+use crate::limits::RefusalThrottle;
 use crate::v5::authentication::bearer_token;
 use crate::v5::config::{EnrollmentRules, HttpsGatewayConfig, NEWEST_AGENT};
 
@@ -30,9 +30,6 @@ pub(crate) struct Registrar {
     reads: SharedReads,
     read_within: Duration,
     rules: EnrollmentRules,
-    guesses: PasswordThrottle,
-    address_limit: AddressLimit,
-    refusal_limit: AddressLimit,
     refusals: LogThrottle,
     refused_certificates: RefusalThrottle,
     random: SystemRandom,
@@ -68,9 +65,6 @@ impl Registrar {
             reads: SharedReads::new(replica.clone()),
             replica,
             read_within: config.read_within,
-            guesses: PasswordThrottle::new(rules.failed_passwords, rules.password_block),
-            address_limit: AddressLimit::new(rules.enrollments_per_address, rules.enrollments_window),
-            refusal_limit: AddressLimit::of_refusals(),
             rules,
             refusals: LogThrottle::new(LOG_INTERVAL),
             refused_certificates: RefusalThrottle::default(),
@@ -88,7 +82,7 @@ impl Registrar {
         peer: IpAddr,
         certificates: &[CertificateDer<'_>],
     ) -> Result<Admission, EnrollmentRefusal> {
-        if self.guesses.are_too_many(peer, Instant::now()) {
+        if self.rules.limits.guesses.are_too_many(peer, Instant::now()) {
             return Err(EnrollmentError::TooMany.into());
         }
         // Before the password, so that a machine without a certificate cannot guess it.
@@ -100,7 +94,7 @@ impl Registrar {
         };
         let credential = self.credential(headers, &view).inspect_err(|error| {
             if *error == EnrollmentRefusal::Credential(AuthError::InvalidSignature) {
-                self.guesses.add(peer, Instant::now());
+                self.rules.limits.guesses.add(peer, Instant::now());
             }
             self.log(None, peer, error);
         })?;
@@ -167,12 +161,12 @@ impl Registrar {
         if request.version.is_newer_line_than(NEWEST_AGENT) {
             return Err(EnrollmentError::TooNew);
         }
-        if !self.address_limit.take(admission.peer, Instant::now()) {
+        if !self.rules.limits.enrollments.take(admission.peer, Instant::now()) {
             return Err(EnrollmentError::TooMany);
         }
         let identity = self.commit(admission, request).await;
         if identity.is_err() {
-            self.address_limit.give_back(admission.peer);
+            self.rules.limits.enrollments.give_back(admission.peer);
         }
         identity
     }
@@ -200,7 +194,7 @@ impl Registrar {
         let change = EnrollHttpsAgent { enroll, secret: ReenrollmentSecret::new(secret), credential: *credential };
         // A refused request costs a log entry too, and does not count for the limit of new agents.
         if let Some(refusal) = view.control.https_enrollment_refusal(&change)
-            && !self.refusal_limit.take(*peer, Instant::now())
+            && !self.rules.limits.refusals.take(*peer, Instant::now())
         {
             return Err(error_for(refusal));
         }

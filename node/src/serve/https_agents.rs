@@ -1,10 +1,6 @@
 //! Starts the listener for agents of Wazuh 5.x, if the configuration names an address for it.
 
-use std::sync::Arc;
-
-use muster_gateway::events::EventForwarder;
-use muster_gateway::packages::Packages;
-use muster_gateway::v4::EnrollmentConfig;
+use muster_gateway::v4::{EnrollmentConfig, Gateway};
 use muster_gateway::v5::{EnrollmentRules, HttpsGateway, HttpsGatewayConfig, ListenerTls};
 use muster_net::{AgentVerifier, Reloadable};
 use muster_raft::Replica;
@@ -35,17 +31,18 @@ impl HttpsAgents {
         })
     }
 
-    /// Opens the port. These agents get the same packages as 4.x agents, and their events go to the same analysis daemon.
+    /// Opens the port. These agents share the packages, the analysis daemon and the limits of enrollment with 4.x agents.
     ///
     /// # Errors
     /// Fails if the port is in use.
     pub(super) fn start(
-        self,
+        mut self,
         replica: &Replica,
         registry: &mut Registry,
-        packages: Arc<Packages>,
-        events: Arc<EventForwarder>,
+        v4: &Gateway,
     ) -> Result<HttpsGateway, Failure> {
+        self.config.enrollment.limits = v4.enrollment_limits();
+        let (packages, events) = (v4.packages(), v4.event_forwarder());
         Ok(HttpsGateway::start(self.config, replica.clone(), registry, self.tls, packages, events)?)
     }
 }
@@ -55,12 +52,9 @@ fn rules(enrollment: &EnrollmentConfig, verifier: Option<Reloadable<AgentVerifie
         password: enrollment.password.as_ref().map(|password| EnrollmentKey::of_password(password.reveal())),
         verifier,
         verify_host: enrollment.verify_host,
-        failed_passwords: enrollment.failed_passwords,
-        password_block: enrollment.password_block,
-        enrollments_per_address: enrollment.enrollments_per_address,
-        enrollments_window: enrollment.enrollments_window,
         use_source_ip: enrollment.use_source_ip,
         force: enrollment.force.clone(),
         reenroll_with_key: enrollment.reenroll_with_key,
+        ..EnrollmentRules::default()
     }
 }

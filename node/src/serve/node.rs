@@ -101,11 +101,11 @@ impl Node {
             let (packages, events) = (gateway.packages(), gateway.event_forwarder());
             lease.report_events(events.received());
             let scans = config.manager.clone().map(|home| Arc::new(ManagerScans(home)) as _);
-            let api = ApiConfig { packages: Some(Arc::new(PackageAdapter(packages.clone()))), scans, ..api };
+            let api = ApiConfig { packages: Some(Arc::new(PackageAdapter(packages))), scans, ..api };
             let agent_queries = Arc::new(AgentQueryAdapter(Relay::new(replica.clone())));
             let rest = async {
                 let https_gateway = match https_agents {
-                    Some(agents) => Some(agents.start(&replica, &mut registry, packages, events)?),
+                    Some(agents) => Some(agents.start(&replica, &mut registry, &gateway)?),
                     None => None,
                 };
                 match Api::start(api, replica.clone(), agent_queries, &tls.api, registry) {

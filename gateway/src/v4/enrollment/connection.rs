@@ -3,7 +3,7 @@
 use std::io;
 use std::net::IpAddr;
 
-use muster_net::{CertificateFault, is_for_address};
+use muster_net::{CertificateFault, ConnectionPermit, is_for_address};
 use muster_wazuh::v4::enrollment::{MAX_REQUEST, Rejection};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -66,7 +66,7 @@ impl EnrollmentResult {
 /// The order is: commit, respond, close. An agent that receives a key is registered on a quorum. If the response is
 /// lost, the agent is removed, because its name would otherwise be blocked for one hour.
 pub(crate) async fn run(
-    stream: TcpStream,
+    (stream, slot): (TcpStream, &ConnectionPermit),
     peer: IpAddr,
     handshake_by: Instant,
     acceptor: &TlsAcceptor,
@@ -94,7 +94,11 @@ pub(crate) async fn run(
             Err(result) => return result,
         },
         () = stop.cancelled() => return EnrollmentResult::Stopping,
+        () = slot.displaced() => return EnrollmentResult::TooMany,
     };
+    if !slot.authenticate() {
+        return EnrollmentResult::TooMany;
+    }
     let decision = match &line {
         Ok(_) if config.verify_host && !is_certified(&stream, peer) => {
             RegistrationResult::Rejected(Rejection::ForeignCertificate)

@@ -20,7 +20,7 @@ impl RefusalLog {
     pub(crate) fn record(&self, peer: IpAddr, result: EnrollmentResult) {
         let reason = match result {
             EnrollmentResult::Blocked => "too many wrong passwords: enrollment.failed_passwords",
-            EnrollmentResult::TooMany => "too many open connections: enrollment.max_per_peer",
+            EnrollmentResult::TooMany => "too many open connections: enrollment.max_per_peer or max_in_flight",
             EnrollmentResult::Certificate(fault) => fault.reason(),
             _ => return,
         };

@@ -1,6 +1,7 @@
 //! Registers the agents of enrollment requests.
 
 use std::net::IpAddr;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use muster_control::{
@@ -18,7 +19,7 @@ use super::batches;
 use super::batches::{EnrollmentError, Waiting};
 use super::log_client::Log;
 use super::undo::Undo;
-use crate::limits::AddressLimit;
+use crate::limits::EnrollmentLimits;
 use crate::v4::config::{EnrollmentConfig, GatewayConfig};
 
 /// Registers agents.
@@ -27,8 +28,7 @@ pub(crate) struct Registrar<L = Replica> {
     log: L,
     waiting: mpsc::Sender<Waiting>,
     undo: Undo<L>,
-    address_limit: AddressLimit,
-    refusal_limit: AddressLimit,
+    pub(super) limits: Arc<EnrollmentLimits>,
     /// Highest log index of an outcome. This node may not have applied it yet.
     last_index: AtomicU64,
 }
@@ -68,10 +68,11 @@ impl<L: Log> Registrar<L> {
         // Not in `tasks`, because this task ends after the registrar is dropped, and requests in `tasks` use the
         // registrar.
         tokio::spawn(batches::run(log.clone(), undo.clone(), config.enrollment.commit_within, receiver));
-        let EnrollmentConfig { enrollments_per_address, enrollments_window, .. } = config.enrollment;
-        let address_limit = AddressLimit::new(enrollments_per_address, enrollments_window);
-        let refusal_limit = AddressLimit::of_refusals();
-        Self { config, log, waiting, undo, address_limit, refusal_limit, last_index: AtomicU64::default() }
+        let EnrollmentConfig { failed_passwords, password_block, enrollments_per_address, enrollments_window, .. } =
+            config.enrollment;
+        let limits =
+            EnrollmentLimits::new((failed_passwords, password_block), (enrollments_per_address, enrollments_window));
+        Self { config, log, waiting, undo, limits: Arc::new(limits), last_index: AtomicU64::default() }
     }
 
     /// Registers the agent of a request line, or returns the reason for the refusal. This takes about 1 s at most.
@@ -89,12 +90,12 @@ impl<L: Log> Registrar<L> {
             Err(rejection) => return RegistrationResult::Rejected(rejection),
         };
         // After the password check: a client without the password cannot use up the limit of its address.
-        if !self.address_limit.take(peer, Instant::now()) {
+        if !self.limits.enrollments.take(peer, Instant::now()) {
             return RegistrationResult::Rejected(Rejection::AddressLimit);
         }
         let decision = self.commit(request, peer, line.len(), requested_at).await;
         if matches!(decision, RegistrationResult::Rejected(_)) {
-            self.address_limit.give_back(peer);
+            self.limits.enrollments.give_back(peer);
         }
         decision
     }
@@ -141,7 +142,7 @@ impl<L: Log> Registrar<L> {
         };
         // A refused request costs a log entry too, and does not count for the limit of new agents.
         let refusal = self.log.view().control.enrollment_refusal(&enroll);
-        if let Some(refusal) = refusal.filter(|_| !self.refusal_limit.take(peer, Instant::now())) {
+        if let Some(refusal) = refusal.filter(|_| !self.limits.refusals.take(peer, Instant::now())) {
             return RegistrationResult::Rejected(self.rejection(refusal, &request));
         }
         let deadline = Instant::now() + self.config.enrollment.commit_within;

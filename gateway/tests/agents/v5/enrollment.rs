@@ -4,6 +4,7 @@ use muster_control::{
     AgentId, Change, EnrollmentTokenChange, EnrollmentTokenId, EnrollmentTokenSecret, Millis, NewEnrollmentToken,
     Outcome, Status,
 };
+use muster_gateway::limits::EnrollmentLimits;
 use muster_gateway::v5::EnrollmentRules;
 use muster_wazuh::v5::{Credential, EnrollmentBearer, EnrollmentKey};
 use serde_json::{Value, json};
@@ -146,9 +147,10 @@ async fn refused_enrollment_has_the_reason_that_agents_read() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_address_that_guesses_passwords_is_refused_for_some_time() {
+    let minute = std::time::Duration::from_secs(60);
     let rules = EnrollmentRules {
         password: Some(EnrollmentKey::of_password(PASSWORD)),
-        failed_passwords: 2,
+        limits: EnrollmentLimits::new((2, minute), (0, minute)).into(),
         ..EnrollmentRules::default()
     };
     let site = Site::start_with(1, |config| config.enrollment = rules.clone()).await;

@@ -1,11 +1,12 @@
-//! Many concurrent enrollments.
+//! Many concurrent enrollments, and the limits of enrollment.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use muster_simulator::{AgentConfig, AgentTimings, Count, Fleet};
-use muster_tests::{Cluster, MachineLock, QUICK, Settings, enroll};
+use muster_simulator::{AgentConfig, AgentTimings, Count, Enroller, Fleet};
+use muster_tests::{Cluster, MachineLock, QUICK, Settings, enroll, enroll_with, fleet_config, until};
+use tokio::net::TcpSocket;
 use tokio::time::timeout;
 
 use crate::PROGRAM;
@@ -40,4 +41,43 @@ async fn concurrent_enrollments_reach_every_node() {
         assert_eq!(listed, ids, "node {number} does not list the enrolled agents");
     }
     cluster.agree().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn two_addresses_cannot_fill_the_enrollment_port() {
+    let _lock = MachineLock::shared().await;
+    let settings = Settings::new().single().with("enrollment.max_in_flight", 7_i64);
+    let settings = settings.with("enrollment.max_per_peer", 4_i64).with("enrollment.request_within", "10m");
+    let cluster = Cluster::start(PROGRAM, settings).await;
+    let (port, mut idle) = (cluster.node(0).layout().enrollment, Vec::new());
+    for host in [2, 3].repeat(4) {
+        let socket = TcpSocket::new_v4().expect("a socket");
+        socket.bind(([127, 0, 0, host], 0).into()).expect("a loopback address");
+        idle.push(socket.connect(port).await.expect("the port is open"));
+    }
+    let until_closed = async |expected: usize| {
+        until("the node closes an idle connection", DEADLINE, async || {
+            let closed = idle.iter().filter(|stream| matches!(stream.try_read(&mut [0]), Ok(0))).count();
+            if closed >= expected { Ok(()) } else { Err(format!("{closed} are closed")) }
+        })
+        .await;
+    };
+    until_closed(1).await;
+    enroll(&cluster, "web", 1).await;
+    until_closed(2).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn both_ports_share_the_limit_of_an_address() {
+    let _lock = MachineLock::shared().await;
+    let settings = Settings::new().single().with_https_agents().with("enrollment.enrollments_per_address", 2_i64);
+    let cluster = Cluster::start(PROGRAM, settings.with("enrollment.enrollments_window", "1h")).await;
+    cluster.at_newest_level().await;
+    let v4 = Enroller::new(vec![cluster.node(0).layout().enrollment.to_string()]);
+    let v5 = Enroller::over_https(fleet_config(&cluster, QUICK).https.clone().expect("the port is open"), None);
+    enroll_with(&v4, "old", 1).await;
+    enroll_with(&v5, "new", 1).await;
+    for enroller in [v4, v5] {
+        assert!(enroller.with_attempts(1, Duration::ZERO).enroll("third", 0).await.is_err());
+    }
 }
