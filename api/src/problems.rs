@@ -109,6 +109,8 @@ keywords! {
         StoppedCommand = "stopped_command",
         /// A staged change of a group was rolled back, and no later change has replaced it.
         RolledBackChange = "rolled_back_change",
+        /// Agents are in groups whose maintenance windows are never open together.
+        WindowsConflict = "windows_conflict",
         /// Agents have refused their group files.
         RefusedFiles = "refused_files",
         /// Two machines use the key of an agent.

@@ -46,6 +46,12 @@ impl Backlog {
         let is_plausible = self.not_before <= clock.plus(Work::LONGEST_PAUSE);
         (!self.is_empty()).then_some(if is_plausible { self.not_before } else { clock })
     }
+
+    /// Sets the time of the next step back to `now`. It drops the reports, because a new cluster has no staged version.
+    pub(crate) fn rewind(&mut self, now: Timestamp) {
+        now.cap([&mut self.not_before]);
+        self.reports = TaskRing::default();
+    }
 }
 
 /// Tasks that take turns in the order of their keys. One that is added again and again does not hold up the others.

@@ -47,7 +47,8 @@ impl FeatureLevel {
     /// Keepalives stay out of the log. A large import does not delay other changes.
     pub const V0_3: Self = Self(7);
     /// A restart of nodes can include their Wazuh managers, and agents remember the node that they have left. Strict
-    /// permissions also compare the actions that start scans.
+    /// permissions also compare the actions that start scans. The work of an entry is limited, and more resources have
+    /// shares. API keys have ceilings, mappings have sources, and a jump of the clock deletes nothing.
     pub const V0_4: Self = Self(8);
     /// Newest level that this program supports.
     pub const NEWEST: Self = Self::V0_4;

@@ -48,7 +48,7 @@ impl Control {
             Ok(split) => split,
             Err(refusal) => return Outcome::Refused(refusal),
         };
-        if let Err(refusal) = self.reserve_calendar(plan.as_ref(), &targets, context) {
+        if let Err(refusal) = self.reserve_calendar(plan.as_ref(), &selected.0, context) {
             return Outcome::Refused(refusal);
         }
         let plan = match plan.map(|plan| self.fit_to_windows(plan, &mut selected)).transpose() {

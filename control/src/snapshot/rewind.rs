@@ -44,6 +44,7 @@ impl Record {
             }
             Self::GroupVersion(record) => record.rewind(now),
             Self::GroupRules(rules) => rules.rewind(now),
+            Self::Backlog(backlog) => backlog.rewind(now),
             Self::Agent(agent) => rewind_agent(agent.make_mut(), now),
             Self::Command(head) => {
                 now.cap([&mut head.issued_at, &mut head.send_before]);
@@ -68,6 +69,7 @@ impl Record {
             Self::Node(_) | Self::StagedPart(_) | Self::Notification(_) | Self::EndedLogin(_) | Self::ApiKey(_) => {}
             // These have no time of the cluster clock, or must keep it.
             Self::FreeIds(_)
+            | Self::Charge(_)
             | Self::Policy(_)
             | Self::KeyPolicy(_)
             | Self::Rule(_)

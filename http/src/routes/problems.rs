@@ -9,6 +9,7 @@ mod open_enrollment;
 mod outstanding_files;
 mod retried;
 mod rolled_back;
+mod windows;
 
 use std::sync::Arc;
 
@@ -72,6 +73,7 @@ pub(super) async fn problems(
             .chain(rolled_back::rolled_back_changes(control, &scopes))
             .chain(stopped_commands(control, &scopes))
             .chain(paused_policies(control, &scopes))
+            .chain(windows::conflicts(control, &scopes))
             .chain(refused_files(control, &agents))
             .chain(outstanding_files::outstanding_files(control, &scopes, index.as_deref()))
             .chain(key_conflicts(control, &agents))

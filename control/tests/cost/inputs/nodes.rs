@@ -87,6 +87,7 @@ pub(super) fn facts() -> Change {
         agent_listener: None,
         faults: Some(faults.collect()),
         open_enrollment: None,
+        wrong_clock: None,
     };
     Change::Notify(NotifyChange::Node(Shared::new(facts)))
 }

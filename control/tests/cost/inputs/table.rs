@@ -97,6 +97,7 @@ fn changes() -> Vec<Input> {
         Change::ChangeGroupFiles(ChangeGroupFiles { files: NewFiles::Edits(_), .. }) =>
             f.with_files().then(groups::edit(Some(groups::PLAN))),
         Change::ChangeGroupFiles(ChangeGroupFiles { files: NewFiles::Version(_), .. }) => groups::restore(f),
+        Change::PurgeGroupHistory(_) => f.with_files().then(Change::PurgeGroupHistory(group(0))),
         Change::RequireStaging(_) => f.with_files().then(Change::RequireStaging(groups::require_staging(0))),
         Change::MaintenanceWindows(WindowChange::Set(_)) => f.with_queues().then(groups::set_windows(0)),
         Change::MaintenanceWindows(WindowChange::Remove(_)) =>
@@ -149,8 +150,8 @@ fn security_changes() -> Vec<Input> {
         S::CreatePolicy(..) => S::CreatePolicy(name(NEW), security::policy(NEW)),
         S::ChangePolicy(..) => S::ChangePolicy(POLICY, Some(name(NEW)), Some(security::policy(NEW))),
         S::RemovePolicies(_) => S::RemovePolicies(Some(others(f, PolicyId::new))),
-        S::CreateRule(..) => S::CreateRule(name(NEW), security::rule(NEW)),
-        S::ChangeRule(..) => S::ChangeRule(RULE, Some(name(NEW)), Some(security::rule(NEW))),
+        S::CreateRule(..) => S::CreateRule(name(NEW), security::rule(NEW), None),
+        S::ChangeRule(..) => S::ChangeRule(RULE, Some(name(NEW)), Some(security::rule(NEW)), None),
         S::RemoveRules(_) => S::RemoveRules(Some(others(f, RuleId::new))),
         S::LinkRoles(..) => S::LinkRoles(USER, others(f, RoleId::new), Some(0)),
         S::UnlinkRoles(..) => S::UnlinkRoles(USER, None),
@@ -194,7 +195,7 @@ fn import_parts() -> Vec<Input> {
         P::Agents(_) => (12, |n| P::Agents(imports::request(n, 4))),
         P::NewAgents(_) => (2, |n| P::NewAgents(imports::request(n, 127).into())),
         P::File(_) => (2_500, |n| P::File(groups::put(n, b'a', 6_000))),
-        P::Security(_) => (19, |n| P::Security(security::rules(500 * n..500 * (n + 1)))),
+        P::Security(_) => (9, |n| P::Security(security::rules(500 * n..500 * (n + 1)))),
         P::Ruleset(_) => (10, imports::ruleset_part),
     }
 }

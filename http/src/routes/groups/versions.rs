@@ -58,7 +58,7 @@ pub(in crate::routes) async fn purge(
     _: NoBody,
 ) -> Result<ApiResponse<Confirmation>, Problem> {
     let done = format!("The history of group '{group}' is purged. Data directories and backups may still contain it.");
-    let index = app.propose_whole(&writer, Change::PurgeGroupHistory(group)).await?;
+    let index = app.propose_whole(writer, Change::PurgeGroupHistory(group)).await?;
     ApiResponse::new(index, &Confirmation::new(done))
 }
 

@@ -164,6 +164,8 @@ async fn late_window_refuses_and_conflicting_windows_skip() {
         assert_eq!(json!([result["targets"], skipped["id"], skipped["error"]["code"]]), json!([1, ["001"], 1796]));
     }
     assert_eq!(listed(&server).await[0]["conflicting_agents"], 1);
+    let problems = server.send("GET /v1/problems").await.text;
+    assert!(problems.contains("windows_conflict") && problems.contains("(db, web)"), "{problems}");
     let expected = json!([{"groups": ["db", "web"], "agents": 1, "first_agents": ["001"], "opens_at": null}]);
     assert_eq!(status(&server, &waiting).await["windows"]["sets"], expected);
     server.stop().await;

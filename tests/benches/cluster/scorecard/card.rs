@@ -123,7 +123,11 @@ impl Card {
             false => Sheet::default(),
         };
         let load = fs::read_to_string("/proc/loadavg")?.split(' ').next().unwrap_or_default().to_owned();
-        let build = if cfg!(debug_assertions) { "; debug build" } else { "" };
+        let build = match (cfg!(debug_assertions), env::var_os("BENCH_PROGRAM")) {
+            (false, _) => "",
+            (true, Some(_)) => "; clients and agents in a debug build",
+            (true, None) => "; debug build",
+        };
         Ok(Self {
             sheet,
             share,

@@ -180,6 +180,7 @@ pub(super) const KINDS: &[Kind] = &[
     kind("DELETE /v1/groups/{group_id}/files/{path}").after("PUT /v1/groups/{group_id}/files/{path}"),
     kind("POST /v1/groups/{group_id}/versions").body(r#"{"files": [{"path": "{path}", "text": "a text"}]}"#),
     kind("POST /v1/groups/{group_id}/versions/{version_id}/restore").body("{}"),
+    kind("DELETE /v1/groups/{group_id}/versions").after("POST /v1/groups/{group_id}/versions"),
     kind("PUT /v1/groups/{group_id}/staging").body(r#"{"required": true}"#),
     kind("PUT /v1/groups/{group_id}/rule").body(r#"{"rule": "name={name}"}"#),
     kind("DELETE /v1/groups/{group_id}/rule").after("PUT /v1/groups/{group_id}/rule"),
