@@ -113,7 +113,10 @@ impl Membership {
             match led {
                 MembershipReply::Done(group) => return Ok(group),
                 // A refusal says that nothing was changed, but the entry of an earlier attempt may still be committed.
-                MembershipReply::Refused(_) if may_be_done => return Err(MembersError::OutcomeUnknown),
+                MembershipReply::Refused(error) if may_be_done => {
+                    tracing::warn!(%error, "change of members refused after an attempt with an unknown outcome");
+                    return Err(MembersError::OutcomeUnknown);
+                }
                 MembershipReply::Refused(error) => return Err(error),
                 MembershipReply::NotLeader => {}
                 MembershipReply::Unknown => may_be_done = true,

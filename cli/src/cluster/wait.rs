@@ -72,7 +72,10 @@ async fn until_complete(
     let mut fleet: usize = 0;
     let mut complete_since: Option<Instant> = None;
     loop {
-        let members = read_members(client).await?;
+        let members = read_members(client).await.map_err(|error| match before {
+            Some(_) => error.context("the restart was ordered, but its progress is unknown: run `muster cluster wait`"),
+            None => error,
+        })?;
         fleet = fleet.max(members::connected_agents(&members) + members.returning_agents.unwrap_or_default());
         let stopped = stopped.get_or_insert_with(|| members::switched_off_learners(&members));
         let missing = members::missing(&members, stopped);

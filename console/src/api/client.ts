@@ -168,7 +168,7 @@ function unknownOutcome(last: Problem): Problem {
     if (lacksMajority()) cause = "The cluster has lost its majority.";
     else if (last.status === 0) cause = "No node responds.";
     else if (last.status === 401) cause = "Your login has ended.";
-    else if (last.status === 429 || last.status === 503) cause = "The cluster cannot answer now.";
+    else if (last.status === 429 || last.status === 503) cause = "The cluster cannot respond now.";
     return new Problem(`The change may have been applied: check before you repeat it. ${cause}`, last.status);
 }
 

@@ -143,7 +143,8 @@ impl Control {
             let (groups, counts): (Vec<_>, Vec<_>) = counts.unzip();
             // A window opens at most 30 times in the days that are searched.
             let spans = 30 * groups.len() * counts.into_iter().max().unwrap_or(0);
-            agent.groups.len() * MEMBERSHIP + if counted.insert(groups) { AGENT + spans * ITEM } else { 0 }
+            let lookups: usize = agent.groups.iter().map(|group| 3 * ITEM + group.as_str().len()).sum();
+            lookups + if counted.insert(groups) { AGENT + spans * ITEM } else { 0 }
         }))
     }
 

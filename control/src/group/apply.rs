@@ -97,7 +97,9 @@ impl Control {
             Ok(selected) => selected,
             Err(refusal) => return Outcome::Refused(refusal),
         };
-        if let Err(refusal) = self.reserve_updates(selected.0.iter().copied(), context) {
+        let is_member = |id: &AgentId| self.agents.get(*id).is_some_and(|agent| agent.is_manual_member(&assign.group));
+        let changed = selected.0.iter().copied().filter(|id| assign.replace || !is_member(id));
+        if let Err(refusal) = self.reserve_updates(changed, context) {
             return Outcome::Refused(refusal);
         }
         let assignable = context.permissions.scope(Action::GroupModifyAssignments);

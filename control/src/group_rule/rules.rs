@@ -161,11 +161,13 @@ impl GroupRules {
         work: &Work,
         change: impl FnOnce(&mut Vec<GroupName>),
     ) {
-        // An agent that has to wait for the rules stays in its automatic groups meanwhile.
-        let kept = if work.allows_rules() { Vec::new() } else { agent.automatic_groups().to_vec() };
+        // An agent that has to wait for the rules stays in all its groups that have one, with their files and windows.
+        let has_rule = |group: &&GroupName| !work.allows_rules() && self.get(group).is_some();
+        let mut kept: Vec<_> = agent.groups.iter().filter(has_rule).cloned().collect();
+        kept.sort_unstable();
         agent.set_automatic_groups(Vec::new());
         change(agent.groups.make_mut());
-        let kept = as_automatic(agent, kept.iter().filter(|group| self.get(group).is_some()));
+        let kept = as_automatic(agent, kept.iter());
         agent.set_automatic_groups(kept.into_iter().cloned().collect());
         agent.revision = index;
         self.follow(agent, index, work);

@@ -61,6 +61,9 @@ impl Control {
             state.advance_commands(&mut context);
             state.cancel_unstarted_versions(&context);
         }
+        if parts.contains(&TimedPart::GroupRules) {
+            state.backlog.agents = Default::default();
+        }
         if parts.contains(&TimedPart::Unfinished) {
             state.ruleset.trial = None;
         }

@@ -115,5 +115,10 @@ fn failing_parts(control: &Control, entry: Entry) -> Option<Vec<TimedPart>> {
             failing = others;
         }
     }
+    // Without the rules, agents leave the groups that retain them, and a shorter policy would remove them.
+    let keeps_policies = !failing.contains(&TimedPart::Retention) && control.retention().states().next().is_some();
+    if failing.contains(&TimedPart::GroupRules) && keeps_policies {
+        failing.push(TimedPart::Retention);
+    }
     Some(failing)
 }

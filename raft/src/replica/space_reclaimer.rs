@@ -33,22 +33,27 @@ pub(super) struct SpaceReclaimer {
 
 impl SpaceReclaimer {
     pub(super) async fn run(self) {
-        let (mut attempted, mut retry_at) = (None, None);
+        let (mut attempted, mut retry_at) = (None, Instant::now());
         loop {
             sleep(CHECK_INTERVAL).await;
             if !self.disk.is_full() {
                 continue;
             }
             let counters = self.applied_state.counters();
-            let progress = Some((counters.entries_purged.get(), counters.bytes_appended.get() / STEP_BYTES));
-            if attempted == progress && retry_at.is_none_or(|at| Instant::now() < at) {
+            let (purged, grown) = (counters.entries_purged.get(), counters.bytes_appended.get() / STEP_BYTES);
+            // Writes to the log wait during an attempt, so only a purge starts another one at once.
+            let is_due = attempted.is_none_or(|(then_purged, then_grown)| {
+                then_purged != purged || (then_grown != Some(grown) && Instant::now() >= retry_at)
+            });
+            if !is_due {
                 self.request_snapshot().await;
                 continue;
             }
-            (attempted, retry_at) = (progress, None);
-            if let Err(error) = self.release().await {
+            let released = self.release().await;
+            (attempted, retry_at) =
+                (Some((purged, released.is_ok().then_some(grown))), Instant::now() + SPACE_RETRY_DELAY);
+            if let Err(error) = released {
                 tracing::warn!(%error, "freeing old files of the log failed, trying again later");
-                retry_at = Some(Instant::now() + SPACE_RETRY_DELAY);
             }
             if self.disk.refresh().is_ok() && self.disk.is_full() {
                 self.request_snapshot().await;

@@ -88,8 +88,8 @@ impl Control {
         }
         let targets = self.staging_targets(group);
         if !request.ignores_windows {
-            // The times are searched again when the command is issued.
-            self.reserve_work(context, || 2 * self.calendar_cost(&targets))?;
+            // The times are searched twice more when the command is issued.
+            self.reserve_work(context, || 3 * self.calendar_cost(&targets))?;
         }
         let plan = self.plan_for_windows(request.rollout_plan(context.now), &targets)?;
         // The commands of these versions are issued later, without another check.

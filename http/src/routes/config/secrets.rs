@@ -79,7 +79,8 @@ fn is_assignment(line: &str) -> bool {
     ["=", ": "].iter().filter_map(|sign| line.split_once(sign)).any(|(name, value)| {
         let value = value.split(" #").next().unwrap_or_default().trim();
         let bare = value.trim_matches(['"', '\'']);
-        let is_literal = value.starts_with(['"', '\'']) || !value.contains([' ', '(', '[']);
+        let is_literal =
+            value.starts_with(['"', '\'']) || !(value.contains([' ', '(', '[']) || ["None", "nil"].contains(&value));
         is_secret_name(name.trim_end()) && is_literal && !bare.starts_with(['$', '<']) && is_value(bare)
     })
 }

@@ -17,7 +17,7 @@ pub(super) fn conflicts(control: &Control, scopes: &ReadScopes) -> Option<Cluste
     let groups = cohort.groups.iter().map(|group| group.as_str()).collect::<Vec<_>>().join(", ");
     let others = if count > 1 { format!(" {count} agents have such a conflict.") } else { String::new() };
     let detail = format!(
-        "Rollouts skip agent {}, because the maintenance windows of its groups ({groups}) are never open together.{others} Change the windows or the members.",
+        "Rollouts skip agent {}, because the maintenance windows of its groups ({groups}) are never open together. It gets a staged version only when that becomes current.{others} Change the windows or the members.",
         agent.name
     );
     Some(ClusterProblem {

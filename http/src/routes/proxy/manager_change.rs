@@ -50,7 +50,8 @@ pub(super) async fn forward(
             }
         }
         // The error of one host says that nothing was changed. Another node has already rendered it as a response.
-        let is_outage = result.as_ref().ok().is_none_or(|response| response.status().is_server_error());
+        let is_outage =
+            result.as_ref().ok().is_none_or(|response| matches!(response.status().as_u16(), 401 | 429 | 500..));
         if is_outage && may_have_effect && nodes.len() > 1 {
             return Err(Problem::incomplete("the request failed on one manager, and may have been applied on others"));
         }
