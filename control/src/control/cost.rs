@@ -27,7 +27,7 @@ const AGENT: usize = 2_000;
 const MEMBERSHIP: usize = 250;
 
 /// Largest work to move an agent to another combination of groups. It grows with the number of combinations.
-const REGROUPING: usize = 8_000;
+const REGROUPING: usize = 12_000;
 
 /// Work to remove a user or a role.
 const ACCOUNT: usize = 100_000;
@@ -168,7 +168,7 @@ impl Control {
     pub(crate) fn security_cost(&self, change: &SecurityChange) -> usize {
         let security = &self.security;
         // These alone never cause a refusal: a revocation must work in any state.
-        let scans = || (4 * self.security_size() * ITEM).min(CHANGE_LIMIT);
+        let scans = || (10 * self.security_size() * ITEM).min(CHANGE_LIMIT);
         match change {
             SecurityChange::Import(import) => {
                 let (objects, size) = import_size(import);
@@ -212,7 +212,7 @@ impl Control {
             ImportPart::Security(import) => {
                 let (objects, size) = import_size(import);
                 security += size;
-                objects * security * 4 * ITEM
+                objects * security * 10 * ITEM
             }
             ImportPart::Ruleset(_) | ImportPart::NewAgents(_) => 0,
         }))
