@@ -13,7 +13,7 @@ impl Control {
 
     /// Takes one step, if it is due.
     pub(super) fn continue_backlog(&mut self, context: &mut ApplyContext) -> Outcome {
-        if self.backlog.due(context.now).is_none_or(|due| due > context.now) {
+        if self.backlog.due().is_none_or(|due| due > context.now) {
             return Outcome::Done;
         }
         while context.work.allows_rules()
@@ -22,6 +22,7 @@ impl Control {
             context.work.rules.add(self.update_cost(agent));
             self.follow_group_rules(&[agent], context);
         }
+        self.continue_postponed(context);
         if self.backlog.begins_with_rollouts {
             self.continue_rollouts(context);
         }
@@ -40,7 +41,7 @@ impl Control {
             && self.allows_deliveries(context)
             && let Some((command, ())) = self.backlog.rollouts.pop()
         {
-            context.concerned.insert(command);
+            self.continue_or_postpone(command, context);
             self.advance_commands(context);
         }
     }

@@ -26,7 +26,7 @@ impl Control {
                 }
                 Timer::DeliveryQueue(agent) => self.wake_queue(agent, context),
                 Timer::Configuration(agent) => self.time_out_configuration(agent, context),
-                Timer::Begin(command) => _ = context.concerned.insert(command),
+                Timer::Begin(command) => self.continue_or_postpone(command, context),
                 Timer::Import(import) => self.staging.discard(import, &mut self.timers),
                 Timer::Return(agent) => self.disconnect_missing(agent, context),
                 Timer::Retention => self.run_retention(context),
@@ -60,7 +60,7 @@ impl Control {
             .map(|(due, _)| due)
             .into_iter()
             .chain(self.next_staged_start())
-            .chain(self.backlog.due(self.clock))
+            .chain(self.backlog.due())
             .min()
     }
 }

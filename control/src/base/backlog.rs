@@ -1,11 +1,11 @@
-//! Work that entries have left to later ones, because they had reached a limit of [`Work`].
+//! Work that entries have left to later ones, because they had reached a limit of [`Work`](crate::base::Work).
 
 use std::ops::Bound;
 
 use imbl::OrdMap;
 use minicbor::{Decode, Decoder, Encode, Encoder, decode, encode};
 
-use crate::base::{AgentId, CommandId, ShortText, Timestamp, Work};
+use crate::base::{AgentId, CommandId, ShortText, Timestamp};
 
 /// Work that waits for the next ticks. It is part of the state, so any leader continues it.
 #[derive(Clone, Debug, Default, Encode, Decode)]
@@ -25,6 +25,12 @@ pub struct Backlog {
     /// Whether the next step begins with the rollouts. They share their limits with the reports.
     #[n(4)]
     pub(crate) begins_with_rollouts: bool,
+    /// Agents whose deliveries have to be reviewed, each with the estimated number of them.
+    #[n(5)]
+    pub(crate) reviews: TaskRing<AgentId, usize>,
+    /// Commands that have expired or were stopped, and whose unsent deliveries have not ended yet.
+    #[n(6)]
+    pub(crate) stops: TaskRing<CommandId, ()>,
 }
 
 /// Newest report of an agent that tests a staged version.
@@ -38,13 +44,16 @@ pub(crate) struct WaitingReport {
 
 impl Backlog {
     pub(crate) fn is_empty(&self) -> bool {
-        self.agents.tasks.is_empty() && self.reports.tasks.is_empty() && self.rollouts.tasks.is_empty()
+        self.agents.is_empty()
+            && self.reports.is_empty()
+            && self.rollouts.is_empty()
+            && self.reviews.is_empty()
+            && self.stops.is_empty()
     }
 
-    /// Returns the time of the next step, if there is work. A clock that was set back does not delay it.
-    pub(crate) fn due(&self, clock: Timestamp) -> Option<Timestamp> {
-        let is_plausible = self.not_before <= clock.plus(Work::LONGEST_PAUSE);
-        (!self.is_empty()).then_some(if is_plausible { self.not_before } else { clock })
+    /// Returns the time of the next step, if there is work.
+    pub(crate) fn due(&self) -> Option<Timestamp> {
+        (!self.is_empty()).then_some(self.not_before)
     }
 
     /// Sets the time of the next step back to `now`. It drops the reports, because a new cluster has no staged version.
@@ -62,6 +71,10 @@ pub(crate) struct TaskRing<K: Ord, V> {
 }
 
 impl<K: Ord + Copy, V: Clone> TaskRing<K, V> {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.tasks.is_empty()
+    }
+
     pub(crate) fn contains(&self, key: K) -> bool {
         self.tasks.contains_key(&key)
     }

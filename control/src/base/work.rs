@@ -38,6 +38,8 @@ pub(crate) struct Work {
     pub(crate) checksums: Meter,
     /// Steps of rollouts.
     pub(crate) deliveries: Meter,
+    /// Deliveries that time out, end unsent or are taken back.
+    pub(crate) reviews: Meter,
     /// Agents for which the rules were not evaluated. They enter the backlog at the end of the entry.
     pub(crate) skipped_agents: RefCell<Vec<AgentId>>,
     /// Bundles that `checksums` includes: their groups, and the commands of their staged versions.
@@ -46,7 +48,7 @@ pub(crate) struct Work {
 
 impl Work {
     /// Longest result of [`Work::pause`].
-    pub(crate) const LONGEST_PAUSE: Millis = Millis::from_secs(2);
+    const LONGEST_PAUSE: Millis = Millis::from_secs(2);
 
     pub(crate) fn at(level: FeatureLevel) -> Self {
         Self { is_limited: level >= FeatureLevel::V0_4, ..Self::default() }
@@ -64,7 +66,7 @@ impl Work {
 
     /// Returns the time until the next step of a long task. It leaves three quarters of the time to other writes.
     pub(crate) fn pause(&self) -> Millis {
-        let work = self.rules.get() + self.checksums.get() + self.deliveries.get();
+        let work = self.rules.get() + self.checksums.get() + self.deliveries.get() + self.reviews.get();
         Millis::new(1 + 3 * (work / MILLISECOND) as u64).min(Self::LONGEST_PAUSE)
     }
 }

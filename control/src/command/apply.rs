@@ -5,6 +5,7 @@ mod delivery;
 mod evidence;
 mod fallback;
 mod package_download;
+mod postponed;
 mod rollout;
 mod task_offer;
 mod triggered_response;

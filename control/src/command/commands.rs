@@ -108,7 +108,12 @@ impl Commands {
 
     /// Checks whether an unfinished rollout may have more than this number of deliveries.
     pub(crate) fn may_have_rollout_above(&self, deliveries: usize) -> bool {
-        self.stats.unsettled() > deliveries && self.stats.rollouts(None).0 > 0
+        self.stats.unsettled() > deliveries && self.stats.all_rollouts() > 0
+    }
+
+    /// Returns the number of unfinished rollouts that each of this many agents can have on average.
+    pub(crate) fn rollouts_of_each(&self, agents: usize) -> usize {
+        self.stats.all_rollouts().min(self.stats.unsettled().div_ceil(agents.max(1)))
     }
 
     /// Removes the oldest finished commands until a new command with `coming` deliveries fits into the limits. With

@@ -147,6 +147,11 @@ impl CommandStats {
         self.bytes_by_agent.get(&agent).copied().unwrap_or(0)
     }
 
+    /// Returns the number of unfinished rollouts.
+    pub(crate) fn all_rollouts(&self) -> usize {
+        self.rollouts.len()
+    }
+
     /// Returns the number of unfinished rollouts: all, and those of this issuer.
     pub(crate) fn rollouts(&self, issuer: Option<&UserName>) -> (usize, usize) {
         let own = self.rollouts.values().filter(|by| by.as_ref() == issuer).count();

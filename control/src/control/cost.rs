@@ -20,6 +20,9 @@ const CHANGE_LIMIT: usize = 600 * MILLISECOND;
 /// Largest work for the steps of all rollouts in one entry.
 const DELIVERIES_LIMIT: usize = 250 * MILLISECOND;
 
+/// Largest work for the reviews of deliveries in one entry. It is enough for one delivery of each agent.
+const REVIEWS_LIMIT: usize = 150 * MILLISECOND;
+
 /// Work to write the record of an agent.
 const AGENT: usize = 2_000;
 
@@ -75,6 +78,27 @@ impl Control {
     /// Checks whether the entry may take another step of a rollout.
     pub(crate) fn allows_deliveries(&self, context: &ApplyContext) -> bool {
         !context.work.is_limited || context.work.deliveries.get() < self.for_fleet(DELIVERIES_LIMIT)
+    }
+
+    /// Checks whether the entry may review further deliveries.
+    pub(crate) fn allows_reviews(&self, context: &ApplyContext) -> bool {
+        !context.work.is_limited || context.work.reviews.get() < self.for_fleet(REVIEWS_LIMIT)
+    }
+
+    /// Counts the work to review deliveries, or returns `false` if it has to wait for a later entry.
+    pub(crate) fn count_review(&self, deliveries: usize, context: &ApplyContext) -> bool {
+        let is_allowed = deliveries == 0 || self.allows_reviews(context);
+        if is_allowed && context.work.is_limited {
+            context.work.reviews.add(deliveries * DELIVERY);
+        }
+        is_allowed
+    }
+
+    /// Counts the work of a rollout that passes over all its held deliveries, because their agents must wait.
+    pub(crate) fn count_search(&self, held: usize, context: &ApplyContext) {
+        if context.work.is_limited {
+            context.work.deliveries.add(held * DELIVERY / 2);
+        }
     }
 
     /// Adds costs until they exceed the limit of a change, so that a refusal is quick.

@@ -193,7 +193,9 @@ impl Control {
             agent.transition_because(context.index, context.now, Status::Disconnected, code);
         });
         self.report_gone(id, false, context);
-        self.end_waiting_for(id, context); // it is not expected any more
+        if self.review_or_postpone(id, self.commands.rollouts_of_each(self.agents.len()), context) {
+            self.end_waiting_for(id, context); // it is not expected any more
+        }
     }
 
     pub(crate) fn record_liveness(&mut self, record: &RecordLiveness, context: &mut ApplyContext) -> Outcome {

@@ -82,7 +82,7 @@ impl Control {
     pub fn sendable(&self, agent: AgentId) -> Option<Dispatch> {
         let queue = self.commands.queue(agent)?;
         let (record, head) = (self.agents.get(agent)?, queue.head()?);
-        let session = record.session.as_ref()?;
+        let session = record.session.as_ref().filter(|_| !self.awaits_backlog(agent, head))?;
         let may_be_sent = match &head.sending {
             SendState::Waiting(from) => *from <= self.clock && !queue.is_blocked(),
             SendState::Sent(sent) => {
@@ -176,7 +176,11 @@ impl Control {
     pub(crate) fn wake_queue(&mut self, agent: AgentId, context: &mut ApplyContext) {
         let Some(head) = self.commands.head(agent) else { return };
         match &head.sending {
-            SendState::Sent(sent) if sent.prove_by <= context.now => self.no_evidence(agent, context),
+            SendState::Sent(sent) if sent.prove_by <= context.now => {
+                if self.review_or_postpone(agent, head.commands().count(), context) {
+                    self.no_evidence(agent, context);
+                }
+            }
             SendState::Sent(_) => {}
             SendState::Waiting(_) => self.offer(agent, context),
         }
@@ -197,6 +201,10 @@ impl Control {
                 continue;
             }
             let (stage, reason) = command.head.end_of_unsent(None);
+            if !self.stop_or_postpone(*id, context) {
+                continue;
+            }
+            let Some(command) = self.commands.get(*id) else { continue };
             let mut held = Vec::new();
             for (agent, delivery) in &command.deliveries {
                 match delivery.stage {

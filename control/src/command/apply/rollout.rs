@@ -66,6 +66,8 @@ impl Control {
                 && rollout.plan.not_before.is_none_or(|begin| begin <= context.now)
                 && rollout.has_capacity(command.in_flight())
                 && !self.backlog.rollouts.contains(id)
+                && !self.backlog.stops.contains(id)
+                && self.backlog.reviews.is_empty()
         }) else {
             return false;
         };
@@ -141,7 +143,7 @@ impl Control {
         let Some(head) = queue.head().filter(|head| head.sent().is_none()) else { return };
         let number = head.attempts();
         let of_plans: Vec<_> = queue.commands().filter(|id| self.plan_of(*id).is_some()).collect();
-        if of_plans.is_empty() {
+        if of_plans.is_empty() || !self.review_or_postpone(agent, of_plans.len(), context) {
             return;
         }
         let (commands, _) = self.commands.take_out(agent, &of_plans, context.at());

@@ -41,6 +41,7 @@ impl Control {
         let queue = self.commands.queue(agent)?;
         let head = queue.head()?;
         let (attempt, is_permitted) = match &head.sending {
+            SendState::Waiting(_) if self.awaits_backlog(agent, head) => return None,
             SendState::Waiting(from) if *from <= self.clock && !queue.is_blocked() => (head.attempts + 1, false),
             SendState::Sent(sent) if sent.format == Some(MessageFormat::Task) => (head.attempts, true),
             _ => return None,

@@ -98,7 +98,12 @@ impl Control {
     pub(super) fn override_windows(&mut self, id: CommandId, context: &mut ApplyContext) {
         let waiting = self.commands.get(id).map(|command| self.closed_agents(command)).unwrap_or_default();
         self.commands.override_windows(id, context.index);
-        waiting.into_iter().for_each(|agent| self.end_waiting_for(agent, context));
+        let deliveries = self.commands.rollouts_of_each(waiting.len());
+        for agent in waiting {
+            if self.review_or_postpone(agent, deliveries, context) {
+                self.end_waiting_for(agent, context);
+            }
+        }
     }
 
     /// Finds the agents that rollouts await because of their windows. Snapshots do not contain them.
@@ -144,7 +149,11 @@ impl Control {
     fn review_windows(&mut self, mut agents: Vec<AgentId>, context: &mut ApplyContext) {
         agents.sort_unstable();
         agents.dedup();
+        let deliveries = self.commands.rollouts_of_each(agents.len());
         for agent in agents {
+            if !self.review_or_postpone(agent, deliveries, context) {
+                continue;
+            }
             if self.agents.get(agent).is_some_and(|record| self.windows.hold_back(None, &record.groups)) {
                 self.take_back_from_closed(agent, context);
             } else {
@@ -155,7 +164,7 @@ impl Control {
 
     /// Holds released deliveries again, unless they were sent once. Otherwise an upgrade that waits for its package could
     /// start hours after the end of the window.
-    fn take_back_from_closed(&mut self, agent: AgentId, context: &mut ApplyContext) {
+    pub(super) fn take_back_from_closed(&mut self, agent: AgentId, context: &mut ApplyContext) {
         let Some(queue) = self.commands.queue(agent) else { return };
         let is_unsent = |delivery: &Delivery| delivery.stage == Stage::Queued && delivery.sent_at.is_none();
         let must_wait = |command: &Command| {

@@ -1,0 +1,157 @@
+//! Leaves changes of very many deliveries to later ticks. One timer or one lost node can affect all unfinished commands.
+//!
+//! The delay is safe, because nothing is sent that the postponed work could forbid. An agent that waits for its review gets
+//! no send permit, and neither does a command that waits for its stop. No rollout releases a delivery while a review waits,
+//! because the review may find a failure.
+
+use crate::base::{AgentId, CommandId};
+use crate::command::{DeliveryQueueItem, Stage};
+use crate::control::{ApplyContext, Control};
+
+impl Control {
+    /// Returns whether the entry may change this many deliveries of an agent. If not, a tick reviews the agent.
+    pub(crate) fn review_or_postpone(&mut self, agent: AgentId, deliveries: usize, context: &ApplyContext) -> bool {
+        let is_now = self.count_review(deliveries, context);
+        if !is_now {
+            self.backlog.reviews.insert(agent, deliveries);
+        }
+        is_now
+    }
+
+    /// Returns whether the entry may end the unsent deliveries of a command. If not, a tick ends them.
+    pub(super) fn stop_or_postpone(&mut self, id: CommandId, context: &ApplyContext) -> bool {
+        let unsent =
+            self.commands.get(id).map_or(0, |command| command.count(Stage::Held) + command.count(Stage::Queued));
+        // After a restore from a snapshot, the timer of a postponed command can fire once more.
+        let is_now = !self.backlog.stops.contains(id) && self.count_review(unsent as usize, context);
+        if !is_now {
+            self.backlog.stops.insert(id, ());
+        }
+        is_now
+    }
+
+    /// Lets a rollout look for its next deliveries, in this entry or in a later tick.
+    pub(crate) fn continue_or_postpone(&mut self, id: CommandId, context: &mut ApplyContext) {
+        if self.allows_deliveries(context) {
+            self.count_search(self.commands.get(id).map_or(0, |command| command.count(Stage::Held) as usize), context);
+            context.concerned.insert(id);
+        } else {
+            self.backlog.rollouts.insert(id, ());
+        }
+    }
+
+    /// Checks whether the head of an agent's queue must not be sent before postponed work is done.
+    pub(super) fn awaits_backlog(&self, agent: AgentId, head: &DeliveryQueueItem) -> bool {
+        self.backlog.reviews.contains(agent)
+            || (head.sent().is_none() && head.commands().any(|command| self.backlog.stops.contains(command)))
+    }
+
+    /// Does as much of the postponed work as one entry may.
+    pub(crate) fn continue_postponed(&mut self, context: &mut ApplyContext) {
+        while self.allows_reviews(context)
+            && let Some((command, ())) = self.backlog.stops.pop()
+        {
+            self.stop_sending(&[command], context);
+        }
+        let had_reviews = !self.backlog.reviews.is_empty();
+        while self.allows_reviews(context)
+            && let Some((agent, deliveries)) = self.backlog.reviews.pop()
+        {
+            // Each step does only what the present state requires, so the cause of the review is not needed.
+            self.end_waiting_for(agent, context);
+            self.take_back_from_absent(agent, context);
+            self.take_back_from_closed(agent, context);
+            self.wake_queue(agent, context);
+            self.offer(agent, context);
+            self.count_review(deliveries, context);
+        }
+        if had_reviews && self.backlog.reviews.is_empty() {
+            for command in self.commands.iter().filter(|command| command.count(Stage::Held) > 0) {
+                self.backlog.rollouts.insert(command.head.id, ());
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::base::{Epoch, FeatureLevel, Millis, Refusal, Selector};
+    use crate::command::{Offline, RolloutPlan};
+    use crate::log::Change;
+    use crate::testing::{Script, node};
+
+    /// Returns a rollout that has released the first of two agents, and this agent with its epoch.
+    fn rollout() -> (Script, CommandId, (AgentId, Epoch)) {
+        let mut script = Script::new();
+        script.apply(Change::RaiseLevel(FeatureLevel::NEWEST));
+        script.lease = Millis::from_secs(365 * 86_400);
+        let [first, _] = [1, 2].map(|node| {
+            script.node(node);
+            script.connected(node)
+        });
+        let plan = RolloutPlan { max_in_flight: Some(1), offline: Offline::Wait, ..script.plan() };
+        let command = script.roll_out(Selector::All, plan).unwrap().command;
+        (script, command, first)
+    }
+
+    /// Runs a transition in an entry that has reached its limit, and continues from a snapshot.
+    fn at_the_limit(script: &mut Script, transition: impl FnOnce(&mut Control, &mut ApplyContext)) {
+        let mut context = ApplyContext::new(script.control.index, script.now, script.control.level);
+        context.work.reviews.add(usize::MAX / 2);
+        script.control.clock = script.now;
+        transition(&mut script.control, &mut context);
+        script.control.advance_commands(&mut context);
+        script.control = script.control.without_parts(&[]);
+        assert!(script.control.has_backlog());
+    }
+
+    fn stages(script: &Script, command: CommandId) -> [Stage; 2] {
+        [1, 2].map(|agent| script.delivery(command, AgentId::new(agent)).stage)
+    }
+
+    #[test]
+    fn command_is_not_sent_while_its_stop_waits() {
+        let (mut script, command, (agent, epoch)) = rollout();
+        script.now = script.plan().deadline.plus(Millis::new(1));
+        at_the_limit(&mut script, Control::run_due_timers);
+        assert_eq!(script.send(agent, epoch, command), Err(Refusal::NotQueued));
+        assert_eq!(stages(&script, command), [Stage::Queued, Stage::Held]);
+        script.pass(1);
+        assert_eq!((stages(&script, command), script.control.has_backlog()), ([Stage::Expired; 2], false));
+    }
+
+    #[test]
+    fn rollout_continues_after_a_postponed_review() {
+        let (mut script, command, _) = rollout();
+        at_the_limit(&mut script, |control, context| control.lose_node(node(1), context));
+        assert_eq!(stages(&script, command), [Stage::Queued, Stage::Held]);
+        script.pass(1);
+        assert_eq!((stages(&script, command), script.control.has_backlog()), ([Stage::Held, Stage::Queued], false));
+    }
+
+    #[test]
+    fn returning_agent_gets_its_delivery_after_the_review() {
+        let (mut script, command, (agent, _)) = rollout();
+        at_the_limit(&mut script, |control, context| control.lose_node(node(1), context));
+        let epoch = script.connect(agent, 2);
+        assert_eq!(script.send(agent, epoch, command), Err(Refusal::NotQueued));
+        script.pass(1);
+        assert!(script.offered().iter().any(|dispatch| dispatch.agent == agent));
+        assert_eq!(script.send(agent, epoch, command), Ok(()));
+    }
+
+    #[test]
+    fn postponed_timeout_has_the_usual_effect() {
+        let (mut script, command, (agent, epoch)) = rollout();
+        script.send(agent, epoch, command).unwrap();
+        script.now = script.control.next_due().unwrap();
+        let mut usual = script.clone();
+        at_the_limit(&mut script, Control::run_due_timers);
+        let before = script.control.delivery_queue(agent).cloned();
+        script.pass(0);
+        usual.pass(0);
+        assert_ne!(script.control.delivery_queue(agent), before.as_ref());
+        assert_eq!(script.control.delivery_queue(agent), usual.control.delivery_queue(agent));
+    }
+}
