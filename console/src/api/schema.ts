@@ -79,7 +79,7 @@ export interface AgentDelivery {
     issued_at: string;
     issuer: string | null;
     kind: "restart" | "reconnect" | "active_response" | "upgrade" | "configuration";
-    reason?: "started" | "shutdown_then_startup" | "new_process" | "reconnected" | "refused" | "unwritten" | "no_evidence" | "not_sent_in_time" | "agent_removed" | "no_answer_expected" | "not_connected" | "too_many_failures" | "canary_failed" | "cancelled" | "package_on_its_way" | "upgraded" | "came_to_nothing" | "not_received" | "soaked" | "files_rejected" | "disappeared" | "left_group" | "unaffected" | "deadline_passed" | "none_confirmed";
+    reason?: "started" | "shutdown_then_startup" | "new_process" | "reconnected" | "refused" | "unwritten" | "no_evidence" | "not_sent_in_time" | "agent_removed" | "no_answer_expected" | "not_connected" | "too_many_failures" | "canary_failed" | "cancelled" | "package_on_its_way" | "upgraded" | "came_to_nothing" | "not_received" | "soaked" | "files_rejected" | "disappeared" | "left_group" | "unaffected" | "windows_conflict" | "deadline_passed" | "none_confirmed";
     revision: number;
     sent_at?: string;
     shares?: number;
@@ -367,7 +367,7 @@ export interface ClusterProblem {
     detail: string;
     group?: string;
     interface?: string;
-    kind: "lost_node" | "restored_node" | "expiring_certificate" | "refused_certificate" | "failed_backup" | "old_backup" | "missing_backup" | "rejected_file" | "stopped_command" | "rolled_back_change" | "refused_files" | "key_conflict" | "flapping_agent" | "paused_retention" | "manager_interface" | "outstanding_files" | "open_enrollment";
+    kind: "lost_node" | "restored_node" | "wrong_clock" | "cluster_clock_ahead" | "expiring_certificate" | "refused_certificate" | "failed_backup" | "old_backup" | "missing_backup" | "rejected_file" | "stopped_command" | "rolled_back_change" | "windows_conflict" | "refused_files" | "key_conflict" | "flapping_agent" | "paused_retention" | "manager_interface" | "outstanding_files" | "open_enrollment" | "mapping_without_source";
     node?: string;
     severity: "critical" | "warning" | null;
     since: string | null;
@@ -535,7 +535,7 @@ export interface Delivery {
     form?: string;
     name?: string;
     prove_by?: string;
-    reason?: "started" | "shutdown_then_startup" | "new_process" | "reconnected" | "refused" | "unwritten" | "no_evidence" | "not_sent_in_time" | "agent_removed" | "no_answer_expected" | "not_connected" | "too_many_failures" | "canary_failed" | "cancelled" | "package_on_its_way" | "upgraded" | "came_to_nothing" | "not_received" | "soaked" | "files_rejected" | "disappeared" | "left_group" | "unaffected" | "deadline_passed" | "none_confirmed";
+    reason?: "started" | "shutdown_then_startup" | "new_process" | "reconnected" | "refused" | "unwritten" | "no_evidence" | "not_sent_in_time" | "agent_removed" | "no_answer_expected" | "not_connected" | "too_many_failures" | "canary_failed" | "cancelled" | "package_on_its_way" | "upgraded" | "came_to_nothing" | "not_received" | "soaked" | "files_rejected" | "disappeared" | "left_group" | "unaffected" | "windows_conflict" | "deadline_passed" | "none_confirmed";
     revision: number;
     sent_at?: string;
     shares?: number;
@@ -551,7 +551,7 @@ export interface DeliveryEvent {
     epoch?: number;
     fell_back?: Fallback;
     form?: string;
-    reason?: "started" | "shutdown_then_startup" | "new_process" | "reconnected" | "refused" | "unwritten" | "no_evidence" | "not_sent_in_time" | "agent_removed" | "no_answer_expected" | "not_connected" | "too_many_failures" | "canary_failed" | "cancelled" | "package_on_its_way" | "upgraded" | "came_to_nothing" | "not_received" | "soaked" | "files_rejected" | "disappeared" | "left_group" | "unaffected" | "deadline_passed" | "none_confirmed";
+    reason?: "started" | "shutdown_then_startup" | "new_process" | "reconnected" | "refused" | "unwritten" | "no_evidence" | "not_sent_in_time" | "agent_removed" | "no_answer_expected" | "not_connected" | "too_many_failures" | "canary_failed" | "cancelled" | "package_on_its_way" | "upgraded" | "came_to_nothing" | "not_received" | "soaked" | "files_rejected" | "disappeared" | "left_group" | "unaffected" | "windows_conflict" | "deadline_passed" | "none_confirmed";
     revision: number;
     sent_at?: string;
     shares?: number;
@@ -591,7 +591,7 @@ export interface Failure {
 
 export interface Fallback {
     answer?: string;
-    reason: "started" | "shutdown_then_startup" | "new_process" | "reconnected" | "refused" | "unwritten" | "no_evidence" | "not_sent_in_time" | "agent_removed" | "no_answer_expected" | "not_connected" | "too_many_failures" | "canary_failed" | "cancelled" | "package_on_its_way" | "upgraded" | "came_to_nothing" | "not_received" | "soaked" | "files_rejected" | "disappeared" | "left_group" | "unaffected" | "deadline_passed" | "none_confirmed";
+    reason: "started" | "shutdown_then_startup" | "new_process" | "reconnected" | "refused" | "unwritten" | "no_evidence" | "not_sent_in_time" | "agent_removed" | "no_answer_expected" | "not_connected" | "too_many_failures" | "canary_failed" | "cancelled" | "package_on_its_way" | "upgraded" | "came_to_nothing" | "not_received" | "soaked" | "files_rejected" | "disappeared" | "left_group" | "unaffected" | "windows_conflict" | "deadline_passed" | "none_confirmed";
 }
 
 export interface FleetHistory {
@@ -1035,7 +1035,7 @@ export interface Problems {
 
 export interface ReasonCount {
     agents: number;
-    reason: "started" | "shutdown_then_startup" | "new_process" | "reconnected" | "refused" | "unwritten" | "no_evidence" | "not_sent_in_time" | "agent_removed" | "no_answer_expected" | "not_connected" | "too_many_failures" | "canary_failed" | "cancelled" | "package_on_its_way" | "upgraded" | "came_to_nothing" | "not_received" | "soaked" | "files_rejected" | "disappeared" | "left_group" | "unaffected" | "deadline_passed" | "none_confirmed";
+    reason: "started" | "shutdown_then_startup" | "new_process" | "reconnected" | "refused" | "unwritten" | "no_evidence" | "not_sent_in_time" | "agent_removed" | "no_answer_expected" | "not_connected" | "too_many_failures" | "canary_failed" | "cancelled" | "package_on_its_way" | "upgraded" | "came_to_nothing" | "not_received" | "soaked" | "files_rejected" | "disappeared" | "left_group" | "unaffected" | "windows_conflict" | "deadline_passed" | "none_confirmed";
     stage: "queued" | "sent" | "acknowledged" | "confirmed" | "failed" | "unproven" | "expired" | "cancelled" | "written" | "held";
 }
 
@@ -1108,6 +1108,7 @@ export interface Rule {
     name?: string;
     roles?: number[];
     rule?: Anything;
+    source?: "run_as" | "sso";
 }
 
 export interface Ruleset {
@@ -1152,7 +1153,7 @@ export interface SecurityConfiguration {
     rbac_mode: "white" | "black";
 }
 
-export type SecurityEvent = { allow_run_as?: boolean; id?: number; kind: "user"; roles?: number[]; username?: string } | { id?: number; kind: "role"; name?: string; policies?: number[]; rules?: number[]; users?: number[] } | { id?: number; kind: "policy"; name?: string; policy?: PolicyText; roles?: number[] } | { id?: number; kind: "rule"; name?: string; roles?: number[]; rule?: Anything };
+export type SecurityEvent = { allow_run_as?: boolean; id?: number; kind: "user"; roles?: number[]; username?: string } | { id?: number; kind: "role"; name?: string; policies?: number[]; rules?: number[]; users?: number[] } | { id?: number; kind: "policy"; name?: string; policy?: PolicyText; roles?: number[] } | { id?: number; kind: "rule"; name?: string; roles?: number[]; rule?: Anything; source?: "run_as" | "sso" };
 
 export interface SecurityImport {
     added: number;
@@ -1578,6 +1579,7 @@ export interface Responses {
     "GET /v1/groups/{group_id}/rule/preview": GroupRulePreview;
     "GET /v1/groups/{group_id}/staging": GroupStaging;
     "PUT /v1/groups/{group_id}/staging": Confirmation;
+    "DELETE /v1/groups/{group_id}/versions": Confirmation;
     "GET /v1/groups/{group_id}/versions": GroupVersions;
     "POST /v1/groups/{group_id}/versions": GroupVersionResult;
     "GET /v1/groups/{group_id}/versions/{version_id}": GroupVersionFiles;
