@@ -97,7 +97,7 @@ impl Control {
     /// Counts the work of a rollout that passes over all its held deliveries, because their agents must wait.
     pub(crate) fn count_search(&self, held: usize, context: &ApplyContext) {
         if context.work.is_limited {
-            context.work.deliveries.add(held * DELIVERY / 2);
+            context.work.deliveries.add(held.min(self.agents.len()) * DELIVERY / 2); // less than the limit
         }
     }
 

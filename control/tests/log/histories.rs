@@ -645,9 +645,10 @@ proptest! {
             take(&mut log, &Step::Open { agent: name, node: 1, was_heard: true });
         }
         steps.iter().for_each(|step| take(&mut log, step));
-        let repaired = log.control.rewound_to(now).into_new_cluster(SigningKey { pkcs8: vec![2] });
+        let rewound = log.control.rewound_to(now);
+        prop_assert_eq!(rewound.audit_log(), log.control.audit_log());
+        let repaired = rewound.into_new_cluster(SigningKey { pkcs8: vec![2] });
         prop_assert_eq!((repaired.clock(), repaired.agents().len()), (now, log.control.agents().len()));
-        prop_assert_eq!(repaired.audit_log(), log.control.audit_log());
         let future = now.as_millis() + 9 * YEAR..now.as_millis() + 20 * YEAR;
         for record in repaired.records().filter(|record| !matches!(record, Record::AuditRecord(_))) {
             // In CBOR, 0x1b starts a number of eight bytes.

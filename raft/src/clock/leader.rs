@@ -135,7 +135,7 @@ impl LeaderClock {
     fn correct(&self, term: u64, verdict: Verdict, now: Instant) {
         let previous = self.course_of(term).or_else(|| Some(Course::taken_over(self.cluster.mark()?, verdict, now)));
         let course = Course::after(previous, self.cluster.reached(), verdict, now);
-        let step = previous.map(|previous| course.at(now).saturating_sub(previous.at(now)));
+        let step = previous.map(|previous| course.at(now).saturating_sub(previous.at(now).max(self.cluster.reached())));
         if let Some(step) = step.filter(|step| *step > STEP_THRESHOLD) {
             tracing::warn!(?step, "the cluster clock jumps forward to the time of most voters");
         }

@@ -1,8 +1,8 @@
 //! Leaves changes of very many deliveries to later ticks. One timer or one lost node can affect all unfinished commands.
 //!
-//! The delay is safe, because nothing is sent that the postponed work could forbid. An agent that waits for its review gets
-//! no send permit, and neither does a command that waits for its stop. No rollout releases a delivery while a review waits,
-//! because the review may find a failure.
+//! An agent that waits for its review gets no send permit, and neither does a command that waits for its stop. No rollout
+//! releases a delivery while a review waits, because the review may find a failure. Until then, the deliveries that it has
+//! released to other agents can still be sent.
 
 use crate::base::{AgentId, CommandId};
 use crate::command::{DeliveryQueueItem, Stage};

@@ -142,7 +142,8 @@ impl Control {
         let Some(queue) = self.commands.queue(agent) else { return };
         let Some(head) = queue.head().filter(|head| head.sent().is_none()) else { return };
         let number = head.attempts();
-        let of_plans: Vec<_> = queue.commands().filter(|id| self.plan_of(*id).is_some()).collect();
+        let of_plans: Vec<_> =
+            queue.commands().filter(|id| self.plan_of(*id).is_some() && !self.backlog.stops.contains(*id)).collect();
         if of_plans.is_empty() || !self.review_or_postpone(agent, of_plans.len(), context) {
             return;
         }

@@ -184,7 +184,15 @@ impl SessionManager {
             let is_requested = self.agents.get(&agent).is_some_and(|local| local.requested_permit == Some(permit));
             match head(control, agent).filter(|item| is_sent_with(item, permit)) {
                 Some(_) if is_requested => self.write(agent, permit, control),
-                _ => self.forget_permit(agent, permit),
+                _ => {
+                    self.forget_permit(agent, permit);
+                    // A new offer of the same permit can overtake the refusal, and was then taken for a duplicate.
+                    if let Some(offer) =
+                        control.sendable(agent).filter(|offer| is_requested && send_permit(offer) == permit)
+                    {
+                        self.queued(&offer);
+                    }
+                }
             }
         }
     }
