@@ -199,16 +199,16 @@ impl Control {
                 objects * (2 * self.security_size() + size) * ITEM
             }
             SecurityChange::RemovePolicies(ids) => {
-                ids.as_ref().map_or(security.policies.len(), Vec::len) * self.security_size() * ITEM
+                most_removed(ids.as_deref(), security.policies.len()) * self.security_size() * ITEM
             }
             SecurityChange::RemoveRules(ids) => {
-                ids.as_ref().map_or(security.rules.len(), Vec::len) * self.security_size() * 3 * ITEM
+                most_removed(ids.as_deref(), security.rules.len()) * self.security_size() * 3 * ITEM
             }
             SecurityChange::RemoveUsers(ids) => {
-                scans().max(ids.as_ref().map_or(security.users.len(), Vec::len) * ACCOUNT)
+                scans().max(most_removed(ids.as_deref(), security.users.len()) * ACCOUNT)
             }
             SecurityChange::RemoveRoles(ids) => {
-                scans().max(ids.as_ref().map_or(security.roles.len(), Vec::len) * ACCOUNT)
+                scans().max(most_removed(ids.as_deref(), security.roles.len()) * ACCOUNT)
             }
             _ => scans(),
         }
@@ -241,6 +241,11 @@ impl Control {
             ImportPart::Ruleset(_) | ImportPart::NewAgents(_) => 0,
         }))
     }
+}
+
+/// Returns the largest number of objects that a removal affects. `None` names all.
+fn most_removed<T>(ids: Option<&[T]>, existing: usize) -> usize {
+    ids.map_or(existing, |ids| ids.len().min(existing))
 }
 
 /// Returns the number of objects in an import, without and with their links.

@@ -103,7 +103,7 @@ impl Fleet {
     pub(super) fn with_waiting_rollouts(&mut self) -> &mut Self {
         self.prepare("waiting rollouts", |fleet| {
             fleet.with_planned_rollouts(fleet.shape.commands).apply(super::groups::set_windows(0));
-            fleet.now = fleet.control.next_due().expect("the start of the rollouts");
+            fleet.now = fleet.control.first_timer().expect("the start of the rollouts").0;
             fleet.apply(Change::Tick);
             fleet.finish_backlog();
         })

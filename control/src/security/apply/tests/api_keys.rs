@@ -229,7 +229,7 @@ fn keys_of_a_user_are_limited_and_have_unique_names() {
     script.user("ops");
     script.pass(5_000);
     script.api_key("ops", ALL);
-    script.pass(32 * DAY);
+    script.run(32 * DAY);
     assert_eq!(create(&mut script, "k0"), Outcome::Done);
     assert_eq!(script.control.security().api_keys().count(), 1, "keys that expired long ago are removed");
 }
