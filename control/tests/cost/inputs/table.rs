@@ -196,7 +196,7 @@ fn import_parts() -> Vec<Input> {
         P::NewAgents(_) => (2, |n| P::NewAgents(imports::request(n, 127).into())),
         P::File(_) => (2_500, |n| P::File(groups::put(n, b'a', 6_000))),
         P::Security(_) => (9, |n| P::Security(security::rules(500 * n..500 * (n + 1)))),
-        P::Ruleset(_) => (10, imports::ruleset_part),
+        P::Ruleset(_) => (5, imports::ruleset_part),
     }
 }
 
