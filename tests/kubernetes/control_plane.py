@@ -83,7 +83,8 @@ class ControlPlane:
         )
         self.until("the API server is ready", self._is_ready)
         common = [f"--kubeconfig={self.kubeconfig}", "--leader-elect=false", "--secure-port=0", "--kube-api-qps=200"]
-        self._spawn(programs / "kube-scheduler", *common)
+        # Without a further event, the scheduler would try a refused pod again only after five minutes.
+        self._spawn(programs / "kube-scheduler", *common, "--pod-max-in-unschedulable-pods-duration=5s")
         self._spawn(
             programs / "kube-controller-manager", *common, f"--controllers={CONTROLLERS}", "--pvclaimbinder-sync-period=1s"
         )

@@ -88,7 +88,13 @@ class Release:
 
     def settle(self) -> None:
         """Starts and stops pods until Kubernetes has nothing more to do."""
-        self.plane.until(f"the pods in {self.namespace} are settled", self._step)
+        try:
+            self.plane.until(f"the pods in {self.namespace} are settled", self._step)
+        except TimeoutError as error:
+            for resource in ("statefulsets", "pods", "persistentvolumeclaims"):
+                for name, item in self.objects(resource).items():
+                    error.add_note(f"{name}: {item['status']}")
+            raise
 
     def take_stops(self) -> list[tuple[str, list[str]]]:
         """Settles, and returns the stops since the last call."""
