@@ -7,6 +7,7 @@ mod fallback;
 mod package_download;
 mod postponed;
 mod rollout;
+mod staged_command;
 mod task_offer;
 mod triggered_response;
 mod upgrade;
