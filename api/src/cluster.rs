@@ -87,6 +87,10 @@ pub struct LocalStatus {
     pub ready: bool,
     /// Reasons why it is not ready.
     pub not_ready: Vec<String>,
+    /// The same as keywords: `no_leader`, `reads_fail`, `catching_up`, `disk_full`, `signing_key` or `stopped`. Missing up
+    /// to version 0.3.0.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub not_ready_reasons: Option<Vec<String>>,
 }
 
 keywords! {

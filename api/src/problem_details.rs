@@ -20,6 +20,9 @@ pub struct ProblemDetails {
     pub status: Option<u16>,
     /// Description of the problem.
     pub detail: String,
+    /// Causes as keywords, for programs: `needs_linearizable_read`, or for `/readyz` those of `not_ready_reasons`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub reasons: Option<Vec<String>>,
     /// Whether the client can repeat the request.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub retry: Option<Retry>,

@@ -1,13 +1,12 @@
 //! `GET /v1/problems`: conditions that need the attention of an operator.
 
-use muster_control::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::ApiTimestamp;
 
 operations! {
-    /// Lists lost nodes, rejected group files, stopped commands, and agents with a problem, the most serious first.
+    /// Lists what needs attention, with advice, the most serious first.
     ListProblems: GET "/v1/problems" -> Problems;
 }
 
@@ -18,6 +17,9 @@ pub struct Problems {
     pub problems: Vec<ClusterProblem>,
     /// Number of items on all pages.
     pub total: usize,
+    /// Whether the caller may read all objects that can have a problem. Nodes up to version 0.3.0 do not send it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub complete: Option<bool>,
     /// Log index of the state that was read.
     pub index: u64,
 }
@@ -26,7 +28,8 @@ pub struct Problems {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ClusterProblem {
     /// Kind of the problem.
-    pub kind: ProblemKind,
+    #[schemars(extend("enum" = kind_names()))]
+    pub kind: String,
     /// How urgent the problem is. Nodes before version 0.3.0 do not send it.
     pub severity: Option<Severity>,
     /// Time at which the problem began, if it is known.
@@ -51,25 +54,34 @@ pub struct ClusterProblem {
     pub agent: Option<String>,
     /// Description of the problem, as a sentence.
     pub detail: String,
+    /// What to do. Nodes up to version 0.3.0 do not send it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub advice: Option<ProblemAdvice>,
 }
 
-impl ClusterProblem {
-    /// Creates a problem without an object.
-    pub fn new(kind: ProblemKind, severity: Severity, since: Option<Timestamp>, detail: String) -> Self {
-        let (severity, since) = (Some(severity), since.map(ApiTimestamp::millis));
-        Self {
-            kind,
-            severity,
-            since,
-            count: None,
-            node: None,
-            interface: None,
-            group: None,
-            command: None,
-            agent: None,
-            detail,
-        }
-    }
+/// What an operator can do about a problem.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct ProblemAdvice {
+    /// The remedy in a few words.
+    pub action: String,
+    /// The steps, in their order.
+    pub steps: Vec<AdviceStep>,
+    /// Page of the console on which the problem can be solved: its address after `#/`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub page: Option<String>,
+}
+
+/// One step of an advice.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct AdviceStep {
+    /// The instruction.
+    pub text: String,
+    /// Its commands, or a setting. Words in capitals have to be replaced.
+    pub command: String,
+}
+
+fn kind_names() -> Vec<&'static str> {
+    muster_problems::kinds().map(|kind| kind.name).collect()
 }
 
 keywords! {
@@ -79,53 +91,5 @@ keywords! {
         Critical = "critical",
         /// Some agents are affected, or the cluster will be. Act soon.
         Warning = "warning",
-    }
-}
-
-keywords! {
-    /// Kind of a problem.
-    ProblemKind {
-        /// A node has no lease.
-        LostNode = "lost_node",
-        /// The data directory of a node is an older copy.
-        RestoredNode = "restored_node",
-        /// The clock of a node differs from the cluster clock.
-        WrongClock = "wrong_clock",
-        /// The cluster clock is ahead of the clocks of most voters.
-        ClusterClockAhead = "cluster_clock_ahead",
-        /// A certificate of a node has expired, or expires soon.
-        ExpiringCertificate = "expiring_certificate",
-        /// A node refuses changed certificate files, and still uses the previous ones.
-        RefusedCertificate = "refused_certificate",
-        /// The last attempt of a node to write a scheduled backup has failed.
-        FailedBackup = "failed_backup",
-        /// The newest backup of a node is older than its interval.
-        OldBackup = "old_backup",
-        /// A node with scheduled backups has none.
-        MissingBackup = "missing_backup",
-        /// Agents reject the `agent.conf` of a group.
-        RejectedFile = "rejected_file",
-        /// Failures have stopped a command.
-        StoppedCommand = "stopped_command",
-        /// A staged change of a group was rolled back, and no later change has replaced it.
-        RolledBackChange = "rolled_back_change",
-        /// Agents are in groups whose maintenance windows are never open together.
-        WindowsConflict = "windows_conflict",
-        /// Agents have refused their group files.
-        RefusedFiles = "refused_files",
-        /// Two machines use the key of an agent.
-        KeyConflict = "key_conflict",
-        /// Agents connect again and again.
-        FlappingAgent = "flapping_agent",
-        /// A retention policy waits for a confirmation.
-        PausedRetention = "paused_retention",
-        /// An interface of a node to a Wazuh manager has a fault.
-        ManagerInterface = "manager_interface",
-        /// Active agents do not accept their group files.
-        OutstandingFiles = "outstanding_files",
-        /// Machines can enroll without a password at an address that is or may be public.
-        OpenEnrollment = "open_enrollment",
-        /// Role mappings apply both to single sign-on and to `run_as` logins.
-        MappingWithoutSource = "mapping_without_source",
     }
 }

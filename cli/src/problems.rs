@@ -9,7 +9,7 @@ use muster_api::{ApiTimestamp, received_field};
 
 use crate::client::{ClusterArgs, MAX_LIMIT};
 use crate::input::duration::UNITS;
-use crate::output::{Column, ListOutput, cell};
+use crate::output::{Column, ListOutput, cell, escaped, print};
 
 const COLUMNS: [Column<ClusterProblem>; 4] = [
     ("KIND", |problem| cell(&problem.kind)),
@@ -27,6 +27,9 @@ fn columns(is_terminal: bool) -> [Column<ClusterProblem>; 4] {
 /// Arguments of `muster problems`.
 #[derive(Debug, Args)]
 pub struct ProblemsArgs {
+    /// Prints each problem with the steps that solve it. JSON and YAML always have them.
+    #[arg(long, conflicts_with_all = ["format", "sort"])]
+    advice: bool,
     #[command(flatten)]
     output: ListOutput,
     #[command(flatten)]
@@ -41,7 +44,21 @@ pub async fn run(args: &ProblemsArgs) -> anyhow::Result<()> {
     let mut client = args.cluster.log_in().await?;
     let response = client.send(ListProblems::request().with_parameter("limit", MAX_LIMIT).keep_json()).await?;
     let problems = received_field!(response, problems).into_items();
+    if args.advice {
+        let texts: Vec<_> = problems.iter().map(|problem| with_advice(&problem.value)).collect();
+        return Ok(print(&texts.join("\n"))?);
+    }
     args.output.print(problems, &columns(stdout().is_terminal()), |problem| cell(&problem.kind))
+}
+
+/// Returns a problem with its steps.
+fn with_advice(problem: &ClusterProblem) -> String {
+    let mut lines = vec![format!("{}: {}", problem.kind, problem.detail)];
+    for (number, step) in (1..).zip(problem.advice.iter().flat_map(|advice| &advice.steps)) {
+        lines.push(format!("  {number}. {}", step.text));
+        lines.extend(step.command.lines().map(|line| format!("       {line}")));
+    }
+    lines.iter().map(|line| escaped(line) + "\n").collect()
 }
 
 /// Returns the time since `since` in its largest unit, such as `3h`.
@@ -59,6 +76,14 @@ mod tests {
 
     use super::*;
     use crate::output::table;
+
+    #[test]
+    fn advice_is_printed_also_for_an_unknown_kind() {
+        let advice = json!({ "action": "Fix", "steps": [{ "text": "Run these.", "command": "one\ntwo" }] });
+        let problem = json!({ "kind": "later", "detail": "It is broken.", "advice": advice });
+        let expected = "later: It is broken.\n  1. Run these.\n       one\n       two\n";
+        assert_eq!(with_advice(&serde_json::from_value(problem).unwrap()), expected);
+    }
 
     #[test]
     fn problems_are_listed_in_the_order_of_the_cluster() {

@@ -66,7 +66,8 @@ journey(async (page, chromium) => {
     await readOutage(page, home);
     await page.click("link", "Overview");
     await loaded(page);
-    await lacks(page, /less than 1 s|cannot be read/);
+    await page.sees("finds no new problems");
+    await lacks(page, /less than 1 s|cannot be read|Nothing needs attention/);
     await page.click("link", "Agents");
     await page.until("the stale agents", `document.querySelectorAll("tbody a").length >= 5`);
     await page.sees("The data is stale");

@@ -1,6 +1,6 @@
 import { deepEqual, equal, match } from "node:assert/strict";
 import { test } from "node:test";
-import { afterRemoval, type Health, nextStep, summary } from "../src/lib/health";
+import { afterRemoval, doubt, type Health, nextStep, summary } from "../src/lib/health";
 import { type Member, memberState, withoutLeader } from "../src/lib/members";
 
 /** One member for each letter: `v` is a voter and `l` a learner. Capitals run. */
@@ -61,4 +61,12 @@ test("a removal states the fault tolerance after it", () => {
     equal(removal("VVVV", 3), "With 3 of 3 nodes, the cluster survives one failure.");
     match(removal("VVv", 1), /no majority/);
     match(removal("VVVL", 3), /still survives one failure/);
+});
+
+test("an empty list of problems counts only if the cluster can know", () => {
+    const ready: Health = { state: "ready", members: members("VVV"), changing: false };
+    equal(doubt(ready, true, 0), undefined);
+    match(doubt(ready, false, 0) ?? "", /out of date/);
+    match(doubt({ ...ready, members: members("VVv") }, true, 0) ?? "", /does not respond/);
+    for (const state of ["unknown", "electing", "no majority", "unreachable"] as const) equal(typeof doubt({ ...ready, state }, true, 0), "string");
 });

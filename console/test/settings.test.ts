@@ -74,7 +74,7 @@ test("an empty time of a retention policy keeps the agents", () => {
 });
 
 test("faults of a node come first among its interfaces", () => {
-    const problems = [{ kind: "manager_interface", node: "one", interface: "router", detail: "Node one: It is gone." }] as ClusterProblem[];
+    const problems = [{ kind: "manager_interface", node: "one", interface: "router", detail: "It is gone." }] as ClusterProblem[];
     const faults = (node: string, isHost: boolean) => interfacesOf(node, isHost, problems).map((one) => one.fault);
     deepEqual(faults("one", true), ["It is gone.", ...Array(8).fill(undefined)]);
     deepEqual([faults("one", false), faults("two", false)], [["It is gone."], []]);

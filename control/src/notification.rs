@@ -7,6 +7,8 @@ mod agent_listener;
 mod apply;
 mod backup;
 mod change;
+mod kind;
+mod node_facts;
 
 use imbl::OrdMap;
 use minicbor::{Decode, Encode};
@@ -16,82 +18,13 @@ use crate::base::{LogIndex, Millis, NodeId, Shared, ShortText, Timestamp};
 pub use agent_listener::AgentListener;
 pub use backup::{BackupFailure, BackupStatus, ReportBackups};
 pub use change::{NewNotification, NotifyChange, RecordNotification, RecordRecipients, ReportConditions};
+pub use kind::{KindName, NotificationKind};
+pub use node_facts::{
+    CertificateFact, InterfaceFault, LowDiskSpace, NodeFacts, OpenEnrollment, RefusedCertificate, WrongClock,
+};
 
 /// Largest number of stored notifications. The oldest ones are removed first.
 const MAX_NOTIFICATIONS: usize = 500;
-
-/// Kind of a notification, and of the condition that it reports.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
-#[cbor(index_only)]
-pub enum NotificationKind {
-    /// A node does not run, or the other nodes cannot reach it.
-    #[n(0)]
-    LostNode,
-    /// A lost node runs again.
-    #[n(1)]
-    ReturnedNode,
-    /// If one more node fails, the cluster accepts no changes.
-    #[n(2)]
-    QuorumAtRisk,
-    /// A node has little disk space.
-    #[n(3)]
-    LowDiskSpace,
-    /// A certificate of a node expires soon.
-    #[n(4)]
-    ExpiringCertificate,
-    /// A command was stopped, because agents failed.
-    #[n(5)]
-    StoppedCommand,
-    /// Agents sent nothing for longer than the limit of their group.
-    #[n(6)]
-    SilentAgents,
-    /// Agents refused their group files.
-    #[n(7)]
-    RefusedFiles,
-    /// Two machines use the key of one agent.
-    #[n(8)]
-    KeyConflict,
-    /// A staged change of a group was rolled back, and no user has cancelled it.
-    #[n(9)]
-    RolledBackChange,
-}
-
-impl NotificationKind {
-    /// All kinds. The first ones are reported first.
-    pub const ALL: [Self; 10] = [
-        Self::LostNode,
-        Self::ReturnedNode,
-        Self::QuorumAtRisk,
-        Self::LowDiskSpace,
-        Self::ExpiringCertificate,
-        Self::StoppedCommand,
-        Self::RolledBackChange,
-        Self::SilentAgents,
-        Self::RefusedFiles,
-        Self::KeyConflict,
-    ];
-
-    /// Returns the name of the kind in the API and in messages.
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::LostNode => "lost_node",
-            Self::ReturnedNode => "returned_node",
-            Self::QuorumAtRisk => "quorum_at_risk",
-            Self::LowDiskSpace => "low_disk_space",
-            Self::ExpiringCertificate => "expiring_certificate",
-            Self::StoppedCommand => "stopped_command",
-            Self::RolledBackChange => "rolled_back_change",
-            Self::SilentAgents => "silent_agents",
-            Self::RefusedFiles => "refused_files",
-            Self::KeyConflict => "key_conflict",
-        }
-    }
-
-    /// Returns whether such notifications name agents.
-    pub const fn is_about_agents(self) -> bool {
-        matches!(self, Self::SilentAgents | Self::RefusedFiles | Self::KeyConflict)
-    }
-}
 
 /// A condition: its kind, and the id of the object that has it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
@@ -99,7 +32,7 @@ pub struct ConditionKey {
     /// Kind of the condition.
     #[n(0)]
     pub kind: NotificationKind,
-    /// Id of the node, the command or the agent. Zero for the cluster.
+    /// Id of the object, such as a node, a command or an agent. Zero for the cluster.
     #[n(1)]
     pub object: u64,
 }
@@ -208,108 +141,6 @@ pub struct ReceiverFailure {
     pub error: ShortText,
 }
 
-/// Facts that only the node itself knows.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
-pub struct NodeFacts {
-    /// The node.
-    #[n(0)]
-    pub node: NodeId,
-    /// Set while the node has little disk space.
-    #[n(1)]
-    pub low_disk: Option<LowDiskSpace>,
-    /// Certificates that the node uses.
-    #[n(2)]
-    pub certificates: Vec<CertificateFact>,
-    /// Listener for agents of Wazuh 5.x. It is `None` if the node has none.
-    #[n(3)]
-    pub agent_listener: Option<Shared<AgentListener>>,
-    /// Interfaces to the Wazuh manager that do not work. It is `None` if there are none. It needs
-    /// [`FeatureLevel::MANAGER_HOSTS`](crate::FeatureLevel::MANAGER_HOSTS).
-    #[n(4)]
-    pub faults: Option<Vec<InterfaceFault>>,
-    /// Set if agents enroll without a password or certificate. It needs [`FeatureLevel::V0_3`](crate::FeatureLevel::V0_3).
-    #[n(5)]
-    pub open_enrollment: Option<OpenEnrollment>,
-    /// Set while the clock of the node differs from the cluster clock. It needs
-    /// [`FeatureLevel::V0_4`](crate::FeatureLevel::V0_4).
-    #[n(6)]
-    pub wrong_clock: Option<WrongClock>,
-}
-
-/// The difference between the wall clock of a node and the cluster clock.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
-pub struct WrongClock {
-    /// Seconds by which the node is ahead. They are negative if it is behind.
-    #[n(0)]
-    pub ahead_seconds: i64,
-    /// Time at which the node first reported a difference.
-    #[n(1)]
-    pub since: Timestamp,
-}
-
-/// A listener at which every machine can enroll.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
-pub struct OpenEnrollment {
-    /// Address and port of the listener.
-    #[n(0)]
-    pub listen: ShortText,
-    /// Time at which the node first reported it.
-    #[n(1)]
-    pub since: Timestamp,
-}
-
-/// An interface between a node and the Wazuh manager on its host that does not work.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
-pub struct InterfaceFault {
-    /// Name of the interface, such as `database`.
-    #[n(0)]
-    pub interface: ShortText,
-    /// Cause, effect and remedy, as sentences.
-    #[n(1)]
-    pub detail: ShortText,
-    /// Time at which the node first reported a fault of this interface. It needs
-    /// [`FeatureLevel::V0_3`](crate::FeatureLevel::V0_3).
-    #[n(2)]
-    pub since: Option<Timestamp>,
-}
-
-/// Little disk space on a node.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
-pub struct LowDiskSpace {
-    /// Time at which the free space fell below the limit.
-    #[n(0)]
-    pub since: Timestamp,
-    /// Free space at this time, in bytes.
-    #[n(1)]
-    pub free_bytes: u64,
-}
-
-/// A certificate that a node uses.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
-pub struct CertificateFact {
-    /// Configuration key of the certificate, such as `api.certificate`.
-    #[n(0)]
-    pub name: ShortText,
-    /// Time until which the certificate is valid.
-    #[n(1)]
-    pub expires_at: Timestamp,
-    /// Set while the node refuses the changed files of this certificate. It needs
-    /// [`FeatureLevel::V0_3`](crate::FeatureLevel::V0_3).
-    #[n(2)]
-    pub refused: Option<RefusedCertificate>,
-}
-
-/// Changed files of a certificate that a node does not use.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
-pub struct RefusedCertificate {
-    /// What is wrong with the files.
-    #[n(0)]
-    pub reason: ShortText,
-    /// Time at which the node first refused them.
-    #[n(1)]
-    pub since: Timestamp,
-}
-
 /// All that the state contains about notifications.
 #[derive(Clone, Debug, Default)]
 pub struct Notifications {
@@ -356,6 +187,12 @@ impl Notifications {
     /// Returns the reported conditions.
     pub fn reported(&self) -> impl Iterator<Item = ReportedCondition> {
         self.reported.iter().map(|(key, occurrence)| ReportedCondition { key: *key, occurrence: *occurrence })
+    }
+
+    /// Returns the reported conditions of one kind.
+    pub fn reported_of(&self, kind: NotificationKind) -> impl Iterator<Item = ReportedCondition> {
+        let keys = ConditionKey { kind, object: 0 }..=ConditionKey { kind, object: u64::MAX };
+        self.reported.range(keys).map(|(key, occurrence)| ReportedCondition { key: *key, occurrence: *occurrence })
     }
 
     /// Returns the reported occurrence of a condition.

@@ -102,7 +102,11 @@ groups:
           summary: The clock of node {{ $labels.instance }} differs from the others by {{ $value | humanizeDuration }}.
 
       - alert: MusterCertificateExpires
-        expr: min by (job) (muster_certificate_expiry_timestamp_seconds) - time() < 14 * 86400
+        expr: |
+          min by (job) (
+            muster_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+            unless muster_certificate_expiry_timestamp_seconds - time() > muster_certificate_lifetime_seconds / 4
+          )
         labels: { severity: warning }
         annotations:
           summary: A certificate of {{ $labels.job }} expires in {{ $value | humanizeDuration }}.
@@ -142,8 +146,8 @@ groups:
       - alert: MusterRolloutStopped
         expr: |
           min by (job, cause) (
-            muster_commands_stopped{cause=~"failures|canary|deadline|unproven"}
-            - min_over_time(muster_commands_stopped{cause=~"failures|canary|deadline|unproven"}[15m])
+            muster_commands_stopped{cause=~"failures|canary|deadline|unproven|too_few_confirmed"}
+            - min_over_time(muster_commands_stopped{cause=~"failures|canary|deadline|unproven|too_few_confirmed"}[15m])
             and ignoring (cause) muster_raft_ready == 1
           ) > 0
         labels: { severity: warning }
@@ -219,3 +223,14 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Notifications of {{ $labels.job }} do not reach the receiver {{ $labels.receiver }}.
+
+      # All kinds of problems without a rule above, with their own severity. The range bridges a change of the leader.
+      # tests/tests/repository/golden/problems.rs writes the list of kinds.
+      - alert: MusterProblem
+        expr: |
+          max by (job, kind, severity) (max_over_time(
+            muster_problems{kind!~"restored_node|lost_node|quorum_at_risk|low_disk_space|wrong_clock|expiring_certificate|refused_certificate|manager_interface|manager_password|ruleset_drift|failed_backup|old_backup|missing_backup|rolled_back_change|stopped_command|rejected_file|refused_files|outstanding_files|silent_agents|key_conflict"}[2m]
+          )) > 0
+        for: 5m
+        annotations:
+          summary: "{{ $labels.job }} has the problem {{ $labels.kind }}. Run: muster problems --advice"

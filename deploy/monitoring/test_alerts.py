@@ -50,7 +50,7 @@ def healthy():
             "muster_agents_without_bundle": 0,
             "muster_backup_interval_seconds": 600,
             "muster_agent_key_contests_total": 0,
-            # Agents send marks, and without an analysis daemon every event is dropped. Neither is a fault.
+            # Agents send marks, and without an analysis daemon every event is dropped, which may be intended.
             'muster_agent_events_dropped_total{cause="mark"}': "0+60",
             'muster_agent_events_dropped_total{cause="no_sink"}': "0+900",
             'muster_agent_datagrams_dropped_total{cause="repeated"}': "0+2",
@@ -78,6 +78,7 @@ def change(metrics, name, during, after=None, nodes=NODES):
 
 def node_killed(metrics):
     lost(metrics, "1")
+    change(metrics, 'muster_problems{kind="lost_node", severity="critical"}', 1, 0, nodes="2")
     change(metrics, "muster_raft_term", 5, 5, nodes="23")
     metrics["muster_raft_term", "1"][2] = 5
 
@@ -218,6 +219,16 @@ def backup_at(during):
     return lambda metrics: change(metrics, BACKUP, during, metrics[BACKUP, "2"][2], nodes="2")
 
 
+def short_certificate(days_left):
+    """Gives a node a certificate with a lifetime of six days."""
+
+    def fault(metrics):
+        change(metrics, 'muster_certificate_lifetime_seconds{certificate="api"}', 6 * DAY, nodes="2")
+        change(metrics, 'muster_certificate_expiry_timestamp_seconds{certificate="api"}', days_left * DAY, nodes="2")
+
+    return fault
+
+
 def counter(name, first, last, nodes="2"):
     return lambda metrics: change(metrics, name, first, last, nodes=nodes)
 
@@ -299,6 +310,13 @@ FAULTS = [
         "a manager restarts",
         counter('muster_manager_interface_up{interface="responses"}', [(0, 2), (1, DURING - 2)], 1),
         {},
+    ),
+    ("a short-lived certificate is about to be renewed", short_certificate(2), {}),
+    ("a short-lived certificate was not renewed", short_certificate(1), {"MusterCertificateExpires": 1}),
+    (
+        "events have no receiver",
+        counter('muster_problems{kind="events_without_receiver", severity="critical"}', 1, 0),
+        {"MusterProblem": 1},
     ),
     ("the backups of a node fail", backup_at(60 * BEFORE), {"MusterBackupOld": 1}),
     ("a node has no backup", backup_at(0), {"MusterBackupOld": 1}),

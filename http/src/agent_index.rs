@@ -8,7 +8,6 @@ mod class_column;
 mod classes;
 mod mask;
 mod texts;
-mod troubled;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
@@ -16,6 +15,7 @@ use std::sync::Arc;
 
 use memchr::memmem::Finder;
 use muster_control::{Agent, AgentId, Agents, BeforeAfter};
+use muster_problems::may_be_troubled;
 
 pub(crate) use self::cache::IndexCache;
 use self::class_column::ClassColumn;
@@ -24,7 +24,6 @@ pub(crate) use self::classes::Facet;
 pub(crate) use self::mask::Mask;
 pub(crate) use self::texts::OwnText;
 use self::texts::Texts;
-pub(crate) use self::troubled::{FLAPPING_WITHIN, may_be_troubled};
 
 /// Number of consecutive ids in a block. A change of a text moves at most the bytes of one block.
 const BLOCK_IDS: u32 = 1_024;

@@ -12,6 +12,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use muster_control::{AgentId, AgentVersion, NodeName};
 use muster_net::{Balancer, Reloadable};
+use muster_problems::Limits;
 use muster_wazuh::v5::EnrollmentToken;
 use tokio_util::sync::CancellationToken;
 
@@ -63,8 +64,8 @@ pub struct ApiConfig {
     pub connections_per_user: usize,
     /// Load balancers whose PROXY protocol headers are trusted. Default: none.
     pub balancers: Vec<Balancer>,
-    /// Time before the expiry of a certificate from which it is a problem. Default: 30 days.
-    pub certificate_expiry: Duration,
+    /// Limits above which something is a problem.
+    pub problem_limits: Limits,
     /// Timeout for the TLS handshake, including the PROXY protocol header before it. Default: 10 s.
     pub handshake_timeout: Duration,
     /// Timeout for the head of a request, including the wait for its first byte. Default: 30 s.
@@ -172,7 +173,7 @@ impl ApiConfig {
             max_connections: 4096,
             connections_per_user: 320,
             balancers: Vec::new(),
-            certificate_expiry: Duration::from_secs(30 * 86_400),
+            problem_limits: Limits::default(),
             handshake_timeout: Duration::from_secs(10),
             header_timeout: Duration::from_secs(30),
             write_timeout: Duration::from_secs(30),

@@ -30,6 +30,8 @@ pub enum Interface {
     Router,
     /// Rules, decoders and lists.
     Ruleset,
+    /// Files in the folders of the ruleset, all of which the cluster should have.
+    RulesetDrift,
     /// The passwords of the manager's own API, none of which may be a default one.
     ApiPasswords,
     /// The sockets of a Wazuh 5.0 manager, for state, reports and active responses.
@@ -49,8 +51,9 @@ impl Interface {
             Self::Groups => "groups",
             Self::Router => "router",
             Self::Ruleset => "ruleset",
-            Self::ApiPasswords => "api_passwords",
-            Self::Manager5 => "manager_5",
+            Self::RulesetDrift => InterfaceFault::RULESET_DRIFT,
+            Self::ApiPasswords => InterfaceFault::API_PASSWORDS,
+            Self::Manager5 => InterfaceFault::MANAGER_5,
         }
     }
 }

@@ -112,8 +112,8 @@ impl Follower {
         let (state, mut messages) = self.host.load(ruleset).await;
         let has_fault = state != HostState::Loaded && (state != HostState::Stopped || self.host.is_behind());
         let drift = self.host.drift();
-        let problem = has_fault.then(|| fault(state, &messages)).or_else(|| drift.clone());
-        self.health.report(Interface::Ruleset, problem.map_or(Ok(()), Err));
+        self.health.report(Interface::Ruleset, if has_fault { Err(fault(state, &messages)) } else { Ok(()) });
+        self.health.report(Interface::RulesetDrift, drift.clone().map_or(Ok(()), Err));
         messages.truncate(MAX_MESSAGES - 1);
         messages.extend(drift);
         let is_known = self.report(ruleset, state, &messages).await;

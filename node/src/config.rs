@@ -92,6 +92,8 @@ pub struct NodeConfig {
     pub stop_within: Duration,
     /// `ar.conf` of the manager on this host, which lists the active responses of its analysis daemon.
     pub active_responses: Option<PathBuf>,
+    /// Whether the node is meant to run without a receiver for events.
+    pub may_drop_events: bool,
 }
 
 impl NodeConfig {

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use muster_control::Millis;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
@@ -14,6 +15,7 @@ const STREAM_RECORDS: &str = "muster_stream_records";
 const STREAM_GAPS: &str = "muster_stream_gaps";
 const STREAM_FAILURES: &str = "muster_stream_failures";
 const CERTIFICATE_EXPIRY: &str = "muster_certificate_expiry_timestamp_seconds";
+const CERTIFICATE_LIFETIME: &str = "muster_certificate_lifetime_seconds";
 const CERTIFICATE_REFUSED: &str = "muster_certificate_refused";
 
 /// One label with its value.
@@ -58,6 +60,7 @@ impl StreamMetrics {
 #[derive(Debug, Default)]
 pub(crate) struct CertificateMetrics {
     expiry: Family<Label, Gauge>,
+    lifetime: Family<Label, Gauge>,
     refused: Family<Label, Gauge>,
 }
 
@@ -65,16 +68,20 @@ impl CertificateMetrics {
     /// Adds the metrics to `registry`.
     pub(crate) fn register(&self, registry: &mut Registry) {
         registry.register(CERTIFICATE_EXPIRY, "Unix time at which a certificate expires", self.expiry.clone());
+        registry.register(CERTIFICATE_LIFETIME, "Whole time for which a certificate is valid", self.lifetime.clone());
         let help = "1 if the node refuses the changed files of a certificate, and uses the previous ones";
         registry.register(CERTIFICATE_REFUSED, help, self.refused.clone());
     }
 
-    /// Sets the Unix time at which a certificate expires. `None`: the node has no such certificate.
-    pub(crate) fn set_expiry(&self, name: &'static str, end: Option<i64>) {
+    /// Sets the Unix time at which a certificate expires, and its lifetime. `None`: the node has no such certificate.
+    pub(crate) fn set_expiry(&self, name: &'static str, expiry: Option<(i64, Millis)>) {
         let label = [("certificate", name)];
-        match end {
-            Some(end) => _ = self.expiry.get_or_create(&label).set(end),
-            None => _ = self.expiry.remove(&label),
+        if let Some((end, lifetime)) = expiry {
+            self.expiry.get_or_create(&label).set(end);
+            self.lifetime.get_or_create(&label).set((lifetime.get() / 1_000).cast_signed());
+        } else {
+            self.expiry.remove(&label);
+            self.lifetime.remove(&label);
         }
     }
 
@@ -100,7 +107,7 @@ pub fn sample_metrics() -> String {
     streams.failed("audit");
     let certificates = CertificateMetrics::default();
     certificates.register(&mut registry);
-    certificates.set_expiry("api", Some(0));
+    certificates.set_expiry("api", Some((0, Millis::new(0))));
     certificates.set_refused("api", false);
     let mut text = String::new();
     prometheus_client::encoding::text::encode(&mut text, &registry).expect("a string accepts all text");
@@ -120,7 +127,7 @@ mod tests {
         metrics.failed("events");
         let certificates = CertificateMetrics::default();
         certificates.register(&mut registry);
-        certificates.set_expiry("api", Some(2_000_000_000));
+        certificates.set_expiry("api", Some((2_000_000_000, Millis::from_secs(90))));
         let mut text = String::new();
         prometheus_client::encoding::text::encode(&mut text, &registry).unwrap();
         for line in [
@@ -129,6 +136,7 @@ mod tests {
             "muster_stream_gaps_total{stream=\"audit\"} 1",
             "muster_stream_failures_total{stream=\"events\"} 1",
             "muster_certificate_expiry_timestamp_seconds{certificate=\"api\"} 2000000000",
+            "muster_certificate_lifetime_seconds{certificate=\"api\"} 90",
         ] {
             assert!(text.lines().any(|found| found == line), "{line}\n{text}");
         }

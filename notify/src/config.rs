@@ -1,12 +1,12 @@
 //! Configuration of notifications.
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use muster_control::{Agent, AgentListener, CertificateFact, GroupName, Millis, NotificationKind, Shared};
+use muster_control::{AgentListener, CertificateFact, NotificationKind, Shared};
 use muster_net::Reloadable;
+use muster_problems::Limits;
 
 /// Configuration of the notifications of one node, with the content of all files.
 #[derive(Clone, Debug, Default)]
@@ -21,51 +21,12 @@ pub struct NotifyConfig {
     pub agent_listener: Reloadable<Option<Shared<AgentListener>>>,
     /// Address at which other machines can enroll without a password or certificate.
     pub open_enrollment: Option<SocketAddr>,
+    /// Whether this node has no receiver for events, and its configuration does not allow that.
+    pub drops_events: bool,
+    /// Whether single sign-on is configured.
+    pub has_single_sign_on: bool,
     /// Largest size of a change, in bytes: see [`Tuning::change_bytes`](muster_raft::Tuning::change_bytes).
     pub change_bytes: usize,
-}
-
-/// Limits above which a condition is reported.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Limits {
-    /// Time after which a node that does not run is lost. Default: 1 min.
-    pub node_lost_after: Duration,
-    /// Time without a message after which an agent is silent. Zero: never. Default: 1 h.
-    pub agent_silent_after: Duration,
-    /// The same for the agents of some groups. If an agent has several of these groups, the last one counts.
-    pub group_silent_after: BTreeMap<GroupName, Duration>,
-    /// Time in which further agents are added to a notification before it is sent. Default: 1 min.
-    pub agents_wait: Duration,
-    /// Shortest time between two notifications about agents of the same kind. Default: 10 min.
-    pub agents_interval: Duration,
-    /// Free disk space below which a node reports little disk space, in bytes. Zero: never. Default: 2 GiB.
-    pub disk_space_bytes: u64,
-    /// Time before the expiry of a certificate. Zero: never. Default: 30 days.
-    pub certificate_expiry: Duration,
-}
-
-impl Default for Limits {
-    fn default() -> Self {
-        Self {
-            node_lost_after: Duration::from_secs(60),
-            agent_silent_after: Duration::from_secs(3_600),
-            group_silent_after: BTreeMap::new(),
-            agents_wait: Duration::from_secs(60),
-            agents_interval: Duration::from_secs(600),
-            disk_space_bytes: 2 << 30,
-            certificate_expiry: Duration::from_secs(30 * 86_400),
-        }
-    }
-}
-
-impl Limits {
-    /// Returns the time without a message after which an agent is silent. `None`: never.
-    pub(crate) fn silent_after(&self, agent: &Agent) -> Option<Millis> {
-        let of_group = || agent.groups.iter().rev().find_map(|group| self.group_silent_after.get(group)).copied();
-        let of_group = if self.group_silent_after.is_empty() { None } else { of_group() };
-        let limit = of_group.unwrap_or(self.agent_silent_after);
-        (!limit.is_zero()).then(|| limit.into())
-    }
 }
 
 /// A receiver of notifications.

@@ -12,7 +12,7 @@ use crate::time_format::iso;
 pub(crate) struct Message {
     /// Id of the notification. It is the same in each attempt, also after a change of the leader.
     pub(crate) id: String,
-    pub(crate) kind: &'static str,
+    pub(crate) kind: String,
     pub(crate) severity: &'static str,
     /// Id of the cluster.
     pub(crate) cluster: String,
@@ -41,7 +41,7 @@ impl Message {
         };
         Self {
             id: notification.full_id(cluster),
-            kind: text.kind.as_str(),
+            kind: text.kind.as_str().to_owned(),
             severity,
             cluster: cluster.to_owned(),
             at: notification.at,
@@ -56,7 +56,7 @@ impl Message {
     pub(crate) fn test(cluster: &str, at: Timestamp) -> Self {
         Self {
             id: format!("{cluster}-test-{}", at.as_millis()),
-            kind: "test",
+            kind: "test".to_owned(),
             severity: "info",
             cluster: cluster.to_owned(),
             at,

@@ -1,8 +1,10 @@
-//! Metrics of notifications. Only the leader sends notifications, so the values of all nodes add up.
+//! Metrics of problems and notifications. Only the leader searches and sends, so the values of all nodes add up.
 
+use muster_problems::{Found, Severity};
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
+use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 
 /// Counters for each receiver.
@@ -41,9 +43,38 @@ impl Metrics {
     }
 }
 
+/// Numbers of the current problems, by kind and severity.
+#[derive(Clone, Default)]
+pub(crate) struct ProblemCounts(Family<[(&'static str, &'static str); 2], Gauge>);
+
+impl ProblemCounts {
+    pub(crate) fn register(registry: &mut Registry) -> Self {
+        let counts = Self::default();
+        registry.register("muster_problems", "Current problems, only on the leader", counts.0.clone());
+        counts
+    }
+
+    pub(crate) fn update(&self, found: &Found) {
+        for severity in [Severity::Critical, Severity::Warning] {
+            self.set(found.kind.name, severity, found.listed().filter(|problem| problem.severity == severity).count());
+        }
+    }
+
+    /// Removes all values, because this node no longer checks them.
+    pub(crate) fn clear(&self) {
+        self.0.clear();
+    }
+
+    fn set(&self, kind: &'static str, severity: Severity, count: usize) {
+        let labels = [("kind", kind), ("severity", severity.as_str())];
+        self.0.get_or_create(&labels).set(i64::try_from(count).unwrap_or(i64::MAX));
+    }
+}
+
 /// Registers the metrics of this crate with a sample of each, for the reference. Metrics without a sample are not encoded.
 pub fn sample_metrics(registry: &mut Registry) {
     Metrics::register(registry, ["chat"].into_iter());
+    ProblemCounts::register(registry).set("lost_node", Severity::Critical, 0);
 }
 
 #[cfg(test)]

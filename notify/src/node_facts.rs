@@ -1,5 +1,6 @@
 //! Reports facts that only this node knows: little disk space, a wrong clock, the state of its certificates, its listener
-//! for agents of Wazuh 5.x, open enrollment, and the faults of its interfaces to a Wazuh manager.
+//! for agents of Wazuh 5.x, open enrollment, a missing receiver for events, and the faults of its
+//! interfaces to a Wazuh manager.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -63,6 +64,7 @@ pub(crate) async fn run(
             faults,
             open_enrollment: None,
             wrong_clock: None,
+            drops_events_since: None,
         };
         if control.feature_level() >= FeatureLevel::V0_3 {
             add_starts(&mut facts, config.open_enrollment, known, replica.now());
@@ -70,8 +72,12 @@ pub(crate) async fn run(
             facts.certificates.iter_mut().for_each(|certificate| certificate.refused = None);
         }
         if control.feature_level() >= FeatureLevel::V0_4 {
+            let since = known.and_then(|known| known.drops_events_since).unwrap_or_else(|| replica.now());
+            facts.drops_events_since = config.drops_events.then_some(since);
             let known = known.and_then(|known| known.wrong_clock);
             facts.wrong_clock = clock_ahead.map_or(known, |ahead| wrong_clock(known, ahead, replica.now()));
+        } else {
+            facts.certificates.iter_mut().for_each(|certificate| certificate.lifetime = None);
         }
         let Some(facts) = news(known, facts) else { continue };
         let change = Change::Notify(NotifyChange::Node(Shared::new(facts)));
@@ -129,6 +135,7 @@ mod tests {
             faults: None,
             open_enrollment: None,
             wrong_clock: None,
+            drops_events_since: None,
         }
     }
 
@@ -173,6 +180,7 @@ mod tests {
             name: ShortText::truncated("api.certificate"),
             expires_at: Timestamp::from_secs(secs),
             refused: None,
+            lifetime: None,
         };
         let known = news(None, facts(None, vec![certificate(1)]));
         assert!(news(known.as_ref(), facts(None, vec![certificate(1)])).is_none());

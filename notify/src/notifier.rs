@@ -14,7 +14,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::config::{NotifyConfig, ReceiverConfig};
 use crate::message::Message;
-use crate::metrics::Metrics;
+use crate::metrics::{Metrics, ProblemCounts};
 use crate::node_facts;
 use crate::receiver::{Receiver, ReceiverError};
 use crate::reporter::Reporter;
@@ -31,8 +31,8 @@ pub struct Notifier {
 }
 
 impl Notifier {
-    /// Starts the tasks. Without receivers, the node only reports facts about itself. They include the `faults` of its
-    /// interfaces to a Wazuh manager.
+    /// Starts the tasks. Without receivers, the node only counts problems and reports facts about itself. They include
+    /// the `faults` of its interfaces to a Wazuh manager.
     ///
     /// # Errors
     /// If the configuration of a receiver is invalid.
@@ -49,6 +49,7 @@ impl Notifier {
         let (mut tasks, stop) = (JoinSet::new(), CancellationToken::new());
         let config = Arc::new(config);
         tasks.spawn(node_facts::run(replica.clone(), Arc::clone(&config), faults, stop.clone()));
+        tasks.spawn(Reporter::new(replica.clone(), config, ProblemCounts::register(registry)).run(stop.clone()));
         if receivers.is_empty() {
             return Ok(Self { tasks, stop });
         }
@@ -56,7 +57,6 @@ impl Notifier {
         for receiver in receivers {
             tasks.spawn(Sender::new(replica.clone(), receiver, metrics.clone()).run(stop.clone()));
         }
-        tasks.spawn(Reporter::new(replica.clone(), config).run(stop.clone()));
         Ok(Self { tasks, stop })
     }
 

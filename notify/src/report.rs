@@ -7,19 +7,21 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use muster_control::{
-    ConditionKey, Millis, NewNotification, NotificationKind, ReportConditions, ReportedCondition, Shared, ShortText,
-    Timestamp,
+    ConditionKey, Millis, NewNotification, NotificationKind, ReportConditions, Shared, ShortText, Timestamp,
 };
+use muster_problems::{Facts, Found, Kind, Pace, returned_nodes, returned_text};
 
-use crate::conditions::Conditions;
 use crate::config::ReceiverConfig;
-use crate::text::text_of;
+
+/// Time for which a problem without occurrences must be absent before it has ended. One that comes and goes, or whose
+/// node restarts, is therefore reported once.
+const ENDS_AFTER: Millis = Millis::from_secs(600);
 
 /// Interval for removing conditions that have ended, if no notification removes them.
 const CLEANUP_INTERVAL: Millis = Millis::from_secs(600);
 
-/// Largest size of a condition in the log, in bytes.
-const CONDITION_BYTES: usize = 64;
+/// Largest size of a new and an ended condition in the log, in bytes.
+const CONDITION_BYTES: usize = 96;
 
 /// Time for which a notification about agents delays the next ones of its kind: 24 h.
 const MESSAGE_COUNTS_FOR: Millis = Millis::from_secs(86_400);
@@ -32,7 +34,7 @@ const MAX_INTERVALS: u32 = 24;
 const OUTAGE: (usize, usize) = (100, 10);
 
 /// Smallest limit for the number of conditions in one notification.
-const MIN_CONDITIONS: usize = 1_000;
+const MIN_CONDITIONS: usize = 500;
 
 /// Delays of notifications on the leader.
 #[derive(Clone, Debug, Default)]
@@ -41,6 +43,8 @@ pub(crate) struct ReportSchedule {
     found_at: BTreeMap<NotificationKind, Timestamp>,
     /// Time since which a kind has many new conditions: see [`EarlierMessages`].
     many_since: BTreeMap<NotificationKind, Timestamp>,
+    /// Time since which reported conditions are absent: see [`ENDS_AFTER`].
+    absent_since: BTreeMap<NotificationKind, BTreeMap<ConditionKey, Timestamp>>,
     /// Time of the last cleanup.
     cleaned_at: Option<Timestamp>,
 }
@@ -54,113 +58,110 @@ pub(crate) struct ReportSettings<'a> {
 
 impl ReportSchedule {
     /// Returns the next report, or `None` if nothing has to be reported now. Call it again after the report is in the
-    /// state.
+    /// state. Kinds that are not in `found`, such as those of a later version, stay as they are.
     pub(crate) fn next(
         &mut self,
-        conditions: &Conditions<'_>,
+        found: &[Found],
+        facts: &Facts<'_>,
         settings: ReportSettings<'_>,
     ) -> Option<ReportConditions> {
-        let notifications = conditions.control.notifications();
-        let found = conditions.find();
-        let is_new =
-            |condition: &ReportedCondition| notifications.occurrence(condition.key) != Some(condition.occurrence);
-        let new: Vec<_> = found.iter().copied().filter(is_new).collect();
-        let has_ended =
-            |condition: &ReportedCondition| conditions.occurrence(condition.key) != Some(condition.occurrence);
-        let mut ended: Vec<ConditionKey> =
-            notifications.reported().filter(has_ended).map(|condition| condition.key).collect();
+        let notifications = facts.control.notifications();
         let limit = (settings.change_bytes / CONDITION_BYTES).max(MIN_CONDITIONS);
+        let (mut due, mut ended) = (None, Vec::new());
+        // A node with an earlier version would stop at a kind that it does not know.
+        for found in found.iter().filter(|found| found.kind.stored().needs() <= facts.control.feature_level()) {
+            ended.extend(self.ended(found, facts));
+            let mut new = found.conditions(facts);
+            new.retain(|condition| notifications.occurrence(condition.key) != Some(condition.occurrence));
+            self.note(found.kind, new.len(), facts);
+            if due.is_none() && self.is_due(found.kind, facts) {
+                new.truncate(limit);
+                due = Some((found.text(&new, facts), new));
+            }
+        }
         ended.truncate(limit);
 
-        let returned: Vec<_> = conditions.returned().take(limit).collect();
-        let due = self.due_kind(&new, !returned.is_empty(), conditions);
-        let Some(kind) = due else { return self.cleanup(ended, conditions) };
-        let mut reported = new;
-        reported.retain(|condition| condition.key.kind == kind);
-        reported.truncate(limit);
-        let mut objects: Vec<_> = reported.iter().map(|condition| condition.key).collect();
-        match kind {
+        let returned = returned_nodes(facts);
+        let (text, reported) = match due {
             // The notification also says that the cluster does not survive another failure.
-            NotificationKind::LostNode => {
-                reported.extend(found.iter().filter(|other| other.key.kind == NotificationKind::QuorumAtRisk));
+            Some((text, mut reported)) if text.kind == NotificationKind::LostNode => {
+                let quorum = found.iter().filter(|found| found.kind.stored() == NotificationKind::QuorumAtRisk);
+                reported.extend(quorum.flat_map(|found| found.conditions(facts)));
+                (text, reported)
             }
-            NotificationKind::ReturnedNode => {
+            _ if !returned.is_empty() => {
                 ended.extend(&returned);
-                objects = returned;
+                (returned_text(facts, &returned), Vec::new())
             }
-            _ => {}
-        }
-        self.found_at.remove(&kind);
-        self.many_since.remove(&kind);
+            Some(due) => due,
+            None => return self.cleanup(ended, facts),
+        };
+        self.found_at.remove(&text.kind);
+        self.many_since.remove(&text.kind);
         let is_subscribed = |receiver: &&ReceiverConfig| {
-            receiver.wants(kind) || reported.iter().any(|condition| receiver.wants(condition.key.kind))
+            receiver.wants(text.kind) || reported.iter().any(|condition| receiver.wants(condition.key.kind))
         };
         let receivers = settings.receivers.iter().filter(is_subscribed);
-        let notification = NewNotification {
-            text: Shared::new(text_of(kind, &objects, conditions)),
-            receivers: receivers.map(|receiver| ShortText::truncated(&receiver.name)).collect(),
-        };
-        Some(ReportConditions { revision: notifications.revision(), notification: Some(notification), reported, ended })
+        let receivers = receivers.map(|receiver| ShortText::truncated(&receiver.name)).collect();
+        let notification = Some(NewNotification { text: Shared::new(text), receivers });
+        Some(ReportConditions { revision: notifications.revision(), notification, reported, ended })
     }
 
-    /// Returns the first kind of which a notification is due.
-    fn due_kind(
-        &mut self,
-        new: &[ReportedCondition],
-        has_returned: bool,
-        conditions: &Conditions<'_>,
-    ) -> Option<NotificationKind> {
-        let count = |kind: NotificationKind| new.iter().filter(|condition| condition.key.kind == kind).count();
-        self.found_at.retain(|kind, _| count(*kind) > 0);
-        for condition in new {
-            self.found_at.entry(condition.key.kind).or_insert(conditions.now);
+    /// Returns the reported conditions of a kind that have ended.
+    fn ended(&mut self, found: &Found, facts: &Facts<'_>) -> Vec<ConditionKey> {
+        let mut ended = found.ended(facts);
+        if !found.kind.has_occurrences() {
+            let since = self.absent_since.entry(found.kind.stored()).or_default();
+            *since = ended.iter().map(|key| (*key, since.get(key).copied().unwrap_or(facts.now))).collect();
+            ended.retain(|key| facts.now.since(since[key]) >= ENDS_AFTER);
         }
-        let outage = OUTAGE.0.max(conditions.control.agents().len() / OUTAGE.1);
-        for kind in NotificationKind::ALL.into_iter().filter(|kind| kind.is_about_agents()) {
-            let count = count(kind);
-            if count > 0 && count >= EarlierMessages::of(kind, conditions).agents.min(outage) {
-                self.many_since.entry(kind).or_insert(conditions.now);
+        ended
+    }
+
+    /// Starts or ends the delays of a kind that has this number of new conditions.
+    fn note(&mut self, kind: &Kind, new: usize, facts: &Facts<'_>) {
+        let (kind, outage) = (kind.stored(), OUTAGE.0.max(facts.control.agents().len() / OUTAGE.1));
+        let are_many = new > 0 && new >= EarlierMessages::of(kind, facts).agents.min(outage);
+        for (since, holds) in [(&mut self.found_at, new > 0), (&mut self.many_since, are_many)] {
+            if holds {
+                since.entry(kind).or_insert(facts.now);
             } else {
-                self.many_since.remove(&kind);
+                since.remove(&kind);
             }
         }
-        NotificationKind::ALL.into_iter().find(|kind| match kind {
-            NotificationKind::ReturnedNode => has_returned,
-            kind => self.is_due(*kind, conditions),
-        })
     }
 
     /// Returns whether new conditions of a kind have waited long enough for others. Therefore many agents that become
     /// silent at the same time are one notification.
-    fn is_due(&self, kind: NotificationKind, conditions: &Conditions<'_>) -> bool {
-        let limits = conditions.limits;
+    fn is_due(&self, kind: &Kind, facts: &Facts<'_>) -> bool {
+        let (pace, kind, limits) = (kind.pace, kind.stored(), facts.limits);
         let has_waited = |since: Option<&Timestamp>, delay: Duration| {
-            since.is_some_and(|since| conditions.now.since(*since) >= Millis::from(delay))
+            since.is_some_and(|since| facts.now.since(*since) >= Millis::from(delay))
         };
         let found_at = self.found_at.get(&kind);
-        match kind {
-            NotificationKind::QuorumAtRisk => has_waited(found_at, limits.node_lost_after),
-            NotificationKind::ExpiringCertificate => has_waited(found_at, limits.agents_wait),
-            kind if kind.is_about_agents() => {
-                let earlier = EarlierMessages::of(kind, conditions);
+        match pace {
+            Pace::AfterRestart => has_waited(found_at, limits.node_lost_after),
+            Pace::Collected => has_waited(found_at, limits.agents_wait),
+            Pace::Spaced => {
+                let earlier = EarlierMessages::of(kind, facts);
                 let may_follow = |delay| earlier.last.is_none() || has_waited(earlier.last.as_ref(), delay);
                 let interval = limits.agents_interval;
                 (has_waited(found_at, limits.agents_wait) && may_follow(interval.saturating_mul(earlier.intervals)))
                     || (has_waited(self.many_since.get(&kind), limits.agents_wait) && may_follow(interval))
             }
-            _ => found_at.is_some(),
+            Pace::AtOnce => found_at.is_some(),
         }
     }
 
     /// Returns a change that removes conditions that have ended, at most once per [`CLEANUP_INTERVAL`]. Without it, a
     /// condition without a start time, such as the same refused files, would not be reported again.
-    fn cleanup(&mut self, ended: Vec<ConditionKey>, conditions: &Conditions<'_>) -> Option<ReportConditions> {
-        let last = *self.cleaned_at.get_or_insert(conditions.now);
-        if ended.is_empty() || conditions.now.since(last) < CLEANUP_INTERVAL {
+    fn cleanup(&mut self, ended: Vec<ConditionKey>, facts: &Facts<'_>) -> Option<ReportConditions> {
+        let last = *self.cleaned_at.get_or_insert(facts.now);
+        if ended.is_empty() || facts.now.since(last) < CLEANUP_INTERVAL {
             return None;
         }
-        self.cleaned_at = Some(conditions.now);
-        let seen = conditions.control.notifications().revision();
+        self.cleaned_at = Some(facts.now);
+        let seen = facts.control.notifications().revision();
         Some(ReportConditions { revision: seen, notification: None, reported: Vec::new(), ended })
     }
 }
@@ -180,11 +181,11 @@ struct EarlierMessages {
 }
 
 impl EarlierMessages {
-    fn of(kind: NotificationKind, conditions: &Conditions<'_>) -> Self {
-        let counts_for = MESSAGE_COUNTS_FOR.max(conditions.limits.agents_interval.into());
-        let newest_first = conditions.control.notifications().iter().rev();
+    fn of(kind: NotificationKind, facts: &Facts<'_>) -> Self {
+        let counts_for = MESSAGE_COUNTS_FOR.max(facts.limits.agents_interval.into());
+        let newest_first = facts.control.notifications().iter().rev();
         let earlier = newest_first
-            .filter(|sent| sent.text.kind == kind && conditions.now.since(sent.at) < counts_for)
+            .filter(|sent| sent.text.kind == kind && facts.now.since(sent.at) < counts_for)
             .map(|sent| (sent.at, sent.text.count as usize));
         earlier.fold(Self::default(), |sum, (at, agents)| Self {
             last: sum.last.or(Some(at)),

@@ -1,37 +1,41 @@
-//! Looks for conditions while this node leads, and stores notifications about them in the log.
+//! Searches for problems while this node leads, counts them, and stores notifications about them in the log.
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use muster_control::{Change, FeatureLevel, NotifyChange, ReportConditions};
-use muster_raft::{Member, Replica};
+use muster_control::{Change, NotifyChange, ReportConditions};
+use muster_problems::{Facts, Found, Member, Subject, kinds};
+use muster_raft::{NotReady, Replica, Status};
 use tokio::time::{MissedTickBehavior, interval};
 use tokio_util::sync::CancellationToken;
 
-use crate::conditions::{Conditions, Voter};
 use crate::config::NotifyConfig;
 use crate::leader::leads;
+use crate::metrics::ProblemCounts;
 use crate::report::{ReportSchedule, ReportSettings};
 
-/// Interval between two checks of all conditions.
+/// Interval between two searches for the problems of nodes.
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Number of log entries that a voter may be behind the leader and still replace another node.
-const MAX_LAG_ENTRIES: u64 = 10_000;
+/// Pause after a search for all kinds, as a multiple of its duration. It reads all agents, and so takes 1 % of a core.
+const PAUSE_FACTOR: u32 = 100;
 
-/// Time since the last response of a voter after which its lag does not count.
-const MAX_SILENCE: Duration = Duration::from_secs(5);
+/// Longest such pause. It is also the pause without receivers, when only the metric needs the result.
+const MAX_PAUSE: Duration = Duration::from_secs(60);
 
-/// Task that reports conditions.
+/// Task that reports problems.
 pub(crate) struct Reporter {
     replica: Replica,
     config: Arc<NotifyConfig>,
+    counts: ProblemCounts,
     schedule: ReportSchedule,
+    /// Time of the next search for all kinds.
+    full_search_at: Instant,
 }
 
 impl Reporter {
-    pub(crate) fn new(replica: Replica, config: Arc<NotifyConfig>) -> Self {
-        Self { replica, config, schedule: ReportSchedule::default() }
+    pub(crate) fn new(replica: Replica, config: Arc<NotifyConfig>, counts: ProblemCounts) -> Self {
+        Self { replica, config, counts, schedule: ReportSchedule::default(), full_search_at: Instant::now() }
     }
 
     /// Runs until `stop` is cancelled.
@@ -45,44 +49,47 @@ impl Reporter {
             }
             if !leads(&self.replica) {
                 self.schedule = ReportSchedule::default();
+                self.full_search_at = Instant::now();
+                self.counts.clear();
                 continue;
             }
-            while let Some(Some(report)) = stop.run_until_cancelled(self.next()).await
+            let is_full = Instant::now() >= self.full_search_at;
+            while let Some(Some(report)) = stop.run_until_cancelled(self.next(is_full)).await
                 && self.store(report).await
             {}
         }
     }
 
-    /// Returns the next report. The search reads all agents, so it does not run on the threads for IO.
-    async fn next(&mut self) -> Option<ReportConditions> {
+    /// Searches for all kinds, or only for those of nodes, and returns the next report. The search does not run on the
+    /// threads for IO.
+    async fn next(&mut self, is_full: bool) -> Option<ReportConditions> {
         // After a restart, the view of this node can be hours old, with nodes that were lost then.
         let (control, now) = (self.replica.read().await.ok()?.control, self.replica.now());
-        if control.feature_level() < FeatureLevel::FLEET_MAINTENANCE {
-            return None; // a node with an earlier version would stop at the entry
-        }
-        let members = self.replica.status().members;
-        let voters: Vec<_> = members
-            .iter()
-            .filter(|member| member.is_voter)
-            .map(|member| Voter { node: member.node_id, is_behind: is_behind(member) })
-            .collect();
+        let (members, counts) = (members(&self.replica.status()), self.counts.clone());
         let (config, mut schedule) = (Arc::clone(&self.config), std::mem::take(&mut self.schedule));
         let searched = tokio::task::spawn_blocking(move || {
-            let conditions = Conditions { control: &control, voters: &voters, limits: &config.limits, now };
+            let began = Instant::now();
+            let mut facts = Facts::new(&control, &members, &config.limits, now);
+            facts.has_single_sign_on = config.has_single_sign_on;
+            let kinds = kinds().filter(|kind| is_full || kind.subject == Subject::Nodes);
+            let found: Vec<_> = kinds.map(|kind| Found::search(kind, &facts)).collect();
+            found.iter().for_each(|found| counts.update(found));
+            if config.receivers.is_empty() {
+                return (None, schedule, MAX_PAUSE);
+            }
             let settings = ReportSettings { receivers: &config.receivers, change_bytes: config.change_bytes };
-            let report = schedule.next(&conditions, settings);
-            (report, schedule)
+            let report = schedule.next(&found, &facts, settings);
+            (report, schedule, MAX_PAUSE.min(began.elapsed() * PAUSE_FACTOR))
         });
-        match searched.await {
-            Ok((report, schedule)) => {
-                self.schedule = schedule;
-                report
-            }
-            Err(error) => {
-                tracing::error!(%error, "search for conditions ended with a panic");
-                None
-            }
+        let (report, schedule, pause) = searched.await.unwrap_or_else(|error| {
+            tracing::error!(%error, "search for conditions ended with a panic");
+            (None, ReportSchedule::default(), MAX_PAUSE)
+        });
+        self.schedule = schedule;
+        if is_full {
+            self.full_search_at = Instant::now() + pause;
         }
+        report
     }
 
     /// Stores a report in the log. Returns whether the next one can follow.
@@ -106,38 +113,13 @@ impl Reporter {
     }
 }
 
-/// Returns whether a voter responds, but lacks too many entries.
-///
-/// The lag of a silent voter proves nothing: for a new leader, it is the whole log. If the voter stays silent, it loses
-/// its lease and counts as lost.
-fn is_behind(member: &Member) -> bool {
-    let responds = member.last_contact.is_some_and(|ago| ago < MAX_SILENCE);
-    responds && member.lag.is_some_and(|lag| lag > MAX_LAG_ENTRIES)
-}
-
-#[cfg(test)]
-mod tests {
-    use muster_control::{LogIndex, NodeId};
-
-    use super::*;
-
-    #[test]
-    fn unresponsive_voter_is_not_reported_as_lagging() {
-        let is_behind = |lag, last_contact| {
-            is_behind(&Member {
-                node_id: NodeId::new(2),
-                address: String::new(),
-                is_voter: true,
-                matched: Some(LogIndex::default()),
-                lag: Some(lag),
-                last_contact,
-                is_outdated: false,
-            })
-        };
-        let now = Some(Duration::from_millis(40));
-        assert!(is_behind(MAX_LAG_ENTRIES + 1, now));
-        assert!(!is_behind(MAX_LAG_ENTRIES, now));
-        assert!(!is_behind(MAX_LAG_ENTRIES + 1, None), "it failed before this node became the leader");
-        assert!(!is_behind(MAX_LAG_ENTRIES + 1, Some(MAX_SILENCE)), "it failed while this node led");
-    }
+fn members(status: &Status) -> Vec<Member> {
+    let members = status.members.iter().map(|member| Member {
+        node: member.node_id,
+        is_voter: member.is_voter,
+        is_behind: Member::lags(member.lag, member.last_contact),
+        is_restored: status.restored.contains(&member.node_id),
+        has_full_disk: member.node_id == status.node_id && status.not_ready.contains(&NotReady::DiskFull),
+    });
+    members.collect()
 }

@@ -1,23 +1,13 @@
 //! Formats of timestamps in notifications.
 
 use muster_control::Timestamp;
-use time::OffsetDateTime;
-use time::format_description::well_known::{Rfc2822, Rfc3339};
-
-/// Returns a timestamp as `2027-01-15T08:00:00Z`.
-pub(crate) fn iso(at: Timestamp) -> String {
-    date(at).format(&Rfc3339).unwrap_or_default() // supports all years from 0 to 9999
-}
+use muster_problems::date;
+pub(crate) use muster_problems::iso;
+use time::format_description::well_known::Rfc2822;
 
 /// Returns a timestamp in the format of mail (RFC 5322, section 3.3).
 pub(crate) fn mail(at: Timestamp) -> String {
     date(at).format(&Rfc2822).unwrap_or_default() // a date that this format does not support
-}
-
-fn date(at: Timestamp) -> OffsetDateTime {
-    let last = time::macros::datetime!(9999-12-31 23:59:59 UTC);
-    let secs = i64::try_from(at.as_secs()).unwrap_or(i64::MAX);
-    OffsetDateTime::from_unix_timestamp(secs).unwrap_or(last)
 }
 
 #[cfg(test)]

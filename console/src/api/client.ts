@@ -103,7 +103,7 @@ async function read<T>(operation: Read, options: Options, parse: Parse<T>): Prom
                 continue;
             }
             if (isStale !== isLeaderless(health.value)) continue;
-            if (isStale && (problem.isTemporary || problem.detail.includes("linearizable"))) {
+            if (isStale && (problem.isTemporary || problem.reasons?.includes("needs_linearizable_read"))) {
                 throw new Problem(`This cannot be read while ${NO_MAJORITY}.`, 503);
             }
             // 503: this node knows no leader, or it is overloaded. Another node may be better off.

@@ -1,6 +1,5 @@
 /** Files of a group. */
 
-import { lineErrors } from "../lib/agent_conf";
 import { plural } from "../lib/time";
 import { change, getBytes } from "./client";
 import type { EditableFile } from "./editable_file";
@@ -34,7 +33,7 @@ async function check(text: string, signal: AbortSignal): Promise<ConfigurationFi
     } catch (error) {
         const { status, detail } = problemFrom(error);
         if (status !== 400) throw error;
-        return lineErrors(detail, text).map((item) => ({ line: item.line, message: item.text, effect: "refused", is_fatal: true }));
+        return [{ line: 0, message: detail, effect: "refused", is_fatal: true }];
     }
 }
 

@@ -21,9 +21,8 @@ const TIMEOUT = 3_000;
 /** Time after which trouble counts as an outage. An election takes less than 2 s. */
 const OUTAGE_AFTER = 3_500;
 
-/** Reasons of a node that is not ready. */
-const NO_LEADER = /no leader|reads fail/;
-const STOPPED = /stopped/;
+/** Reasons of a node that is not ready because it has no working leader. */
+const NO_LEADER = ["no_leader", "reads_fail"];
 
 /** What one node says. */
 interface Report {
@@ -106,7 +105,7 @@ async function askNode(node: string): Promise<Report | undefined> {
         // With its own header, a request does not end the login if a node that lags refuses the token.
         const headers = { Authorization: `Bearer ${session.value?.token}` };
         const cluster = await getFrom(node, "GET /v1/cluster", { stale: true, timeout: TIMEOUT, headers });
-        return report(node, cluster.local.not_ready.join(), cluster);
+        return report(node, cluster.local.ready ? [] : cluster.local.not_ready_reasons, cluster);
     } catch (error) {
         return problemFrom(error).status === 0 ? undefined : probe(node);
     }
@@ -116,14 +115,16 @@ async function askNode(node: string): Promise<Report | undefined> {
 async function probe(node: string): Promise<Report | undefined> {
     try {
         await getFrom(node, "GET /readyz", { timeout: TIMEOUT });
-        return report(node, "");
+        return report(node, []);
     } catch (error) {
-        const { type, detail } = problemFrom(error);
+        const { type, reasons } = problemFrom(error);
         // Only a node names the type of a problem. A balancer without nodes responds with 503 too.
-        return type ? report(node, detail) : undefined;
+        return type ? report(node, reasons) : undefined;
     }
 }
 
-function report(node: string, notReady: string, cluster?: Cluster): Report | undefined {
-    return STOPPED.test(notReady) ? undefined : { node, hasLeader: !NO_LEADER.test(notReady), cluster };
+/** A node up to version 0.3.0 names no reasons. If it is not ready, it is no proof of a leader. */
+function report(node: string, reasons: string[] | undefined, cluster?: Cluster): Report | undefined {
+    if (reasons?.includes("stopped")) return undefined;
+    return { node, hasLeader: reasons?.every((reason) => !NO_LEADER.includes(reason)) ?? false, cluster };
 }

@@ -11,6 +11,8 @@ export class Problem extends Error {
         /** Stable name of the error, such as `/problems/not-applied`. */
         readonly type = "",
         readonly remediation = "",
+        /** Causes as keywords, if the node names any. */
+        readonly reasons?: string[],
     ) {
         super(detail);
     }
@@ -50,7 +52,7 @@ export async function problemOf(response: Response): Promise<Problem> {
         const field = (name: keyof ProblemDetails) => (typeof body[name] === "string" ? (body[name] as string) : "");
         const code = typeof body.error === "number" ? body.error : 0;
         const detail = field("detail") || field("title") || `status ${response.status}`;
-        return new Problem(detail, response.status, code, field("type"), field("remediation"));
+        return new Problem(detail, response.status, code, field("type"), field("remediation"), Array.isArray(body.reasons) ? body.reasons : undefined);
     } catch {
         return new Problem(text.slice(0, 500) || `status ${response.status}`, response.status);
     }

@@ -56,6 +56,17 @@ function knownVotes({ members, addresses }: Health): Votes | undefined {
     return addresses && addresses.all > 1 ? { all: addresses.all, running: Math.min(addresses.all, addresses.responding) } : undefined;
 }
 
+/** Returns why a list with this number of problems may lack some. `isCurrent`: its last refresh has reached a leader. */
+export function doubt(health: Health, isCurrent: boolean, listed: number): string | undefined {
+    if (health.state === "unknown") return "The cluster is not checked yet.";
+    if (health.state === "unreachable") return "No node responds, so new problems are unknown.";
+    if (isLeaderless(health)) return "Without a leader, the cluster accepts no changes and finds no new problems.";
+    if (!isCurrent) return "The list of problems may be out of date.";
+    // A node is listed only after its lease has ended.
+    const { all, running } = votes(health.members);
+    return listed === 0 && running < all ? "A node does not respond." : undefined;
+}
+
 export interface Summary {
     tone: "good" | "warn" | "bad" | "idle";
     nodes: string;

@@ -16,7 +16,8 @@ interface Props<T> {
     /** Text that an event must contain to count, such as the id of an agent in quotes. */
     about?: string;
     load: (signal: AbortSignal) => Promise<T>;
-    render: (data: T) => JSX.Element | null;
+    /** `hasFailed`: the last refresh has failed, so the data may be out of date. */
+    render: (data: T, hasFailed: boolean) => JSX.Element | null;
     /** Also reads the data again after this time in milliseconds, for values without events. */
     every?: number;
     /** Stands above a failure in place of the data. A page whose heading is part of the data needs it. */
@@ -134,7 +135,7 @@ export class Live<T> extends Component<Props<T>, State<T>> {
         return (
             <div class="live" aria-busy={isLoading ? "true" : "false"}>
                 <div>{problem ? <Failure problem={problem} retry={retry} hasData /> : null}</div>
-                <div>{this.props.render(data)}</div>
+                <div>{this.props.render(data, problem !== null)}</div>
             </div>
         );
     }

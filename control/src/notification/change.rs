@@ -2,7 +2,7 @@
 
 use minicbor::{Decode, Encode};
 
-use crate::base::{LogIndex, Shared, ShortText};
+use crate::base::{FeatureLevel, LogIndex, Shared, ShortText};
 use crate::notification::{
     ConditionKey, NodeFacts, NotificationText, ReceiverFailure, ReportBackups, ReportedCondition,
 };
@@ -25,6 +25,22 @@ pub enum NotifyChange {
     /// Stores the state of a node's scheduled backups. It needs [`FeatureLevel::V0_3`](crate::FeatureLevel::V0_3).
     #[n(4)]
     Backups(#[n(0)] Shared<ReportBackups>),
+}
+
+impl NotifyChange {
+    /// Returns the feature level from which the log may contain this change.
+    pub(crate) fn needs(&self) -> FeatureLevel {
+        match self {
+            Self::Report(report) => {
+                let keys = report.reported.iter().map(|condition| &condition.key).chain(&report.ended);
+                let kinds = keys.map(|key| key.kind).chain(report.notification.as_ref().map(|new| new.text.kind));
+                kinds.map(|kind| kind.needs()).fold(FeatureLevel::FLEET_MAINTENANCE, Ord::max)
+            }
+            Self::Node(facts) => facts.needs(),
+            Self::Backups(_) => FeatureLevel::V0_3,
+            Self::Record(_) | Self::RecordRecipients(_) => FeatureLevel::FLEET_MAINTENANCE,
+        }
+    }
 }
 
 /// See [`NotifyChange::Report`].

@@ -11,7 +11,9 @@ use muster_control::{
 pub(crate) fn notification_change(control: &Control, pick: u8, object: u64, is_late: bool) -> NotifyChange {
     let at = control.clock();
     let label = |text: &str| ShortText::truncated(text);
-    let kind = NotificationKind::ALL[usize::from(pick) % NotificationKind::ALL.len()];
+    let named = NotificationKind::from_name("old_backup")
+        .filter(|kind| object.is_multiple_of(2) && kind.needs() <= control.feature_level());
+    let kind = named.unwrap_or(NotificationKind::NUMBERED[usize::from(pick) % NotificationKind::NUMBERED.len()]);
     let key = ConditionKey { kind, object };
     let seen = if is_late { LogIndex::new(1) } else { control.notifications().revision() };
     match pick % 5 {
@@ -50,6 +52,7 @@ pub(crate) fn notification_change(control: &Control, pick: u8, object: u64, is_l
                 faults: None,
                 open_enrollment: None,
                 wrong_clock: None,
+                drops_events_since: None,
             };
             NotifyChange::Node(Shared::new(facts))
         }

@@ -123,7 +123,8 @@ impl ReadContext {
         match self.consistency {
             Consistency::Linearizable | Consistency::Pin => Ok(()),
             Consistency::Stale | Consistency::Pinned(_) => {
-                Err(Problem::schema("this operation requires a linearizable read of the current state"))
+                Err(Problem::schema("this operation requires a linearizable read of the current state")
+                    .because(["needs_linearizable_read"]))
             }
         }
     }

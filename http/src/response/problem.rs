@@ -24,6 +24,8 @@ pub(crate) struct Problem {
     kind: ProblemKind,
     code: Option<ErrorCode>,
     detail: String,
+    /// See [`Problem::because`].
+    reasons: Option<Box<[&'static str]>>,
     retry_after: Option<Duration>,
     index: Option<LogIndex>,
     /// Supported methods of the path, if the router does not know them.
@@ -50,6 +52,7 @@ impl Problem {
             kind,
             code,
             detail: detail.into(),
+            reasons: None,
             retry_after: None,
             index: None,
             allow: None,
@@ -295,6 +298,11 @@ impl Problem {
         Self { index: self.index, ..Self::incomplete(detail) }
     }
 
+    /// Adds the causes as keywords, so that no client has to search the explanation.
+    pub(crate) fn because(self, reasons: impl IntoIterator<Item = &'static str>) -> Self {
+        Self { reasons: Some(reasons.into_iter().collect()), ..self }
+    }
+
     /// Adds the log index of the state that was read.
     pub(crate) fn at(self, index: LogIndex) -> Self {
         Self { index: Some(index), ..self }
@@ -334,6 +342,7 @@ impl Problem {
             title: kind.title().to_owned(),
             status: request.native.then(|| kind.status().as_u16()),
             detail: detail.to_string(),
+            reasons: self.reasons.as_ref().map(|reasons| reasons.iter().map(ToString::to_string).collect()),
             retry: has_own_fields.then(|| kind.retry().into()),
             request_id: has_own_fields.then(|| format!("{:016x}", request.request_id)),
             remediation: code.and_then(ErrorCode::remediation).map(str::to_owned),

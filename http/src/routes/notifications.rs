@@ -5,7 +5,8 @@ use std::sync::Arc;
 use axum::extract::State;
 use muster_api::ApiTimestamp;
 use muster_api::notifications::{self as api, NotificationState, Notifications, ReceiverFailure};
-use muster_control::{Action, Notification, NotificationKind, NotificationReceiver, Resource, Timestamp};
+use muster_control::{Action, Notification, NotificationReceiver, Resource, Timestamp};
+use muster_problems::Reader;
 
 use crate::app::App;
 use crate::extract::read_context::ReadContext;
@@ -48,7 +49,7 @@ fn to_api(notification: &Notification, cluster: &str, now: Timestamp) -> api::No
 }
 
 /// Lists notifications, newest first, and the receivers that accept none. The caller needs the permission to read all
-/// nodes. Notifications about agents are for callers who may read all agents.
+/// nodes. Notifications about agents, groups or users are for callers who may read all of them.
 pub(super) async fn notifications(
     caller: ReadContext,
     State(app): State<Arc<App>>,
@@ -59,13 +60,8 @@ pub(super) async fn notifications(
     for node in control.nodes() {
         caller.authorize(Action::ClusterRead, Resource::Node(&node.name))?;
     }
-    let reads_agents = caller.scope(Action::AgentRead).has_all_agents();
-    let is_readable = |notification: &&Notification| {
-        let kind = notification.text.kind;
-        reads_agents
-            || !(kind.is_about_agents()
-                || matches!(kind, NotificationKind::StoppedCommand | NotificationKind::RolledBackChange))
-    };
+    let reads = Reader::new(caller.permissions(), None).notification_filter(control);
+    let is_readable = |notification: &&Notification| reads(notification.text.kind);
     let found: Vec<_> = control.notifications().iter().rev().filter(is_readable).collect();
     let (total, cluster) = (found.len(), app.replica().cluster_id().as_str());
     let notifications = page.of(found.into_iter()).map(|found| to_api(found, cluster, control.clock())).collect();

@@ -26,7 +26,8 @@ pub(super) async fn readyz(State(app): State<Arc<App>>) -> Result<ApiResponse<Pr
         return ApiResponse::new(status.applied, &ProbeResult { status: "ready".to_owned() });
     }
     let reasons: Vec<String> = status.not_ready.iter().map(ToString::to_string).collect();
-    Err(Problem::unavailable(format!("not ready: {}", reasons.join(", "))))
+    let problem = Problem::unavailable(format!("not ready: {}", reasons.join(", ")));
+    Err(problem.because(status.not_ready.iter().map(|reason| reason.as_str())))
 }
 
 /// Returns the metrics of this process.

@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use muster_cli::input::Secret;
 use muster_control::NotificationKind;
-use muster_notify::{Limits, MailEncryption, WebhookFormat};
+use muster_notify::{MailEncryption, WebhookFormat};
+use muster_problems::Limits;
 
 /// Limits and receivers of notifications.
 #[derive(Clone, Debug)]

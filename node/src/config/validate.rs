@@ -26,6 +26,7 @@ use muster_http::{ApiConfig, ManagerSettings, ProcessLog};
 use muster_manager::Home;
 use muster_net::host::{host, host_and_port};
 use muster_net::{Balancer, Reloadable};
+use muster_problems::Limits;
 use muster_raft::{MemberConfig, Tuning};
 use muster_spool::DiskConfig;
 use muster_wazuh::v4::enrollment::Password;
@@ -54,6 +55,7 @@ impl RawConfig {
         let path = |key, path: &Path| resolve(key, path, base);
         let manager = resolve_option("manager.home", &self.manager.home, base)?.map(Home::new);
         let active_responses = active_responses(&self.events, manager.as_ref());
+        let notify = notify::source(&self.notify, self.raft.disk_reserve, self.agents.seen_interval, base)?;
         Ok(Config {
             node: NodeConfig {
                 id: node_id,
@@ -64,6 +66,7 @@ impl RawConfig {
                 session_lease: positive("node.session_lease", self.node.session_lease.0)?,
                 stop_within: positive("node.stop_within", self.node.stop_within.0)?,
                 active_responses: resolve_option("events.active_responses", &active_responses, base)?,
+                may_drop_events: self.events.allow_no_receiver,
             },
             cluster_id: parse("cluster.id", &self.cluster.id)?,
             peers: PeersConfig {
@@ -78,7 +81,7 @@ impl RawConfig {
                 },
                 tuning: tuning(&self)?,
             },
-            api: api(&self, name.clone())?,
+            api: api(&self, name.clone(), notify.limits.clone())?,
             api_tls: tls("api.certificate", "api.key", &self.api.certificate, &self.api.key, base)?,
             oidc: self.api.oidc.as_ref().map(|raw| oidc::source(raw, base)).transpose()?,
             gateway: gateway(&self, name, manager.as_ref(), base)?,
@@ -88,7 +91,7 @@ impl RawConfig {
             stream: stream::config(&self.stream, base)?,
             backup: backup::config(&self.backup, base)?,
             upstream: upstream::source(&self.upstream, base)?,
-            notify: notify::source(&self.notify, self.raft.disk_reserve, self.agents.seen_interval, base)?,
+            notify,
             users: UsersConfig {
                 wazuh: self.users.wazuh_password.clone(),
                 wazuh_wui: self.users.wazuh_wui_password.clone(),
@@ -161,7 +164,7 @@ fn change_size(size: Size) -> Result<usize, ConfigError> {
     bytes("raft.change_size", size.0, 64 << 10)
 }
 
-fn api(raw: &RawConfig, node_name: NodeName) -> Result<ApiConfig, ConfigError> {
+fn api(raw: &RawConfig, node_name: NodeName, problem_limits: Limits) -> Result<ApiConfig, ConfigError> {
     let api = &raw.api;
     if api.listen.is_empty() {
         return Err(value("api.listen", "[]", "expected at least one address"));
@@ -193,7 +196,7 @@ fn api(raw: &RawConfig, node_name: NodeName) -> Result<ApiConfig, ConfigError> {
         max_connections: at_least("api.max_connections", api.max_connections, 1)?,
         connections_per_user: at_least("api.connections_per_user", api.connections_per_user, 1)?,
         balancers: balancers("api.balancers", &api.balancers)?,
-        certificate_expiry: raw.notify.certificate_expiry.0,
+        problem_limits,
         handshake_timeout: positive("api.handshake_timeout", api.handshake_timeout.0)?,
         header_timeout: positive("api.header_timeout", api.header_timeout.0)?,
         write_timeout: positive("api.write_timeout", api.write_timeout.0)?,

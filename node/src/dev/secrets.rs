@@ -12,7 +12,7 @@ use muster_cli::private_files::{create_dir, write_private};
 use muster_control::NodeId;
 
 use super::layout::{CLUSTER_ID, DATA_DIR, Layout, NodeLayout};
-use super::user_sections::user_sections;
+use super::user_sections::{has_section, user_sections};
 use crate::certs::{Authority, Pair, keep_self_signed};
 use crate::config::Config;
 use crate::password_generator;
@@ -37,6 +37,10 @@ pub(super) fn prepare(layout: &Layout) -> anyhow::Result<Vec<Config>> {
         }
         let mut text = configuration(layout, &node, &password);
         let added = user_sections(&read_existing(&node.config)?, &text);
+        // It is not written as a section, because that would replace the user's own [events].
+        if !has_section(&added, "events") {
+            text = text.replacen("\n[node]", "\nevents.allow_no_receiver = true\n\n[node]", 1);
+        }
         if !added.is_empty() {
             let _ = write!(text, "\n{added}\n");
         }

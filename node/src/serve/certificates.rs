@@ -34,7 +34,7 @@ use candidate::Candidate;
 use contents::{Content, Contents};
 use role::{Role, Source};
 
-pub(super) use expiry::setting;
+pub(super) use expiry::{Expiry, setting};
 pub(super) use ports::Ports;
 
 /// Interval for reading the files.
@@ -80,8 +80,8 @@ impl NamedCertificates {
         checks::own_authority(config, &self.peers())
     }
 
-    /// Returns the name of each certificate, and the Unix time at which it expires.
-    pub(super) fn expiry(&self) -> Vec<(&'static str, i64)> {
+    /// Returns the name of each certificate, and when it expires.
+    pub(super) fn expiry(&self) -> Vec<(&'static str, Expiry)> {
         Role::ALL.into_iter().flat_map(|role| self.contents.expiry(role)).collect()
     }
 
@@ -225,12 +225,14 @@ impl Certificates {
             self.metrics.set_refused(role.name(), refused.is_some());
             let expiry = if refused.is_some() { self.in_use.ends(role) } else { self.in_use.expiry(role) };
             for name in role.names() {
-                self.metrics.set_expiry(name, expiry.iter().find(|(known, _)| *known == name).map(|(_, end)| *end));
+                let found = expiry.iter().find(|(known, _)| *known == name);
+                self.metrics.set_expiry(name, found.map(|(_, expiry)| (expiry.end, expiry.lifetime)));
             }
-            facts.extend(expiry.into_iter().map(|(name, end)| CertificateFact {
+            facts.extend(expiry.into_iter().map(|(name, Expiry { end, lifetime })| CertificateFact {
                 name: ShortText::truncated(&setting(name)),
                 expires_at: Timestamp::from_secs(u64::try_from(end).unwrap_or_default()),
                 refused: refused.take(),
+                lifetime: Some(lifetime),
             }));
         }
         if self.facts.get() != facts {

@@ -6,7 +6,7 @@ use muster_http::{OidcConfig, UpstreamConfig};
 use muster_notify::{NotifyConfig, ReceiverConfig};
 use muster_raft::{PeerTls, ReplicaConfig};
 
-use super::certificates::{Certificates, NamedCertificates};
+use super::certificates::{Certificates, Expiry, NamedCertificates};
 use super::https_agents::HttpsAgents;
 use super::warnings::Warning;
 use super::{enrollment, notify, upstream};
@@ -29,7 +29,7 @@ impl Files {
     ///
     /// # Errors
     /// Returns the first error.
-    pub(super) fn check(config: &Config) -> Result<Vec<(&'static str, i64)>, Failure> {
+    pub(super) fn check(config: &Config) -> Result<Vec<(&'static str, Expiry)>, Failure> {
         let files = NamedFiles::read(config)?;
         files.certificates.check_authority(config).map_err(|error| Failure::new(Exit::Usage, error))?;
         Ok(files.certificates.expiry())

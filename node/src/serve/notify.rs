@@ -30,7 +30,17 @@ pub(super) fn config(config: &Config, receivers: Vec<ReceiverConfig>, certificat
         certificates: certificates.facts(),
         agent_listener: certificates.ports().listener_facts.clone(),
         open_enrollment: open_enrollment(config),
+        drops_events: !config.node.may_drop_events && !has_event_receiver(config),
+        has_single_sign_on: config.oidc.is_some(),
         change_bytes: config.peers.tuning.change_bytes,
+    }
+}
+
+/// Returns whether events have a receiver. Those of Wazuh 5.x agents need an engine.
+fn has_event_receiver(config: &Config) -> bool {
+    match &config.https_agents {
+        Some(agents) => agents.gateway.engine.socket.is_some(),
+        None => config.gateway.events.socket.is_some(),
     }
 }
 

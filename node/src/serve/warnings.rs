@@ -9,7 +9,8 @@ use muster_cli::input::password_file;
 use muster_cli::input::password_file::has_outer_space;
 use time::OffsetDateTime;
 
-use super::{certificates, tls};
+use super::certificates::{self, Expiry};
+use super::tls;
 use crate::config::{Config, UpstreamPassword, WebhookSource};
 use crate::new_passwords::PASSWORDS;
 
@@ -60,15 +61,16 @@ impl Warning {
         warnings
     }
 
-    /// Checks when certificates expire. `certificates` has their names, and their ends as Unix time.
-    pub(super) fn expiring(config: &Config, certificates: &[(&'static str, i64)]) -> Vec<Self> {
+    /// Checks when certificates expire.
+    pub(super) fn expiring(config: &Config, certificates: &[(&'static str, Expiry)]) -> Vec<Self> {
         let now = OffsetDateTime::now_utc();
-        let check = |&(name, end): &(&str, i64)| {
+        let check = |&(name, Expiry { end, lifetime }): &(&str, Expiry)| {
             let (setting, end) = (certificates::setting(name), OffsetDateTime::from_unix_timestamp(end).ok()?);
             if end < now {
                 return Some(Self::Expired(setting, end));
             }
-            (end - now <= config.notify.limits.certificate_expiry).then_some(Self::Expiring(setting, end))
+            let before = config.notify.limits.certificate_warning(Some(lifetime));
+            ((end - now).whole_milliseconds() <= i128::from(before.get())).then_some(Self::Expiring(setting, end))
         };
         certificates.iter().filter_map(check).collect()
     }

@@ -20,14 +20,14 @@ sign_version_1() {
     openssl x509 -in "$1.pem" -noout -text | grep -q 'Version: 1'
 }
 
-# sign_expired FILE ISSUER: only `openssl ca` accepts dates in the past in all versions of OpenSSL 3.
-sign_expired() {
+# sign_until FILE ISSUER END: valid since 2024. Only `openssl ca` accepts dates in the past in all versions of OpenSSL 3.
+sign_until() {
     : > index.txt
     echo 01 > serial.txt
     printf '%s\n' '[ca]' 'default_ca = own' '[own]' 'database = index.txt' 'serial = serial.txt' 'new_certs_dir = .' \
         'policy = names' '[names]' 'commonName = supplied' > ca.cnf
     openssl ca -batch -notext -config ca.cnf -md sha256 -in host.csr -cert "$2.pem" -keyfile "$2.key" -extfile names.ext \
-        -startdate 20240101000000Z -enddate 20250101000000Z -out "$1.pem"
+        -startdate 20240101000000Z -enddate "$3" -out "$1.pem"
 }
 
 # issuer NAME ISSUER EXTENSIONS: also writes below-NAME.pem, a certificate of version 1, and its issuers in below-NAME.chain.
@@ -55,8 +55,8 @@ sign_version_1 version-1 root
 sign_version_1 forged namesake
 sign_version_1 no-issuers issuing
 sign leaf issuing -extfile names.ext
-sign_expired expired root
-sign expiring root -extfile names.ext -days 3
+sign_until expired root 20250101000000Z
+sign_until expiring root "$(date -u -d '3 days' +%Y%m%d%H%M%SZ)"
 sign server-only root -extfile server.ext
 sign cipher-only root -extfile cipher.ext
 openssl req -x509 -key host.key -out self-signed.pem -subj /CN=localhost -addext "$(cat names.ext)" -days 365

@@ -99,6 +99,7 @@ fn dev_cluster_reports_a_dead_node_and_keeps_its_data() {
     dev.wait_for_output("node 3 ended: signal: 9");
     dev.wait_for_output("restart it: ");
     let config = directory.path().join("dev/node-3/muster.toml");
+    assert!(read(&config).contains("\nevents.allow_no_receiver = true\n"));
     let log = directory.path().join("restarted");
     let restarted = muster()
         .arg("serve")

@@ -1,8 +1,12 @@
-use muster_control::{Change, LowDiskSpace, NodeFacts, NodeId, Notification, NotifyChange};
+use muster_control::{
+    BackupFailure, BackupStatus, CertificateFact, Change, FeatureLevel, InterfaceFault, LowDiskSpace, NodeFacts,
+    NodeId, Notification, NotifyChange, ReportBackups,
+};
+use muster_problems::{Problem, Severity, kinds};
 
 use super::*;
 use crate::config::{MailConfig, MailEncryption, ReceiverAddress};
-use crate::testing::{TestCluster, label};
+use crate::testing::{TestCluster, healthy, label};
 
 fn receiver(name: &str, kinds: &[NotificationKind]) -> ReceiverConfig {
     let address = ReceiverAddress::Mail(MailConfig {
@@ -23,12 +27,28 @@ fn receiver(name: &str, kinds: &[NotificationKind]) -> ReceiverConfig {
 struct Leader(ReportSchedule);
 
 impl Leader {
+    fn next(&mut self, cluster: &TestCluster, settings: ReportSettings<'_>) -> Option<ReportConditions> {
+        let facts = cluster.facts();
+        // The agents of these tests never take their group files.
+        let kinds = kinds().filter(|kind| kind.name != "outstanding_files");
+        self.0.next(&kinds.map(|kind| Found::search(kind, &facts)).collect::<Vec<_>>(), &facts, settings)
+    }
+
+    /// Reports once a minute. Returns the titles of the notifications.
+    fn report_for(&mut self, cluster: &mut TestCluster, minutes: u64) -> Vec<String> {
+        let minute = |_| {
+            cluster.pass(60);
+            self.report(cluster)
+        };
+        (0..minutes).flat_map(minute).collect()
+    }
+
     /// Reports everything that is due. Returns the titles of the notifications.
     fn report(&mut self, cluster: &mut TestCluster) -> Vec<String> {
         let receivers = [receiver("all", &[]), receiver("pager", &[NotificationKind::QuorumAtRisk])];
         let before = cluster.control.notifications().iter().next_back().map(|last| last.id);
         let settings = ReportSettings { receivers: &receivers, change_bytes: 16 << 20 };
-        while let Some(report) = self.0.next(&cluster.conditions(), settings) {
+        while let Some(report) = self.next(cluster, settings) {
             cluster.apply(Change::Notify(NotifyChange::Report(report)));
         }
         let all = cluster.control.notifications().iter();
@@ -171,7 +191,7 @@ fn a_new_leader_neither_repeats_nor_loses_a_notification() {
     // The previous leader found the agent before it lost the leadership, and its report arrives late.
     let receivers = [receiver("all", &[])];
     let settings = ReportSettings { receivers: &receivers, change_bytes: 0 };
-    let late = old.0.next(&cluster.conditions(), settings).unwrap();
+    let late = old.next(&cluster, settings).unwrap();
     assert_eq!(new.report(&mut cluster), ["Agent agent is silent"]);
     cluster.apply(Change::Notify(NotifyChange::Report(late)));
     assert_eq!(cluster.control.notifications().iter().count(), 2);
@@ -181,15 +201,7 @@ fn a_new_leader_neither_repeats_nor_loses_a_notification() {
 fn receiver_gets_only_its_configured_kinds() {
     let mut cluster = TestCluster::new();
     let low_disk = Some(LowDiskSpace { since: cluster.now, free_bytes: 700 << 20 });
-    cluster.facts(NodeFacts {
-        node: NodeId::new(1),
-        low_disk,
-        certificates: vec![],
-        agent_listener: None,
-        faults: None,
-        open_enrollment: None,
-        wrong_clock: None,
-    });
+    cluster.set_facts(NodeFacts { low_disk, ..healthy(1) });
     let mut leader = Leader::default();
     let names = |cluster: &TestCluster| -> Vec<String> {
         last(cluster).receivers.iter().map(|receiver| receiver.name.to_string()).collect()
@@ -234,4 +246,69 @@ fn recurring_condition_is_reported_again() {
     }
     assert_eq!(reported, ["The cluster does not survive another failure"; 2]);
     assert_eq!(last(&cluster).text.examples, [label("node-2")]);
+}
+
+/// The tests of `muster-problems` find the conditions of the other kinds in a state.
+#[test]
+fn each_named_kind_is_reported_once() {
+    for kind in kinds().filter(|kind| !kind.has_occurrences()) {
+        let (mut cluster, mut schedule) = (TestCluster::new(), ReportSchedule::default());
+        let problems = vec![Problem::new(7, "one", Severity::Critical, None, "It is broken.".to_owned())];
+        let (found, receivers) = ([Found { kind, problems }], [receiver("chat", &[kind.stored()])]);
+        for minute in 0..60 {
+            // Most searches leave the kind out.
+            let found = if minute % 20 == 0 { &found[..] } else { &[] };
+            let report =
+                schedule.next(found, &cluster.facts(), ReportSettings { receivers: &receivers, change_bytes: 0 });
+            if let Some(report) = report {
+                cluster.apply(Change::Notify(NotifyChange::Report(report)));
+            }
+            cluster.pass(60);
+        }
+        assert_eq!(cluster.control.notifications().iter().count(), 1, "{}", kind.name);
+        let Notification { text, receivers, .. } = last(&cluster);
+        assert_eq!((text.kind.as_str(), text.is_critical, receivers.len()), (kind.name, true, 1));
+        assert_eq!(text.examples, [label("It is broken.")]);
+    }
+}
+
+#[test]
+fn interface_that_comes_and_goes_is_reported_once() {
+    let (mut cluster, mut leader) = (TestCluster::new(), Leader::default());
+    let mut messages = |broken_minutes, working_minutes| {
+        let fault = InterfaceFault { interface: label("events"), detail: label("Down."), since: Some(cluster.now) };
+        cluster.set_facts(NodeFacts { faults: Some(vec![fault]), ..healthy(1) });
+        let sent = leader.report_for(&mut cluster, broken_minutes).len();
+        cluster.set_facts(healthy(1));
+        sent + leader.report_for(&mut cluster, working_minutes).len()
+    };
+    assert_eq!(messages(2, 5), 0, "the manager restarts");
+    assert_eq!([messages(3, 9), messages(5, 9), messages(5, 20)], [1, 0, 0]);
+    assert_eq!(messages(3, 0), 1, "it had ended");
+}
+
+#[test]
+fn upgrade_adds_the_new_kinds_and_repeats_nothing() {
+    let (mut cluster, days) = (TestCluster::at_level(FeatureLevel::V0_3), |days: u64| Millis::from_secs(days * 86_400));
+    let since = cluster.now;
+    let facts = |lifetime| {
+        let one =
+            |left| CertificateFact { name: label("a"), expires_at: since.plus(days(left)), refused: None, lifetime };
+        NodeFacts { certificates: vec![one(20), one(28)], ..healthy(1) }
+    };
+    cluster.set_facts(facts(None));
+    let failure = Some(BackupFailure { since, error: label("no space") });
+    let status = Some(BackupStatus { interval: days(1), since, newest: None, failure });
+    cluster.apply(Change::Notify(NotifyChange::Backups(Shared::new(ReportBackups { node: NodeId::new(1), status }))));
+    cluster.voters[2].is_restored = true;
+    cluster.lose(3);
+    let expected = ["Node node-3 is lost", "A certificate of node node-1 expires soon"];
+    assert_eq!(Leader::default().report_for(&mut cluster, 30), expected);
+
+    cluster.apply(Change::RaiseLevel(FeatureLevel::V0_4));
+    cluster.set_facts(facts(Some(days(90))));
+    let expected = ["Node node-3 was restored from an older copy", "The backup of node node-1 has failed"];
+    assert_eq!(Leader::default().report_for(&mut cluster, 30), expected);
+    cluster.pass(10 * 86_400);
+    assert!(Leader::default().report_for(&mut cluster, 30).is_empty());
 }

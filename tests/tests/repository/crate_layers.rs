@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::workspace::{manifest, members};
 
 /// Crates that clients use too. They and their tests build without Raft, and therefore without RocksDB.
-const WITHOUT_RAFT: [&str; 5] = ["api", "cli", "net", "simulator", "wazuh"];
+const WITHOUT_RAFT: [&str; 6] = ["api", "cli", "net", "problems", "simulator", "wazuh"];
 
 /// Returns the names in one table of a manifest, such as `dependencies`.
 fn names(manifest: &toml::Table, table: &str) -> Vec<String> {

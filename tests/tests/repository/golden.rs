@@ -1,4 +1,4 @@
-//! Files that are generated from the code: the golden files in `tests/golden/`, and three pages of `docs/reference/`.
+//! Files that are generated from the code: the golden files in `tests/golden/`, pages of `docs/reference/`, and an alert.
 //!
 //! Each test compares one file with the code, so a change of a released interface shows in a diff. With
 //! `MUSTER_WRITE_DOCS=1`, the tests write the files. Run `tools/console` after a change of `openapi.json`.
@@ -6,6 +6,7 @@
 mod command_line;
 mod metrics;
 mod openapi;
+mod problems;
 
 use std::fs;
 

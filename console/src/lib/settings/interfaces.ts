@@ -23,8 +23,8 @@ export interface InterfaceState {
 
 /** Returns the interfaces of a node, those with a fault first. A node without a manager has only those that report a fault. */
 export function interfacesOf(node: string, isHost: boolean, problems: ClusterProblem[]): InterfaceState[] {
-    const own = problems.filter((problem) => problem.kind === "manager_interface" && problem.node === node);
-    const faults = new Map(own.map((problem) => [problem.interface ?? "", problem.detail.replace(`Node ${node}: `, "")]));
+    const own = problems.filter((problem) => problem.interface && problem.node === node);
+    const faults = new Map(own.map((problem) => [problem.interface ?? "", problem.detail]));
     const names = new Set([...faults.keys(), ...(isHost ? Object.keys(PURPOSES) : [])]);
     return [...names].map((name) => ({ name, purpose: PURPOSES[name] ?? "", fault: faults.get(name) }));
 }

@@ -1,10 +1,11 @@
 /** What needs attention: one row for each problem. */
 
-import { h } from "preact";
+import { Component, h } from "preact";
 import { countWaiting } from "../../api/agents";
 import { get } from "../../api/client";
-import { localStatuses } from "../../api/local_status";
+import { connection, health } from "../../api/nodes";
 import type { ClusterProblem, Problems } from "../../api/schema";
+import { doubt, isLeaderless } from "../../lib/health";
 import { link } from "../../lib/route";
 import { count, duration, local, plural } from "../../lib/time";
 import { Live } from "../live";
@@ -17,36 +18,49 @@ const SHOWN = 5;
 interface Data extends Problems {
     /** Connected agents without their current group files. They become a problem only if they wait for long. */
     waiting: number;
-    /** Nodes that forward no events. This can be intended, so it is no problem of the cluster. */
-    dropping: string[];
+    /** Whether the list was read without a leader. */
+    isStale: boolean;
 }
 
 async function load(signal: AbortSignal): Promise<Data> {
-    const [problems, waiting, nodes] = await Promise.all([
-        get("GET /v1/problems", { query: { limit: 100 }, signal }),
-        countWaiting(signal).catch(() => 0),
-        localStatuses(),
-    ]);
-    return { ...problems, waiting, dropping: nodes.filter((node) => node.forwards_events === false).map((node) => node.name).sort() };
+    const wasLeaderless = isLeaderless(health.value);
+    const [problems, waiting] = await Promise.all([get("GET /v1/problems", { query: { limit: 100 }, signal }), countWaiting(signal).catch(() => 0)]);
+    return { ...problems, waiting, isStale: wasLeaderless || isLeaderless(health.value) };
 }
 
 export function ProblemList(): JSX.Element {
-    return <Live id="problems" kinds={["node", "command", "group"]} every={10_000} load={load} render={attention} />;
+    const render = (data: Data, hasFailed: boolean) => <Attention data={data} hasFailed={hasFailed} />;
+    return <Live id="problems" kinds={["node", "command", "group"]} every={10_000} load={load} render={render} />;
 }
 
-function attention(data: Data): JSX.Element {
-    const { problems, waiting, dropping } = data;
-    if (problems.length + waiting + dropping.length === 0) return <p class="fine" role="status">Nothing needs attention.</p>;
-    const waits = <a href={link(["agents"], { status: "active", files: "not synced" })}>Connected agents</a>;
-    return (
-        <div>
-            <div>{problems.length > 0 ? list(data) : null}</div>
-            {dropping.length > 0
-                ? <p class="why" role="status">No Wazuh manager takes the events of {dropping.join(", ")}: they raise no alerts. <a href={link(["managers"])}>Set up a manager</a></p>
-                : null}
-            {waiting > 0 ? <p class="preview" role="status">{waits} still wait for their group files.</p> : null}
-        </div>
-    );
+/** It follows the health itself, because a refresh does not end while no node responds. */
+class Attention extends Component<{ data: Data; hasFailed: boolean }> {
+    private ends: (() => void)[] = [];
+
+    componentDidMount(): void {
+        this.ends = [health.follow(() => this.forceUpdate()), connection.follow(() => this.forceUpdate())];
+    }
+
+    componentWillUnmount(): void {
+        this.ends.forEach((end) => end());
+    }
+
+    render(): JSX.Element {
+        const { data, hasFailed } = this.props;
+        const { problems, waiting, complete } = data;
+        const reason = doubt(health.value, !hasFailed && !data.isStale && connection.value.state === "connected", problems.length);
+        if (!reason && problems.length + waiting === 0) {
+            return complete ? <p class="fine" role="status">Nothing needs attention.</p> : <p class="quiet" role="status">No problems in what your roles may read.</p>;
+        }
+        const waits = <a href={link(["agents"], { status: "active", files: "not synced" })}>Connected agents</a>;
+        return (
+            <div>
+                <div>{reason ? <p class="why" role="status">{reason}</p> : null}</div>
+                <div>{problems.length > 0 ? list(data) : null}</div>
+                {waiting > 0 ? <p class="preview" role="status">{waits} still wait for their group files.</p> : null}
+            </div>
+        );
+    }
 }
 
 function list({ problems, total }: Problems): JSX.Element {
@@ -72,7 +86,7 @@ function target({ agent, group, command, node, interface: name }: ClusterProblem
 function row(problem: ClusterProblem): JSX.Element {
     const { kind, node, group, command, agent, severity, since, detail } = problem;
     return (
-        <li key={[kind, node, problem.interface, group, command, agent, kind.endsWith("_certificate") && detail].join()}>
+        <li key={[kind, node, problem.interface, group, command, agent, problem.count === undefined && detail].join()}>
             <Badge state={severity ?? "problem"} tone={severity === "critical" ? "bad" : "warn"} />
             <p>{target(problem) ? <a href={target(problem)}>{detail}</a> : detail}</p>
             <span class="quiet">{since ? <time dateTime={since} title={`Since ${local(since)}`}>for {duration(Math.max(1000, Date.now() - Date.parse(since)))}</time> : null}</span>

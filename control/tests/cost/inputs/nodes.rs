@@ -54,7 +54,7 @@ pub(super) fn maintain(fleet: &mut Fleet, step: MaintenanceStep) -> Change {
 
 /// Returns a notification about all agents.
 pub(super) fn conditions() -> Change {
-    let kind = NotificationKind::SilentAgents;
+    let kind = NotificationKind::from_name("outstanding_files").expect("a name");
     let reported =
         (1..=AGENTS as u64).map(|object| ReportedCondition { key: ConditionKey { kind, object }, occurrence: 1 });
     let words =
@@ -88,6 +88,7 @@ pub(super) fn facts() -> Change {
         faults: Some(faults.collect()),
         open_enrollment: None,
         wrong_clock: None,
+        drops_events_since: None,
     };
     Change::Notify(NotifyChange::Node(Shared::new(facts)))
 }

@@ -14,11 +14,12 @@ pub(super) fn changes() -> Vec<Change> {
     let facts = NodeFacts {
         node: NodeId::new(2),
         low_disk: None,
-        certificates: vec![CertificateFact { name: label("a"), expires_at: at, refused }],
+        certificates: vec![CertificateFact { name: label("a"), expires_at: at, refused, lifetime: None }],
         agent_listener: None,
         faults: None,
         open_enrollment: None,
         wrong_clock: None,
+        drops_events_since: None,
     };
     let change = Change::Notify(NotifyChange::Node(Shared::new(facts)));
     assert_eq!(change.needs(), FeatureLevel::V0_3);

@@ -37,11 +37,17 @@ pub(super) fn changes() -> Vec<Change> {
     let facts = NodeFacts {
         node: NodeId::new(2),
         low_disk: Some(LowDiskSpace { since: at, free_bytes: 1 << 30 }),
-        certificates: vec![CertificateFact { name: label("api.certificate"), expires_at: at, refused: None }],
+        certificates: vec![CertificateFact {
+            name: label("api.certificate"),
+            expires_at: at,
+            refused: None,
+            lifetime: None,
+        }],
         agent_listener: None,
         faults: None,
         open_enrollment: None,
         wrong_clock: None,
+        drops_events_since: None,
     };
     let listener = AgentListener { hosts: vec![label("node-1")], expires_at: at, fault: Some(label("expired")) };
     let with_listener = NodeFacts {
@@ -52,6 +58,7 @@ pub(super) fn changes() -> Vec<Change> {
         faults: None,
         open_enrollment: None,
         wrong_clock: None,
+        drops_events_since: None,
     };
     let recipients = RecordRecipients {
         receiver: label("mail"),

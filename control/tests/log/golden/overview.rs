@@ -32,6 +32,7 @@ pub(super) fn changes() -> Vec<Change> {
             faults,
             open_enrollment,
             wrong_clock: None,
+            drops_events_since: None,
         };
         Change::Notify(NotifyChange::Node(Shared::new(facts)))
     };

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use axum::extract::State;
 use muster_api::Confirmation;
 use muster_api::agents::{NewPolicy, RetentionPolicies, RetentionPreview, SetRetentionResult};
-use muster_control::{Action, AgentId, Change, GroupName, Millis, Resource, RetentionChange, RetentionPolicy, Scope};
+use muster_control::{Action, Change, GroupName, Millis, RetentionChange, RetentionPolicy};
 use muster_raft::View;
 use serde_json::Value;
 
@@ -96,14 +96,6 @@ fn effect(policy: &RetentionPolicy) -> String {
         "removes no agents".to_owned()
     } else {
         format!("removes agents that {}", rules.join(" or "))
-    }
-}
-
-/// Returns whether a caller with this scope may read agents of the policy's group. Other callers must not see its name.
-pub(in crate::routes) fn is_visible(policy: &RetentionPolicy, agents: &Scope) -> bool {
-    match &policy.group {
-        None => !agents.has_no_agent(),
-        Some(group) => agents.allows(Resource::Agent(AgentId::LAST, std::slice::from_ref(group))),
     }
 }
 

@@ -99,6 +99,7 @@ pub(in crate::routes) async fn cluster(
             free_disk_bytes: Some(status.free_disk_bytes),
             forwards_events: Some(app.config().manager.has_analysis || app.config().manager.has_engine),
             ready: status.is_ready(),
+            not_ready_reasons: Some(status.not_ready.iter().map(|reason| reason.as_str().to_owned()).collect()),
             not_ready: status.not_ready.iter().map(ToString::to_string).collect(),
         },
         members: members.collect(),

@@ -1,8 +1,9 @@
 use muster_control::{
     AgentId, AgentInfo, Change, ChangeId, CommandId, CommandKind, EnrollAgent, Entry, FILES_OVERDUE_AFTER,
     FeatureLevel, Generation, IssueCommand, LivenessUpdate, MarkSent, Millis, NodeId, Offline, OpenSession,
-    OpenSessions, Permissions, RecordLiveness, RenewLease, RollOut, RolloutPlan, Selector, Send, ShortText,
+    OpenSessions, RecordLiveness, RenewLease, RollOut, RolloutPlan, Selector, Send, ShortText, Timestamp,
 };
+use muster_problems::Limits;
 
 use super::*;
 
@@ -61,8 +62,20 @@ impl Cluster {
 
     /// Returns the description of the flapping agents.
     fn flapping(&self) -> Option<String> {
-        let agents = troubled_agents(&self.control, &ReadScopes::of(&Permissions::default()), Some(&self.index));
-        flapping_agents(&self.control, &agents).map(|problem| problem.detail)
+        self.listed("flapping_agent").pop().map(|problem| problem.detail)
+    }
+
+    /// Returns the problems of a kind. They must be the same with and without the index.
+    fn listed(&self, name: &str) -> Vec<ClusterProblem> {
+        let (limits, indexed) = (Limits::default(), candidates(&self.control, &self.index, true).unwrap());
+        let [scanned, indexed] = [Candidates::default(), indexed].map(|candidates| {
+            let mut facts = Facts::new(&self.control, &[], &limits, self.now);
+            facts.candidates = candidates;
+            let found = muster_problems::list(&facts).into_iter().filter(|(kind, _)| kind.name == name);
+            found.map(|(kind, problem)| to_api(kind, &problem)).collect::<Vec<_>>()
+        });
+        assert_eq!(scanned, indexed);
+        scanned
     }
 
     fn apply(&mut self, change: Change) {
@@ -78,9 +91,7 @@ impl Cluster {
 
     /// Returns the stopped commands that the API lists.
     fn stopped(&self) -> Vec<u64> {
-        let scopes = ReadScopes::of(&Permissions::default());
-        let found = stopped_commands(&self.control, &scopes);
-        found.filter_map(|problem| problem.command).collect()
+        self.listed("stopped_command").iter().filter_map(|problem| problem.command).collect()
     }
 }
 
@@ -95,11 +106,10 @@ fn outstanding_files_are_a_problem_after_a_while() {
         cluster.apply(Change::RecordLiveness(RecordLiveness { updates, refused: None }));
     };
     let listed = |cluster: &Cluster| {
-        let scopes = ReadScopes::of(&Permissions::default());
-        let [scanned, indexed] = [None, Some(&cluster.index)]
-            .map(|index| outstanding_files::outstanding_files(&cluster.control, &scopes, index));
-        assert_eq!(scanned, indexed);
-        scanned.map(|problem| (problem.count, problem.since.map(|since| since.timestamp())))
+        cluster
+            .listed("outstanding_files")
+            .pop()
+            .map(|problem| (problem.count, problem.since.map(|since| since.timestamp())))
     };
     let since = cluster.now;
     [1, 2].into_iter().for_each(|agent| report(&mut cluster, agent, "other"));
@@ -111,6 +121,17 @@ fn outstanding_files_are_a_problem_after_a_while() {
     let checksum = cluster.control.bundle(groups).unwrap().checksum();
     report(&mut cluster, 1, checksum.as_str());
     assert_eq!(listed(&cluster), Some((Some(1), Some(since))));
+}
+
+#[test]
+fn silent_agents_are_listed_with_advice() {
+    let mut cluster = Cluster::new();
+    cluster.start(1, 2);
+    cluster.pass(DAY);
+    cluster.connect(1, (1, 2));
+    let problem = cluster.listed("silent_agents").remove(0);
+    assert_eq!(problem.detail, "Agent next has sent nothing for over 1h.");
+    assert!(problem.advice.unwrap().steps[0].command.starts_with("muster agents show 002"));
 }
 
 #[test]

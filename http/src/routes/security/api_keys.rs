@@ -7,9 +7,10 @@ use axum::extract::State;
 use muster_api::security::api_keys::{self as api, ApiKeyPermission, ApiKeys, CreatedApiKey};
 use muster_api::{ApiTimestamp, Confirmation, timeframe_with_unit};
 use muster_control::{
-    Action, ApiKey, ApiKeyChange, ApiKeyId, ApiKeyLabel, Change, KeyGrant, KeyGrants, Millis, NewApiKey, NotAnApiKeyId,
-    Resource, ShortText, Timestamp,
+    ApiKey, ApiKeyChange, ApiKeyId, ApiKeyLabel, Change, KeyGrant, KeyGrants, Millis, NewApiKey, NotAnApiKeyId,
+    ShortText, Timestamp,
 };
+use muster_problems::Reader;
 use muster_raft::View;
 use serde_json::Value;
 
@@ -136,13 +137,8 @@ pub(in crate::routes) async fn list(
     State(app): State<Arc<App>>,
     _: Params<NoParams>,
 ) -> Result<ApiResponse<ApiKeys>, Problem> {
-    let user = has_own_roles(&caller).then(|| caller.author().user.clone());
-    let (itself, scope) = (caller.author().api_key.clone(), caller.scope(Action::SecurityRead));
-    let is_visible = move |key: &&ApiKey| {
-        user.as_ref() == Some(&key.owner)
-            || itself.as_ref() == Some(&key.label)
-            || scope.allows(Resource::User(key.owner_id))
-    };
+    let reader = Reader::new(caller.permissions(), Some(caller.author()));
+    let is_visible = move |key: &&ApiKey| reader.reads_key(key);
     let (now, cost) = (app.replica().now(), caller.view.control.security().api_keys().count());
     let read = move |view: &View| {
         let mut keys: Vec<_> = view.control.security().api_keys().filter(is_visible).collect();

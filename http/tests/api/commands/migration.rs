@@ -31,6 +31,7 @@ async fn listen(server: &Server, node: u64, host: &str, fault: Option<&str>) {
         faults: None,
         open_enrollment: None,
         wrong_clock: None,
+        drops_events_since: None,
     };
     assert_eq!(server.propose(Change::Notify(NotifyChange::Node(Shared::new(facts)))).await, Outcome::Done);
 }

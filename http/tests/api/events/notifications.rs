@@ -46,7 +46,11 @@ async fn notifications_are_listed_with_the_receivers_that_got_them() {
     let failure = json!({"receiver": "mail", "since": "1970-01-01T00:00:01.000Z", "error": "status 500"});
     assert_eq!(body["failures"], json!([failure]));
 
-    // A caller who may not read all agents sees no names of agents.
+    // A caller who may not read all agents sees no names of agents. The same holds for groups and users.
+    for name in ["stopped_collector", "rejected_file", "expiring_api_key", "of_a_later_version"] {
+        notify(&server, NotificationKind::from_name(name).unwrap(), name).await;
+    }
+    assert_eq!(server.send("GET /v1/notifications").await.json()["total"], 6);
     let token = server.user_with("nodes", &[("allow", &["cluster:read"], &["node:id:*"])]).await;
     let body = server.send_as(&token, "GET /v1/notifications").await.json();
     assert_eq!((&body["total"], &body["notifications"][0]["title"]), (&json!(1), &json!("Node node02 is lost")));

@@ -22,6 +22,15 @@ async fn history_needs_the_permission_to_read_all_agents() {
 }
 
 #[tokio::test]
+async fn problems_say_whether_permissions_may_hide_some() {
+    let server = Server::start().await;
+    assert_eq!(server.send("GET /v1/problems").await.json()["complete"], true);
+    let token = server.user_with("agents", &[("allow", &["agent:read"], &["agent:id:*"])]).await;
+    assert_eq!(server.send_as(&token, "GET /v1/problems").await.json()["complete"], false);
+    server.stop().await;
+}
+
+#[tokio::test]
 async fn open_enrollment_is_a_problem_with_severity_and_start() {
     let server = Server::start().await;
     for (listen, severity) in
@@ -38,6 +47,7 @@ async fn open_enrollment_is_a_problem_with_severity_and_start() {
             faults: None,
             open_enrollment,
             wrong_clock: None,
+            drops_events_since: None,
         };
         server.propose(Change::Notify(NotifyChange::Node(Shared::new(facts)))).await;
         let body = server.send("GET /v1/problems").await.json();

@@ -108,6 +108,7 @@ pub(crate) struct RawEvents {
     pub(crate) answers: Option<PathBuf>,
     pub(crate) active_responses: Option<PathBuf>,
     pub(crate) engine_socket: Option<PathBuf>,
+    pub(crate) allow_no_receiver: bool,
     pub(crate) backlog: Size,
     pub(crate) spool_size: Size,
 }
@@ -225,6 +226,7 @@ impl Default for RawEvents {
             answers: events.answers,
             active_responses: None,
             engine_socket: None,
+            allow_no_receiver: false,
             backlog: Size(events.backlog as u64),
             spool_size: Size(1 << 30),
         }

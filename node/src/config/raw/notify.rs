@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use muster_cli::input::Secret;
-use muster_notify::Limits;
+use muster_problems::Limits;
 use serde::{Deserialize, Serialize};
 
 use super::ten_seconds;
@@ -19,7 +19,7 @@ pub(crate) struct RawNotify {
     pub(crate) agents_wait: DurationValue,
     pub(crate) agents_interval: DurationValue,
     pub(crate) disk_space: Size,
-    pub(crate) certificate_expiry: DurationValue,
+    pub(crate) certificate_expiry: Option<DurationValue>,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) group_silent_after: BTreeMap<String, DurationValue>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -101,7 +101,7 @@ impl Default for RawNotify {
             agents_wait: DurationValue(limits.agents_wait),
             agents_interval: DurationValue(limits.agents_interval),
             disk_space: Size(limits.disk_space_bytes),
-            certificate_expiry: DurationValue(limits.certificate_expiry),
+            certificate_expiry: limits.certificate_expiry.map(DurationValue),
             group_silent_after: BTreeMap::new(),
             webhooks: Vec::new(),
             mail: None,

@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use muster_control::{GroupName, NotificationKind};
 use muster_net::host::{self, host_and_port};
-use muster_notify::{Limits, MailEncryption, WebhookFormat};
+use muster_notify::{MailEncryption, WebhookFormat};
+use muster_problems::{Limits, notification_kinds};
 use reqwest::Url;
 
 use super::proxy::ProxyKeys;
@@ -34,10 +35,9 @@ pub(super) fn source(
     base: &Path,
 ) -> Result<NotifySource, ConfigError> {
     let has_receivers = !raw.webhooks.is_empty() || raw.mail.is_some();
-    let seen_interval = Some(seen_interval).filter(|_| has_receivers);
     let of_group = |(group, limit): (&String, &DurationValue)| -> Result<_, ConfigError> {
         let key = "notify.group_silent_after";
-        Ok((parse::<GroupName>(key, group)?, silent_after(key, *limit, seen_interval)?))
+        Ok((parse::<GroupName>(key, group)?, silent_after(key, *limit, seen_interval, has_receivers)?))
     };
     if has_receivers && raw.disk_space > Size(0) && raw.disk_space <= disk_reserve {
         return Err(ConfigError::Relation {
@@ -61,23 +61,29 @@ pub(super) fn source(
     Ok(NotifySource {
         limits: Limits {
             node_lost_after: raw.node_lost_after.0,
-            agent_silent_after: silent_after("notify.agent_silent_after", raw.agent_silent_after, seen_interval)?,
+            agent_silent_after: silent_after(
+                "notify.agent_silent_after",
+                raw.agent_silent_after,
+                seen_interval,
+                has_receivers,
+            )?,
             group_silent_after: raw.group_silent_after.iter().map(of_group).collect::<Result<_, ConfigError>>()?,
             agents_wait: raw.agents_wait.0,
             agents_interval: raw.agents_interval.0,
             disk_space_bytes: raw.disk_space.0,
-            certificate_expiry: raw.certificate_expiry.0,
+            certificate_expiry: raw.certificate_expiry.map(|before| before.0),
         },
         webhooks,
         mail: raw.mail.as_ref().map(|raw| mail(raw, base)).transpose()?,
     })
 }
 
-/// Checks a limit for silent agents. Zero disables it. `seen_interval` is `None` if nothing is sent.
+/// Checks a limit for silent agents. Zero disables it. Without receivers, one that is too short for `seen_interval` is raised.
 fn silent_after(
     key: &'static str,
     limit: DurationValue,
-    seen_interval: Option<DurationValue>,
+    seen_interval: DurationValue,
+    has_receivers: bool,
 ) -> Result<Duration, ConfigError> {
     if limit.0.is_zero() {
         return Ok(limit.0);
@@ -85,8 +91,8 @@ fn silent_after(
     if limit < MIN_SILENT_AFTER {
         return Err(value(key, limit, format!("expected at least {MIN_SILENT_AFTER}, or \"0s\" for no limit")));
     }
-    match seen_interval.map(|interval| DurationValue(interval.0 * 2)) {
-        Some(least) if limit < least => Err(ConfigError::Relation {
+    match DurationValue(seen_interval.0.saturating_mul(2)) {
+        least if has_receivers && limit < least => Err(ConfigError::Relation {
             left: key,
             left_value: limit.to_string(),
             relation: "at least",
@@ -94,7 +100,7 @@ fn silent_after(
             right_value: least.to_string(),
             why: "the cluster knows only after this interval that an agent has sent a message",
         }),
-        _ => Ok(limit.0),
+        least => Ok(limit.0.max(least.0)),
     }
 }
 
@@ -194,8 +200,8 @@ fn mail(raw: &RawMail, base: &Path) -> Result<MailSource, ConfigError> {
 
 fn kinds(key: &'static str, names: &[String]) -> Result<Vec<NotificationKind>, ConfigError> {
     let named = |name: &String| {
-        let known = NotificationKind::ALL.map(NotificationKind::as_str);
-        let kind = NotificationKind::ALL.into_iter().find(|kind| kind.as_str() == name);
+        let known: Vec<_> = notification_kinds().map(|kind| kind.as_str().to_owned()).collect();
+        let kind = notification_kinds().find(|kind| kind.as_str() == name);
         kind.ok_or_else(|| value(key, format!("{name:?}"), format!("expected one of {}", known.join(", "))))
     };
     names.iter().map(named).collect()

@@ -39,7 +39,7 @@ pub(super) fn authority(tls: &TlsIdentity) -> Result<String, String> {
 /// Returns what the cluster has to know about the listener before it upgrades agents.
 pub(super) fn facts(tls: &TlsIdentity, prefix: &str) -> AgentListener {
     let authority = authority(tls);
-    let ends = ends(&tls.certificate_pem).chain(authority.iter().flat_map(|pem| ends(pem))).min();
+    let ends = ends(&tls.certificate_pem).chain(authority.iter().flat_map(|pem| ends(pem))).map(|one| one.end).min();
     let fault = match authority {
         Err(fault) => Some(fault),
         Ok(_) if prefix != DEFAULT_PREFIX => {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use muster_gateway::v5::TlsIdentity;
 use muster_raft::PeerTls;
 
-use super::expiry::expiry;
+use super::expiry::{Expiry, expiry};
 use super::role::Role;
 use crate::certs::Pair;
 
@@ -46,14 +46,14 @@ impl Contents {
         Some(TlsIdentity { certificate_pem: certificate, key_pem: key, authority_pem })
     }
 
-    /// Returns the name of each certificate of a role, and the Unix time at which it expires.
-    pub(super) fn ends(&self, role: Role) -> Vec<(&'static str, i64)> {
+    /// Returns the name of each certificate of a role, and when it expires.
+    pub(super) fn ends(&self, role: Role) -> Vec<(&'static str, Expiry)> {
         let [name, authorities] = role.names();
         expiry(&[(name, self.pair(role).map(|pair| pair.certificate.as_str())), (authorities, self.authorities(role))])
     }
 
     /// Like [`Contents::ends`], but empty for a listener that uses the certificates of `[peers]`.
-    pub(super) fn expiry(&self, role: Role) -> Vec<(&'static str, i64)> {
+    pub(super) fn expiry(&self, role: Role) -> Vec<(&'static str, Expiry)> {
         let is_shared = role == Role::HttpsAgents && self.get(role) == self.get(Role::Peers);
         if is_shared { Vec::new() } else { self.ends(role) }
     }

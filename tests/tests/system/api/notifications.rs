@@ -41,6 +41,7 @@ fn settings(receiver: &WebhookReceiver) -> Settings {
         .with("node.session_lease", "6s")
         .with("notify.node_lost_after", "1s")
         .with("notify.disk_space", "0B")
+        .with("events.allow_no_receiver", true)
         .with("notify.webhooks", Value::Array(vec![Value::Table(webhook("operations", receiver))]))
 }
 
@@ -219,6 +220,36 @@ async fn low_disk_space_and_expiring_certificates_are_reported() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn events_without_a_receiver_are_reported_until_allowed() {
+    const KIND: &str = "events_without_receiver";
+    let _lock = MachineLock::shared().await;
+    let receiver = WebhookReceiver::start().await;
+    let webhooks = vec![webhook("operations", &receiver)];
+    let settings = Settings::new().single().with("notify.agents_wait", "1s").with("notify.webhooks", webhooks);
+    let mut cluster = Cluster::start(PROGRAM, settings).await;
+    let message = until("the message has arrived", DEADLINE, async || {
+        receiver.requests().into_iter().find(|request| request.text("kind") == KIND).ok_or("no message".to_owned())
+    })
+    .await;
+    assert_eq!(message.text("severity"), "critical");
+    let problems = cluster.api(0).get("/v1/problems").await.expect("the node responds").success();
+    assert_eq!(problems["problems"][0]["kind"], KIND);
+    assert_eq!(problems["problems"][0]["advice"]["steps"][1]["command"], "allow_no_receiver = true");
+    let has_count = async |cluster: &Cluster, count: u8| {
+        let metrics = cluster.api(0).probe("/metrics").await.map_err(|error| format!("{error:?}"))?;
+        let line = format!("muster_problems{{kind=\"{KIND}\",severity=\"critical\"}} {count}\n");
+        if String::from_utf8_lossy(&metrics.bytes).contains(&line) { Ok(()) } else { Err(line) }
+    };
+    assert_eq!(has_count(&cluster, 1).await, Ok(()));
+
+    cluster.node_mut(0).kill().await;
+    cluster.configure(0, None, |settings| settings.with("events.allow_no_receiver", true));
+    cluster.node_mut(0).start();
+    cluster.ready().await;
+    until("the problem has ended", DEADLINE, async || has_count(&cluster, 0).await).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn webhook_uses_its_proxy_and_waits_for_retry_after() {
     const PASSWORD: &str = "password-of-the-proxy";
     const RETRY_AFTER: u64 = 4;
@@ -243,6 +274,7 @@ async fn webhook_uses_its_proxy_and_waits_for_retry_after() {
     // These limits cause two notifications.
     let settings = Settings::new()
         .single()
+        .with("events.allow_no_receiver", true)
         .with("notify.disk_space", "1000000000GiB")
         .with("notify.certificate_expiry", "4000d")
         .with("notify.agents_wait", "1s")

@@ -70,7 +70,8 @@ async fn slow_package_upgrade_keeps_all_its_files() {
     let until_drift = async |is_expected: bool| {
         until(&format!("the new list is drift: {is_expected}"), DEADLINE, async || {
             let problems = site.cluster.api(2).get("/v1/problems").await.expect("a response").body.to_string();
-            if problems.contains("Files: etc/lists/new.") == is_expected { Ok(()) } else { Err(problems) }
+            let is_listed = problems.contains("ruleset_drift") && problems.contains("Files: etc/lists/new.");
+            if is_listed == is_expected { Ok(()) } else { Err(problems) }
         })
         .await;
     };

@@ -1,19 +1,39 @@
+//! The conditions that version 0.3.0 reports too, and their occurrences.
+
 use std::time::Duration;
 
 use muster_control::{
-    AgentInfo, Change, ChangeGroupFiles, CommandKind, ControlRollout, FailureThreshold, FileContent, FileEdit,
-    GroupName, IssueCommand, LowDiskSpace, MarkSent, NewFiles, NodeFacts, Offline, Outcome, PackageFile, RefusedFiles,
-    RemovedNode, RollOut, RolloutAction, RolloutPlan, Selector, Send, Shared, StagingPlan, Upgrade,
+    AgentId, AgentInfo, CertificateFact, Change, ChangeGroupFiles, CommandId, CommandKind, ControlRollout,
+    FailureThreshold, FileContent, FileEdit, GroupName, IssueCommand, LowDiskSpace, MarkSent, Millis, NewFiles,
+    NodeFacts, NodeId, NotificationKind, NotificationText, NotifyChange, Offline, Outcome, PackageFile, RefusedFiles,
+    RemovedNode, ReportConditions, ReportedCondition, RollOut, RolloutAction, RolloutPlan, Selector, Send, Shared,
+    StagingPlan, Timestamp, Upgrade,
 };
+use muster_problems::{Found, kinds};
 
-use super::*;
-use crate::testing::{TestCluster, label};
+use crate::cluster::{TestCluster, healthy, label, voter};
 
 const HOUR: u64 = 3_600;
 
+impl TestCluster {
+    fn search(&self, kind: NotificationKind) -> Found {
+        Found::search(kinds().find(|known| known.stored() == kind).unwrap(), &self.facts())
+    }
+
+    fn conditions(&self) -> Vec<ReportedCondition> {
+        let released = kinds().filter(|kind| kind.has_occurrences());
+        released.flat_map(|kind| self.search(kind.stored()).conditions(&self.facts())).collect()
+    }
+
+    fn text(&self, kind: NotificationKind) -> NotificationText {
+        let (found, facts) = (self.search(kind), self.facts());
+        found.text(&found.conditions(&facts), &facts)
+    }
+}
+
 /// Returns the objects that have a condition of this kind.
 fn found(cluster: &TestCluster, kind: NotificationKind) -> Vec<u64> {
-    let found = cluster.conditions().find().into_iter();
+    let found = cluster.conditions().into_iter();
     found.filter(|condition| condition.key.kind == kind).map(|condition| condition.key.object).collect()
 }
 
@@ -38,12 +58,12 @@ fn silent_agent_limit_comes_from_last_group_with_one() {
     assert_eq!(silent(&cluster), ids(&[server]));
     cluster.pass(HOUR);
     assert_eq!(silent(&cluster), ids(&[server, other]));
-    let before = cluster.conditions().find();
+    let before = cluster.conditions();
     cluster.connect(server, 2);
     assert_eq!(silent(&cluster), ids(&[other]));
     cluster.pass(HOUR);
     assert_eq!(silent(&cluster), ids(&[server, other]));
-    let after = cluster.conditions().find();
+    let after = cluster.conditions();
     assert_ne!(before[0].occurrence, after[0].occurrence, "the agent was heard in between");
     assert_eq!(before[1], after[1]);
 }
@@ -77,7 +97,7 @@ fn agents_of_a_lost_node_are_not_reported_as_silent() {
     cluster.connect(moved, 3);
     cluster.pass(24 * HOUR);
     assert_eq!(silent(&cluster), [u64::from(moved.get())], "the other agent has a new node");
-    assert_eq!(cluster.conditions().agents_without(NodeId::new(2)), 1);
+    assert!(cluster.text(NotificationKind::LostNode).detail.as_str().contains("another node yet: 1."));
     cluster.start(2);
     cluster.pass(HOUR - 1);
     assert_eq!(silent(&cluster), [u64::from(moved.get())]);
@@ -150,7 +170,7 @@ fn the_quorum_is_at_risk_if_no_further_voter_may_fail() {
     assert!(at_risk(&cluster));
     for node in [4, 5] {
         cluster.start(node);
-        cluster.voters.push(Voter { node: NodeId::new(node), is_behind: false });
+        cluster.voters.push(voter(node));
     }
     assert!(!at_risk(&cluster), "four of five voters run");
     cluster.voters.truncate(1);
@@ -164,22 +184,15 @@ fn low_disk_and_expiring_certificate_are_conditions() {
         name: label(name),
         expires_at: Timestamp::from_secs(1_700_000_000 + days * 24 * HOUR),
         refused: None,
+        lifetime: None,
     };
     let low_disk = Some(LowDiskSpace { since: cluster.now, free_bytes: 7 });
     let certificates = vec![certificate("api.certificate", 40), certificate("peers.certificate", 50)];
-    cluster.facts(NodeFacts {
-        node: NodeId::new(1),
-        low_disk,
-        certificates,
-        agent_listener: None,
-        faults: None,
-        open_enrollment: None,
-        wrong_clock: None,
-    });
+    cluster.set_facts(NodeFacts { low_disk, certificates, ..healthy(1) });
     assert_eq!(found(&cluster, NotificationKind::LowDiskSpace), [1]);
     assert!(found(&cluster, NotificationKind::ExpiringCertificate).is_empty());
     let occurrence = |cluster: &TestCluster| {
-        let found = cluster.conditions().find().into_iter();
+        let found = cluster.conditions().into_iter();
         found
             .map(|found| (found.key.kind, found.occurrence))
             .find(|(kind, _)| *kind == NotificationKind::ExpiringCertificate)
@@ -188,7 +201,7 @@ fn low_disk_and_expiring_certificate_are_conditions() {
     let first = occurrence(&cluster);
     cluster.pass(10 * 24 * HOUR);
     assert!(first.is_some() && occurrence(&cluster) > first, "the second certificate is reported too");
-    cluster.limits.certificate_expiry = Duration::ZERO;
+    cluster.limits.certificate_expiry = Some(Duration::ZERO);
     assert_eq!(occurrence(&cluster), None);
 }
 
@@ -221,10 +234,13 @@ fn failed_rollout_is_a_condition_unlike_a_cancelled_one() {
     let cancelled = roll_out(&mut cluster, Selector::Agents(vec![next]));
     cluster.apply(Change::ControlRollout(ControlRollout { command: cancelled, action: RolloutAction::Cancel }));
     assert_eq!(found(&cluster, NotificationKind::StoppedCommand), [command.get()]);
+    let (revision, reported) = (cluster.control.notifications().revision(), cluster.conditions());
+    let report = ReportConditions { revision, notification: None, reported, ended: vec![] };
+    cluster.apply(Change::Notify(NotifyChange::Report(report)));
     cluster.pass(24 * HOUR);
     assert!(found(&cluster, NotificationKind::StoppedCommand).is_empty(), "a new receiver gets no old news");
-    let key = ConditionKey { kind: NotificationKind::StoppedCommand, object: command.get() };
-    assert!(cluster.conditions().occurrence(key).is_some(), "if it was reported, this does not end");
+    let ended = cluster.search(NotificationKind::StoppedCommand).ended(&cluster.facts());
+    assert!(ended.is_empty(), "if it was reported, this does not end");
 }
 
 #[test]
@@ -237,9 +253,9 @@ fn refused_files_and_key_conflicts_are_conditions_of_agents() {
         ..AgentInfo::default()
     };
     cluster.report(agent, refused("00ff"));
-    let first = cluster.conditions().find();
+    let first = cluster.conditions();
     cluster.report(agent, refused("00fe"));
-    let second = cluster.conditions().find();
+    let second = cluster.conditions();
     assert_eq!((first.len(), first[0].key.kind), (1, NotificationKind::RefusedFiles));
     assert_ne!(first[0].occurrence, second[0].occurrence, "the agent refused other files");
     cluster.conflict(agent);
@@ -273,7 +289,7 @@ fn a_rollback_names_its_group_and_the_failed_agent() {
     let kind = NotificationKind::RolledBackChange;
     assert_eq!(found(&cluster, kind), [command.get()]);
     assert!(found(&cluster, NotificationKind::StoppedCommand).is_empty(), "one rollback is one notification");
-    let text = crate::text::text_of(kind, &[ConditionKey { kind, object: command.get() }], &cluster.conditions());
+    let text = cluster.text(kind);
     assert_eq!(
         text.title.as_str(),
         format!("The change to version 3 of group web (command {command}) was rolled back")

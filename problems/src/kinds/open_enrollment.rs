@@ -2,17 +2,42 @@
 
 use std::net::{IpAddr, SocketAddr};
 
-use muster_api::problems::{ClusterProblem, ProblemKind, Severity};
-use muster_control::{Control, Node, Resource};
+use crate::advice::Advice;
+use crate::facts::Facts;
+use crate::kind::{Kind, Pace, Subject};
+use crate::problem::{Object, Problem, Severity};
 
-use crate::routes::read_scopes::ReadScopes;
+pub(super) const KINDS: &[Kind] = &[Kind {
+    name: "open_enrollment",
+    meaning: "Enrollment needs no password or certificate, and listens on a public address. 0.0.0.0 and :: count too, because a public address may be forwarded to the host.",
+    severity: "critical; warning for 0.0.0.0 and ::, unless node.address is a public IP address",
+    subject: Subject::Nodes,
+    find: |facts| Vec::from_iter(open_enrollment(facts)),
+    advice: Advice {
+        action: "Set a password",
+        steps: &[
+            (
+                "Put the same password in a file on each node, readable only by muster. Name the file under [enrollment] in the configuration.",
+                "password_file = \"/etc/muster/enrollment.password\"",
+            ),
+            (
+                "Restart the nodes one after the other. Enrolled agents keep their keys. New ones need the password in etc/authd.pass.",
+                "sudo -u muster muster serve --config /etc/muster/muster.toml --check &&\nsudo systemctl restart muster",
+            ),
+        ],
+        page: None,
+    },
+    titles: ["Enrollment needs no password on node {}", "Enrollment needs no password on {} nodes"],
+    pace: Pace::Collected,
+    released: None,
+    alert: None,
+}];
 
 /// Returns the running nodes with open enrollment on a public address. They are one problem, because they usually have
 /// one configuration.
-pub(super) fn open_enrollment(control: &Control, scopes: &ReadScopes) -> Option<ClusterProblem> {
-    let is_listed = |node: &&Node| node.lease_until.is_some() && scopes.nodes.allows(Resource::Node(&node.name));
-    let open = control.nodes().filter(is_listed).filter_map(|node| {
-        let open = control.notifications().node(node.id)?.open_enrollment.as_ref()?;
+fn open_enrollment(facts: &Facts<'_>) -> Option<Problem> {
+    let open = facts.running_nodes().filter_map(|(node, reported)| {
+        let open = reported.open_enrollment.as_ref()?;
         let listen: SocketAddr = open.listen.as_str().parse().ok()?;
         Some((severity(listen.ip(), node.address.as_str())?, node, listen, open.since))
     });
@@ -24,11 +49,8 @@ pub(super) fn open_enrollment(control: &Control, scopes: &ReadScopes) -> Option<
         "Enrollment needs no password on {names}. Every machine that reaches {listen} ({meaning}) can become an agent. Set enrollment.password_file, or listen on a private address."
     );
     let since = open.iter().map(|(.., since)| *since).min();
-    Some(ClusterProblem {
-        node: Some(node.name.to_string()),
-        count: Some(open.len()),
-        ..ClusterProblem::new(ProblemKind::OpenEnrollment, severity.clone(), since, detail)
-    })
+    let objects = open.iter().map(|(_, node, listen, _)| Object::node(node, Some(listen.to_string()))).collect();
+    Some(Problem { count: Some(open.len()), ..Problem::of(objects, *severity, since, detail).at(node) })
 }
 
 /// Returns the severity of open enrollment at this address. It is `None` for a private one.
@@ -68,7 +90,7 @@ mod tests {
             assert_eq!(of(public, "node-1"), Some(Severity::Critical), "{public}");
         }
         for all in ["0.0.0.0", "::"] {
-            assert_eq!([of(all, "10.0.0.1"), of(all, "node-1")], [const { Some(Severity::Warning) }; 2]);
+            assert_eq!([of(all, "10.0.0.1"), of(all, "node-1")], [Some(Severity::Warning); 2]);
             assert_eq!(of(all, "203.0.113.7"), Some(Severity::Critical));
         }
     }

@@ -1,38 +1,58 @@
-//! A state of a cluster for tests, which grows by log entries.
+//! A state of a cluster for tests, which grows by log entries. The tests of `notify` use it too.
 
 use muster_control::{
     AgentId, AgentInfo, Change, ChangeId, Control, EnrollAgent, Entry, Epoch, FeatureLevel, Generation, GroupName,
     LivenessUpdate, Millis, NodeFacts, NodeId, NotifyChange, OpenSession, OpenSessions, Outcome, RecordLiveness,
     RefusedStartup, ReleaseLease, RenewLease, SessionOutcome, Shared, ShortText, StatusCode, Timestamp,
 };
-
-use crate::conditions::{Conditions, Voter};
-use crate::config::Limits;
+use muster_problems::{Facts, Limits, Member};
 
 pub(crate) fn label(text: &str) -> ShortText {
     ShortText::truncated(text)
+}
+
+pub(crate) fn voter(node: u64) -> Member {
+    Member { node: NodeId::new(node), is_voter: true, ..Member::default() }
+}
+
+/// Returns the facts of a node that has no problem.
+pub(crate) fn healthy(node: u64) -> NodeFacts {
+    NodeFacts {
+        node: NodeId::new(node),
+        low_disk: None,
+        certificates: vec![],
+        agent_listener: None,
+        faults: None,
+        open_enrollment: None,
+        wrong_clock: None,
+        drops_events_since: None,
+    }
 }
 
 /// A cluster with three voters. Each node has a lease until [`TestCluster::lose`].
 pub(crate) struct TestCluster {
     pub(crate) control: Control,
     pub(crate) limits: Limits,
-    pub(crate) voters: Vec<Voter>,
+    pub(crate) voters: Vec<Member>,
     pub(crate) now: Timestamp,
 }
 
 impl TestCluster {
     pub(crate) fn new() -> Self {
-        let voters = [1, 2, 3].map(|node| Voter { node: NodeId::new(node), is_behind: false }).to_vec();
+        Self::at_level(FeatureLevel::NEWEST)
+    }
+
+    pub(crate) fn at_level(level: FeatureLevel) -> Self {
+        let voters = [1, 2, 3].map(voter).to_vec();
         let now = Timestamp::from_millis(1_700_000_000_000);
         let mut cluster = Self { control: Control::default(), limits: Limits::default(), voters, now };
-        cluster.apply(Change::RaiseLevel(FeatureLevel::NEWEST));
+        cluster.apply(Change::RaiseLevel(level));
         (1..=3).for_each(|node| cluster.start(node));
         cluster
     }
 
-    pub(crate) fn conditions(&self) -> Conditions<'_> {
-        Conditions { control: &self.control, voters: &self.voters, limits: &self.limits, now: self.now }
+    pub(crate) fn facts(&self) -> Facts<'_> {
+        Facts::new(&self.control, &self.voters, &self.limits, self.now)
     }
 
     pub(crate) fn pass(&mut self, secs: u64) {
@@ -109,7 +129,7 @@ impl TestCluster {
         self.apply(Change::RecordLiveness(RecordLiveness { updates: Vec::new(), refused: Some(vec![refused]) }));
     }
 
-    pub(crate) fn facts(&mut self, facts: NodeFacts) {
+    pub(crate) fn set_facts(&mut self, facts: NodeFacts) {
         self.apply(Change::Notify(NotifyChange::Node(Shared::new(facts))));
     }
 }

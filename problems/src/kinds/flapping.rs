@@ -1,14 +1,56 @@
-//! Finds agents that connect again and again without a known reason.
+//! Agents that connect again and again without a known reason.
 
 use muster_control::{Agent, Command, CommandKind, Control, History, Node, StatusCode, Timestamp, Transition};
 
-use crate::agent_index::FLAPPING_WITHIN;
+use crate::advice::Advice;
+use crate::candidates::FLAPPING_WITHIN;
+use crate::facts::Facts;
+use crate::kind::{Kind, Pace, Subject};
+use crate::problem::Problem;
+
+/// Largest number of flapping agents that the list names.
+const NAMED_AGENTS: usize = 5;
+
+pub(super) const KINDS: &[Kind] = &[Kind {
+    name: "flapping_agent",
+    meaning: "Agents have connected again and again within 5 minutes, and no command or node is the reason.",
+    severity: "warning",
+    subject: Subject::Agents,
+    find: |facts| Vec::from_iter(flapping_agents(facts)),
+    advice: Advice {
+        action: "Open the agent",
+        steps: &[
+            ("Read how its connections ended.", "muster agents show {agent}"),
+            ("On the agent's host, read the log.", "sudo tail -n 50 /var/ossec/logs/ossec.log"),
+        ],
+        page: Some("agents/{agent}"),
+    },
+    titles: ["Agent {} connects again and again", "{} agents connect again and again"],
+    pace: Pace::Spaced,
+    released: None,
+    alert: None,
+}];
+
+fn flapping_agents(facts: &Facts<'_>) -> Option<Problem> {
+    let agents = flapping(facts.control, facts.troubled_agents());
+    let first = agents.first()?;
+    let detail = if agents.len() == 1 {
+        format!("Agent {} connects again and again. Its ossec.log has the reason.", first.name)
+    } else {
+        let names: Vec<&str> = agents.iter().take(NAMED_AGENTS).map(|agent| agent.name.as_str()).collect();
+        let more = if agents.len() > NAMED_AGENTS { " and others" } else { "" };
+        let (count, names) = (agents.len(), names.join(", "));
+        format!("{count} agents connect again and again: {names}{more}. Their ossec.log has the reason.")
+    };
+    let since = agents.iter().filter_map(|agent| agent.history.newest_first().last()).map(|change| change.at).min();
+    Some(Problem::of_agents(&agents, |_, _| None, since, detail))
+}
 
 /// Returns those of the agents that are flapping.
 ///
 /// Agents also connect again after a command, and if their node stops, fails or moves them. Such a change has a known
 /// reason. While the history of an agent contains one, the agent is not flapping.
-pub(super) fn flapping<'a>(control: &Control, agents: impl Iterator<Item = &'a Agent>) -> Vec<&'a Agent> {
+fn flapping<'a>(control: &Control, agents: impl Iterator<Item = &'a Agent>) -> Vec<&'a Agent> {
     let candidates = agents.filter_map(|agent| Some((agent, recent_changes(agent, control.clock())?)));
     let candidates: Vec<(&Agent, Vec<Transition>)> = candidates.collect();
     let Some(first) = candidates.iter().map(|(_, changes)| changes[0].index).min() else { return Vec::new() };

@@ -1,13 +1,24 @@
-//! The few agents that the list of problems has to read.
+//! The few agents that a search for problems has to read.
 
-use muster_control::{Agent, History, Millis};
+use muster_control::{Agent, AgentId, History, Millis};
 
 /// An agent is flapping if all its stored changes of status and owner are from this time, and none has a known reason.
 pub(crate) const FLAPPING_WITHIN: Millis = Millis::from_secs(300);
 
+/// Agents that may have a problem, in order of their ids. They come from an index. For `None`, all agents are read.
+#[derive(Debug, Default)]
+pub struct Candidates {
+    /// Those for which [`may_be_troubled`] holds.
+    pub troubled: Option<Vec<AgentId>>,
+    /// Active ones that may lack their group files.
+    pub unsynced: Option<Vec<AgentId>>,
+    /// Those that may be silent.
+    pub quiet: Option<Vec<AgentId>>,
+}
+
 /// Returns whether an agent refused its files, had a key conflict, or changed fast enough to be flapping. It does not
 /// depend on the clock, so the problem may be over.
-pub(crate) fn may_be_troubled(agent: &Agent) -> bool {
+pub fn may_be_troubled(agent: &Agent) -> bool {
     agent.info.refused().is_some() || agent.key_conflict.is_some() || has_changed_fast(&agent.history)
 }
 

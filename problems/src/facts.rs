@@ -1,0 +1,124 @@
+//! The input of a search for problems.
+
+use std::cell::OnceCell;
+use std::time::Duration;
+
+use muster_control::{Agent, AgentId, Control, Node, NodeFacts, NodeId, Resource, Timestamp};
+
+use crate::candidates::{Candidates, may_be_troubled};
+use crate::limits::Limits;
+use crate::reader::Reader;
+
+/// Number of log entries that a voter may be behind the leader and still replace another node.
+const MAX_LAG_ENTRIES: u64 = 10_000;
+
+/// Time since the last response of a voter after which its lag does not count.
+const MAX_SILENCE: Duration = Duration::from_secs(5);
+
+/// A member of the cluster, as the searching node knows it.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Member {
+    /// Its id.
+    pub node: NodeId,
+    /// Whether it has a vote.
+    pub is_voter: bool,
+    /// Whether it responds, but its log is so far behind that it cannot replace another node at once.
+    pub is_behind: bool,
+    /// Whether its data directory is an older copy.
+    pub is_restored: bool,
+    /// Whether its disk is below the reserve. It may then be unable to report this in the log.
+    pub has_full_disk: bool,
+}
+
+impl Member {
+    /// Returns whether a voter responds, but lacks too many entries.
+    ///
+    /// The lag of a silent voter proves nothing: for a new leader, it is the whole log. If the voter stays silent, it loses
+    /// its lease and counts as lost.
+    pub fn lags(lag: Option<u64>, last_contact: Option<Duration>) -> bool {
+        let responds = last_contact.is_some_and(|ago| ago < MAX_SILENCE);
+        responds && lag.is_some_and(|lag| lag > MAX_LAG_ENTRIES)
+    }
+}
+
+/// The state, the facts that it does not contain, and the limits.
+#[derive(Debug)]
+pub struct Facts<'a> {
+    /// The state.
+    pub control: &'a Control,
+    /// Members in the order of their ids.
+    pub members: &'a [Member],
+    /// The limits.
+    pub limits: &'a Limits,
+    /// Cluster time.
+    pub now: Timestamp,
+    /// Whether single sign-on is configured.
+    pub has_single_sign_on: bool,
+    /// For whom the search is.
+    pub reader: Reader,
+    /// Agents that the search has to read.
+    pub candidates: Candidates,
+    troubled: OnceCell<Vec<&'a Agent>>,
+}
+
+impl<'a> Facts<'a> {
+    /// Returns the facts for a reader of everything, without single sign-on and without an index.
+    pub fn new(control: &'a Control, members: &'a [Member], limits: &'a Limits, now: Timestamp) -> Self {
+        let (reader, candidates, troubled) = Default::default();
+        Self { control, members, limits, now, has_single_sign_on: false, reader, candidates, troubled }
+    }
+
+    pub(crate) fn member(&self, node: NodeId) -> Option<&Member> {
+        self.members.iter().find(|member| member.node == node)
+    }
+
+    pub(crate) fn voters(&self) -> impl Iterator<Item = &Member> {
+        self.members.iter().filter(|member| member.is_voter)
+    }
+
+    /// Returns the readable nodes.
+    pub(crate) fn nodes(&self) -> impl Iterator<Item = &Node> {
+        self.control.nodes().filter(|node| self.reader.nodes.allows(Resource::Node(&node.name)))
+    }
+
+    /// Returns the readable nodes that have a lease, with what they have reported.
+    pub(crate) fn running_nodes(&self) -> impl Iterator<Item = (&Node, &NodeFacts)> {
+        let running = self.nodes().filter(|node| node.lease_until.is_some());
+        running.filter_map(|node| Some((node, self.control.notifications().node(node.id)?)))
+    }
+
+    /// Returns the agent that is the object of a condition.
+    pub(crate) fn agent(&self, object: u64) -> Option<&Agent> {
+        self.control.agents().get(AgentId::new(u32::try_from(object).ok()?)).map(|agent| &**agent)
+    }
+
+    /// Returns the readable agents that pass a test, among the candidates or among all.
+    pub(crate) fn agents(&self, candidates: Option<&[AgentId]>, test: impl Fn(&Agent) -> bool) -> Vec<&'a Agent> {
+        let all = self.control.agents();
+        let passes = |agent: &&Agent| test(agent) && self.reader.agents.allows(agent.as_resource());
+        match candidates {
+            Some(ids) => ids.iter().filter_map(|id| all.get(*id)).map(|agent| &**agent).filter(passes).collect(),
+            None => all.iter().map(|agent| &**agent).filter(passes).collect(),
+        }
+    }
+
+    /// Returns the readable agents for which [`may_be_troubled`] holds. All kinds share one search for them.
+    pub(crate) fn troubled_agents(&self) -> impl Iterator<Item = &'a Agent> {
+        self.troubled.get_or_init(|| self.agents(self.candidates.troubled.as_deref(), may_be_troubled)).iter().copied()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn unresponsive_voter_is_not_reported_as_lagging() {
+        let is_behind = |lag, last_contact| Member::lags(Some(lag), last_contact);
+        let now = Some(Duration::from_millis(40));
+        assert!(is_behind(MAX_LAG_ENTRIES + 1, now));
+        assert!(!is_behind(MAX_LAG_ENTRIES, now));
+        assert!(!is_behind(MAX_LAG_ENTRIES + 1, None), "it failed before this node became the leader");
+        assert!(!is_behind(MAX_LAG_ENTRIES + 1, Some(MAX_SILENCE)), "it failed while this node led");
+    }
+}

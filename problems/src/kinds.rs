@@ -1,0 +1,71 @@
+//! All kinds of problems. To add one, add an entry to the table `KINDS` of its subject.
+
+mod access;
+mod agents;
+mod backups;
+mod certificates;
+mod clocks;
+mod flapping;
+mod groups;
+mod managers;
+pub(crate) mod nodes;
+mod open_enrollment;
+mod retried;
+mod rollouts;
+
+use muster_control::NotificationKind;
+
+use crate::kind::Kind;
+
+/// Returns all kinds, in the order in which they are listed and reported. Those that can concern many agents come last.
+pub fn kinds() -> impl Iterator<Item = &'static Kind> {
+    let tables = [
+        nodes::KINDS,
+        clocks::KINDS,
+        certificates::KINDS,
+        open_enrollment::KINDS,
+        managers::KINDS,
+        backups::KINDS,
+        access::KINDS,
+        rollouts::KINDS,
+        groups::KINDS,
+        agents::KINDS,
+        flapping::KINDS,
+    ];
+    tables.into_iter().flatten()
+}
+
+/// Returns the kinds of notifications: one for each kind of problem, and the return of a lost node.
+pub fn notification_kinds() -> impl Iterator<Item = NotificationKind> {
+    kinds().map(Kind::stored).chain([NotificationKind::ReturnedNode])
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use muster_control::FeatureLevel;
+
+    use super::*;
+
+    #[test]
+    fn each_kind_has_advice_and_its_texts() {
+        for Kind { name, meaning, severity, advice, titles, .. } in kinds() {
+            assert!(meaning.ends_with('.'), "{name} has no meaning");
+            assert!(severity.contains("critical") || severity.contains("warning"), "{name} has no severity");
+            assert!(!advice.action.is_empty() && !advice.steps.is_empty(), "{name} has no advice");
+            assert!(advice.steps.iter().all(|(text, command)| text.ends_with('.') && !command.is_empty()), "{name}");
+            assert!(titles.iter().all(|title| !title.is_empty()), "{name} has no title for its notification");
+        }
+    }
+
+    #[test]
+    fn names_are_unique_and_released_ones_stay() {
+        let stored: BTreeSet<_> = notification_kinds().collect();
+        assert_eq!(stored.len(), notification_kinds().count());
+        assert!(NotificationKind::NUMBERED.iter().all(|kind| stored.contains(kind)));
+        for kind in kinds() {
+            assert_eq!(kind.released.is_some(), kind.stored().needs() <= FeatureLevel::V0_3, "{}", kind.name);
+        }
+    }
+}

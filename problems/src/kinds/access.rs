@@ -1,0 +1,90 @@
+//! Role mappings that two kinds of login can reach, and API keys that expire soon.
+
+use muster_control::{ApiKey, Millis, Resource, Timestamp};
+
+use crate::advice::Advice;
+use crate::facts::Facts;
+use crate::kind::{Kind, Pace, Subject};
+use crate::problem::{Object, Problem, Severity, id_of};
+use crate::time_format::iso;
+
+/// Largest number of mappings that the problem names.
+const NAMED: usize = 10;
+
+/// Longest time between the warning about an API key and its expiry: 14 days.
+const KEY_WARNING: Millis = Millis::from_secs(14 * 86_400);
+
+/// Lifetime below which a key is meant to expire: 2 days.
+const TEMPORARY_KEY: Millis = Millis::from_secs(2 * 86_400);
+
+pub(super) const KINDS: &[Kind] = &[
+    Kind {
+        name: "mapping_without_source",
+        meaning: "A role mapping applies both to single sign-on and to run_as logins, which state their own claims.",
+        severity: "warning",
+        subject: Subject::Security,
+        find: |facts| Vec::from_iter(without_source(facts)),
+        advice: Advice {
+            action: "Set the sources",
+            steps: &[(
+                "Use sso for a mapping of your identity provider, and run_as for one of the Wazuh dashboard. Users with its roles have to log in again.",
+                "muster role-mappings change NAME --source sso",
+            )],
+            page: None,
+        },
+        titles: ["Role mapping {} has no source", "{} role mappings have no source"],
+        pace: Pace::Spaced,
+        released: None,
+        alert: None,
+    },
+    Kind {
+        name: "expiring_api_key",
+        meaning: "An API key is in the last quarter of its lifetime, and expires within 14 days. Keys for less than two days do not count.",
+        severity: "warning",
+        subject: Subject::Security,
+        find: expiring_keys,
+        advice: Advice {
+            action: "Replace the key",
+            steps: &[
+                (
+                    "As its owner, create a key with another name and the same grants. Give it to the script.",
+                    "muster api-keys create NEW_NAME --lifetime 90d --allow GRANT",
+                ),
+                ("Revoke the previous key.", "muster api-keys revoke NAME"),
+            ],
+            page: Some("settings/api-keys"),
+        },
+        titles: ["API key {} expires soon", "{} API keys expire soon"],
+        pace: Pace::Spaced,
+        released: None,
+        alert: None,
+    },
+];
+
+/// Returns the readable mappings that both kinds of login can reach, as one problem.
+fn without_source(facts: &Facts<'_>) -> Option<Problem> {
+    let rules = facts.has_single_sign_on.then(|| facts.control.security().rules_of_both_sources())?;
+    let readable = rules.filter(|rule| facts.reader.security.allows(Resource::Rule(rule.id)));
+    let names: Vec<&str> = readable.map(|rule| rule.name.as_str()).collect();
+    let listed = names.chunks(NAMED).next()?.join(", ");
+    let more = if names.len() > NAMED { " and others" } else { "" };
+    let detail = format!(
+        "These role mappings apply both to single sign-on and to run_as logins: {listed}{more}. A run_as login states its own claims, so it can take their roles. Give each a source: muster role-mappings change NAME --source sso, or --source run_as."
+    );
+    let objects = names.iter().map(|name| Object::new(id_of(name), name, None)).collect();
+    Some(Problem::of(objects, Severity::Warning, None, detail))
+}
+
+fn expiring_keys(facts: &Facts<'_>) -> Vec<Problem> {
+    let problem = |key: &ApiKey| {
+        let lifetime = key.expires_at.since(key.created_at);
+        let since = Timestamp::from_millis(key.expires_at.as_millis() - KEY_WARNING.get().min(lifetime.get() / 4));
+        if lifetime < TEMPORARY_KEY || facts.now < since || key.is_expired(facts.now) || !facts.reader.reads_key(key) {
+            return None;
+        }
+        let name = format!("{} of {}", key.label.name, key.owner);
+        let detail = format!("API key {name} expires at {}. Replace it, or revoke it.", iso(key.expires_at));
+        Some(Problem::new(key.created_in.get(), &name, Severity::Warning, Some(since), detail))
+    };
+    facts.control.security().api_keys().filter_map(problem).collect()
+}

@@ -1,0 +1,113 @@
+//! Nodes whose scheduled backup has failed, is old or is missing.
+
+use muster_control::{BackupStatus, Millis, Node, Timestamp};
+
+use crate::advice::Advice;
+use crate::facts::Facts;
+use crate::kind::{Kind, Pace, Subject};
+use crate::problem::{Problem, Severity};
+
+/// Time for which a backup may be late: 10 minutes. `MusterBackupOld` in `deploy/monitoring/alerts.yml` has the same.
+const GRACE: Millis = Millis::from_secs(600);
+
+const REPAIR: Advice = Advice {
+    action: "Repair it",
+    steps: &[
+        (
+            "On its host, read the log, and check the space and the owner of backup.directory. The node tries again within a minute.",
+            "sudo journalctl -u muster -g backup -n 20",
+        ),
+        ("Until then, save a snapshot by hand.", "muster snapshot save backup.age --recipient PUBLIC_KEY"),
+    ],
+    page: None,
+};
+
+pub(super) const KINDS: &[Kind] = &[
+    Kind {
+        name: "failed_backup",
+        meaning: "The last scheduled backup of a node has failed. It is reported when the backup is 10 minutes late.",
+        severity: "critical if no node has a current backup, otherwise warning",
+        subject: Subject::Nodes,
+        find: |facts| backups(facts, Fault::Failed),
+        advice: REPAIR,
+        titles: ["The backup of node {} has failed", "The backups of {} nodes have failed"],
+        pace: Pace::Collected,
+        released: None,
+        alert: Some("MusterBackupOld"),
+    },
+    Kind {
+        name: "old_backup",
+        meaning: "The next backup of a node is over 10 minutes late.",
+        severity: "critical if no node has a current backup, otherwise warning",
+        subject: Subject::Nodes,
+        find: |facts| backups(facts, Fault::Old),
+        advice: REPAIR,
+        titles: ["The backup of node {} is late", "The backups of {} nodes are late"],
+        pace: Pace::Collected,
+        released: None,
+        alert: Some("MusterBackupOld"),
+    },
+    Kind {
+        name: "missing_backup",
+        meaning: "A node has had backups turned on for 10 minutes, and has none.",
+        severity: "critical if no node has a current backup, otherwise warning",
+        subject: Subject::Nodes,
+        find: |facts| backups(facts, Fault::Missing),
+        advice: REPAIR,
+        titles: ["Node {} has no backup", "{} nodes have no backup"],
+        pace: Pace::Collected,
+        released: None,
+        alert: Some("MusterBackupOld"),
+    },
+];
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Fault {
+    Failed,
+    Old,
+    Missing,
+}
+
+fn backups(facts: &Facts<'_>, wanted: Fault) -> Vec<Problem> {
+    let status_of = |node: &Node| facts.control.notifications().backups(node.id);
+    let is_current = |status: &BackupStatus| status.newest.is_some() && !is_late(status, facts.now);
+    let has_current = facts.control.nodes().filter_map(status_of).any(is_current);
+    let severity = if has_current { Severity::Warning } else { Severity::Critical };
+    let problem = |node: &Node| {
+        let status = status_of(node)?;
+        let (_, since, detail) = describe(node, status, facts.now).filter(|(fault, ..)| *fault == wanted)?;
+        let is_due = is_late(status, facts.now) || facts.now.since(since) > GRACE;
+        Some(Problem { is_due, ..Problem::of_node(node, severity, Some(since), detail) })
+    };
+    // A lost node is a problem already. Its backups matter only if no other node has a current one.
+    facts.nodes().filter(|node| node.lease_until.is_some() || !has_current).filter_map(problem).collect()
+}
+
+fn is_late(status: &BackupStatus, now: Timestamp) -> bool {
+    now.since(status.due_at()) > GRACE
+}
+
+/// Returns the kind, start and description of a node's problem, if it has one.
+fn describe(node: &Node, status: &BackupStatus, now: Timestamp) -> Option<(Fault, Timestamp, String)> {
+    let name = &node.name;
+    if let Some(failure) = &status.failure {
+        let detail = format!("The backup of node {name} failed: {}. The node tries again by itself.", failure.error);
+        return Some((Fault::Failed, failure.since, detail));
+    }
+    if !is_late(status, now) {
+        return None;
+    }
+    let advice = match node.lease_until {
+        Some(_) => "Check that its backup.directory responds, and read its log.",
+        None => "The node is lost. Until it is back, run: muster snapshot save",
+    };
+    let interval = status.interval.to_short_text();
+    Some(match status.newest {
+        Some(_) => (
+            Fault::Old,
+            status.due_at(),
+            format!("The newest backup of node {name} is older than backup.interval = {interval}. {advice}"),
+        ),
+        None => (Fault::Missing, status.since, format!("Node {name} has no backup. {advice}")),
+    })
+}

@@ -1,0 +1,112 @@
+//! Certificates of nodes that have expired, expire soon, or were not reloaded.
+
+use muster_control::{CertificateFact, ConditionKey, Control, NodeId, NotificationKind, Timestamp};
+
+use crate::advice::Advice;
+use crate::facts::Facts;
+use crate::kind::{Kind, Pace, Released, Subject};
+use crate::problem::{Object, Problem, Severity};
+use crate::time_format::iso;
+
+pub(super) const KINDS: &[Kind] = &[
+    Kind {
+        name: "expiring_certificate",
+        meaning: "A certificate of a node has expired, or is in the last quarter of its lifetime and expires within 30 days. notify.certificate_expiry sets a fixed time instead.",
+        severity: "critical after the expiry, warning before",
+        subject: Subject::Nodes,
+        find: expiring,
+        advice: Advice {
+            action: "Renew it",
+            steps: &[(
+                "On its host, replace the files of the certificate and its key. The node reloads them. This command renews a certificate between nodes.",
+                "muster certs renew --dir AUTHORITY_DIRECTORY /etc/muster/node-ID.pem",
+            )],
+            page: None,
+        },
+        titles: ["A certificate of node {} expires soon", "{} nodes have certificates that expire soon"],
+        pace: Pace::Collected,
+        released: Some(Released {
+            detail: "Replace the files of the certificate.",
+            occurrence: last_expiry,
+            amend: None,
+        }),
+        alert: Some("MusterCertificateExpires"),
+    },
+    Kind {
+        name: "refused_certificate",
+        meaning: "A node refuses changed certificate files, and still uses the previous ones. Its next start may fail.",
+        severity: "warning",
+        subject: Subject::Nodes,
+        find: refused,
+        advice: Advice {
+            action: "Correct it",
+            steps: &[(
+                "On its host, correct the files or put the previous ones back. The node tries them again by itself. Do not restart it before.",
+                "sudo journalctl -u muster --grep 'certificate not reloaded'",
+            )],
+            page: None,
+        },
+        titles: ["Node {} refuses a changed certificate", "Nodes refuse {} changed certificates"],
+        pace: Pace::Collected,
+        released: None,
+        alert: Some("MusterCertificateRefused"),
+    },
+];
+
+fn certificates(control: &Control, node: NodeId) -> impl Iterator<Item = &CertificateFact> {
+    control.notifications().node(node).into_iter().flat_map(|reported| &reported.certificates)
+}
+
+/// Returns the time from which a certificate is a problem.
+fn due_at(facts: &Facts<'_>, certificate: &CertificateFact) -> Timestamp {
+    let before = facts.limits.certificate_warning(certificate.lifetime);
+    Timestamp::from_millis(certificate.expires_at.as_millis().saturating_sub(before.get()))
+}
+
+fn expiring(facts: &Facts<'_>) -> Vec<Problem> {
+    let mut problems = Vec::new();
+    for node in facts.nodes() {
+        let due: Vec<_> = certificates(facts.control, node.id).filter(|one| due_at(facts, one) <= facts.now).collect();
+        let dates: Vec<_> = due.iter().map(|one| format!("{} on {}", one.name, iso(one.expires_at))).collect();
+        for certificate in due {
+            let (verb, severity, since) = if certificate.expires_at < facts.now {
+                ("expired", Severity::Critical, certificate.expires_at)
+            } else {
+                // The node may have got the certificate with its last start.
+                ("expires", Severity::Warning, due_at(facts, certificate).max(node.started_at))
+            };
+            let (name, at) = (&certificate.name, iso(certificate.expires_at));
+            let detail = format!("Node {}: {name} {verb} at {at}. Replace its files.", node.name);
+            let object = Object::node(node, Some(dates.join(", ")));
+            problems.push(Problem::of(vec![object], severity, Some(since), detail).at(node));
+        }
+    }
+    problems
+}
+
+/// Returns the last expiry among the certificates of a node that are a problem. A reported one counts until it is
+/// replaced, because earlier versions report some certificates sooner.
+fn last_expiry(facts: &Facts<'_>, node: u64) -> Option<u64> {
+    if facts.limits.certificate_expiry.is_some_and(|before| before.is_zero()) {
+        return None;
+    }
+    let key = ConditionKey { kind: NotificationKind::ExpiringCertificate, object: node };
+    let reported = facts.control.notifications().occurrence(key).map(Timestamp::from_millis);
+    let counts = |one: &&CertificateFact| due_at(facts, one) <= facts.now || Some(one.expires_at) == reported;
+    certificates(facts.control, NodeId::new(node)).filter(counts).map(|one| one.expires_at.as_millis()).max()
+}
+
+fn refused(facts: &Facts<'_>) -> Vec<Problem> {
+    let mut problems = Vec::new();
+    for (node, reported) in facts.running_nodes() {
+        for CertificateFact { name, refused, .. } in &reported.certificates {
+            let Some(refused) = refused else { continue };
+            let detail = format!(
+                "Node {} keeps its previous {name}: {}. Correct the files before the node restarts.",
+                node.name, refused.reason
+            );
+            problems.push(Problem::of_part(node, name.as_str(), Severity::Warning, Some(refused.since), detail));
+        }
+    }
+    problems
+}

@@ -1,0 +1,138 @@
+//! Group files that agents reject, have refused, or do not take.
+
+use muster_control::{FILES_OVERDUE_AFTER, FilePath, Resource};
+use muster_wazuh::agent_conf::{self, AgentConf};
+
+use crate::advice::Advice;
+use crate::facts::Facts;
+use crate::kind::{Kind, Pace, Released, Subject};
+use crate::problem::{Object, Problem, Severity, id_of};
+
+pub(super) const KINDS: &[Kind] = &[
+    Kind {
+        name: "rejected_file",
+        meaning: "The agent.conf of a group has an error for which agents reject it. They keep their old settings.",
+        severity: "warning",
+        subject: Subject::Groups,
+        find: rejected,
+        advice: Advice {
+            action: "Edit agent.conf",
+            steps: &[
+                (
+                    "Save the file, and list its errors.",
+                    "muster groups show {group} agent.conf > agent.conf\nmuster groups check agent.conf",
+                ),
+                ("Correct it, and store it.", "muster groups configure {group} agent.conf"),
+            ],
+            page: Some("groups/{group}"),
+        },
+        titles: ["Agents reject agent.conf of group {}", "Agents reject agent.conf of {} groups"],
+        pace: Pace::Spaced,
+        released: None,
+        alert: Some("MusterGroupFilesNotApplied"),
+    },
+    Kind {
+        name: "refused_files",
+        meaning: "Agents have refused their group files, and keep their old settings.",
+        severity: "warning",
+        subject: Subject::Agents,
+        find: |facts| Vec::from_iter(refused(facts)),
+        advice: Advice {
+            action: "Open the agent",
+            steps: &[(
+                "Read which part the agent refused, and correct it in agent.conf of its group.",
+                "muster agents show {agent}",
+            )],
+            page: Some("agents/{agent}"),
+        },
+        titles: ["Agent {} refused its group files", "{} agents refused their group files"],
+        pace: Pace::Spaced,
+        released: Some(Released {
+            detail: "The old settings stay in use. Correct agent.conf of the group.",
+            occurrence: |facts, id| Some(id_of(facts.agent(id)?.info.refused()?.checksum.as_str())),
+            amend: None,
+        }),
+        alert: Some("MusterGroupFilesNotApplied"),
+    },
+    Kind {
+        name: "outstanding_files",
+        meaning: "Active agents still report other group files 5 minutes after they connected or the files changed.",
+        severity: "warning",
+        subject: Subject::Agents,
+        find: |facts| Vec::from_iter(outstanding(facts)),
+        advice: Advice {
+            action: "Open the agents",
+            steps: &[(
+                "On the agent's host, check the free disk space, the permissions of etc/shared and the log.",
+                "df -h /var/ossec\nsudo ls -l /var/ossec/etc/shared\nsudo tail -n 50 /var/ossec/logs/ossec.log",
+            )],
+            page: Some("agents?status=active&files=not+synced"),
+        },
+        titles: ["Agent {} does not accept its group files", "{} agents do not accept their group files"],
+        pace: Pace::Spaced,
+        released: None,
+        alert: Some("MusterGroupFilesNotApplied"),
+    },
+];
+
+/// Advice if several agents have refused their files.
+const OPEN_AGENTS: Advice = Advice {
+    action: "Open the agents",
+    steps: &[(
+        "Read which part one of them refused, and correct it in agent.conf of the group.",
+        "muster agents show {agent}",
+    )],
+    page: Some("agents?status=active&files=not+synced"),
+};
+
+fn rejected(facts: &Facts<'_>) -> Vec<Problem> {
+    let path = FilePath::agent_conf();
+    let readable = facts.control.groups().filter(|group| facts.reader.groups.allows(Resource::Group(&group.name)));
+    let problems = readable.filter_map(|group| {
+        let error = first_error(&facts.control.files().get(&group.name, &path)?.content)?;
+        let name = group.name.as_str();
+        let detail = format!("Agents reject agent.conf of group {name}: {error}");
+        // The error may quote the file, which can contain secrets. So the notification has only the group.
+        let object = Object::new(id_of(name), name, None);
+        let problem = Problem::of(vec![object], Severity::Warning, group.files_changed_at, detail);
+        Some(Problem { group: Some(group.name.clone()), ..problem })
+    });
+    problems.collect()
+}
+
+/// Returns the first error for which agents reject a file, with its line.
+fn first_error(text: &[u8]) -> Option<String> {
+    let findings = match AgentConf::parse(text) {
+        Ok(conf) => conf.check(),
+        Err(error) => return Some(format!("line {}, {}", error.line, error.cause)),
+    };
+    let fatal = findings.list().iter().filter(|finding| finding.severity >= agent_conf::Severity::Rejected);
+    fatal.min_by_key(|finding| finding.line).map(|finding| format!("line {}, {}", finding.line, finding.message))
+}
+
+fn refused(facts: &Facts<'_>) -> Option<Problem> {
+    let agents: Vec<_> = facts.troubled_agents().filter(|agent| agent.info.refused().is_some()).collect();
+    let (first, count) = (agents.first()?, agents.len());
+    let starts = agents.iter().filter_map(|agent| facts.control.files_due_since(agent).or(agent.disconnected_at()));
+    let example = format!("{} refused {}", first.name, first.info.refused()?.part);
+    let detail = format!("Agents that refused their group files: {count}. They keep their old settings. {example}.");
+    let problem =
+        Problem::of_agents(&agents, |_, agent| Some(agent.info.refused()?.part.to_string()), starts.min(), detail);
+    Some(Problem { advice: (count > 1).then_some(&OPEN_AGENTS), ..problem })
+}
+
+/// Returns the agents whose group files are overdue. The problem names the one that waits longest.
+fn outstanding(facts: &Facts<'_>) -> Option<Problem> {
+    let overdue = facts.agents(facts.candidates.unsynced.as_deref(), |agent| {
+        facts.control.files_outstanding_since(agent).is_some_and(|since| facts.now.since(since) >= FILES_OVERDUE_AFTER)
+    });
+    let first = overdue.iter().min_by_key(|agent| facts.control.files_due_since(agent))?;
+    let subject = match overdue.len() {
+        1 => format!("Agent {} does not accept its group files.", first.name),
+        count => format!("{count} agents do not accept their group files, for example {}.", first.name),
+    };
+    let detail =
+        format!("{subject} Check the free disk space, the permissions of etc/shared and ossec.log on the host.");
+    let problem = Problem::of_agents(&overdue, |_, _| None, facts.control.files_due_since(first), detail);
+    Some(Problem { agent: Some(first.id), ..problem })
+}

@@ -1,0 +1,143 @@
+//! Nodes without a Wazuh manager, and faults on the hosts of managers.
+
+use muster_control::{InterfaceFault, Millis};
+
+use crate::advice::Advice;
+use crate::facts::Facts;
+use crate::kind::{Kind, Pace, Subject};
+use crate::problem::{Object, Problem, Severity};
+
+/// Time before a fault of an interface is reported. A restart of the manager takes less.
+const MANAGER_RESTART: Millis = Millis::from_secs(120);
+
+/// `muster manager check` knows only managers of Wazuh 4.x.
+const CHECK_MANAGER_5: Advice = Advice {
+    action: "Test the host",
+    steps: &[(
+        "On its host, check the manager, and read which requests of the node fail.",
+        "sudo systemctl status wazuh-manager\nsudo journalctl -u muster -n 50",
+    )],
+    page: None,
+};
+
+pub(super) const KINDS: &[Kind] = &[
+    Kind {
+        name: "events_without_receiver",
+        meaning: "A node has no Wazuh manager for the events of its agents. It drops them, so they raise no alerts.",
+        severity: "critical",
+        subject: Subject::Nodes,
+        find: |facts| Vec::from_iter(without_receiver(facts)),
+        advice: Advice {
+            action: "Set up a manager",
+            steps: &[
+                (
+                    "Run each node on the host of a Wazuh manager, and connect the two. A container needs events.socket instead, and agents of Wazuh 5.x need events.engine_socket.",
+                    "sudo muster manager setup",
+                ),
+                (
+                    "If a node is meant to drop events, set this under [events] in its configuration, and restart it.",
+                    "allow_no_receiver = true",
+                ),
+            ],
+            page: None,
+        },
+        titles: ["Events have no receiver on node {}", "Events have no receiver on {} nodes"],
+        pace: Pace::Collected,
+        released: None,
+        alert: None,
+    },
+    Kind {
+        name: "manager_interface",
+        meaning: "An interface between a node and its Wazuh manager does not work. It is reported if it lasts for two minutes.",
+        severity: "critical",
+        subject: Subject::Nodes,
+        find: interfaces,
+        advice: Advice {
+            action: "Test the host",
+            steps: &[("On its host, test each interface. The output names the fix.", "sudo muster manager check")],
+            page: None,
+        },
+        titles: ["An interface to the manager of node {} does not work", "{} interfaces to managers do not work"],
+        pace: Pace::Collected,
+        released: None,
+        alert: Some("MusterManagerInterfaceDown"),
+    },
+    Kind {
+        name: "manager_password",
+        meaning: "The manager's own API accepts a default password, or the node cannot check this. Whoever logs in there can change ossec.conf.",
+        severity: "critical",
+        subject: Subject::Nodes,
+        find: |facts| faults(facts, Severity::Critical, |name| name == InterfaceFault::API_PASSWORDS),
+        advice: Advice {
+            action: "Replace it",
+            steps: &[(
+                "On its host, run the setup again, which replaces default passwords. Then restart the node.",
+                "sudo muster manager setup &&\nsudo systemctl restart muster",
+            )],
+            page: None,
+        },
+        titles: ["The manager of node {} may accept a default password", "{} managers may accept a default password"],
+        pace: Pace::Collected,
+        released: None,
+        alert: Some("MusterManagerInterfaceDown"),
+    },
+    Kind {
+        name: "ruleset_drift",
+        meaning: "The host of a manager has rules, decoders or lists that the cluster does not have. It may analyse events differently from the others.",
+        severity: "warning",
+        subject: Subject::Nodes,
+        find: |facts| faults(facts, Severity::Warning, |name| name == InterfaceFault::RULESET_DRIFT),
+        advice: Advice {
+            action: "Resolve it",
+            steps: &[
+                ("To give the files to all hosts, import them on this host.", "muster import --ruleset /var/ossec/etc"),
+                ("Otherwise delete them there. The node then reloads the ruleset.", "sudo rm /var/ossec/FILE"),
+            ],
+            page: None,
+        },
+        titles: ["The ruleset has drifted on node {}", "The ruleset has drifted on {} nodes"],
+        pace: Pace::Collected,
+        released: None,
+        alert: Some("MusterManagerInterfaceDown"),
+    },
+];
+
+/// Returns the nodes that drop events. They are one problem, because they usually have one configuration.
+fn without_receiver(facts: &Facts<'_>) -> Option<Problem> {
+    let dropping = facts.running_nodes().filter_map(|(node, reported)| Some((node, reported.drops_events_since?)));
+    let dropping: Vec<_> = dropping.collect();
+    let (first, since) = *dropping.iter().min_by_key(|(_, since)| *since)?;
+    let names = dropping.iter().map(|(node, _)| node.name.as_str()).collect::<Vec<_>>().join(", ");
+    let detail = format!(
+        "Events of agents have no receiver on {names}: they are dropped, and raise no alerts. Connect a Wazuh manager, or set events.allow_no_receiver = true."
+    );
+    let objects = dropping.iter().map(|(node, _)| Object::node(node, None)).collect();
+    let problem = Problem::of(objects, Severity::Critical, Some(since), detail).at(first);
+    Some(Problem { count: Some(dropping.len()), ..problem })
+}
+
+fn interfaces(facts: &Facts<'_>) -> Vec<Problem> {
+    let mut problems = faults(facts, Severity::Critical, |name| {
+        ![InterfaceFault::API_PASSWORDS, InterfaceFault::RULESET_DRIFT].contains(&name)
+    });
+    for problem in &mut problems {
+        problem.is_due = problem.since.is_none_or(|since| facts.now.since(since) >= MANAGER_RESTART);
+        if problem.interface.as_ref().is_some_and(|name| name.as_str() == InterfaceFault::MANAGER_5) {
+            problem.advice = Some(&CHECK_MANAGER_5);
+        }
+    }
+    problems
+}
+
+/// Returns the faults that running nodes have reported of the selected interfaces.
+fn faults(facts: &Facts<'_>, severity: Severity, is_selected: fn(&str) -> bool) -> Vec<Problem> {
+    let mut problems = Vec::new();
+    for (node, reported) in facts.running_nodes() {
+        for fault in reported.faults.iter().flatten().filter(|fault| is_selected(fault.interface.as_str())) {
+            let detail = format!("Node {}: {}", node.name, fault.detail);
+            let problem = Problem::of_part(node, fault.interface.as_str(), severity, fault.since, detail);
+            problems.push(Problem { interface: Some(fault.interface.clone()), ..problem });
+        }
+    }
+    problems
+}

@@ -1,0 +1,280 @@
+//! Nodes that are lost, restored or short of disk space, and a cluster that survives no further failure.
+
+use std::fmt::Write as _;
+
+use muster_control::{
+    Agent, ConditionKey, Millis, Node, NodeId, Notification, NotificationKind, NotificationText, ShortText, StatusCode,
+    Timestamp,
+};
+
+use crate::advice::Advice;
+use crate::facts::{Facts, Member};
+use crate::found::{MAX_EXAMPLES, warning};
+use crate::kind::{Kind, Pace, Released, Subject};
+use crate::problem::{Object, Problem, Severity, number_of};
+
+/// Time for which the return of a node delays its next one: 24 h.
+const RETURN_COUNTS_FOR: Millis = Millis::from_secs(86_400);
+
+const REPLACE: &str = "muster cluster replace --old ID --new NEW_ID --peer-address HOST:PORT";
+
+pub(super) const KINDS: &[Kind] = &[
+    Kind {
+        name: "restored_node",
+        meaning: "The data directory of a node is an older copy, so the node counts in no majority.",
+        severity: "critical",
+        subject: Subject::Nodes,
+        find: restored,
+        advice: Advice {
+            action: "Replace it",
+            steps: &[
+                ("Look up the id of the node.", "muster cluster status"),
+                (
+                    "Start a new node with an empty data directory and cluster.join = true. Then replace the old one.",
+                    REPLACE,
+                ),
+            ],
+            page: None,
+        },
+        titles: ["Node {} was restored from an older copy", "{} nodes were restored from older copies"],
+        pace: Pace::AtOnce,
+        released: None,
+        alert: Some("MusterNodeDown"),
+    },
+    Kind {
+        name: "lost_node",
+        meaning: "A node does not run, or the other nodes cannot reach it. It is reported after notify.node_lost_after.",
+        severity: "critical for a voter, warning for a learner",
+        subject: Subject::Nodes,
+        find: lost,
+        advice: Advice {
+            action: "Bring it back",
+            steps: &[
+                (
+                    "On its host, start the node and read its log.",
+                    "sudo systemctl start muster\nsudo journalctl -u muster -n 50",
+                ),
+                (
+                    "If its disk is lost, start a new node with cluster.join = true. Then replace the old one. The status of the cluster has the ids.",
+                    REPLACE,
+                ),
+            ],
+            page: None,
+        },
+        titles: ["Node {} is lost", "{} nodes are lost"],
+        pace: Pace::AtOnce,
+        released: Some(Released {
+            detail: "It does not run, or the other nodes cannot reach it.",
+            occurrence: lost_occurrence,
+            amend: Some(amend_lost),
+        }),
+        alert: Some("MusterNodeDown"),
+    },
+    Kind {
+        name: "quorum_at_risk",
+        meaning: "Voters are lost or far behind, and one more failure stops all changes. Only the leader knows who is behind.",
+        severity: "critical",
+        subject: Subject::Nodes,
+        find: |facts| Vec::from_iter(quorum_at_risk(facts)),
+        advice: Advice {
+            action: "Open the cluster",
+            steps: &[(
+                "Stop no other node. Find the missing voters, and start or replace them.",
+                "muster cluster status",
+            )],
+            page: Some("cluster"),
+        },
+        titles: ["The cluster does not survive another failure"; 2],
+        pace: Pace::AfterRestart,
+        released: Some(Released {
+            detail: "If one more node fails, the cluster accepts no changes. These nodes do not run, or are far behind.",
+            occurrence: |facts, _| missing_voters(facts).map(|missing| number_of(missing.into_iter())),
+            amend: Some(amend_quorum),
+        }),
+        alert: Some("MusterNodeDown"),
+    },
+    Kind {
+        name: "low_disk_space",
+        meaning: "A node has less free space than notify.disk_space. Below raft.disk_reserve, it accepts no changes.",
+        severity: "warning; critical if the node that you ask is below its reserve",
+        subject: Subject::Nodes,
+        find: low_disk_space,
+        advice: Advice {
+            action: "Free space",
+            steps: &[(
+                "On its host, free space on the file system of node.data_dir, or enlarge it. Delete nothing in the folder raft.",
+                "df -h /var/lib/muster",
+            )],
+            page: None,
+        },
+        titles: ["Node {} has little disk space", "{} nodes have little disk space"],
+        pace: Pace::AtOnce,
+        released: Some(Released {
+            detail: "Below raft.disk_reserve, a node accepts no changes. Free disk space.",
+            occurrence: low_disk_occurrence,
+            amend: None,
+        }),
+        alert: Some("MusterDiskAlmostFull"),
+    },
+];
+
+fn is_restored(facts: &Facts<'_>, node: &Node) -> bool {
+    facts.member(node.id).is_some_and(|member| member.is_restored)
+}
+
+fn restored(facts: &Facts<'_>) -> Vec<Problem> {
+    let problem = |node: &Node| {
+        let detail = format!(
+            "The data directory of node {} was restored from an older copy, so the node counts in no majority. Start a new node with cluster.join = true, then run: muster cluster replace --old {} --new ID --peer-address HOST:PORT",
+            node.name, node.id
+        );
+        Problem::of_node(node, Severity::Critical, node.lease_changed_at, detail)
+    };
+    facts.nodes().filter(|node| is_restored(facts, node)).map(problem).collect()
+}
+
+fn lost(facts: &Facts<'_>) -> Vec<Problem> {
+    let problem = |node: &Node| {
+        let (severity, advice) = if facts.member(node.id).is_some_and(|member| !member.is_voter) {
+            (
+                Severity::Warning,
+                "It has no vote, so this costs no fault tolerance. If it does not return, remove it: muster cluster remove.",
+            )
+        } else {
+            (Severity::Critical, "If its disk is lost, replace it: muster cluster replace.")
+        };
+        let detail = format!(
+            "Node {} does not run, or the other nodes cannot reach it. Start it, or check its network. {advice}",
+            node.name
+        );
+        let problem = Problem::of(vec![Object::node(node, None)], severity, node.lease_changed_at, detail).at(node);
+        Problem { is_listed: !is_restored(facts, node), is_due: is_lost(facts, node), ..problem }
+    };
+    facts.nodes().filter(|node| node.lease_until.is_none()).map(problem).collect()
+}
+
+/// Only the removal of the node, or the notification that it is back, ends the condition.
+fn lost_occurrence(facts: &Facts<'_>, node: u64) -> Option<u64> {
+    facts.control.node(NodeId::new(node)).map(|_| 0)
+}
+
+fn amend_lost(facts: &Facts<'_>, nodes: &[u64], text: &mut NotificationText) {
+    let has_voter = facts.voters().any(|voter| nodes.contains(&voter.node.get()));
+    text.is_critical = has_voter && missing_voters(facts).is_some();
+    let mut detail = text.detail.to_string();
+    let homeless = facts.control.agents().iter().filter(|agent| is_from_lost_node(agent));
+    let waiting = homeless.filter(|agent| agent.owner.is_some_and(|owner| nodes.contains(&owner.get()))).count();
+    if waiting > 0 {
+        let _ = write!(detail, " Agents that have not connected to another node yet: {waiting}.");
+    }
+    if text.is_critical {
+        detail.push_str(" If one more node fails, the cluster accepts no changes.");
+    } else if !has_voter {
+        detail.push_str(" It has no vote, so this costs no fault tolerance.");
+    }
+    text.detail = ShortText::truncated(&detail);
+}
+
+/// Returns the nodes that were reported as lost and are back.
+pub fn returned_nodes(facts: &Facts<'_>) -> Vec<ConditionKey> {
+    let lost = facts.control.notifications().reported_of(NotificationKind::LostNode).map(|condition| condition.key);
+    lost.filter(|key| facts.control.node(NodeId::new(key.object)).is_some_and(|node| is_back(facts, node))).collect()
+}
+
+/// Returns the notification about [`returned_nodes`].
+pub fn returned_text(facts: &Facts<'_>, nodes: &[ConditionKey]) -> NotificationText {
+    let nodes: Vec<_> = nodes.iter().map(|key| Object::new(key.object, &name(facts, key.object), None)).collect();
+    let (titles, detail) = (["Node {} is back", "{} nodes are back"], "It runs, and the other nodes reach it.");
+    warning(NotificationKind::ReturnedNode, titles, detail, &Vec::from_iter(&nodes), facts)
+}
+
+fn quorum_at_risk(facts: &Facts<'_>) -> Option<Problem> {
+    let missing = missing_voters(facts).filter(|_| facts.reader.reads_all(Subject::Nodes, facts.control))?;
+    let names = missing.iter().map(|node| format!("node {}", name(facts, *node))).collect::<Vec<_>>().join(", ");
+    let detail =
+        format!("If one more node fails, the cluster accepts no changes. Lost, unstable or far behind: {names}.");
+    Some(Problem { count: Some(missing.len()), ..Problem::new(0, "", Severity::Critical, None, detail) })
+}
+
+fn amend_quorum(facts: &Facts<'_>, _: &[u64], text: &mut NotificationText) {
+    let missing = missing_voters(facts).unwrap_or_default();
+    text.is_critical = true;
+    text.count = u32::try_from(missing.len()).unwrap_or(u32::MAX);
+    text.examples = missing.iter().take(MAX_EXAMPLES).map(|node| ShortText::truncated(&name(facts, *node))).collect();
+}
+
+fn low_disk_space(facts: &Facts<'_>) -> Vec<Problem> {
+    let problem = |node: &Node| {
+        let low = facts.control.notifications().node(node.id).and_then(|reported| reported.low_disk);
+        let free = low.map(|low| format!("{} MiB free", low.free_bytes >> 20));
+        let (severity, state) = if facts.member(node.id).is_some_and(|member| member.has_full_disk) {
+            (Severity::Critical, "is below raft.disk_reserve, and accepts no changes".to_owned())
+        } else {
+            (Severity::Warning, format!("has little disk space: it had {} when this began", free.as_ref()?))
+        };
+        let detail = format!("Node {} {state}. Free disk space.", node.name);
+        Some(Problem::of(vec![Object::node(node, free)], severity, low.map(|low| low.since), detail).at(node))
+    };
+    facts.nodes().filter_map(problem).collect()
+}
+
+fn low_disk_occurrence(facts: &Facts<'_>, node: u64) -> Option<u64> {
+    facts.control.notifications().node(NodeId::new(node))?.low_disk.map(|low| low.since.as_millis())
+}
+
+fn name(facts: &Facts<'_>, id: u64) -> String {
+    facts.control.node(NodeId::new(id)).map_or_else(|| format!("with id {id}"), |node| node.name.to_string())
+}
+
+/// Returns the voters that cannot replace another node, if the cluster accepts no changes after one more failure.
+fn missing_voters(facts: &Facts<'_>) -> Option<Vec<u64>> {
+    let is_missing =
+        |voter: &Member| voter.is_behind || facts.control.node(voter.node).is_none_or(|node| is_lost(facts, node));
+    let missing: Vec<u64> = facts.voters().filter(|voter| is_missing(voter)).map(|voter| voter.node.get()).collect();
+    let majority = facts.voters().count() / 2 + 1;
+    (!missing.is_empty() && facts.voters().count() - missing.len() <= majority).then_some(missing)
+}
+
+/// Returns whether a node is without a lease for longer than the limit, or was reported as lost and is not back.
+fn is_lost(facts: &Facts<'_>, node: &Node) -> bool {
+    let key = ConditionKey { kind: NotificationKind::LostNode, object: node.id.get() };
+    if facts.control.notifications().occurrence(key).is_some() {
+        return !is_back(facts, node);
+    }
+    // After an outage of the whole cluster, the other nodes have the same time to start.
+    let since = served_since(facts).map(|open| open.max(lease_changed_at(node)));
+    let is_over = |since: Timestamp| facts.now.since(since) >= Millis::from(facts.limits.node_lost_after);
+    node.lease_until.is_none() && since.is_some_and(is_over)
+}
+
+/// Returns the time since which a node has a lease. `None`: no node has one.
+pub(super) fn served_since(facts: &Facts<'_>) -> Option<Timestamp> {
+    facts.control.nodes().filter(|node| node.lease_until.is_some()).map(lease_changed_at).min()
+}
+
+/// Returns whether a lost node runs again. After it was back once, it must run for twice the limit, and each further
+/// return doubles this time. So a node that fails again and again does not send messages all night.
+fn is_back(facts: &Facts<'_>, node: &Node) -> bool {
+    if node.lease_until.is_none() {
+        return false;
+    }
+    let is_return = |sent: &&Notification| {
+        sent.text.kind == NotificationKind::ReturnedNode
+            && facts.now.since(sent.at) < RETURN_COUNTS_FOR
+            && sent.text.examples.iter().any(|name| name.as_str() == node.name.as_str())
+    };
+    let returns = facts.control.notifications().iter().filter(is_return).count();
+    let factor = 2_u32.saturating_pow(u32::try_from(returns).unwrap_or(u32::MAX));
+    let delay = facts.limits.node_lost_after.saturating_mul(factor);
+    returns == 0 || facts.now.since(lease_changed_at(node)) >= Millis::from(delay)
+}
+
+/// Returns the time at which a node got its lease, or lost it.
+pub(super) fn lease_changed_at(node: &Node) -> Timestamp {
+    node.lease_changed_at.unwrap_or(node.started_at)
+}
+
+/// Returns whether an agent lost its session with its node, and has not connected since.
+pub(super) fn is_from_lost_node(agent: &Agent) -> bool {
+    agent.session.is_none() && agent.status_code == StatusCode::NodeLost
+}

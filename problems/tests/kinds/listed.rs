@@ -1,0 +1,145 @@
+//! What the list of problems contains.
+
+use std::time::Duration;
+
+use muster_control::{
+    AgentInfo, ApiKeyChange, ApiKeyHash, ApiKeyId, ApiKeyLabel, Author, CertificateFact, Change, ChangeGroupFiles,
+    DaemonReport, Evidence, FileContent, FileEdit, InitializeCluster, InterfaceFault, KeyGrant, KeyGrants,
+    LowDiskSpace, Millis, NewApiKey, NewFiles, NewUser, NodeFacts, Outcome, Receipt, Receipts, SigningKey, StagingPlan,
+};
+use muster_problems::list;
+
+use crate::cluster::{TestCluster, healthy, label};
+
+const DAY: u64 = 86_400;
+
+/// Returns the severity and kind of each problem. Its advice must name only objects that it has.
+fn listed(cluster: &TestCluster) -> Vec<String> {
+    let mut rows = Vec::new();
+    for (kind, problem) in list(&cluster.facts()) {
+        let advice = problem.advice.unwrap_or(&kind.advice);
+        let mut templates = advice.steps.iter().map(|(_, command)| *command).chain(advice.page);
+        assert!(templates.all(|template| !problem.fill(template).contains('{')), "{problem:?}");
+        rows.push(format!("{} {}", problem.severity.as_str(), kind.name));
+    }
+    rows
+}
+
+#[test]
+fn full_disk_is_listed_also_without_a_log_entry() {
+    let mut cluster = TestCluster::new();
+    assert!(listed(&cluster).is_empty());
+    cluster.set_facts(NodeFacts { low_disk: Some(LowDiskSpace { since: cluster.now, free_bytes: 7 }), ..healthy(1) });
+    cluster.voters[1].has_full_disk = true;
+    assert_eq!(listed(&cluster), ["critical low_disk_space", "warning low_disk_space"]);
+}
+
+#[test]
+fn restored_node_is_not_also_listed_as_lost() {
+    let mut cluster = TestCluster::new();
+    cluster.lose(2);
+    assert_eq!(listed(&cluster), ["critical lost_node"]);
+    cluster.voters[1].is_restored = true;
+    cluster.pass(60);
+    assert_eq!(listed(&cluster), ["critical restored_node", "critical quorum_at_risk"]);
+}
+
+#[test]
+fn certificate_warning_follows_the_lifetime() {
+    for (days, setting, before) in
+        [(90, None, 45 * DAY / 2), (1, None, DAY / 4), (3_650, None, 30 * DAY), (90, Some(60 * DAY), 60 * DAY)]
+    {
+        let (mut cluster, lifetime) = (TestCluster::new(), Millis::from_secs(days * DAY));
+        cluster.limits.certificate_expiry = setting.map(Duration::from_secs);
+        let (name, expires_at) = (label("api.certificate"), cluster.now.plus(lifetime));
+        let certificates = vec![CertificateFact { name, expires_at, refused: None, lifetime: Some(lifetime) }];
+        cluster.set_facts(NodeFacts { certificates, ..healthy(1) });
+        cluster.pass(days * DAY - before - 1);
+        assert!(listed(&cluster).is_empty(), "{days} days");
+        cluster.pass(1);
+        assert_eq!(listed(&cluster), ["warning expiring_certificate"], "{days} days");
+        cluster.pass(before + 1);
+        assert_eq!(listed(&cluster), ["critical expiring_certificate"], "{days} days");
+    }
+}
+
+#[test]
+fn each_fault_of_a_host_has_one_kind() {
+    for (interface, expected, command) in [
+        ("router", "critical manager_interface", "manager check"),
+        (InterfaceFault::MANAGER_5, "critical manager_interface", "systemctl status"),
+        (InterfaceFault::API_PASSWORDS, "critical manager_password", "manager setup"),
+        (InterfaceFault::RULESET_DRIFT, "warning ruleset_drift", "import --ruleset"),
+    ] {
+        let mut cluster = TestCluster::new();
+        let fault = InterfaceFault { interface: label(interface), detail: label("It fails."), since: None };
+        cluster.set_facts(NodeFacts { faults: Some(vec![fault]), ..healthy(1) });
+        assert_eq!(listed(&cluster), [expected]);
+        let (kind, problem) = list(&cluster.facts()).remove(0);
+        assert!(problem.advice.unwrap_or(&kind.advice).steps[0].1.contains(command), "{interface}");
+    }
+}
+
+#[test]
+fn stopped_collector_is_listed_until_it_answers() {
+    let mut cluster = TestCluster::new();
+    let agent = cluster.agent("web", &[], 1);
+    cluster.report(agent, AgentInfo { version: Some(label("Wazuh v4.14.7")), ..AgentInfo::default() });
+    let epoch = cluster.control.agents().get(agent).unwrap().epoch;
+    for (is_stopped, expected) in [(true, &["critical stopped_collector"][..]), (false, &[])] {
+        let evidence = Evidence::Daemons(DaemonReport::Collector { is_stopped });
+        let receipts = vec![Receipt { agent, epoch, command: None, attempt: None, evidence }];
+        cluster.apply(Change::Receipts(Receipts { receipts }));
+        assert_eq!(listed(&cluster), expected);
+    }
+}
+
+#[test]
+fn change_that_waits_for_absent_members_is_listed() {
+    let mut cluster = TestCluster::new();
+    cluster.limits.agent_silent_after = Duration::ZERO;
+    cluster.agent("laptop", &["laptops"], 1);
+    cluster.lose(1);
+    cluster.start(1);
+    cluster.pass(DAY);
+    let edit = FileEdit { path: "a".parse().unwrap(), content: Some(FileContent::new(b"new".to_vec())) };
+    cluster.apply(Change::ChangeGroupFiles(ChangeGroupFiles {
+        group: "laptops".parse().unwrap(),
+        files: NewFiles::Edits(vec![edit]),
+        message: None,
+        staging: Some(StagingPlan::DEFAULT.into()),
+        based_on: None,
+    }));
+    assert!(listed(&cluster).is_empty());
+    cluster.pass(DAY);
+    assert_eq!(listed(&cluster), ["warning waiting_change"]);
+    cluster.now = cluster.control.commands().next().unwrap().head.send_before;
+    cluster.apply(Change::Tick);
+    assert_eq!(listed(&cluster), ["warning rolled_back_change"]);
+}
+
+#[test]
+fn api_key_is_listed_before_it_expires() {
+    for (days, before, expected) in [(365, 14 * DAY, 1), (8, 2 * DAY, 1), (1, DAY / 4, 0)] {
+        let mut cluster = TestCluster::new();
+        let users = vec![NewUser { name: "wazuh".parse().unwrap(), password_hash: label("hash") }];
+        cluster
+            .apply(Change::InitializeCluster(InitializeCluster { users, signing_key: SigningKey { pkcs8: vec![1] } }));
+        cluster.pass(1);
+        let (user, key_set_at) = ("wazuh".parse().unwrap(), cluster.control.signing_key_set_at());
+        let author = Author { user, token_issued_at: cluster.now, run_as: None, key_set_at, api_key: None };
+        let key = NewApiKey {
+            label: ApiKeyLabel { id: ApiKeyId::new(7), name: "ci".parse().unwrap() },
+            hash: ApiKeyHash::of(&[1; 32]),
+            grants: KeyGrants(vec![KeyGrant { actions: vec![label("agent:read")], resources: vec![] }]),
+            lifetime: Millis::from_secs(days * DAY),
+        };
+        assert_eq!(cluster.apply(Change::ApiKey(ApiKeyChange::Create(key)).with_author(author)), Outcome::Done);
+        cluster.pass(days * DAY - before - 1);
+        assert!(listed(&cluster).is_empty(), "{days} days");
+        cluster.pass(1);
+        assert_eq!(listed(&cluster), ["warning expiring_api_key"].repeat(expected), "{days} days");
+        cluster.pass(before);
+        assert!(listed(&cluster).is_empty(), "the key for {days} days has expired");
+    }
+}
