@@ -78,6 +78,11 @@ impl GroupRule {
         self.branches.len().max(1)
     }
 
+    /// Returns whether a condition has an [`Extension`](comparison::Extension).
+    pub fn is_extended(&self) -> bool {
+        self.branches.iter().any(|branch| branch.condition.is_extended())
+    }
+
     /// Returns the number of conditions, where a long pattern counts as several.
     fn weight(&self) -> usize {
         self.branches.iter().map(|branch| branch.condition.weight()).sum::<usize>().max(1)

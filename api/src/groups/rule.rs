@@ -28,8 +28,9 @@ operations! {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct NewGroupRule {
-    /// A query like the parameter `q` of `GET /agents`, such as `os.platform=windows;name~dc-`. It may use `name`, `ip`,
-    /// `registerIP`, `version` and the fields of `os`.
+    /// A query like the parameter `q` of `GET /agents`, such as `os.platform=windows;name=dc-*`. It may use `name`, `ip`,
+    /// `registerIP`, `version` and the fields of `os`. After `=` and `!=`, `*` stands for any text, and a network for its
+    /// addresses.
     pub rule: String,
 }
 
@@ -66,6 +67,9 @@ pub struct GroupRule {
     pub automatic_members: usize,
     /// Number of agents that are members also without the rule.
     pub manual_members: usize,
+    /// Warning about a rule of an earlier release whose text is now refused, or has another meaning.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub warning: Option<String>,
 }
 
 /// Progress of the pass that applies changed rules to all agents.
@@ -96,6 +100,9 @@ pub struct GroupRulePreview {
     pub over_limit: usize,
     /// What the author of a rule must know about its security.
     pub warning: String,
+    /// Findings that do not prevent the rule, such as that it selects no agent.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
     /// Log index of the state that was read.
     pub index: u64,
 }
@@ -109,7 +116,7 @@ pub struct GroupRuleAgents {
     pub agents: Vec<GroupRuleAgent>,
 }
 
-/// An agent that joins or leaves a group.
+/// An agent that a change of a group affects.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct GroupRuleAgent {
     /// Id of the agent.

@@ -70,7 +70,10 @@ pub struct SetArgs {
     /// Name of the group.
     #[arg(value_name = "GROUP", value_parser = group)]
     group: String,
-    /// Query over name, ip, registerIP, version and os.*, for example 'os.platform=windows;name~dc-'.
+    /// Query over name, ip, registerIP, version and os.*, for example 'os.platform=windows;name=dc-*'.
+    ///
+    /// Join conditions with ; (and) or , (or). After = and !=, * stands for any text, and a network such as 10.1.0.0/16
+    /// for its addresses. ~ means "contains".
     #[arg(value_name = "RULE")]
     rule: String,
     #[command(flatten)]
@@ -121,12 +124,14 @@ async fn list(args: &ListArgs) -> anyhow::Result<()> {
     if let Some(progress) = response.value.progress {
         eprintln!("{}", progress_text(progress));
     }
+    response.value.rules.iter().for_each(warn);
     args.output.print(received_field!(response, rules).into_items(), &COLUMNS, |rule| cell(&rule.group))
 }
 
 async fn show(args: &ShowArgs) -> anyhow::Result<()> {
     let mut client = log_in(&args.common.cluster, &args.group).await?;
     let response = client.send(GetGroupRule::request(&args.group).keep_json()).await?;
+    response.value.rule.iter().for_each(warn);
     let mut text = match &response.value.rule {
         Some(GroupRule { rule, automatic_members, manual_members, .. }) => {
             format!("Rule: {rule}\nMembers: {automatic_members} automatic, {manual_members} manual\n")
@@ -135,6 +140,12 @@ async fn show(args: &ShowArgs) -> anyhow::Result<()> {
     };
     text.extend(response.value.progress.map(|progress| progress_text(progress) + "\n"));
     args.common.output.print(&response, &text)
+}
+
+fn warn(rule: &GroupRule) {
+    if let Some(warning) = &rule.warning {
+        eprintln!("warning: {}: {}", cell(&rule.group), cell(warning));
+    }
 }
 
 /// Sets the rule, or removes it.
@@ -199,6 +210,7 @@ fn description(preview: &GroupRulePreview) -> String {
     if preview.over_limit > 0 {
         text += &format!("Selected, but in too many groups: {}\n", agents(preview.over_limit));
     }
+    text.extend(preview.warnings.iter().map(|warning| format!("Warning: {}\n", cell(warning))));
     if preview.rule.is_some() {
         text += &format!("Warning: {}\n", preview.warning);
     }
@@ -231,5 +243,7 @@ mod tests {
         assert_eq!(description(&preview), expected);
         preview.rule = None;
         assert!(!description(&preview).contains("Warning"));
+        preview.warnings.push("the rule selects no agent".to_owned());
+        assert!(description(&preview).ends_with("Warning: the rule selects no agent\n"));
     }
 }

@@ -106,6 +106,7 @@ async fn set(args: &SetArgs) -> anyhow::Result<()> {
     names::check_groups(&mut client, std::slice::from_ref(&args.group)).await?;
     let done = client.send_once(SetMaintenanceWindows::request(&args.group, &body)).await?;
     args.output.print(&done, &format!("{}\n", done.message))?;
+    done.warnings.iter().for_each(|warning| eprintln!("warning: {}", cell(warning)));
     // The windows are set, so a failure of this request must not fail the command.
     if let Ok(all) = client.send(ListMaintenanceWindows::request()).await {
         all.groups.iter().filter(|group| group.group == args.group).for_each(warn_of_conflicts);

@@ -3,7 +3,7 @@
 use minicbor::{Decode, Encode};
 
 use crate::base::{Refusal, Shared};
-use crate::config::ConfigSteps;
+use crate::config::{ConfigStep, ConfigSteps};
 use crate::ruleset::RulesetEdit;
 
 /// See [`Change::ApplyConfig`](crate::Change::ApplyConfig).
@@ -21,6 +21,13 @@ pub struct ApplyConfig {
     pub ruleset: Vec<RulesetEdit>,
 }
 
+impl ApplyConfig {
+    /// Returns whether a step sets a rule that [`GroupRule::is_extended`](crate::GroupRule::is_extended).
+    pub(crate) fn has_extended_rule(&self) -> bool {
+        self.steps.list.iter().any(|step| matches!(step, ConfigStep::SetRule(set) if set.is_extended()))
+    }
+}
+
 /// Reason why a plan has no effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RefusedStep {
@@ -33,5 +40,30 @@ pub struct RefusedStep {
 impl From<Refusal> for RefusedStep {
     fn from(refusal: Refusal) -> Self {
         Self { step: None, refusal }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::base::{FeatureLevel, ShortText};
+    use crate::group_rule::comparison::{Extension, Operator, Tree};
+    use crate::group_rule::{AgentFact, FactComparison, GroupRule, RuleCondition, SetGroupRule};
+    use crate::log::Change;
+    use crate::testing::Script;
+
+    #[test]
+    fn plan_with_an_extended_rule_needs_level_8() {
+        let value = FactComparison { operator: Operator::Equal, value: ShortText::truncated("a*"), is_quoted: false };
+        for (condition, level) in [
+            (RuleCondition::new(AgentFact::Name, Some(value.clone())), FeatureLevel::V0_3),
+            (RuleCondition::extended(AgentFact::Name, value, Extension::Wildcards), FeatureLevel::V0_4),
+        ] {
+            let rule = Some(GroupRule::new(ShortText::truncated("name=a*"), Some(Tree::One(condition))));
+            let list = vec![ConfigStep::SetRule(SetGroupRule { group: "web".parse().unwrap(), rule })];
+            let fingerprint = Script::new().control.config_fingerprint(&[]);
+            let steps = Shared::new(ConfigSteps { parts: Vec::new(), fingerprint, list });
+            assert_eq!(Change::ApplyConfig(ApplyConfig { steps, ruleset: Vec::new() }).needs(), level);
+        }
     }
 }

@@ -15,3 +15,10 @@ pub struct SetGroupRule {
     #[n(1)]
     pub rule: Option<GroupRule>,
 }
+
+impl SetGroupRule {
+    /// Returns whether the new rule is one that [`GroupRule::is_extended`].
+    pub(crate) fn is_extended(&self) -> bool {
+        self.rule.as_ref().is_some_and(GroupRule::is_extended)
+    }
+}

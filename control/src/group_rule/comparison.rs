@@ -1,10 +1,11 @@
-//! Comparisons of the query language `q`. Lists of the API and rules of groups share them, so both select the same
-//! agents.
+//! Comparisons of the query language `q`. Lists of the API and rules of groups share them. Only rules have an
+//! [`Extension`].
 //!
 //! `apply` uses them. A change of a result therefore needs a new [`FeatureLevel`](crate::FeatureLevel).
 
 mod address;
 mod expression;
+mod glob;
 mod matcher;
 mod pattern;
 mod text_check;
@@ -16,8 +17,9 @@ use minicbor::{Decode, Encode};
 
 pub use address::Address;
 pub use expression::Tree;
+pub use glob::Glob;
 pub use pattern::{Pattern, Whole};
-pub use text_check::{TextCheck, TextKind};
+pub use text_check::{Extension, TextCheck, TextKind};
 pub use version::Version;
 
 /// Operator of a clause.

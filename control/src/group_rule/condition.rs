@@ -4,7 +4,7 @@ use minicbor::{Decode, Decoder, Encode, Encoder, decode, encode};
 
 use crate::agent::Agent;
 use crate::base::{Meter, ShortText};
-use crate::group_rule::comparison::{Operator, TextCheck, TextKind};
+use crate::group_rule::comparison::{Extension, Operator, TextCheck, TextKind};
 
 /// Work to read a fact of an agent.
 const FACT_COST: usize = 20;
@@ -82,10 +82,13 @@ struct StoredCondition {
     fact: AgentFact,
     #[n(1)]
     comparison: Option<FactComparison>,
+    #[n(2)]
+    extension: Option<Extension>,
 }
 
 impl AgentFact {
-    fn kind(self) -> TextKind {
+    /// Returns how the values of the fact are compared.
+    pub fn kind(self) -> TextKind {
         match self {
             Self::Ip | Self::RegisteredAddress => TextKind::Address,
             Self::Version | Self::OsVersion => TextKind::Version,
@@ -119,10 +122,25 @@ impl AgentFact {
 impl RuleCondition {
     /// Creates a condition. Without a comparison, it holds if the agent has no value for the fact.
     pub fn new(fact: AgentFact, comparison: Option<FactComparison>) -> Self {
-        let check = comparison.as_ref().map(|FactComparison { operator, value, is_quoted }| {
-            TextCheck::new(fact.kind(), *operator, value.as_str(), *is_quoted)
+        Self::of(StoredCondition { fact, comparison, extension: None })
+    }
+
+    /// Creates a condition whose value has a meaning that `q` does not have.
+    pub fn extended(fact: AgentFact, comparison: FactComparison, extension: Extension) -> Self {
+        Self::of(StoredCondition { fact, comparison: Some(comparison), extension: Some(extension) })
+    }
+
+    fn of(stored: StoredCondition) -> Self {
+        let check = stored.comparison.as_ref().map(|FactComparison { operator, value, is_quoted }| {
+            let (kind, value) = (stored.fact.kind(), value.as_str());
+            let extended = stored.extension.and_then(|it| TextCheck::extended(kind, *operator, value, it));
+            extended.unwrap_or_else(|| TextCheck::new(kind, *operator, value, *is_quoted))
         });
-        Self { stored: StoredCondition { fact, comparison }, check }
+        Self { stored, check }
+    }
+
+    pub(super) fn is_extended(&self) -> bool {
+        self.stored.extension.is_some()
     }
 
     pub(super) fn weight(&self) -> usize {
@@ -154,6 +172,6 @@ impl<C> Encode<C> for RuleCondition {
 
 impl<'b, C> Decode<'b, C> for RuleCondition {
     fn decode(d: &mut Decoder<'b>, ctx: &mut C) -> Result<Self, decode::Error> {
-        StoredCondition::decode(d, ctx).map(|stored| Self::new(stored.fact, stored.comparison))
+        StoredCondition::decode(d, ctx).map(Self::of)
     }
 }

@@ -110,6 +110,13 @@ impl GroupRules {
         self.evaluate(agent, &Meter::default()).into_iter()
     }
 
+    /// Returns all groups that an agent has when it follows these rules, in order of priority.
+    pub fn all_groups_for(&self, agent: &Agent) -> Shared<Vec<GroupName>> {
+        let mut moved = agent.clone();
+        moved.set_automatic_groups(self.groups_for(agent).cloned().collect());
+        moved.groups
+    }
+
     /// Works like [`GroupRules::groups_for`], and counts the work.
     pub(super) fn evaluate(&self, agent: &Agent, meter: &Meter) -> Vec<&GroupName> {
         let selecting = self.iter().filter(|(_, rule)| rule.evaluate(agent, meter)).map(|(group, _)| group);

@@ -43,11 +43,11 @@ pub enum InvalidWindow {
     #[error("a window is its days, then one start and one end, such as 'Mon-Fri 22:00-02:00'")]
     Range,
     /// This word is not a time of day.
-    #[error(
-        "'{0}' is not a time such as 22:00 or 10pm: a window starts from 00:00 to 23:59, and ends within 24 hours; \
-         write a longer one as several windows"
-    )]
+    #[error("'{0}' is not a time such as 22:00 or 10pm: a window across midnight is written as 'Sat 22:00-04:00'")]
     Time(String),
+    /// The end is more than a day after the start. These windows cover the same time.
+    #[error("a window lasts at most 24 hours: write this one as {0}")]
+    TooLong(String),
     /// Only one of the times has `am` or `pm`.
     #[error("write am or pm after both times, or after none")]
     HalfOfDay,
@@ -70,10 +70,31 @@ impl WeeklyWindow {
     fn end(self) -> u32 {
         u32::from(self.start) + u32::from(self.minutes)
     }
+
+    /// Returns the window from a day and time to the next occurrence of another day and time.
+    fn between((first, start): (usize, u16), (last, end): (usize, u16)) -> Result<Self, InvalidWindow> {
+        let midnights = match (last + 7 - first) % 7 {
+            0 if end <= start => 7,
+            later => later,
+        };
+        let minutes = midnights as u16 * DAY + end - start;
+        if minutes <= DAY {
+            return Ok(Self { days: 1 << first, start, minutes });
+        }
+        let whole_days = (1..midnights).fold(0_u8, |days, later| days | (1 << ((first + later) % 7)));
+        let parts = [
+            Self { days: 1 << first, start, minutes: DAY - start },
+            Self { days: whole_days, start: 0, minutes: DAY },
+            Self { days: 1 << last, start: 0, minutes: end },
+        ];
+        let texts: Vec<_> = parts.iter().filter(|part| part.is_valid()).map(|part| format!("'{part}'")).collect();
+        Err(InvalidWindow::TooLong(texts.join(" ")))
+    }
 }
 
 /// Accepts English days in any case and abbreviation, and times with 24 or 12 hours. Without days, the window is daily.
-/// Without times, it lasts the whole day. An end that is not after the start is on the next day.
+/// Without times, it lasts the whole day. An end that is not after the start is on the next day. After a single day,
+/// the end may name its day too.
 impl FromStr for WeeklyWindow {
     type Err = InvalidWindow;
 
@@ -83,11 +104,28 @@ impl FromStr for WeeklyWindow {
         }
         let text = text.to_lowercase().replace(['\u{2013}', '\u{2014}'], "-").replace(" to ", "-").replace("..", "-");
         let text = text.split('-').map(str::trim).collect::<Vec<_>>().join("-");
-        let (days, times) = text.split_at(text.find(|letter: char| letter.is_ascii_digit()).unwrap_or(text.len()));
+        let (days, times) = split_at_time(&text);
         let days = parse_days(days)?;
-        let (start, end) = if times.is_empty() { (0, DAY) } else { parse_times(times)? };
+        if times.is_empty() {
+            return Ok(Self { days, start: 0, minutes: DAY });
+        }
+        let (start, end) = times.split_once('-').filter(|(_, end)| !end.contains('-')).ok_or(InvalidWindow::Range)?;
+        let (end_day, end_time) = split_at_time(end);
+        if let Some(last) = day(end_day.trim_end_matches([' ', ':', ','])) {
+            if !days.is_power_of_two() || end_time.is_empty() {
+                return Err(InvalidWindow::Range);
+            }
+            let (start, end) = parse_times(start, end_time)?;
+            return Self::between((days.trailing_zeros() as usize, start), (last, end));
+        }
+        let (start, end) = parse_times(start, end)?;
         Ok(Self { days, start, minutes: if end > start { end - start } else { end + DAY - start } })
     }
+}
+
+/// Splits a text before its first digit.
+fn split_at_time(text: &str) -> (&str, &str) {
+    text.split_at(text.find(|letter: char| letter.is_ascii_digit()).unwrap_or(text.len()))
 }
 
 fn parse_days(text: &str) -> Result<u8, InvalidWindow> {
@@ -120,8 +158,7 @@ fn day(word: &str) -> Option<usize> {
 }
 
 /// Returns the start and the end, in minutes after midnight.
-fn parse_times(text: &str) -> Result<(u16, u16), InvalidWindow> {
-    let (start, end) = text.split_once('-').filter(|(_, end)| !end.contains('-')).ok_or(InvalidWindow::Range)?;
+fn parse_times(start: &str, end: &str) -> Result<(u16, u16), InvalidWindow> {
     let wrong = |text: &str| InvalidWindow::Time(text.to_owned());
     let first = time(start).filter(|minutes| *minutes < DAY).ok_or_else(|| wrong(start))?;
     let last = time(end).ok_or_else(|| wrong(end))?;
@@ -186,6 +223,10 @@ mod tests {
             ("every day 12am-12pm", "daily 00:00-12:00"),
             ("Mo..Su 1-2", "daily 01:00-02:00"),
             ("01.15-01.15", "daily 01:15-01:15"),
+            ("Sat 22:00 - Sun 04:00", "Sat 22:00-04:00"),
+            ("sun:23:00-mon:01:30", "Sun 23:00-01:30"),
+            ("tue:03:00-tue:03:30", "Tue 03:00-03:30"),
+            ("Saturday 10pm to Sunday 10pm", "Sat 22:00-22:00"),
             ("weekends", "Sat,Sun 00:00-24:00"),
             ("weekdays 0-0", "Mon-Fri 00:00-24:00"),
         ] {
@@ -196,6 +237,7 @@ mod tests {
     #[test]
     fn error_names_the_wrong_part() {
         let (day, time) = (|word: &str| InvalidWindow::Day(word.into()), |word: &str| InvalidWindow::Time(word.into()));
+        let long = |parts: &str| InvalidWindow::TooLong(parts.into());
         for (written, error) in [
             (" ", InvalidWindow::Length),
             ("Mon,".repeat(26).as_str(), InvalidWindow::Length),
@@ -210,7 +252,11 @@ mod tests {
             ("Mon 22:60-23", time("22:60")),
             ("Mon 22:5-23", time("22:5")),
             ("Mon 13pm-2am", time("13pm")),
-            ("Fri 22:00-Mon 06:00", time("mon 06:00")),
+            ("Fri 22:00-Mon 06:00", long("'Fri 22:00-24:00' 'Sat,Sun 00:00-24:00' 'Mon 00:00-06:00'")),
+            ("Sat 01:00-Sun 04:00", long("'Sat 01:00-24:00' 'Sun 00:00-04:00'")),
+            ("Mon 22:00-Mon 00:00", long("'Mon 22:00-24:00' 'Tue-Sun 00:00-24:00'")),
+            ("Mon-Fri 22:00-Sat 02:00", InvalidWindow::Range),
+            ("Sat 22:00-Sun", InvalidWindow::Range),
             ("Mon 1-5pm", InvalidWindow::HalfOfDay),
         ] {
             assert_eq!(written.parse::<WeeklyWindow>(), Err(error), "{written}");

@@ -8,6 +8,7 @@ mod database_dialect;
 mod group_rule;
 mod memory_dialect;
 mod parser;
+mod rule_value;
 mod time;
 
 pub(crate) use database_dialect::{Database, FieldType};

@@ -23,6 +23,22 @@ impl Address {
     pub fn is(&self, text: &str) -> bool {
         self.normal.eq_ignore_ascii_case(text) || (text.contains([':', '/']) && pattern(text) == Some(self.pattern))
     }
+
+    /// Returns whether this is a network.
+    pub fn is_network(&self) -> bool {
+        matches!(self.pattern, AddressPattern::Network(..))
+    }
+
+    /// Returns whether a text is an address in this network, or a network that lies within it.
+    pub(super) fn contains(&self, text: &str) -> bool {
+        match (self.pattern, pattern(text)) {
+            (_, Some(AddressPattern::Host(ip))) => self.pattern.admits(ip),
+            (AddressPattern::Network(_, own), Some(AddressPattern::Network(ip, prefix))) => {
+                prefix >= own && self.pattern.admits(ip)
+            }
+            _ => false,
+        }
+    }
 }
 
 fn pattern(text: &str) -> Option<AddressPattern> {
@@ -61,6 +77,18 @@ mod tests {
             }
         }
         assert_eq!(Address::parse("2001:db8:"), None);
+    }
+
+    #[test]
+    fn network_contains_addresses_and_smaller_networks() {
+        for (network, inside, outside) in [
+            ("10.1.0.0/16", ["10.1.255.255", "::ffff:10.1.0.1", "10.1.2.0/24"], ["10.2.0.0", "10.1.0.0/8", "any"]),
+            ("2001:db8::/32", [FULL, "2001:db8::5%eth0", "2001:db8::/32"], ["2001:db9::", "10.1.0.1", ""]),
+        ] {
+            let network = Address::parse(network).unwrap();
+            assert_eq!(inside.map(|text| network.contains(text)), [true; 3], "{network:?}");
+            assert_eq!(outside.map(|text| network.contains(text)), [false; 3], "{network:?}");
+        }
     }
 
     #[test]

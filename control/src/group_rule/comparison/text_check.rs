@@ -1,7 +1,9 @@
 //! Comparison of a text with the value of a clause.
 
+use minicbor::{Decode, Encode};
+
 use crate::group_rule::comparison::address::begins_with;
-use crate::group_rule::comparison::{Address, Operator, Pattern, Version, Whole};
+use crate::group_rule::comparison::{Address, Glob, Operator, Pattern, Version, Whole};
 
 /// What a text contains. It determines how the text is compared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -12,6 +14,18 @@ pub enum TextKind {
     Version,
     /// An IP address, which is equal to all its spellings.
     Address,
+}
+
+/// Meaning of a value after `=` or `!=` that `q` does not have. It needs [`V0_4`](crate::FeatureLevel::V0_4).
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[cbor(index_only)]
+pub enum Extension {
+    /// `*` stands for any text.
+    #[n(0)]
+    Wildcards,
+    /// A network stands for all its addresses.
+    #[n(1)]
+    Network,
 }
 
 /// Condition on a text.
@@ -40,6 +54,10 @@ enum Check {
     IsNotAddress(Address),
     /// The text contains this part of an IPv6 address, or another spelling of it begins with the part or is the address.
     ContainsAddress(Pattern, String, Option<Address>),
+    /// Whether the text matches is as `expected`. A version also matches without the name of the product.
+    Matches { glob: Glob, is_version: bool, expected: bool },
+    /// Whether the text is in the network is as `expected`.
+    IsWithin { network: Address, expected: bool },
 }
 
 impl TextCheck {
@@ -70,6 +88,15 @@ impl TextCheck {
         })
     }
 
+    /// Creates a condition with an extension. Returns `None` if the value is not of its kind.
+    pub(crate) fn extended(kind: TextKind, operator: Operator, value: &str, extension: Extension) -> Option<Self> {
+        let (is_version, expected) = (kind == TextKind::Version, operator != Operator::NotEqual);
+        Some(Self(match extension {
+            Extension::Wildcards => Check::Matches { glob: Glob::new(value), is_version, expected },
+            Extension::Network => Check::IsWithin { network: Address::parse(value)?, expected },
+        }))
+    }
+
     /// Returns the number of simple conditions that this one counts as.
     pub(crate) fn weight(&self) -> usize {
         match &self.0 {
@@ -82,6 +109,8 @@ impl TextCheck {
     pub(crate) fn cost(&self, bytes: usize) -> usize {
         let parsing = match &self.0 {
             Check::ContainsAddress(..) => 1_000,
+            Check::Matches { is_version, .. } => (200 + 6 * bytes) * if *is_version { 3 } else { 1 },
+            Check::IsWithin { .. } => 300,
             Check::Is(_) | Check::IsNot(_) | Check::Order(..) | Check::Contains(_) => 0,
             _ => 100,
         };
@@ -105,6 +134,11 @@ impl TextCheck {
             Check::ContainsAddress(pattern, start, whole) => {
                 pattern.is_in(text) || begins_with(text, start) || whole.as_ref().is_some_and(|whole| whole.is(text))
             }
+            Check::Matches { glob, is_version, expected } => {
+                let mut short = ["Wazuh ", "Wazuh v"].into_iter().filter_map(|product| text.strip_prefix(product));
+                (glob.is(text) || (*is_version && short.any(|text| glob.is(text)))) == *expected
+            }
+            Check::IsWithin { network, expected } => network.contains(text) == *expected,
         }
     }
 }

@@ -28,13 +28,27 @@ const ONLY_QUOTED: [char; 3] = ['*', '&', '^'];
 /// Advice for errors that a character of a value may have caused.
 const QUOTE_ADVICE: &str = "write a value that contains , ; ( ) * & ^ between backquotes, as in name=`a,b`";
 
+/// Advice for a rule whose conditions are joined in another way.
+pub(super) const JOIN_ADVICE: &str = "join whole conditions with ; for AND or , for OR, as in name=web-01,name=web-02";
+
 /// Parses a query of the database dialect. `;` means AND and binds tighter than `,`, which means OR. Parentheses may be
 /// nested.
 ///
 /// # Errors
 /// If the query is invalid. The error contains the position.
 pub(super) fn database(text: &str) -> Result<Tree<Clause>, Problem> {
-    let mut scanner = Scanner::new(text, true)?;
+    nested(Scanner::new(text, true)?)
+}
+
+/// Parses the rule of a group, like [`database`]. The caller has to check the values for [`ONLY_QUOTED`].
+///
+/// # Errors
+/// If the rule is invalid. The error contains the position.
+pub(super) fn rule(text: &str) -> Result<Tree<Clause>, Problem> {
+    nested(Scanner { is_rule: true, ..Scanner::new(text, true)? })
+}
+
+fn nested(mut scanner: Scanner<'_>) -> Result<Tree<Clause>, Problem> {
     let mut open = vec![Level::default()];
     let mut is_after_operand = false;
     loop {
@@ -137,6 +151,8 @@ struct Scanner<'a> {
     clauses: usize,
     /// Whether the dialect supports parentheses.
     has_parentheses: bool,
+    /// Whether the text is the rule of a group.
+    is_rule: bool,
 }
 
 impl<'a> Scanner<'a> {
@@ -148,7 +164,7 @@ impl<'a> Scanner<'a> {
                 "the query is too long",
             ));
         }
-        Ok(Self { rest: text.chars(), read: 0, clauses: 0, has_parentheses })
+        Ok(Self { rest: text.chars(), read: 0, clauses: 0, has_parentheses, is_rule: false })
     }
 
     /// Returns the next character. Skips parentheses if the dialect ignores them.
@@ -242,7 +258,7 @@ impl<'a> Scanner<'a> {
                 Some('(') => opened.push(self.place()),
                 Some(')') if opened.pop().is_some() => {}
                 None | Some(';' | ',' | ')') => break,
-                Some(c) if c.is_control() || ONLY_QUOTED.contains(&c) => {
+                Some(c) if c.is_control() || (!self.is_rule && ONLY_QUOTED.contains(&c)) => {
                     return Err(refused(ErrorCode::Query, self.place(), &format!("found {c:?}: {QUOTE_ADVICE}")));
                 }
                 Some(_) => {}
@@ -267,7 +283,11 @@ impl<'a> Scanner<'a> {
             None => (code, "the end of the query".to_owned()),
         };
         // The separator before this clause may be a part of the former value.
-        let advice = if self.clauses > 0 { format!(": {QUOTE_ADVICE}") } else { String::new() };
+        let advice = match (self.is_rule, self.clauses) {
+            (true, _) => format!(": {JOIN_ADVICE}"),
+            (false, 0) => String::new(),
+            (false, _) => format!(": {QUOTE_ADVICE}"),
+        };
         refused(code, place, &format!("expected {predicate}, found {found}{advice}"))
     }
 }

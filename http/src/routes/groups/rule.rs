@@ -10,8 +10,8 @@ use std::sync::Arc;
 use axum::extract::State;
 use muster_api::Confirmation;
 use muster_api::groups::rule::{self as api, GroupRulePreview, GroupRuleProgress, GroupRuleStatus, NewGroupRule};
-use muster_control::{Action, AgentFact, Change, Control, GroupName, GroupRule, Resource, SetGroupRule};
-use muster_raft::View;
+use muster_control::{Action, AgentFact, Change, Control, FeatureLevel, GroupName, GroupRule, Resource, SetGroupRule};
+use muster_raft::{NotApplied, View};
 
 use crate::app::App;
 use crate::extract::body::{Json, NoBody};
@@ -29,6 +29,10 @@ use crate::routes::agents::field::Field;
 const WARNING: &str = "Agents choose their names and report their own facts, so any agent can make itself a member. \
     Do not put secrets in the files of this group.";
 
+/// Warning for a rule that no registered agent matches.
+pub(crate) const SELECTS_NONE: &str = "the rule selects no agent: = compares whole values, as in name=web-01, name=web-* or \
+    ip=10.1.0.0/16, and version and os.* are known only after the first connection";
+
 /// Compiles the rule of a group.
 ///
 /// # Errors
@@ -40,6 +44,36 @@ pub(crate) fn compile(text: &str) -> Result<GroupRule, Problem> {
             format!("a rule cannot use '{name}', because {reason}: use name, ip, registerIP, version or os.*")
         })
     })
+}
+
+/// Returns a warning if the text of a stored rule no longer compiles to it.
+pub(crate) fn legacy_warning(stored: &GroupRule) -> Option<String> {
+    match compile(stored.text()) {
+        Ok(rule) => (rule.is_extended() && !stored.is_extended()).then(|| {
+            "an earlier release stored this rule, so its network matches only agents that are registered with exactly \
+             this network: set the rule again to match the addresses in it"
+                .to_owned()
+        }),
+        Err(problem) => {
+            Some(format!("the stored rule stays in force, but is no longer accepted: {}", problem.detail()))
+        }
+    }
+}
+
+/// Checks that all nodes can evaluate a rule.
+///
+/// # Errors
+/// Returns a message for the user during an upgrade.
+pub(crate) fn check_level(rule: &GroupRule, control: &Control) -> Result<(), String> {
+    if rule.is_extended() && control.feature_level() < FeatureLevel::V0_4 {
+        return Err(format!("a rule with * or a network is {}", NotApplied::Upgrading));
+    }
+    Ok(())
+}
+
+/// Returns the warnings for a new rule. It may read all agents.
+fn warnings(control: &Control, rule: &GroupRule) -> Vec<String> {
+    if control.agents().iter().any(|agent| rule.selects(agent)) { Vec::new() } else { vec![SELECTS_NONE.to_owned()] }
 }
 
 /// Returns the fact of a field, or the reason why a rule cannot use it.
@@ -84,7 +118,8 @@ fn with_members(control: &Control, is_listed: impl Fn(&GroupName) -> bool) -> Ve
     let to_api = |(group, rule): (&GroupName, &GroupRule)| {
         let automatic_members = automatic.get(group).copied().unwrap_or(0);
         let manual_members = control.agents().group_len(group) - automatic_members;
-        api::GroupRule { group: group.to_string(), rule: rule.text().to_owned(), automatic_members, manual_members }
+        let (warning, rule) = (legacy_warning(rule), rule.text().to_owned());
+        api::GroupRule { group: group.to_string(), rule, automatic_members, manual_members, warning }
     };
     rules.into_iter().map(to_api).collect()
 }
@@ -177,16 +212,17 @@ pub(in crate::routes) async fn set(
     _: Params<NoParams>,
     Json(body): Json<NewGroupRule>,
 ) -> Result<ApiResponse<Confirmation>, Problem> {
-    let rule = match compile(&body.rule) {
-        Ok(rule) => Some(rule),
-        Err(problem) => {
-            authorize(&writer.read(&app).await?, &group)?;
-            return Err(problem);
-        }
-    };
+    let caller = writer.read(&app).await?;
+    // The log denies a valid rule, and records the attempt.
+    let authorized = authorize(&caller, &group);
+    let may_preview = authorized.is_ok() && require_all_agents(&caller, Action::AgentRead).is_ok();
+    let rule = compile(&body.rule).or_else(|problem| authorized.and(Err(problem)))?;
+    let (cost, tried) = (if may_preview { caller.view.control.agents().len() } else { 0 }, rule.clone());
+    let check = move |view: &View| Ok(if may_preview { warnings(&view.control, &tried) } else { Vec::new() });
+    let warnings = app.scan(caller.view, cost, check).await.map_err(Problem::before_change)?;
     let done = format!("The rule of the group {group} is set. {WARNING}");
-    let index = app.propose_whole(writer, Change::SetGroupRule(SetGroupRule { group, rule })).await?;
-    ApiResponse::new(index, &Confirmation::new(done))
+    let index = app.propose_whole(writer, Change::SetGroupRule(SetGroupRule { group, rule: Some(rule) })).await?;
+    ApiResponse::new(index, &Confirmation::new(done).with_warnings(warnings))
 }
 
 /// Removes the rule of a group, if it has one.

@@ -23,6 +23,7 @@ use crate::request::params::{NoParams, Params, PathParams};
 use crate::response::api_response::ApiResponse;
 use crate::response::problem::Problem;
 use crate::routes::read_scopes::ReadScopes;
+pub(crate) use time_zone::zone_warning;
 
 /// Converts windows as users write them to a schedule with the offsets of its zone from `now` on.
 ///
@@ -108,11 +109,12 @@ pub(in crate::routes) async fn set(
         }
     };
     let done = format!("The maintenance windows of {group} are set: {schedule}");
+    let warnings = Vec::from_iter(zone_warning(schedule.zone.name.as_str()));
     // The offsets depend on the time and on the node, so they must not identify a repeated request.
     let writer = writer.identified_by(format!("windows of {group}: {schedule}"));
     let change = WindowChange::Set(GroupSchedule { group, schedule: Shared::new(schedule) });
     let index = app.propose_whole(writer, Change::MaintenanceWindows(change)).await?;
-    ApiResponse::new(index, &Confirmation::new(done))
+    ApiResponse::new(index, &Confirmation::new(done).with_warnings(warnings))
 }
 
 /// Removes the windows of a group.

@@ -105,3 +105,43 @@ async fn leader_finishes_a_large_rule_without_requests() {
     .await;
     server.stop().await;
 }
+
+#[tokio::test]
+async fn wildcards_and_networks_select_what_they_say() {
+    let server = Server::quiet(config()).await;
+    server.group("g1").await;
+    for (name, ip) in [
+        ("web-01", "10.1.2.5"),
+        ("web-02", "10.1.20.7"),
+        ("old-web-03", "110.1.2.9"),
+        ("DC-01", "10.1.3.1"),
+        ("mdc-build", "192.168.1.20"),
+        ("srv_db1", "192.168.10.4"),
+    ] {
+        assert_eq!(server.send_json("POST /agents", json!({ "name": name, "ip": ip })).await.status, 200);
+    }
+    server.active("srvXdb3", 1, "Wazuh v4.14.7").await;
+    for (rule, expected) in [
+        ("ip=10.1.0.0/16", &["web-01", "web-02", "DC-01"][..]),
+        ("registerIP=10.1.0.0/255.255.0.0", &["web-01", "web-02", "DC-01"]),
+        ("ip!=10.1.0.0/16;name~web", &["old-web-03"]),
+        ("ip=192.168.1.*", &["mdc-build"]),
+        ("name=web-*", &["web-01", "web-02"]),
+        ("name=*-01", &["web-01", "DC-01"]),
+        ("name=dc-*,name=srv_*", &["DC-01", "srv_db1"]),
+        ("name!=*-*", &["srv_db1", "srvXdb3"]),
+        ("version=4.14.*", &["srvXdb3"]),
+        ("name=web-", &[]),
+    ] {
+        let encoded = rule.bytes().fold(String::new(), |text, byte| format!("{text}%{byte:02X}"));
+        let preview = server.send(&format!("GET /v1/groups/g1/rule/preview?rule={encoded}")).await;
+        for response in [preview, set(&server, "g1", rule).await] {
+            assert_eq!(response.status, 200, "{rule}: {response:?}");
+            assert_eq!(response.text.contains("selects no agent"), expected.is_empty(), "{rule}: {response:?}");
+        }
+        assert_eq!(members(&server, "g1").await, expected, "{rule}");
+    }
+    assert!(server.send("GET /agents?q=ip=10.1.0.0/16").await.items().is_empty(), "q is that of Wazuh");
+    assert_eq!(server.send("GET /agents?q=name=web-*").await.status, 400);
+    server.stop().await;
+}

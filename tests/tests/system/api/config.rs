@@ -58,7 +58,7 @@ async fn export_of_the_example_rebuilds_an_empty_cluster() {
 
     // The commands of the CI job.
     let shown = run(&first, &format!("config diff {example} --prune --save-plan {root}/plan"), 2).await;
-    assert!(shown.contains("+rule = \"os.platform=windows;name~dc-\"") && !shown.contains("unknown"), "{shown}");
+    assert!(shown.contains("+rule = \"os.platform=windows;name=dc-*\"") && !shown.contains("unknown"), "{shown}");
     let apply = format!("config apply {example} --prune --plan-file {root}/plan --message first");
     run(&first, &apply, 0).await;
     let audit = first.api(0).get("/v1/audit?action=apply_config").await.expect("a response").body.to_string();

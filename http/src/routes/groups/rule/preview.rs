@@ -4,7 +4,7 @@ use muster_api::groups::rule::{GroupRuleAgent, GroupRuleAgents, GroupRulePreview
 use muster_control::{Agent, GROUPS_LIMIT, GroupName, GroupRule};
 use muster_raft::View;
 
-use super::WARNING;
+use super::{SELECTS_NONE, WARNING, check_level};
 use crate::list::Page;
 use crate::response::problem::Problem;
 
@@ -30,14 +30,17 @@ pub(super) fn of(
         manual_members: 0,
         over_limit: 0,
         warning: WARNING.to_owned(),
+        warnings: rule.and_then(|rule| check_level(rule, &view.control).err()).into_iter().collect(),
         index: view.index.get(),
     };
+    let mut selects_none = rule.is_some();
     for agent in view.control.agents().iter() {
+        let is_selected = rule.is_some_and(|rule| rule.selects(agent));
+        selects_none &= !is_selected;
         if agent.is_manual_member(group) {
             preview.manual_members += 1;
             continue;
         }
-        let is_selected = rule.is_some_and(|rule| rule.selects(agent));
         // The other rules matter only if they could fill the agent's list of groups.
         let has_room = agent.manual_group_count() + rule_count <= GROUPS_LIMIT;
         let will_be_member = is_selected && (has_room || rules.groups_for(agent).any(|other| other == group));
@@ -49,6 +52,7 @@ pub(super) fn of(
             (false, false) => {}
         }
     }
+    preview.warnings.extend(selects_none.then(|| SELECTS_NONE.to_owned()));
     Ok(preview)
 }
 

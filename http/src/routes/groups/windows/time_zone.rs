@@ -56,6 +56,27 @@ pub(super) fn is_outdated(stored: &ZoneOffsets, fresh: &ZoneOffsets, now: Timest
     stored.periods(now, until) != fresh.periods(now, until)
 }
 
+/// Returns a warning if a zone is not what its name suggests. `name` has the spelling of the database.
+pub(crate) fn zone_warning(name: &str) -> Option<String> {
+    let hours = name.strip_prefix("Etc/GMT").and_then(|hours| hours.parse::<i32>().ok()).filter(|hours| *hours != 0);
+    if let Some(hours) = hours {
+        return Some(format!(
+            "the time zone {name} is UTC{:+}, not UTC{hours:+}, and has no summer time: to follow the local clock, use \
+             the zone of a city, such as Europe/Berlin or America/New_York",
+            -hours
+        ));
+    }
+    let (offset, city) = match name {
+        "EST" => ("UTC-5", "America/New_York"),
+        "MST" => ("UTC-7", "America/Denver"),
+        "GMT" => ("UTC", "Europe/London"),
+        _ => return None,
+    };
+    Some(format!(
+        "the time zone {name} is {offset} all year, so windows open an hour late in summer time: did you mean {city}?"
+    ))
+}
+
 fn unknown(name: &str) -> String {
     match nearest(name) {
         Some(nearest) => format!("unknown time zone '{name}': did you mean {nearest}?"),
@@ -142,6 +163,23 @@ mod tests {
         assert!(!is_due(&stored, "2027-01-01T00:00Z") && !is_due(&stored, "2027-12-01T00:00Z"));
         assert!(is_due(&stored, "2028-06-01T00:00Z"));
         assert!(is_due(&ZoneOffsets { transitions: Vec::new(), ..stored }, "2027-01-01T00:00Z"));
+    }
+
+    #[test]
+    fn misleading_zone_gets_a_warning() {
+        let warning = |name: &str| zone_warning(offsets(name, at("2027-01-01T00:00Z")).unwrap().name.as_str());
+        for (typed, part) in [
+            ("est", "America/New_York"),
+            ("MST", "America/Denver"),
+            ("GMT", "Europe/London"),
+            ("Etc/GMT+2", "is UTC-2, not UTC+2"),
+            ("etc/gmt-14", "is UTC+14, not UTC-14"),
+        ] {
+            assert!(warning(typed).is_some_and(|text| text.contains(part)), "{typed}");
+        }
+        for typed in ["UTC", "Etc/GMT+0", "EST5EDT", "CET", "America/Phoenix"] {
+            assert_eq!(warning(typed), None);
+        }
     }
 
     #[test]

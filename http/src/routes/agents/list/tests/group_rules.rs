@@ -1,4 +1,4 @@
-//! The rule of a group selects the agents that a list with the same `q` has.
+//! A rule without extensions selects the agents that a list with the same `q` has.
 
 use muster_control::SetGroupRule;
 
@@ -25,6 +25,7 @@ fn clause() -> impl Strategy<Value = String> {
     let (operator, quote) = (one_of(&["=", "!=", "<", ">", "~", "~"][..]), one_of(&["", "", "`"][..]));
     (field, operator, quote)
         .prop_map(|((name, value), operator, quote)| format!("{name}{operator}{quote}{value}{quote}"))
+        .prop_filter("a condition of both languages", |text| compile(text).is_ok_and(|rule| !rule.is_extended()))
 }
 
 fn rule() -> impl Strategy<Value = String> {
