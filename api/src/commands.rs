@@ -2,6 +2,8 @@
 
 mod delivery;
 mod new_command;
+mod rollback;
+mod wait;
 mod window_wait;
 
 use std::collections::BTreeMap;
@@ -15,6 +17,8 @@ pub use delivery::{
     Fallback, ReasonCount, Stage,
 };
 pub use new_command::{FailureThreshold, NewCommand, NewCommandKind, Offline, PackageType, Targets, UpgradeTo};
+pub use rollback::RollbackProgress;
+pub use wait::{CommandWait, WaitReason};
 pub use window_wait::{WaitingAgents, WindowWait};
 
 operations! {
@@ -75,6 +79,12 @@ pub struct Command {
     pub revision: u64,
     /// State of the rollout.
     pub state: CommandState,
+    /// What a command in the state `running` waits for, if no delivery is in progress.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub waiting: Option<CommandWait>,
+    /// User that cancelled the command.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cancelled_by: Option<String>,
     /// Cause that stopped the command.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub stopped_by: Option<StopCause>,
@@ -162,7 +172,8 @@ keywords! {
         PartlyFailed = "partly_failed",
         /// Deliveries failed, and none succeeded.
         Failed = "failed",
-        /// No delivery failed, but the command was stopped, or all its agents were removed.
+        /// No delivery failed, but the command was stopped, or all its agents were removed. Or a later change took over
+        /// its staged version.
         Cancelled = "cancelled",
         /// The command of a staged version was stopped, and the agents get the previous version again.
         RolledBack = "rolled_back",
@@ -182,6 +193,10 @@ keywords! {
         DeadlinePassed = "deadline_passed",
         /// No agent has confirmed a staged version.
         NoneConfirmed = "none_confirmed",
+        /// Too few agents had confirmed a staged version at the deadline.
+        TooFewConfirmed = "too_few_confirmed",
+        /// A later change took over a staged version that waited only for offline members.
+        Superseded = "superseded",
     }
 }
 

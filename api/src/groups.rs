@@ -1,5 +1,6 @@
 //! Operations for the files of groups, and for changes of groups that can be undone.
 
+pub mod affected;
 pub mod merged;
 pub mod rule;
 pub mod staging;

@@ -1,5 +1,6 @@
 //! `muster commands`: commands to agents and their progress.
 
+pub(crate) mod affected;
 pub(crate) mod progress;
 pub(crate) mod report;
 mod retry;
@@ -94,7 +95,8 @@ pub struct ShowArgs {
     /// Number of the command.
     #[arg(value_name = "COMMAND")]
     command: u64,
-    /// Show the progress until the command has ended. Ctrl-C ends only the display.
+    /// Show the progress until the command has ended, or a staged change waits only for offline members. Ctrl-C ends
+    /// only the display.
     #[arg(short, long)]
     follow: bool,
     #[command(flatten)]
@@ -150,12 +152,16 @@ async fn show(args: &ShowArgs) -> anyhow::Result<()> {
             let head = table([command], &COLUMNS);
             let is_used = |stage: Stage| command.count(&stage.as_str().into()) > 0;
             let stages = match &command.configuration {
-                Some(configuration) => explained(&staged::STAGES, is_used) + &staged::description(configuration),
+                Some(configuration) => {
+                    explained(&staged::STAGES, is_used) + &staged::description(&failed, configuration)
+                }
                 None => explained(&STAGES, is_used),
             };
             let waiting: String = failed.windows.iter().flat_map(windows::wait_lines).map(|line| line + "\n").collect();
             let open = section("Waits for", &open.deliveries, open.total, &OPEN);
-            let failed = section("Failed or cancelled", &failed.deliveries, failed.total, &FAILED);
+            let columns: Vec<_> =
+                FAILED.into_iter().chain(failed.rollback.is_some().then_some(staged::FILES)).collect();
+            let failed = section("Failed or cancelled", &failed.deliveries, failed.total, &columns);
             format!("{head}\n{}\n{stages}{waiting}{open}{failed}", summary(command))
         }
         Format::Name => format!("{}\n", client.send(head(args.command)).await?.command.id),

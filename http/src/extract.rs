@@ -2,6 +2,7 @@
 
 mod api_key;
 pub(crate) mod audit;
+pub(crate) mod blocked;
 pub(crate) mod body;
 pub(crate) mod propose;
 pub(crate) mod read_context;

@@ -266,13 +266,15 @@ impl Collector for ReplicaMetrics {
 }
 
 /// Returns the number of stored commands that stopped before all agents had their turn, by cause.
-fn stopped(control: &Control) -> [(&'static str, u64); 5] {
+fn stopped(control: &Control) -> [(&'static str, u64); 7] {
     let causes = [
         ("failures", StopCause::Failures),
         ("canary", StopCause::Canary),
         ("cancelled", StopCause::Cancelled),
         ("deadline", StopCause::Deadline),
         ("unproven", StopCause::Unproven),
+        ("too_few_confirmed", StopCause::TooFewConfirmed),
+        ("superseded", StopCause::Superseded),
     ];
     causes.map(|(name, cause)| {
         let stopped = control.commands().filter(|command| command.head.state == RolloutState::Stopped(cause));
@@ -285,6 +287,7 @@ fn staged_changes(control: &Control) -> [(&'static str, u64); 4] {
     let [mut running, mut paused, mut finished, mut rolled_back] = [0; 4];
     for command in control.commands().filter(|command| command.head.configuration.is_some()) {
         match command.head.state {
+            RolloutState::Stopped(StopCause::Superseded) => {} // the next command has its files
             RolloutState::Stopped(_) => rolled_back += 1,
             _ if command.is_finished() => finished += 1,
             RolloutState::Paused => paused += 1,

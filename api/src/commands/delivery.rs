@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Command, CommandKind, WindowWait};
+use super::{Command, CommandKind, RollbackProgress, WindowWait};
 use crate::ApiTimestamp;
 
 /// A command with its deliveries.
@@ -16,6 +16,12 @@ pub struct CommandDeliveries {
     /// Agents that wait for their maintenance windows.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub windows: Option<WindowWait>,
+    /// Agents that got a version which was then rolled back.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub rollback: Option<RollbackProgress>,
+    /// Number of agents that confirmed a staged version with the weaker evidence `soaked`, if there are some.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub weakly_confirmed: Option<usize>,
     /// Number of items on all pages.
     pub total: usize,
     /// Log index of the state that was read.
@@ -35,6 +41,12 @@ pub struct CommandDelivery {
     /// End of the time for evidence, if the command was sent and the delivery has not ended.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub prove_by: Option<ApiTimestamp>,
+    /// Whether the agent had reported the staged files, if they were released to it and then rolled back.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub received: Option<bool>,
+    /// Whether such an agent reports the current files of its groups again.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub restored: Option<bool>,
 }
 
 /// The stages of all deliveries of a command, with about 7 bytes for each.
@@ -106,6 +118,7 @@ pub struct Delivery {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reason: Option<DeliveryReason>,
     /// Reply of the agent, if it refused the command or reported a failure. For rejected files: the part that it named.
+    /// For silent daemons: their names.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub answer: Option<String>,
     /// Message format, such as `com_restart`.
@@ -207,8 +220,13 @@ keywords! {
         NoEffect = "came_to_nothing",
         /// The agent did not receive the command.
         NotReceived = "not_received",
-        /// The agent reported the staged files, and stayed connected for the soak time.
+        /// The agent reported the staged files, and stayed connected for the soak time. This is weaker evidence: not all
+        /// of its daemons could be checked.
         Soaked = "soaked",
+        /// The agent stayed connected with the staged files, and all its daemons answered after the soak time.
+        DaemonsAnswered = "daemons_answered",
+        /// Daemons that answered before the agent got the staged files did not answer afterwards.
+        DaemonsSilent = "daemons_silent",
         /// The agent rejected the staged files.
         FilesRejected = "files_rejected",
         /// The agent did not stay connected after it got the staged files.
@@ -223,5 +241,9 @@ keywords! {
         DeadlinePassed = "deadline_passed",
         /// The command stopped, because no agent confirmed it.
         NoneConfirmed = "none_confirmed",
+        /// The command stopped, because too few agents had confirmed it at the deadline.
+        TooFewConfirmed = "too_few_confirmed",
+        /// A later change took over the staged version.
+        Superseded = "superseded",
     }
 }

@@ -3,6 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::affected::AffectedAgents;
 use super::staging::{NewStagingPlan, StagingPlan};
 use crate::commands::{StopCause, WindowWait};
 use crate::{ApiTimestamp, Confirmation, Raw};
@@ -115,13 +116,17 @@ pub struct GroupVersionResult {
     /// Version that has the files. A dry run has none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub version: Option<u32>,
-    /// Current version before the change. Send it as `based_on` to get exactly the changes of a dry run.
+    /// Current version before the change, or the staged one that a dry run would supersede. Send it as
+    /// `based_on` to get exactly the changes of a dry run.
     pub based_on: u32,
     /// Id of the command that rolls the version out. A dry run has none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub command: Option<u64>,
     /// Number of members of the group.
     pub targets: usize,
+    /// Members that would get other files. Only a dry run lists them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub recipients: Option<AffectedAgents>,
     /// Plan of a new staged version.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rollout: Option<StagingPlan>,
@@ -130,7 +135,7 @@ pub struct GroupVersionResult {
     pub windows: Option<WindowWait>,
     /// Differences from the current version. Only a dry run lists them.
     pub changes: Vec<GroupFileDiff>,
-    /// Findings in `agent.conf` that do not prevent the change.
+    /// Findings that do not prevent the change, such as those in `agent.conf`.
     pub warnings: Vec<String>,
     /// Log index of the change, or of the state that a dry run has read.
     pub index: u64,

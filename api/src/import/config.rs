@@ -10,6 +10,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::Raw;
+use crate::groups::affected::GroupEffect;
 pub use location::{Location, is_ignored};
 pub use manifest::Manifest;
 
@@ -66,6 +67,9 @@ pub struct ConfigPlan {
     pub needs: Vec<String>,
     /// The changes.
     pub changes: Vec<ConfigChange>,
+    /// Agents that join or leave a group, or get other files, by group. The id does not cover them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub agents: Vec<GroupEffect>,
     /// What only the cluster has. It stays, because `prune` is not set.
     pub unmanaged: Vec<ConfigChange>,
     /// Mistakes in the files, and changes that the cluster refuses. At most 100.

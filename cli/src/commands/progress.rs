@@ -6,7 +6,7 @@ use anyhow::{bail, ensure};
 use muster_api::Request;
 use muster_api::client::{Refusal, is_unavailable};
 use muster_api::commands::{
-    self as api, Command, CommandDeliveries, CommandDelivery, CommandOutcome, GetCommand, StopCause,
+    self as api, Command, CommandDeliveries, CommandDelivery, CommandOutcome, GetCommand, StopCause, WaitReason,
 };
 use muster_control::Stage;
 
@@ -27,6 +27,10 @@ const NAMED: usize = 3;
 
 /// Time without progress after which the progress line names the agents that the command waits for.
 const STALLED_AFTER: Duration = Duration::from_secs(5);
+
+/// Time for which a staged change must wait only for offline members before the display ends. Agents that restart are
+/// offline for a moment.
+const ABSENT_AFTER: Duration = Duration::from_secs(5);
 
 pub(super) const FAILED: [Column<CommandDelivery>; 5] = [
     ("AGENT", |row| cell(&row.delivery.agent)),
@@ -76,7 +80,7 @@ fn deliveries(command: u64, limit: u32, is_selected: fn(Stage) -> bool) -> Reque
     GetCommand::request(command).with_compact_parameter("stage", stages.join(",")).with_parameter("limit", limit)
 }
 
-/// Shows the progress of a command until it has ended.
+/// Shows the progress of a command until it has ended, or until a staged change waits only for offline members.
 ///
 /// # Errors
 /// Fails if the cluster is unreachable, if the command failed for an agent, or if the user ends the display.
@@ -120,13 +124,14 @@ async fn show_until_end(client: &mut Client, command: u64, line: &mut ProgressLi
         } else {
             line.show(&text);
         }
-        if head.finished {
+        if head.finished || (staged::awaits_members(&head) && changed_at.elapsed() >= ABSENT_AFTER) {
             line.end();
             if let Some(configuration) = &head.configuration {
                 let failed = client.send(failures(command)).await?;
                 if failed.total > 0 {
                     eprint!("{}", table(&failed.deliveries, &FAILED));
                 }
+                eprint!("{}", staged::evidence_lines(&failed));
                 return staged::verdict(&head, configuration);
             }
             if total > 0 {
@@ -143,14 +148,26 @@ async fn show_until_end(client: &mut Client, command: u64, line: &mut ProgressLi
     }
 }
 
-/// Returns the state of a command. Only a command without failures is `finished`.
+/// Returns the state of a command. Only a command without failures is `finished`, and only one with progress is `running`.
 pub(super) fn state(command: &Command) -> &str {
     match command.outcome {
+        _ if command.stopped_by == Some(StopCause::Superseded) => "superseded",
         Some(CommandOutcome::Failed) => "failed",
         Some(CommandOutcome::PartlyFailed) => "partly failed",
         Some(CommandOutcome::Cancelled) => "cancelled",
         Some(CommandOutcome::RolledBack) => "rolled back",
-        _ => command.state.as_str(),
+        _ => activity(command),
+    }
+}
+
+/// Returns what a command waits for, or else its state without its outcome.
+pub(crate) fn activity(command: &Command) -> &str {
+    match command.waiting.as_ref().map(|wait| &wait.reason) {
+        Some(WaitReason::StartTime) => "scheduled",
+        Some(WaitReason::MaintenanceWindow) => "waiting for window",
+        Some(WaitReason::OfflineAgents) => "waiting for agents",
+        Some(WaitReason::Other(_)) => "waiting",
+        None => command.state.as_str(),
     }
 }
 
@@ -165,9 +182,11 @@ pub(super) fn summary(command: &Command) -> String {
         Some(StopCause::TooManyFailures) => "; the failure threshold stopped the command",
         Some(StopCause::DeadlinePassed) => "; the deadline stopped the command",
         Some(StopCause::NoneConfirmed) => "; no agent confirmed the command",
+        Some(StopCause::TooFewConfirmed) => "; too few agents confirmed the command",
         _ => "",
     };
-    format!("{}: {stages}{cause}", state(command))
+    let user = command.cancelled_by.as_ref().map(|user| format!("; {} cancelled the command", cell(user)));
+    format!("{}: {stages}{cause}{}", state(command), user.unwrap_or_default())
 }
 
 #[cfg(test)]
@@ -186,6 +205,18 @@ mod tests {
             "state": "running", "finished": false, "deliveries": 5, "stages": stages,
         });
         assert_eq!(summary(&serde_json::from_value(command).unwrap()), "running: 3 confirmed, 2 sent");
+    }
+
+    #[test]
+    fn a_command_that_waits_is_not_called_running() {
+        for (reason, state) in [("maintenance_window", "waiting for window"), ("of_a_later_version", "waiting")] {
+            let command = json!({
+                "id": 17, "kind": "restart", "selector": {}, "issued_at": AT, "send_before": AT, "revision": 17,
+                "state": "running", "waiting": { "reason": reason }, "finished": false, "deliveries": 5,
+                "stages": { "held": 5 },
+            });
+            assert_eq!(summary(&serde_json::from_value(command).unwrap()), format!("{state}: 5 held"));
+        }
     }
 
     #[test]

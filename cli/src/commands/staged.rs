@@ -1,40 +1,114 @@
 //! Commands that roll out a staged version of a group.
 
 use anyhow::ensure;
-use muster_api::commands::{self as api, Command, CommandConfiguration, StopCause};
+use muster_api::commands::{
+    self as api, Command, CommandConfiguration, CommandDeliveries, CommandDelivery, RollbackProgress, StopCause,
+    WaitReason,
+};
 use muster_control::Stage;
 
+use super::affected::affected_line;
 use crate::failure::RolledBack;
-use crate::output::{agents, cell};
+use crate::output::{Column, agents, cell};
+
+/// A staged change that was not rolled back, but has not succeeded either.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub(crate) struct Unconfirmed(String);
 
 /// What the stages mean in such a command.
 pub(super) const STAGES: [(Stage, &str); 5] = [
     (Stage::Held, "keeps the previous version until its turn"),
     (Stage::Sent, "gets the new files, and has not reported them yet"),
-    (Stage::Acknowledged, "has the new files, and must stay connected for the soak time"),
+    (Stage::Acknowledged, "has the new files; its daemons must answer after the soak time"),
     (Stage::Unproven, "did not report the new files in time; this is a failure"),
-    (Stage::Cancelled, "has not tested the version; this is no failure"),
+    (Stage::Cancelled, "had no turn, or its test ended early; this is no failure"),
 ];
 
-/// Returns a paragraph that says what the command rolls out.
-pub(super) fn description(configuration: &CommandConfiguration) -> String {
+/// What an agent has reported about a version that was rolled back.
+pub(super) const FILES: Column<CommandDelivery> = ("FILES", |row| {
+    let text = match row.received.zip(row.restored) {
+        Some((true, true)) => "received, restored",
+        Some((true, false)) => "received, not restored yet",
+        Some((false, true)) => "offered, restored",
+        Some((false, false)) => "offered, not restored yet",
+        None if row.delivery.sent_at.is_some() => "offered",
+        None => "never offered",
+    };
+    text.to_owned()
+});
+
+/// Returns a paragraph that says what the command rolls out, and which agents have it.
+pub(super) fn description(shown: &CommandDeliveries, configuration: &CommandConfiguration) -> String {
     let message = configuration.message.as_ref().map(|message| format!(": {}", cell(message))).unwrap_or_default();
-    format!("\n{}, soak time {} s{message}\n", name(configuration), configuration.soak_seconds)
+    let mut text = format!("\n{}, soak time {} s{message}\n", name(configuration), configuration.soak_seconds);
+    text.extend(awaits_members(&shown.command).then(|| awaited_lines(&shown.command)));
+    text + &evidence_lines(shown)
 }
 
-/// Reports the end of the command.
+/// Returns lines about weaker evidence and about a rollback.
+pub(super) fn evidence_lines(shown: &CommandDeliveries) -> String {
+    let weak = shown.weakly_confirmed.map(|count| {
+        format!("{} confirmed it with weaker evidence: not all daemons could be checked\n", agents(count))
+    });
+    weak.into_iter().chain(shown.rollback.as_ref().map(rollback_lines)).collect()
+}
+
+/// Returns lines that say who got a version that was rolled back, and who has the current files again.
+fn rollback_lines(rollback: &RollbackProgress) -> String {
+    let lines = [
+        affected_line("received the new files", &rollback.received),
+        affected_line("were offered the new files, and did not report them", &rollback.offered),
+        affected_line("reported the current files again", &rollback.restored),
+        affected_line("have not reported the current files yet", &rollback.outstanding),
+    ];
+    lines.concat()
+}
+
+/// Checks whether this is a staged change for which only offline members remain.
+pub(super) fn awaits_members(command: &Command) -> bool {
+    let reason = command.waiting.as_ref().map(|wait| &wait.reason);
+    command.configuration.is_some() && reason == Some(&WaitReason::OfflineAgents)
+}
+
+/// Returns lines that say how such a change continues.
+fn awaited_lines(command: &Command) -> String {
+    let (absent, deadline) = (agents(command.count(&api::Stage::Held) as usize), command.send_before);
+    let end = match command.waiting.as_ref().and_then(|wait| wait.needed) {
+        Some(0) => "enough agents have confirmed it, but the windows of these are closed".to_owned(),
+        Some(needed) => format!("it is rolled back at {deadline}, unless at least {needed} of them confirm it"),
+        None => format!("it is rolled back at {deadline}, unless enough of them confirm it"),
+    };
+    format!("not connected: {absent}; they get the version in waves when they return\n{end}\n")
+}
+
+/// Reports the end of the command, or that it [`awaits_members`].
 ///
 /// # Errors
-/// Fails with [`RolledBack`], or with another error if the version is current although it failed for some agents.
+/// Fails with [`RolledBack`]. Fails with [`Unconfirmed`] if the version was superseded, has failed for some agents, or waits
+/// without any confirmation.
 pub(super) fn verdict(command: &Command, configuration: &CommandConfiguration) -> anyhow::Result<()> {
-    let name = name(configuration);
+    let (name, id) = (name(configuration), command.id);
     if let Some(cause) = &command.stopped_by {
-        let (cause, id) = (explain(cause), command.id);
+        ensure!(
+            *cause != StopCause::Superseded,
+            Unconfirmed(format!("{name} did not become current, because {}", explain(cause)))
+        );
+        let user = command.cancelled_by.as_ref();
+        let cause = user.map_or_else(|| explain(cause).to_owned(), |user| format!("{} cancelled it", cell(user)));
         let text = format!("{name} was rolled back, because {cause}; to stage it again: muster commands retry {id}");
         return Err(RolledBack(text).into());
     }
     let failures = command.failures.unwrap_or_default();
-    ensure!(failures == 0, "{name} is current, but failed for {}", agents(failures));
+    if !command.finished {
+        eprintln!("{}the command continues: muster commands show {id}", awaited_lines(command));
+        let confirmed = command.count(&api::Stage::Confirmed) as usize;
+        ensure!(failures == 0, Unconfirmed(format!("{name} is still staged, and has failed for {}", agents(failures))));
+        ensure!(confirmed > 0, Unconfirmed(format!("{name} is still staged, and no agent has confirmed it yet")));
+        eprintln!("{name} is still staged, not current; {} confirmed it", agents(confirmed));
+        return Ok(());
+    }
+    ensure!(failures == 0, Unconfirmed(format!("{name} is current, but failed for {}", agents(failures))));
     match command.count(&api::Stage::Cancelled) {
         0 => eprintln!("{name} is current"),
         untested => eprintln!("{name} is current; {} did not test it", agents(untested as usize)),
@@ -50,6 +124,8 @@ pub(crate) fn explain(cause: &StopCause) -> &str {
         StopCause::Cancelled => "it was cancelled",
         StopCause::DeadlinePassed => "its deadline passed",
         StopCause::NoneConfirmed => "no agent confirmed it",
+        StopCause::TooFewConfirmed => "too few agents confirmed it before its deadline",
+        StopCause::Superseded => "a later version superseded it",
         StopCause::Other(keyword) => keyword,
     }
 }
@@ -74,6 +150,23 @@ mod tests {
         }))
         .unwrap();
         verdict(&command, command.configuration.as_ref().unwrap())
+    }
+
+    #[test]
+    fn a_wait_for_absent_members_succeeds_only_with_proof() {
+        let at = "2027-01-15T08:00:00.000Z";
+        for (confirmed, failures, is_ok) in [(1, 0, true), (0, 0, false), (1, 1, false)] {
+            let command: Command = serde_json::from_value(json!({
+                "id": 17, "kind": "configuration", "selector": {}, "issued_at": at, "send_before": at, "revision": 17,
+                "state": "running", "waiting": { "reason": "offline_agents", "needed": 9 }, "finished": false,
+                "deliveries": 20, "stages": { "confirmed": confirmed, "held": 19 }, "failures": failures,
+                "configuration": { "group": "web", "version": 4, "soak_seconds": 60, "rolled_back": false },
+            }))
+            .unwrap();
+            assert!(awaits_members(&command) && awaited_lines(&command).contains(&format!("{at}, unless at least 9")));
+            assert_eq!(verdict(&command, command.configuration.as_ref().unwrap()).is_ok(), is_ok);
+        }
+        assert!(!ended(json!("superseded"), 0).unwrap_err().is::<RolledBack>());
     }
 
     #[test]

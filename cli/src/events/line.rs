@@ -8,6 +8,7 @@ use time::OffsetDateTime;
 use time::macros::format_description;
 
 use super::Event;
+use crate::commands::progress::activity;
 use crate::output::cell;
 
 /// Returns the facts that have a value, each after its label, joined by a separator.
@@ -51,7 +52,7 @@ fn describe(event: &WatchEvent) -> Option<(String, String)> {
             Removed(command) => removed(facts!(" "; "command " command.id)),
             Changed(command) => (
                 facts!(" "; "command " command.id, "" command.kind),
-                facts!(", "; "" command.state, "outcome " command.outcome, "agents " command.deliveries, "failures " command.failures),
+                facts!(", "; "" activity(command), "outcome " command.outcome, "agents " command.deliveries, "failures " command.failures),
             ),
         },
         WatchEvent::Group(Removed(group)) => removed(facts!(" "; "group " group.name)),

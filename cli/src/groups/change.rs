@@ -15,6 +15,7 @@ use serde_json::json;
 use super::history::differences;
 use super::staging::{PlanArgs, as_options};
 use crate::client::Client;
+use crate::commands::affected::affected_line;
 use crate::commands::progress::follow;
 use crate::commands::report::Report;
 use crate::commands::windows::wait_lines;
@@ -25,7 +26,8 @@ use crate::terminal::confirm_unless;
 pub(super) const HELP: &str = "\
 A staged change goes to canaries first, then to the other members in waves. The command shows its progress; Ctrl-C ends \
 only the display. Exit codes: 0 if the version is current, 65 if it was rolled back, 1 for other errors, also if the \
-version is current although it failed for some agents.";
+version is current although it failed for some agents. If only offline members remain, the version stays staged for them, \
+and the command returns: with 0 if an agent has confirmed it and none has failed, else with 1.";
 
 /// Options of a command that changes the files of a group.
 #[derive(Debug, Args)]
@@ -77,7 +79,7 @@ impl ChangeArgs {
         }
         let lacks_route = |refusal: &Refusal| refusal.status == StatusCode::NOT_FOUND;
         match client.send(GetGroupStaging::request(group)).await {
-            Ok(staging) => Ok(!staging.required),
+            Ok(staging) => Ok(!staging.required && staging.version.is_none()),
             Err(error) if error.downcast_ref::<Refusal>().is_some_and(lacks_route) => Ok(true),
             Err(error) => Err(error),
         }
@@ -98,7 +100,8 @@ impl ChangeArgs {
         preview.warnings.iter().for_each(|warning| eprintln!("warning: {}", cell(warning)));
         let plan = preview.rollout.as_ref().map(|plan| format!("plan: {}\n", as_options(plan))).unwrap_or_default();
         let waiting: String = preview.windows.iter().flat_map(wait_lines).map(|line| line + "\n").collect();
-        let details = differences(&preview.changes) + &plan + &waiting;
+        let recipients: String = preview.recipients.iter().map(|it| affected_line("getting other files", it)).collect();
+        let details = differences(&preview.changes) + &recipients + &plan + &waiting;
         if self.dry_run {
             let text = if preview.changed { format!("would {}\n{details}", effect(preview)) } else { outcome(preview) };
             return output.print(&dry_run, &text);

@@ -5,6 +5,7 @@ use muster_raft::{NotApplied, Proposed, View};
 use sha2::{Digest as _, Sha256};
 
 use crate::app::App;
+use crate::extract::blocked::{STAGED, WrittenGroups};
 use crate::extract::write_context::{WriteContext, newest_view};
 use crate::response::problem::Problem;
 
@@ -16,7 +17,8 @@ impl App {
     /// applied once.
     ///
     /// # Errors
-    /// If the change was not applied, or if it is unknown whether it was. These are two different problems.
+    /// If the change was not applied, or if it is unknown whether it was. These are two different problems. Of the refusals,
+    /// only [`STAGED`] is an error.
     pub(crate) async fn propose(&self, writer: WriteContext, change: Change) -> Result<Proposed, Problem> {
         self.attempt(&writer, &writer.identity(&change), change).await
     }
@@ -51,6 +53,7 @@ impl App {
 
     async fn attempt(&self, writer: &WriteContext, request: &[u8], change: Change) -> Result<Proposed, Problem> {
         check_extended_name(change.extended_name(), self.replica().view().control.feature_level())?;
+        let groups = WrittenGroups::of(&change);
         let change = match writer.key() {
             Some(key) => change.with_idempotency_key(key, fingerprint(request)),
             None => change,
@@ -68,7 +71,11 @@ impl App {
         {
             return Ok(denied);
         }
-        writer.submission.propose(self, change).await
+        let index = match writer.submission.propose(self, change).await? {
+            Proposed { index, outcome: Outcome::Refused(STAGED) } => index,
+            proposed => return Ok(proposed),
+        };
+        Err(Box::pin(groups.problem(self, writer, index)).await)
     }
 
     /// Returns the outcome of a change that has no effect, and records the attempt. A user without permissions must not

@@ -2,11 +2,13 @@
 //! not wait for the agents.
 
 pub(crate) mod active_response;
+pub(crate) mod affected;
 pub(crate) mod agent_deliveries;
 mod migration;
 pub(crate) mod packages;
 pub(crate) mod progress;
 pub(crate) mod representation;
+mod rollback;
 pub(crate) mod rollout;
 pub(super) mod scans;
 pub(crate) mod staged_version;
@@ -15,6 +17,7 @@ pub(crate) mod task;
 pub(crate) mod task_list;
 pub(crate) mod task_status;
 pub(crate) mod upgrades;
+mod wait;
 pub(crate) mod windows;
 
 use std::sync::Arc;

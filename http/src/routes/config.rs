@@ -6,6 +6,7 @@
 mod configuration;
 mod difference;
 mod directory;
+mod effect;
 mod export;
 mod file_check;
 mod findings;

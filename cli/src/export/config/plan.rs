@@ -8,6 +8,8 @@ use anyhow::{Context as _, bail};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use clap::Args;
+use muster_api::groups::affected::GroupEffect;
+use muster_api::groups::staging::GetGroupStaging;
 use muster_api::groups::versions::{ListGroupVersions, VersionState};
 use muster_api::import::config::{
     ApplyConfig, ConfigAction, ConfigApplied, ConfigChange, ConfigFile, ConfigFinding, ConfigPlan, ConfigRequest,
@@ -19,7 +21,9 @@ use serde_json::json;
 use super::directory;
 use super::directory::Files;
 use crate::client::{Client, CommonArgs, UNEXPECTED_RESPONSE};
+use crate::commands::affected::affected_line;
 use crate::commands::progress::follow;
+use crate::commands::staged::Unconfirmed;
 use crate::failure::{Exit, Failure, RolledBack};
 use crate::input::{UsageError, limited_file, text_file};
 use crate::ruleset::push;
@@ -140,17 +144,20 @@ pub(super) async fn apply(args: &ApplyArgs) -> Result<(), Failure> {
     follow_rollouts(&mut client, &applied.staged_groups).await.map_err(Failure::of_request)
 }
 
-/// Waits for the rollouts of these groups. A rollback does not end the wait, because the other rollouts continue.
+/// Waits for the rollouts of these groups. A failed one does not end the wait, because the others continue.
 async fn follow_rollouts(client: &mut Client, groups: &[String]) -> anyhow::Result<()> {
     let mut result = Ok(());
     for group in groups {
         let Err(error) = follow_rollout(client, group).await else { continue };
-        let is_rolled_back = error.is::<RolledBack>();
+        let is_verdict = error.is::<RolledBack>() || error.is::<Unconfirmed>();
         let error = error.context(format!("the plan is applied, but the rollout of {group} did not succeed"));
-        if let Err(earlier) = std::mem::replace(&mut result, Err(error)) {
+        // A rollback has its own exit code, which a milder result must not replace.
+        if result.is_err() && error.is::<Unconfirmed>() {
+            eprintln!("error: {error:#}");
+        } else if let Err(earlier) = std::mem::replace(&mut result, Err(error)) {
             eprintln!("error: {earlier:#}");
         }
-        if !is_rolled_back {
+        if !is_verdict {
             break;
         }
     }
@@ -158,8 +165,11 @@ async fn follow_rollouts(client: &mut Client, groups: &[String]) -> anyhow::Resu
 }
 
 /// Waits for the rollout of the newest version of a group. Of several groups in a plan, all but one get their commands
-/// in later log entries.
+/// in later log entries. The files of a new group are staged only after its rule has brought members.
 async fn follow_rollout(client: &mut Client, group: &str) -> anyhow::Result<()> {
+    while client.send(GetGroupStaging::request(group)).await?.expects_rollout {
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
     loop {
         let versions = client.send(ListGroupVersions::request(group).with_parameter("limit", 1)).await?.versions;
         match versions.first().map(|newest| (newest.command, &newest.state)) {
@@ -271,6 +281,11 @@ fn describe(plan: &ConfigPlan) -> String {
     for change in &plan.changes {
         let note = change.note.as_ref().map(|note| format!(" ({note})")).unwrap_or_default();
         text += &format!("{} {}{note}\n{}\n", change.action, object(change), change.diff);
+    }
+    for GroupEffect { group, joining, leaving, recipients } in &plan.agents {
+        for (effect, agents) in [("joining", joining), ("leaving", leaving), ("getting other files of", recipients)] {
+            text += &affected_line(&format!("{effect} {group}"), agents);
+        }
     }
     text.extend(
         plan.unmanaged.iter().map(|kept| format!("only in the cluster: {} (--prune deletes it)\n", object(kept))),

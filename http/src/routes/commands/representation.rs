@@ -10,11 +10,13 @@ use muster_control::{
 };
 
 use super::staged_version::seconds;
+use super::wait;
 use crate::routes::read_scopes::ReadScopes;
 
 /// A command without its deliveries. It counts only deliveries to agents that the caller may read.
 pub(in crate::routes) struct ReadableCommand<'a> {
     command: &'a Command,
+    control: &'a Control,
     scopes: &'a ReadScopes,
     /// Number of deliveries in each stage, by [`Stage::index`].
     counts: [u32; Stage::ALL.len()],
@@ -24,7 +26,7 @@ pub(in crate::routes) struct ReadableCommand<'a> {
 
 impl<'a> ReadableCommand<'a> {
     /// Returns `None` if the caller may read none of the agents, and not the group whose files the command rolls out.
-    pub(in crate::routes) fn of(command: &'a Command, control: &Control, scopes: &'a ReadScopes) -> Option<Self> {
+    pub(in crate::routes) fn of(command: &'a Command, control: &'a Control, scopes: &'a ReadScopes) -> Option<Self> {
         let (scope, head) = (&scopes.agents, &command.head);
         let staged =
             head.configuration.as_deref().filter(|staged| scopes.groups.allows(Resource::Group(&staged.group)));
@@ -32,12 +34,24 @@ impl<'a> ReadableCommand<'a> {
         let version = staged.and_then(|staged| control.group_version(&staged.group, staged.version));
         let message = version.filter(|version| version.command() == Some(head.id)).and_then(|version| version.message);
         if scope.has_all_agents() {
-            return Some(Self { command, scopes, counts: Stage::ALL.map(|stage| command.count(stage)), message });
+            return Some(Self {
+                command,
+                control,
+                scopes,
+                counts: Stage::ALL.map(|stage| command.count(stage)),
+                message,
+            });
         }
         let mut counts = [0; Stage::ALL.len()];
         let readable = command.deliveries.iter().filter(|(agent, _)| is_readable(control, scope, **agent));
         readable.for_each(|(_, delivery)| counts[delivery.stage.index()] += 1);
-        (staged.is_some() || counts.iter().any(|count| *count > 0)).then_some(Self { command, scopes, counts, message })
+        (staged.is_some() || counts.iter().any(|count| *count > 0)).then_some(Self {
+            command,
+            control,
+            scopes,
+            counts,
+            message,
+        })
     }
 
     /// Returns the command as the caller may read it.
@@ -76,6 +90,8 @@ impl<'a> ReadableCommand<'a> {
             send_before: ApiTimestamp::millis(head.send_before),
             revision: head.revision.get(),
             state,
+            waiting: wait::of(self.command, self.control, &self.scopes.agents),
+            cancelled_by: head.cancelled_by.as_ref().map(ToString::to_string),
             stopped_by,
             finished,
             outcome: finished.then(|| self.outcome()),
@@ -91,7 +107,9 @@ impl<'a> ReadableCommand<'a> {
     fn outcome(&self) -> CommandOutcome {
         let has_success = self.count(|stage| matches!(stage, Stage::Confirmed | Stage::Written)) > 0;
         let is_stopped = matches!(self.command.head.state, RolloutState::Stopped(_));
-        if self.command.head.configuration.is_some() {
+        if self.command.head.state == RolloutState::Stopped(StopCause::Superseded) {
+            CommandOutcome::Cancelled
+        } else if self.command.head.configuration.is_some() {
             // Agents that the rollout has passed over get the version too, when it is current.
             match (is_stopped, self.count(Stage::is_failure)) {
                 (true, _) => CommandOutcome::RolledBack,
@@ -116,6 +134,13 @@ impl<'a> ReadableCommand<'a> {
         let reads_all = scopes.agents.has_all_agents();
         let all = command.deliveries.iter().map(|(agent, delivery)| -> (AgentId, &'a Delivery) { (*agent, delivery) });
         all.filter(move |(agent, _)| reads_all || is_readable(control, &scopes.agents, *agent))
+    }
+
+    /// Returns the number of agents that confirmed a staged version without a check of all daemons, if there are some.
+    pub(super) fn weakly_confirmed(&self) -> Option<usize> {
+        self.command.head.configuration.as_ref()?;
+        let weak = self.deliveries(self.control).filter(|(_, delivery)| delivery.reason == Some(Reason::Soaked));
+        Some(weak.count()).filter(|count| *count > 0)
     }
 
     /// Returns the number of deliveries in the selected stages.
@@ -195,6 +220,7 @@ pub(in crate::routes) fn delivery_state(agent: AgentId, delivery: &Delivery) -> 
         answer: match &delivery.reason {
             Some(Reason::Refused(text) | Reason::UpgradeFailed(text)) => Some(text.to_string()),
             Some(Reason::FilesRejected(part)) => Some(part.to_string()),
+            Some(Reason::DaemonsSilent(daemons)) => Some(daemons.to_string()),
             _ => None,
         },
         form: delivery.format.map(|format| format.as_str().to_owned()),
@@ -226,11 +252,15 @@ pub(super) fn delivery_reason(reason: &Reason) -> DeliveryReason {
         Reason::Stopped(StopCause::Cancelled) => DeliveryReason::Cancelled,
         Reason::Stopped(StopCause::Deadline) => DeliveryReason::DeadlinePassed,
         Reason::Stopped(StopCause::Unproven) => DeliveryReason::NoneConfirmed,
+        Reason::Stopped(StopCause::TooFewConfirmed) => DeliveryReason::TooFewConfirmed,
+        Reason::Stopped(StopCause::Superseded) => DeliveryReason::Superseded,
         Reason::TransferringPackage => DeliveryReason::PackageInTransfer,
         Reason::Upgraded => DeliveryReason::Upgraded,
         Reason::UpgradeFailed(_) => DeliveryReason::NoEffect,
         Reason::NotReceived => DeliveryReason::NotReceived,
         Reason::Soaked => DeliveryReason::Soaked,
+        Reason::DaemonsAnswered => DeliveryReason::DaemonsAnswered,
+        Reason::DaemonsSilent(_) => DeliveryReason::DaemonsSilent,
         Reason::FilesRejected(_) => DeliveryReason::FilesRejected,
         Reason::Disappeared => DeliveryReason::Disappeared,
         Reason::LeftGroup => DeliveryReason::LeftGroup,
@@ -247,5 +277,7 @@ pub(in crate::routes) const fn stop_cause(cause: StopCause) -> api::StopCause {
         StopCause::Cancelled => api::StopCause::Cancelled,
         StopCause::Deadline => api::StopCause::DeadlinePassed,
         StopCause::Unproven => api::StopCause::NoneConfirmed,
+        StopCause::TooFewConfirmed => api::StopCause::TooFewConfirmed,
+        StopCause::Superseded => api::StopCause::Superseded,
     }
 }

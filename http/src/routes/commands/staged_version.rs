@@ -7,6 +7,7 @@ use muster_control::{
 use muster_raft::{NotApplied, View};
 
 use crate::app::App;
+use crate::extract::blocked::{STAGED, blocked_by};
 use crate::extract::propose::unexpected;
 use crate::response::problem::Problem;
 
@@ -30,7 +31,7 @@ impl Trial {
         if view.control.feature_level() < FeatureLevel::V0_3 {
             return Err(Problem::not_applied(format!("nothing was changed: this is {}", NotApplied::Upgrading)));
         }
-        let mut after = Control::clone(&view.control);
+        let (mut after, group) = (Control::clone(&view.control), change.group.clone());
         let change = Change::ChangeGroupFiles(change).with_author(author);
         let change_id = ChangeId::new(rand::random());
         match after
@@ -38,6 +39,7 @@ impl Trial {
             .outcome
         {
             Outcome::Version(version) => Ok(Self { after, version }),
+            Outcome::Refused(STAGED) => Err(Problem::conflict(blocked_by(&after, [&group])).at(view.index)),
             other => Err(unexpected(other, view.index)),
         }
     }

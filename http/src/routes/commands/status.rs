@@ -10,6 +10,8 @@ use muster_control::{AgentId, Command, CommandId, CommandKind, Control, Stage};
 use muster_raft::View;
 
 use super::representation::{ReadableCommand, delivery_state};
+use super::rollback::Rollback;
+use super::wait;
 use super::windows::waiting_in;
 use crate::app::App;
 use crate::extract::read_context::ReadContext;
@@ -46,8 +48,9 @@ pub(in crate::routes) async fn commands(
     Params(params): Params<CommandsParams>,
 ) -> Result<ApiResponse<Commands>, Problem> {
     let scopes = ReadScopes::of(caller.permissions());
-    let deliveries = |command: &Arc<Command>| command.deliveries.len();
-    let cost = if scopes.agents.has_all_agents() { 0 } else { caller.view.control.commands().map(deliveries).sum() };
+    let reads_all = scopes.agents.has_all_agents();
+    let scanned = caller.view.control.commands().filter(|command| !reads_all || wait::is_idle(command));
+    let cost = scanned.map(|command| command.deliveries.len()).sum();
     let list = move |view: &View| {
         let is_selected = |command: &&Arc<Command>| {
             params.kind.is_none_or(|kind| command.head.kind == kind)
@@ -93,8 +96,10 @@ pub(in crate::routes) async fn command(
 ) -> Result<ApiResponse<CommandDeliveries>, Problem> {
     let scopes = ReadScopes::of(caller.permissions());
     let unknown = |index| Problem::unknown_command().at(index);
-    let known = caller.view.control.command(id);
-    let cost = known.ok_or_else(|| unknown(caller.view.index))?.deliveries.len();
+    let control = &caller.view.control;
+    let known = control.command(id).ok_or_else(|| unknown(caller.view.index))?;
+    let checksums = Rollback::of(known, control).map_or(0, |_| App::bytes_cost(control.unsummed_bytes()));
+    let cost = known.deliveries.len() + checksums;
     app.scan(caller.view, cost, move |view| {
         let Some(command) = view.control.command(id) else { return Err(Problem::internal(&"missing command")) };
         let Some(head) = ReadableCommand::of(command, &view.control, &scopes) else { return Err(unknown(view.index)) };
@@ -106,16 +111,24 @@ pub(in crate::routes) async fn command(
             })
         };
         let total = if listed.is_some() { found().count() } else { head.count(is_selected) };
-        let deliveries = page.of(found()).map(|(agent, delivery)| CommandDelivery {
-            delivery: delivery_state(agent, delivery),
-            name: view.control.agents().get(agent).map(|agent| agent.name.to_string()),
-            prove_by: prove_by(&view.control, id, agent),
+        let rollback = Rollback::of(command, &view.control);
+        let deliveries = page.of(found()).map(|(agent, delivery)| {
+            let reports = rollback.and_then(|rollback| rollback.reports(agent, delivery));
+            CommandDelivery {
+                delivery: delivery_state(agent, delivery),
+                name: view.control.agents().get(agent).map(|agent| agent.name.to_string()),
+                prove_by: prove_by(&view.control, id, agent),
+                received: reports.map(|reports| reports.has_received),
+                restored: reports.map(|reports| reports.is_restored),
+            }
         });
+        let rollback = rollback.map(|rollback| rollback.progress(head.deliveries(&view.control)));
         let windows = waiting_in(&view.control, &scopes, command);
+        let (weakly_confirmed, index) = (head.weakly_confirmed(), view.index.get());
         let (command, deliveries) = (head.to_api(), deliveries.collect());
         ApiResponse::new(
             view.index,
-            &CommandDeliveries { command, deliveries, windows, total, index: view.index.get() },
+            &CommandDeliveries { command, deliveries, windows, rollback, weakly_confirmed, total, index },
         )
     })
     .await

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use muster_api::import::config::{ConfigFinding, ConfigKind, Location};
-use muster_control::{ConfigPart, Control, FileContent, GroupName, RetentionPolicy, Timestamp};
+use muster_control::{ConfigPart, Control, FileContent, GroupName, RetentionPolicy};
 
 use super::findings::Place;
 use super::group::Group;
@@ -25,7 +25,7 @@ pub(super) trait Declared: Sized {
     fn of_cluster(control: &Control) -> Vec<Self>;
 
     /// Reads a table that has no unknown keys.
-    fn read(name: &str, table: &Table, now: Timestamp) -> Result<Self, ConfigFinding>;
+    fn read(name: &str, table: &Table, control: &Control) -> Result<Self, ConfigFinding>;
 
     fn name(&self) -> &str;
 

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use muster_api::import::config::{ConfigFile, ConfigFinding, Location, Manifest, is_ignored, text_form};
-use muster_control::{ConfigPart, Control, FileContent, GroupName, Timestamp};
+use muster_control::{ConfigPart, Control, FileContent, GroupName};
 
 use super::configuration::{Configuration, Declared, Object, Objects};
 use super::findings::{Findings, Place, hint};
@@ -80,12 +80,12 @@ impl Directory {
     }
 
     /// Parses the managed parts. A file that differs from the present one only in its form gets the present content.
-    pub(super) fn read(&mut self, present: &Configuration, now: Timestamp) -> Configuration {
+    pub(super) fn read(&mut self, present: &Configuration, control: &Control) -> Configuration {
         let mut wanted = Configuration {
-            groups: self.objects(now),
-            policies: self.objects(now),
-            roles: self.objects(now),
-            retention: self.objects(now),
+            groups: self.objects(control),
+            policies: self.objects(control),
+            roles: self.objects(control),
+            retention: self.objects(control),
             files: BTreeMap::new(),
         };
         for (location, content) in std::mem::take(&mut self.files) {
@@ -178,7 +178,7 @@ impl Directory {
         }
     }
 
-    fn objects<T: Declared>(&mut self, now: Timestamp) -> Objects<T> {
+    fn objects<T: Declared>(&mut self, control: &Control) -> Objects<T> {
         let mut objects = Objects::new();
         if !self.manifest.parts.contains(&T::PART) {
             return objects;
@@ -194,7 +194,7 @@ impl Directory {
         for table in tables {
             let object = table.and_then(|(name, table)| {
                 table.check_keys(T::KEYS)?;
-                Ok(Object::entry(T::read(&name, &table, now)?, table.place))
+                Ok(Object::entry(T::read(&name, &table, control)?, table.place))
             });
             match object {
                 Ok((name, object)) => _ = objects.insert(name, object),

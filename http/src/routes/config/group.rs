@@ -16,6 +16,8 @@ pub(super) struct Group {
     pub(super) schedule: Option<Schedule>,
     /// Plan of the rollouts, if the group requires staging.
     pub(super) staging: Option<StagingPlan>,
+    /// Findings in its table that do not prevent a plan.
+    pub(super) warnings: Vec<ConfigFinding>,
 }
 
 impl Declared for Group {
@@ -45,18 +47,19 @@ impl Declared for Group {
             rule: control.group_rules().get(name).cloned(),
             schedule: control.maintenance_windows().get(name).cloned(),
             staging: control.required_staging(name),
+            warnings: Vec::new(),
         };
         control.groups().map(|known| group(&known.name)).collect()
     }
 
-    fn read(name: &str, table: &Table, now: Timestamp) -> Result<Self, ConfigFinding> {
-        let compile = |value: &Value| rule::compile(&value.text()?).map_err(|problem| problem.detail().to_owned());
-        Ok(Self {
-            name: table.name(name)?,
-            rule: table.get("rule", compile)?,
-            schedule: read_schedule(table, now)?,
-            staging: read_staging(table)?,
-        })
+    fn read(name: &str, table: &Table, control: &Control) -> Result<Self, ConfigFinding> {
+        let name: GroupName = table.name(name)?;
+        let rule = table.get("rule", |value| read_rule(&value.text()?, &name, control))?;
+        let schedule = read_schedule(table, control.clock())?;
+        let of_zone = schedule.as_ref().and_then(|schedule| windows::zone_warning(schedule.zone.name.as_str()));
+        let warnings = [("rule", rule.as_ref().and_then(rule::legacy_warning)), ("time_zone", of_zone)];
+        let warnings = warnings.into_iter().filter_map(|(key, text)| Some(table.place_of(key).finding(text?)));
+        Ok(Self { name, rule, schedule, staging: read_staging(table)?, warnings: warnings.collect() })
     }
 
     fn name(&self) -> &str {
@@ -85,6 +88,16 @@ impl Declared for Group {
             text.value("finish_within", plan.finish_within.to_short_text());
         }
     }
+}
+
+/// Compiles a rule. The text of the stored rule stands for that rule, so that an export is always a valid directory.
+fn read_rule(text: &str, group: &GroupName, control: &Control) -> Result<GroupRule, String> {
+    if let Some(stored) = control.group_rules().get(group).filter(|stored| stored.text() == text.trim()) {
+        return Ok(stored.clone());
+    }
+    let rule = rule::compile(text).map_err(|problem| problem.detail().to_owned())?;
+    rule::check_level(&rule, control)?;
+    Ok(rule)
 }
 
 fn read_schedule(table: &Table, now: Timestamp) -> Result<Option<Schedule>, ConfigFinding> {

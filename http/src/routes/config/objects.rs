@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use muster_api::import::config::{ConfigFinding, ConfigKind};
-use muster_control::{ConfigPart, Control, GroupName, ObjectName, PolicyBody, RetentionPolicy, ShortText, Timestamp};
+use muster_control::{ConfigPart, Control, GroupName, ObjectName, PolicyBody, RetentionPolicy, ShortText};
 
 use super::configuration::Declared;
 use super::findings::Place;
@@ -32,7 +32,7 @@ impl Declared for Policy {
         own.map(|policy| Self { name: policy.name.clone(), body: policy.body.clone() }).collect()
     }
 
-    fn read(name: &str, table: &Table, _: Timestamp) -> Result<Self, ConfigFinding> {
+    fn read(name: &str, table: &Table, _: &Control) -> Result<Self, ConfigFinding> {
         let effect = |value: &Value| match value.text()?.to_lowercase().as_str() {
             effect @ ("allow" | "deny") => Ok(ShortText::truncated(effect)),
             _ => Err("expected \"allow\" or \"deny\"".to_owned()),
@@ -94,7 +94,7 @@ impl Declared for Role {
         .collect()
     }
 
-    fn read(name: &str, table: &Table, _: Timestamp) -> Result<Self, ConfigFinding> {
+    fn read(name: &str, table: &Table, _: &Control) -> Result<Self, ConfigFinding> {
         let mut listed = BTreeSet::new();
         let policies = table.list("policies", |text, place: &Place| {
             let policy = text.parse::<ObjectName>().map_err(|error| format!("{text}: {error}"))?;
@@ -130,7 +130,7 @@ impl Declared for RetentionPolicy {
         control.retention().states().map(|state| state.policy.clone()).collect()
     }
 
-    fn read(name: &str, table: &Table, _: Timestamp) -> Result<Self, ConfigFinding> {
+    fn read(name: &str, table: &Table, _: &Control) -> Result<Self, ConfigFinding> {
         let limit = |value: &Value| match value.duration()? {
             limit if limit.get() > 0 => Ok(limit),
             _ => Err("expected a positive duration".to_owned()),

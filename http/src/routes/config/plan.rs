@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
+use muster_api::groups::affected::GroupEffect;
 use muster_api::import::config::{
     ConfigAction, ConfigChange, ConfigKind, ConfigPlan, ConfigRequest, Location, text_form,
 };
@@ -16,13 +17,18 @@ use sha2::{Digest as _, Sha256};
 use super::configuration::{Configuration, Declared, Object, Objects};
 use super::difference::Differences;
 use super::directory::Directory;
+use super::effect::Effect;
 use super::file_check;
 use super::findings::{Findings, Place};
 use super::group::Group;
 use super::objects::Policy;
+use crate::extract::blocked::{STAGED, blocked_by};
 
 /// Time for the search of short diffs.
 const DIFF_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Note for a file of a group that requires staging.
+const ROLLOUT_NOTE: &str = "goes out as a rollout";
 
 /// Order of the steps. Removals make room within limits, and free the bodies of policies. Settings come before the
 /// files, whose rollout obeys them. Rules come after the files, so that new members get only the new ones.
@@ -49,6 +55,7 @@ pub(super) struct Plan {
     pub(super) staged_groups: Vec<String>,
     pub(super) findings: Findings,
     pub(super) needs: Vec<String>,
+    agents: Vec<GroupEffect>,
     unmanaged: Vec<ConfigChange>,
 }
 
@@ -68,7 +75,7 @@ impl Plan {
             .cloned()
             .collect();
         present.files.retain(|location, _| directory.manages(location));
-        let wanted = directory.read(&present, control.clock());
+        let wanted = directory.read(&present, control);
         // An object with a mistake is missing, so each reference to it would be another error.
         if directory.findings.errors.is_empty() {
             directory.check_names(control, &wanted, request.prune);
@@ -91,8 +98,22 @@ impl Plan {
     }
 
     pub(super) fn into_response(self) -> ConfigPlan {
-        let Self { id, changes, findings: Findings { errors, warnings }, needs, unmanaged, .. } = self;
-        ConfigPlan { id: id.filter(|_| errors.is_empty()), needs, changes, unmanaged, errors, warnings }
+        let Self { id, changes, findings: Findings { errors, warnings }, needs, agents, unmanaged, .. } = self;
+        ConfigPlan { id: id.filter(|_| errors.is_empty()), needs, changes, agents, unmanaged, errors, warnings }
+    }
+
+    /// Notes that the files of a group are staged for its first members.
+    fn add_first_rollout(&mut self, group: String) {
+        for change in self.changes.iter_mut().filter(|change| change.name.split('/').next() == Some(&group)) {
+            match change.kind {
+                ConfigKind::Group => change.note = Some("its first members get its files in a rollout".to_owned()),
+                ConfigKind::GroupFile => change.note = Some(ROLLOUT_NOTE.to_owned()),
+                _ => {}
+            }
+        }
+        if !self.staged_groups.contains(&group) {
+            self.staged_groups.push(group);
+        }
     }
 }
 
@@ -112,6 +133,9 @@ struct Planner<'a> {
 
 impl Planner<'_> {
     fn groups(&mut self, present: &Configuration, wanted: &Configuration) {
+        for warning in wanted.groups.values().flat_map(|group| &group.value.warnings) {
+            self.plan.findings.warn(warning.clone());
+        }
         let default = GroupName::default_group();
         for pair in self.changed(&present.groups, &wanted.groups, Some(default.as_str())) {
             match pair {
@@ -135,7 +159,7 @@ impl Planner<'_> {
             self.step(Phase::Create, ConfigStep::CreateGroup(group()), place);
         }
         if old.and_then(|old| old.staging) != new.staging {
-            // A new group has no members yet, so its first files need no rollout.
+            // A new group has no members yet, so the cluster stages its files when the first ones join.
             let phase = if old.is_none() { Phase::Rules } else { Phase::Settings };
             self.step(phase, ConfigStep::RequireStaging(RequireStaging { group: group(), plan: new.staging }), place);
         }
@@ -178,8 +202,10 @@ impl Planner<'_> {
                         continue;
                     }
                     let edits = of_groups.entry(group).or_default();
-                    if is_known && declared.value.staging.is_some() && self.control.agents().group_len(group) > 0 {
-                        self.note("goes out as a rollout");
+                    // A change that supersedes a staged version is staged too.
+                    let is_staged = declared.value.staging.is_some() || self.control.staged_version(group).is_some();
+                    if is_known && is_staged && self.control.agents().group_len(group) > 0 {
+                        self.note(ROLLOUT_NOTE);
                         self.plan.staged_groups.extend(edits.is_empty().then(|| group.to_string()));
                     }
                     edits.push(FileEdit { path: path.clone(), content: new.cloned() });
@@ -350,7 +376,10 @@ impl Planner<'_> {
         plan.id = Some(format!("{}-{}", hex::encode(fingerprint.to_bytes()), hex::encode(&digest.finalize()[..16])));
         let change = ApplyConfig { steps: Shared::new(ConfigSteps { parts, fingerprint, list }), ruleset: edits };
         try_change(control, &change, &places, permissions, &mut plan.findings);
-        Plan { change: Some(change), ..plan }
+        let readable = permissions.scope(Action::AgentRead);
+        let effect = Effect::of(control, (&change.steps, &places), &readable, &mut plan.findings);
+        effect.first_rollouts.iter().for_each(|group| plan.add_first_rollout(group.to_string()));
+        Plan { change: Some(change), agents: effect.into_groups(), ..plan }
     }
 }
 
@@ -365,6 +394,9 @@ fn try_change(
     for permissions in [Some(permissions), None] {
         let Err(RefusedStep { step, refusal }) = control.check_config(change, permissions) else { return };
         let finding = match step.and_then(|step| places.get(step).zip(change.steps.list.get(step))) {
+            Some((place, ConfigStep::ChangeFiles(files))) if refusal == STAGED => {
+                place.finding(blocked_by(control, [&files.group]))
+            }
             Some((place, step)) => place.finding(format_args!("{refusal} (step {step})")),
             None if matches!(refusal, Refusal::Config(_)) => Place::of(&Location::Manifest).finding(refusal),
             None => Place { file: ConfigPart::Ruleset.as_str().to_owned(), line: None }.finding(refusal),

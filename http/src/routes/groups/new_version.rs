@@ -6,10 +6,11 @@ use std::sync::Arc;
 use axum::extract::State;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use muster_api::groups::affected::AffectedAgents;
 use muster_api::groups::versions::{GroupFileEdit, GroupVersionResult, NewGroupVersion, VersionOptions};
 use muster_control::{
-    Action, Change, ChangeGroupFiles, FileContent, FileEdit, FilePath, GroupName, NewFiles, Outcome, Resource,
-    ShortText, StagingPlan, StagingRequest, VersionNumber,
+    Action, Change, ChangeGroupFiles, Control, FileContent, FileEdit, FilePath, GroupName, NewFiles, Outcome, Resource,
+    Scope, ShortText, StagingPlan, StagingRequest, VersionNumber,
 };
 use muster_raft::{Proposed, View};
 
@@ -25,6 +26,7 @@ use crate::request::params::{FromQuery, Params, PathParams};
 use crate::request::query::Query;
 use crate::response::api_response::ApiResponse;
 use crate::response::problem::Problem;
+use crate::routes::commands::affected::{ChangedFiles, add_affected};
 use crate::routes::commands::staged_version::Trial;
 use crate::routes::commands::windows::waiting_in;
 use crate::routes::read_scopes::ReadScopes;
@@ -145,7 +147,9 @@ async fn submit(
         None => Vec::new(),
     };
     let change = with_options(change, &options, control.required_staging(&group))?;
-    let plan = change.staging.map(|request| plan_to_api(request.plan));
+    // A change without a plan takes that of a version which it supersedes.
+    let inherited = || Some(control.staged_version(&group)?.rollout?.request);
+    let plan = change.staging.or_else(inherited).map(|request| plan_to_api(request.plan));
     let mut result = GroupVersionResult {
         group: group.to_string(),
         dry_run,
@@ -155,6 +159,7 @@ async fn submit(
         based_on: current.get(),
         command: None,
         targets: control.agents().group_len(&group),
+        recipients: None,
         rollout: None,
         windows: None,
         changes: Vec::new(),
@@ -174,6 +179,11 @@ async fn submit(
             result.rollout = plan.filter(|_| result.changed && result.staged);
             let command = version.command.and_then(|command| after.command(command));
             result.windows = command.and_then(|command| waiting_in(&after, &scopes, command));
+            if result.changed {
+                add_recipients(&mut result, &group, &after, &scopes.agents);
+                result.warnings.extend(superseded(&view.control, &group));
+                result.based_on = view.control.staged_version(&group).map_or(current, |staged| staged.number).get();
+            }
             ApiResponse::new(view.index, &result)
         };
         return app.scan(caller.view, file_diff::COST, preview).await.map_err(Problem::before_change);
@@ -186,4 +196,28 @@ async fn submit(
     (result.version, result.command) = (Some(version.number.get()), version.command.map(|command| command.get()));
     result.index = index.get();
     Ok(version.command.into_iter().fold(ApiResponse::new(index, &result)?, ApiResponse::with_command))
+}
+
+/// Adds the members that get the changed files of a dry run.
+fn add_recipients(result: &mut GroupVersionResult, group: &GroupName, after: &Control, readable: &Scope) {
+    let paths = result.changes.iter().filter_map(|change| change.path.parse().ok()).collect();
+    let (mut files, mut recipients, mut hidden) = (ChangedFiles::new(group, paths), AffectedAgents::default(), 0);
+    for agent in after.agents().in_group(group).filter_map(|id| after.agents().get(id)) {
+        if !readable.allows(agent.as_resource()) {
+            hidden += 1;
+        } else if files.reach(&agent.groups, after) {
+            add_affected(&mut recipients, agent);
+        }
+    }
+    if hidden > 0 {
+        result.warnings.push(format!("members that you may not read, and that the plan leaves out: {hidden}"));
+    }
+    result.recipients = Some(recipients);
+}
+
+/// Returns a warning if an accepted change of the group takes over its staged version.
+fn superseded(control: &Control, group: &GroupName) -> Option<String> {
+    let staged = control.staged_version(group)?;
+    let (version, command) = (staged.number.get(), staged.command()?);
+    Some(format!("this supersedes version {version}, whose command {command} still waits for offline members"))
 }

@@ -43,7 +43,7 @@ pub(super) async fn fleet() -> (Server, [AgentId; 2]) {
 }
 
 /// Lets an agent send a keepalive with the checksum of the files that it is offered, and reject a part of them.
-async fn report(server: &Server, agent: AgentId, rejected: Option<&str>) {
+pub(super) async fn report(server: &Server, agent: AgentId, rejected: Option<&str>) {
     let control = server.view().await.control;
     let record = control.agents().get(agent).unwrap();
     let checksum = ShortText::truncated(control.bundle_for(record).unwrap().checksum().as_str());
@@ -57,13 +57,13 @@ async fn report(server: &Server, agent: AgentId, rejected: Option<&str>) {
 }
 
 /// Lets an agent confirm a version without a soak time.
-async fn confirm(server: &Server, agent: AgentId) {
+pub(super) async fn confirm(server: &Server, agent: AgentId) {
     report(server, agent, None).await;
     report(server, agent, None).await;
 }
 
 /// Stages a change without a soak time, and returns the path of its command.
-async fn stage(server: &Server, site: &str) -> String {
+pub(super) async fn stage(server: &Server, site: &str) -> String {
     let body = change(site, json!({"message": "move", "rollout": {"soak_seconds": 0}}));
     let response = server.send_json(VERSIONS, body).await;
     let command = ok(&response)["command"].to_string();

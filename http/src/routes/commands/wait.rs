@@ -1,0 +1,37 @@
+//! Why a running command makes no progress.
+
+use muster_api::commands::{CommandWait, WaitReason};
+use muster_control::{Command, Control, Offline, RolloutState, Scope, Stage};
+
+/// Checks whether a command runs without a delivery in progress. Only then does [`of`] read its deliveries.
+pub(super) fn is_idle(command: &Command) -> bool {
+    command.head.state == RolloutState::Running && command.in_flight() == 0 && command.count(Stage::Held) > 0
+}
+
+/// Returns what a command waits for. Like its state, the reason does not depend on the `readable` agents.
+pub(super) fn of(command: &Command, control: &Control, readable: &Scope) -> Option<CommandWait> {
+    let plan = command.head.rollout.filter(|_| is_idle(command))?.plan;
+    if plan.not_before > Some(control.clock()) {
+        return Some(CommandWait { reason: WaitReason::StartTime, needed: None });
+    }
+    if let Some(awaited) = control.awaited_members(command) {
+        let needed = readable.has_all_agents().then_some(awaited.needed);
+        return Some(CommandWait { reason: WaitReason::OfflineAgents, needed });
+    }
+    let mut has_closed = false;
+    let held = command.deliveries.iter().filter(|(_, delivery)| delivery.stage == Stage::Held);
+    for agent in held.filter_map(|(id, _)| control.agents().get(*id)) {
+        if control.maintenance_windows().hold_back(plan.windows, &agent.groups) {
+            has_closed = true;
+        } else if agent.is_connected() {
+            return None; // it has its turn soon
+        }
+    }
+    let reason = match plan.offline {
+        _ if has_closed => WaitReason::MaintenanceWindow,
+        Offline::Wait if command.head.configuration.is_none() => WaitReason::OfflineAgents,
+        // The agents have lost their node, and are expected on another one.
+        Offline::Wait | Offline::Fail => return None,
+    };
+    Some(CommandWait { reason, needed: None })
+}
