@@ -21,7 +21,11 @@ function hasState(page: Page, state: string): Promise<boolean> {
 
 async function setRule(page: Page, members: number): Promise<void> {
     await visit(page, "#/groups/web/rule");
-    await page.type("Rule", "name~web");
+    await page.type("Rule", "name~web and name~db");
+    await page.sees("; for AND or , for OR");
+    await page.type("Rule", "name=nothing-*");
+    await page.sees("The rule selects no agent");
+    await page.type("Rule", "name=web*");
     await page.sees(`Joining: ${members} agents.`);
     await page.sees("Keep no secrets");
     await checkLook(page, "preview of a rule");
@@ -38,8 +42,10 @@ async function requireStagingAndWindow(page: Page): Promise<void> {
     await page.sees("requires staging");
     await page.click("button", "Set windows");
     await page.type("Windows", `${new Date(Date.now() + 2 * 86_400_000).toUTCString().slice(0, 3)} 01:00-02:00`);
-    await page.type("Time zone", "UTC");
+    await page.type("Time zone", "EST");
     await page.click("button", "Save the windows");
+    await page.sees("did you mean America/New_York?");
+    await page.click("button", "Done");
     await page.sees("closed");
 }
 
@@ -50,17 +56,19 @@ async function stage(page: Page, site: string, members: number, comment = ""): P
     await page.sees("The file is valid.");
     await page.click("button", "Review and save");
     await page.type("Message", `Move to ${site}`);
+    await page.sees(`Getting other files: ${members} agents, `);
     await checkLook(page, "question before a staged change");
     await page.click("button", "Save the file");
     await page.sees(`${members} agents wait for the window of web until `);
+    await hasState(page, "waiting for window");
     await page.click("button", "Override windows");
     await page.click("button", "Override the windows");
 }
 
-async function compareFiles(page: Page): Promise<void> {
+async function compareFiles(page: Page, members: number): Promise<void> {
     await visit(page, "#/settings/as-code");
     await page.sees("Choose directory");
-    const files = { "muster-config.toml": 'format = 1\nparts = ["groups"]\n', "groups.toml": "[db]\n", "groups/db/agent.conf": labelled("db") };
+    const files = { "muster-config.toml": 'format = 1\nparts = ["groups"]\n', "groups.toml": '[db]\nrule = "name=web*"\n', "groups/db/agent.conf": labelled("db") };
     // A test cannot operate the dialog of the system.
     await page.evaluate(`{
         const [input, chosen] = [document.getElementById("directory"), new DataTransfer()];
@@ -71,6 +79,7 @@ async function compareFiles(page: Page): Promise<void> {
         input.dispatchEvent(new Event("change"));
     }`);
     await page.sees("group file db/agent.conf");
+    await page.sees(`Joining db: ${members} agents, `);
     await checkLook(page, "plan");
     await page.click("button", "Apply");
     await page.click("button", "Apply the plan");
@@ -92,6 +101,8 @@ journey(async (page) => {
     await stage(page, "south", members, REJECTED);
     await page.sees("Rolled back: a canary failed.");
     await page.sees("the agent rejected the files");
+    await page.sees("Received the new files: 1 agent");
+    await page.sees("Reported the current files again: 1 agent");
     await checkLook(page, "rollback");
 
     await page.click("button", "Correct it");
@@ -106,6 +117,7 @@ journey(async (page) => {
     await page.click("button", "Restore the files");
     await hasState(page, "finished");
 
-    await compareFiles(page);
-    if (page.errors.length > 0) throw new Error(`errors in the browser:\n${page.errors.join("\n")}`);
+    await compareFiles(page, members);
+    const errors = page.errors.filter((error) => !/status of 400.*\/rule\/preview/.test(error));
+    if (errors.length > 0) throw new Error(`errors in the browser:\n${errors.join("\n")}`);
 });

@@ -17,6 +17,8 @@ test("only a command without failures is finished", () => {
     equal(stateOf({ state: "finished", outcome: "partly_failed" }), "partly_failed");
     equal(stateOf({ state: "stopped", outcome: "failed" }), "failed");
     equal(stateOf({ state: "paused" }), "paused");
+    equal(stateOf({ state: "running", waiting: { reason: "maintenance_window" } }), "waiting_for_window");
+    equal(stateOf({ state: "stopped", outcome: "cancelled", stopped_by: "superseded" }), "superseded");
 });
 
 test("waves follow the plan, and begin with their failures", () => {

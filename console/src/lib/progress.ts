@@ -19,8 +19,12 @@ export function progressOf({ stages }: Pick<Command, "stages">): Progress {
     return { done: sum(DONE), failed: sum(FAILED), open: sum(OPEN), held: sum(["held"]), cancelled: sum(["cancelled"]) };
 }
 
-/** Returns the state of a command. Only a command without failures is `finished`. */
-export function stateOf({ state, outcome }: Pick<Command, "state" | "outcome">): string {
+const WAITS: Record<string, string> = { start_time: "scheduled", maintenance_window: "waiting_for_window", offline_agents: "waiting_for_agents" };
+
+/** Returns the state of a command. Only a command without failures is `finished`, and only one with progress is `running`. */
+export function stateOf({ state, outcome, waiting, stopped_by: cause }: Pick<Command, "state" | "outcome" | "waiting" | "stopped_by">): string {
+    if (waiting) return WAITS[waiting.reason] ?? "waiting";
+    if (cause === "superseded") return cause;
     return outcome && outcome !== "succeeded" ? outcome : state;
 }
 

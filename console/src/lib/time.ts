@@ -23,13 +23,21 @@ export function ago(time: string, now = Date.now()): string {
     return distance < 0 ? `in ${duration(-distance)}` : `${duration(distance)} ago`;
 }
 
-/** Returns a time in the time zone of the browser, to the second. */
+const pad = (number: number) => String(number).padStart(2, "0");
+
+/** Returns the offset that the time zone of the browser has at a time, such as `UTC+2` or `UTC-3:30`. */
+export function zone(date: Pick<Date, "getTimezoneOffset">): string {
+    const behind = date.getTimezoneOffset();
+    const [hours, minutes] = [Math.floor(Math.abs(behind) / 60), Math.abs(behind) % 60];
+    return behind === 0 ? "UTC" : `UTC${behind < 0 ? "+" : "-"}${hours}${minutes > 0 ? `:${pad(minutes)}` : ""}`;
+}
+
+/** Returns a time in the time zone of the browser, to the second and with its offset. */
 export function local(time: string): string {
     const date = new Date(time);
     if (Number.isNaN(date.getTime())) return time;
-    const pad = (number: number) => String(number).padStart(2, "0");
     const day = `${date.getFullYear()}-${pad(date.getMonth() + 1)}-${pad(date.getDate())}`;
-    return `${day} ${pad(date.getHours())}:${pad(date.getMinutes())}:${pad(date.getSeconds())}`;
+    return `${day} ${pad(date.getHours())}:${pad(date.getMinutes())}:${pad(date.getSeconds())} ${zone(date)}`;
 }
 
 /** Returns a number with separators, such as `50,000`. */

@@ -1,10 +1,10 @@
 /** Codes of the API as sentences. */
 
 import type { Agent } from "../api/lists";
-import type { AgentHistory, Command, GroupChange } from "../api/schema";
+import type { AgentHistory, Command, Delivery, GroupChange } from "../api/schema";
 
 /** Problems of an agent that need an operator. */
-export type AgentWarnings = Pick<AgentHistory, "key_conflict" | "refused_files">;
+export type AgentWarnings = Pick<AgentHistory, "key_conflict" | "refused_files" | "stopped_collector">;
 import { ago, plural } from "./time";
 
 /**
@@ -72,7 +72,7 @@ export function endInWords(reason: string): string {
 const CONFLICT_LASTS = 600_000;
 
 /** Returns the problems of an agent, each with the next step. */
-export function warningsInWords({ key_conflict: conflict, refused_files: refused }: AgentWarnings, now = Date.now()): string[] {
+export function warningsInWords({ key_conflict: conflict, refused_files: refused, stopped_collector: isBlind }: AgentWarnings, now = Date.now()): string[] {
     const warnings: string[] = [];
     if (conflict) {
         const address = conflict.refused_peer.replace(/:\d+$/, "");
@@ -88,6 +88,12 @@ export function warningsInWords({ key_conflict: conflict, refused_files: refused
         warnings.push(
             `It refused its group files because of "${refused.part}", and uses its former settings.`
             + " Correct this part in agent.conf of one of its groups.",
+        );
+    }
+    if (isBlind) {
+        warnings.push(
+            "Its log collector does not run, so it collects no logs. The ossec.log on its host has the cause."
+            + " Correct agent.conf of its groups, or restart the agent.",
         );
     }
     return warnings;
@@ -116,12 +122,14 @@ const REASONS: Record<string, string> = {
     not_connected: "the agent was not connected",
     too_many_failures: "the rollout stopped after too many failures",
     canary_failed: "the rollout stopped, because a canary failed",
-    cancelled: "a user cancelled the command",
+    cancelled: "the command was cancelled",
     package_on_its_way: "the agent gets the package",
     upgraded: "the agent runs the new version",
     came_to_nothing: "the upgrade failed",
     not_received: "the agent did not receive it",
-    soaked: "the agent reported the files, and stayed connected",
+    soaked: "the agent reported the files and stayed connected; weaker evidence, because not all of its daemons could be checked",
+    daemons_answered: "the agent stayed connected, and all its daemons answered",
+    daemons_silent: "daemons of the agent no longer answered",
     files_rejected: "the agent rejected the files",
     disappeared: "the agent did not stay connected after it got the files",
     left_group: "the agent left the group",
@@ -129,6 +137,8 @@ const REASONS: Record<string, string> = {
     unaffected: "a later group of the agent replaces the changed files",
     deadline_passed: "agents still waited at the deadline",
     none_confirmed: "no agent confirmed the change",
+    too_few_confirmed: "too few agents confirmed the change before its deadline",
+    superseded: "a later version superseded the change",
 };
 
 export function reasonInWords(reason: string | undefined): string {
@@ -140,6 +150,18 @@ const ROLLBACKS: Record<string, string> = { canary_failed: "a canary failed", to
 /** Returns why a staged change was rolled back. */
 export function rollbackInWords(cause: string | undefined): string {
     return ROLLBACKS[cause ?? ""] ?? reasonInWords(cause);
+}
+
+/** Returns why a command has stopped, or who has cancelled it. */
+export function stopInWords({ stopped_by: cause, cancelled_by: user, configuration }: Pick<Command, "stopped_by" | "cancelled_by" | "configuration">): string {
+    if (user) return `${user} cancelled the ${configuration ? "change" : "command"}`;
+    return configuration ? rollbackInWords(cause) : reasonInWords(cause);
+}
+
+/** Returns what an agent has reported about a version that was rolled back. It is empty if the agent had no turn. */
+export function filesInWords({ received, restored }: Pick<Delivery, "received" | "restored">): string {
+    if (received === undefined) return "";
+    return `it ${received ? "received" : "may have received"} the new files, and ${restored ? "reported the current ones again" : "has not reported the current ones yet"}`;
 }
 
 /** Returns what a command does to which agents, such as `restart group web`. */

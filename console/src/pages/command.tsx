@@ -9,7 +9,7 @@ import { planInWords } from "../lib/groups/staging";
 import { FAILED, progressOf, type Wave, wavesOf } from "../lib/progress";
 import { link } from "../lib/route";
 import { count, plural } from "../lib/time";
-import { capitalized, describe, reasonInWords } from "../lib/words";
+import { capitalized, describe, filesInWords, stopInWords } from "../lib/words";
 import { ask } from "../ui/kit/confirmation";
 import { PageHeader } from "../ui/kit/page_header";
 import { Live } from "../ui/live";
@@ -18,7 +18,7 @@ import { Badge, Panel, Table, Time, value } from "../ui/parts";
 import { EvidenceDialog, evidenceOf } from "../ui/rollout/evidence_dialog";
 import { Causes, Proofs } from "../ui/rollout/reasons";
 import { RetryDialog } from "../ui/rollout/retry_dialog";
-import { Rollback, StagedChange } from "../ui/rollout/staged_change";
+import { AwaitedMembers, Rollback, RollbackAgents, StagedChange } from "../ui/rollout/staged_change";
 import { CommandBadge } from "../ui/rollout/state_badge";
 import { Waves } from "../ui/rollout/waves";
 import { WindowWait } from "../ui/rollout/windows";
@@ -31,6 +31,7 @@ interface Data extends Pick<CommandProgress, "command" | "reasons"> {
     /** The first deliveries of the table. */
     rows: Delivery[];
     windows: CommandDeliveries["windows"];
+    rollback: CommandDeliveries["rollback"];
 }
 
 interface State {
@@ -41,6 +42,9 @@ interface State {
 }
 
 const SHOWN = 100;
+
+/** A command has no event when its window closes, or when an agent reports its files after a rollback. */
+const REFRESH = 5_000;
 
 /** Field that identifies the command in its events. */
 const ID_FIELD: keyof CommandDeliveries["command"] = "id";
@@ -58,11 +62,11 @@ export class CommandPage extends Component<{ id: string }, State> {
         };
         const { stage } = this.state;
         const others = stage ? [stage] : Object.keys(command.stages).filter((name) => !FAILED.includes(name));
-        const mayWait = command.stages.held > 0 && !command.finished;
-        const [failures, rest, head] = await Promise.all([read(FAILED), read(others), mayWait ? get("GET /v1/commands/{command_id}", { path, query: { limit: 1 }, signal }) : null]);
+        const needsHead = (command.stages.held > 0 && !command.finished) || command.configuration?.rolled_back;
+        const [failures, rest, head] = await Promise.all([read(FAILED), read(others), needsHead ? get("GET /v1/commands/{command_id}", { path, query: { limit: 1 }, signal }) : null]);
         // A delivery can fail between the two requests.
         const rows = stage ? rest : [...failures, ...rest.filter(({ agent }) => !failures.some((failure) => failure.agent === agent))];
-        return { command, reasons, waves: wavesOf(progress, command.rollout), failures, rows: rows.slice(0, SHOWN), windows: head?.windows };
+        return { command, reasons, waves: wavesOf(progress, command.rollout), failures, rows: rows.slice(0, SHOWN), windows: head?.windows, rollback: head?.rollback };
     }
 
     private async steer(action: Steering): Promise<void> {
@@ -77,6 +81,7 @@ export class CommandPage extends Component<{ id: string }, State> {
                 id={`${id} ${this.state.stage}`}
                 kinds={["command"]}
                 about={`"${ID_FIELD}":${id},`}
+                every={REFRESH}
                 header={<PageHeader title={`Command ${id}`} parent={{ title: "Commands", href: link(["commands"]) }} />}
                 load={(signal) => this.load(signal)}
                 render={(data: Data) => this.shown(data)}
@@ -109,18 +114,18 @@ export class CommandPage extends Component<{ id: string }, State> {
             isOpen && command.state === "running" && button("Pause", () => void this.steer("pause").catch(notifyFailure)),
             isOpen && command.state === "paused" && button("Resume", () => void this.steer("resume").catch(notifyFailure)),
             isOpen && command.state !== "stopped" && button("Cancel", cancel, "danger"),
-            command.configuration?.rolled_back && button("Stage again", () => this.setState({ isRetrying: true })),
+            command.configuration?.rolled_back && command.stopped_by !== "superseded" && button("Stage again", () => this.setState({ isRetrying: true })),
             !isStaged && (failed > 0 || (cancelled > 0 && command.state === "stopped"))
                 && button(failed > 0 ? "Retry failed" : "Retry cancelled", () => this.setState({ isRetrying: true }), "primary"),
         ].filter((action): action is JSX.Element => Boolean(action));
     }
 
-    private shown({ command, reasons, waves, failures, rows, windows }: Data): JSX.Element {
+    private shown({ command, reasons, waves, failures, rows, windows, rollback }: Data): JSX.Element {
         const { agent, isRetrying } = this.state;
         const select = (chosen: string) => this.setState({ agent: chosen });
         const close = () => this.setState({ agent: null, isRetrying: false });
         const plan = planOf(command);
-        const stopped = command.stopped_by ? <p class="why" role="status">Stopped: {reasonInWords(command.stopped_by)}.</p> : null;
+        const stopped = command.stopped_by ? <p class="why" role="status">Stopped: {stopInWords(command)}.</p> : null;
         return (
             <div>
                 <PageHeader title={capitalized(describe(command))} detail={<CommandBadge command={command} />} parent={{ title: "Commands", href: link(["commands"]) }}>
@@ -131,7 +136,8 @@ export class CommandPage extends Component<{ id: string }, State> {
                     {command.rollout?.override_windows ? " It overrides maintenance windows." : ""}
                 </p>
                 <div>{command.configuration?.rolled_back ? <Rollback command={command} first={failures[0]} /> : stopped}</div>
-                <div><WindowWait wait={windows} /></div>
+                <div><AwaitedMembers command={command} /><WindowWait wait={windows} /></div>
+                <div><RollbackAgents rollback={rollback} /></div>
                 <div class="columns">
                     <Causes reasons={reasons} examples={failures} select={select} />
                     <Proofs command={command} reasons={reasons} />
@@ -167,7 +173,7 @@ export class CommandPage extends Component<{ id: string }, State> {
                 <tr key={delivery.agent}>
                     <td class="wrap"><a href={link(["agents", delivery.agent])}>{name}</a></td>
                     <td><Badge state={delivery.stage} tone={FAILED.includes(delivery.stage) ? "bad" : undefined} /></td>
-                    <td class="wrap">{evidenceOf(delivery)}</td>
+                    <td class="wrap">{[evidenceOf(delivery), filesInWords(delivery)].filter(Boolean).join("; ")}</td>
                     <td><Time at={delivery.since} /></td>
                     <td><button type="button" class="plain" aria-label={`Details of ${name}`} onClick={() => select(delivery.agent)}>Details</button></td>
                 </tr>
@@ -188,6 +194,7 @@ export function planOf({ rollout, configuration }: Command): string {
     const { canary, max_in_flight: most, stop_after_failures: stop } = rollout;
     return [
         planInWords({ canary, max_in_flight: most ?? undefined, stop_after_failures: stop ?? undefined, soak_seconds: configuration?.soak_seconds }),
-        rollout.offline === "wait" ? "waits for agents that are not connected" : "",
+        // A staged change waits for them only until enough agents have confirmed it.
+        rollout.offline === "wait" && !configuration ? "waits for agents that are not connected" : "",
     ].filter(Boolean).join(", ");
 }

@@ -56,7 +56,7 @@ export function GroupPage({ name, path = AGENT_CONF }: { name: string; path?: st
                     kinds={["group"]}
                     about={`"${name}"`}
                     load={(signal) => file.read(signal).then(stored)}
-                    render={(saved: StoredFile) => <FileEditor key={file.name} file={file} saved={saved} prepare={() => saveStep(name, file)} />}
+                    render={(saved: StoredFile) => <FileEditor key={file.name} file={file} saved={saved} prepare={(content) => saveStep(name, file, content)} />}
                 />
             </div>
             <div>
@@ -150,5 +150,5 @@ function removeFile(group: string, path: string): void {
         };
         ask({ title: `Remove ${path}?`, body: fields, action: "Remove the file", isDangerous: true, run });
     };
-    deliveryForm(group).then(question, notifyFailure);
+    deliveryForm(group, createVersion(group, path, null, null)).then(question, notifyFailure);
 }

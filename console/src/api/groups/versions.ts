@@ -30,10 +30,11 @@ export async function readStaging(group: string, signal?: AbortSignal): Promise<
     }
 }
 
-/** Writes one file. `null` removes it. */
-export function createVersion(group: string, path: string, bytes: Uint8Array | null, delivery: Delivery): Promise<NewVersion> {
+/** Writes one file. Without `bytes`, it removes the file. Without `delivery`, it is a dry run. */
+export function createVersion(group: string, path: string, bytes: Uint8Array | null, delivery: Delivery | null): Promise<NewVersion> {
     const file = bytes ? { path, base64: base64(bytes) } : { path, remove: true };
-    return change("POST /v1/groups/{group_id}/versions", { path: { group_id: group }, json: { files: [file], ...delivery } });
+    const options = delivery ? {} : { query: { dry_run: true }, isDryRun: true };
+    return change("POST /v1/groups/{group_id}/versions", { path: { group_id: group }, json: { files: [file], ...delivery }, ...options });
 }
 
 /** `null` asks for a dry run, whose result has the diff. */

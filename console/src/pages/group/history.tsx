@@ -72,8 +72,9 @@ function story({ restores, confirmed, stopped_by: cause }: Version): string {
 }
 
 async function restore(group: string, version: number): Promise<void> {
-    const { fields, chosen } = await deliveryForm(group);
-    const { changes, warnings, based_on: basedOn } = await restoreVersion(group, version, null);
+    const dryRun = restoreVersion(group, version, null);
+    const { fields, chosen } = await deliveryForm(group, dryRun);
+    const { changes, warnings, based_on: basedOn } = await dryRun;
     const body = <div><FileDiffs changes={changes} />{warnings.map((warning) => <p class="finding warn">{warning}</p>)}{fields}</div>;
     const run = async () => notify(follow(await restoreVersion(group, version, { ...chosen(), based_on: basedOn }), `Version ${version} restored.`));
     ask({ title: `Restore version ${version} of group ${group}?`, body, action: "Restore the files", run });

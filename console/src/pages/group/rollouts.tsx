@@ -87,9 +87,11 @@ function windowFields({ values, set, text }: Inputs<TypedWindows>): JSX.Element 
 
 function WindowsPanel({ group, current }: { group: string; current: Windows | undefined }): JSX.Element {
     const path = { group_id: group };
-    const save = ({ zone, lines }: TypedWindows) => {
+    const save = async ({ zone, lines }: TypedWindows) => {
         const windows = lines.split("\n").map((line) => line.trim()).filter(Boolean);
-        return applied(change("PUT /v1/groups/{group_id}/windows", { path, json: { time_zone: zone.trim(), windows } }));
+        const { message, warnings = [] } = await change("PUT /v1/groups/{group_id}/windows", { path, json: { time_zone: zone.trim(), windows } });
+        reload();
+        return warnings.length === 0 ? message : <div><p>{message}</p>{warnings.map((warning) => <p class="finding warn">{capitalized(warning)}</p>)}</div>;
     };
     const remove = () => ask({
         title: `Remove the windows of group ${group}?`,
@@ -110,7 +112,7 @@ function WindowsPanel({ group, current }: { group: string; current: Windows | un
 }
 
 function schedule({ windows, time_zone: zone, opens_at: opens, closes_at: closes, conflicting_agents: conflicts }: Windows): JSX.Element {
-    const time = (label: string, at: string | null | undefined) => (at ? [<dt>{label}</dt>, <dd>{ago(at)} <span class="quiet">{local(at)}, your time</span></dd>] : []);
+    const time = (label: string, at: string | null | undefined) => (at ? [<dt>{label}</dt>, <dd>{ago(at)} <span class="quiet">{local(at)}</span></dd>] : []);
     return (
         <div>
             <dl>

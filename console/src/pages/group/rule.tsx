@@ -6,6 +6,7 @@ import { can } from "../../api/permissions";
 import type { Responses } from "../../api/schema";
 import { link } from "../../lib/route";
 import { count, plural } from "../../lib/time";
+import { capitalized } from "../../lib/words";
 import { GroupFrame } from "../../ui/group/frame";
 import { ask } from "../../ui/kit/confirmation";
 import { Live, reload } from "../../ui/live";
@@ -79,7 +80,7 @@ class RuleEditor extends Component<{ group: string; status: Status }, State> {
         const { group, status: { rule, progress } } = this.props;
         const [saved, { previewed }] = [rule?.rule ?? "", this.state];
         const text = this.state.text ?? saved;
-        const isChanged = text.trim() !== "" && text.trim() !== saved;
+        const isChanged = text.trim() !== "" && (text.trim() !== saved || Boolean(rule?.warning));
         const mayChange = can("group:modify_assignments") && can("agent:modify_group");
         const submit = (event: Event) => {
             event.preventDefault();
@@ -90,11 +91,11 @@ class RuleEditor extends Component<{ group: string; status: Status }, State> {
             : <p class="quiet">This group has no rule. With one, agents join and leave it by themselves when they enroll or change.</p>;
         return (
             <Panel title="Automatic members">
-                <div>{members}</div>
+                <div>{members}{rule?.warning ? finding(rule.warning) : null}</div>
                 <div>{progress ? <p class="preview" role="status">The rules are being applied: {count(progress.checked)} of {plural(progress.total, "agent")} checked.</p> : null}</div>
                 <form class="rule" onSubmit={submit}>
-                    <Field label="Rule" hint="Fields: name, ip, registerIP, version, os.platform and the other fields of os. Compare with = or ~ (contains). Join with a semicolon (and) or a comma (or).">
-                        <input autocomplete="off" placeholder="os.platform=windows;name~dc-" readOnly={!mayChange} value={text} onInput={(event) => this.edit(value(event))} />
+                    <Field label="Rule" hint="Fields: name, ip, registerIP, version, os.platform and the other fields of os. Examples: name=web-* (begins with), name~web (contains), ip=10.1.0.0/16. Join with a semicolon (and) or a comma (or).">
+                        <input autocomplete="off" placeholder="os.platform=windows;name=dc-*" readOnly={!mayChange} value={text} onInput={(event) => this.edit(value(event))} />
                     </Field>
                     <div>
                         {isChanged && previewed ? <Live id={previewed} kinds={[]} load={(signal) => readPreview(group, previewed, signal)} render={preview} /> : null}
@@ -110,7 +111,11 @@ class RuleEditor extends Component<{ group: string; status: Status }, State> {
     }
 }
 
-function preview({ joining, leaving, staying, manual_members: manual, over_limit: overLimit }: Preview): JSX.Element {
+function finding(text: string): JSX.Element {
+    return <p class="finding warn">{capitalized(text)}.</p>;
+}
+
+function preview({ joining, leaving, staying, manual_members: manual, over_limit: overLimit, warnings = [] }: Preview): JSX.Element {
     const line = (label: string, { total, agents }: Preview["joining"]) => (
         <p class="agent-names">
             <b>{label}: {plural(total, "agent")}.</b> {agents.map(({ name }) => name).join(", ")}{total > agents.length ? ` and ${count(total - agents.length)} more` : ""}
@@ -121,6 +126,7 @@ function preview({ joining, leaving, staying, manual_members: manual, over_limit
             {line("Joining", joining)}
             {line("Leaving", leaving)}
             <p>Staying: {plural(staying, "automatic member")}, and {plural(manual, "manual member")}.</p>
+            {warnings.map(finding)}
             {overLimit > 0 ? <p class="bad-text">{plural(overLimit, "agent")} cannot join, because they have too many groups.</p> : null}
         </div>
     );

@@ -2,9 +2,11 @@
 
 import { Component, h } from "preact";
 import { applyConfig, type ConfigPlan, type ConfigRequest, exportConfig, planConfig, readDirectory } from "../../api/config";
+import type { GroupEffect } from "../../api/schema";
 import { link } from "../../lib/route";
 import { plural } from "../../lib/time";
 import { DiffView } from "../../ui/editor/diff_view";
+import { Affected } from "../../ui/group/affected";
 import { CopyBlock } from "../../ui/kit/copy_block";
 import { download } from "../../ui/kit/download";
 import { PageHeader } from "../../ui/kit/page_header";
@@ -84,7 +86,17 @@ function step(change: Step, index: number): JSX.Element {
     );
 }
 
-function plan({ id, changes, unmanaged, errors, warnings }: ConfigPlan, request: ConfigRequest): JSX.Element {
+function effect({ group, joining, leaving, recipients }: GroupEffect): JSX.Element {
+    return (
+        <div key={group}>
+            <Affected label={`Joining ${group}`} list={joining} />
+            <Affected label={`Leaving ${group}`} list={leaving} />
+            <Affected label={`Getting other files of ${group}`} list={recipients} />
+        </div>
+    );
+}
+
+function plan({ id, changes, agents = [], unmanaged, errors, warnings }: ConfigPlan, request: ConfigRequest): JSX.Element {
     const findings = (list: ConfigPlan["errors"], tone: string) =>
         list.slice(0, NAMED).map(({ file, line, message }) => <p class={`finding ${tone}`}><b>{file}{line ? `, line ${line}` : ""}:</b> {message}</p>);
     const others = `${unmanaged.slice(0, OPEN).map(named).join(", ")}${unmanaged.length > OPEN ? ", …" : ""}`;
@@ -92,6 +104,7 @@ function plan({ id, changes, unmanaged, errors, warnings }: ConfigPlan, request:
         <div>
             <div>{findings(errors, "bad")}{findings(warnings, "warn")}</div>
             <div>{id && changes.length === 0 ? <p class="fine" role="status">The cluster has all that the files describe.</p> : changes.slice(0, NAMED).map(step)}</div>
+            <div>{agents.map(effect)}</div>
             <div>
                 {changes.length > OPEN ? <p class="why">Only the first {OPEN} of {plural(changes.length, "change")} show their lines. <code>muster config diff</code> shows all.</p> : null}
                 {unmanaged.length > 0 ? <p class="quiet agent-names">Only in the cluster, and kept: {others}</p> : null}

@@ -26,7 +26,7 @@ export interface SaveStep {
 interface Props {
     file: EditableFile;
     /** Replaces `effect` and `write` of the file. */
-    prepare?: () => Promise<SaveStep>;
+    prepare?: (content: Uint8Array) => Promise<SaveStep>;
     /** The file as the page has last read it. */
     saved: StoredFile;
 }
@@ -115,7 +115,7 @@ export class FileEditor extends Component<Props, State> {
             );
             ask({ title: `Save ${file.name}?`, body, action: "Save the file", run: () => this.save(saved, content, write) });
         };
-        const step = prepare?.() ?? file.effect().then((effect) => ({ fields: <p class="why">{effect}</p>, write: file.write }));
+        const step = prepare?.(content) ?? file.effect().then((effect) => ({ fields: <p class="why">{effect}</p>, write: file.write }));
         step.then(question, notifyFailure);
     }
 

@@ -4,12 +4,13 @@ import { Component, h } from "preact";
 import type { EditableFile } from "../../api/editable_file";
 import { reachOfGroup } from "../../api/group_files";
 import { createVersion, type Delivery, type NewVersion, readStaging, type Staging } from "../../api/groups/versions";
-import { Problem } from "../../api/problem";
+import { problemFrom } from "../../api/problem";
 import { parsePlan, type TypedPlan, typedPlan } from "../../lib/groups/staging";
 import { link } from "../../lib/route";
 import type { SaveStep } from "../editor/file_editor";
 import { checked, Field, value } from "../parts";
 import { WindowOverride } from "../rollout/windows";
+import { Affected } from "./affected";
 import { PlanFields } from "./plan_fields";
 
 interface Choice extends TypedPlan {
@@ -24,18 +25,32 @@ export interface DeliveryForm {
     chosen: () => Delivery | undefined;
 }
 
-/** Fails while another change of the group is staged: the cluster would refuse the new one. */
-export async function deliveryForm(group: string): Promise<DeliveryForm> {
-    const [staging, reach] = await Promise.all([readStaging(group), reachOfGroup(group)]);
-    if (!staging) return { fields: <p class="why">{reach}</p>, chosen: () => undefined };
-    if (staging.command) throw new Problem(`Command ${staging.command} stages another change of group ${group}. Wait for its end, or cancel it.`, 409);
+/** Returns `null` if a dry run fails for another cause than a conflict. The change itself then reports the cause. */
+function unlessBlocked(error: unknown): null {
+    if (problemFrom(error).status === 409) throw error;
+    return null;
+}
+
+/** Fails while another staged change of the group blocks this one. */
+export async function deliveryForm(group: string, dryRun: Promise<NewVersion>): Promise<DeliveryForm> {
+    const [setting, reach, preview] = await Promise.all([readStaging(group), reachOfGroup(group), dryRun.catch(unlessBlocked)]);
+    if (!setting) return { fields: <p class="why">{reach}</p>, chosen: () => undefined };
+    // A change that supersedes a staged version is staged too.
+    const staging = { ...setting, required: setting.required || Boolean(preview?.staged), rollout: preview?.rollout ?? setting.rollout };
     const choice: Choice = { ...typedPlan(staging.rollout), message: "", isStaged: staging.required, overridesWindows: false };
     const chosen = () => {
         const message = choice.message.trim() || undefined;
         if (choice.isStaged) return { message, rollout: parsePlan(choice), override_windows: choice.overridesWindows };
         return message ? { message } : undefined;
     };
-    return { fields: <Fields staging={staging} reach={reach} choice={choice} />, chosen };
+    const fields = (
+        <div>
+            {staging.command && preview?.changed ? <p class="why">This supersedes the staged change of command {staging.command}, which waits for offline members.</p> : null}
+            <Affected label="Getting other files" list={preview?.recipients} />
+            <Fields staging={staging} reach={reach} choice={choice} />
+        </div>
+    );
+    return { fields, chosen };
 }
 
 /** Opens the page of the rollout, if the change is staged. Returns a sentence about the result. */
@@ -45,8 +60,8 @@ export function follow({ group, staged, version, command }: NewVersion, done: st
 }
 
 /** Lets the editor save a file of a group as a version with a message, or as a staged change. */
-export async function saveStep(group: string, file: EditableFile): Promise<SaveStep> {
-    const { fields, chosen } = await deliveryForm(group);
+export async function saveStep(group: string, file: EditableFile, content: Uint8Array): Promise<SaveStep> {
+    const { fields, chosen } = await deliveryForm(group, createVersion(group, file.path, content, null));
     const write: EditableFile["write"] = async (bytes, isNew) => {
         const delivery = chosen();
         if (!delivery) return file.write(bytes, isNew);

@@ -4,7 +4,7 @@ import { Component, h } from "preact";
 import { get } from "../../api/client";
 import type { FleetHistory } from "../../api/schema";
 import { link } from "../../lib/route";
-import { count, local } from "../../lib/time";
+import { count, local, zone } from "../../lib/time";
 import { Tabs } from "../kit/tabs";
 import { Live } from "../live";
 import { Panel, Table } from "../parts";
@@ -89,6 +89,7 @@ function charts(list: Interval[], { marks }: FleetHistory): JSX.Element {
             {row("Active agents", count(stored[stored.length - 1].active), `lowest ${count(lowest)}`, AGENTS)}
             {row("Events per second", amount(rate), `recent average; peak ${amount(peak)}, total ${count(sum(list, "events"))}`, EVENTS)}
             {row("Proven restarts", count(sum(list, "restarts")), `${count(sum(list, "failed_restarts"))} failed`, RESTARTS)}
+            <p class="quiet">Times are those of your browser, now {zone(new Date())}.</p>
             <MarkList marks={marks} />
             <Numbers intervals={list} />
         </div>

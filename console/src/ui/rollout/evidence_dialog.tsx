@@ -5,7 +5,7 @@ import { get } from "../../api/client";
 import type { CommandDeliveries, Delivery } from "../../api/schema";
 import { link } from "../../lib/route";
 import { duration, local } from "../../lib/time";
-import { reasonInWords } from "../../lib/words";
+import { filesInWords, reasonInWords } from "../../lib/words";
 import { Dialog } from "../dialog";
 import { Live } from "../live";
 import { Badge } from "../parts";
@@ -41,6 +41,7 @@ function facts({ command, deliveries: [delivery] }: CommandDeliveries): JSX.Elem
         ["Agent", name ? <a href={link(["agents", agent])}>{name}</a> : "was removed"],
         ["State", <Badge state={stage} />],
         [stage === "confirmed" ? "Proof" : "Reason", evidenceOf(delivery)],
+        ["Files", filesInWords(delivery)],
         ["Ordered", local(command.issued_at)],
         ["Sent", sentAt ? `${local(sentAt)}${delivery.form ? ` as ${delivery.form}` : ""}` : "no"],
         ["Attempts", delivery.attempts > 1 && String(delivery.attempts)],

@@ -1,15 +1,17 @@
-/** What a staged change of group files contains, and why it was rolled back. */
+/** What a staged change of group files contains, whom it waits for, and why it was rolled back. */
 
 import { h } from "preact";
 import { stored } from "../../api/editable_file";
 import { groupFile } from "../../api/group_files";
 import { readChangedFile } from "../../api/groups/versions";
 import { can } from "../../api/permissions";
-import type { Command, Delivery } from "../../api/schema";
+import type { Command, Delivery, RollbackProgress } from "../../api/schema";
 import { decode } from "../../lib/editor/content";
 import { link } from "../../lib/route";
-import { rollbackInWords } from "../../lib/words";
+import { count, local, plural } from "../../lib/time";
+import { stopInWords } from "../../lib/words";
 import { draftKey, drafts } from "../editor/drafts";
+import { Affected } from "../group/affected";
 import { Changes } from "../group/version_diff";
 import { notifyFailure } from "../notices";
 import { Panel } from "../parts";
@@ -29,16 +31,39 @@ async function correct(group: string, version: number): Promise<void> {
 /** `first` is the first failed delivery. */
 export function Rollback({ command, first }: { command: Command; first: Delivery | undefined }): JSX.Element {
     const { group, version = 0 } = command.configuration ?? {};
+    if (command.stopped_by === "superseded") return <p class="why" role="status">A later version superseded this one, which never became current.</p>;
     return (
         <div class="notice bad rollback" role="status">
             <div>
-                <p><b>Rolled back: {rollbackInWords(command.stopped_by)}.</b></p>
+                <p><b>Rolled back: {stopInWords(command)}.</b></p>
                 {first ? <p><a href={link(["agents", first.agent])}>{first.name ?? first.agent}</a>: {evidenceOf(first)}</p> : null}
                 <p>The group keeps its previous files, and agents that got the change get them back.</p>
             </div>
             {group && can("group:update_config") ? <button type="button" onClick={() => void correct(group, version).catch(notifyFailure)}>Correct it</button> : null}
         </div>
     );
+}
+
+/** Who had a version that was rolled back, by the reports of the agents. */
+export function RollbackAgents({ rollback }: { rollback: RollbackProgress | undefined }): JSX.Element | null {
+    if (!rollback || rollback.received.total + rollback.offered.total === 0) return null;
+    return (
+        <Panel title="Agents that got the change">
+            <Affected label="Received the new files" list={rollback.received} />
+            <Affected label="Were offered the new files, and did not report them" list={rollback.offered} />
+            <Affected label="Reported the current files again" list={rollback.restored} />
+            <Affected label="Have not reported the current files yet" list={rollback.outstanding} />
+        </Panel>
+    );
+}
+
+/** How a staged change continues if only offline members remain. */
+export function AwaitedMembers({ command: { configuration, waiting, stages, send_before: deadline } }: { command: Command }): JSX.Element | null {
+    if (!configuration || waiting?.reason !== "offline_agents") return null;
+    const end = waiting.needed === 0
+        ? "Enough agents have confirmed it, but the windows of these are closed."
+        : `It is rolled back at ${local(deadline)}, unless ${waiting.needed ? `at least ${count(waiting.needed)}` : "enough"} of them confirm it.`;
+    return <p class="why" role="status">The version is staged, not current. Not connected: {plural(stages.held, "member")}. They get it in waves when they return. {end}</p>;
 }
 
 export function StagedChange({ command: { configuration } }: { command: Command }): JSX.Element | null {

@@ -6,5 +6,5 @@ import { Badge } from "../parts";
 /** The state of a command. It is green only if no delivery failed. */
 export function CommandBadge(props: { command: Command }): JSX.Element {
     const state = stateOf(props.command);
-    return <Badge state={state} tone={state === "partly_failed" ? "warn" : undefined} />;
+    return <Badge state={state} tone={state === "partly_failed" || props.command.waiting ? "warn" : undefined} />;
 }
