@@ -3,12 +3,13 @@
 //!
 //! A change becomes an [`AuditReport`] (`apply/facts.rs`, `apply/words.rs`). Nodes propose reports of what is not a
 //! change, such as a login. `repeats.rs` counts frequent attempts, `chain.rs` stores the other reports, and `json.rs`
-//! computes the hash.
+//! computes the hash. `apply/orders.rs` records how commands and staged versions end.
 
 mod apply;
 mod chain;
 mod json;
 mod object;
+mod order;
 mod record;
 mod repeats;
 mod report;
@@ -24,6 +25,7 @@ use crate::base::{ClockJumps, LogIndex, Shared, Timestamp, UserName};
 pub use chain::{AuditChain, AuditHead};
 pub use json::AuditHash;
 pub use object::{AuditObject, NotAnAuditObject};
+pub use order::{AuditEnd, AuditFailure, AuditOrder, AuditVersion};
 use record::ShareKey;
 pub use record::{
     AuditDetails, AuditFacts, AuditKind, AuditRecord, AuditResult, AuditSelector, AuditSubject, SelectorKind,

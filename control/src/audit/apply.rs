@@ -2,6 +2,7 @@
 
 mod facts;
 pub(crate) mod names;
+mod orders;
 mod ruleset;
 pub(crate) mod words;
 

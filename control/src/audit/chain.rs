@@ -18,6 +18,9 @@ const RECORD_BYTES: u64 = 512;
 const OBJECT_BYTES: u64 = 96;
 const RANGE_BYTES: u64 = 8;
 
+/// Memory of the order in a record, without its long texts. In bytes.
+const ORDER_BYTES: u64 = 192;
+
 /// Bytes that a share frees at least, besides those of the new record. One notice then stands for several records.
 const MIN_FREED: u64 = 16 << 10;
 
@@ -82,6 +85,19 @@ impl AuditChain {
         self.records.range(sequence.saturating_add(1)..).map(|(_, record)| &**record)
     }
 
+    /// Returns the stored records of one entry. Log indexes ascend with the numbers, so it needs no scan.
+    pub fn at(&self, index: LogIndex) -> impl Iterator<Item = &AuditRecord> {
+        let (mut low, mut high) = (0, self.head.sequence);
+        while low < high {
+            let middle = low.midpoint(high);
+            match self.records.get_next(&middle) {
+                Some((_, record)) if record.index < index => low = middle + 1,
+                _ => high = middle,
+            }
+        }
+        self.records.range(low..).map(|(_, record)| &**record).take_while(move |record| record.index == index)
+    }
+
     /// Returns the first and last number of each run of removed records that ends after this number.
     pub fn removed_after(&self, sequence: u64) -> impl Iterator<Item = (u64, u64)> {
         let start = self.removed.get_prev(&sequence).map_or(0, |(first, _)| *first);
@@ -124,7 +140,7 @@ impl AuditChain {
     fn share_for(&self, report: &AuditReport) -> (ShareKey, u64, u64) {
         let size = self.head.retention.bytes();
         let limit = size / divisor(report.kind);
-        let own = ShareKey { kind: report.kind, owner: Some(report.user.audit_owner()) };
+        let own = ShareKey { kind: report.kind, owner: Some(report.owner()) };
         let used = self.share_bytes(&own);
         if self.bytes < size - size / 8 {
             (own, limit, MIN_FREED.max(limit / 16))
@@ -225,7 +241,10 @@ fn bytes_of(user: &UserName, target: &ShortText, facts: &AuditFacts) -> u64 {
     let query = facts.selector.as_ref().and_then(|selector| selector.query.as_ref());
     let own = [Some(target), Some(&facts.action), facts.reason.as_ref(), facts.address.as_ref(), query];
     let of_objects = facts.objects.iter().flat_map(|object| [object.id.as_ref(), object.name.as_ref()]);
-    let texts: usize = own.into_iter().chain(of_objects).flatten().map(|text| text.as_str().len()).sum();
+    let message = facts.version.as_ref().and_then(|version| version.message.as_ref());
+    let of_order = facts.order.iter().flat_map(|order| order.texts()).chain([message]);
+    let texts: usize = own.into_iter().chain(of_objects).chain(of_order).flatten().map(|it| it.as_str().len()).sum();
+    let order = if facts.order.is_some() { ORDER_BYTES } else { 0 };
     let lists = OBJECT_BYTES * facts.objects.len() as u64 + RANGE_BYTES * facts.more_agents.len() as u64;
-    RECORD_BYTES + lists + (texts + user.as_str().len()) as u64
+    RECORD_BYTES + lists + order + (texts + user.as_str().len()) as u64
 }

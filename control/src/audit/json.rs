@@ -10,8 +10,8 @@ use std::fmt::{Display, Write as _};
 use minicbor::{Decode, Encode};
 use sha2::{Digest as _, Sha256};
 
-use crate::audit::{AuditDetails, AuditRecord, AuditSelector, AuditSubject};
-use crate::base::{AgentId, ShortText, Timestamp};
+use crate::audit::{AuditDetails, AuditEnd, AuditFailure, AuditOrder, AuditRecord, AuditSelector, AuditSubject};
+use crate::base::{AgentId, ShortText, Timestamp, UserName};
 
 /// The last time with four digits for the year. Later ones come from wrong clocks.
 const LAST_TIME: Timestamp = Timestamp::from_secs(253_402_300_799);
@@ -74,6 +74,9 @@ impl AuditRecord {
         json.raw(r#","more_agents":"#).list(&facts.more_agents, Json::range);
         json.raw(r#","more_objects":"#).number(facts.more_objects);
         json.raw(r#","objects":"#).list(&facts.objects, Json::object);
+        if let Some(order) = &facts.order {
+            json.raw(r#","order":"#).order(order);
+        }
         json.raw(r#","previous":"#).hash(previous);
         json.raw(r#","refused":"#).optional(facts.reason.as_ref().filter(|_| facts.result.is_without_effect()));
         json.raw(r#","result":"#).text(facts.result.as_str());
@@ -82,7 +85,13 @@ impl AuditRecord {
         json.raw(r#","sequence":"#).number(*sequence);
         json.raw(r#","since":"#).or_null(facts.since, Json::time);
         json.raw(r#","target":"#).text(self.target.as_str());
-        json.raw(r#","user":"#).text(self.user.as_str()).raw("}");
+        json.raw(r#","user":"#).text(self.user.as_str());
+        if let Some(version) = &facts.version {
+            json.raw(r#","version":{"message":"#).optional(version.message.as_ref());
+            json.raw(r#","number":"#).number(version.number.get().into());
+            json.raw(r#","staged":"#).flag(version.is_staged).raw("}");
+        }
+        json.raw("}");
     }
 
     fn write_unchained(&self, json: &mut Json) {
@@ -178,6 +187,33 @@ impl Json {
     fn selector(&mut self, selector: &AuditSelector) -> &mut Self {
         self.raw(r#"{"kind":"#).text(selector.kind.as_str());
         self.raw(r#","query":"#).optional(selector.query.as_ref()).raw("}")
+    }
+
+    fn order(&mut self, order: &AuditOrder) {
+        self.raw(r#"{"agents":"#).number(order.agents.into());
+        self.raw(r#","detail":"#).optional(order.detail.as_ref());
+        self.raw(r#","end":"#).or_null(order.end.as_ref(), Self::end);
+        self.raw(r#","index":"#).number(order.index.get());
+        self.raw(r#","kind":"#).text(order.kind.as_str());
+        self.raw(r#","user":"#).or_null(order.user.as_ref().map(UserName::as_str), Self::text).raw("}");
+    }
+
+    fn end(&mut self, end: &AuditEnd) -> &mut Self {
+        self.raw(r#"{"cancelled_by":"#).or_null(end.cancelled_by.as_ref().map(UserName::as_str), Self::text);
+        self.raw(r#","confirmed":"#).number(end.confirmed.into());
+        self.raw(r#","expired":"#).number(end.expired.into());
+        self.raw(r#","failed":"#).number(end.failed.into());
+        self.raw(r#","failure":"#).or_null(end.failure.as_ref(), Self::failure);
+        self.raw(r#","stopped_by":"#).optional(end.stopped_by.as_ref());
+        self.raw(r#","unchecked":"#).number(end.unchecked.into());
+        self.raw(r#","unproven":"#).number(end.unproven.into());
+        self.raw(r#","written":"#).number(end.written.into()).raw("}")
+    }
+
+    fn failure(&mut self, failure: &AuditFailure) -> &mut Self {
+        self.raw(r#"{"agent":"#).text(failure.agent.as_str());
+        self.raw(r#","detail":"#).optional(failure.detail.as_ref());
+        self.raw(r#","reason":"#).text(failure.reason.as_str()).raw("}")
     }
 
     /// Adds a string such as `"2027-01-15T08:00:00.120Z"`. The date follows Howard Hinnant's `civil_from_days`: an era

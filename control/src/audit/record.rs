@@ -2,7 +2,7 @@
 
 use minicbor::{Decode, Encode};
 
-use crate::audit::AuditHash;
+use crate::audit::{AuditHash, AuditOrder, AuditVersion};
 use crate::base::{AgentId, LogIndex, Refusal, ShortText, Timestamp, UserName};
 use crate::security::ApiKeyLabel;
 
@@ -126,6 +126,12 @@ pub struct AuditFacts {
     /// API key that the request used.
     #[n(10)]
     pub api_key: Option<ApiKeyLabel>,
+    /// Version of the group that the request created, or that `order` rolls out.
+    #[n(11)]
+    pub version: Option<Box<AuditVersion>>,
+    /// Earlier request that has ended, or that this one controls.
+    #[n(12)]
+    pub order: Option<Box<AuditOrder>>,
 }
 
 /// An object that a record names.
@@ -193,6 +199,10 @@ words! {
         3 Unchanged = "unchanged",
         /// The node did not learn the result.
         4 Unknown = "unknown",
+        /// An order ended without success. Only the record of its end has this result.
+        5 Failed = "failed",
+        /// An order was cancelled. Only the record of its end has this result.
+        6 Cancelled = "cancelled",
     }
 }
 
@@ -263,7 +273,7 @@ impl AuditRecord {
     }
 
     /// Returns whether the entry of this record is a change of its user. The other records of an entry are those of
-    /// policies and machines, counts, and notices about removed records.
+    /// policies and machines, counts, ends of orders, and notices about removed records.
     pub fn is_change_of_user(&self) -> bool {
         let is_own_entry = |facts: &AuditFacts| facts.since.is_none();
         !self.user.is_reserved() && self.facts().is_none_or(is_own_entry)

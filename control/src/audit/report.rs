@@ -75,6 +75,8 @@ impl AuditReport {
             count: 1,
             since: None,
             api_key: None,
+            version: None,
+            order: None,
         };
         Self { user, is_run_as: false, change: action, target, refusal: None, kind, facts }
     }
@@ -130,7 +132,20 @@ impl AuditReport {
         if (&self.target, &own.objects, &own.selector) != (&other.target, &theirs.objects, &theirs.selector) {
             self.target = ShortText::truncated("");
             (own.objects, own.more_objects, own.more_agents, own.selector) = (Vec::new(), 0, Vec::new(), None);
+            (own.version, own.order) = (None, None);
         }
+    }
+
+    /// Returns whether the report has content that needs [`FeatureLevel::V0_4`](crate::FeatureLevel::V0_4).
+    pub(crate) fn is_about_order(&self) -> bool {
+        let AuditFacts { version, order, result, .. } = &self.facts;
+        version.is_some() || order.is_some() || matches!(result, AuditResult::Failed | AuditResult::Cancelled)
+    }
+
+    /// Returns the user whose share stores the record. The end of an order counts for the author of the order.
+    pub(super) fn owner(&self) -> UserName {
+        let ended = self.facts.order.as_ref().filter(|order| order.end.is_some());
+        ended.and_then(|order| order.user.as_ref()).unwrap_or(&self.user).audit_owner()
     }
 
     /// Returns the record without the typed fields.

@@ -1,6 +1,7 @@
 //! Nodes and the leases of their sessions.
 
 use crate::agent::StatusCode;
+use crate::audit::AuditResult;
 use crate::base::{Action, FeatureLevel, LogIndex, NodeId, Refusal, Timer};
 use crate::cluster::{DrainNode, Node, ReleaseLease, RemovedNode, RenewLease};
 use crate::control::{ApplyContext, Control};
@@ -63,6 +64,9 @@ impl Control {
             Some(generation) if renew.generation > generation => {
                 self.mark_failover(renew.node, context.now);
                 self.lose_node(renew.node, context);
+                if known.as_ref().is_some_and(|known| known.restart.is_some()) {
+                    self.record_node_restart(renew.node, AuditResult::Done, context);
+                }
             }
             _ => {}
         }

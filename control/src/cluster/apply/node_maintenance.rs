@@ -2,6 +2,7 @@
 //!
 //! The log contains every order. Therefore a new leader continues the restarts of the former one.
 
+use crate::audit::AuditResult;
 use crate::base::{Action, LogIndex, NodeId, Refusal};
 use crate::cluster::{MaintainNodes, MaintenanceStep, ManagerRestart, ManagerRestartState, Node, NodeRestart};
 use crate::control::{ApplyContext, Control};
@@ -63,12 +64,25 @@ impl Control {
     }
 
     fn cancel_restarts(&mut self, nodes: &[NodeId], context: &ApplyContext) {
-        self.change_nodes(nodes, context.index, |node| {
-            node.restart = None;
-            if node.manager_state() == Some(&ManagerRestartState::Ordered) {
-                set_manager_state(node, Some(ManagerRestartState::Cancelled), context);
+        for &id in nodes {
+            let Some(node) = self.nodes.get(&id) else { continue };
+            let (restart, manager_waits) = (node.restart, node.manager_state() == Some(&ManagerRestartState::Ordered));
+            if manager_waits {
+                self.change_manager_state(id, Some(&ManagerRestartState::Cancelled), context);
             }
-        });
+            if let Some(restart) = restart {
+                self.change_nodes(&[id], context.index, |node| node.restart = None);
+                let result = if restart.began_at.is_some() { AuditResult::Failed } else { AuditResult::Cancelled };
+                self.record_node_restart(id, result, context);
+            }
+        }
+    }
+
+    fn change_manager_state(&mut self, id: NodeId, state: Option<&ManagerRestartState>, context: &ApplyContext) {
+        self.change_nodes(&[id], context.index, |node| set_manager_state(node, state.cloned(), context));
+        if let Some(state) = state {
+            self.record_manager_end(id, state, context);
+        }
     }
 
     fn schedule_manager_restarts(&mut self, nodes: &[NodeId], context: &ApplyContext) {
@@ -94,7 +108,7 @@ impl Control {
             (Some(Begun(_)), Some(Restarted | Failed(_))) => {}
             _ => return Err(Refusal::NotQueued),
         }
-        self.change_nodes(&[id], context.index, |node| set_manager_state(node, next.cloned(), context));
+        self.change_manager_state(id, next, context);
         if matches!(next, Some(Refused(_) | Failed(_))) {
             let waits = |node: &&Node| node.restart.is_none_or(|restart| restart.began_at.is_none());
             let waiting: Vec<NodeId> = self.nodes.values().filter(waits).map(|node| node.id).collect();

@@ -1,11 +1,13 @@
 //! The objects in the record of a change. First come those that say what was done, such as the group of an assignment.
 //! Then come the changed objects, then the skipped ones. A change without an effect names the objects of its request.
 
+use std::collections::BTreeSet;
+
 use super::{Transition, command, listed_agents};
 use crate::agent::RefusedAgent;
 use crate::audit::apply::names::Names;
-use crate::audit::{AuditFacts, AuditSubject, SubjectKind};
-use crate::base::{AgentId, GroupName, NodeName, Selector};
+use crate::audit::{AuditFacts, AuditSubject, AuditVersion, SubjectKind};
+use crate::base::{AgentId, FeatureLevel, GroupName, NodeName, Selector};
 use crate::enrollment::EnrollmentTokenChange;
 use crate::group_version::{FileEdit, NewFiles, NewVersion};
 use crate::log::{Change, Outcome};
@@ -70,6 +72,9 @@ impl Transition<'_> {
         let names = Names::new(&states);
         facts.add(groups, group);
         self.add_context(names, facts);
+        if self.after.feature_level() >= FeatureLevel::V0_4 {
+            self.add_version_or_order(facts);
+        }
         let issued = |id, agents: &[AgentId], refused: &[RefusedAgent], facts: &mut AuditFacts| {
             facts.add_one(AuditSubject::with_id(SubjectKind::Command, id, None));
             facts.add_agents(agents, names);
@@ -109,6 +114,34 @@ impl Transition<'_> {
                 false
             }
         }
+    }
+
+    /// Adds the version that a change of files has created, the command that a change controls, or the groups of an
+    /// undone change.
+    fn add_version_or_order(self, facts: &mut AuditFacts) {
+        let (name, message) = match self.change {
+            Change::ControlRollout(control) => {
+                if let Some(command) = self.before.command(control.command) {
+                    self.before.add_controlled(command, facts);
+                }
+                return;
+            }
+            _ if matches!(self.outcome, Outcome::Refused(_)) || self.changed_nothing() => return,
+            Change::UndoGroupChange(undone) => {
+                let records = self.before.audit.chain.at(*undone).filter(|record| record.is_change_of_user());
+                let objects = records.filter_map(|record| record.facts()).flat_map(|facts| &facts.objects);
+                let groups: BTreeSet<_> =
+                    objects.filter(|it| it.kind == SubjectKind::Group && !it.is_skipped).collect();
+                return facts.add(groups, AuditSubject::clone);
+            }
+            Change::PutGroupFile(put) => (&put.group, None),
+            Change::RemoveGroupFile(remove) => (&remove.group, None),
+            Change::ChangeGroupFiles(change) => (&change.group, change.message.clone()),
+            _ => return,
+        };
+        let staged = self.after.staged_version(name).filter(|staged| staged.index == self.after.index);
+        let current = || AuditVersion { number: self.after.current_version(name), message, is_staged: false };
+        facts.version = Some(Box::new(staged.map_or_else(current, AuditVersion::from)));
     }
 
     /// Adds the objects that the outcome does not list.
